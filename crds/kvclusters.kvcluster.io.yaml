@@ -828,8 +828,9 @@ spec:
                     betweenNodes:
                       type: boolean
                       description: "Nodes use TLS among themselves, too, with a certificate each, which the operator
-                        issues in every mode. Left out: `status.tls.betweenNodes`, what the cluster
-                        has. A change rolls the pods up to two times."
+                        issues in every mode. Left out: true for a new cluster, and others keep what
+                        they have (`status.tls.betweenNodes`). A change rolls the pods up to two
+                        times."
                   default:
                     acceptPlainHttp: false
                     hosts: []

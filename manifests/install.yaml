@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/install.yaml
-# chart 08790d9e504907c3fb27f1755a9ce124
+# chart 857d733dcff84340ad1ef6cc61676b7b
 ---
 apiVersion: v1
 kind: Namespace
@@ -807,7 +807,7 @@ spec:
                           message: must be a number of minutes or hours such as 2160h, from 5m to 8760h
                     betweenNodes:
                       type: boolean
-                      description: "Nodes use TLS among themselves, too, with a certificate each, which the operator issues in every mode. Left out: `status.tls.betweenNodes`, what the cluster has. A change rolls the pods up to two times."
+                      description: "Nodes use TLS among themselves, too, with a certificate each, which the operator issues in every mode. Left out: true for a new cluster, and others keep what they have (`status.tls.betweenNodes`). A change rolls the pods up to two times."
                   default:
                     acceptPlainHttp: false
                     hosts: []

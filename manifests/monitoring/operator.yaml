@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/monitoring/operator.yaml
-# chart 08790d9e504907c3fb27f1755a9ce124
+# chart 857d733dcff84340ad1ef6cc61676b7b
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule

@@ -132,11 +132,11 @@ async function foldersWithKeys({ kube, namespace, name }: Store): Promise<readon
   return files.map((file) => file.split("/")[3] ?? "").sort();
 }
 
-test("TLS between nodes is switched off and on without a failed request", {
+test("TLS between nodes is the default, and is switched off and on without a failed request", {
   timeout: 1_600_000,
 }, async (t) => {
   const store = stage().store("mutual");
-  await store.create({ tls: { mode: "Operator", betweenNodes: true } });
+  await store.create({});
   await store.settles();
   await haveMode(store, "required");
   await areEncrypted(store, true);

@@ -134,6 +134,7 @@ test("nodes switch to TLS among themselves, and back, without losing one another
 
 test("a cluster keeps TLS between its nodes, or their plain connections", () => {
   const has = (tls: object, status?: object): boolean => hasPeerTls(clusterWith({ tls }, status));
+  assert.equal(has({}), true, "a new one");
   assert.equal(has({}, { clusterId: "a" }), false);
   assert.equal(has({}, { clusterId: "a", tls: { mode: "Operator", betweenNodes: true } }), true);
   assert.equal(has({}, { clusterId: "a", tls: { mode: "Operator", betweenNodes: false } }), false);

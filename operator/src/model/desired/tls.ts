@@ -99,17 +99,12 @@ export function certificateHosts(cluster: KVCluster): readonly string[] {
 /** The schema's limit for `replicas`, so that no new node waits for a certificate. */
 const membersMax = 9;
 
-/** Whether clusters that are made without `spec.tls.betweenNodes` get it. */
-const newClusterPeerTls = false;
-
 /**
  * Whether nodes are to use TLS among themselves. As with the mode, a cluster keeps what it has if
- * the spec doesn't say.
+ * the spec doesn't say. A new one uses TLS.
  */
 export const hasPeerTls = ({ spec, status }: KVCluster): boolean =>
-  spec.tls.betweenNodes ??
-  status?.tls?.betweenNodes ??
-  (newClusterPeerTls && status?.clusterId === undefined);
+  spec.tls.betweenNodes ?? status?.tls?.betweenNodes ?? status?.clusterId === undefined;
 
 /** Whether nodes use TLS among themselves, or still do while it's being switched off. */
 export const needsPeerCertificates = (cluster: KVCluster): boolean =>
