@@ -363,8 +363,8 @@ spec:
                         type: object
                         description: An issuer whose tokens are believed. What they may do is said by policies only.
                         x-kubernetes-validations:
-                          - rule: has(self.publicKey) != has(self.jwks)
-                            message: give exactly one of publicKey and jwks
+                          - rule: "[has(self.publicKey), has(self.jwks), has(self.jwksUrl)].exists_one(one, one)"
+                            message: give exactly one of publicKey, jwks and jwksUrl
                           - rule: "!has(self.consoleClientId) || self.consoleClientId in self.audiences &&
                               self.issuer.matches('^https://[A-Za-z0-9.-]+(:[0-9]{1,5})?(/[^
                               ]*)?$')"
@@ -473,6 +473,14 @@ spec:
                                   - key
                             required:
                               - configMapKeyRef
+                          jwksUrl:
+                            type: string
+                            description: The issuer's `jwks_uri`. Nodes download its keys, and follow when it changes them.
+                            minLength: 1
+                            maxLength: 512
+                            x-kubernetes-validations:
+                              - rule: self.matches('^https://[A-Za-z0-9.-]+(:[0-9]{1,5})?(/[^ ]*)?$')
+                                message: must be a URL such as https://id.example/keys
                         required:
                           - name
                           - issuer
@@ -1295,6 +1303,13 @@ spec:
                           description: "Maximum size of the history. 0: a tenth of the volume."
                           minimum: 0
                           maximum: 70368744177664
+                          format: int64
+                        olderKeysKeptMs:
+                          type: integer
+                          description: How long history that needs an older encryption key is kept after a rotation.
+                            Milliseconds.
+                          minimum: 0
+                          maximum: 31536000000
                           format: int64
                     auth:
                       type: object

@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/monitoring/operator.yaml
-# chart 857d733dcff84340ad1ef6cc61676b7b
+# chart 1f0f6690563f072a84a65a0e90eda327
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule

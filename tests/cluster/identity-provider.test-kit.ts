@@ -13,8 +13,6 @@ export const clientId = "kv";
 
 export interface IdentityProvider extends AsyncDisposable {
   readonly issuer: string;
-  /** Its public keys, as nodes take them. */
-  readonly keySet: () => Promise<string>;
 }
 
 export interface ProviderOptions {
@@ -58,7 +56,6 @@ export async function startProvider(options: ProviderOptions): Promise<IdentityP
   server.on("request", provider.callback());
   return {
     issuer,
-    keySet: async () => await (await fetch(`${issuer}/jwks`)).text(),
     [Symbol.asyncDispose]: async () => {
       server.closeAllConnections();
       await new Promise((resolve) => server.close(resolve));
@@ -76,19 +73,18 @@ export interface Trust {
 
 /** Restarts the only node of a cluster, so that it takes the provider's tokens. */
 export async function trustProvider(
-  { issuer, keySet }: IdentityProvider,
+  { issuer }: IdentityProvider,
   { cluster, verbs, key = {} }: Trust,
 ): Promise<TestNode> {
   const [node] = cluster.nodes;
   assert.ok(node);
-  const jwksFile = join(cluster.folder, "jwks.json");
   const policiesFile = join(cluster.folder, "policies.json");
-  writeFileSync(jwksFile, await keySet());
   const match = { iss: issuer, sub: "anna" };
   const policies = [{ name: "anna", match, grants: [{ prefix: "", verbs }] }];
   writeFileSync(policiesFile, JSON.stringify({ policies }));
   const audiences = [clientId, consoleClientId];
-  const people = { name: "people", jwksFile, issuer, audiences, grants: "policies", ...key };
+  const jwksUrl = `${issuer}/jwks`;
+  const people = { name: "people", jwksUrl, issuer, audiences, grants: "policies", ...key };
   await node.terminate();
   node.start({ auth: { keys: [trustedKey(cluster.secrets.tokenSecret), people], policiesFile } });
   await cluster.isReady(node);

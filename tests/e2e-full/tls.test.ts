@@ -10,32 +10,11 @@ import { setStage } from "../e2e/kubernetes/stage.test-kit.ts";
 import type { Store } from "../e2e/kubernetes/store.test-kit.ts";
 import { underLoad } from "../e2e/kubernetes/under-load.test-kit.ts";
 import { becomes, NotYet } from "../e2e/kubernetes/waiting.test-kit.ts";
+import { areRenewed } from "./renewals.test-kit.ts";
 
 const stage = setStage("tls");
 
 const RENEWALS = 3;
-/** Two thirds of five minutes, until the kubelets have it. */
-const RENEWED_WITHIN_MS = 330_000;
-const notAfterMetric = 'kvcluster_certificate_not_after_timestamp_seconds{port="client"}';
-
-/** When the certificate expires that each node uses, seconds since the epoch. */
-async function expiries(store: Store): Promise<readonly number[]> {
-  const pods = await store.pods();
-  return await Promise.all(pods.map(({ metadata }) => store.metric(metadata.name, notAfterMetric)));
-}
-
-/** Every node has loaded a newer certificate. */
-async function areRenewed(store: Store): Promise<void> {
-  const before = Math.max(...(await expiries(store)));
-  await becomes(
-    "every node has a new certificate",
-    async () => {
-      const now = await expiries(store);
-      return now.every((expiry) => expiry > before) || new NotYet(`${now} after ${before}`);
-    },
-    { withinMs: RENEWED_WITHIN_MS, everyMs: 2_000 },
-  );
-}
 
 test("certificates of minutes are renewed and nodes restart without a failed request", {
   timeout: 1_600_000,

@@ -173,7 +173,7 @@ export const makeKeyConfig = (
 
 /** A key set as the configuration has it, of an issuer whose tokens do not grant. */
 export const makeKeySetConfig = (
-  overrides: Partial<AuthKeyConfig> & { jwksFile: string },
+  overrides: Partial<AuthKeyConfig> & ({ jwksFile: string } | { jwksUrl: string }),
 ): AuthKeyConfig => ({
   name: "set",
   issuer,

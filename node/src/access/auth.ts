@@ -165,7 +165,8 @@ function warnOfIdlePolicies(rules: AuthRules, log: AuthLog): void {
 export async function openAuth(options: AuthOptions): Promise<Auth> {
   const { config, log, nowMs } = options;
   const watch = { intervalMs: config.reloadMs, settleMs, log };
-  const keys = await loadWatchedKeys(config.keys, watch);
+  const failures = createFailureLog(log, nowMs);
+  const keys = await loadWatchedKeys(config.keys, { ...watch, nowMs, failures });
   const policies = await loadWatched(policySource(config.policiesFile), watch);
   const peerSecrets = await loadWatched(peerSecretsSource(options.peers?.secretFile), watch);
   const certificate = isTls(options.tls)
@@ -194,7 +195,6 @@ export async function openAuth(options: AuthOptions): Promise<Auth> {
   }
   // A timer, since no request of an idle node would do it.
   const forgetting = setInterval(() => verifier.forgetHeaders(), recentHeadersMs).unref();
-  const failures = createFailureLog(log, nowMs);
   const asks: QuestionSigner = { peerSecrets: () => peerSecrets.current(), config, nowMs };
   return {
     authorizer: createTokenAuthorizer({ verifier, failures, nowMs, asks }),

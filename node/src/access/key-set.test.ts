@@ -11,7 +11,7 @@ const spec: KeySetSpec = {
   issuer,
   audiences: [audience],
   grants: "policies",
-  jwksFile: "/etc/jwks.json",
+  place: "/etc/jwks.json",
 };
 
 const parse = (...keys: readonly object[]): KeySet => parseKeySet(spec, keySetText(...keys));

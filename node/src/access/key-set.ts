@@ -80,7 +80,7 @@ function readKey(jwk: JsonObject): { algorithm: PublicAlgorithm; key: KeyObject 
 
 function parseDocument(spec: KeySetSpec, text: string): readonly JsonObject[] {
   const refuse = (why: string): never => {
-    throw new AuthConfigurationError(`auth key "${spec.name}": ${spec.jwksFile} ${why}`);
+    throw new AuthConfigurationError(`auth key "${spec.name}": ${spec.place} ${why}`);
   };
   let document: unknown;
   try {
@@ -107,7 +107,7 @@ function describe(jwk: JsonObject, position: number): { keyId: string | null; sh
 
 /** How many keys there may be. @throws AuthConfigurationError naming key and file */
 function checkCount(spec: KeySetSpec, { keys, skipped }: KeySet): void {
-  const file = `auth key "${spec.name}": ${spec.jwksFile}`;
+  const file = `auth key "${spec.name}": ${spec.place}`;
   if (keys.length === 0) {
     const why = skipped.length === 0 ? "its list is empty" : skipped.join("; ");
     throw new AuthConfigurationError(`${file} has no key that verifies tokens: ${why}`);

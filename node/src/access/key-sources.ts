@@ -7,6 +7,7 @@ import type { AuthKeyConfig } from "../config/index.ts";
 import { readTextFile } from "./auth-files.ts";
 import type { AuthLog } from "./failure-log.ts";
 import { parseKeySet } from "./key-set.ts";
+import { type DownloadPorts, keySetDownload } from "./key-set-download.ts";
 import {
   type AuthKeySpec,
   checkKeySpecs,
@@ -34,25 +35,32 @@ export interface WatchedKeys {
 /** @throws AuthConfigurationError when a key that is not optional cannot be used */
 export async function loadWatchedKeys(
   configs: readonly AuthKeyConfig[],
-  options: WatchOptions,
+  options: WatchOptions & DownloadPorts,
 ): Promise<WatchedKeys> {
   checkKeySpecs(configs.map(toSpec));
-  const [keys, jwks]: [WatchedFiles<Keys>[], WatchedFiles<Keys>[]] = [[], []];
-  for (const config of configs) {
-    const spec = toSpec(config);
-    const absent = config.optional === true ? { absent: [] } : {};
-    if ("jwksFile" in spec) {
-      jwks.push(await loadWatched({ ...keySetSource(spec, options.log), ...absent }, options));
-    } else {
-      keys.push(await loadWatched({ ...keySource(spec), ...absent }, options));
-    }
-  }
-  const files = [...keys, ...jwks];
+  // All at once: each download may take until its time limit.
+  const sources = configs.map((config) => sourceOf(config, options));
+  const files = await Promise.all(sources.map((source) => loadWatched(source, options)));
+  const countersOf = (name: string): WatchCounters =>
+    sumOf(files.filter((_, at) => sources[at]?.name === name));
   return {
     files,
     current: () => files.flatMap((file) => file.current()),
-    counters: () => ({ keys: sumOf(keys), jwks: sumOf(jwks) }),
+    counters: () => ({ keys: countersOf("keys"), jwks: countersOf("jwks") }),
   };
+}
+
+function sourceOf(
+  config: AuthKeyConfig,
+  options: WatchOptions & DownloadPorts,
+): WatchedSource<Keys> {
+  const { jwksUrl, optional = jwksUrl !== undefined } = config;
+  const spec = toSpec(config);
+  const absent = optional ? { absent: [] } : {};
+  if (!("place" in spec)) return { ...keySource(spec), ...absent };
+  const readText =
+    jwksUrl === undefined ? () => readTextFile(spec.place) : keySetDownload(jwksUrl, options);
+  return { ...keySetSource(spec, readText, options.log), ...absent };
 }
 
 function sumOf(files: readonly WatchedFiles<Keys>[]): WatchCounters {
@@ -74,11 +82,15 @@ function keySource(spec: AuthKeySpec): WatchedSource<Keys> {
   };
 }
 
-function keySetSource(spec: KeySetSpec, log: AuthLog): WatchedSource<Keys> {
+function keySetSource(
+  spec: KeySetSpec,
+  readText: () => Promise<string>,
+  log: AuthLog,
+): WatchedSource<Keys> {
   return {
     name: "jwks",
     read: async () => {
-      const text = await readTextFile(spec.jwksFile);
+      const text = await readText();
       return {
         digest: createHash("sha256").update(text).digest("hex"),
         make: () => {
@@ -94,9 +106,10 @@ function keySetSource(spec: KeySetSpec, log: AuthLog): WatchedSource<Keys> {
 }
 
 function toSpec(config: AuthKeyConfig): AuthKeySpec | KeySetSpec {
-  const { name, issuer, audiences, grants, jwksFile, algorithm, file } = config;
+  const { name, issuer, audiences, grants, algorithm, file } = config;
   const whose = { name, issuer, audiences, grants };
-  if (jwksFile !== undefined) return { ...whose, jwksFile };
+  const place = config.jwksFile ?? config.jwksUrl;
+  if (place !== undefined) return { ...whose, place };
   if (algorithm === undefined || file === undefined) {
     throw new AuthConfigurationError(`auth key "${name}" needs algorithm and file, or jwksFile`);
   }

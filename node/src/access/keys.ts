@@ -34,8 +34,8 @@ export interface AuthKeySpec extends TokenIssuer {
 
 /** All keys of one issuer, in one file that the issuer's key rotation changes. */
 export interface KeySetSpec extends TokenIssuer {
-  /** A JSON Web Key Set (RFC 7517 §5) of public keys. */
-  readonly jwksFile: string;
+  /** Path or URL of a JSON Web Key Set (RFC 7517 §5) of public keys. */
+  readonly place: string;
 }
 
 /** A key that is ready to verify with, pinned to its algorithm and issuer. */
@@ -133,7 +133,7 @@ export function checkKeySpecs(specs: readonly (AuthKeySpec | KeySetSpec)[]): voi
     if (spec.issuer === "" || spec.audiences.length === 0 || spec.audiences.includes("")) {
       throw new AuthConfigurationError(`auth key "${spec.name}" needs an issuer and an audience`);
     }
-    if ("jwksFile" in spec || spec.keyId === null) continue;
+    if ("place" in spec || spec.keyId === null) continue;
     const identity = JSON.stringify([spec.issuer, spec.algorithm, spec.keyId]);
     const other = identities.get(identity);
     if (other !== undefined) {

@@ -29,6 +29,7 @@ const authKeySchema = section({
   ),
   file: Type.Optional(plainText),
   jwksFile: Type.Optional(plainText),
+  jwksUrl: Type.Optional(plainText),
   issuer: plainText,
   audiences: Type.Array(plainText, { minItems: 1, maxItems: 16 }),
   consoleClientId: Type.Optional(plainText),
@@ -43,7 +44,7 @@ export const authSchema = section({
       "Keys that tokens are verified with, each pinned to one algorithm and issuer: `name`, " +
       "`keyId` (optional: the tokens' `kid`), `algorithm`, `file` (an HS256 secret of 32 " +
       "bytes or more with mode 0600, else a PEM public key) or, instead of these three, " +
-      "`jwksFile` (all keys of one issuer, RFC 7517), `issuer`, `audiences`, and " +
+      "`jwksFile` or `jwksUrl` (all keys of one issuer, RFC 7517), `issuer`, `audiences`, and " +
       "`grants`: `trusted` when the tokens' own `kv` claim may grant, `policies` when only " +
       "the policies file does. With `consoleClientId`, one of the audiences, people can sign in " +
       "to the web console at the issuer. With `optional` true a node starts without a key whose " +

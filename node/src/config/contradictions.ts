@@ -123,6 +123,21 @@ function tlsProblems({ tls, advertise }: Config): Contradiction[] {
   return [{ paths: ["advertise.clientAddress", certificate], why }];
 }
 
+const loopback = /^(localhost|127\.\d+\.\d+\.\d+|\[::1\]):/;
+
+/** Tokens and values cross a network unencrypted only if somebody has asked for it. */
+function plainProblems({ tls, listen, advertise }: Config): Contradiction[] {
+  if (tls.certificateFile !== "" || advertise.clientAddress !== "") return [];
+  return (["http", "etcd"] as const)
+    .filter((port) => listen[port] !== "" && !loopback.test(listen[port]))
+    .map((port) => ({
+      paths: [`listen.${port}`, "tls.certificateFile"],
+      why:
+        `listen.${port}: other machines can reach ${listen[port]}, so set tls.certificateFile. ` +
+        "To do without TLS, set advertise.clientAddress to an http:// URL",
+    }));
+}
+
 function peerTlsProblems({ peers: { tls } }: Config): Contradiction[] {
   const names = ["certificateFile", "keyFile", "caFile"] as const;
   const paths = names.map((name) => `peers.tls.${name}`);
@@ -140,31 +155,42 @@ function peerTlsProblems({ peers: { tls } }: Config): Contradiction[] {
 
 /** What is wrong with the way a key is named: one key with its algorithm, or a set of keys. */
 function findKeyFault(key: AuthKeyConfig): string | null {
-  const given = (["keyId", "algorithm", "file"] as const).filter((field) => field in key);
-  if (key.jwksFile !== undefined) {
-    return given.length === 0 ? null : `${given.join(" and ")} must be left out beside jwksFile`;
+  const fields = ["keyId", "algorithm", "file", "jwksFile", "jwksUrl"] as const;
+  const given = fields.filter((field) => field in key);
+  const last = given.pop();
+  if (last === "jwksFile" || last === "jwksUrl") {
+    return given.length === 0 ? null : `${given.join(" and ")} must be left out beside ${last}`;
   }
   return key.algorithm !== undefined && key.file !== undefined
     ? null
-    : "needs algorithm and file, or jwksFile alone";
+    : "needs algorithm and file, or jwksFile alone, or jwksUrl alone";
 }
 
-/** Tokens on their way from the issuer to a browser need TLS, unless both are on one machine. */
-const signInUrl = /^(https:\/\/|http:\/\/(localhost|127\.\d+\.\d+\.\d+|\[::1\])(?=[:/]|$))/;
+/** What comes from an issuer needs TLS, unless it stays on this machine. */
+const issuerUrl = /^(https:\/\/|http:\/\/(localhost|127\.\d+\.\d+\.\d+|\[::1\])(?=[:/]|$))/;
+
+/** Settings are logged, so it must have no password. */
+function findUrlFault({ jwksUrl }: AuthKeyConfig): string | null {
+  if (jwksUrl === undefined) return null;
+  const host = jwksUrl.split("/")[2] ?? "";
+  if (issuerUrl.test(jwksUrl) && host !== "" && !host.includes("@")) return null;
+  return "jwksUrl must be a URL such as https://id.example/keys, without a user or a password";
+}
+
 /** The console's content security policy names it, where `*` and `;` have a meaning. */
 const signInHost = /^[\w.:[\]-]+$/;
 
 function findSignInFault({ consoleClientId, audiences, issuer }: AuthKeyConfig): string | null {
   if (consoleClientId === undefined) return null;
   if (!audiences.includes(consoleClientId)) return "consoleClientId must be one of its audiences";
-  const isUrl = signInUrl.test(issuer) && signInHost.test(URL.parse(issuer)?.host ?? "");
+  const isUrl = issuerUrl.test(issuer) && signInHost.test(URL.parse(issuer)?.host ?? "");
   return isUrl ? null : "consoleClientId needs an issuer such as https://id.example";
 }
 
 function authProblems({ auth }: Config): Contradiction[] {
   const problems: Contradiction[] = [];
   for (const key of auth.keys) {
-    const fault = findKeyFault(key) ?? findSignInFault(key);
+    const fault = findKeyFault(key) ?? findUrlFault(key) ?? findSignInFault(key);
     if (fault === null) continue;
     problems.push({ paths: ["auth.keys"], why: `auth.keys: key "${key.name}": ${fault}` });
   }
@@ -189,6 +215,7 @@ export const contradictions = (config: Config): readonly Contradiction[] => [
   ...raftProblems(config),
   ...addressProblems(config),
   ...tlsProblems(config),
+  ...plainProblems(config),
   ...peerTlsProblems(config),
   ...authProblems(config),
 ];

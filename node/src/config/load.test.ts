@@ -194,6 +194,9 @@ test("contradictory settings are refused with both sources", () => {
   );
   assert.match(refusal({ argv: ["--listen.http", "a:70000"] }), /port 70000 does not exist/);
   assert.match(refusal({ argv: ["--listen.http", "0.0.0.0:1"] }), /advertise\.clientAddress: must/);
+  for (const port of ["--listen.http", "--listen.etcd"]) {
+    assert.match(refusal({ argv: [port, "10.0.0.1:1"] }), /so set tls\.certificateFile/);
+  }
   assert.match(refusal({ argv: ["--listen.peer", "[::]:1"] }), /advertise\.peerAddress: must/);
   const foreign = JSON.stringify([{ ...key, grants: "policies" }]);
   assert.match(refusal({ argv: ["--auth.keys", foreign] }), /auth\.policiesFile: must be set/);

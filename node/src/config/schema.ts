@@ -49,7 +49,7 @@ const tlsSchema = section({
   ),
   certificateFile: text(
     "Certificate of the HTTP API, PEM, followed by its intermediate authorities. Empty: " +
-      "`listen.http` speaks plain HTTP.",
+      "plain HTTP, which needs `advertise.clientAddress` unless it stays on this machine.",
     { default: "", reloads: true },
   ),
   keyFile: text("Private key of the certificate, PEM (mode 0600).", {
@@ -58,11 +58,11 @@ const tlsSchema = section({
   }),
   clientCaFile: text(
     "Authorities that must have signed the certificates of clients, PEM. Empty: clients need " +
-      "no certificate. Tokens are needed either way.",
+      "no certificate. These certificates don't replace tokens.",
     { default: "", reloads: true },
   ),
   identityCaFile: text(
-    "Authorities of certificates that clients of etcd can show instead of a token, PEM. " +
+    "Authorities of certificates that clients can show instead of a token, PEM. " +
       "Policies see the common name as `sub`, and `client-certificate` as `iss`.",
     { default: "", reloads: true },
   ),

@@ -10,7 +10,7 @@ export type Config = DocumentOf<typeof configSchema>;
 
 export type AuditConfig = Config["audit"];
 export type AuthConfig = Config["auth"];
-/** One key in `file`, used with `algorithm`; or all keys of the issuer in `jwksFile`. */
+/** One key in `file`, used with `algorithm`; or all keys of the issuer, in a file or at a URL. */
 export type AuthKeyConfig = AuthConfig["keys"][number];
 export type AuthAlgorithm = NonNullable<AuthKeyConfig["algorithm"]>;
 export type LimitsConfig = Config["limits"];

@@ -13,6 +13,7 @@ import {
 } from "@kvcluster/protocol/etcd";
 import { LockRequest, LockResponse } from "@kvcluster/protocol/etcd-locks";
 import { issuer, makeFolder } from "../access/auth.test-kit.ts";
+import { refusalsPerSecond } from "../service/clients.ts";
 import { makeEtcd } from "./etcd.test-kit.ts";
 import { bytes, rangeOf, watchOf } from "./requests.test-kit.ts";
 
@@ -34,6 +35,17 @@ test("a client of etcd over its rate gets etcd's error for it", async () => {
   await etcd.ask(range(), rangeOf("a"));
   const refused = range().send(rangeOf("a")).end();
   assert.deepEqual(await refused.ended, { status: 8, text: "etcdserver: too many requests" });
+});
+
+test("a client of etcd that retries at once is slowed down", async () => {
+  await using etcd = await makeLimited({ requestsPerSecond: 1 });
+  const startedMs = performance.now();
+  for (let refused = 0; refused < 2 * refusalsPerSecond; ) {
+    const range = etcd.call("etcdserverpb.KV/Range", [RangeRequest, RangeResponse]);
+    await range.send(rangeOf("a")).end().next();
+    if ((await range.ended).status === 8) refused += 1;
+  }
+  assert.ok(performance.now() - startedMs > 900);
 });
 
 test("one watch too many is canceled, and the others of its stream go on", async () => {

@@ -21,9 +21,9 @@ import {
   type Service,
   UploadBudget,
 } from "../service/index.ts";
+import { certificateOf } from "../tls/index.ts";
 import { authorizationOf, readTimeout } from "./call-headers.ts";
 import { readMessages, StreamOutput } from "./call-stream.ts";
-import { certificateOf } from "./client-certificate.ts";
 import { Counts } from "./counts.ts";
 import { limitCall } from "./limited-call.ts";
 import { connectionWindowBytes, createListener, type ListenerSetup } from "./listener.ts";
@@ -196,7 +196,14 @@ export class GrpcServer {
       }
       // Clients look for another node only when their connection ends.
       if (servesNothing.has(code)) stream.session?.close();
-      new StreamOutput(stream).end(status, message);
+      const refuse = (): void => new StreamOutput(stream).end(status, message);
+      const delay = error instanceof ApiError ? error.extras.delay : undefined;
+      if (delay === undefined) refuse();
+      else {
+        // What the client still sends must not pile up meanwhile.
+        stream.resume();
+        void delay.then(refuse);
+      }
     } finally {
       this.#setup.metrics.finished({
         method: "POST",
@@ -220,7 +227,7 @@ export class GrpcServer {
     const { headers, output } = about;
     let held = 0;
     const authorization = authorizationOf(headers);
-    const certificate = certificateOf(stream, this.#setup.certificate);
+    const certificate = certificateOf(stream.session?.socket, this.#setup.certificate);
     const peer = peerOf(stream);
     const asked = method.isStream ? null : readTimeout(headers);
     const call: Call = {

@@ -8,22 +8,9 @@ import {
   type ServerOptions,
 } from "node:http2";
 import type { Socket } from "node:net";
-import { type SecureContextOptions, Server as TlsServer } from "node:tls";
+import { Server as TlsServer } from "node:tls";
 import type { LimitsConfig, TimeoutsConfig, TlsMode } from "../config/index.ts";
-import { takePlainToo, withRules } from "../tls/index.ts";
-
-/** Certificate and key of the port, and the authorities of client certificates. */
-export interface CertificateSource {
-  current(): {
-    readonly cert: string;
-    readonly key: Buffer;
-    /** Every client needs a certificate, of theirs or of `identityCa`. */
-    readonly ca?: string;
-    /** Clients can show a certificate of theirs instead of a token. */
-    readonly identityCa?: string;
-  };
-  start(onChange: () => void): void;
-}
+import { type CertificateSource, contextOf, takePlainToo } from "../tls/index.ts";
 
 /** Calls at a time on one connection. */
 const callsPerConnectionMax = 1000;
@@ -52,12 +39,6 @@ const optionsOf = ({ headerBytesMax }: LimitsConfig): ServerOptions => ({
   streamResetBurst: resetBurst,
   streamResetRate: resetsPerSecond,
 });
-
-function contextOf(certificate: CertificateSource): SecureContextOptions {
-  const { cert, key, ca, identityCa } = certificate.current();
-  const authorities = [ca, identityCa].flatMap((one) => one ?? []);
-  return withRules({ cert, key, ...(authorities.length === 0 ? {} : { ca: authorities }) });
-}
 
 export interface ListenerSetup {
   readonly limits: LimitsConfig;

@@ -12,9 +12,9 @@ import { noHistory } from "../service/history.test-kit.ts";
 import { Service } from "../service/index.ts";
 import { MemoryNode } from "../service/memory-node.test-kit.ts";
 import { makeSealer } from "../service/sealer.test-kit.ts";
+import type { CertificateSource } from "../tls/index.ts";
 import { createHttpServer } from "./create.ts";
 import type { ApiServer, ServerSetup } from "./http-server.ts";
-import type { CertificateSource } from "./listener.ts";
 
 export interface TestApi extends AsyncDisposable {
   readonly server: ApiServer;

@@ -1,6 +1,7 @@
 /** Puts the HTTP server of a node together from its routes and ports. */
 import type { Config } from "../config/index.ts";
 import type { ApiLog, Service } from "../service/index.ts";
+import type { CertificateSource } from "../tls/index.ts";
 import { accessRoutes } from "./access-routes.ts";
 import { clusterRoutes } from "./cluster-routes.ts";
 import { commandRoutes } from "./command-routes.ts";
@@ -10,7 +11,6 @@ import { historyRoutes } from "./history-routes.ts";
 import { ApiServer } from "./http-server.ts";
 import { kvRoutes } from "./kv-routes.ts";
 import { leaseRoutes } from "./lease-routes.ts";
-import type { CertificateSource } from "./listener.ts";
 import { operationRoutes } from "./operation-routes.ts";
 import type { RequestMetrics } from "./ports.ts";
 import { rangeRoutes } from "./range-routes.ts";

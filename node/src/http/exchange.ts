@@ -78,7 +78,7 @@ export class Exchange {
   readonly #ports: ExchangePorts;
   readonly #request: RawExchange["request"];
   readonly #response: RawExchange["response"];
-  readonly #startedAt = performance.now();
+  #startedAt = performance.now();
   readonly #waitedMs: number;
   #ended = false;
   /** Whether its connection ends with it. */
@@ -104,6 +104,11 @@ export class Exchange {
     return performance.now() - this.#startedAt + this.#waitedMs;
   }
 
+  /** The connection will end with the answer. */
+  endConnection(): void {
+    this.#isLast = true;
+  }
+
   /** Sends an answer. Never throws. */
   send(answer: Answer): void {
     if (this.#ended) return;
@@ -123,9 +128,23 @@ export class Exchange {
   fail(error: unknown): void {
     if (this.#ended) return;
     const apiError = errorOf(error, this.route);
+    const { delay } = apiError.extras;
+    if (delay === undefined) {
+      this.#refuse(apiError);
+      return;
+    }
+    this.#ended = true;
+    void delay.then((delayMs) => {
+      // The node wasn't slow, so no alert must fire.
+      this.#startedAt = Math.min(this.#startedAt + delayMs, performance.now());
+      this.#refuse(apiError);
+    });
+  }
+
+  #refuse(apiError: ApiError): void {
     const answer = problemAnswer(apiError, this.requestId, this.#ports.facts.clusterId());
     // Behind a Service, a new connection leads to another node.
-    this.#isLast = concernsNode(apiError.code);
+    this.#isLast ||= concernsNode(apiError.code);
     this.#end(answer.status, apiError.code, apiError);
     // Too late for a status: cutting the connection is the only way to say that it failed.
     if (this.#response.headersSent) this.#response.destroy();

@@ -5,7 +5,7 @@
 import { once } from "node:events";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { Server as NetServer, type Socket } from "node:net";
-import { ArrivalClock, arrivalBeatMs, lacksLength } from "@kvcluster/protocol";
+import { ArrivalClock, arrivalBeatMs } from "@kvcluster/protocol";
 import fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest } from "fastify";
 import { ApiError, type ApiLog, limitErrorLines, type Service } from "../service/index.ts";
 import { awaitLastConnection } from "./accept-queue.ts";
@@ -16,7 +16,7 @@ import { ConnectionDrain } from "./connection-drain.ts";
 import { answerConnectionError } from "./connection-errors.ts";
 import { readDeadline, remainingDeadline } from "./deadline.ts";
 import { Exchange, type ExchangePorts, type RawExchange } from "./exchange.ts";
-import { checkHeaders } from "./gate.ts";
+import { admit } from "./gate.ts";
 import { readIdempotency } from "./idempotency.ts";
 import { createListener, type ListenerSetup, readyEvent, stalledMs } from "./listener.ts";
 import { OpenExchanges } from "./open-exchanges.ts";
@@ -94,6 +94,7 @@ export class ApiServer {
     };
     this.app = this.#createApp();
     this.#plain = new PlainConnections(this.app.server, {
+      needsCertificate: setup.certificate?.current().ca !== undefined,
       headBytesMax: setup.limits.headerBytesMax,
       serve: (request, response, socket) =>
         this.#servePlain(request, { socket, request, response }),
@@ -242,7 +243,7 @@ export class ApiServer {
     const exchange = this.#open(route, about, raw);
     try {
       if (route === null) throw new ApiError("NOT_FOUND", "no route has this path");
-      this.#authenticate(route, exchange, request);
+      admit(this.setup, exchange, request);
       const { headers, body } = request;
       const bytesMax = bodyBytesMax(route, this.setup.limits);
       if (body.length > bytesMax) throw tooLong(route, bytesMax);
@@ -281,27 +282,13 @@ export class ApiServer {
     request.exchange = exchange;
     try {
       this.#ports.answers.admit(request.raw.socket, reply.raw);
-      if (route !== null) this.#authenticate(route, exchange, request.raw);
+      admit(this.setup, exchange, request.raw);
       return true;
     } catch (error) {
       reply.hijack();
       exchange.fail(error);
       return false;
     }
-  }
-
-  #authenticate(route: Route, exchange: Exchange, request: IncomingMessage | PlainRequest): void {
-    if (route.access === "public") return;
-    if (lacksLength(request)) throw new ApiError("BAD_REQUEST", "Content-Length is missing");
-    checkHeaders(request.headers, route.conditions);
-    const { gate, clients } = this.setup.service;
-    const { access } = route;
-    const peer = exchange.socket;
-    const identity = gate.authenticate(request.headers["authorization"], null, peer);
-    exchange.identity = identity;
-    // Also what a client may not have counts: it can ask for that without an end.
-    exchange.client = clients.enter(identity);
-    if (access !== "token" && access !== "member") gate.authorizeVerb({ identity, peer }, access);
   }
 
   #leave(exchange: Exchange): void {

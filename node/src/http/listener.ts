@@ -8,14 +8,7 @@ import type { Socket } from "node:net";
 import { TLSSocket, Server as TlsServer } from "node:tls";
 import type { LimitsConfig, TimeoutsConfig, TlsMode } from "../config/index.ts";
 import { ApiError } from "../service/index.ts";
-import { type Certificate, describeFault, takePlainToo, withRules } from "../tls/index.ts";
-
-/** The certificate in use. Structurally what watched files are. */
-export interface CertificateSource {
-  current(): Certificate;
-  /** Calls back after each change. */
-  start(onChange: () => void): void;
-}
+import { type CertificateSource, contextOf, describeFault, takePlainToo } from "../tls/index.ts";
 
 export interface ListenerSetup {
   readonly limits: LimitsConfig;
@@ -47,10 +40,10 @@ function createTlsServer(
   certificate: CertificateSource,
   handler: RequestListener,
 ): Server {
-  const first = certificate.current();
+  const first = contextOf(certificate);
   const options = {
     ...httpOptions(setup),
-    ...withRules(first),
+    ...first,
     handshakeTimeout: setup.timeouts.headersMs,
     requestCert: first.ca !== undefined,
     // Node would close the connection without a word, and the client would have to guess what
@@ -59,7 +52,7 @@ function createTlsServer(
   };
   const server = createSecureServer(options, handler);
   if (setup.tlsMode === "accepted") takePlainToo(server, setup.timeouts.headersMs);
-  certificate.start(() => server.setSecureContext(withRules(certificate.current())));
+  certificate.start(() => server.setSecureContext(contextOf(certificate)));
   return server;
 }
 

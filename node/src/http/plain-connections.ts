@@ -17,6 +17,8 @@ const heldBytesMax = 131_072;
 const pieceBytes = 256;
 
 export interface PlainPorts {
+  /** Whether every client needs a certificate. */
+  readonly needsCertificate: boolean;
   readonly headBytesMax: number;
   /** Answers a request, now or later. */
   readonly serve: (request: PlainRequest, response: PlainResponse, socket: Socket) => Exchange;
@@ -37,7 +39,7 @@ export class PlainConnections {
   #heldMs = 0;
 
   /** Takes the place of node:http's own listener. Those that are added later aren't affected. */
-  constructor(server: Server, { headBytesMax, serve, reserve }: PlainPorts) {
+  constructor(server: Server, { needsCertificate, headBytesMax, serve, reserve }: PlainPorts) {
     this.server = server;
     this.headBytesMax = Math.min(headBytesMax, plainHeadBytesMax);
     this.serve = serve;
@@ -53,7 +55,8 @@ export class PlainConnections {
     server.on(event, (socket: Socket) => {
       // Node keeps it from now on. A client can reset the connection right after its request.
       Reflect.get(socket, "remoteAddress");
-      if (!refuseCertificate(server, socket)) new PlainConnection(this, socket).listen();
+      if (needsCertificate && refuseCertificate(server, socket)) return;
+      new PlainConnection(this, socket).listen();
     });
   }
 

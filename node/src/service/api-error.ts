@@ -12,6 +12,8 @@ export interface ApiErrorExtras {
   readonly revision?: number;
   /** LIMIT_REACHED: the client may go on after so long. Left out: about a second. */
   readonly waitMs?: number;
+  /** LIMIT_REACHED: the API answers when this resolves, with the milliseconds that it took. */
+  readonly delay?: Promise<number>;
   /** METHOD_NOT_ALLOWED: the methods that the path has. */
   readonly allow?: string;
 }

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import type { ClientLimits } from "@kvcluster/protocol";
 import { ApiError } from "./api-error.ts";
 import type { Identity } from "./authorization.ts";
-import { Clients, clientsMax } from "./clients.ts";
+import { Clients, clientsMax, delayedRefusalsMax, refusalsPerSecond } from "./clients.ts";
 
 function makeClients(requestsInFlightMax = 1_000_000) {
   const clock = { nowMs: 5_000_000.25 };
@@ -230,4 +230,24 @@ test("refusals are counted by limit, and the log says whose they are, a few time
   assert.equal(lines.length, 10);
   const about = { limit: "requestsPerSecond", subject: "flood", issuer: "here", suppressed: 0 };
   assert.deepEqual(lines[0], about);
+});
+
+test("a client that retries at once gets its refusals later, a limited number at a time", async () => {
+  const { clients } = makeClients();
+  const delayOf = (subject: string): Promise<number> | undefined => {
+    try {
+      for (;;) clients.enter(identityOf(subject, { requestsInFlight: 1 }));
+    } catch (error) {
+      assert.ok(error instanceof ApiError);
+      return error.extras.delay;
+    }
+  };
+  for (let i = 0; i < refusalsPerSecond; i += 1) assert.equal(delayOf("flood"), undefined);
+  const first = delayOf("flood");
+  assert.equal(delayOf("another"), undefined);
+  const others = Array.from({ length: delayedRefusalsMax - 1 }, () => delayOf("flood"));
+  assert.equal(delayOf("flood"), undefined, "too many are waiting");
+  assert.equal(await first, 1000 / refusalsPerSecond);
+  assert.equal((await Promise.all(others)).at(-1), 1000);
+  assert.notEqual(delayOf("flood"), undefined);
 });

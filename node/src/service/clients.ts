@@ -3,7 +3,7 @@
  * however many tokens and connections it has. Those without limits can use what is free, but no one
  * can take the last places for requests: a flood leaves room for others.
  */
-import { setImmediate as nextTurn } from "node:timers/promises";
+import { setImmediate as nextTurn, setTimeout as wait } from "node:timers/promises";
 import {
   type ClientLimitName,
   type ClientLimits,
@@ -11,7 +11,7 @@ import {
   type LimitedClient,
   limitedClientsMax,
 } from "@kvcluster/protocol";
-import { ApiError } from "./api-error.ts";
+import { ApiError, type ApiErrorExtras } from "./api-error.ts";
 import type { Identity } from "./authorization.ts";
 import { LineLimit } from "./line-limit.ts";
 
@@ -26,6 +26,13 @@ const waitMsMin = 1;
  * places, two get four ninths each (dynamic thresholds, Choudhury and Hahne 1998).
  */
 const requestsPerFreePlace = 4;
+/**
+ * Refusals that a client gets in a second. More of them wait, so a client that retries at once
+ * can't keep the node busy with refusing it.
+ */
+export const refusalsPerSecond = 25;
+/** Of all clients. More refusals are sent at once. */
+export const delayedRefusalsMax = 1024;
 const leasesCheckMs = 1000;
 /** A few milliseconds' work: each look reads from the store. */
 const leasesPerTurn = 100;
@@ -58,6 +65,8 @@ export interface ClientUsage {
   requestsEndMs: number;
   /** The same for bytes. */
   bytesEndMs: number;
+  /** The same for refusals. */
+  refusalsEndMs: number;
   /** Since the client is known, as the next two. */
   requestsServed: number;
   bytesServed: number;
@@ -79,6 +88,7 @@ export class Clients {
   readonly #refused = new Map<ClientLimitName, number>(clientLimitNames.map((name) => [name, 0]));
   #forgetAt = clientsMax;
   #requests = 0;
+  #delayedRefusals = 0;
 
   constructor(ports: ClientsPorts) {
     this.#ports = ports;
@@ -153,7 +163,7 @@ export class Clients {
     const endMs = endAfter(client.requestsEndMs, nowMs, 1 / requestsPerSecond);
     client.requestsEndMs = Math.min(endMs, nowMs + 2 * burstMs);
     const waitMs = client.requestsEndMs - burstMs - nowMs;
-    if (waitMs >= waitMsMin) await new Promise((resolve) => setTimeout(resolve, waitMs));
+    if (waitMs >= waitMsMin) await wait(waitMs);
   }
 
   /** @returns what to call when it's closed. @throws ApiError LIMIT_REACHED */
@@ -238,7 +248,23 @@ export class Clients {
       this.#ports.log.info(about, "a client is at its limit");
     }
     const detail = `${subject} may use ${client.limits[name]} ${limitWords[name]} on each node`;
-    return new ApiError("LIMIT_REACHED", detail, waitMs === undefined ? {} : { waitMs });
+    const extras = { ...(waitMs === undefined ? {} : { waitMs }), ...this.#delayRefusal(client) };
+    return new ApiError("LIMIT_REACHED", detail, extras);
+  }
+
+  /** By a second at most, which takes nothing from the client's rate: it can save up that much. */
+  #delayRefusal(client: ClientUsage): Pick<ApiErrorExtras, "delay"> {
+    const nowMs = this.#ports.nowMs();
+    const endMs = endAfter(client.refusalsEndMs, nowMs, 1 / refusalsPerSecond);
+    client.refusalsEndMs = Math.min(endMs, nowMs + 2 * burstMs);
+    const waitMs = client.refusalsEndMs - burstMs - nowMs;
+    if (waitMs < waitMsMin || this.#delayedRefusals >= delayedRefusalsMax) return {};
+    this.#delayedRefusals += 1;
+    const delay = wait(waitMs).then(() => {
+      this.#delayedRefusals -= 1;
+      return waitMs;
+    });
+    return { delay };
   }
 
   #find(identity: Identity): ClientUsage {
@@ -253,7 +279,8 @@ export class Clients {
     const client = {
       ...{ identity, limits, requests: 0, watches: 0, leases: new Set<bigint>(), grants: 0 },
       ...{ leasesCheckedMs: Number.NEGATIVE_INFINITY, leasesCheckedFrom: leasesCheckedMin },
-      ...{ requestsEndMs: 0, bytesEndMs: 0, requestsServed: 0, bytesServed: 0, refused: 0 },
+      ...{ requestsEndMs: 0, bytesEndMs: 0, refusalsEndMs: 0 },
+      ...{ requestsServed: 0, bytesServed: 0, refused: 0 },
     };
     this.#known.set(name, client);
     return client;

@@ -73,13 +73,24 @@ const issuer = Type.Object(
     jwks: Type.Optional(
       Type.Object({ configMapKeyRef: keyReference }, { description: "A JSON Web Key Set." }),
     ),
+    jwksUrl: Type.Optional(
+      text("The issuer's `jwks_uri`. Nodes download its keys, and follow when it changes them.", {
+        max: 512,
+        rules: [
+          {
+            rule: "self.matches('^https://[A-Za-z0-9.-]+(:[0-9]{1,5})?(/[^ ]*)?$')",
+            message: "must be a URL such as https://id.example/keys",
+          },
+        ],
+      }),
+    ),
   },
   {
     description: "An issuer whose tokens are believed. What they may do is said by policies only.",
     ...checked([
       {
-        rule: "has(self.publicKey) != has(self.jwks)",
-        message: "give exactly one of publicKey and jwks",
+        rule: "[has(self.publicKey), has(self.jwks), has(self.jwksUrl)].exists_one(one, one)",
+        message: "give exactly one of publicKey, jwks and jwksUrl",
       },
       {
         // A node with another one doesn't start.

@@ -68,6 +68,11 @@ export const settingsSchema = Type.Object(
           historyBytesMax: setting("Maximum size of the history. 0: a tenth of the volume.", {
             max: 64 * 2 ** 40,
           }),
+          olderKeysKeptMs: setting(
+            "How long history that needs an older encryption key is kept after a rotation. " +
+              "Milliseconds.",
+            { max: 365 * 86_400_000 },
+          ),
         },
         { description: "How much history the store keeps." },
       ),

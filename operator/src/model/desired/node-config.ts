@@ -24,6 +24,7 @@ interface AuthKey {
   readonly algorithm?: string;
   readonly file?: string;
   readonly jwksFile?: string;
+  readonly jwksUrl?: string;
   readonly issuer: string;
   readonly audiences: readonly string[];
   readonly consoleClientId?: string;
@@ -57,15 +58,17 @@ function kubernetesKeys({ metadata, spec }: KVCluster, issuer: IssuerView): read
   }));
 }
 
+function keysOf(spec: IssuerSpec): Partial<AuthKey> {
+  const { jwksUrl, publicKey } = spec;
+  if (jwksUrl !== undefined) return { jwksUrl };
+  const file = `${paths.issuers}/${issuerFile(spec)}`;
+  return publicKey === undefined ? { jwksFile: file } : { algorithm: publicKey.algorithm, file };
+}
+
 /** The schema of the resource keeps the names of our own keys from being taken. */
 const foreignKey = (spec: IssuerSpec): AuthKey => ({
   name: spec.name,
-  ...(spec.publicKey === undefined
-    ? { jwksFile: `${paths.issuers}/${issuerFile(spec)}` }
-    : {
-        algorithm: spec.publicKey.algorithm,
-        file: `${paths.issuers}/${issuerFile(spec)}`,
-      }),
+  ...keysOf(spec),
   issuer: spec.issuer,
   audiences: spec.audiences,
   ...(spec.consoleClientId === undefined ? {} : { consoleClientId: spec.consoleClientId }),

@@ -189,6 +189,12 @@ test("secrets are mounted one key each, readable by the node alone", () => {
   assert.equal(valueAt(ring, "secret", "secretName"), "mine");
 });
 
+test("an issuer whose keys are downloaded needs no volume", () => {
+  const issuer = { name: "a", issuer: "https://a", audiences: ["kv"], jwksUrl: "https://a/keys" };
+  const mounted = names(container(inputsWith({ auth: { issuers: [issuer] } }))["volumeMounts"]);
+  assert.ok(!mounted.includes("issuers"));
+});
+
 test("everything that is mounted is a volume of the pod or its claim", () => {
   const issuers = [
     {

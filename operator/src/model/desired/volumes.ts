@@ -102,7 +102,7 @@ export function volumeMounts({ cluster, peerTls = null }: DesiredInputs): readon
     readOnly("peer", folderOf(paths.peerSecret)),
     ...(hasTls(cluster) ? [readOnly(tlsVolume, paths.tls)] : []),
     ...(peerTls === null ? [] : [readOnly(peerTlsName, paths.peerTls), peerKeyMount]),
-    ...(cluster.spec.auth.issuers.length > 0 ? [readOnly("issuers", paths.issuers)] : []),
+    ...(issuerVolumes(cluster).length > 0 ? [readOnly("issuers", paths.issuers)] : []),
     ...(cluster.spec.podTemplate.volumeMounts ?? []).filter((mount) => !hidesOwn(mount)),
   ];
 }

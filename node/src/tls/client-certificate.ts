@@ -1,14 +1,37 @@
 /** Certificates that clients show instead of a token. */
 import { X509Certificate } from "node:crypto";
-import type { Http2Session, ServerHttp2Stream } from "node:http2";
-import { TLSSocket } from "node:tls";
-import type { ClientCertificate } from "../service/index.ts";
-import type { CertificateSource } from "./listener.ts";
+import type { Socket } from "node:net";
+import { type SecureContextOptions, TLSSocket } from "node:tls";
+import { withRules } from "./rules.ts";
 
-type Authorities = ReturnType<CertificateSource["current"]>;
+interface Authorities {
+  /** Every client needs a certificate, of theirs or of `identityCa`. */
+  readonly ca?: string;
+  /** Clients can show a certificate of theirs instead of a token. */
+  readonly identityCa?: string;
+}
+
+/** Certificate and key of a port for clients, and the authorities of their certificates. */
+export interface CertificateSource {
+  current(): Authorities & { readonly cert: string; readonly key: string | Buffer };
+  /** Calls back after each change. */
+  start(onChange: () => void): void;
+}
+
+interface ClientCertificate {
+  readonly commonName: string;
+  readonly notBeforeMs: number;
+  readonly notAfterMs: number;
+}
+
+export function contextOf(certificate: CertificateSource): SecureContextOptions {
+  const { cert, key, ca, identityCa } = certificate.current();
+  const authorities = [ca, identityCa].flatMap((one) => one ?? []);
+  return withRules({ cert, key, ...(authorities.length === 0 ? {} : { ca: authorities }) });
+}
 
 /** To look at one takes longer than many calls, and a connection keeps its own. */
-const known = new WeakMap<Http2Session, ClientCertificate | null>();
+const known = new WeakMap<Socket, ClientCertificate | null>();
 
 const readAuthorities = (text: string): readonly X509Certificate[] =>
   text
@@ -37,13 +60,13 @@ function readCertificate(socket: unknown, authorities: Authorities): ClientCerti
 
 /** null: the client has shown none that stands for a token. */
 export function certificateOf(
-  { session }: ServerHttp2Stream,
+  socket: Socket | undefined,
   source: CertificateSource | null,
 ): ClientCertificate | null {
-  if (session === undefined || source === null) return null;
-  const before = known.get(session);
+  if (socket === undefined || source === null) return null;
+  const before = known.get(socket);
   if (before !== undefined) return before;
-  const certificate = readCertificate(session.socket, source.current());
-  known.set(session, certificate);
+  const certificate = readCertificate(socket, source.current());
+  known.set(socket, certificate);
   return certificate;
 }

@@ -1,0 +1,59 @@
+/** Certificates instead of tokens, over HTTP. */
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { type RequestOptions, request } from "node:https";
+import { test } from "node:test";
+import { KVStoreClient } from "@kvcluster/client";
+import { TestCluster } from "../cluster/cluster.test-kit.ts";
+import { eventually } from "../cluster/polling.test-kit.ts";
+import { CertificateFolder, expired } from "./certificates.test-kit.ts";
+import { DEADLINE } from "./target.test-kit.ts";
+
+test(
+  "a certificate has what its policy grants, and no browser can lend it",
+  DEADLINE,
+  async (t) => {
+    const [files, clients] = [await CertificateFolder.make(), await CertificateFolder.make()];
+    const match = { iss: "client-certificate", sub: "127.0.0.1" };
+    const policies = [{ name: "p", match, grants: [{ prefix: "app/", verbs: ["read", "write"] }] }];
+    const ca = files.authority.cert;
+    const identityCaFile = files.add("clients.pem", clients.authority.cert);
+    const settings = {
+      tls: { ...files.settings["tls"], identityCaFile },
+      auth: { policiesFile: files.add("policies.json", JSON.stringify({ policies })) },
+    };
+    const cluster = new TestCluster({ nodes: 1, settings, ca });
+    t.after(() => cluster.destroy());
+    await cluster.form();
+    const node = await cluster.leader();
+    const right = await clients.issue();
+    await using client = new KVStoreClient({
+      endpoints: node.clientAddress,
+      tls: { ca, ...right },
+    });
+    await client.set("app/a", "1");
+    await assert.rejects(client.set("other", "1"), { code: "FORBIDDEN" });
+    const statusOf = async (options: RequestOptions): Promise<number> => {
+      const sent = request(`${node.clientAddress}/v1/kv/app/a`, { ca, agent: false, ...options });
+      const [answer] = await once(sent.end(), "response");
+      return answer.resume().statusCode;
+    };
+    const foreign = await files.issue();
+    const attacks = {
+      "no certificate": {},
+      "another authority": foreign,
+      expired: await clients.issue(expired),
+      "a form on another site": { ...right, headers: { origin: "https://evil.example" } },
+      "a script on another site": { ...right, headers: { "sec-fetch-site": "cross-site" } },
+      "a bad token beside it": { ...right, headers: { authorization: "Bearer x" } },
+    };
+    for (const [name, options] of Object.entries(attacks)) {
+      assert.equal(await statusOf(options), 401, name);
+    }
+    await node.terminate();
+    node.start({ tls: { clientCaFile: files.add("ca.pem", ca) } });
+    await eventually("it serves again", async () => (await statusOf(right)) === 200);
+    assert.equal(await statusOf(foreign), 401, "a certificate that may only connect");
+    assert.equal(await statusOf({}), 403);
+  },
+);
