@@ -102,7 +102,7 @@ conformance: install ## Tests that others wrote for etcd, results written (Go; O
 kubernetes-on-kvcluster: install ## Kubernetes with its objects in a KVCluster (the lab, down; TESTS=roll)
 	@exec node tests/kubernetes-on-kvcluster/main.ts $(TESTS)
 
-correctness: install ## Write the figures of docs/correctness.md anew (minutes)
+correctness: install ## Update the figures of docs/correctness.md (minutes)
 	@exec node tests/simulation/correctness/main.ts
 
 e2e: install ## What a newcomer does here, and the operator on Kubernetes (KUBECONFIG, or the lab)

@@ -85,14 +85,14 @@ spec:
                   maxLength: 253
                 replicas:
                   type: integer
-                  description: Nodes. Odd is advised. 0 stops the nodes and keeps their data.
+                  description: Number of nodes, preferably odd. 0 stops the nodes and keeps their data.
                   minimum: 0
                   maximum: 9
                   default: 3
                   format: int32
                 image:
                   type: string
-                  description: "Image of the nodes. Left out: what the cluster was made with. A change rolls."
+                  description: "Image of the nodes. Left out: the current one. A change rolls the pods."
                   minLength: 1
                   maxLength: 512
                   x-kubernetes-validations:
@@ -241,7 +241,7 @@ spec:
                         whenScaled: Delete
                     labels:
                       type: object
-                      description: Labels of the volume claims. One that is taken out here stays.
+                      description: Labels of the volume claims. Removing one here doesn't remove it there.
                       maxProperties: 32
                       default: {}
                       x-kubernetes-validations:
@@ -258,7 +258,7 @@ spec:
                         maxLength: 63
                     annotations:
                       type: object
-                      description: Annotations of the volume claims. One that is taken out here stays.
+                      description: Annotations of the volume claims. Removing one here doesn't remove it there.
                       maxProperties: 32
                       default: {}
                       x-kubernetes-validations:
@@ -323,7 +323,7 @@ spec:
                           - type: string
                 auth:
                   type: object
-                  description: Whose tokens are believed and what they may do. Administrators' tokens (the generated
+                  description: Whose tokens are trusted and what they may do. Administrators' tokens (the generated
                     Secret `NAME-auth`) always work. Changes of policies reach the nodes without a
                     restart; any other change rolls the pods.
                   x-kubernetes-validations:
@@ -338,7 +338,7 @@ spec:
                   properties:
                     serviceAccountTokens:
                       type: boolean
-                      description: Believe projected service-account tokens of this Kubernetes cluster.
+                      description: Trust projected service-account tokens of this Kubernetes cluster.
                       default: true
                     audiences:
                       type: array
@@ -361,7 +361,7 @@ spec:
                         - name
                       items:
                         type: object
-                        description: An issuer whose tokens are believed. What they may do is said by policies only.
+                        description: An issuer whose tokens are trusted. Only policies grant them permissions.
                         x-kubernetes-validations:
                           - rule: "[has(self.publicKey), has(self.jwks), has(self.jwksUrl)].exists_one(one, one)"
                             message: give exactly one of publicKey, jwks and jwksUrl
@@ -401,7 +401,7 @@ spec:
                               maxLength: 512
                           consoleClientId:
                             type: string
-                            description: What the issuer knows the web console by, so that people can sign in there.
+                            description: Client ID of the web console at the issuer, so that people can sign in there.
                             minLength: 1
                             maxLength: 512
                           publicKey:
@@ -487,7 +487,7 @@ spec:
                           - audiences
                     policies:
                       type: array
-                      description: Who may do what. Without any only administrators' tokens work.
+                      description: Who may do what. Without policies, only administrators' tokens work.
                       maxItems: 64
                       default: []
                       x-kubernetes-list-type: map
@@ -611,9 +611,9 @@ spec:
                                 - verbs
                           limits:
                             type: object
-                            description: "How much of each node each of them may use; beyond it, requests are refused with
-                              status 429. Where several policies match, the highest limit counts.
-                              Left out: no limit."
+                            description: "Limits for each client on each node. Beyond them, requests are refused with status
+                              429. Where several policies match, the highest limit counts. Left out:
+                              no limit."
                             properties:
                               requestsPerSecond:
                                 type: integer
@@ -999,7 +999,7 @@ spec:
                     annotations: {}
                 monitoring:
                   type: object
-                  description: What Prometheus and Grafana are told.
+                  description: Objects for Prometheus and Grafana.
                   properties:
                     serviceMonitor:
                       type: object
@@ -1007,7 +1007,7 @@ spec:
                       properties:
                         enabled:
                           type: boolean
-                          description: Make it.
+                          description: Whether the operator creates it.
                           default: true
                         interval:
                           type: string
@@ -1046,7 +1046,7 @@ spec:
                       properties:
                         enabled:
                           type: boolean
-                          description: Make it.
+                          description: Whether the operator creates it.
                           default: true
                         labels:
                           type: object
@@ -1074,7 +1074,7 @@ spec:
                       properties:
                         enabled:
                           type: boolean
-                          description: Make it.
+                          description: Whether the operator creates it.
                           default: false
                         labels:
                           type: object
@@ -1113,7 +1113,7 @@ spec:
                   properties:
                     enabled:
                       type: boolean
-                      description: Make it.
+                      description: Whether the operator creates it.
                       default: true
                     clients:
                       type: array
@@ -1150,14 +1150,14 @@ spec:
                   properties:
                     electionTimeoutMs:
                       type: integer
-                      description: Without a leader for so long, up to twice as long, a follower campaigns. Milliseconds.
+                      description: Minimum time without a leader before a follower starts an election. Milliseconds.
                       minimum: 250
                       maximum: 60000
                       default: 700
                       format: int32
                     heartbeatIntervalMs:
                       type: integer
-                      description: A leader shows itself so often. Milliseconds.
+                      description: How often the leader sends heartbeats. Milliseconds.
                       minimum: 50
                       maximum: 10000
                       default: 100
@@ -1200,7 +1200,7 @@ spec:
                     replaceAfterSeconds: 600
                     replacementsPerDayMax: 3
                 logLevel:
-                  description: Least severe level that the nodes log. A change rolls the pods.
+                  description: Minimum log level of the nodes. A change rolls the pods.
                   default: info
                   type: string
                   enum:
@@ -1220,49 +1220,49 @@ spec:
                       properties:
                         keyBytesMax:
                           type: integer
-                          description: Longest key.
+                          description: Maximum size of a key.
                           minimum: 16
                           maximum: 8192
                           format: int32
                         valueBytesMax:
                           type: integer
-                          description: Longest value.
+                          description: Maximum size of a value.
                           minimum: 1024
                           maximum: 8388608
                           format: int32
                         batchOperationsMax:
                           type: integer
-                          description: Puts and deletes in one batch.
+                          description: Maximum number of operations in a batch.
                           minimum: 1
                           maximum: 10000
                           format: int32
                         pageItemsMax:
                           type: integer
-                          description: Items of one list page.
+                          description: Maximum number of items in a page.
                           minimum: 100
                           maximum: 100000
                           format: int32
                         rangeDeleteKeysMax:
                           type: integer
-                          description: Keys that one range delete may delete.
+                          description: Maximum number of keys in a range delete.
                           minimum: 1
                           maximum: 1000000
                           format: int32
                         connectionsMax:
                           type: integer
-                          description: Open HTTP connections of one node.
+                          description: Maximum number of HTTP connections of a node.
                           minimum: 64
                           maximum: 1000000
                           format: int32
                         requestsInFlightMax:
                           type: integer
-                          description: Requests that one node works on at a time.
+                          description: Maximum number of requests in flight on a node.
                           minimum: 64
                           maximum: 1000000
                           format: int32
                         leasesMax:
                           type: integer
-                          description: Leases of the whole store; each write with a ttl has one.
+                          description: Maximum number of leases. Each write with a ttl has one.
                           minimum: 1
                           maximum: 1000000
                           format: int32
@@ -1356,7 +1356,7 @@ spec:
                             maxLength: 4096
                 podTemplate:
                   type: object
-                  description: Laid over the pods that the operator makes. A change rolls the pods.
+                  description: Additions to the pods that the operator creates. A change rolls the pods.
                   properties:
                     labels:
                       type: object
@@ -1505,7 +1505,7 @@ spec:
                           - name
                     volumeMounts:
                       type: array
-                      description: Where the node's container has them.
+                      description: Where the node's container mounts them.
                       maxItems: 32
                       x-kubernetes-list-type: atomic
                       items:
@@ -1579,7 +1579,7 @@ spec:
                     pause: false
                 paused:
                   type: boolean
-                  description: The operator looks and writes status, and changes nothing.
+                  description: The operator updates the status but changes nothing else.
                   default: false
               default:
                 replicas: 3
@@ -1653,7 +1653,7 @@ spec:
               properties:
                 observedGeneration:
                   type: integer
-                  description: "Generation of the spec that status speaks of. -1: none yet."
+                  description: "Generation of the spec that this status describes. -1: none yet."
                   minimum: -1
                   format: int64
                 operatorClass:
@@ -1691,11 +1691,11 @@ spec:
                         maxLength: 1024
                       message:
                         type: string
-                        description: Why, for people, with numbers.
+                        description: Human-readable details.
                         maxLength: 32768
                       observedGeneration:
                         type: integer
-                        description: Generation of the spec that was judged.
+                        description: Generation of the spec that it describes.
                         minimum: 0
                         format: int64
                       lastTransitionTime:
@@ -1812,14 +1812,14 @@ spec:
                         minimum: 0
                         format: int64
                       role:
-                        description: Its part in consensus.
+                        description: Its role in Raft.
                         type: string
                         enum:
                           - leader
                           - voter
                           - learner
                       health:
-                        description: How it fares.
+                        description: Its health.
                         type: string
                         enum:
                           - healthy

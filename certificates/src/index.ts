@@ -1,4 +1,4 @@
-/** The door of what makes certificates. */
+/** Exports of what makes certificates. */
 export {
   type CertificatePair,
   createAuthority,

@@ -1,4 +1,4 @@
-/** The door of @kvcluster/client: what other packages may use is exported here by name. */
+/** Exports of @kvcluster/client: what other packages may use is exported here by name. */
 export type { BarrierOptions } from "./barrier.ts";
 export { KVStoreClient } from "./client.ts";
 export { type AccessQuestion, ClusterAdmin, type MemberRef } from "./cluster-admin.ts";

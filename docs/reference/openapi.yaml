@@ -958,7 +958,7 @@ paths:
   /v1/cluster/members/{id}:
     delete:
       operationId: deleteV1ClusterMembersId
-      summary: Remove a member for good
+      summary: Remove a member permanently
       description: Needs the verb `admin`.
       parameters:
         - name: id

@@ -1,4 +1,4 @@
-/** The door of the local cluster: the balancer and the launcher behind `make run`. */
+/** Exports of the local cluster: the balancer and the launcher behind `make run`. */
 
 export {
   type CertificatePair,

@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/monitoring/operator.yaml
-# chart 1f0f6690563f072a84a65a0e90eda327
+# chart ff5b61596fb60c1482daa43ac8f070af
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule

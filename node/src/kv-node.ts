@@ -201,7 +201,7 @@ export class KvNode implements NodeService {
     return this.#running?.guard.space() ?? null;
   }
 
-  /** Ends everything in order; what waits is told. The state is durable afterwards. */
+  /** Shuts down in order and rejects pending requests. The state is durable afterwards. */
   async close(): Promise<void> {
     this.#isClosed = true;
     await this.#end();

@@ -1,3 +1,3 @@
-// The door of @kvcluster/operator: what other packages may use is exported here by name.
+// Exports of @kvcluster/operator: what other packages may use is exported here by name.
 
 export const packageName: string = "@kvcluster/operator";

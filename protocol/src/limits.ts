@@ -23,7 +23,7 @@ export const defaultLimits = {
   leasesMax: 100_000,
   /** Bytes of request line and headers. Holds a fully percent-encoded key and a token. */
   headerBytesMax: 32_768,
-  /** Deadline of a request that names none, and the longest that one may name. */
+  /** Default and maximum request deadline. */
   requestDeadlineDefaultMs: 5000,
   requestDeadlineMaxMs: 60_000,
 } as const;

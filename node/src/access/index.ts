@@ -1,4 +1,4 @@
-// The door of access control: what the API and the composition root may use.
+// Exports of access control: what the API and the composition root may use.
 
 export { type Auth, type AuthStats, openAuth, tokenCharsMax } from "./auth.ts";
 export { readSecretFile } from "./auth-files.ts";

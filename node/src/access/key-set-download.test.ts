@@ -42,7 +42,11 @@ async function open(t: TestContext, answer: Answer) {
   const auth = await openAuth({ config, log: makeRecordingLog(), nowMs: () => clockMs });
   t.after(() => auth.close());
   const accepts = (kid: KeyId): boolean => {
-    const token = signToken(pairs[kid].signer, { ...goodClaims(), exp: clockMs / 1000 + 60 }, { kid });
+    const token = signToken(
+      pairs[kid].signer,
+      { ...goodClaims(), exp: clockMs / 1000 + 60 },
+      { kid },
+    );
     try {
       return auth.authorizer.authenticate(`Bearer ${token}`).type === "identity";
     } catch (error) {

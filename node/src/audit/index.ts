@@ -1,4 +1,4 @@
-/** The door of the audit log. */
+/** Exports of the audit log. */
 import { prefixEnd } from "@kvcluster/protocol";
 import type { AuditConfig } from "../config/index.ts";
 import { AuditFile, AuditFileError, type AuditFileSetup } from "./audit-file.ts";

@@ -1,4 +1,4 @@
-// The door of the codec layer: bounds-checked reading and writing of our binary formats.
+// Exports of the codec layer: bounds-checked reading and writing of our binary formats.
 
 export { ByteReader, DecodeError, NewerVersionError } from "./byte-reader.ts";
 export { ByteWriter } from "./byte-writer.ts";

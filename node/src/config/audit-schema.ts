@@ -4,15 +4,15 @@ import { bytes, gibibyte, mebibyte, number, oneOf, section, text } from "./field
 
 export const auditSchema = section({
   file: text(
-    "File of the audit log, one for each node. `-`: standard output. Empty: there is none.",
+    "File of the audit log, one for each node. `-`: standard output. Empty: no audit log.",
     { default: "" },
   ),
-  fileBytesMax: bytes("Size from which on another file is begun.", {
+  fileBytesMax: bytes("Size at which the file is rotated.", {
     min: mebibyte,
     max: 64 * gibibyte,
     default: 100 * mebibyte,
   }),
-  filesMax: number("Files that are kept, with the one that is written.", {
+  filesMax: number("Maximum number of files, including the current one.", {
     min: 2,
     max: 10_000,
     default: 10,

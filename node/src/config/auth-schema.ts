@@ -55,20 +55,21 @@ export const authSchema = section({
     reloads: true,
   }),
   policiesFile: text(
-    "Policies that map claims to grants, YAML or JSON. Empty: none, tokens grant themselves.",
+    "Policies that map claims to grants, YAML or JSON. Empty: only the grants in trusted " +
+      "tokens apply.",
     { default: "", reloads: true },
   ),
-  clockSkewMs: milliseconds("Allowed difference of clocks for `exp`, `nbf` and `iat`.", {
+  clockSkewMs: milliseconds("Allowed clock skew for `exp`, `nbf` and `iat`.", {
     min: 0,
     max: 600_000,
     default: 30_000,
   }),
-  tokenLifetimeMaxMs: milliseconds("A token that lives longer is refused. 0: no limit.", {
+  tokenLifetimeMaxMs: milliseconds("Maximum lifetime of a token. 0: no limit.", {
     min: 0,
     max: 31_622_400_000,
     default: 0,
   }),
-  tokenCacheMax: number("Verified tokens remembered by their digest until they expire.", {
+  tokenCacheMax: number("Maximum number of verified tokens in the cache.", {
     min: 0,
     max: 1_000_000,
     default: 10_000,

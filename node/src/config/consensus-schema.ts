@@ -13,62 +13,62 @@ import {
 
 /** Consensus: times and flow control. */
 export const raftSchema = section({
-  tickMs: milliseconds("The clock of the consensus core; other times are rounded up to it.", {
+  tickMs: milliseconds("Resolution of Raft's clock. Other times are rounded up to it.", {
     min: 1,
     max: 1000,
     default: 50,
   }),
   electionTimeoutMs: milliseconds(
-    "A follower campaigns after so long, up to twice as long, without a leader. At least ten " +
-      "round trips between the nodes.",
+    "Time without a leader before a follower starts an election, randomized up to twice " +
+      "as long. Allow at least ten round trips between the nodes.",
     { min: 50, max: 60_000, default: 700 },
   ),
-  heartbeatIntervalMs: milliseconds("A leader shows itself so often.", {
+  heartbeatIntervalMs: milliseconds("How often the leader sends heartbeats.", {
     min: 1,
     max: 10_000,
     default: 100,
   }),
-  appendBytesMax: bytes("Entries in one message to a follower.", {
+  appendBytesMax: bytes("Maximum size of the entries in a message to a follower.", {
     min: 4096,
     max: 64 * mebibyte,
     default: mebibyte,
   }),
   appendsAheadMax: number(
-    "Messages with entries to one follower ahead of its answer, before entries gather.",
+    "Number of unanswered messages to a follower at which the leader starts to batch entries.",
     { min: 1, max: 65_536, default: 2, unit: "count" },
   ),
-  inflightMessagesMax: number("Unacknowledged messages to one follower.", {
+  inflightMessagesMax: number("Maximum number of unacknowledged messages to a follower.", {
     min: 1,
     max: 65_536,
     default: 256,
     unit: "count",
   }),
-  inflightBytesMax: bytes("Unacknowledged entries to one follower.", {
+  inflightBytesMax: bytes("Maximum size of unacknowledged entries to a follower.", {
     min: 4096,
     max: gibibyte,
     default: 16 * mebibyte,
   }),
-  uncommittedBytesMax: bytes("Uncommitted writes at the leader; above it, OVERLOADED.", {
+  uncommittedBytesMax: bytes("Maximum size of uncommitted writes. More get OVERLOADED.", {
     min: 4096,
     max: gibibyte,
     default: 64 * mebibyte,
   }),
-  cacheBytesMax: bytes("Recent entries kept in memory for followers.", {
+  cacheBytesMax: bytes("Size of the cache of recent entries for followers.", {
     min: 4096,
     max: gibibyte,
     default: 16 * mebibyte,
   }),
-  promotionGapMax: number("A learner this close behind may become a voter.", {
+  promotionGapMax: number("Maximum lag of a learner that may become a voter.", {
     min: 0,
     max: 1_000_000,
     default: 100,
     unit: "entries",
   }),
   promotionMs: milliseconds(
-    "A learner that stays that close for so long is promoted. 0: only when asked for.",
+    "How long a learner must stay caught up to be promoted. 0: only on request.",
     { min: 0, max: 3_600_000, default: 1000 },
   ),
-  pendingReadsMax: number("Reads that wait for a new leader's first commit.", {
+  pendingReadsMax: number("Maximum number of reads waiting for a new leader's first commit.", {
     min: 1,
     max: 1_000_000,
     default: 10_000,
@@ -78,56 +78,56 @@ export const raftSchema = section({
 
 /** The driver: queues and self-checks. */
 export const replicaSchema = section({
-  inboxItemsMax: number("Messages of peers that wait for the loop; above it, dropped.", {
+  inboxItemsMax: number("Maximum number of queued messages from peers. More are dropped.", {
     min: 16,
     max: 1_000_000,
     default: 16_384,
     unit: "count",
   }),
-  inboxBytesMax: bytes("Bytes of messages of peers that wait for the loop.", {
+  inboxBytesMax: bytes("Maximum size of the queued messages from peers.", {
     min: 65_536,
     max: gibibyte,
     default: 64 * mebibyte,
   }),
-  proposalsMax: number("Writes taken by this node and not yet settled; above it, OVERLOADED.", {
+  proposalsMax: number("Maximum number of pending writes on this node. More get OVERLOADED.", {
     min: 1,
     max: 1_000_000,
     default: 16_384,
     unit: "count",
   }),
-  proposalBytesMax: bytes("Bytes of writes taken by this node and not yet settled.", {
+  proposalBytesMax: bytes("Maximum size of the pending writes on this node.", {
     min: 65_536,
     max: gibibyte,
     default: 64 * mebibyte,
   }),
-  readsMax: number("Read barriers that wait on this node; above it, OVERLOADED.", {
+  readsMax: number("Maximum number of pending linearizable reads. More get OVERLOADED.", {
     min: 1,
     max: 1_000_000,
     default: 16_384,
     unit: "count",
   }),
-  adminRequestsMax: number("Membership changes and transfers under way.", {
+  adminRequestsMax: number("Maximum number of pending membership and leader changes.", {
     min: 1,
     max: 1024,
     default: 16,
     unit: "count",
   }),
-  healthCheckMs: milliseconds("The node proves so often that it serves linearizable reads.", {
+  healthCheckMs: milliseconds("How often the node checks that it can serve linearizable reads.", {
     min: 10,
     max: 60_000,
     default: 500,
   }),
-  healthTimeoutMs: milliseconds("It is not ready when it could not for so long.", {
+  healthTimeoutMs: milliseconds("How long that check may fail before the node isn't ready.", {
     min: 10,
     max: 600_000,
     default: 2000,
   }),
-  hashCheckMs: milliseconds("Replicas compare their state hashes so often. 0: never.", {
+  hashCheckMs: milliseconds("How often replicas compare their state hashes. 0: never.", {
     min: 0,
     max: 86_400_000,
     default: 60_000,
   }),
-  diskStallMs: milliseconds("A leader whose oldest write waits for so long hands over.", {
+  diskStallMs: milliseconds("How long the leader's disk may stall before it hands over.", {
     min: 100,
     max: 600_000,
     default: 5000,
@@ -148,23 +148,23 @@ export const logSchema = section({
     { min: 1, max: 100_000_000, default: 100_000, unit: "entries" },
   ),
   bytesMax: bytes(
-    "Maximum size of the log's files. Beyond it, the oldest applied entries go, also those " +
-      "that a slow follower needs. 0: a tenth of the volume, at most 4 GiB.",
+    "Maximum size of the log's files. Beyond it, the oldest applied entries are deleted, " +
+      "even those that a slow follower needs. 0: a tenth of the volume, at most 4 GiB.",
     { min: 0, max: 1024 * gibibyte, default: 0 },
   ),
-  trimEntries: number("The log is trimmed when at least so many entries can go.", {
+  trimEntries: number("Minimum number of entries to delete when the log is trimmed.", {
     min: 1,
     max: 10_000_000,
     default: 5000,
     unit: "entries",
   }),
-  snapshotsSentMax: number("Snapshots streamed to followers at the same time.", {
+  snapshotsSentMax: number("Maximum number of concurrent snapshots to followers.", {
     min: 1,
     max: 64,
     default: 1,
     unit: "count",
   }),
-  segmentBytes: bytes("A file of the log is closed at this size and the next one begun.", {
+  segmentBytes: bytes("Size at which the log starts a new file.", {
     min: 65_536,
     max: gibibyte,
     default: 16 * mebibyte,
@@ -199,18 +199,18 @@ export const peersSchema = section({
       "rotated: the new and the old one, each on its line.",
   ),
   tls: peerTlsSchema,
-  queueMessagesMax: number("Messages that wait to be sent to one peer; above it, dropped.", {
+  queueMessagesMax: number("Maximum number of messages queued for a peer. More are dropped.", {
     min: 16,
     max: 1_000_000,
     default: 4096,
     unit: "count",
   }),
-  queueBytesMax: bytes("Bytes that wait to be sent to one peer; above it, dropped.", {
+  queueBytesMax: bytes("Maximum size of the messages queued for a peer. More are dropped.", {
     min: 65_536,
     max: gibibyte,
     default: 64 * mebibyte,
   }),
-  connectTimeoutMs: milliseconds("A connection must be made and proved by then.", {
+  connectTimeoutMs: milliseconds("Time limit for connecting and authenticating.", {
     min: 10,
     max: 60_000,
     default: 2000,
@@ -230,10 +230,13 @@ export const peersSchema = section({
     max: 600_000,
     default: 2000,
   }),
-  connectionsMax: number("Inbound connections of peers. Those that proved nothing give way.", {
-    min: 32,
-    max: 10_000,
-    default: 128,
-    unit: "count",
-  }),
+  connectionsMax: number(
+    "Maximum number of inbound connections. Unauthenticated ones are closed first.",
+    {
+      min: 32,
+      max: 10_000,
+      default: 128,
+      unit: "count",
+    },
+  ),
 });

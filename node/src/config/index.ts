@@ -1,4 +1,4 @@
-/** The door of the configuration: one typed schema, loaded from file, environment and flags. */
+/** Exports of the configuration: one typed schema, loaded from file, environment and flags. */
 export { algorithms } from "./auth-schema.ts";
 export { ConfigError, effectiveConfig, loadConfig } from "./load.ts";
 export { renderConfigReference } from "./reference.ts";

@@ -35,7 +35,7 @@ const listenSchema = section({
     default: "127.0.0.1:8000",
     pattern: hostPort,
   }),
-  etcd: text("Address for clients of etcd, `host:port`. Empty: the node serves none of them.", {
+  etcd: text("Address for clients of etcd, `host:port`. Empty: the etcd API is off.", {
     default: "",
     pattern: `^$|${hostPort}`,
   }),
@@ -86,105 +86,106 @@ const advertiseSchema = section({
 });
 
 const timeoutsSchema = section({
-  requestDefaultMs: milliseconds("Deadline of a request that names none.", {
+  requestDefaultMs: milliseconds("Default request deadline.", {
     min: 1,
     max: 3_600_000,
     default: defaultLimits.requestDeadlineDefaultMs,
   }),
-  requestMaxMs: milliseconds(
-    "Longest deadline of a request. If it names a longer one, this one applies.",
-    {
-      min: 1,
-      max: 3_600_000,
-      default: defaultLimits.requestDeadlineMaxMs,
-    },
-  ),
-  headersMs: milliseconds("A client must have sent its headers by then.", {
+  requestMaxMs: milliseconds("Maximum request deadline. Longer ones are shortened to it.", {
+    min: 1,
+    max: 3_600_000,
+    default: defaultLimits.requestDeadlineMaxMs,
+  }),
+  headersMs: milliseconds("Time limit for receiving a request's headers.", {
     min: 100,
     max: 600_000,
     default: 10_000,
   }),
-  bodyMs: milliseconds("A client must have sent headers and body by then.", {
+  bodyMs: milliseconds("Time limit for receiving a whole request.", {
     min: 100,
     max: 3_600_000,
     default: 30_000,
   }),
-  keepAliveMs: milliseconds("An idle HTTP connection is closed after so long.", {
+  keepAliveMs: milliseconds("How long an idle HTTP connection is kept open.", {
     min: 0,
     max: 3_600_000,
     default: 72_000,
   }),
-  shutdownGraceMs: milliseconds(
-    "At SIGTERM, requests in flight may take so long before connections are cut.",
-    { min: 0, max: 3_600_000, default: 10_000 },
-  ),
+  shutdownGraceMs: milliseconds("Time that requests in flight have to finish after SIGTERM.", {
+    min: 0,
+    max: 3_600_000,
+    default: 10_000,
+  }),
 });
 
 const limitsSchema = section({
-  keyBytesMax: bytes("Longest key.", {
+  keyBytesMax: bytes("Maximum size of a key.", {
     min: 1,
     max: 65_535,
     default: defaultLimits.keyBytesMax,
   }),
-  valueBytesMax: bytes("Longest value.", {
+  valueBytesMax: bytes("Maximum size of a value.", {
     min: 1,
     max: 64 * mebibyte,
     default: defaultLimits.valueBytesMax,
   }),
-  batchOperationsMax: number("Puts and deletes in one batch.", {
+  batchOperationsMax: number("Maximum number of operations in a batch.", {
     min: 1,
     max: 10_000,
     default: defaultLimits.batchOperationsMax,
     unit: "count",
   }),
-  bodyBytesMax: bytes("Longest JSON body. A batch's values are base64 in it.", {
+  bodyBytesMax: bytes("Maximum size of a JSON body, with its values in base64.", {
     min: 1024,
     max: 256 * mebibyte,
     default: defaultLimits.bodyBytesMax,
   }),
-  pageItemsMax: number("Items of one list page, also if the request names a larger `limit`.", {
+  pageItemsMax: number("Maximum number of items in a page, whatever its `limit` is.", {
     min: 1,
     max: 100_000,
     default: defaultLimits.pageItemsMax,
     unit: "count",
   }),
-  pageItemsDefault: number("Items of one list page when the request names no `limit`.", {
+  pageItemsDefault: number("Default number of items in a page.", {
     min: 1,
     max: 100_000,
     default: defaultLimits.pageItemsDefault,
     unit: "count",
   }),
-  pageBytesMax: bytes("Keys and values of one list page; at least one item is given.", {
+  pageBytesMax: bytes("Maximum size of a page. Its first item may exceed it.", {
     min: 1024,
     max: 256 * mebibyte,
     default: defaultLimits.pageBytesMax,
   }),
-  countMax: number("Keys that `count=true` counts beyond the page.", {
+  countMax: number("Maximum number of keys that `count=true` counts beyond the page.", {
     min: 0,
     max: 1_000_000_000,
     default: defaultLimits.countMax,
     unit: "keys",
   }),
-  rangeDeleteKeysMax: number("Keys that one range delete may delete, if they fit in 16 MiB.", {
+  rangeDeleteKeysMax: number("Maximum number of keys in a range delete, if they fit in 16 MiB.", {
     min: 1,
     max: 1_000_000,
     default: defaultLimits.rangeDeleteKeysMax,
     unit: "keys",
   }),
-  headerBytesMax: bytes("Request line and headers. Holds a percent-encoded key and a token.", {
-    min: 4096,
-    max: mebibyte,
-    default: defaultLimits.headerBytesMax,
-  }),
-  connectionsMax: number("Open HTTP connections; further ones are closed at once.", {
+  headerBytesMax: bytes(
+    "Maximum size of the request line and headers, including the encoded key and the token.",
+    {
+      min: 4096,
+      max: mebibyte,
+      default: defaultLimits.headerBytesMax,
+    },
+  ),
+  connectionsMax: number("Maximum number of HTTP connections. Further ones are closed.", {
     min: 1,
     max: 1_000_000,
     default: 10_000,
     unit: "count",
   }),
   requestsInFlightMax: number(
-    "Requests in flight, of every API; further ones answer OVERLOADED. One client can have " +
-      "four fifths of them.",
+    "Maximum number of requests in flight, over all APIs. Further ones get OVERLOADED. " +
+      "One client can have four fifths of them.",
     { min: 1, max: 1_000_000, default: 20_000, unit: "count" },
   ),
   uploadBytesMax: bytes(
@@ -193,31 +194,31 @@ const limitsSchema = section({
     { min: mebibyte, max: 64 * gibibyte, default: 128 * mebibyte },
   ),
   answerBytesMax: bytes(
-    "Answers above 64 KiB that clients have not read yet; further ones are OVERLOADED.",
+    "Maximum memory for unread responses above 64 KiB. Beyond it, requests get OVERLOADED.",
     { min: mebibyte, max: 64 * gibibyte, default: 256 * mebibyte },
   ),
-  snapshotStreamsMax: number("Backups streamed at the same time.", {
+  snapshotStreamsMax: number("Maximum number of concurrent backups.", {
     min: 1,
     max: 64,
     default: 2,
     unit: "count",
   }),
-  watchesMax: number("Watches open at the same time.", {
+  watchesMax: number("Maximum number of open watches.", {
     min: 1,
     max: 100_000,
     default: 4096,
     unit: "count",
   }),
   leasesMax: number(
-    "Leases of the whole cluster; each write with `ttl` has one. The leader needs about " +
-      "200 bytes of memory for each.",
+    "Maximum number of leases in the cluster. Each write with `ttl` has one. The leader " +
+      "needs about 200 bytes of memory for each.",
     { min: 1, max: 1_000_000, default: defaultLimits.leasesMax, unit: "count" },
   ),
 });
 
 const compactionSchema = section({
   revisionsKept: number(
-    "History kept by automatic compaction. 0: history is kept until it is asked for.",
+    "Number of revisions that automatic compaction keeps. 0: no automatic compaction.",
     { min: 0, max: 1_000_000_000, default: 100_000, unit: "revisions" },
   ),
   historyBytesMax: bytes(
@@ -225,15 +226,14 @@ const compactionSchema = section({
       "`revisionsKept` says. 0: a tenth of the volume.",
     { min: 0, max: 64 * 1024 * gibibyte, default: 0 },
   ),
-  intervalMs: milliseconds("The leader compacts so often, when there is enough to forget.", {
+  intervalMs: milliseconds("How often the leader checks whether to compact.", {
     min: 1000,
     max: 86_400_000,
     default: 60_000,
   }),
   olderKeysKeptMs: milliseconds(
-    "After a rotation has encrypted all values with a new key, the history that still needs " +
-      "older keys is kept for so long. Then the leader compacts it, unless `revisionsKept` " +
-      "is 0.",
+    "How long history that needs an older encryption key is kept after a rotation. Then " +
+      "the leader compacts it, unless `revisionsKept` is 0.",
     { min: 0, max: 31_536_000_000, default: 3_600_000 },
   ),
 });
@@ -249,7 +249,7 @@ const storageSchema = section({
     max: gibibyte,
     default: 64 * mebibyte,
   }),
-  recordCacheBytes: bytes("Records written last, which those that overwrite them look up.", {
+  recordCacheBytes: bytes("Cache of recently written records, which speeds up overwrites.", {
     min: mebibyte / 16,
     max: gibibyte,
     default: 40 * mebibyte,
@@ -278,13 +278,15 @@ export const configSchema = Type.Object(
     name: text("Name of this node, unique in its cluster: a DNS label.", {
       pattern: memberNamePattern.source,
     }),
-    dataFolder: text("Folder of log, state and identity; made when it is absent."),
+    dataFolder: text(
+      "Folder for the log, the state and the node's identity. Created if it's missing.",
+    ),
     memoryBytes: bytes(
       "Memory that this node may use; defaults of queues and caches depend on it. 0: the " +
         "memory limit of its container or, without one, the machine's memory.",
       { min: 0, max: 1024 * gibibyte, default: 0 },
     ),
-    logLevel: oneOf("Least severe level that is logged.", {
+    logLevel: oneOf("Minimum log level.", {
       values: ["trace", "debug", "info", "warn", "error", "fatal"],
       default: "info",
     }),
@@ -292,7 +294,7 @@ export const configSchema = Type.Object(
     keyService: section({
       socket: text(
         "Unix socket of a Kubernetes KMS v2 plugin, which decrypts the keys of the key ring. " +
-          "Empty: the key ring has them as they are.",
+          "Empty: the keys aren't encrypted.",
         { default: "" },
       ),
     }),

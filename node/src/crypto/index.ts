@@ -1,4 +1,4 @@
-// The door of the crypto layer: everything other layers may use of it is exported here by name.
+// Exports of the crypto layer: everything other layers may use of it is exported here by name.
 
 export { CryptoError } from "./crypto-error.ts";
 export { Encryption, type EncryptionStats } from "./encryption.ts";

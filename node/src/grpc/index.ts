@@ -1,4 +1,4 @@
-/** The door of the etcd API. */
+/** Exports of the etcd API. */
 import { clusterMethods } from "./cluster.ts";
 import { GrpcServer, type GrpcServerSetup } from "./grpc-server.ts";
 import { leaseMethods } from "./leases.ts";

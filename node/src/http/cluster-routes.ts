@@ -190,7 +190,7 @@ export const clusterRoutes: readonly Route[] = [
     method: "DELETE",
     path: "/v1/cluster/members/{id}",
     body: "none",
-    doc: { summary: "Remove a member for good", answers: { 200: changeAnswerSchema } },
+    doc: { summary: "Remove a member permanently", answers: { 200: changeAnswerSchema } },
     answer: answerChange("remove"),
   }),
   adminRoute({

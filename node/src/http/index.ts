@@ -1,4 +1,4 @@
-/** The door of the HTTP API. */
+/** Exports of the HTTP API. */
 export { apiRoutes, createHttpServer } from "./create.ts";
 export type { ApiServer } from "./http-server.ts";
 export { renderOpenApi } from "./openapi.ts";

@@ -82,7 +82,7 @@ export const processMetrics: readonly PulledMetric[] = [
     ["phase"],
     boolean(
       "kvcluster_phase",
-      "1 for where this node is in its life, 0 for the others.",
+      "1 for the current phase of this node, 0 for the others.",
       ({ phase }) => stateSet("phase", phases, phase),
     ),
   ),
@@ -151,7 +151,7 @@ export const accessMetrics: readonly PulledMetric[] = [
     ["source"],
     boolean(
       "kvcluster_auth_files_stale",
-      "1 while the files hold something refused and an older content is in force. Act.",
+      "1 while a file is invalid and its previous content is in use. Act.",
       (snapshot) => bySource(snapshot, ({ stale }) => (stale ? 1 : 0)),
     ),
   ),
@@ -248,7 +248,7 @@ export const encryptionMetrics: readonly PulledMetric[] = [
   ),
   boolean(
     "kvcluster_keyring_stale",
-    "1 while the key ring file holds something refused and an older one is in force. Act.",
+    "1 while the key ring file is invalid and the previous one is in use. Act.",
     ({ encryption }) => (encryption === null ? [] : flag(encryption.reloadProblem !== null)),
   ),
 ];

@@ -123,7 +123,8 @@ const linkMetrics: readonly PulledMetric[] = [
   ),
   items(
     "kvcluster_peer_dropped_messages_total",
-    "Messages to a member dropped: its queue was full, it was away, one was too large.",
+    "Messages to a member dropped: its queue was full, it was unreachable, or they were " +
+      "too large.",
     pullPeers((peer) => peer.messagesDropped),
   ),
   items(

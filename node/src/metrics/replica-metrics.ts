@@ -19,7 +19,7 @@ const roles = ["leader", "follower", "candidate", "learner"] as const;
 
 type Read = (replica: ReplicaStatus) => number;
 
-/** A figure of the replica; absent while there is none. */
+/** A replica metric. Omitted until it has a value. */
 const pull =
   (read: Read): PulledMetric["read"] =>
   ({ replica }) =>
@@ -165,7 +165,7 @@ const storeMetrics: readonly PulledMetric[] = [
   ),
   items(
     "kvcluster_compact_revision",
-    "History before this revision is forgotten.",
+    "History before this revision is compacted.",
     pull(({ state }) => state.compactRevision),
   ),
   items(
@@ -180,7 +180,7 @@ const storeMetrics: readonly PulledMetric[] = [
   ),
   items(
     "kvcluster_snapshots_installed_total",
-    "Snapshots that this node has put in the place of its state.",
+    "Snapshots that this node has installed.",
     pull(({ counters }) => counters.snapshotsInstalled),
   ),
 ];

@@ -9,7 +9,7 @@ export const watchMetrics: readonly PulledMetric[] = [
   ),
   items(
     "kvcluster_watch_changes_total",
-    "Changes told to watches. One counts for each watch that it is told to.",
+    "Events sent to watches, counted once for each watch.",
     ({ watches }) => single(watches.changesTold),
   ),
 ];

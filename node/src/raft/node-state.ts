@@ -83,7 +83,7 @@ export interface NodeState {
   /** Steps since start. */
   steps: number;
   electionElapsedTicks: number;
-  /** Drawn anew at each change of role or term, in [T, 2T) of the election timeout T. */
+  /** Picked at random when the role or term changes, in [T, 2T) of the election timeout T. */
   electionDeadlineTicks: number;
   /** Answers of the campaign under way. */
   votes: Map<NodeId, boolean>;

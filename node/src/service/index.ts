@@ -1,4 +1,4 @@
-/** The door of the service: typed calls for every API, and the ports that it needs. */
+/** Exports of the service: typed calls for every API, and the ports that it needs. */
 export { ApiError } from "./api-error.ts";
 export type { Actor, Audit, AuditEntry, AuditStats, Peer } from "./audit.ts";
 export type {

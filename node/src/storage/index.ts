@@ -1,4 +1,4 @@
-// The door of the storage layer: everything other layers may use of it is exported here by name.
+// Exports of the storage layer: everything other layers may use of it is exported here by name.
 
 export { type BackupSummary, scanBackup } from "./backup-scan.ts";
 export { DataFolder, KEY_USE_FILE, openDataFolder } from "./data-folder.ts";

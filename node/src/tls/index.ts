@@ -1,4 +1,4 @@
-/** The door of what all ports with TLS share. */
+/** Exports of what all ports with TLS share. */
 
 export { type CertificateSource, certificateOf, contextOf } from "./client-certificate.ts";
 export { type PeerName, readPeerName, showPeerName } from "./peer-name.ts";

@@ -1,4 +1,4 @@
-// The door of the transport layer: everything other layers may use of it is exported here by name.
+// Exports of the transport layer: everything other layers may use of it is exported here by name.
 
 export { SECRET_BYTES_MIN } from "./handshake.ts";
 export {

@@ -1,4 +1,4 @@
-/** `/livez`, `/readyz`, `/startupz`, `/metrics` on one port. Needs no token, tells no secret. */
+/** `/livez`, `/readyz`, `/startupz`, `/metrics` on one port. Unauthenticated, with no secrets. */
 import { createServer, type Server, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 

@@ -1,4 +1,4 @@
-/** The door of the process's loops: queue, controller, metrics, health, settings. */
+/** Exports of the process's loops: queue, controller, metrics, health, settings. */
 export { Controller, type Log } from "./controller.ts";
 export { HealthServer, type HealthSources } from "./health-server.ts";
 export { metricTable, type OperatorMetricDoc } from "./metric-table.ts";

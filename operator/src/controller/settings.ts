@@ -100,7 +100,7 @@ export const settingsTable: Table = {
     env: "WATCH_NAMESPACES",
     flag: "watch-namespaces",
     default: "",
-    meaning: "Namespaces whose KVClusters are looked after, separated by commas. Empty: all.",
+    meaning: "Namespaces to watch, separated by commas. Empty: all.",
     read: readNamespaces,
   },
   operatorClass: {
@@ -155,7 +155,7 @@ export const settingsTable: Table = {
     env: "LEADER_ELECTION",
     flag: "leader-election",
     default: "true",
-    meaning: "Act only while holding the Lease. `false` is for one process at a desk.",
+    meaning: "Act only while holding the Lease. `false` is for local development.",
     read: readFlag,
   },
   leaseName: {
@@ -176,14 +176,14 @@ export const settingsTable: Table = {
     env: "WORKERS",
     flag: "workers",
     default: "4",
-    meaning: "KVClusters that are worked on at the same time.",
+    meaning: "Number of KVClusters that are reconciled concurrently.",
     read: whole(1, 64),
   },
   resyncSeconds: {
     env: "RESYNC_SECONDS",
     flag: "resync-seconds",
     default: "10",
-    meaning: "Each KVCluster is looked at so often, for its nodes announce no change.",
+    meaning: "How often the operator checks the nodes of each KVCluster.",
     read: whole(1, 3_600),
   },
   stopSeconds: {
@@ -191,15 +191,15 @@ export const settingsTable: Table = {
     flag: "stop-seconds",
     default: "8",
     meaning:
-      "At SIGTERM, passes under way may take so long to end, at most 9: the Lease is certainly " +
-      "ours for 10 s after its last renewal.",
+      "Time that running passes have to finish after SIGTERM. At most 9, because the Lease " +
+      "is only certain for 10 s after its last renewal.",
     read: whole(0, 9),
   },
   logLevel: {
     env: "LOG_LEVEL",
     flag: "log-level",
     default: "info",
-    meaning: `Lines of this weight and above are logged: ${logLevels.join(", ")}.`,
+    meaning: `Minimum log level: ${logLevels.join(", ")}.`,
     read: readLevel,
   },
 };

@@ -1,4 +1,4 @@
-/** The door of everything that speaks to the API server. */
+/** Exports of everything that speaks to the API server. */
 export { Caches } from "./caches.ts";
 export { type KubeClock, systemClock } from "./clock.ts";
 export { type ConnectionOptions, KubeConnection } from "./connection.ts";

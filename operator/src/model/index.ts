@@ -1,4 +1,4 @@
-/** The door of the pure model: the resource, what was observed, what may be done. */
+/** Exports of the pure model: the resource, what was observed, what may be done. */
 export { kvClusterCrd, resourceNames } from "./api/crd.ts";
 export { type Decoded, decodeKVCluster } from "./api/decode.ts";
 export { fillDefaults } from "./api/defaults.ts";

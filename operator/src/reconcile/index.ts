@@ -1,4 +1,4 @@
-/** The door of the reconciler: one pass from observation to status, and its ports. */
+/** Exports of the reconciler: one pass from observation to status, and its ports. */
 
 export { codeOf, type Failure } from "./failure.ts";
 export type {

@@ -1,4 +1,4 @@
-/** The door of the replicated state on disk. */
+/** Exports of the replicated state on disk. */
 export type { Engine, EngineBatch, EngineIterator, EngineRange, EngineRow } from "./engine.ts";
 export { foundCluster } from "./found-cluster.ts";
 export { ERA_DEFAULTS, type EraLimits } from "./history-eras.ts";

@@ -65,7 +65,7 @@ const issuer = Type.Object(
       unique: "value",
     }),
     consoleClientId: Type.Optional(
-      text("What the issuer knows the web console by, so that people can sign in there.", {
+      text("Client ID of the web console at the issuer, so that people can sign in there.", {
         max: 512,
       }),
     ),
@@ -86,7 +86,7 @@ const issuer = Type.Object(
     ),
   },
   {
-    description: "An issuer whose tokens are believed. What they may do is said by policies only.",
+    description: "An issuer whose tokens are trusted. Only policies grant them permissions.",
     ...checked([
       {
         rule: "[has(self.publicKey), has(self.jwks), has(self.jwksUrl)].exists_one(one, one)",
@@ -182,7 +182,7 @@ const clientLimits = Type.Object(
   },
   {
     description:
-      "How much of each node each of them may use; beyond it, requests are refused with status " +
+      "Limits for each client on each node. Beyond them, requests are refused with status " +
       "429. Where several policies match, the highest limit counts. Left out: no limit.",
   },
 );
@@ -220,7 +220,7 @@ const policy = Type.Object(
 export const authSchema = Type.Object(
   {
     serviceAccountTokens: flag(
-      "Believe projected service-account tokens of this Kubernetes cluster.",
+      "Trust projected service-account tokens of this Kubernetes cluster.",
       true,
     ),
     audiences: list(audience, {
@@ -237,7 +237,7 @@ export const authSchema = Type.Object(
       unique: "name",
     }),
     policies: list(policy, {
-      description: "Who may do what. Without any only administrators' tokens work.",
+      description: "Who may do what. Without policies, only administrators' tokens work.",
       max: 64,
       default: [],
       unique: "name",
@@ -252,7 +252,7 @@ export const authSchema = Type.Object(
   },
   {
     description:
-      "Whose tokens are believed and what they may do. Administrators' tokens (the generated " +
+      "Whose tokens are trusted and what they may do. Administrators' tokens (the generated " +
       "Secret `NAME-auth`) always work. Changes of policies reach the nodes without a " +
       "restart; any other change rolls the pods.",
     ...checked([

@@ -80,7 +80,7 @@ export const podTemplateSchema = Type.Object(
     }),
     volumeMounts: Type.Optional(
       list(namedPiece("A `VolumeMount`."), {
-        description: "Where the node's container has them.",
+        description: "Where the node's container mounts them.",
         max: 32,
       }),
     ),
@@ -93,5 +93,5 @@ export const podTemplateSchema = Type.Object(
       max: 16,
     }),
   },
-  { description: "Laid over the pods that the operator makes. A change rolls the pods." },
+  { description: "Additions to the pods that the operator creates. A change rolls the pods." },
 );

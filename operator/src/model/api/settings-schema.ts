@@ -19,23 +19,26 @@ export const settingsSchema = Type.Object(
     limits: Type.Optional(
       Type.Object(
         {
-          keyBytesMax: setting("Longest key.", { min: 16, max: keyBytesMaxMax }),
-          valueBytesMax: setting("Longest value.", { min: 1024, max: 8 * mebibyte }),
-          batchOperationsMax: setting("Puts and deletes in one batch.", { min: 1, max: 10_000 }),
-          pageItemsMax: setting("Items of one list page.", { min: 100, max: 100_000 }),
-          rangeDeleteKeysMax: setting("Keys that one range delete may delete.", {
+          keyBytesMax: setting("Maximum size of a key.", { min: 16, max: keyBytesMaxMax }),
+          valueBytesMax: setting("Maximum size of a value.", { min: 1024, max: 8 * mebibyte }),
+          batchOperationsMax: setting("Maximum number of operations in a batch.", {
+            min: 1,
+            max: 10_000,
+          }),
+          pageItemsMax: setting("Maximum number of items in a page.", { min: 100, max: 100_000 }),
+          rangeDeleteKeysMax: setting("Maximum number of keys in a range delete.", {
             min: 1,
             max: 1_000_000,
           }),
-          connectionsMax: setting("Open HTTP connections of one node.", {
+          connectionsMax: setting("Maximum number of HTTP connections of a node.", {
             min: 64,
             max: 1_000_000,
           }),
-          requestsInFlightMax: setting("Requests that one node works on at a time.", {
+          requestsInFlightMax: setting("Maximum number of requests in flight on a node.", {
             min: 64,
             max: 1_000_000,
           }),
-          leasesMax: setting("Leases of the whole store; each write with a ttl has one.", {
+          leasesMax: setting("Maximum number of leases. Each write with a ttl has one.", {
             min: 1,
             max: 1_000_000,
           }),

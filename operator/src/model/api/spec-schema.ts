@@ -58,9 +58,11 @@ const storage = Type.Object(
       },
       { description: "What becomes of data that is no longer served." },
     ),
-    labels: Type.Optional(labels("Labels of the volume claims. One that is taken out here stays.")),
+    labels: Type.Optional(
+      labels("Labels of the volume claims. Removing one here doesn't remove it there."),
+    ),
     annotations: Type.Optional(
-      annotations("Annotations of the volume claims. One that is taken out here stays."),
+      annotations("Annotations of the volume claims. Removing one here doesn't remove it there."),
     ),
   },
   {
@@ -110,7 +112,7 @@ const monitoring = Type.Object(
   {
     serviceMonitor: Type.Object(
       {
-        enabled: flag("Make it.", true),
+        enabled: flag("Whether the operator creates it.", true),
         interval: text("How often Prometheus scrapes.", {
           max: 16,
           default: "30s",
@@ -129,25 +131,25 @@ const monitoring = Type.Object(
     ),
     prometheusRule: Type.Object(
       {
-        enabled: flag("Make it.", true),
+        enabled: flag("Whether the operator creates it.", true),
         labels: labels("Labels that a Prometheus selects it by, such as `release`."),
       },
       { description: "A PrometheusRule with the alerts, once the API server knows that kind." },
     ),
     dashboard: Type.Object(
       {
-        enabled: flag("Make it.", false),
+        enabled: flag("Whether the operator creates it.", false),
         labels: labels('Labels of the ConfigMap, beside `grafana_dashboard: "1"`.'),
       },
       { description: "A ConfigMap with a dashboard, for the sidecar of Grafana." },
     ),
   },
-  { description: "What Prometheus and Grafana are told." },
+  { description: "Objects for Prometheus and Grafana." },
 );
 
 const networkPolicy = Type.Object(
   {
-    enabled: flag("Make it.", true),
+    enabled: flag("Whether the operator creates it.", true),
     clients: list(opaque("A `NetworkPolicyPeer`."), {
       description:
         "Who may reach the client port. Empty: every pod. The peer port is open to the " +
@@ -171,10 +173,10 @@ const networkPolicy = Type.Object(
 const raft = Type.Object(
   {
     electionTimeoutMs: whole(
-      "Without a leader for so long, up to twice as long, a follower campaigns. Milliseconds.",
+      "Minimum time without a leader before a follower starts an election. Milliseconds.",
       { min: 250, max: 60_000, default: 700 },
     ),
-    heartbeatIntervalMs: whole("A leader shows itself so often. Milliseconds.", {
+    heartbeatIntervalMs: whole("How often the leader sends heartbeats. Milliseconds.", {
       min: 50,
       max: 10_000,
       default: 100,
@@ -224,13 +226,13 @@ export const specSchema = Type.Object(
         { max: 253 },
       ),
     ),
-    replicas: whole("Nodes. Odd is advised. 0 stops the nodes and keeps their data.", {
+    replicas: whole("Number of nodes, preferably odd. 0 stops the nodes and keeps their data.", {
       min: 0,
       max: 9,
       default: 3,
     }),
     image: Type.Optional(
-      text("Image of the nodes. Left out: what the cluster was made with. A change rolls.", {
+      text("Image of the nodes. Left out: the current one. A change rolls the pods.", {
         max: 512,
         rules: [
           {
@@ -283,7 +285,7 @@ export const specSchema = Type.Object(
     networkPolicy,
     raft,
     repair,
-    logLevel: oneOf("Least severe level that the nodes log. A change rolls the pods.", {
+    logLevel: oneOf("Minimum log level of the nodes. A change rolls the pods.", {
       values: ["trace", "debug", "info", "warn", "error"],
       default: "info",
     }),
@@ -293,7 +295,7 @@ export const specSchema = Type.Object(
       { pause: flag("Pods keep running as they are; changes that need a restart wait.", false) },
       { description: "Rolling updates." },
     ),
-    paused: flag("The operator looks and writes status, and changes nothing.", false),
+    paused: flag("The operator updates the status but changes nothing else.", false),
   },
   {
     description: "What is wanted. `spec: {}` is a cluster of three nodes.",

@@ -26,8 +26,8 @@ const condition = Type.Object({
   }),
   status: oneOf("Whether it holds.", { values: ["True", "False", "Unknown"] }),
   reason: said("Why, in one word; see the list of conditions.", 1024),
-  message: said("Why, for people, with numbers.", 32_768),
-  observedGeneration: count("Generation of the spec that was judged."),
+  message: said("Human-readable details.", 32_768),
+  observedGeneration: count("Generation of the spec that it describes."),
   lastTransitionTime: time("When `status` changed."),
 });
 
@@ -46,8 +46,8 @@ const missing = Type.Object(
 const member = Type.Object({
   name: said("Name of the pod, which is the member's."),
   nodeId: count("Raft's node id; never used again."),
-  role: oneOf("Its part in consensus.", { values: memberRoles }),
-  health: oneOf("How it fares.", {
+  role: oneOf("Its role in Raft.", { values: memberRoles }),
+  health: oneOf("Its health.", {
     values: memberHealths,
   }),
   version: Type.Optional(said("Version of the program it runs.")),
@@ -100,7 +100,7 @@ export const statusSchema = Type.Object(
   {
     observedGeneration: Type.Optional(
       Type.Integer({
-        description: "Generation of the spec that status speaks of. -1: none yet.",
+        description: "Generation of the spec that this status describes. -1: none yet.",
         minimum: -1,
       }),
     ),

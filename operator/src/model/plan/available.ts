@@ -1,4 +1,4 @@
-/** Does the store serve reads and writes? Told truthfully, never acted on. */
+/** Does the store serve reads and writes? The operator only reports this condition. */
 import { selectorLabels } from "../names.ts";
 import { conditionOf, type Finding } from "./condition.ts";
 import { describeQuorum, type Facts, leaderOf } from "./facts.ts";
