@@ -60,7 +60,8 @@ export const defaultBalancerLimits: BalancerLimits = {
 
 /** Connections to the nodes. A node's longest request deadline is 60 s; it answers before this. */
 export const upstreamConnections: ConnectionSettings = {
-  connectionsPerEndpointMax: 512,
+  // A flood can hold 1,024 of them, with refusals that the node delays.
+  connectionsPerEndpointMax: 1_536,
   connectTimeoutMs: 1_000,
   idleTimeoutMs: 20_000,
   headersTimeoutMs: 65_000,

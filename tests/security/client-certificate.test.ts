@@ -1,9 +1,15 @@
 /** Certificates instead of tokens, over HTTP. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { type RequestOptions, request } from "node:https";
+import { createServer, type RequestOptions, request } from "node:https";
+import type { AddressInfo } from "node:net";
+import { text } from "node:stream/consumers";
 import { test } from "node:test";
 import { KVStoreClient } from "@kvcluster/client";
+import { makeRecordingLog } from "../../node/src/access/auth.test-kit.ts";
+import { certificateSource } from "../../node/src/access/certificate.ts";
+import { keySetDownload } from "../../node/src/access/key-set-download.ts";
+import type { TlsConfig } from "../../node/src/config/index.ts";
 import { TestCluster } from "../cluster/cluster.test-kit.ts";
 import { eventually } from "../cluster/polling.test-kit.ts";
 import { CertificateFolder, expired } from "./certificates.test-kit.ts";
@@ -19,6 +25,7 @@ test(
     const ca = files.authority.cert;
     const identityCaFile = files.add("clients.pem", clients.authority.cert);
     const settings = {
+      timeouts: { headersMs: 2000 },
       tls: { ...files.settings["tls"], identityCaFile },
       auth: { policiesFile: files.add("policies.json", JSON.stringify({ policies })) },
     };
@@ -55,5 +62,25 @@ test(
     await eventually("it serves again", async () => (await statusOf(right)) === 200);
     assert.equal(await statusOf(foreign), 401, "a certificate that may only connect");
     assert.equal(await statusOf({}), 403);
+    const watching = request(`${node.clientAddress}/v1/watch?prefix=app/`, { ca, ...right }).end();
+    const [watch] = await once(watching, "response");
+    const events: AsyncIterator<Buffer> = watch[Symbol.asyncIterator]();
+    // The node checks the caller again between these.
+    for (let i = 0; i < 3; i += 1) assert.doesNotMatch(`${(await events.next()).value}`, /error/);
+    files.add("clients.pem", ca);
+    await assert.rejects(text({ [Symbol.asyncIterator]: () => events }), /aborted/);
   },
 );
+
+test("the members' authority can't vouch for an issuer of tokens", DEADLINE, async (t) => {
+  const files = await CertificateFolder.make();
+  const issuer = createServer(await files.issue()).listen(0, "127.0.0.1");
+  t.after(() => issuer.close().closeAllConnections());
+  await once(issuer, "listening");
+  const memberCaFile = files.add("ca.pem", files.authority.cert);
+  const tls = { ...files.settings["tls"], memberCaFile, clientCaFile: "", identityCaFile: "" };
+  const ports = { nowMs: Date.now, log: makeRecordingLog(), failures: { counts: () => new Map() } };
+  (await certificateSource(tls as TlsConfig, ports).read()).make();
+  const url = `https://127.0.0.1:${(issuer.address() as AddressInfo).port}/keys`;
+  await assert.rejects(keySetDownload(url, ports)(), /unable to verify/);
+});

@@ -96,13 +96,17 @@ function parseFiles<T extends ServerCertificate>(
 const digestOf = ({ key, ...texts }: CertificateFiles): string =>
   createHash("sha256").update(JSON.stringify(texts)).update(key).digest("hex");
 
-/** Before any was added. */
-let publicAuthorities: readonly string[] | null = null;
+let firstAuthorities: string[] | null = null;
 
-/** This process connects to nobody but members, with `fetch`, which takes no authorities. */
+/** Those that Node trusts by itself. The members' authorities must not vouch for anybody else. */
+export function publicAuthorities(): string[] {
+  firstAuthorities ??= getCACertificates("default");
+  return firstAuthorities;
+}
+
+/** Members are asked with `fetch`, which takes no authorities. */
 function trustMembers(authorities: string): void {
-  publicAuthorities ??= getCACertificates("default");
-  setDefaultCACertificates([...publicAuthorities, authorities]);
+  setDefaultCACertificates([...publicAuthorities(), authorities]);
 }
 
 interface SourceOptions<T> {

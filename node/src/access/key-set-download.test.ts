@@ -68,6 +68,9 @@ test("a key that the issuer withdraws is rejected after the next refresh", async
   assert.deepEqual([accepts("old"), issuer.downloads], [true, 1]);
   await pass(1000);
   assert.deepEqual([accepts("old"), accepts("new"), issuer.downloads], [false, true, 2]);
+  issuer.answer = (response) => response.end(keySetText());
+  await pass(refreshMsMax);
+  assert.equal(accepts("new"), false, "the last key");
 });
 
 test("tokens of an unknown key cause one early download, however many they are", async (t) => {

@@ -2,7 +2,10 @@
  * Downloads the key set of an issuer, and decides when to do it again. No request waits for it, and
  * no client can make it happen more often than every few seconds.
  */
+import { get, type IncomingMessage } from "node:http";
+import { get as getSecurely } from "node:https";
 import { authFileBytesMax } from "./auth-files.ts";
+import { publicAuthorities } from "./certificate.ts";
 import type { FailureLog } from "./failure-log.ts";
 import { AuthConfigurationError } from "./reasons.ts";
 
@@ -25,20 +28,24 @@ export interface DownloadPorts {
   readonly failures: Pick<FailureLog, "counts">;
 }
 
+/** Follows no redirect, which could lead to plain HTTP. */
 async function download(url: string): Promise<string> {
-  // A redirect could lead to plain HTTP.
-  const answer = await fetch(url, {
-    redirect: "error",
-    signal: AbortSignal.timeout(downloadMsMax),
+  const options = { agent: false, signal: AbortSignal.timeout(downloadMsMax) };
+  const request = url.startsWith("https:")
+    ? getSecurely(url, { ...options, ca: publicAuthorities(), rejectUnauthorized: true })
+    : get(url, options);
+  const answer = await new Promise<IncomingMessage>((resolve, reject) => {
+    request.on("response", resolve).on("error", reject);
+    request.on("close", () => reject(new Error("the connection was closed")));
   });
   const parts: Uint8Array[] = [];
   let bytes = 0;
-  for await (const part of answer.body ?? []) {
+  for await (const part of answer) {
     bytes += part.length;
     if (bytes > authFileBytesMax) throw new Error(`it has more than ${authFileBytesMax} bytes`);
     parts.push(part);
   }
-  if (!answer.ok) throw new Error(`status ${answer.status}`);
+  if (answer.statusCode !== 200) throw new Error(`status ${answer.statusCode}`);
   return Buffer.concat(parts).toString("utf8");
 }
 
@@ -48,7 +55,7 @@ export function keySetDownload(url: string, ports: DownloadPorts): () => Promise
   let hasFailed = false;
   const fail = (cause: unknown): never => {
     hasFailed = true;
-    // `fetch` gives its reason only in the cause.
+    // A timeout is named only in the cause.
     const why = cause instanceof Error ? (cause.cause ?? cause) : cause;
     throw new AuthConfigurationError(`can't download ${url}: ${String(why)}`, { cause });
   };

@@ -108,7 +108,7 @@ function describe(jwk: JsonObject, position: number): { keyId: string | null; sh
 /** How many keys there may be. @throws AuthConfigurationError naming key and file */
 function checkCount(spec: KeySetSpec, { keys, skipped }: KeySet): void {
   const file = `auth key "${spec.name}": ${spec.place}`;
-  if (keys.length === 0) {
+  if (keys.length === 0 && spec.mayBeEmpty !== true) {
     const why = skipped.length === 0 ? "its list is empty" : skipped.join("; ");
     throw new AuthConfigurationError(`${file} has no key that verifies tokens: ${why}`);
   }

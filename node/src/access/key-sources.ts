@@ -109,7 +109,7 @@ function toSpec(config: AuthKeyConfig): AuthKeySpec | KeySetSpec {
   const { name, issuer, audiences, grants, algorithm, file } = config;
   const whose = { name, issuer, audiences, grants };
   const place = config.jwksFile ?? config.jwksUrl;
-  if (place !== undefined) return { ...whose, place };
+  if (place !== undefined) return { ...whose, place, mayBeEmpty: place === config.jwksUrl };
   if (algorithm === undefined || file === undefined) {
     throw new AuthConfigurationError(`auth key "${name}" needs algorithm and file, or jwksFile`);
   }

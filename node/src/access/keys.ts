@@ -36,6 +36,8 @@ export interface AuthKeySpec extends TokenIssuer {
 export interface KeySetSpec extends TokenIssuer {
   /** Path or URL of a JSON Web Key Set (RFC 7517 §5) of public keys. */
   readonly place: string;
+  /** An issuer that publishes no usable key has withdrawn all. In a file, that's a mistake. */
+  readonly mayBeEmpty?: boolean;
 }
 
 /** A key that is ready to verify with, pinned to its algorithm and issuer. */

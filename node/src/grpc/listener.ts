@@ -10,7 +10,12 @@ import {
 import type { Socket } from "node:net";
 import { Server as TlsServer } from "node:tls";
 import type { LimitsConfig, TimeoutsConfig, TlsMode } from "../config/index.ts";
-import { type CertificateSource, contextOf, takePlainToo } from "../tls/index.ts";
+import {
+  type CertificateSource,
+  contextOf,
+  followCertificate,
+  takePlainToo,
+} from "../tls/index.ts";
 
 /** Calls at a time on one connection. */
 const callsPerConnectionMax = 1000;
@@ -66,7 +71,7 @@ export function createListener(setup: ListenerSetup): Http2Server | Http2SecureS
 }
 
 function createTlsServer(
-  options: SecureServerOptions,
+  options: SecureServerOptions & { readonly handshakeTimeout: number },
   certificate: CertificateSource,
 ): Http2SecureServer {
   const context = contextOf(certificate);
@@ -77,6 +82,6 @@ function createTlsServer(
     // Who has none may have a token.
     rejectUnauthorized: certificate.current().ca !== undefined,
   });
-  certificate.start(() => server.setSecureContext(contextOf(certificate)));
+  followCertificate(server, certificate, options.handshakeTimeout);
   return server;
 }

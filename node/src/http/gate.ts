@@ -32,7 +32,11 @@ export function admit(setup: GateSetup, exchange: Exchange, request: RawExchange
 const isOfBrowser = (headers: IncomingHttpHeaders): boolean =>
   headers["origin"] !== undefined || headers["sec-fetch-site"] !== undefined;
 
-function identify(setup: GateSetup, exchange: Exchange, headers: IncomingHttpHeaders): Identity {
+export function identify(
+  setup: GateSetup,
+  exchange: Exchange,
+  headers: IncomingHttpHeaders,
+): Identity {
   const { gate } = setup.service;
   const { socket } = exchange;
   const { authorization } = headers;

@@ -5,9 +5,11 @@
 import { once } from "node:events";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { Server as NetServer, type Socket } from "node:net";
+import { Server as TlsServer } from "node:tls";
 import { ArrivalClock, arrivalBeatMs } from "@kvcluster/protocol";
 import fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest } from "fastify";
 import { ApiError, type ApiLog, limitErrorLines, type Service } from "../service/index.ts";
+import { followCertificate } from "../tls/index.ts";
 import { awaitLastConnection } from "./accept-queue.ts";
 import { AnswerLimits } from "./answer-limits.ts";
 import { bodyBytesMax, tooLong } from "./body-limits.ts";
@@ -16,7 +18,7 @@ import { ConnectionDrain } from "./connection-drain.ts";
 import { answerConnectionError } from "./connection-errors.ts";
 import { readDeadline, remainingDeadline } from "./deadline.ts";
 import { Exchange, type ExchangePorts, type RawExchange } from "./exchange.ts";
-import { admit } from "./gate.ts";
+import { admit, identify } from "./gate.ts";
 import { readIdempotency } from "./idempotency.ts";
 import { createListener, type ListenerSetup, readyEvent, stalledMs } from "./listener.ts";
 import { OpenExchanges } from "./open-exchanges.ts";
@@ -106,6 +108,9 @@ export class ApiServer {
       keepWhileOpen(this.#accepted, socket);
     });
     server.on(readyEvent(server), (socket: Socket) => keepWhileOpen(this.#sockets, socket));
+    if (server instanceof TlsServer && setup.certificate !== null) {
+      followCertificate(server, setup.certificate, setup.timeouts.headersMs);
+    }
     this.#register();
   }
 
@@ -358,6 +363,7 @@ export class ApiServer {
     const idempotency = readIdempotency(route.method, target, { headers, body: bytes });
     return {
       caller: { identity, peer: socket, deadlineMs: remainingMs, ...idempotency },
+      identify: () => identify(this.setup, exchange, headers),
       service,
       limits,
       headers,

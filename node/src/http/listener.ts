@@ -52,7 +52,6 @@ function createTlsServer(
   };
   const server = createSecureServer(options, handler);
   if (setup.tlsMode === "accepted") takePlainToo(server, setup.timeouts.headersMs);
-  certificate.start(() => server.setSecureContext(contextOf(certificate)));
   return server;
 }
 

@@ -8,6 +8,8 @@ import type { Query } from "./query.ts";
 /** A request whose body is complete. */
 export interface Call {
   readonly caller: Caller;
+  /** Checks the token or certificate again, for calls that last. @throws ApiError */
+  readonly identify: () => Caller["identity"];
   readonly service: Service;
   readonly limits: LimitsConfig;
   readonly headers: IncomingHttpHeaders;

@@ -197,7 +197,7 @@ async function sendChanges(changes: readonly Change[], output: Output): Promise<
 
 async function send(
   watch: Watch,
-  { service, headers, caller }: Call,
+  { service, identify, caller }: Call,
   output: Output,
 ): Promise<void> {
   const { response, turns } = output;
@@ -208,7 +208,8 @@ async function send(
   await writePiece(response, progressOf(watch.from - 1), turns);
   while (!response.destroyed) {
     if (performance.now() - checkedAt >= progressMs) {
-      identity = service.gate.authenticate(headers.authorization, "read", peer);
+      identity = identify();
+      service.gate.authorizeVerb({ identity, peer }, "read");
       checkedAt = performance.now();
     }
     const { changes, revision } = await watch.next({ identity, peer, deadlineMs: progressMs });

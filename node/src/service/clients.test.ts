@@ -232,7 +232,7 @@ test("refusals are counted by limit, and the log says whose they are, a few time
   assert.deepEqual(lines[0], about);
 });
 
-test("a client that retries at once gets its refusals later, a limited number at a time", async () => {
+test("refusals of a flood are delayed, a limited number at a time", async () => {
   const { clients } = makeClients();
   const delayOf = (subject: string): Promise<number> | undefined => {
     try {
@@ -250,4 +250,13 @@ test("a client that retries at once gets its refusals later, a limited number at
   assert.equal(await first, 1000 / refusalsPerSecond);
   assert.equal((await Promise.all(others)).at(-1), 1000);
   assert.notEqual(delayOf("flood"), undefined);
+});
+
+test("a request that is in flight is refused without a delay", () => {
+  const { clients } = makeClients();
+  const watch = () => clients.openWatch(identityOf("a", { watches: 1 }));
+  watch();
+  for (let i = 0; i < 2 * refusalsPerSecond; i += 1) {
+    assert.throws(watch, ({ extras }: ApiError) => extras.delay === undefined);
+  }
 });

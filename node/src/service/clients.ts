@@ -248,7 +248,9 @@ export class Clients {
       this.#ports.log.info(about, "a client is at its limit");
     }
     const detail = `${subject} may use ${client.limits[name]} ${limitWords[name]} on each node`;
-    const extras = { ...(waitMs === undefined ? {} : { waitMs }), ...this.#delayRefusal(client) };
+    // These requests are in flight already. Delayed, they'd take the places of the client's others.
+    const delay = name === "watches" || name === "leases" ? {} : this.#delayRefusal(client);
+    const extras = { ...(waitMs === undefined ? {} : { waitMs }), ...delay };
     return new ApiError("LIMIT_REACHED", detail, extras);
   }
 

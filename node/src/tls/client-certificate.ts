@@ -1,7 +1,8 @@
 /** Certificates that clients show instead of a token. */
 import { X509Certificate } from "node:crypto";
 import type { Socket } from "node:net";
-import { type SecureContextOptions, TLSSocket } from "node:tls";
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { type SecureContextOptions, type Server, TLSSocket } from "node:tls";
 import { withRules } from "./rules.ts";
 
 interface Authorities {
@@ -33,7 +34,7 @@ export function contextOf(certificate: CertificateSource): SecureContextOptions 
 /** To look at one takes longer than many calls, and a connection keeps its own. */
 const known = new WeakMap<Socket, ClientCertificate | null>();
 
-const readAuthorities = (text: string): readonly X509Certificate[] =>
+const readAuthorities = (text = ""): readonly X509Certificate[] =>
   text
     .split(/^(?=-----BEGIN )/m)
     .filter((part) => part.startsWith("-----BEGIN "))
@@ -42,11 +43,53 @@ const readAuthorities = (text: string): readonly X509Certificate[] =>
 /** Where other authorities let clients connect, too, theirs must not stand for a token. */
 function isIdentity(socket: TLSSocket, { ca, identityCa }: Authorities): boolean {
   if (!socket.authorized || identityCa === undefined) return false;
-  if (ca === undefined) return true;
+  return ca === undefined || isSignedBy(socket, readAuthorities(identityCa));
+}
+
+function isSignedBy(socket: TLSSocket, authorities: readonly X509Certificate[]): boolean {
   const certificate = socket.getPeerX509Certificate();
-  return readAuthorities(identityCa).some(
+  return authorities.some(
     (one) => certificate?.checkIssued(one) === true && certificate.verify(one.publicKey),
   );
+}
+
+const removedAuthorities = (before: Authorities, after: Authorities): readonly X509Certificate[] =>
+  (["ca", "identityCa"] as const).flatMap((file) => {
+    const kept = new Set(readAuthorities(after[file]).map((one) => one.fingerprint256));
+    return readAuthorities(before[file]).filter((one) => !kept.has(one.fingerprint256));
+  });
+
+/**
+ * Gives new connections the newest certificate. When an authority is removed, it also cuts the
+ * connections that may depend on it, once the handshakes that began before have ended.
+ */
+export function followCertificate(
+  server: Server,
+  source: CertificateSource,
+  handshakeMs: number,
+): void {
+  const certified = new Set<TLSSocket>();
+  server.on("secureConnection", (socket) => {
+    if (!socket.authorized) return;
+    certified.add(socket);
+    socket.once("close", () => certified.delete(socket));
+  });
+  let inUse = source.current();
+  const cut = async (removed: readonly X509Certificate[]): Promise<void> => {
+    const left = [...readAuthorities(inUse.ca), ...readAuthorities(inUse.identityCa)];
+    for (const socket of [...certified]) {
+      // There can be thousands of signatures to check.
+      await nextTurn();
+      if (socket.destroyed) continue;
+      if (isSignedBy(socket, removed) || !isSignedBy(socket, left)) socket.destroy();
+    }
+  };
+  source.start(() => {
+    const removed = removedAuthorities(inUse, source.current());
+    inUse = source.current();
+    server.setSecureContext(contextOf(source));
+    if (removed.length > 0) setTimeout(cut, handshakeMs, removed).unref();
+  });
 }
 
 function readCertificate(socket: unknown, authorities: Authorities): ClientCertificate | null {
