@@ -9,7 +9,7 @@ import type { ReplicaSetup, StateSummary } from "./ports.ts";
 import type { ReplicaStatus } from "./service.ts";
 
 /** One command has at most so many keys, and values of so many bytes, or a single larger one. */
-export const KEYS_MAX = 128;
+export const KEYS_MAX = 512;
 export const VALUE_BYTES_MAX: number = 128 * 1024;
 /** For each millisecond that a command takes, the leader waits this long before the next. */
 const REST_FACTOR = 3;
