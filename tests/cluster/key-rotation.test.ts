@@ -8,7 +8,7 @@ import { WriteLoad } from "./load.test-kit.ts";
 import { eventually } from "./polling.test-kit.ts";
 import { verify } from "./verify.test-kit.ts";
 
-const ENTRIES = 4000;
+const ENTRIES = 16_000;
 const PER_BATCH = 125;
 const LARGE = "large".repeat(60_000);
 

@@ -6,7 +6,7 @@ import type { SealingKey } from "../../node/src/kv/index.ts";
 import type { SealingKeys } from "../../node/src/replica/index.ts";
 import { startTrio, WITHIN_US } from "./calm-trio.test-kit.ts";
 
-const KEYS = 1000;
+const KEYS = 4000;
 const KEY_WITHIN_MS = 200;
 const KEEP_MS = 1000;
 
