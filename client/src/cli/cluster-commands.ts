@@ -224,6 +224,9 @@ async function hash(session: Session): Promise<void> {
         : [document.endpoint, "-", document.error],
     );
     await session.printTable([["ENDPOINT", "HASH", "APPLIED", "REVISION"], ...rows]);
+    if (rows.length === 1) {
+      await session.note("this is only one node; to compare nodes, name them all in --endpoints");
+    }
   }
   throwWhenAnyFailed(outcomes);
 }

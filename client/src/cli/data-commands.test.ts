@@ -40,6 +40,30 @@ test("what kv export prints, kv import takes, whatever the bytes are", async () 
   assert.deepEqual(batches, [rows.map((row) => ({ type: "put", ...row }))]);
 });
 
+test("an export that fails says how to continue at the same revision", async () => {
+  const itemOf = (key: string) => ({
+    key,
+    value: "",
+    modRevision: 1,
+    createRevision: 1,
+    version: 1,
+  });
+  const env = await environmentOf((request, response, body) => {
+    if (request.url?.includes("continue")) {
+      return refuse("UNAUTHENTICATED", { status: 401, retryable: false })(request, response, body);
+    }
+    const page = request.url?.includes("revision=7")
+      ? { items: ["a", "b", "c"].map(itemOf) }
+      : { items: ["a", "b"].map(itemOf), continue: "c" };
+    response.end(JSON.stringify({ revision: 7, ...page }));
+  });
+  const failed = await kv(["export"], { env });
+  const flags = /to continue, use (.*) and append/.exec(failed.err)?.[1] ?? assert.fail(failed.err);
+  const resumed = await kv(["export", ...flags.split(" ")], { env });
+  const whole = await kv(["export", "--revision", "7"], { env });
+  assert.equal(failed.out + resumed.out, whole.out);
+});
+
 test("an import is sent in parts, and says where to go on after a failure", async () => {
   const batches: unknown[][] = [];
   const take = batchesInto(batches);
@@ -103,10 +127,14 @@ test("kv history shows versions back to when the key was created, or to a compac
     answer(...exchange);
   });
   assert.equal((await kv(["history", "k"], { env })).out, "9\tvalue 9\n5\tvalue 5\n3\tvalue 3\n");
-  assert.equal((await kv(["history", "k", "--limit", "1"], { env })).out, "9\tvalue 9\n");
+  const cut = await kv(["history", "k", "--limit", "1"], { env });
+  assert.equal(cut.out, "9\tvalue 9\n");
+  assert.equal(cut.err, "there are older versions; --limit shows more of them\n");
   const { out, err } = await kv(["history", "old"], { env });
   assert.deepEqual([out, err], ["9\tvalue 9\n", "older versions are compacted\n"]);
-  assert.equal((await kv(["history", "none"], { env })).code, exitCodes.notFound);
+  const none = await kv(["history", "none"], { env });
+  assert.equal(none.code, exitCodes.notFound);
+  assert.match(none.err, /if it was deleted, use --revision/);
 });
 
 test("progress has the remaining time once there's a reason for it", () => {

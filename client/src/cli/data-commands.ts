@@ -4,7 +4,7 @@ import type { Entry } from "../entries.ts";
 import { KVClientError } from "../errors.ts";
 import type { BatchItem, KeyRange } from "../requests.ts";
 import { parseBatchLine } from "./batch-input.ts";
-import { NotFoundError } from "./exit-codes.ts";
+import { NotFoundError, UsageError } from "./exit-codes.ts";
 import { countOnce } from "./inspect-commands.ts";
 import { rangeOf, toDocument } from "./key-commands.ts";
 import { withStops } from "./lock-command.ts";
@@ -21,6 +21,7 @@ interface ExportFlags {
   readonly start?: string;
   readonly end?: string;
   readonly revision?: string;
+  readonly fromLine?: string;
 }
 
 /** As `kv batch` and `kv import` take it. */
@@ -38,16 +39,29 @@ async function exportKeys(
   const range: KeyRange = rangeOf(flags);
   const { revision } = flags;
   const at = revision === undefined ? {} : { revision: parseCount(revision, "--revision") };
+  const first = flags.fromLine === undefined ? 1 : parseCount(flags.fromLine, "--from-line");
+  if (first > 1 && revision === undefined) throw new UsageError("--from-line needs --revision");
   const progress = new Progress(session, "exported");
   await session.withClient(async (client) => {
     // Only a person at a terminal wants to know how much is left.
     const counted = progress.isDrawn ? await countOnce(client, { ...range, ...at }) : null;
     const total = counted?.keys ?? null;
-    for await (const { entries } of client.pages({ ...range, ...at })) {
-      const lines = entries.map((entry) => `${JSON.stringify(toItem(entry))}\n`);
-      await write(session.streams.stdout, lines.join(""));
-      const done = progress.keys + entries.length;
-      await progress.add(entries.length, total === null ? null : done / Math.max(total, 1));
+    let read = 0;
+    let resume: string | null = null;
+    try {
+      for await (const page of client.pages({ ...range, ...at })) {
+        const entries = page.entries.slice(Math.max(0, first - 1 - read));
+        const lines = entries.map((entry) => `${JSON.stringify(toItem(entry))}\n`);
+        await write(session.streams.stdout, lines.join(""));
+        read += page.entries.length;
+        resume = `--revision ${page.revision} --from-line ${Math.max(first, read + 1)}`;
+        await progress.add(entries.length, total === null ? null : read / Math.max(total, 1));
+      }
+    } catch (error) {
+      if (resume === null) throw error;
+      await progress.end();
+      await session.note(`to continue, use ${resume} and append the output`);
+      throw error;
     }
   });
   await progress.end();
@@ -128,7 +142,10 @@ async function showHistory(
           if (versions === 0 || !isForgotten) throw error;
           return null;
         });
-      if (entry === null && versions === 0) throw new NotFoundError(`no such key: ${key}`);
+      if (entry === null && versions === 0) {
+        const hint = "if it was deleted, use --revision with an earlier revision";
+        throw new NotFoundError(`no such key: ${key}; ${hint}`);
+      }
       if (entry === null) {
         if (!session.wantsDocuments) await session.note("older versions are compacted");
         return;
@@ -138,6 +155,8 @@ async function showHistory(
       if (modRevision === createRevision) return;
       at = modRevision - 1;
     }
+    if (session.wantsDocuments) return;
+    await session.note("there are older versions; --limit shows more of them");
   });
 }
 
@@ -149,6 +168,7 @@ export function addDataCommands(program: Command, streams: CliStreams): void {
     .option("--start <key>", "first key of a range")
     .option("--end <key>", "end of a range; not exported itself")
     .option("--revision <n>", "as of this revision")
+    .option("--from-line <n>", "with --revision: continue an export that failed")
     .action(actionOf(streams, exportKeys));
   program
     .command("import")

@@ -170,3 +170,11 @@ test("a diff has the changed lines and a few around them", () => {
   ]);
   assert.equal(lines.filter((line) => line === null).length, 2);
 });
+
+test("kv hash says that one endpoint isn't a comparison", async () => {
+  const figures = { appliedIndex: 1, appliedTerm: 1, revision: 1, compactRevision: 0, keys: 0 };
+  const env = await environmentOf((_request, response) => {
+    response.end(JSON.stringify({ ...figures, hash: "3e27cd16" }));
+  });
+  assert.match((await kv(["hash"], { env })).err, /only one node.*--endpoints/);
+});
