@@ -109,3 +109,28 @@ test(
     await keepShot(page, "data-large");
   }),
 );
+
+test(
+  "a prefix is compared between two revisions",
+  scenario(async (cluster, t) => {
+    const client = cluster.at(cluster.nodes[0] ?? assert.fail());
+    for (const name of ["same", "gone"]) await client.put(`past/${name}`, "1");
+    const before = await client.set("past/deep/color", "red");
+    const between = await client.set("past/deep/color", "green");
+    await client.delete("past/gone");
+    await client.put("past/new", "1");
+    const page = await visitData(t, cluster, { query: `prefix=past/&at=${before.revision}` });
+    const changes = page.getByRole("region", { name: "Changes" });
+    await changes.getByRole("button", { name: "Compare" }).click();
+    await changes.getByText("3 keys differ").waitFor();
+    const names = await changes.locator("summary").allTextContents();
+    assert.deepEqual(names, ["deep/color changed", "gone deleted", "new created"]);
+    await changes.getByText("deep/color").click();
+    await changes.getByText("green").waitFor();
+    await assertAccessible(page);
+    await keepShot(page, "data-prefix-changes");
+    await changes.getByLabel("With revision").fill(String(between.revision));
+    await changes.getByRole("button", { name: "Compare" }).click();
+    await changes.getByText("1 key differs").waitFor();
+  }),
+);

@@ -1,5 +1,5 @@
 /** What can be done with a whole folder: look at its past, take its keys away, bring some. */
-import type { BatchOperation, ListPage } from "@kvcluster/protocol";
+import type { BatchOperation } from "@kvcluster/protocol";
 import { useSignal } from "@preact/signals";
 import type { JSX } from "preact";
 import { useEffect, useMemo } from "preact/hooks";
@@ -7,15 +7,16 @@ import { ask } from "../../api/request.ts";
 import { messageOf } from "../../api/words.ts";
 import { Dialog } from "../../components/dialog.tsx";
 import { formatBytes, formatCount } from "../../components/formats.ts";
-import { type ByteString, inQuery, showBytes } from "./byte-string.ts";
+import { type ByteString, showBytes } from "./byte-string.ts";
 import { download } from "./download.ts";
 import { decodeFile, parseLines, toBatches, toLine } from "./json-lines.ts";
 import { goTo, mayWriteBelow } from "./links.ts";
+import { listAll } from "./list-all.ts";
 import type { Place } from "./place.ts";
+import { PrefixChanges } from "./prefix-changes.tsx";
 
 /** A tab holds all of it at once; the kv command holds a page. */
 const transferCharsMax = 64 * 1_024 * 1_024;
-const pageRows = 1_000;
 
 const tooLarge = (verb: "export" | "import"): Error =>
   new Error(`This is more than ${formatBytes(transferCharsMax)}. Use kv ${verb} in a terminal.`);
@@ -24,18 +25,11 @@ const tooLarge = (verb: "export" | "import"): Error =>
 async function exportKeys(prefix: ByteString, at: number | null): Promise<void> {
   const lines: string[] = [];
   let chars = 0;
-  let rest = at === null ? "" : `&revision=${at}`;
-  for (;;) {
-    const path = `/v1/kv?prefix=${inQuery(prefix)}&limit=${pageRows}${rest}`;
-    const page = await ask<ListPage>(path);
-    for (const item of page.items) {
-      const line = toLine(item);
-      lines.push(line);
-      chars += line.length;
-    }
+  for await (const item of listAll(prefix, at)) {
+    const line = toLine(item);
+    lines.push(line);
+    chars += line.length;
     if (chars > transferCharsMax) throw tooLarge("export");
-    if (page.continue === undefined) break;
-    rest = `&continue=${page.continue}`;
   }
   const name = showBytes(prefix)
     .replace(/[^\w.-]+/g, "-")
@@ -194,6 +188,7 @@ export function FolderPane({ place }: { place: Place }): JSX.Element {
       <p class="bad" role="alert">
         {fault}
       </p>
+      {at === null ? null : <PrefixChanges prefix={prefix} at={at} />}
       {isImporting.value ? (
         <ImportDialog
           onClose={() => {
