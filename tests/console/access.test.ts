@@ -54,6 +54,13 @@ test(
     await page.getByText(/Token ends in \d+ min/).waitFor();
     await assertAccessible(page);
     await keepShot(page, "access");
+    await page.getByRole("button", { name: "New token…" }).click();
+    await page.getByLabel("Prefix").fill("anna's/");
+    await page.getByLabel("Lifetime").fill("15m");
+    await page.getByText(`--verbs read --ttl 15m --prefix 'anna'\\''s/'`).waitFor();
+    await assertAccessible(page);
+    await keepShot(page, "access-token");
+    await page.getByRole("button", { name: "Close" }).click();
     await page.getByRole("button", { name: "Write" }).focus();
     await page.keyboard.press("Enter");
     await page.getByRole("textbox", { name: "Key" }).fill("shop/basket");

@@ -23,6 +23,7 @@ test(
       const page = await visit(t, { address, token, ...(size === undefined ? {} : { size }) });
       await page.getByRole("heading", { name: /3 of 3 members/ }).waitFor();
       await page.getByRole("img", { name: /^Requests/ }).waitFor();
+      await page.getByRole("img", { name: /^Memory, MiB/ }).waitFor();
       await page.getByText("Term").first().waitFor();
       await assertAccessible(page);
       await assertFits(page);
@@ -135,5 +136,6 @@ test(
       .waitFor();
     await assertAccessible(page);
     await keepShot(page, "cluster-leader-dead");
+    assert.equal(await page.getByText("kubectl").count(), 0, "this isn't Kubernetes");
   }),
 );

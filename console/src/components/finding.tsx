@@ -1,4 +1,5 @@
 /** What a page found to be wrong, and what to do about it. */
+import type { Operated } from "@kvcluster/client/browser";
 import type { JSX } from "preact";
 import { CopyButton } from "./copy-button.tsx";
 import { Problem } from "./problem.tsx";
@@ -14,7 +15,20 @@ export interface Finding {
   readonly command: string;
 }
 
-export const Findings = ({ findings }: { findings: readonly Finding[] }): JSX.Element => (
+export interface FindingsProps {
+  readonly findings: readonly Finding[];
+  /** null: no operator runs the cluster, so kubectl is of no use. */
+  readonly operated: Operated | null;
+}
+
+function copyButtonOf(command: string, operated: Operated | null): JSX.Element | undefined {
+  const [program] = command.split(" ");
+  if (program !== "kubectl") return <CopyButton text={command}>Copy {program} command</CopyButton>;
+  if (operated === null) return undefined;
+  return <CopyButton text={`${command} -n ${operated.namespace}`}>Copy kubectl command</CopyButton>;
+}
+
+export const Findings = ({ findings, operated }: FindingsProps): JSX.Element => (
   <>
     {findings.map(({ tone, title, effect, remedy, steps, command }) => (
       <Problem
@@ -22,7 +36,7 @@ export const Findings = ({ findings }: { findings: readonly Finding[] }): JSX.El
         tone={tone}
         title={title}
         remedy={{ title: remedy, text: steps }}
-        actions={<CopyButton text={command}>Copy {command.split(" ")[0]} command</CopyButton>}
+        actions={copyButtonOf(command, operated)}
       >
         {effect}
       </Problem>

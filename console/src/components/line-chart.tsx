@@ -81,6 +81,8 @@ function optionsOf(
     legend: { show: false },
     cursor: {
       sync: { key: "console", setSeries: false },
+      // The charts share their time, but not their units.
+      y: false,
       points: { size: 6 },
       drag: { x: false, y: false },
     },

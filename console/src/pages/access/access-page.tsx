@@ -2,7 +2,7 @@
  * Who may do what, and why: one's own token for everybody, and for administrators the rules that
  * the answering node has in force. A question leaves only those that allow something.
  */
-import type { AccessAnswer, AccessRules } from "@kvcluster/protocol";
+import type { AccessAnswer, AccessRules, KeyInForce } from "@kvcluster/protocol";
 import type { JSX } from "preact";
 import { useEffect } from "preact/hooks";
 import { usePolled } from "../../api/polled.ts";
@@ -14,12 +14,16 @@ import { StatusSentence } from "../../components/status-sentence.tsx";
 import { route } from "../../route.ts";
 import { may, session } from "../../session.ts";
 import { flagPage } from "../../shell/flags.ts";
+import { NewToken } from "./new-token.tsx";
 import { pathOf, questionIn, questionOf, summarize } from "./question.ts";
 import { QuestionForm } from "./question-form.tsx";
 import { Quotas } from "./quotas.tsx";
 import { GrantList, Keys, Policies } from "./rules.tsx";
 
 const refreshMs = 10_000;
+
+const signsWithSecret = ({ algorithm, grants }: KeyInForce): boolean =>
+  algorithm === "HS256" && grants === "trusted";
 
 const Facts = ({ subject, issuer, expiresAt }: AccessAnswer): JSX.Element => (
   <>
@@ -55,6 +59,7 @@ function Rules({ access }: { access: AccessAnswer }): JSX.Element {
           <Policies policies={value.policies} />
           {answered.includes("?") ? null : <Quotas quotas={value.quotas ?? []} />}
           <Keys keys={value.keys} isAnswer={answered.includes("?")} />
+          {value.keys.some(signsWithSecret) ? <NewToken /> : null}
         </>
       )}
     </div>

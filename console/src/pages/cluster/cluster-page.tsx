@@ -49,6 +49,7 @@ export function ClusterPage(): JSX.Element {
       </div>
     );
   }
+  const operated = operatedBy(facts.status.members);
   const reigns = reignsOf([...histories.values()], clock.value);
   const moment = { nowMs: clock.value, answeredMs: at, error: error && messageOf(error) };
   const keys = Math.max(0, ...Array.from(histories.values(), (one) => one.keys));
@@ -62,10 +63,10 @@ export function ClusterPage(): JSX.Element {
           Keys <b>{formatCount(keys)}</b>
         </span>
       </StatusSentence>
-      <Findings findings={problems} />
+      <Findings findings={problems} operated={operated} />
       <Members
         rows={rows}
-        operated={operatedBy(facts.status.members)}
+        operated={operated}
         scheme={facts.status.members[0]?.clientAddress.split("//")[0] ?? "http:"}
         onChanged={refresh}
       />

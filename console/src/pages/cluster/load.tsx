@@ -25,6 +25,21 @@ interface Chart {
   readonly lines: readonly ChartLine[];
 }
 
+function sizeChart(title: string, { at, lines }: Pick<Chart, "at" | "lines">): Chart {
+  const unit = byteUnitOf(Math.max(...lines.map(({ values }) => lastOf(values) ?? 0)));
+  return {
+    title,
+    unit: unit.name,
+    format: (size) => String(Math.round(size * 10) / 10),
+    at,
+    // In this unit, the axis has round numbers.
+    lines: lines.map((line) => ({
+      ...line,
+      values: line.values.map((bytes) => (bytes === null ? null : bytes / unit.bytes)),
+    })),
+  };
+}
+
 function chartsOf(histories: Histories): readonly Chart[] {
   const names = [...histories.keys()];
   const series = Array.from(histories.values(), (one) => one.series);
@@ -47,8 +62,6 @@ function chartsOf(histories: Histories): readonly Chart[] {
     }));
     return { at, lines: named };
   };
-  const disk = each("diskBytes", Number.POSITIVE_INFINITY);
-  const unit = byteUnitOf(Math.max(...disk.lines.map(({ values }) => lastOf(values) ?? 0)));
   const requests = [
     ["Reads", "reads"],
     ["Writes", "writes"],
@@ -62,17 +75,8 @@ function chartsOf(histories: Histories): readonly Chart[] {
     { title: "Requests", unit: "per second", format: formatRate, ...together(requests, sum) },
     { title: "Write latency", unit: "ms", format: formatMs, ...together(latency, Math.max) },
     { title: "fsync p99", unit: "ms", format: formatMs, ...each("syncP99Ms", slowSyncMs) },
-    {
-      title: "Disk used",
-      unit: unit.name,
-      format: (size) => String(Math.round(size * 10) / 10),
-      at: disk.at,
-      // In this unit, the axis has round numbers.
-      lines: disk.lines.map((line) => ({
-        ...line,
-        values: line.values.map((bytes) => (bytes === null ? null : bytes / unit.bytes)),
-      })),
-    },
+    sizeChart("Disk used", each("diskBytes", Number.POSITIVE_INFINITY)),
+    sizeChart("Memory", each("memoryBytes", Number.POSITIVE_INFINITY)),
   ];
 }
 

@@ -5,27 +5,8 @@ import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 import { CopyButton } from "../../components/copy-button.tsx";
 import { Dialog } from "../../components/dialog.tsx";
+import { Field } from "../../components/field.tsx";
 import { describeSpare, nextName } from "./voters.ts";
-
-interface FieldProps {
-  readonly label: string;
-  readonly value: string;
-  readonly onChange: (value: string) => void;
-}
-
-const Field = ({ label, value, onChange }: FieldProps): JSX.Element => (
-  <label>
-    {label}
-    <input
-      class="field"
-      type="text"
-      autocomplete="off"
-      spellcheck={false}
-      value={value}
-      onInput={(event) => onChange(event.currentTarget.value)}
-    />
-  </label>
-);
 
 /**
  * A browser may only talk to the node that the page came from. So `kv` introduces the new node and

@@ -99,7 +99,7 @@ function findInCertificate({ member, port, tone, state, endsAt }: CertificateRow
           effect: "Nobody notices until it expires.",
           remedy: "replace the certificate",
           steps: `${replace} On Kubernetes, see why the operator doesn’t renew it.`,
-          command: "kubectl get kvc --all-namespaces",
+          command: "kubectl get kvc",
         },
       ];
   }

@@ -1,5 +1,6 @@
 /** How well the cluster is protected: certificates, encryption keys, limits and the audit log. */
-import type { ClusterSecurity } from "@kvcluster/protocol";
+import { operatedBy } from "@kvcluster/client/browser";
+import type { ClusterSecurity, ClusterStatus } from "@kvcluster/protocol";
 import type { JSX } from "preact";
 import { useEffect, useRef } from "preact/hooks";
 import { usePolled } from "../../api/polled.ts";
@@ -26,6 +27,7 @@ function useBefore(value: ClusterSecurity | null): ClusterSecurity | null {
 }
 
 export function SecurityPage(): JSX.Element {
+  const { value: status } = usePolled<ClusterStatus>("/v1/cluster", refreshMs);
   const { value, at, error } = usePolled<ClusterSecurity>("/v1/cluster/security", refreshMs);
   const before = useBefore(value);
   const problems = value === null ? [] : findProblems(value);
@@ -45,7 +47,7 @@ export function SecurityPage(): JSX.Element {
   return (
     <div class="page security">
       <StatusSentence {...summary} />
-      <Findings findings={problems} />
+      <Findings findings={problems} operated={status && operatedBy(status.members)} />
       {value.silent.map(({ name, why }) => (
         <p key={name} class="note">
           {name} doesn’t say how it’s protected: {why}

@@ -1,0 +1,22 @@
+/** A line of text with its label. */
+import type { JSX } from "preact";
+
+interface FieldProps {
+  readonly label: string;
+  readonly value: string;
+  readonly onChange: (value: string) => void;
+}
+
+export const Field = ({ label, value, onChange }: FieldProps): JSX.Element => (
+  <label>
+    {label}
+    <input
+      class="field"
+      type="text"
+      autocomplete="off"
+      spellcheck={false}
+      value={value}
+      onInput={(event) => onChange(event.currentTarget.value)}
+    />
+  </label>
+);
