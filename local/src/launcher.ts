@@ -48,7 +48,7 @@ export class Launcher {
   #wanted: ReadonlySet<number> = new Set();
   readonly #signIn = new ConsoleSignIn({
     mintToken: () => this.#mintToken(CONSOLE_TOKEN_TTL_SECONDS),
-    onUsed: () => this.#parts.say(`For another browser: ${this.consoleLink}`),
+    onUsed: () => this.#parts.say(`New link: ${this.consoleLink}`),
   });
   #balancer: Balancer | null = null;
   #relay: EtcdRelay | null = null;
