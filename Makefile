@@ -119,6 +119,7 @@ e2e-report: e2e-full ## e2e-full, and its figures into docs/e2e-report.md
 	@node tests/e2e/kubernetes/write-report.ts
 
 generate: install ## Write the generated references and manifests
+	@node scripts/version.ts
 	@node scripts/generate.ts --write
 
 verify: install ## Show that everything generated is fresh

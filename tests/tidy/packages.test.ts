@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { completeLock } from "../../scripts/platform-builds.ts";
+import { filesWithVersion, withVersion } from "../../scripts/version.ts";
 import { assertNone, listFiles, readText } from "./source-files.test-kit.ts";
 
 interface Manifest {
@@ -66,6 +67,18 @@ test("all packages have one version and exact dependencies", () => {
   assert.ok(manifests.length >= 5, "the root and four workspaces");
   assertNone(findVersionProblems(manifests));
   assertNone(findSplitVersions(manifests));
+});
+
+test("make generate copies the version to all places, and changes nothing else", () => {
+  const { version } = JSON.parse(readText("package.json"));
+  const isStale = (path: string): boolean =>
+    withVersion(readText(path), version) !== readText(path);
+  assertNone(filesWithVersion.filter(isStale).map((path) => `${path}: run make generate`));
+  const next = manifests.map(
+    ({ path }): Manifest => ({ ...JSON.parse(withVersion(readText(path), "99.0.0-rc.1")), path }),
+  );
+  assert.equal(next[0]?.version, "99.0.0-rc.1");
+  assertNone(findVersionProblems(next));
 });
 
 test("the lock file names no host", () => {
