@@ -54,10 +54,13 @@ test(
     await page.getByText(/Token ends in \d+ min/).waitFor();
     await assertAccessible(page);
     await keepShot(page, "access");
+    assert.equal(await page.getByText("At most").count(), 0, "no policy has limits");
     await page.getByRole("button", { name: "New token…" }).click();
     await page.getByLabel("Prefix").fill("anna's/");
     await page.getByLabel("Lifetime").fill("15m");
-    await page.getByText(`--verbs read --ttl 15m --prefix 'anna'\\''s/'`).waitFor();
+    await page
+      .getByText(`--verbs read --ttl 15m --prefix 'anna'\\''s/' --issuer kvcluster`)
+      .waitFor();
     await assertAccessible(page);
     await keepShot(page, "access-token");
     await page.getByRole("button", { name: "Close" }).click();

@@ -2,7 +2,7 @@
  * Who may do what, and why: one's own token for everybody, and for administrators the rules that
  * the answering node has in force. A question leaves only those that allow something.
  */
-import type { AccessAnswer, AccessRules, KeyInForce } from "@kvcluster/protocol";
+import type { AccessAnswer, AccessRules } from "@kvcluster/protocol";
 import type { JSX } from "preact";
 import { useEffect } from "preact/hooks";
 import { usePolled } from "../../api/polled.ts";
@@ -21,9 +21,6 @@ import { Quotas } from "./quotas.tsx";
 import { GrantList, Keys, Policies } from "./rules.tsx";
 
 const refreshMs = 10_000;
-
-const signsWithSecret = ({ algorithm, grants }: KeyInForce): boolean =>
-  algorithm === "HS256" && grants === "trusted";
 
 const Facts = ({ subject, issuer, expiresAt }: AccessAnswer): JSX.Element => (
   <>
@@ -59,7 +56,7 @@ function Rules({ access }: { access: AccessAnswer }): JSX.Element {
           <Policies policies={value.policies} />
           {answered.includes("?") ? null : <Quotas quotas={value.quotas ?? []} />}
           <Keys keys={value.keys} isAnswer={answered.includes("?")} />
-          {value.keys.some(signsWithSecret) ? <NewToken /> : null}
+          <NewToken keys={value.keys} />
         </>
       )}
     </div>

@@ -2,6 +2,7 @@
  * Writes the command that makes a token with a limited lifetime. Nodes don't issue tokens to
  * clients: otherwise a stolen token could renew itself forever.
  */
+import type { KeyInForce } from "@kvcluster/protocol";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 import { CopyButton } from "../../components/copy-button.tsx";
@@ -19,9 +20,16 @@ const labels = [
   ["prefix", "Prefix (empty: all keys)"],
 ] as const;
 
-function TokenDialog({ onClose }: { onClose: () => void }): JSX.Element {
+function TokenDialog({
+  signer,
+  onClose,
+}: {
+  signer: KeyInForce;
+  onClose: () => void;
+}): JSX.Element {
   const [flags, setFlags] = useState({ subject: "app", verbs: "read", ttl: "1h", prefix: "app/" });
-  const words = Object.entries(flags)
+  const [audience = ""] = signer.audiences;
+  const words = Object.entries({ ...flags, issuer: signer.issuer, audience })
     .filter(([name, value]) => name !== "prefix" || value !== "")
     .map(([name, value]) => `--${name} ${quote(value)}`);
   const command = `kv token ${words.join(" ")} --secret-file FILE`;
@@ -51,14 +59,18 @@ function TokenDialog({ onClose }: { onClose: () => void }): JSX.Element {
   );
 }
 
-export function NewToken(): JSX.Element {
+export function NewToken({ keys }: { keys: readonly KeyInForce[] }): JSX.Element | null {
   const [isOpen, setOpen] = useState(false);
+  const signer = keys.find(
+    ({ algorithm, grants }) => algorithm === "HS256" && grants === "trusted",
+  );
+  if (signer === undefined) return null;
   return (
     <div class="new-token">
       <button type="button" class="btn" onClick={() => setOpen(true)}>
         New token…
       </button>
-      {isOpen ? <TokenDialog onClose={() => setOpen(false)} /> : null}
+      {isOpen ? <TokenDialog signer={signer} onClose={() => setOpen(false)} /> : null}
     </div>
   );
 }

@@ -49,13 +49,15 @@ const describeLimits = (limits: ClientLimits): string =>
     .join(", ");
 
 const PolicyRow = ({ policy }: { policy: PolicyInForce }): JSX.Element => {
-  const { name, match, grants, limits, warning } = policy;
+  const { name, match, grants, limits = {}, warning } = policy;
   return (
     <tr>
       <td class="name">{name}</td>
       <td>
         <GrantList grants={grants} />
-        {limits === undefined ? null : <p class="note">At most {describeLimits(limits)}</p>}
+        {Object.keys(limits).length === 0 ? null : (
+          <p class="note">At most {describeLimits(limits)}</p>
+        )}
       </td>
       <td>
         {warning === undefined ? (

@@ -9,6 +9,8 @@ import { Membership, type MembershipProps } from "./membership.tsx";
 
 const none = "–";
 
+const formatLag = (lag: number): string => (lag === 1 ? "1 entry" : `${formatCount(lag)} entries`);
+
 const Disk = ({ diskBytes, full }: MemberRow): JSX.Element => (
   <>
     {diskBytes === null ? none : formatBytes(diskBytes)}
@@ -63,7 +65,7 @@ export function Members({ rows, operated, scheme, onChanged }: MembersProps): JS
                 <StateLabel tone={row.tone} text={row.state} />
               </td>
               <td class="num" data-l="Lag">
-                {row.lag === null ? none : `${formatCount(row.lag)} entries`}
+                {row.lag === null ? none : formatLag(row.lag)}
               </td>
               <td class={row.state === "Slow disk" ? "num warn" : "num"} data-l="fsync">
                 {row.syncMs === null ? none : `${formatMs(row.syncMs)} ms`}
