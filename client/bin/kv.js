@@ -49,6 +49,9 @@ const major = Number(process.versions.node.split(".")[0]);
 if (major >= (isBuilt ? NODE_MAJOR_MIN : NODE_MAJOR_MIN_OF_SOURCES)) {
   const compiled = compiledFolder();
   if (compiled !== null) nodeModule.enableCompileCache?.(compiled);
+  // Node 20 optimizes the HTTP parser at the first response, which costs as much as the command.
+  // Newer versions do that in less time than it takes to set the flag.
+  if (major < 22) require("node:v8").setFlagsFromString("--liftoff-only");
   await import(main);
 } else if (existsSync(pinnedNode)) {
   // Its name says whether it's a plugin of kubectl.
