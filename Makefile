@@ -139,26 +139,20 @@ docs: ## Build the documentation site, docs/site/dist (SERVE=1 shows it on port 
 dependencies: install ## List what ships beside our own code, with licences and faults
 	@node scripts/dependencies.ts
 
-# By npm itself, from the lock file and without a network. With a time and a number of its own, so
-# it is made where it is wanted and not kept here.
 sbom: install ## Write the software bill of materials, CycloneDX, to dist/sbom.cdx.json
-	@mkdir -p dist
-	@PATH="$(SYSTEM_PATH)" npm sbom --sbom-format cyclonedx --omit dev --loglevel=error \
-	  > dist/sbom.cdx.json.new
-	@mv dist/sbom.cdx.json.new dist/sbom.cdx.json
-	@node -p '`dist/sbom.cdx.json: $${require("./dist/sbom.cdx.json").components.length} components`'
+	@node scripts/sbom.ts
 
 packages: install ## Pack the client, and kv as one executable (PLATFORMS="linux-x64 linux-arm64")
 	@node scripts/packages.ts $(or $(PLATFORMS),linux-x64)
 
-images: install sbom ## Build the container images (TOOL=docker, podman, buildah, lab; ARCH, TAG, REGISTRY)
+images: install ## Build the container images (TOOL=docker, podman, buildah, lab; ARCH, TAG, REGISTRY)
 	@node scripts/images.ts
 
 release: install ## Write all files of a release (REGISTRY, RELEASE_URL, RELEASE_KEY; DRY_RUN=1)
 	@$(if $(DRY_RUN),,$(MAKE) images ARCH="x64 arm64")
 	@node scripts/release.ts
 
-arm64: install sbom ## Run a node from its linux-arm64 image on an emulated processor (buildah, QEMU)
+arm64: install ## Run a node from its linux-arm64 image on an emulated processor (buildah, QEMU)
 	@node scripts/test.ts arm64
 
 rocksdb: install # Build RocksDB's binary for linux-arm64, after an update of its package (Debian 12)

@@ -51,7 +51,19 @@ function run(program: string, given: readonly string[]): void {
 function build(tool: string, image: { tag: string; context: string; platform: string }): void {
   const { tag, context, platform } = image;
   const file = join(context, "Containerfile");
-  const engineArguments = ["build", "--platform", platform, "-t", tag, "-f", file, context];
+  // With a fixed time, two builds of one commit are the same. Docker has no such flag.
+  const time = tool === "docker" ? [] : [`--timestamp=${lastCommit("%ct") || 0}`];
+  const engineArguments = [
+    "build",
+    ...time,
+    "--platform",
+    platform,
+    "-t",
+    tag,
+    "-f",
+    file,
+    context,
+  ];
   const [program, given] =
     tool === "lab" ? [findLab(), ["image", tag, context, file]] : [tool, engineArguments];
   run(program, given);
@@ -66,8 +78,9 @@ function contextFolder(): string {
   return made;
 }
 
-function revision(): string {
-  const { status, stdout } = spawnSync("git", ["rev-parse", "HEAD"], { cwd: root });
+/** Its hash or its time. Empty outside of a clone. */
+function lastCommit(format: "%H" | "%ct"): string {
+  const { status, stdout } = spawnSync("git", ["log", "-1", `--format=${format}`], { cwd: root });
   return status === 0 ? String(stdout).trim() : "";
 }
 
@@ -101,12 +114,13 @@ async function makeImage(image: ImageName, plan: Plan): Promise<readonly string[
   const { tool, contexts, architectures } = plan;
   const name = `${env["REGISTRY"] || "localhost"}/kvcluster/${image}`;
   const built: string[] = [];
+  const revision = lastCommit("%H");
   let tag = name;
   for (const arch of architectures) {
     const platform = platforms[arch] ?? fail(`ARCH: ${arch} is not one of x64, arm64`);
     const suffix = architectures.length > 1 ? `-${arch}` : "";
     const context = join(contexts, `${image}${suffix}`);
-    const made = await makeContext({ root, image, folder: context, arch, revision: revision() });
+    const made = await makeContext({ root, image, folder: context, arch, revision });
     tag = `${name}:${env["TAG"] || made.version}`;
     const mebibytes = (made.bytes / 2 ** 20).toFixed(1);
     console.log(`${tag}${suffix}: ${made.files} files, ${mebibytes} MiB beside the base image`);

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { generateKeyPairSync, verify } from "node:crypto";
-import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
@@ -16,6 +16,10 @@ test("a release is the same each time, signed, and names its registry", async (t
   const options = { registry: "registry.test/shop", url: null, executables: [], privateKey: pem };
   const [first, second] = [join(folder, "1"), join(folder, "2")];
   await makeRelease({ ...options, target: first });
+  // The compiler keeps the declarations of sources that were deleted.
+  const stale = join(import.meta.dirname, "../client/dist/deleted-source.d.ts");
+  writeFileSync(stale, "export {};");
+  t.after(() => rmSync(stale));
   await makeRelease({ ...options, target: second });
   const sums = readFileSync(join(first, "SHA256SUMS"), "utf8");
   assert.equal(readFileSync(join(second, "SHA256SUMS"), "utf8"), sums);
@@ -26,6 +30,9 @@ test("a release is the same each time, signed, and names its registry", async (t
   const signature = readFileSync(join(first, "SHA256SUMS.sig"));
   assert.ok(verify(null, Buffer.from(sums), publicKey, signature));
 
+  const { metadata } = JSON.parse(readFileSync(join(first, "sbom.cdx.json"), "utf8"));
+  assert.equal(metadata.component.name, "kvcluster", "not the name of the clone's folder");
+
   const manifest = readFileSync(join(first, "install.yaml"), "utf8");
   assert.match(manifest, /image: registry\.test\/shop\/kvcluster\/operator:/);
   assert.doesNotMatch(manifest, /localhost\/kvcluster/);
@@ -34,4 +41,12 @@ test("a release is the same each time, signed, and names its registry", async (t
   const values = execFileSync("tar", inside, { encoding: "utf8" });
   assert.match(values, /^ {2}repository: registry\.test\/shop\/kvcluster\/operator$/m);
   assert.match(values, /^ {2}repository: registry\.test\/shop\/kvcluster\/node$/m);
+});
+
+test("images have the time of the commit, not of the build", () => {
+  const env = { ...process.env, TOOL: "echo", IMAGES: "operator" };
+  const options = { cwd: import.meta.dirname, env, encoding: "utf8" } as const;
+  const seconds = execFileSync("git", ["log", "-1", "--format=%ct"], options).trim();
+  const output = execFileSync(process.execPath, ["images.ts"], options);
+  assert.match(output, new RegExp(`^build .*--timestamp=${seconds} `, "m"));
 });

@@ -23,6 +23,7 @@ import { join } from "node:path";
 import { packFolder } from "./archives.ts";
 import { krewManifest, type PluginArchive, packPlugin } from "./krew.ts";
 import { makeExecutable, packClient } from "./packages.ts";
+import { billOfMaterials } from "./sbom.ts";
 
 const root = join(import.meta.dirname, "..");
 const localRegistry = "localhost/kvcluster";
@@ -70,14 +71,6 @@ function packChart(chart: string, version: string, { target, registry }: Release
   } finally {
     rmSync(folder, { recursive: true });
   }
-}
-
-/** What npm lists, without the time and the number that it gives each list. */
-function billOfMaterials(): string {
-  const options = ["--sbom-format=cyclonedx", "--omit=dev", "--loglevel=error"];
-  const { serialNumber: _, ...bill } = JSON.parse(run("npm", "sbom", ...options));
-  delete bill.metadata?.timestamp;
-  return `${JSON.stringify(bill, null, 2)}\n`;
 }
 
 /** The subjects of all commits since the last release. */

@@ -19,6 +19,7 @@ import {
 import { dirname, join, relative } from "node:path";
 import { bundle, type Workspace } from "../bundle.ts";
 import { unpackRocks } from "../rocksdb/unpack.ts";
+import { billOfMaterials } from "../sbom.ts";
 import { type Lock, productionClosure } from "./production-closure.ts";
 
 export type ImageName = "node" | "operator";
@@ -89,14 +90,6 @@ function copyLicenses({ root, folder, image }: ContextOptions): void {
   copyFileSync(join(root, "LICENSE"), join(folder, "app/LICENSE"));
 }
 
-/** For scanners, which find no packages in a bundle. Without its time: images can be compared. */
-function copyBillOfMaterials({ root, folder }: ContextOptions): void {
-  const name = "sbom.cdx.json";
-  const { serialNumber: _, ...bill } = JSON.parse(readFileSync(join(root, "dist", name), "utf8"));
-  delete bill.metadata?.timestamp;
-  writeFileSync(join(folder, "app", name), JSON.stringify(bill));
-}
-
 interface Manifest {
   readonly name: string;
   readonly version: string;
@@ -149,7 +142,8 @@ export async function makeContext(options: ContextOptions): Promise<ContextSumma
     symlinkSync("../client/bin/kv.js", join(app, "bin/kv"));
   }
   copyLicenses(options);
-  copyBillOfMaterials(options);
+  // For scanners, which find no packages in a bundle.
+  writeFileSync(join(app, "sbom.cdx.json"), billOfMaterials());
   const version = writeContainerfile(options);
   const files = globSync("**/*", { cwd: app }).map((path) => statSync(join(app, path)));
   const sizes = files.filter((one) => one.isFile()).map(({ size }) => size);

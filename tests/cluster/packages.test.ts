@@ -72,6 +72,9 @@ test(
         }
         const kv = [join(installed, "bin/kv.js"), "get", "app/colour"];
         assert.equal((await run(node, kv, { env })).stdout, "green");
+        if (!(await run(node, ["--version"])).stdout.startsWith("v20.")) continue;
+        const traced = await run(node, ["--trace-wasm-compilation-times", ...kv], { env });
+        assert.doesNotMatch(traced.stdout, /function .* using TurboFan/, "it doubles the time");
       }
       const executable = await makeExecutable(`${process.platform}-${process.arch}`, folder);
       assert.equal((await run(executable, ["get", "app/colour"], { env })).stdout, "green");
@@ -95,4 +98,10 @@ test("the types of the packed client are complete", async () => {
     "--noEmit --strict --module nodenext --target es2024 --skipLibCheck false --types node";
   const args = [...flags.split(" "), "--typeRoots", join(modules, "@types"), "types.ts"];
   await run(join(modules, ".bin/tsc"), args, { cwd: folder });
+});
+
+test("the executable is the same each time", async () => {
+  const build = async (name: string): Promise<Buffer> =>
+    readFileSync(await makeExecutable(`${process.platform}-${process.arch}`, join(folder, name)));
+  assert.ok((await build("first")).equals(await build("second")));
 });
