@@ -11,6 +11,6 @@ export function packFolder(folder: string, names: readonly string[], path: strin
   const same = ["--sort=name", "--owner=0", "--group=0", "--numeric-owner", "--mode=go=rX,u+rw"];
   const tar = `${path}.tar`;
   execFileSync("tar", [...same, `--mtime=${time}`, "-C", folder, "-cf", tar, ...names]);
-  execFileSync("gzip", ["-9n", tar]);
+  execFileSync("gzip", ["-n", tar]);
   renameSync(`${tar}.gz`, path);
 }
