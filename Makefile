@@ -36,7 +36,7 @@ test-all: install ## The same, with every test of clusters of real nodes
 test-console: install ## The web console in a headless Chromium (SHOTS=folder keeps screenshots)
 	@node scripts/test.ts console
 
-screenshots: install ## Take the README's pictures of the console, in Chromium
+screenshots: install build ## Take the README's pictures of the console, in Chromium
 	@mkdir -p docs/images
 	@exec node --test tests/console/screenshots.ts
 
