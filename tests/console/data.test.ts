@@ -1,6 +1,7 @@
 /** The data page: finding a key and reading it. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { isLong } from "../budget.test-kit.ts";
 import { shareCluster } from "../cluster/cluster.test-kit.ts";
 import { assertAccessible, assertFits, keepShot, phone } from "./browser.test-kit.ts";
 import { fillStore, visitData } from "./data.test-kit.ts";
@@ -53,22 +54,24 @@ test(
   "a long list has few rows in the page, and a name is found behind thousands of others",
   scenario(async (cluster, t) => {
     const client = cluster.at(cluster.nodes[0] ?? assert.fail());
-    const keys = Array.from({ length: 5_000 }, (_, at) => `load/${String(at).padStart(5, "0")}`);
-    for (let at = 0; at < keys.length; at += 125) {
-      const batch = keys.slice(at, at + 125);
+    const count = isLong ? 1_000_000 : 5_000;
+    const nameOf = (at: number): string => String(at).padStart(6, "0");
+    const last = nameOf(count - 1);
+    for (let at = 0; at < count; at += 125) {
+      const batch = Array.from({ length: 125 }, (_, i) => `load/${nameOf(at + i)}`);
       await client.batch(batch.map((key) => ({ type: "put", key, value: key }) as const));
     }
     const page = await visitData(t, cluster, { query: "prefix=load/" });
     const list = page.getByRole("region", { name: "Keys", exact: true });
-    await list.getByRole("link", { name: "00000" }).click();
+    await list.getByRole("link", { name: nameOf(0) }).click();
     for (let pages = 0; pages < 3; pages += 1) await page.keyboard.press("End");
     await page.getByText("more follow").waitFor();
     const rows = await list.getByRole("row").count();
     assert.ok(rows < 100, `${rows} rows`);
     await page.keyboard.press("f");
-    await page.keyboard.type("0499");
-    await list.getByRole("link", { name: "04999" }).click();
-    await page.getByRole("region", { name: "Value" }).getByText("load/04999").waitFor();
+    await page.keyboard.type(last.slice(0, -1));
+    await list.getByRole("link", { name: last }).click();
+    await page.getByRole("region", { name: "Value" }).getByText(`load/${last}`).waitFor();
   }),
 );
 
