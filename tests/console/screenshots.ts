@@ -9,8 +9,8 @@ import { tokenFor, visit } from "./browser.test-kit.ts";
 import { fillStore, visitData } from "./data.test-kit.ts";
 
 const folder = "docs/images";
-/** Charts need some spans of 5 s. */
-const LOAD_MS = 100_000;
+/** Fills the charts, which show at least five minutes. */
+const LOAD_MS = 300_000;
 const READS_PER_WRITE = 4;
 
 /** One client for each node, which rests at random between its requests. */

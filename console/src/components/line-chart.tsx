@@ -40,6 +40,7 @@ const formOf = ({ isWarning }: ChartLine, at: number): (typeof forms)[number] | 
   isWarning === true ? warning : (forms[at % forms.length] ?? forms[0]);
 
 const plotHeight = 150;
+const labelStepsMinutes = [1, 2, 5, 10, 20, 30, 60, 180, 360, 720, 1_440, 2_880, 10_080, 20_160];
 
 /** A token's color as the browser computes it: a canvas knows no variables. */
 function colorsIn(place: HTMLElement): (token: string) => string {
@@ -77,7 +78,8 @@ function optionsOf(
   return {
     width: place.clientWidth,
     height: plotHeight,
-    padding: [6, 0, 0, 0],
+    // Room for half a label at the right end.
+    padding: [6, 16, 0, 0],
     legend: { show: false },
     cursor: {
       sync: { key: "console", setSeries: false },
@@ -93,7 +95,8 @@ function optionsOf(
         ...text,
         size: 20,
         gap: 2,
-        space: 70,
+        space: 50,
+        incrs: labelStepsMinutes.map((minutes) => minutes * 60),
         grid: { show: false },
         ticks: { show: false },
         border: { show: true, stroke: color("--line-strong"), width: 1 },
