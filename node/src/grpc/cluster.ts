@@ -11,6 +11,8 @@ import {
   DefragmentResponse,
   HashKVRequest,
   HashKVResponse,
+  HashRequest,
+  HashResponse,
   HealthCheckRequest,
   HealthCheckResponse,
   MemberListRequest,
@@ -104,6 +106,9 @@ export const clusterMethods: Readonly<Record<string, Method>> = {
   "/etcdserverpb.Maintenance/Defragment": unary(
     [DefragmentRequest, DefragmentResponse],
     (_, call) => ({ header: headerOf(call) }),
+  ),
+  "/etcdserverpb.Maintenance/Hash": unary([HashRequest, HashResponse], (_, call) =>
+    hash({ revision: 0n }, call),
   ),
   "/etcdserverpb.Maintenance/HashKV": unary([HashKVRequest, HashKVResponse], hash),
   "/etcdserverpb.Maintenance/MoveLeader": unary(

@@ -5,6 +5,7 @@ import { leaseMethods } from "./leases.ts";
 import { lineMethods } from "./lines.ts";
 import type { Method } from "./method.ts";
 import { rangeMethods } from "./ranges.ts";
+import { withReflection } from "./reflection.ts";
 import { transactionMethods } from "./transactions.ts";
 import { watchMethods } from "./watches.ts";
 
@@ -12,14 +13,16 @@ export type { GrpcServer } from "./grpc-server.ts";
 
 /** By path. */
 export const etcdMethods: ReadonlyMap<string, Method> = new Map(
-  Object.entries({
-    ...rangeMethods,
-    ...transactionMethods,
-    ...leaseMethods,
-    ...lineMethods,
-    ...watchMethods,
-    ...clusterMethods,
-  }),
+  Object.entries(
+    withReflection({
+      ...rangeMethods,
+      ...transactionMethods,
+      ...leaseMethods,
+      ...lineMethods,
+      ...watchMethods,
+      ...clusterMethods,
+    }),
+  ),
 );
 
 /** The API of etcd, for `listen.etcd`. */

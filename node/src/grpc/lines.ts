@@ -236,7 +236,9 @@ export const lineMethods: Readonly<Record<string, Method>> = {
   ),
   "/v3electionpb.Election/Campaign": unary([CampaignRequest, CampaignResponse], campaign, waits),
   "/v3electionpb.Election/Leader": unary([LeaderRequest, LeaderResponse], findLeader),
-  "/v3electionpb.Election/Observe": streaming([LeaderRequest, LeaderResponse], observe),
+  "/v3electionpb.Election/Observe": streaming([LeaderRequest, LeaderResponse], observe, {
+    streams: "answers",
+  }),
   "/v3electionpb.Election/Proclaim": unary(
     [ProclaimRequest, ProclaimResponse],
     async ({ leader, value }, call) => {

@@ -1,5 +1,6 @@
 /** What a procedure of the API is: it reads messages, calls the service and sends messages. */
 import type { Message } from "@kvcluster/protocol/etcd";
+import type { Signature } from "@kvcluster/protocol/etcd-reflection";
 import type { LimitsConfig } from "../config/index.ts";
 import { ApiError, type Caller, type Identity, type Service } from "../service/index.ts";
 import type { Counts } from "./counts.ts";
@@ -36,7 +37,7 @@ export interface Output {
   send(message: Uint8Array): Promise<void>;
 }
 
-export interface Method {
+export interface Method extends Signature {
   /** The call changes something: if it fails unexpectedly, its outcome is unknown. */
   readonly mutates: boolean;
   /** Anybody may call it. */
@@ -98,6 +99,8 @@ export const unary = <Request, Answer>(
   mutates: false,
   isPublic: false,
   isStream: false,
+  codecs,
+  streams: "nothing",
   ...options,
   serve: async (requests, output, call) => {
     for await (const bytes of requests) {
@@ -119,11 +122,13 @@ export const streaming = <Request, Answer>(
     send: (answer: Answer) => Promise<void>,
     call: Call,
   ) => Promise<void>,
-  options: Partial<Pick<Method, "isStream">> = {},
+  options: Partial<Pick<Method, "isStream" | "streams">> = {},
 ): Method => ({
   mutates: false,
   isPublic: false,
   isStream: true,
+  codecs,
+  streams: "both",
   ...options,
   serve: (requests, output, call) =>
     serve(

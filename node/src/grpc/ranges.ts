@@ -333,5 +333,6 @@ export const rangeMethods: Readonly<Record<string, Method>> = {
   // It ends by itself, unless its client doesn't read.
   "/etcdserverpb.KV/RangeStream": streaming([RangeRequest, RangeStreamResponse], streamRange, {
     isStream: false,
+    streams: "answers",
   }),
 };

@@ -336,6 +336,8 @@ export const MoveLeaderRequest = message({ targetID: uint64(1) });
 export type MoveLeaderRequest = MessageOf<typeof MoveLeaderRequest>;
 export const MoveLeaderResponse = message({ header });
 export type MoveLeaderResponse = MessageOf<typeof MoveLeaderResponse>;
+export const HashRequest = message({});
+export const HashResponse = message({ header, hash: uint32(2) });
 export const HashKVRequest = message({ revision: int64(1) });
 export type HashKVRequest = MessageOf<typeof HashKVRequest>;
 

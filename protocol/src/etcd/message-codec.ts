@@ -12,7 +12,19 @@ const LENGTH_DELIMITED = 2;
 
 type Read<T> = (reader: BinaryReader, before: T) => T;
 
+/** What reflection reports about a field. */
+export interface FieldSchema {
+  readonly name: string;
+  readonly number: number;
+  readonly type: "int64" | "uint64" | "uint32" | "bool" | "string" | "bytes" | "enum" | "message";
+  /** Returns its enumeration or message. */
+  readonly definition?: () => object;
+  readonly isRepeated?: boolean;
+  readonly oneof?: string;
+}
+
 export interface Field<T> {
+  readonly describe: (name: string) => readonly FieldSchema[];
   /** Its value in a message that was sent without it. */
   readonly absent: T;
   readonly isAbsent: (value: T) => boolean;
@@ -29,12 +41,13 @@ export interface Message<T> {
   decode(input: Uint8Array, partsMax?: number): T;
   /** One that is inside of another. */
   read(reader: BinaryReader, length: number): T;
+  describe(): readonly FieldSchema[];
 }
 
 /** The type of the messages that a definition describes. */
 export type MessageOf<M> = M extends Message<infer T> ? T : never;
 
-interface Kind<T> {
+interface Kind<T> extends Pick<FieldSchema, "type" | "definition"> {
   readonly absent: T;
   readonly wireType: number;
   readonly read: (reader: BinaryReader) => T;
@@ -42,10 +55,11 @@ interface Kind<T> {
 }
 
 const scalar =
-  <T>({ absent, wireType, read, write }: Kind<T>) =>
+  <T>({ absent, wireType, read, write, ...schema }: Kind<T>) =>
   (number: number): Field<T> => {
     const tag = number * 8 + wireType;
     return {
+      describe: (name) => [{ name, number, ...schema }],
       absent,
       isAbsent: (value) => value === absent,
       write: (writer, value) => write(writer.uint32(tag), value),
@@ -54,6 +68,7 @@ const scalar =
   };
 
 export const int64: (number: number) => Field<bigint> = scalar({
+  type: "int64",
   absent: 0n,
   wireType: VARINT,
   read: (reader) => BigInt(reader.int64()),
@@ -61,6 +76,7 @@ export const int64: (number: number) => Field<bigint> = scalar({
 });
 
 export const uint64: (number: number) => Field<bigint> = scalar({
+  type: "uint64",
   absent: 0n,
   wireType: VARINT,
   read: (reader) => BigInt(reader.uint64()),
@@ -68,6 +84,7 @@ export const uint64: (number: number) => Field<bigint> = scalar({
 });
 
 export const uint32: (number: number) => Field<number> = scalar({
+  type: "uint32",
   absent: 0,
   wireType: VARINT,
   read: (reader) => reader.uint32(),
@@ -75,6 +92,7 @@ export const uint32: (number: number) => Field<number> = scalar({
 });
 
 export const bool: (number: number) => Field<boolean> = scalar({
+  type: "bool",
   absent: false,
   wireType: VARINT,
   read: (reader) => reader.bool(),
@@ -82,6 +100,7 @@ export const bool: (number: number) => Field<boolean> = scalar({
 });
 
 export const text: (number: number) => Field<string> = scalar({
+  type: "string",
   absent: "",
   wireType: LENGTH_DELIMITED,
   read: (reader) => reader.string(),
@@ -90,6 +109,7 @@ export const text: (number: number) => Field<string> = scalar({
 
 export const bytes = (number: number): Field<Uint8Array> => ({
   ...scalar({
+    type: "bytes",
     absent: new Uint8Array(0),
     wireType: LENGTH_DELIMITED,
     read: (reader) => reader.bytes(),
@@ -104,6 +124,8 @@ export const choice = <T extends number>(
   values: Readonly<Record<string, T>>,
 ): Field<T> =>
   scalar({
+    type: "enum",
+    definition: () => values,
     absent: Object.values(values)[0] as T,
     wireType: VARINT,
     read: (reader) => reader.int32() as T,
@@ -113,6 +135,8 @@ export const choice = <T extends number>(
 /** A message in a message. @param inner a function, since definitions can refer to each other */
 export const nested = <T>(number: number, inner: () => Message<T>): Field<T | undefined> =>
   scalar<T | undefined>({
+    type: "message",
+    definition: inner,
     absent: undefined,
     wireType: LENGTH_DELIMITED,
     read: (reader) => inner().read(reader, reader.uint32()),
@@ -130,7 +154,7 @@ function countPart(): void {
 type Items<T> = readonly NonNullable<T>[];
 
 /** Numbers may come one by one, or packed into one value. */
-export function repeated<T>({ absent, write, reads }: Field<T>): Field<Items<T>> {
+export function repeated<T>({ describe, absent, write, reads }: Field<T>): Field<Items<T>> {
   const none: Items<T> = [];
   const add = (before: Items<T>, item: T): Items<T> => {
     const items = before === none ? [] : (before as NonNullable<T>[]);
@@ -156,6 +180,7 @@ export function repeated<T>({ absent, write, reads }: Field<T>): Field<Items<T>>
       : [[tag, one]];
   });
   return {
+    describe: (name) => describe(name).map((one) => ({ ...one, isRepeated: true })),
     absent: none,
     isAbsent: ({ length }) => length === 0,
     write: (writer, items) => {
@@ -182,6 +207,10 @@ export function oneof<F extends Fields>(cases: F): Field<Case<F> | undefined> {
     }),
   );
   return {
+    describe: (name) =>
+      message(cases)
+        .describe()
+        .map((one) => ({ ...one, oneof: name })),
     absent: undefined,
     isAbsent: (value) => value === undefined,
     write: (writer, value) => {
@@ -230,5 +259,6 @@ export function message<F extends Fields>(definition: F): Message<Values<F>> {
       return read(new BinaryReader(input), input.length);
     },
     read,
+    describe: () => fields.flatMap(([name, field]) => field.describe(name)),
   };
 }

@@ -1,0 +1,54 @@
+/** gRPC reflection, with which tools such as grpcurl learn the API. Any valid token may use it. */
+import {
+  describeApi,
+  type FileDescriptor,
+  ReflectionRequest,
+  ReflectionResponse,
+} from "@kvcluster/protocol/etcd-reflection";
+import { type Method, streaming } from "./method.ts";
+import { statusCodes } from "./status.ts";
+
+/** Methods, fields and inner enumerations are found by what contains them. */
+const hasSymbol = (file: FileDescriptor, symbol: string): boolean =>
+  [...file.services, ...file.types, ...file.enums].some(({ name }) =>
+    `${symbol}.`.startsWith(`${file.package}.${name}.`),
+  );
+
+function answer(
+  { request }: ReflectionRequest,
+  all: readonly FileDescriptor[],
+): ReflectionResponse["response"] {
+  if (request?.$case === "services") {
+    const services = all.flatMap((file) =>
+      file.services.map(({ name }) => ({ name: `${file.package}.${name}` })),
+    );
+    return { $case: "services", value: { services } };
+  }
+  const found = all.find((file) =>
+    request?.$case === "symbol" ? hasSymbol(file, request.value) : file.name === request?.value,
+  );
+  if (found === undefined) {
+    return { $case: "failure", value: { code: statusCodes.notFound, text: "not found" } };
+  }
+  // A set's iterator also visits what is added meanwhile: the imports of imports.
+  const files = new Set([found]);
+  for (const { imports } of files) {
+    for (const file of all) if (imports.includes(file.name)) files.add(file);
+  }
+  return { $case: "files", value: { files: [...files] } };
+}
+
+type Methods = Readonly<Record<string, Method>>;
+
+/** Adds the methods that describe the given ones. */
+export function withReflection(methods: Methods): Methods {
+  const files = describeApi(methods);
+  const reflect = streaming([ReflectionRequest, ReflectionResponse], async (requests, send) => {
+    for await (const request of requests) await send({ request, response: answer(request, files) });
+  });
+  return {
+    ...methods,
+    "/grpc.reflection.v1.ServerReflection/ServerReflectionInfo": reflect,
+    "/grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo": reflect,
+  };
+}

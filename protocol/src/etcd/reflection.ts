@@ -1,0 +1,184 @@
+/**
+ * gRPC reflection: its messages, and descriptors of etcd's API (descriptor.proto). The descriptors
+ * are derived from the codecs, so the two can't differ.
+ */
+import * as etcd from "./etcd-messages.ts";
+import * as locks from "./lock-messages.ts";
+import {
+  bool,
+  type FieldSchema,
+  type MessageOf,
+  message,
+  nested,
+  oneof,
+  repeated,
+  text,
+  uint32,
+} from "./message-codec.ts";
+
+const name = text(1);
+/** A number that is sent even if it's 0. */
+const explicit = (number: number) => oneof({ set: uint32(number) });
+const set = (value: number) => ({ $case: "set", value }) as const;
+
+const Named = message({ name });
+const EnumValue = message({ name, number: explicit(2) });
+const Enum = message({ name, values: repeated(nested(2, () => EnumValue)) });
+const Field = message({
+  name,
+  number: uint32(3),
+  label: uint32(4),
+  type: uint32(5),
+  typeName: text(6),
+  oneofIndex: explicit(9),
+  jsonName: text(10),
+});
+const Type = message({
+  name,
+  fields: repeated(nested(2, () => Field)),
+  enums: repeated(nested(4, () => Enum)),
+  oneofs: repeated(nested(8, () => Named)),
+});
+const Method = message({
+  name,
+  input: text(2),
+  output: text(3),
+  clientStreams: bool(5),
+  serverStreams: bool(6),
+});
+const Service = message({ name, methods: repeated(nested(2, () => Method)) });
+export const FileDescriptor = message({
+  name,
+  package: text(2),
+  imports: repeated(text(3)),
+  types: repeated(nested(4, () => Type)),
+  enums: repeated(nested(5, () => Enum)),
+  services: repeated(nested(6, () => Service)),
+  syntax: text(12),
+});
+export type FileDescriptor = MessageOf<typeof FileDescriptor>;
+
+export const ReflectionRequest = message({
+  request: oneof({ file: text(3), symbol: text(4), services: text(7) }),
+});
+export type ReflectionRequest = MessageOf<typeof ReflectionRequest>;
+
+const Files = message({ files: repeated(nested(1, () => FileDescriptor)) });
+const Services = message({ services: repeated(nested(1, () => Named)) });
+const Failure = message({ code: uint32(1), text: text(2) });
+export const ReflectionResponse = message({
+  request: nested(2, () => ReflectionRequest),
+  response: oneof({
+    files: nested(4, () => Files),
+    services: nested(6, () => Services),
+    failure: nested(7, () => Failure),
+  }),
+});
+export type ReflectionResponse = MessageOf<typeof ReflectionResponse>;
+
+export interface Signature {
+  readonly codecs: readonly [request: object, answer: object];
+  readonly streams: "nothing" | "answers" | "both";
+}
+
+const importsByPackage = {
+  mvccpb: [],
+  etcdserverpb: ["mvccpb.proto"],
+  v3lockpb: ["etcdserverpb.proto"],
+  v3electionpb: ["etcdserverpb.proto", "mvccpb.proto"],
+  "grpc.health.v1": [],
+};
+
+function packageOf(exported: string): keyof typeof importsByPackage {
+  if (exported in locks) return /^(Lock|Unlock)/.test(exported) ? "v3lockpb" : "v3electionpb";
+  if (exported.startsWith("Health")) return "grpc.health.v1";
+  return /^(KeyValue|Event)/.test(exported) ? "mvccpb" : "etcdserverpb";
+}
+
+/** Messages and enumerations. The export `A_B` is the enumeration B in the message A. */
+const definitions = Object.entries({ ...etcd, ...locks })
+  .filter(([exported]) => /^[A-Z]/.test(exported))
+  .map(([exported, definition]) => {
+    const parts = [packageOf(exported), ...exported.split("_")];
+    return { scope: parts.slice(0, -1).join("."), name: parts.at(-1) ?? "", definition };
+  });
+
+function fullNameOf(wanted: object): string {
+  const found = definitions.find(({ definition }) => definition === wanted);
+  if (found === undefined) throw new Error("etcd's API uses a message that isn't exported");
+  return `.${found.scope}.${found.name}`;
+}
+
+const enumsIn = (wanted: string): FileDescriptor["enums"] =>
+  definitions.flatMap(({ scope, name, definition }) => {
+    if (scope !== wanted || "describe" in definition) return [];
+    const values = Object.entries(definition).map(([name, value]) => ({
+      name,
+      number: set(value),
+    }));
+    return { name, values };
+  });
+
+const typeNumbers = {
+  int64: 3,
+  uint64: 4,
+  bool: 8,
+  string: 9,
+  message: 11,
+  bytes: 12,
+  uint32: 13,
+  enum: 14,
+};
+const labels = { optional: 1, repeated: 3 };
+
+/** etcd uses snake case, except in three messages and in names such as `memberID`. */
+const spell = (type: string, field: string): string =>
+  /^(Member|(Auth)?StatusResponse)$/.test(type) || /[A-Z]{2}/.test(field)
+    ? field
+    : field.replace(/[A-Z]/g, "_$&").toLowerCase();
+
+function describeType(scope: string, name: string, all: readonly FieldSchema[]) {
+  const oneofs = [...new Set(all.flatMap((field) => field.oneof ?? []))];
+  const fields = all.map((field) => ({
+    name: spell(name, field.name),
+    jsonName: field.name,
+    number: field.number,
+    label: field.isRepeated ? labels.repeated : labels.optional,
+    type: typeNumbers[field.type],
+    typeName: field.definition === undefined ? "" : fullNameOf(field.definition()),
+    oneofIndex: field.oneof === undefined ? undefined : set(oneofs.indexOf(field.oneof)),
+  }));
+  const enums = enumsIn(`${scope}.${name}`);
+  return { name, fields, enums, oneofs: oneofs.map((one) => ({ name: spell(name, one) })) };
+}
+
+/** By path, `/package.Service/Method`. */
+type Signatures = Readonly<Record<string, Signature>>;
+
+function servicesIn(scope: string, signatures: Signatures): FileDescriptor["services"] {
+  const methods = Object.entries(signatures).flatMap(([path, { codecs, streams }]) => {
+    if (!path.startsWith(`/${scope}.`)) return [];
+    const [service = "", name = ""] = path.split(/[./]/).slice(-2);
+    const types = { input: fullNameOf(codecs[0]), output: fullNameOf(codecs[1]) };
+    const [clientStreams, serverStreams] = [streams === "both", streams !== "nothing"];
+    return { service, name, ...types, clientStreams, serverStreams };
+  });
+  const services = Map.groupBy(methods, ({ service }) => service);
+  return [...services].map(([name, methods]) => ({ name, methods }));
+}
+
+/** Returns one file for each package. */
+export const describeApi = (signatures: Signatures): readonly FileDescriptor[] =>
+  Object.entries(importsByPackage).map(([wanted, imports]) => ({
+    name: `${wanted}.proto`,
+    package: wanted,
+    imports,
+    types: definitions.flatMap(({ scope, name, definition }) =>
+      scope === wanted && "decode" in definition
+        ? describeType(scope, name, definition.describe())
+        : [],
+    ),
+    enums: enumsIn(wanted),
+    services: servicesIn(wanted, signatures),
+    syntax: "proto3",
+  }));
