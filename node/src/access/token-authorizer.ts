@@ -114,6 +114,7 @@ export function createTokenAuthorizer(options: {
         if (missing !== null) forbid(identity, need.verb, missing);
       }
     },
+    allows: (identity, need) => findMissing(identity, need) === null,
     authorizeQuestion(identity, question) {
       if (identity.question !== question) this.authorizeVerb(identity, "admin");
     },

@@ -85,6 +85,8 @@ export interface Authorizer<I extends Identity = Identity> {
    * @throws ApiError FORBIDDEN, naming verb and needed range, not the keys that exist.
    */
   authorize(identity: I, needs: readonly Need[]): void;
+  /** The same check, without an error or a line in the log. */
+  allows(identity: I, need: Need): boolean;
   /**
    * Allows administrators, and a member that asks this question on behalf of one.
    * @throws ApiError FORBIDDEN

@@ -242,6 +242,11 @@ export class Gate {
     return servingReplica(this.#node, writes ? caller.identity : null);
   }
 
+  /** For leaving something out of an answer. A "no" isn't recorded as a rejected request. */
+  allows({ identity }: Caller, need: Need): boolean {
+    return identity !== null && this.#authorizer.allows(identity, need);
+  }
+
   #authorize(caller: Caller, needs: readonly Need[]): void {
     const { identity } = caller;
     if (identity === null) throw new ApiError("UNAUTHENTICATED", "the request has no token");

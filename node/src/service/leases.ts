@@ -129,7 +129,12 @@ export class Leases {
     const { replica, ttlMs } = await this.#find(caller, id);
     const remainingMs = await this.#ask(replica, { lease: id, renews: false }, caller);
     await replica.readBarrier(caller.deadlineMs);
-    return { ttlMs, remainingMs, keys: replica.reader.leasedKeys(id) };
+    // An administrator, or the owner with another token, may have attached keys of any prefix.
+    const isVisible = (start: Uint8Array): boolean =>
+      (["admin", "write", "read"] as const).some((verb) =>
+        this.#gate.allows(caller, { verb, ranges: [{ start, end: null }] }),
+      );
+    return { ttlMs, remainingMs, keys: replica.reader.leasedKeys(id).filter(isVisible) };
   }
 
   /**
