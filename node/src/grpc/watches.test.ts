@@ -3,6 +3,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
 import {
+  CompactionRequest,
+  CompactionResponse,
   DeleteRangeRequest,
   DeleteRangeResponse,
   PutRequest,
@@ -80,4 +82,41 @@ test("a watch that begins later hears of no progress before", async () => {
   call.send({ requestUnion: { $case: "progressRequest", value: {} } });
   for (let i = 0; i < 10; i += 1) await put(etcd, "b", "");
   assert.equal((await call.send(watchOf("b", "")).next())?.created, true);
+});
+
+test("a compaction also applies to changes that are still in memory", async () => {
+  await using etcd = await makeEtcd("--timeouts.shutdownGraceMs=0");
+  const earlier = watch(etcd).send(watchOf("a", "z", { prevKv: true }));
+  await earlier.next();
+  let revision = 0n;
+  for (const key of "aba") {
+    revision = (await put(etcd, key, "1")).header?.revision ?? 0n;
+    await earlier.next();
+  }
+  const compact = etcd.call("etcdserverpb.KV/Compact", [CompactionRequest, CompactionResponse]);
+  await etcd.ask(compact, { revision, physical: false });
+  const firstAnswerFrom = async (startRevision: bigint) => {
+    const call = watch(etcd).send(watchOf("a", "", { startRevision, prevKv: true }));
+    assert.equal((await call.next())?.created, true);
+    return await call.next();
+  };
+  const [event] = (await firstAnswerFrom(revision))?.events ?? [];
+  assert.deepEqual([event?.kv?.modRevision, event?.prevKv], [revision, undefined]);
+  const below = await firstAnswerFrom(revision - 1n);
+  assert.deepEqual([below?.canceled, below?.compactRevision], [true, revision]);
+});
+
+test("a small value is read once for all of its watches", async (t) => {
+  await using etcd = await makeEtcd("--timeouts.shutdownGraceMs=0");
+  await put(etcd, "a", "old");
+  const call = watch(etcd);
+  const wantsPrevious = [false, true, false, true, false, true];
+  for (const prevKv of wantsPrevious) await call.send(watchOf("a", "", { prevKv })).next();
+  const reads = t.mock.method(etcd.node.memory.reader, "getAt").mock;
+  await put(etcd, "a", "new");
+  for (const _ of wantsPrevious) {
+    const { watchId, events } = (await call.next()) ?? assert.fail("the stream ended");
+    assert.equal(events[0]?.prevKv !== undefined, wantsPrevious[Number(watchId)]);
+  }
+  assert.equal(reads.callCount(), 3, "the new value for both kinds of watches, and the old one");
 });

@@ -2,7 +2,6 @@
 
 import {
   type Event,
-  Event_EventType as EventType,
   WatchCreateRequest_FilterType as Filter,
   type WatchCreateRequest,
   WatchRequest,
@@ -10,7 +9,8 @@ import {
 } from "@kvcluster/protocol/etcd";
 import { toRevision } from "../kv/index.ts";
 import { ApiError, type Change, type Watch } from "../service/index.ts";
-import { fromRevision, isEmpty, toHeader, toKeyValue, toRange } from "./keys.ts";
+import { addEvent } from "./events.ts";
+import { fromRevision, isEmpty, toHeader, toRange } from "./keys.ts";
 import { type Call, callerOf, type Method, streaming } from "./method.ts";
 import { etcdError, etcdErrors, toGrpcError } from "./status.ts";
 
@@ -57,29 +57,6 @@ const onlyOf = (filters: readonly Filter[]): Change["type"] | "none" | null => {
   if (noPuts) return "delete";
   return noDeletes ? "put" : null;
 };
-
-async function toEvent(change: Change, withPrevious: boolean): Promise<Event> {
-  const [current, previous] = [
-    await change.current(),
-    withPrevious ? await change.previous() : null,
-  ];
-  const prevKv = previous === null ? undefined : toKeyValue(previous);
-  if (current !== null) return { type: EventType.PUT, kv: toKeyValue(current), prevKv };
-  const { key, revision } = change;
-  const none = { createRevision: 0n, version: 0n, value: new Uint8Array(0), lease: 0n };
-  const kv = { ...none, key, modRevision: BigInt(revision) };
-  return { type: EventType.DELETE, kv, prevKv };
-}
-
-const bytesOf = ({ kv, prevKv }: Event): number =>
-  (kv?.key.length ?? 0) * 2 + (kv?.value.length ?? 0) + (prevKv?.value.length ?? 0);
-
-/** @returns what it takes. Nobody else has the event, so it's gone with the list. */
-async function addEvent(list: Event[], change: Change, withPrevious: boolean): Promise<number> {
-  const event = await toEvent(change, withPrevious);
-  list.push(event);
-  return bytesOf(event);
-}
 
 interface Receiver extends Pick<WatchCreateRequest, "prevKv" | "fragment"> {
   readonly id: bigint;

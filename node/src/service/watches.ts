@@ -123,9 +123,13 @@ export class Watches {
     try {
       // The next revision is the one after all that were acknowledged before.
       if (request.from === null) await replica.readBarrier(caller.deadlineMs);
-      const { revision } = replica.status().state;
+      const { revision, compactRevision } = replica.status().state;
       if (revision > this.#applied) this.#applied = revision;
       const from = toRevision(request.from ?? revision + 1);
+      // A new watch must not get compacted data just because it's still in memory.
+      if (from <= compactRevision) {
+        this.#recent = this.#recent.filter((step) => step.from > compactRevision);
+      }
       const watch = new Watch(request, from, {
         next: async (watch, waiting) => {
           const page = await this.#next(watch, waiting);
