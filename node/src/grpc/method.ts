@@ -1,10 +1,17 @@
 /** What a procedure of the API is: it reads messages, calls the service and sends messages. */
+import { setTimeout } from "node:timers/promises";
 import type { Message } from "@kvcluster/protocol/etcd";
 import type { Signature } from "@kvcluster/protocol/etcd-reflection";
 import type { LimitsConfig } from "../config/index.ts";
-import { ApiError, type Caller, type Identity, type Service } from "../service/index.ts";
+import {
+  ApiError,
+  type Caller,
+  type Identity,
+  type Service,
+  toApiError,
+} from "../service/index.ts";
 import type { Counts } from "./counts.ts";
-import { GrpcError, statusCodes } from "./status.ts";
+import { GrpcError, hasLeft, statusCodes } from "./status.ts";
 
 /** The stream of a call. */
 export interface Client {
@@ -85,6 +92,26 @@ function holdAnswer({ length }: Uint8Array, call: Call, mutates: boolean): void 
   }
 }
 
+const featureCheckMs = 50;
+
+/**
+ * A new cluster is ready a moment before its members agree to use transactions and leases. Until
+ * then it rejects them without any effect. etcd's clients don't retry writes, so this does.
+ */
+async function awaitFeatures<T>(attempt: () => Promise<T> | T, call: Call): Promise<T> {
+  const endsAt = performance.now() + call.deadlineMs;
+  for (;;) {
+    try {
+      return await attempt();
+    } catch (error) {
+      const isPending = toApiError(error, true).code === "UPGRADE_PENDING";
+      if (!isPending || performance.now() + featureCheckMs >= endsAt) throw error;
+    }
+    await setTimeout(featureCheckMs);
+    if (call.client.destroyed) throw hasLeft();
+  }
+}
+
 interface UnaryOptions<Answer> extends Pick<Method, "mutates" | "isPublic" | "isStream"> {
   /** For answers that would take too long in one turn of the event loop. */
   readonly encode: (answer: Answer, call: Call) => Promise<Uint8Array>;
@@ -104,7 +131,8 @@ export const unary = <Request, Answer>(
   ...options,
   serve: async (requests, output, call) => {
     for await (const bytes of requests) {
-      const message = await answer(decode(codecs[0], bytes), call);
+      const request = decode(codecs[0], bytes);
+      const message = await awaitFeatures(() => answer(request, call), call);
       const encoded = (await encode?.(message, call)) ?? codecs[1].encode(message).finish();
       holdAnswer(encoded, call, options.mutates === true);
       await output.send(encoded);
