@@ -96,8 +96,9 @@ slow-links: install ## Slow lines, and a join with 2 GB of state under load (Lin
 ordinary-clients: install ## curl, Go, Python, fetch without retries, while nodes restart (RESTARTS=20)
 	@exec node tests/ordinary-clients/main.ts --restarts $(or $(RESTARTS),20)
 
-conformance: install ## Tests that others wrote for etcd, results written (Go; ONLY=TestWatch)
-	@exec node tests/conformance/main.ts $(ONLY)
+conformance: install build ## Tests that others wrote for etcd (Go, etcd, etcdctl; SUITE=storage ONLY=TestWatch)
+	@KVCLUSTER_TEST_BUNDLES=1 NODE_COMPILE_CACHE=$(CURDIR)/node_modules/.cache/conformance/node \
+	  exec node tests/conformance/main.ts $(SUITE) --only '$(ONLY)'
 
 kubernetes-on-kvcluster: install ## Kubernetes with its objects in a KVCluster (the lab, down; TESTS=roll)
 	@exec node tests/kubernetes-on-kvcluster/main.ts $(TESTS)

@@ -60,5 +60,8 @@ export async function runTests(program: string, run: Run): Promise<readonly Resu
   writeFileSync(`${program}.txt`, output);
   const results = readResults(output);
   if (results.length === 0) throw new Error(`no test ran:\n${output.slice(-2_000)}`);
+  if (!/^(PASS|FAIL)$/m.test(output)) {
+    throw new Error(`the tests ended early:\n${output.slice(-2_000)}`);
+  }
   return results;
 }

@@ -1,16 +1,20 @@
 /**
  * `make conformance`: tests that others wrote for etcd, against three nodes. Writes their results
- * to docs/conformance.md. Needs Go, which fetches and builds them once.
+ * to docs/conformance.md. Needs Go, which fetches and builds them once, and etcd and etcdctl.
  */
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { parseArgs } from "node:util";
+import { compareEtcdctl } from "./etcdctl.ts";
 import type { Result } from "./go-tests.ts";
+import { recipesSuite, runRecipeTests } from "./recipes.ts";
 import { robustnessSuite, runRobustnessTests } from "./robustness.ts";
 import { runStorageTests, storageSuite } from "./storage.ts";
 
 const reportFile = join(import.meta.dirname, "../../docs/conformance.md");
 
 interface Suite {
+  readonly name: string;
   readonly title: string;
   readonly about: string;
   readonly run: (only: string) => Promise<readonly Result[]>;
@@ -18,11 +22,19 @@ interface Suite {
 
 const suites: readonly Suite[] = [
   {
+    name: "storage",
     title: "How the API server of Kubernetes uses its store",
-    about: `\`${storageSuite}\`. Each test has a new store.`,
+    about: `\`${storageSuite}\`. Each test has a new store, whose start is part of its time.
+
+Changed: \`TestCompact\` waits up to 5 s for a compaction instead of 100 ms. That limit is for one etcd
+in the test's process that doesn't sync its disk. Three new nodes on a busy machine exceed it.
+
+Not run: \`RunTestOptionalWatchBookmarksWithCorrectResourceVersion\`. It tests the API server's
+watch cache, and this package doesn't run it against etcd either.`,
     run: runStorageTests,
   },
   {
+    name: "robustness",
     title: "While nodes fail",
     about:
       `\`${robustnessSuite}\`: clients write, read, watch and compact as etcd's users do\n` +
@@ -30,13 +42,29 @@ const suites: readonly Suite[] = [
       "are killed.\nThen etcd's judges compare what the clients have seen with the log of a node.",
     run: runRobustnessTests,
   },
+  {
+    name: "recipes",
+    title: "Sessions, mutexes, elections and STM",
+    about: `\`${recipesSuite}\`: the tests and examples of \`client/v3/concurrency\`.
+
+Not run: \`TestElectionWithAuthEnabled\`. It creates users and roles, which KVCluster doesn't have.`,
+    run: runRecipeTests,
+  },
+  {
+    name: "etcdctl",
+    title: "The output of etcdctl",
+    about: `Each command must have the same output and exit status as against a real etcd. The
+comparison ignores IDs, terms, addresses, durations, the client's log, and the values in the status
+table. The first commands are those of the README.`,
+    run: compareEtcdctl,
+  },
 ];
 
 const passed = (results: readonly Result[]): string =>
   `${results.filter(({ outcome }) => outcome === "PASS").length} of ${results.length} passed`;
 
 const toRow = ({ name, outcome, seconds }: Result): string =>
-  `| \`${name}\` | ${outcome} | ${seconds} |`;
+  `| \`${name.replaceAll("|", "\\|")}\` | ${outcome} | ${seconds} |`;
 
 const describe = ({ title, about }: Suite, results: readonly Result[]): string => `## ${title}
 
@@ -49,9 +77,14 @@ ${passed(results)}.
 ${results.map(toRow).join("\n")}
 `;
 
-const only = process.argv[2];
-const isChosen = ({ run }: Suite): boolean =>
-  only === undefined || only.startsWith("TestRobustness") === (run === runRobustnessTests);
+const { values, positionals: chosen } = parseArgs({
+  options: { only: { type: "string", default: "" } },
+  allowPositionals: true,
+});
+const names = suites.map(({ name }) => name);
+if (chosen.some((name) => !names.includes(name)) || (values.only !== "" && chosen.length !== 1)) {
+  throw new RangeError(`SUITE takes ${names.join(", ")}. ONLY needs exactly one of them.`);
+}
 
 /** As the report has it; empty: it wasn't run whole yet. */
 const lastChapter = ({ title }: Suite): string =>
@@ -61,14 +94,13 @@ const lastChapter = ({ title }: Suite): string =>
     ?.trimEnd()
     .concat("\n") ?? "";
 
-const isWhole = only === undefined || only === "TestRobustness";
 const chapters: string[] = [];
 for (const suite of suites) {
-  if (!isChosen(suite)) {
+  if (chosen.length > 0 && !chosen.includes(suite.name)) {
     chapters.push(lastChapter(suite));
     continue;
   }
-  const results = await suite.run(only ?? "");
+  const results = await suite.run(values.only);
   console.log(passed(results));
   chapters.push(describe(suite, results));
   if (results.some(({ outcome }) => outcome === "FAIL")) process.exitCode = 1;
@@ -78,4 +110,5 @@ const introduction = `# Conformance
 Made by \`make conformance\`; do not edit. These tests were written for etcd. They run against three
 nodes, over [etcd's API](etcd.md).
 `;
-if (isWhole) writeFileSync(reportFile, [introduction, ...chapters].filter(Boolean).join("\n"));
+const report = [introduction, ...chapters].filter(Boolean).join("\n");
+if (values.only === "") writeFileSync(reportFile, report);

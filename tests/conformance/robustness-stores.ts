@@ -6,11 +6,11 @@
 import { once } from "node:events";
 import { createServer, type IncomingMessage } from "node:http";
 import { setTimeout } from "node:timers/promises";
-import { mintToken, readSecret } from "@kvcluster/client";
 import { TestCluster } from "../cluster/cluster.test-kit.ts";
 import type { TestNode } from "../cluster/node.test-kit.ts";
 import { FaultNetwork } from "../linearizability/fault-network.test-kit.ts";
 import { readAppliedCommands } from "./applied-commands.ts";
+import { tokenFor } from "./stores.ts";
 
 /** Longer than an election takes. */
 const FAULT_MS = 3_000;
@@ -79,12 +79,6 @@ class RobustnessStore {
     await this.cluster.destroy();
     this.network.close();
   }
-}
-
-async function tokenFor({ secrets }: TestCluster): Promise<string> {
-  const secret = await readSecret(secrets.tokenSecret);
-  const grants = [{ prefix: "", verbs: ["read", "write", "admin"] as const }];
-  return mintToken({ secret, subject: "robustness", ttlSeconds: 36_000, grants });
 }
 
 export class RobustnessStores {

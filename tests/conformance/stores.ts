@@ -1,29 +1,31 @@
-/** Gives each test a new store of three nodes. The next one is formed while a test runs. */
+/**
+ * Gives each test a new store of three nodes. None is formed in advance: that would take processor
+ * time from the running test.
+ */
 import { once } from "node:events";
 import { createServer, type Server } from "node:http";
 import { mintToken, readSecret } from "@kvcluster/client";
 import { TestCluster } from "../cluster/cluster.test-kit.ts";
+import { type Result, type Run, runTests } from "./go-tests.ts";
 
-async function formOne(): Promise<TestCluster> {
+export async function formOne(): Promise<TestCluster> {
   const cluster = new TestCluster({ servesEtcd: true });
   await cluster.form();
   return cluster;
 }
 
-const endpointsOf = ({ nodes }: TestCluster): readonly string[] =>
+export const endpointsOf = ({ nodes }: TestCluster): readonly string[] =>
   nodes.map(({ etcdAddress }) => etcdAddress);
 
-async function tokenFor(cluster: TestCluster): Promise<string> {
+export async function tokenFor(cluster: TestCluster): Promise<string> {
   const secret = await readSecret(cluster.secrets.tokenSecret);
   const grants = [{ prefix: "", verbs: ["read", "write", "admin"] as const }];
   return mintToken({ secret, subject: "conformance", ttlSeconds: 36_000, grants });
 }
 
-export class NewStores {
+class NewStores {
   readonly #server: Server;
   readonly #used = new Map<string, TestCluster>();
-  #next: Promise<TestCluster> = formOne();
-  #isClosed = false;
   /** Why a store ended by itself, or wasn't formed. */
   readonly faults: string[] = [];
 
@@ -50,16 +52,13 @@ export class NewStores {
   }
 
   async close(): Promise<void> {
-    this.#isClosed = true;
     this.#server.close();
-    const left = [...this.#used.values(), await this.#next];
+    const left = [...this.#used.values()];
     await Promise.all(left.map((cluster) => cluster.destroy()));
   }
 
   async #give(): Promise<object> {
-    const forming = this.#next;
-    this.#next = forming.then(() => (this.#isClosed ? forming : formOne()));
-    const cluster = await forming;
+    const cluster = await formOne();
     const endpoints = endpointsOf(cluster);
     this.#used.set(`/${endpoints[0]}`, cluster);
     return { endpoints, token: await tokenFor(cluster) };
@@ -71,5 +70,20 @@ export class NewStores {
     cluster?.assertNoUnexpectedEnd();
     await cluster?.destroy();
     return {};
+  }
+}
+
+/** Runs Go tests that ask `NEW_STORES` for their stores. */
+export async function runOnNewStores(
+  program: string,
+  run: Omit<Run, "env">,
+): Promise<readonly Result[]> {
+  const stores = new NewStores();
+  try {
+    const results = await runTests(program, { ...run, env: { NEW_STORES: await stores.listen() } });
+    if (stores.faults.length > 0) throw new Error(stores.faults.join("\n"));
+    return results.filter(({ name }) => !name.includes("/"));
+  } finally {
+    await stores.close();
   }
 }

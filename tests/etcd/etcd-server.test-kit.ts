@@ -1,11 +1,10 @@
-/** A real etcd, for tests that copy from one. */
+/** A real etcd, for tests that copy from one or compare with one. */
 import assert from "node:assert/strict";
 import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { TestContext } from "node:test";
 import { promisify } from "node:util";
 import { eventually } from "../cluster/polling.test-kit.ts";
 import { choosePort } from "../cluster/ports.test-kit.ts";
@@ -17,7 +16,7 @@ export interface Etcd {
   ctl(...args: readonly string[]): Promise<string>;
 }
 
-export async function startEtcd(t: TestContext): Promise<Etcd> {
+export async function startEtcd(t: { after(stop: () => Promise<void>): void }): Promise<Etcd> {
   const folder = mkdtempSync(join(tmpdir(), "kvcluster-etcd-"));
   const [url, peers] = [await choosePort(), await choosePort()].map(
     (at) => `http://127.0.0.1:${at}`,

@@ -1,0 +1,51 @@
+/** etcd's own tests of `client/v3/concurrency`: sessions, mutexes, elections and STM. */
+import { globSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { basename, join } from "node:path";
+import { buildOnce, cache, fetchModule, go, type Result } from "./go-tests.ts";
+import { runOnNewStores } from "./stores.ts";
+
+const module = "go.etcd.io/etcd/tests/v3";
+const version = "v3.7.4";
+const tests = [
+  "integration/clientv3/concurrency/*_test.go",
+  "integration/clientv3/experimental/recipes/v3_lock_test.go",
+  "integration/v3_{election,stm}_test.go",
+];
+
+export const recipesSuite: string = `${module}/integration ${version}`;
+
+const main = `package recipes_test
+import "${module}/framework/integration"
+var shared = integration.Shared
+func forUnitTestsRunInMockedContext(_, example func()) { example() }
+`;
+
+/** Puts all tests into one package, and gives their clients a token. */
+const adapt = (source: string): string =>
+  source
+    .replace(/^package \w+$/m, "package recipes_test")
+    .replaceAll("exampleEndpoints()", "shared().Endpoints, Token: shared().Token")
+    // It creates etcd's users and roles. No other test of its file uses the import "sync".
+    .replace(/^func TestElectionWithAuthEnabled\(.*?^}/ms, "var _ sync.Mutex");
+
+function build(): string {
+  const cluster = readFileSync(join(import.meta.dirname, "recipes_cluster.go"), "utf8");
+  return buildOnce(`recipes-${version}`, [cluster, main, tests, adapt].join(), (program) => {
+    const folder = join(cache, "recipes");
+    const write = (name: string, text: string): void => writeFileSync(join(folder, name), text);
+    rmSync(folder, { recursive: true, force: true });
+    mkdirSync(join(folder, "framework/integration"), { recursive: true });
+    const cwd = fetchModule(module, version);
+    for (const path of globSync(tests, { cwd })) {
+      write(basename(path), adapt(readFileSync(join(cwd, path), "utf8")));
+    }
+    write("main_test.go", main);
+    write("framework/integration/cluster.go", cluster);
+    write("go.mod", `module ${module}\ngo 1.26\nrequire go.etcd.io/etcd/client/v3 ${version}\n`);
+    go(["test", "-mod=mod", "-c", "-o", program, "."], folder);
+  });
+}
+
+/** @param only an expression for the names of tests */
+export const runRecipeTests = (only: string): Promise<readonly Result[]> =>
+  runOnNewStores(build(), { cwd: cache, only });
