@@ -17,6 +17,7 @@ import { batchPart } from "./compare/parts/batch.ts";
 import { coordinationPart } from "./compare/parts/coordination.ts";
 import { failoverPart } from "./compare/parts/failover.ts";
 import { floodPart } from "./compare/parts/flood.ts";
+import { goClientPart } from "./compare/parts/go-client.ts";
 import { growthPart } from "./compare/parts/growth.ts";
 import { largeValuesPart } from "./compare/parts/large-values.ts";
 import { millionPart } from "./compare/parts/million.ts";
@@ -64,6 +65,7 @@ const parts: readonly Part[] = [
   pagesPart,
   coordinationPart,
   floodPart,
+  goClientPart,
 ];
 
 /** @throws RangeError on a part that there is not */

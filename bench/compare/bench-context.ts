@@ -17,6 +17,8 @@ export interface BenchContext {
   readonly etcd: string | null;
   /** Clients and members of both use TLS; otherwise each has its defaults. */
   readonly isSecure?: boolean;
+  /** Settings of KVCluster's nodes. */
+  readonly env?: Readonly<Record<string, string>>;
   readonly sizes: Sizes;
   /** Progress, a line. */
   readonly say: (text: string) => void;
@@ -78,11 +80,11 @@ export const withSystem = async <T>(
   use: (running: RunningSystem) => Promise<T>,
 ): Promise<T> => {
   const folder = join(context.folder, system);
-  const { etcd, isSecure = false } = context;
+  const { etcd, isSecure = false, env = {} } = context;
   try {
     const running = await (system === "etcd" && etcd !== null
       ? startEtcd(etcd, folder, isSecure)
-      : startKvCluster(folder, { isSecure }));
+      : startKvCluster(folder, { isSecure, env }));
     const done = new AbortController();
     try {
       return await Promise.race([use(running), toldToStop(done.signal)]);

@@ -130,6 +130,7 @@ export const startEtcd = async (
   const endpoints = MEMBERS.map((id) => `127.0.0.1:${CLIENT_PORT_BASE + id}`);
   return {
     target: { system: "etcd", endpoints, token: "", caFile: tls?.caFile ?? "" },
+    etcdEndpoints: endpoints,
     pids: () => members.map((member) => member.pid ?? 0),
     leader: () => findLeader(urls),
     kill: (member) => void members[member]?.kill("SIGKILL"),

@@ -26,12 +26,13 @@ export interface KvClusterChoice {
 }
 
 const HTTP_PORT_BASE = 25_000;
+const ETCD_PORT_BASE = 29_000;
 
 const portsAt = (offset: number): Readonly<Record<string, string>> => ({
   HTTP_PORT_BASE: String(HTTP_PORT_BASE + offset),
   PEER_PORT_BASE: String(25_100 + offset),
   METRICS_PORT_BASE: String(28_000 + offset),
-  ETCD_PORT_BASE: String(29_000 + offset),
+  ETCD_PORT_BASE: String(ETCD_PORT_BASE + offset),
   BALANCER_PORT: String(26_000 + offset),
 });
 
@@ -105,6 +106,7 @@ export const startKvCluster = async (
   const pidOf = (member: number): number => nodePid(folder, NODES[member] ?? 0);
   return {
     target: { system: "kvcluster", endpoints, token, caFile },
+    etcdEndpoints: NODES.map((id) => `127.0.0.1:${ETCD_PORT_BASE + portOffset + id}`),
     pids: () => NODES.map((id) => nodePid(folder, id)),
     leader: async () =>
       agreed(

@@ -7,6 +7,8 @@ export const PORT_OFFSET: number = Number(process.env["BENCH_PORT_OFFSET"] ?? 0)
 
 export interface RunningSystem {
   readonly target: Target;
+  /** Where the members serve etcd's API. */
+  readonly etcdEndpoints: readonly string[];
   /** Of the members, not of what watches over them; in the order of the endpoints. */
   readonly pids: () => readonly number[];
   /** Position of the member that leads; null when they name none or not the same one. */

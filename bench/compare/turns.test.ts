@@ -12,6 +12,7 @@ const byRate = ({ perSecond }: Measured): number => perSecond;
 
 const system = (name: "kvcluster" | "etcd"): RunningSystem => ({
   target: { system: name, endpoints: ["a", "b", "c"], token: "" },
+  etcdEndpoints: [],
   pids: () => [],
   leader: () => Promise.resolve(null),
   kill: () => undefined,

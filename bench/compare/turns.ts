@@ -1,14 +1,13 @@
 /** The same load on both systems in turns. */
 import type { Both } from "./bench-context.ts";
-import type { Measured } from "./run-load.ts";
 import type { RunningSystem } from "./running-system.ts";
 
-export interface TurnsOrder {
+export interface TurnsOrder<T> {
   /** Of each system. */
   readonly turns: number;
   /** By what the median turn is found. */
-  readonly by: (one: Measured) => number;
-  readonly measure: (running: RunningSystem) => Promise<Measured>;
+  readonly by: (one: T) => number;
+  readonly measure: (running: RunningSystem) => Promise<T>;
 }
 
 /**
@@ -23,7 +22,7 @@ const startingAt = (running: RunningSystem, turn: number): RunningSystem => {
 };
 
 /** The turn in the middle; of an even number the lower. @throws Error of none */
-export const medianTurn = (turns: readonly Measured[], by: (one: Measured) => number): Measured => {
+export const medianTurn = <T>(turns: readonly T[], by: (one: T) => number): T => {
   const sorted = [...turns].sort((a, b) => by(a) - by(b));
   const middle = sorted[(sorted.length - 1) >> 1];
   if (middle === undefined) throw new Error("no turn was measured");
@@ -31,12 +30,12 @@ export const medianTurn = (turns: readonly Measured[], by: (one: Measured) => nu
 };
 
 /** Ours, etcd's, etcd's, ours, …: each follows itself as often as the other. */
-export const inTurns = async (
+export const inTurns = async <T>(
   { kvcluster, etcd }: Both<RunningSystem>,
-  { turns, by, measure }: TurnsOrder,
-): Promise<Both<Measured>> => {
-  const ours: Measured[] = [];
-  const theirs: Measured[] = [];
+  { turns, by, measure }: TurnsOrder<T>,
+): Promise<Both<T>> => {
+  const ours: T[] = [];
+  const theirs: T[] = [];
   for (let turn = 0; turn < turns; turn += 1) {
     const isOursFirst = turn % 2 === 0;
     const first = startingAt(kvcluster, turn);

@@ -23,7 +23,7 @@ interface Load {
 
 const KIB = 1024;
 const small = { name: "4 KiB", valueBytes: 4 * KIB, keys: 10_000 };
-/** KVCluster's limit of a value by default; etcd's of a request is 1.5 MiB. */
+/** Both systems allow 1.5 MiB by default. */
 const large = { name: "1 MiB", valueBytes: KIB * KIB, keys: 100 };
 
 const loads: readonly Load[] = [
