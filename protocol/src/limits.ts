@@ -3,8 +3,8 @@
 export const defaultLimits = {
   /** Bytes of a key after decoding. */
   keyBytesMax: 4096,
-  /** Bytes of a value. */
-  valueBytesMax: 1_048_576,
+  /** Bytes of a value: 1.5 MiB, which Kubernetes expects of etcd. */
+  valueBytesMax: 1_572_864,
   /** Puts and deletes in one batch. */
   batchOperationsMax: 128,
   /** Bytes of a JSON body; a batch's values are base64 in it. */

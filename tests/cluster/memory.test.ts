@@ -9,7 +9,7 @@ import { readFileSync } from "node:fs";
 import { Agent, type IncomingMessage, request as send } from "node:http";
 import { test } from "node:test";
 import { mintToken } from "@kvcluster/client";
-import { encodeKeyPath, headers } from "@kvcluster/protocol";
+import { defaultLimits, encodeKeyPath, headers } from "@kvcluster/protocol";
 import { onCluster, type TestCluster } from "./cluster.test-kit.ts";
 import { environmentWith, MIB, peakMiB } from "./memory-limit.test-kit.ts";
 import { metric } from "./metric.test-kit.ts";
@@ -18,7 +18,7 @@ import type { TestNode } from "./node.test-kit.ts";
 const MEMORY_MIB = 512;
 const SMALLEST_MIB = 256;
 const KEYS = 96;
-const VALUE = Buffer.alloc(MIB, "v");
+const VALUE = Buffer.alloc(defaultLimits.valueBytesMax, "v");
 /** Served or rejected. 404: the put of the key was rejected. 504: the cluster was too busy. */
 const EXPECTED = new Set([200, 201, 404, 503, 504]);
 /** A follower that was away for 64 MiB needs a snapshot. */

@@ -33,7 +33,7 @@ const puts = (count: number, value: string, random: Random): object[] =>
 const longestBatch = json("POST /v1/batch", {
   operations: puts(128, "dmFs".repeat(8_000), new Random(1)),
 });
-const longestPut: Request = { line: `PUT /v1/kv/${OWN}large`, body: "v".repeat(1_048_576) };
+const longestPut: Request = { line: `PUT /v1/kv/${OWN}large`, body: "v".repeat(1_572_864) };
 
 /** So few that requests meet leases of others. */
 const LEASES_MAX = 20;
