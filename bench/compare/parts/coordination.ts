@@ -59,7 +59,7 @@ const transactions = async (
 ): Promise<Row["both"]> => {
   const { seconds, warmUpSeconds, turns } = sizes;
   const load = { mix, connections: CONNECTIONS, keys: KEYS, valueBytes: VALUE_BYTES };
-  const result = await inTurns(both, {
+  const result = await inTurns<Measured>(both, {
     turns,
     by: ({ perSecond }) => perSecond,
     measure: (running) => measure(running, { ...load, seconds, warmUpSeconds }),

@@ -125,7 +125,7 @@ async function measureApiServers(context: BenchContext): Promise<string[][]> {
   const behindApiServer = async (store: RunningSystem): Promise<RunningSystem> => {
     const { etcdEndpoints: endpoints, target } = store;
     const path = `${process.env["PATH"]}:${dirname(context.etcd ?? process.execPath)}`;
-    const setup = { ...tls, endpoints, storeCaFile: target.caFile, path };
+    const setup = { ...tls, endpoints, storeCaFile: target.caFile ?? "", path };
     const { url, token } = servers.use(await ApiServer.start(setup));
     return { ...store, target: { ...target, endpoints: [url], token, caFile: tls.caFile } };
   };
