@@ -1,4 +1,4 @@
-/** Runs the same `etcdctl` commands against a real etcd and three nodes, and compares the output. */
+/** Runs the same `etcdctl` commands against etcd and three nodes, and compares the output. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";

@@ -26,8 +26,8 @@ const suites: readonly Suite[] = [
     title: "How the API server of Kubernetes uses its store",
     about: `\`${storageSuite}\`. Each test has a new store, whose start is part of its time.
 
-Changed: \`TestCompact\` waits up to 5 s for a compaction instead of 100 ms. That limit is for one etcd
-in the test's process that doesn't sync its disk. Three new nodes on a busy machine exceed it.
+Changed: \`TestCompact\` waits up to 5 s for a compaction instead of 100 ms. That limit is for one
+etcd in the test's process that doesn't sync its disk. Three new nodes on a busy machine exceed it.
 
 Not run: \`RunTestOptionalWatchBookmarksWithCorrectResourceVersion\`. It tests the API server's
 watch cache, and this package doesn't run it against etcd either.`,
@@ -45,9 +45,10 @@ watch cache, and this package doesn't run it against etcd either.`,
   {
     name: "recipes",
     title: "Sessions, mutexes, elections and STM",
-    about: `\`${recipesSuite}\`: the tests and examples of \`client/v3/concurrency\`.
+    about: `\`${recipesSuite}\`: the tests and examples of \`concurrency\`.
 
-Not run: \`TestElectionWithAuthEnabled\`. It creates users and roles, which KVCluster doesn't have.`,
+Not run: \`TestElectionWithAuthEnabled\`. It creates users and roles,
+which KVCluster doesn't have.`,
     run: runRecipeTests,
   },
   {

@@ -1,10 +1,11 @@
 /** The API server of Kubernetes with a KVCluster instead of etcd, while the store's leader dies. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { ApiServer, apiServerPolicies } from "../../bench/compare/api-server.ts";
 import { DEADLINE, onCluster } from "../cluster/cluster.test-kit.ts";
 import { eventually, forEachAtMost } from "../cluster/polling.test-kit.ts";
+import { choosePort } from "../cluster/ports.test-kit.ts";
 import { CertificateFolder } from "../security/certificates.test-kit.ts";
-import { ApiServer, apiServerPolicies } from "./api-server.test-kit.ts";
 
 const objects = 2_000;
 const perPage = 500;
@@ -57,7 +58,7 @@ test(
       const { certificateFile: certFile = "", keyFile = "" } = tls as Record<string, string>;
       const endpoints = cluster.nodes.map(({ etcdAddress }) => etcdAddress);
       const setup = { endpoints, storeCaFile: caFile, certFile, keyFile, caFile };
-      using server = await ApiServer.start(setup);
+      using server = await ApiServer.start(setup, await choosePort());
       try {
         const numbers = Array.from({ length: objects }, (_, n) => n);
         const half = objects / 2;

@@ -3,7 +3,7 @@ import { execFile } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { promisify } from "node:util";
-import { ApiServer, apiServerPolicies } from "../../../tests/etcd/api-server.test-kit.ts";
+import { ApiServer, apiServerPolicies } from "../api-server.ts";
 import {
   type BenchContext,
   type Both,
@@ -16,7 +16,7 @@ import {
   table,
   withBoth,
 } from "../bench-context.ts";
-import { cpuSeconds, type RunningSystem } from "../running-system.ts";
+import { cpuSeconds, PORT_OFFSET, type RunningSystem } from "../running-system.ts";
 import { createTlsFiles } from "../tls-files.ts";
 import { inTurns } from "../turns.ts";
 
@@ -35,6 +35,7 @@ interface Load {
 
 type Result = Readonly<Record<"perSecond" | "p50" | "p99" | "cpuMicros", number>>;
 
+const API_SERVER_PORTS = { kvcluster: 25_401, etcd: 25_402 };
 const LOAD_MS_MAX = 120_000;
 const programOf = ({ folder }: BenchContext): string => join(folder, "go-client");
 const systemsOf = ({ kvcluster, etcd }: Both<RunningSystem>): readonly RunningSystem[] =>
@@ -126,7 +127,9 @@ async function measureApiServers(context: BenchContext): Promise<string[][]> {
     const { etcdEndpoints: endpoints, target } = store;
     const path = `${process.env["PATH"]}:${dirname(context.etcd ?? process.execPath)}`;
     const setup = { ...tls, endpoints, storeCaFile: target.caFile ?? "", path };
-    const { url, token } = servers.use(await ApiServer.start(setup));
+    const { url, token } = servers.use(
+      await ApiServer.start(setup, API_SERVER_PORTS[target.system] + PORT_OFFSET),
+    );
     return { ...store, target: { ...target, endpoints: [url], token, caFile: tls.caFile } };
   };
   return await withBoth({ ...context, isSecure: true, env }, async (stores) => {

@@ -5,8 +5,9 @@ import { once } from "node:events";
 import { closeSync, openSync, readFileSync, writeFileSync } from "node:fs";
 import { request } from "node:https";
 import { dirname, join } from "node:path";
-import { eventually } from "../cluster/polling.test-kit.ts";
-import { choosePort } from "../cluster/ports.test-kit.ts";
+import { waitFor } from "./running-system.ts";
+
+const START_MS = 60_000;
 
 /** The common name of the API server's certificate is 127.0.0.1. */
 export const apiServerPolicies: string = JSON.stringify({
@@ -81,13 +82,18 @@ export class ApiServer implements Disposable {
   }
 
   /** Resolves when it's ready and has created its namespaces. */
-  static async start(setup: Setup): Promise<ApiServer> {
-    const server = new ApiServer(setup, await choosePort());
+  static async start(setup: Setup, port: number): Promise<ApiServer> {
+    const server = new ApiServer(setup, port);
     const namespaces = ["default", "kube-public"].map((name) => `/api/v1/namespaces/${name}`);
     try {
       await once(server.#child, "spawn");
       for (const path of ["/readyz", ...namespaces]) {
-        await eventually(path, async () => (await server.ask("GET", path)).status === 200);
+        await waitFor(path, START_MS, () =>
+          server.ask("GET", path).then(
+            ({ status }) => status === 200,
+            () => false,
+          ),
+        );
       }
       return server;
     } catch (cause) {
