@@ -283,7 +283,9 @@ const startEtcdServer = async (
 ): Promise<GrpcServer | null> => {
   const { limits, timeouts, listen, tls } = config;
   if (listen.etcd === "") return null;
+  const { host, port } = listenAddress(listen.etcd);
   const server = createEtcdServer({
+    portDistance: port - listenAddress(listen.http).port,
     service,
     limits,
     timeouts,
@@ -292,7 +294,6 @@ const startEtcdServer = async (
     certificate: auth.certificate,
     tlsMode: tls.mode,
   });
-  const { host, port } = listenAddress(listen.etcd);
   log.info({ etcd: await server.listen(host, port) }, "serving etcd's API");
   return server;
 };

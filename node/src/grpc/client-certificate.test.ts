@@ -35,7 +35,7 @@ async function isServed(client: CertificatePair, authorities: Authorities): Prom
   const own = { cert, key: Buffer.from(key), ...authorities };
   const certificate = { current: () => own, start: () => undefined };
   const shared = { service, limits, timeouts, tlsMode, metrics, log };
-  const server = createEtcdServer({ ...shared, certificate });
+  const server = createEtcdServer({ ...shared, certificate, portDistance: 0 });
   const session = connect(`https://${await server.listen("127.0.0.1", 0)}`, {
     ...client,
     ca: servers.cert,

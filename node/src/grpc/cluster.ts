@@ -53,6 +53,13 @@ function status(_: StatusRequest, call: Call): StatusResponse {
   };
 }
 
+/** Members only know each other's HTTP address. All have their two ports equally far apart. */
+function etcdUrlsOf(clientAddress: string, portDistance: number): string[] {
+  const url = URL.parse(clientAddress);
+  if (url === null || url.port === "") return [];
+  return [`${url.protocol}//${url.hostname}:${Number(url.port) + portDistance}`];
+}
+
 function listMembers(_: MemberListRequest, call: Call): MemberListResponse {
   const { members } = call.service.cluster.status(callerOf(call));
   return {
@@ -61,7 +68,7 @@ function listMembers(_: MemberListRequest, call: Call): MemberListResponse {
       ID: BigInt(id),
       name,
       peerURLs: [`kvcluster://${peerAddress}`],
-      clientURLs: [clientAddress],
+      clientURLs: etcdUrlsOf(clientAddress, call.portDistance),
       isLearner: role === "learner",
     })),
   };

@@ -101,7 +101,16 @@ type Api = Awaited<ReturnType<typeof makeApi>>;
 
 export function makeServer({ setup }: Api): GrpcServer {
   const { service, limits, timeouts, tlsMode, logger: log, metrics } = setup;
-  return createEtcdServer({ service, limits, timeouts, metrics, log, certificate: null, tlsMode });
+  return createEtcdServer({
+    service,
+    limits,
+    timeouts,
+    metrics,
+    log,
+    certificate: null,
+    tlsMode,
+    portDistance: 2379 - 5000,
+  });
 }
 
 export async function makeEtcd(...flags: readonly string[]): Promise<TestEtcd> {

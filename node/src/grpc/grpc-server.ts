@@ -41,7 +41,7 @@ interface RequestMetrics {
   }): void;
 }
 
-export interface GrpcServerSetup extends ListenerSetup {
+export interface GrpcServerSetup extends ListenerSetup, Pick<Call, "portDistance"> {
   /** By path, `/package.Service/Method`. */
   readonly methods: ReadonlyMap<string, Method>;
   readonly service: Service;
@@ -233,6 +233,7 @@ export class GrpcServer {
     const call: Call = {
       service,
       limits,
+      portDistance: this.#setup.portDistance,
       identify: () =>
         authorization === undefined && certificate !== null
           ? this.#identify(certificate, { session: stream.session, peer })

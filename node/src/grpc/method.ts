@@ -25,6 +25,8 @@ export interface Client {
 export interface Call {
   readonly service: Service;
   readonly limits: LimitsConfig;
+  /** This API's port minus that of HTTP. */
+  readonly portDistance: number;
   /** Checks the client's token again: a stream may outlast it. @throws ApiError */
   readonly identify: () => Identity;
   readonly peer: Caller["peer"];
