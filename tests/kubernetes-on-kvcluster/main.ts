@@ -46,8 +46,6 @@ const store = new TestCluster({
   settings: {
     tls,
     auth: { policiesFile: files.add("policies.json", JSON.stringify(policies)) },
-    // What etcd takes.
-    limits: { valueBytesMax: 1_572_864 },
   },
 });
 

@@ -2,17 +2,33 @@
  * The process behind `kv` and, started by the name `kubectl-kv`, behind `kubectl kv`. Only this
  * file touches it, and commands that start others.
  */
+import { fstatSync, writeFileSync } from "node:fs";
 import { basename } from "node:path";
+import { Writable } from "node:stream";
 import { exitCodes } from "./exit-codes.ts";
 import { runCli } from "./program.ts";
 import type { CliStreams } from "./streams.ts";
 
-// `kv list | head` closes the pipe early: that is how it is meant, not an error.
-process.stdout.on("error", (error: NodeJS.ErrnoException) => {
+function failOutput(error: NodeJS.ErrnoException): never {
+  // `kv list | head` closes the pipe early, which isn't an error.
   if (error.code === "EPIPE") process.exit(exitCodes.ok);
   process.stderr.write(`kv: the output can't be written: ${error.message}\n`);
   process.exit(exitCodes.error);
-});
+}
+
+/** Node's own stream doesn't notice when a full disk takes only a part of a write. */
+function writeWhole(bytes: Buffer, _encoding: string, done: () => void): void {
+  try {
+    writeFileSync(1, bytes);
+  } catch (error) {
+    failOutput(error instanceof Error ? error : new Error(String(error)));
+  }
+  done();
+}
+
+const stdout = fstatSync(1).isFile()
+  ? new Writable({ write: writeWhole })
+  : process.stdout.on("error", failOutput);
 
 const { env, argv, argv0 } = process;
 /** Each when it's used: Node has much to load for one. */
@@ -20,9 +36,7 @@ const streams: CliStreams = {
   get stdin() {
     return process.stdin;
   },
-  get stdout() {
-    return process.stdout;
-  },
+  stdout,
   get stderr() {
     return process.stderr;
   },

@@ -1,6 +1,6 @@
 /** How `kv` starts: from its bundle or its sources, and without loading what it doesn't need. */
 import assert from "node:assert/strict";
-import { execFile, execFileSync } from "node:child_process";
+import { execFile, execFileSync, spawnSync } from "node:child_process";
 import { copyFileSync, mkdirSync, readFileSync, utimesSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { test } from "node:test";
@@ -78,6 +78,14 @@ test("kv get loads what a request needs, and nothing else", async () => {
     [],
   );
   assert.ok(bytes < GET_BYTES_MAX, `${bytes} bytes`);
+});
+
+test("kv fails if a file takes only a part of its last output", () => {
+  writeFileSync(join(folder, "full"), "x".repeat(1022));
+  const script = 'ulimit -f 1; exec "$0" dist/kv.js --version >> full';
+  const ran = spawnSync("bash", ["-c", script, process.execPath], { cwd: folder, env: {} });
+  assert.match(ran.stderr.toString(), /the output can't be written: EFBIG/);
+  assert.notEqual(ran.status, 0);
 });
 
 test("a clone runs the bundle of kv unless a source is newer", () => {

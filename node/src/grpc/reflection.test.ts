@@ -42,4 +42,8 @@ test("another protobuf library learns the API by reflection, and encodes a reque
   const expected = TxnRequest.encode({ compare: [changedAt("a", 0n)], success: [], failure: [] });
   assert.deepEqual(toBinary(txn.input, fromJson(txn.input, json)), expected.finish());
   assert.equal((await ask({ $case: "symbol", value: "etcdserverpb.KVX" }))?.$case, "failure");
+  const long = etcd.call(path, [ReflectionRequest, ReflectionResponse]);
+  long.send({ request: { $case: "symbol", value: "x".repeat(257) } }).end();
+  assert.equal(await long.next(), null);
+  assert.equal((await long.ended).status, 3);
 });

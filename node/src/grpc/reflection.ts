@@ -6,7 +6,9 @@ import {
   ReflectionResponse,
 } from "@kvcluster/protocol/etcd-reflection";
 import { type Method, streaming } from "./method.ts";
-import { statusCodes } from "./status.ts";
+import { GrpcError, statusCodes } from "./status.ts";
+
+const nameCharsMax = 256;
 
 /** Methods, fields and inner enumerations are found by what contains them. */
 const hasSymbol = (file: FileDescriptor, symbol: string): boolean =>
@@ -18,6 +20,12 @@ function answer(
   { request }: ReflectionRequest,
   all: readonly FileDescriptor[],
 ): ReflectionResponse["response"] {
+  if ((request?.value.length ?? 0) > nameCharsMax) {
+    throw new GrpcError(
+      statusCodes.invalidArgument,
+      `a name has at most ${nameCharsMax} characters`,
+    );
+  }
   if (request?.$case === "services") {
     const services = all.flatMap((file) =>
       file.services.map(({ name }) => ({ name: `${file.package}.${name}` })),
@@ -43,9 +51,14 @@ type Methods = Readonly<Record<string, Method>>;
 /** Adds the methods that describe the given ones. */
 export function withReflection(methods: Methods): Methods {
   const files = describeApi(methods);
-  const reflect = streaming([ReflectionRequest, ReflectionResponse], async (requests, send) => {
-    for await (const request of requests) await send({ request, response: answer(request, files) });
-  });
+  const reflect = streaming(
+    [ReflectionRequest, ReflectionResponse],
+    async (requests, send, { service }) => {
+      for await (const request of requests) {
+        await service.writeTurns.run(() => send({ request, response: answer(request, files) }));
+      }
+    },
+  );
   return {
     ...methods,
     "/grpc.reflection.v1.ServerReflection/ServerReflectionInfo": reflect,

@@ -253,9 +253,10 @@ class WatchStream {
         const isWhole = next?.revision !== change.revision;
         const splits = !isWhole && bytes >= (fragment ? responseBytesMax : revisionBytesMax);
         if (next !== undefined && !splits && !(isWhole && bytes >= responseBytesMax)) continue;
-        // Another watch may have the same ID by now.
+        const more = { events, fragment: splits && fragment };
+        // Thousands of streams must not delay heartbeats. Another watch may have the ID by then.
+        await service.writeTurns.run(() => isOpen() && this.#tell(id, change.revision, more));
         if (!isOpen()) return;
-        await this.#tell(id, change.revision, { events, fragment: splits && fragment });
         service.watchRoom.leave(client);
         events = [];
         [first, bytes] = [at + 1, 0];

@@ -137,6 +137,16 @@ test("only its owner and administrators can use a lease", async () => {
   assert.equal((await api.send(put("app/a?lease=7"))).statusCode, 201);
 });
 
+test("a refusal to revoke a lease doesn't name the key that is in the way", async () => {
+  await using api = await makeApi();
+  await api.send(grant({ id: "7", ttlMs: 5000 }));
+  await api.send(put("secret?lease=7"));
+  const headers = { authorization: api.bearer([{ prefix: "app/", verbs: ["write"] }]) };
+  const refused = await api.send({ method: "DELETE", url: "/v1/leases/7", headers });
+  assert.equal(problemOf(refused).code, "FORBIDDEN");
+  assert.doesNotMatch(refused.body, /secret/);
+});
+
 test("a node that is behind doesn't take an ID's former owner for the present one", async () => {
   await using api = await makeApi();
   await api.send(grant({ id: "7", ttlMs: 5000 }));

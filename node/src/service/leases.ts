@@ -144,7 +144,13 @@ export class Leases {
   async revoke(caller: Caller, id: bigint): Promise<{ revision: number; deleted: number }> {
     const { replica } = await this.#find(caller, id);
     const ranges = replica.reader.leasedKeys(id).map((start) => ({ start, end: null }));
-    if (ranges.length > 0) this.#gate.replicaFor(caller, [{ verb: "write", ranges }]);
+    try {
+      if (ranges.length > 0) this.#gate.replicaFor(caller, [{ verb: "write", ranges }]);
+    } catch (cause) {
+      if (!(cause instanceof ApiError && cause.code === "FORBIDDEN")) throw cause;
+      // Its message names a key that the caller must not see.
+      throw new ApiError("FORBIDDEN", `This token needs "write" on all keys of lease ${id}.`);
+    }
     const result = await replica.propose({ type: "revokeLease", lease: id }, caller.deadlineMs);
     if (result.type === "failed") throw refusalOf(result.code, result.revision);
     if (result.type !== "deleted") throw new Error(`a revoked lease came to ${result.type}`);
