@@ -36,6 +36,10 @@ export function useLabOn(lab: string, etcd: EtcdFlags): void {
   // The lab ends what names its folder.
   replace("etcd", `exec tail -f ${home}/run/nodes`);
   replace("etcdctl", "exit 0");
+  // The nodes would race for one NRI socket. The second argument is the configuration file.
+  const withoutNri = `printf '[plugins."io.containerd.nri.v1.nri"]\\ndisable = true\\n' >>"$2"`;
+  const containerd = `exec ${installed}/bin/containerd "$@"`;
+  replace("containerd", `grep -q nri.v1 "$2" || ${withoutNri}\n${containerd}`);
   const flags = [
     `--etcd-servers ${etcd.servers.join()}`,
     `--etcd-cafile ${etcd.caFile}`,
