@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/monitoring/operator.yaml
-# chart ff5b61596fb60c1482daa43ac8f070af
+# chart 9a69945cc04dab299929eee0a5becdc6
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule

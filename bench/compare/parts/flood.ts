@@ -24,7 +24,8 @@ import type { RunningSystem } from "../running-system.ts";
 
 const PROGRAM = fileURLToPath(new URL("../flood.ts", import.meta.url));
 const FLOOD_CONNECTIONS = 64;
-const FLOOD_LIMITS = { requestsPerSecond: 100, requestsInFlight: 16 };
+/** Puts a second on each node. With the first, the flood may write more than the other client. */
+const FLOOD_RATES = [100, 10] as const;
 const QUIET = { mix: "put", connections: 32, rate: 200 } as const;
 
 /** @param folder of the cluster */
@@ -46,9 +47,10 @@ const startFlood = async (running: RunningSystem, folder: string): Promise<Child
   return flood;
 };
 
-const writePolicies = (folder: string): string => {
+const writePolicies = (folder: string, requestsPerSecond: number): string => {
+  const limits = { requestsPerSecond, requestsInFlight: 16 };
   const match = { iss: "kvcluster", sub: "flood" };
-  const policies = [{ name: "flood", match, limits: FLOOD_LIMITS, grants: [] }];
+  const policies = [{ name: "flood", match, limits, grants: [] }];
   const path = join(folder, "policies.json");
   writeFileSync(path, JSON.stringify({ policies }));
   return path;
@@ -59,10 +61,12 @@ interface Latencies {
   readonly besideFlood: readonly Measured[];
 }
 
-const measureBoth = async (context: BenchContext, folder: string): Promise<Latencies> => {
+const measureBoth = async (context: BenchContext, allowed: number): Promise<Latencies> => {
+  const folder = join(context.folder, `flooded-${allowed}`);
+  mkdirSync(folder, { recursive: true, mode: 0o700 });
   const { sizes, say } = context;
   const { seconds, warmUpSeconds } = sizes;
-  const env = { KVCLUSTER_AUTH_POLICIES_FILE: writePolicies(context.folder) };
+  const env = { KVCLUSTER_AUTH_POLICIES_FILE: writePolicies(context.folder, allowed) };
   const running = await startKvCluster(folder, { env });
   const ask = async (name: string): Promise<Measured> => {
     const load = { ...QUIET, seconds, warmUpSeconds, keys: KEYS, valueBytes: VALUE_BYTES };
@@ -90,25 +94,23 @@ const measureBoth = async (context: BenchContext, folder: string): Promise<Laten
 };
 
 const run = async (context: BenchContext): Promise<PartReport> => {
-  const folder = join(context.folder, "flooded");
-  mkdirSync(folder, { recursive: true, mode: 0o700 });
-  const { alone, besideFlood } = await measureBoth(context, folder);
-  const middle = (turns: readonly Measured[], of: "p50" | "p99"): number =>
-    median(turns.map((one) => one[of]));
-  const row = (name: string, of: "p50" | "p99"): string[] => {
-    const [before, beside] = [middle(alone, of), middle(besideFlood, of)];
-    return [name, milliseconds(before), milliseconds(beside), (beside / before).toFixed(2)];
-  };
+  const rows: string[][] = [];
+  for (const allowed of FLOOD_RATES) {
+    const { alone, besideFlood } = await measureBoth(context, allowed);
+    for (const of of ["p50", "p99"] as const) {
+      const before = median(alone.map((one) => one[of]));
+      const beside = median(besideFlood.map((one) => one[of]));
+      const ratio = (beside / before).toFixed(2);
+      rows.push([`${allowed}`, of, milliseconds(before), milliseconds(beside), ratio]);
+    }
+  }
   const text =
     `A client puts ${rate(QUIET.rate)} values a second over ${QUIET.connections} connections. ` +
     `Another one sends puts over ${FLOOD_CONNECTIONS} connections as fast as it can and never ` +
-    `waits when it's refused. Its policy allows ${FLOOD_LIMITS.requestsPerSecond} requests a ` +
-    `second. Medians of ${context.sizes.putTurns} turns, alone and beside it.`;
-  const rows = [row("p50", "p50"), row("p99", "p99")];
-  return {
-    text: `${text}\n\n${table(["latency of the first", "alone, ms", "beside, ms", "ratio"], rows)}`,
-    measurements: [],
-  };
+    "waits when it's refused. Its limit applies on each of the three nodes. " +
+    `Medians of ${context.sizes.putTurns} turns, alone and beside it.`;
+  const head = ["limit, puts/s", "latency of the first", "alone, ms", "beside, ms", "ratio"];
+  return { text: `${text}\n\n${table(head, rows)}`, measurements: [] };
 };
 
 export const floodPart: Part = { name: "flood", title: "A client beside a flood", run };

@@ -5,7 +5,7 @@ kind: CustomResourceDefinition
 metadata:
   name: kvclusters.kvcluster.io
   annotations:
-    kvcluster.io/schema-version: "9"
+    kvcluster.io/schema-version: "10"
     helm.sh/resource-policy: keep
   labels:
     {{- include "kvcluster-operator.labels" . | nindent 4 }}

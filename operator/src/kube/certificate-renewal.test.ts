@@ -18,7 +18,7 @@ import { resources } from "./resources.ts";
 
 const DAY = 86_400_000;
 const hosts = ["store.example.com", "*.internal"];
-const cluster = clusterWith({ tls: { mode: "Operator", hosts } });
+const cluster = clusterWith({ tls: { mode: "Operator", hosts, betweenNodes: false } });
 
 interface Secret {
   metadata: Record<string, unknown>;

@@ -7,7 +7,7 @@
 /** Annotation of the CRD. */
 export const schemaVersionAnnotation = "kvcluster.io/schema-version";
 
-export const schemaVersion = 9;
+export const schemaVersion = 10;
 
 /** `code` is stable; `message` says what to do. */
 export interface SchemaFault {

@@ -177,13 +177,13 @@ test("the operator's certificate is renewed until the last node has given it up"
   }
   // What is in it is the user's now.
   assert.equal(isRenewed({ mode: "Secret", secretName: own }, own), false);
-  const before = { tls: { mode: "Operator" } };
+  const before = { tls: { mode: "Operator", betweenNodes: false } };
   const taken = clusterWith({ tls: { mode: "Secret", secretName: own } }, before);
   assert.deepEqual(renewalWants(taken, 0).names, []);
 });
 
 test("no node is restarted for a certificate that isn't valid now", () => {
-  const { cluster } = withTls({ mode: "Secret", secretName: "mine" });
+  const { cluster } = withTls({ mode: "Secret", secretName: "mine", betweenNodes: false });
   const lifetime = { notBefore: 1_000, notAfter: 3_000 };
   const foreign = { name: "foreign", ...lifetime, issuer: null, lacks: [] };
   const certificates = { authorities: [], authoritiesText: "", certificates: [foreign] };
