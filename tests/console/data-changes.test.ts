@@ -79,11 +79,13 @@ test(
   "what is typed while a value is being saved isn't lost",
   scenario(async (cluster, t) => {
     const page = await open(t, cluster, "before");
-    await type(page, "saved");
     await page.route("**/v1/kv/**", async (route) => {
       if (route.request().method() === "PUT") await page.keyboard.insertText(" and more");
       await route.continue();
     });
+    // On a page that is already open, the first requests can slip past a new route.
+    await page.reload();
+    await type(page, "saved");
     await page.keyboard.press("ControlOrMeta+s");
     await page.getByRole("alert").getByText("Somebody changed this key").waitFor();
     assert.equal(await textOf(clientOf(cluster)), "saved");
