@@ -81,6 +81,8 @@ export async function visit(t: TestContext, options: VisitOptions): Promise<Page
     }`;
     await page.addInitScript(keep);
   }
+  // If a page gets its first route when it's already open, requests can slip past that route.
+  await page.route("**/never-requested", (route) => route.abort());
   await page.goto(`${address}${path}`);
   return page;
 }

@@ -83,8 +83,6 @@ test(
       if (route.request().method() === "PUT") await page.keyboard.insertText(" and more");
       await route.continue();
     });
-    // On a page that is already open, the first requests can slip past a new route.
-    await page.reload();
     await type(page, "saved");
     await page.keyboard.press("ControlOrMeta+s");
     await page.getByRole("alert").getByText("Somebody changed this key").waitFor();
