@@ -46,6 +46,12 @@ export const fullSpec: JsonObject = {
         audiences: ["kv"],
         publicKey: { algorithm: "ES256", configMapKeyRef: { name: "partner", key: "key.pem" } },
       },
+      {
+        name: "id",
+        issuer: "https://id.example",
+        audiences: ["kv"],
+        jwksUrl: "https://id.example/keys",
+      },
     ],
     policies: [
       {
@@ -123,7 +129,7 @@ export const fullSpec: JsonObject = {
       writeBufferBytes: 33_554_432,
       recordCacheBytes: 8_388_608,
     },
-    compaction: { revisionsKept: 50_000, historyBytesMax: 1_073_741_824 },
+    compaction: { revisionsKept: 50_000, historyBytesMax: 1_073_741_824, olderKeysKeptMs: 60_000 },
     auth: { tokenLifetimeMaxMs: 86_400_000 },
     audit: {
       file: "/var/lib/kvcluster/audit.log",
