@@ -261,7 +261,7 @@ test("a name or a value that must be unique is refused the second time", async (
   const issuers = Array.isArray(at(["auth", "issuers"])) ? at(["auth", "issuers"]) : [];
   const twice: readonly (readonly [Path, Json, string])[] = [
     [["auth", "policies"], [onlyNamespaces, onlyNamespaces], "spec.auth.policies[1]"],
-    [["auth", "issuers"], [...issuers, ...issuers], "spec.auth.issuers[2]"],
+    [["auth", "issuers"], [...issuers, ...issuers], "spec.auth.issuers[3]"],
     [["auth", "audiences"], ["a", "a"], "spec.auth.audiences[1]"],
     [[...issuer, "audiences"], ["a", "a"], "spec.auth.issuers[0].audiences[1]"],
     [[...policy, "namespaces"], ["a", "a"], "spec.auth.policies[0].namespaces[1]"],

@@ -83,7 +83,8 @@ async function timeToLive(
     return {
       ...about,
       header: toHeader(positionOf(call)),
-      TTL: toSeconds(remainingMs),
+      // Some time has always passed: etcd never reports the whole TTL.
+      TTL: toSeconds(Math.min(remainingMs, ttlMs - 1)),
       grantedTTL: toSeconds(ttlMs),
       keys: withKeys ? keys : [],
     };
