@@ -49,13 +49,14 @@ function showProgress() {
 
 async function runNpm(flags) {
   const hideProgress = showProgress();
+  // After Ctrl-C, npm first puts back what it has moved: the next `make` must not begin meanwhile.
+  // The handlers come first, or a signal right after npm's start would end only this process.
+  const stop = (signal) => npm.kill(signal);
+  for (const signal of stopSignals) process.on(signal, stop);
   const npm = spawn("npm", ["ci", "--loglevel=error", "--no-progress", ...flags], {
     cwd: root,
     stdio: ["ignore", "ignore", "inherit"],
   });
-  // After Ctrl-C, npm first puts back what it has moved: the next `make` must not begin meanwhile.
-  const stop = (signal) => npm.kill(signal);
-  for (const signal of stopSignals) process.on(signal, stop);
   const code = await new Promise((resolve, reject) => npm.on("error", reject).on("exit", resolve));
   for (const signal of stopSignals) process.off(signal, stop);
   hideProgress();
