@@ -1,98 +1,154 @@
 /** The messages of one call, on its HTTP/2 stream. */
-import { constants, type ServerHttp2Stream } from "node:http2";
 import type { UploadBudget } from "../service/index.ts";
-import { frame, MessageReader } from "./framing.ts";
-import type { Output } from "./method.ts";
+import { MessageReader, prefixOf } from "./framing.ts";
+import { encodeHeaders, type ServerStream, type StreamListener } from "./http2/index.ts";
+import type { Client, Messages } from "./method.ts";
+import { hasLeft, statusCodes } from "./status.ts";
 
-const { HTTP2_HEADER_CONTENT_TYPE: typeHeader, HTTP2_HEADER_STATUS: statusHeader } = constants;
+const answerFields = { ":status": "200", "content-type": "application/grpc" };
+const answerHeaders = encodeHeaders(answerFields);
+const okTrailers = encodeHeaders({ "grpc-status": "0" });
 
-const answerHeaders = { [statusHeader]: 200, [typeHeader]: "application/grpc" } as const;
+/** Clients accept 8 KiB of trailers, and a byte can take three. */
+const textBytesMax = 2_048;
 
-/** A client to which its answer was sent ends its side by then. */
-const lingerMs = 5_000;
+const percentEncode = (text: string): string =>
+  Buffer.from(text)
+    .toString("latin1", 0, textBytesMax)
+    .replace(/[^\x20-\x24\x26-\x7e]/g, (byte) => `%${Buffer.from(byte, "latin1").toString("hex")}`);
 
-/** As a percent-encoded trailer. */
-const encodeText = (text: string): string =>
-  text.replace(/[^\x20-\x24\x26-\x7e]/gu, (character) =>
-    [...Buffer.from(character)].map((byte) => `%${byte.toString(16).padStart(2, "0")}`).join(""),
-  );
-
-/** A message counts until the next one is asked for. */
-export async function* readMessages(
-  stream: ServerHttp2Stream,
-  bytesMax: number,
-  uploads: UploadBudget,
-): AsyncGenerator<Uint8Array> {
-  const reader = new MessageReader(bytesMax);
-  // What was read is no reason to end the stream: the answer is still to come.
-  const pieces: AsyncIterable<Buffer> = stream.iterator({ destroyOnReturn: false });
-  let held = 0;
-  try {
-    for await (const piece of pieces) {
-      uploads.reserve(held, piece.length);
-      held += piece.length;
-      for (const message of reader.push(piece)) {
-        yield message;
-        uploads.release(held - reader.pendingBytes);
-        held = reader.pendingBytes;
-      }
-    }
-  } finally {
-    uploads.release(held);
-  }
+export interface Intake {
+  readonly messageBytesMax: number;
+  /** A message counts from its arrival until the next one is read, or the call is released. */
+  readonly budget: UploadBudget;
 }
 
-export class StreamOutput implements Output {
-  readonly #stream: ServerHttp2Stream;
+export class CallStream implements StreamListener, Messages, Client {
+  destroyed = false;
+  /** Bytes of the messages that were read and sent. */
+  bytes = 0;
+  readonly #stream: ServerStream;
+  readonly #budget: UploadBudget;
+  readonly #reader: MessageReader;
+  #heldBytes = 0;
+  /** Why no more can be read. */
+  #failure: unknown = null;
+  #isRequestComplete = false;
+  #isReleased = false;
+  #hasResponded = false;
+  #isEnded = false;
+  #reading: PromiseWithResolvers<Uint8Array | null> | null = null;
   /** Hundreds of watches may wait for it. */
-  #drained: Promise<void> | null = null;
+  #draining: PromiseWithResolvers<void> | null = null;
+  #leaving: PromiseWithResolvers<void> | null = null;
 
-  constructor(stream: ServerHttp2Stream) {
+  constructor(stream: ServerStream, { messageBytesMax, budget }: Intake) {
     this.#stream = stream;
+    this.#budget = budget;
+    this.#reader = new MessageReader(messageBytesMax);
   }
 
-  async send(message: Uint8Array): Promise<void> {
-    const stream = this.#stream;
-    // The end of this node can come first, and what is written after it would break it off.
-    if (stream.destroyed || stream.writableEnded) return;
-    if (!stream.headersSent) stream.respond(answerHeaders, { waitForTrailers: true });
-    if (stream.write(frame(message))) return;
-    this.#drained ??= this.#awaitDrain();
-    await this.#drained;
+  read(): Promise<Uint8Array | null> {
+    this.#keepOnly(this.#reader.pendingBytes);
+    const reading = Promise.withResolvers<Uint8Array | null>();
+    this.#reading = reading;
+    this.#deliver();
+    return reading.promise;
   }
 
-  #awaitDrain(): Promise<void> {
-    const stream = this.#stream;
-    return new Promise((resolve) => {
-      const done = (): void => {
-        stream.off("drain", done).off("close", done);
-        this.#drained = null;
-        resolve();
-      };
-      stream.on("drain", done).on("close", done);
-    });
+  send(message: Uint8Array): Promise<void> | undefined {
+    // The end of this node can come first.
+    if (this.destroyed || this.#isEnded) return undefined;
+    if (!this.#hasResponded) this.#stream.respond(answerHeaders);
+    this.#hasResponded = true;
+    this.bytes += message.length;
+    this.#stream.write(prefixOf(message));
+    this.#stream.write(message);
+    if (!this.#stream.isFull) return undefined;
+    this.#draining ??= Promise.withResolvers();
+    return this.#draining.promise;
   }
 
-  /** The first end counts. */
+  /** Frees the memory of the requests. Whatever the client still sends is dropped. */
+  release(): void {
+    this.#isReleased = true;
+    this.#reader.clear();
+    this.#keepOnly(0);
+    this.#deliver();
+  }
+
+  /** Only the first call has an effect. */
   end(status: number, text: string): void {
-    const stream = this.#stream;
-    if (stream.destroyed || stream.writableEnded) return;
-    const outcome = {
-      "grpc-status": String(status),
-      ...(text === "" ? {} : { "grpc-message": encodeText(text) }),
-    };
-    if (!stream.headersSent) {
-      stream.respond({ ...answerHeaders, ...outcome }, { endStream: true });
-    } else {
-      stream.once("wantTrailers", () => stream.sendTrailers(outcome));
-      stream.end();
+    if (this.#isEnded) return;
+    this.#isEnded = true;
+    if (status === statusCodes.ok && this.#hasResponded) {
+      this.#stream.end(okTrailers);
+      return;
     }
-    // What a client still sends reaches nobody.
-    stream.resume();
-    // Until then, it's still reading.
-    stream.once("finish", () => {
-      const cut = setTimeout(() => stream.destroy(), lingerMs);
-      stream.once("close", () => clearTimeout(cut));
-    });
+    const outcome = { "grpc-status": String(status), "grpc-message": percentEncode(text) };
+    this.#stream.end(encodeHeaders(this.#hasResponded ? outcome : { ...answerFields, ...outcome }));
+  }
+
+  destroy(): void {
+    this.#stream.cancel();
+  }
+
+  whenClosed(): Promise<void> {
+    this.#leaving ??= Promise.withResolvers();
+    if (this.destroyed) this.#leaving.resolve();
+    return this.#leaving.promise;
+  }
+
+  received(piece: Buffer): void {
+    if (this.#isReleased || this.#failure !== null) return;
+    try {
+      this.#budget.reserve(this.#heldBytes, piece.length);
+      this.#heldBytes += piece.length;
+      this.#reader.append(piece);
+    } catch (error) {
+      this.#failure = error;
+    }
+    this.#deliver();
+  }
+
+  ended(): void {
+    this.#isRequestComplete = true;
+    this.#deliver();
+  }
+
+  drained(): void {
+    this.#draining?.resolve();
+    this.#draining = null;
+  }
+
+  closed(): void {
+    this.destroyed = true;
+    this.#deliver();
+    this.drained();
+    this.#leaving?.resolve();
+  }
+
+  #deliver(): void {
+    const reading = this.#reading;
+    if (reading === null) return;
+    try {
+      if (this.destroyed || this.#isReleased) throw hasLeft();
+      if (this.#failure !== null) throw this.#failure;
+      const message = this.#reader.take();
+      if (message === null && !this.#isRequestComplete) {
+        this.#stream.requestMore();
+        return;
+      }
+      this.bytes += message?.length ?? 0;
+      reading.resolve(message);
+    } catch (error) {
+      reading.reject(error);
+    }
+    this.#reading = null;
+  }
+
+  #keepOnly(bytes: number): void {
+    this.#budget.release(this.#heldBytes - bytes);
+    this.#heldBytes = bytes;
   }
 }

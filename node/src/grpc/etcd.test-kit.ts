@@ -5,13 +5,16 @@ import type { Grant } from "@kvcluster/protocol";
 import { makeApi } from "../http/api.test-kit.ts";
 import type { Service } from "../service/index.ts";
 import type { MemoryNode } from "../service/memory-node.test-kit.ts";
-import { frame, MessageReader } from "./framing.ts";
+import { MessageReader, prefixOf } from "./framing.ts";
 import { createEtcdServer, type GrpcServer } from "./index.ts";
 
 interface Codec<Message> {
   encode(message: Message): { finish(): Uint8Array };
   decode(bytes: Uint8Array): Message;
 }
+
+/** A message as it's sent. */
+export const frame = (message: Uint8Array): Buffer => Buffer.concat([prefixOf(message), message]);
 
 /** How a call ended. */
 export interface Ended {
@@ -73,7 +76,10 @@ export class TestCall<Request, Answer> {
   async *#read(): AsyncGenerator<Answer> {
     const reader = new MessageReader(2 ** 30);
     for await (const piece of this.#stream as AsyncIterable<Buffer>) {
-      for (const message of reader.push(piece)) yield this.#codecs[1].decode(message);
+      reader.append(piece);
+      for (let one = reader.take(); one !== null; one = reader.take()) {
+        yield this.#codecs[1].decode(one);
+      }
     }
   }
 }

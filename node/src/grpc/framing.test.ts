@@ -2,7 +2,13 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
-import { frame, MessageReader } from "./framing.ts";
+import { frame } from "./etcd.test-kit.ts";
+import { MessageReader } from "./framing.ts";
+
+function* push(reader: MessageReader, piece: Buffer): Generator<Buffer> {
+  reader.append(piece);
+  for (let one = reader.take(); one !== null; one = reader.take()) yield one;
+}
 
 const texts = ["", "a", "a longer message", "b".repeat(300)];
 const sent = Buffer.concat(texts.map((text) => frame(Buffer.from(text))));
@@ -12,7 +18,7 @@ test("messages arrive whole, however the body was cut", () => {
     const reader = new MessageReader(1000);
     const got: string[] = [];
     for (let at = 0; at < sent.length; at += size) {
-      for (const message of reader.push(sent.subarray(at, at + size))) got.push(`${message}`);
+      for (const message of push(reader, sent.subarray(at, at + size))) got.push(`${message}`);
     }
     assert.deepEqual(got, texts, `pieces of ${size} bytes`);
   }
@@ -21,13 +27,13 @@ test("messages arrive whole, however the body was cut", () => {
 test("a message that is too long is refused before it arrives", () => {
   const reader = new MessageReader(10);
   const prefix = frame(Buffer.alloc(11)).subarray(0, 5);
-  assert.throws(() => [...reader.push(prefix)], /request is too large/);
+  assert.throws(() => [...push(reader, prefix)], /request is too large/);
 });
 
 test("a compressed message is refused", () => {
   const compressed = frame(Buffer.from("a"));
   compressed[0] = 1;
-  assert.throws(() => [...new MessageReader(10).push(compressed)], /no compressed messages/);
+  assert.throws(() => [...push(new MessageReader(10), compressed)], /no compressed messages/);
 });
 
 test("a message that comes byte by byte takes no more memory than another", () => {
@@ -38,7 +44,7 @@ test("a message that comes byte by byte takes no more memory than another", () =
   collect();
   const before = process.memoryUsage();
   for (let at = 0; at < framed.length - 1; at += 1) {
-    for (const _ of reader.push(Buffer.from(framed.subarray(at, at + 1)))) assert.fail();
+    for (const _ of push(reader, Buffer.from(framed.subarray(at, at + 1)))) assert.fail();
   }
   collect();
   assert.equal(reader.pendingBytes, framed.length - 1);

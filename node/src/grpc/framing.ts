@@ -5,78 +5,71 @@
 import { GrpcError, statusCodes } from "./status.ts";
 
 const prefixBytes = 5;
+const noBytes = Buffer.alloc(0);
 
-/** A message as it's sent. */
-export function frame(message: Uint8Array): Buffer {
-  const framed = Buffer.allocUnsafe(prefixBytes + message.length);
-  framed[0] = 0;
-  framed.writeUInt32BE(message.length, 1);
-  framed.set(message, prefixBytes);
-  return framed;
+export function prefixOf({ length }: Uint8Array): Buffer {
+  const prefix = Buffer.allocUnsafe(prefixBytes);
+  prefix[0] = 0;
+  prefix.writeUInt32BE(length, 1);
+  return prefix;
 }
 
-/** Puts the pieces of a body together to messages. */
+/** Joins the pieces of a body into messages. */
 export class MessageReader {
   readonly #bytesMax: number;
   /** Its first `#bytes` have arrived. */
-  #buffer: Buffer = Buffer.alloc(0);
+  #buffer: Buffer = noBytes;
   #bytes = 0;
-  /** Of the message that is arriving, with its prefix. */
-  #wanted = prefixBytes;
-  #hasPrefix = false;
+  /** Size of the next message with its prefix, or 0 until that is known. */
+  #wanted = 0;
 
   /** @param bytesMax of one message */
   constructor(bytesMax: number) {
     this.#bytesMax = bytesMax;
   }
 
-  /** Bytes of the message that hasn't arrived as a whole. */
+  /** Bytes that have arrived and weren't taken yet. */
   get pendingBytes(): number {
     return this.#bytes;
   }
 
-  /** @throws GrpcError when the client sends what this server can't read */
-  *push(piece: Buffer): Generator<Buffer> {
-    this.#append(piece);
-    while (this.#bytes >= this.#wanted) {
-      const all = this.#buffer.subarray(0, this.#bytes);
-      if (!this.#hasPrefix) {
-        this.#wanted = prefixBytes + this.#lengthOf(all);
-        this.#hasPrefix = true;
-        continue;
-      }
-      const rest = all.subarray(this.#wanted);
-      const message = all.subarray(prefixBytes, this.#wanted);
-      this.#buffer = rest;
-      this.#bytes = rest.length;
-      this.#wanted = prefixBytes;
-      this.#hasPrefix = false;
-      yield message;
-    }
-  }
-
-  /** Each piece takes more memory than its bytes, and clients can send them one by one. */
-  #append(piece: Buffer): void {
+  /** Copies the piece: it takes more memory than its bytes, and clients can send them one by one. */
+  append(piece: Buffer): void {
     const bytes = this.#bytes + piece.length;
-    if (this.#bytes === 0) {
-      this.#buffer = piece;
-    } else {
-      if (bytes > this.#buffer.length) {
-        const grown = Buffer.allocUnsafeSlow(Math.max(bytes, Math.min(2 * bytes, this.#wanted)));
-        this.#buffer.copy(grown, 0, 0, this.#bytes);
-        this.#buffer = grown;
-      }
-      piece.copy(this.#buffer, this.#bytes);
+    if (bytes > this.#buffer.length) {
+      const doubled = Math.max(bytes, 2 * this.#bytes);
+      const grown = Buffer.allocUnsafe(
+        this.#wanted >= bytes ? Math.min(doubled, this.#wanted) : doubled,
+      );
+      if (this.#bytes > 0) this.#buffer.copy(grown, 0, 0, this.#bytes);
+      this.#buffer = grown;
     }
+    this.#buffer.set(piece, this.#bytes);
     this.#bytes = bytes;
   }
 
-  #lengthOf(prefix: Buffer): number {
-    if (prefix[0] !== 0) {
+  /** Returns null until the next message is complete. @throws GrpcError */
+  take(): Buffer | null {
+    if (this.#bytes < prefixBytes) return null;
+    this.#wanted ||= prefixBytes + this.#readLength();
+    if (this.#bytes < this.#wanted) return null;
+    const message = this.#buffer.subarray(prefixBytes, this.#wanted);
+    this.#bytes -= this.#wanted;
+    this.#buffer = this.#bytes === 0 ? noBytes : this.#buffer.subarray(this.#wanted);
+    this.#wanted = 0;
+    return message;
+  }
+
+  clear(): void {
+    [this.#buffer, this.#bytes, this.#wanted] = [noBytes, 0, 0];
+  }
+
+  #readLength(): number {
+    if (this.#buffer[0] !== 0) {
       const detail = "this server reads no compressed messages: send grpc-encoding identity";
       throw new GrpcError(statusCodes.unimplemented, detail);
     }
-    const length = prefix.readUInt32BE(1);
+    const length = this.#buffer.readUInt32BE(1);
     if (length <= this.#bytesMax) return length;
     throw new GrpcError(statusCodes.invalidArgument, "etcdserver: request is too large");
   }

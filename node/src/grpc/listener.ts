@@ -1,49 +1,22 @@
-/** The HTTP/2 server under the API: what clients may do to it, and how they are encrypted. */
-import {
-  createSecureServer,
-  createServer,
-  type Http2SecureServer,
-  type Http2Server,
-  type SecureServerOptions,
-  type ServerOptions,
-} from "node:http2";
-import type { Socket } from "node:net";
-import { Server as TlsServer } from "node:tls";
+/** Accepts the connections of the API, with or without TLS, and speaks HTTP/2 on them. */
+import { once } from "node:events";
+import { createServer, type Server, type Socket } from "node:net";
+import { createServer as createTlsServer } from "node:tls";
 import type { LimitsConfig, TimeoutsConfig, TlsMode } from "../config/index.ts";
+import type { ClientCertificate } from "../service/index.ts";
 import {
   type CertificateSource,
+  certificateOf,
   contextOf,
   followCertificate,
   takePlainToo,
 } from "../tls/index.ts";
+import { Connection, type ServerStream, type StreamListener } from "./http2/index.ts";
 
-/** Calls at a time on one connection. */
-const callsPerConnectionMax = 1000;
-/** Bytes that a client may send ahead on one stream, and on all streams of a connection. */
-const streamWindowBytes = 256 * 1024;
-export const connectionWindowBytes: number = 1024 * 1024;
-/** Streams that a client may open and cancel at once, and each second after that. */
-const resetBurst = 1000;
-const resetsPerSecond = 100;
-/**
- * A connection that holds more refuses calls, and by default that is less than one long answer.
- * What answers take is limited for all connections together (limits.answerBytesMax).
- */
-const connectionMegabytesMax = 4_000;
-/** After so long without a word, the system asks whether a client is still there. */
+/** After this long without a packet, the system checks whether a client is still there. */
 const silentMs = 30_000;
-
-const optionsOf = ({ headerBytesMax }: LimitsConfig): ServerOptions => ({
-  settings: {
-    maxConcurrentStreams: callsPerConnectionMax,
-    initialWindowSize: streamWindowBytes,
-    maxHeaderListSize: headerBytesMax,
-    enablePush: false,
-  },
-  maxSessionMemory: connectionMegabytesMax,
-  streamResetBurst: resetBurst,
-  streamResetRate: resetsPerSecond,
-});
+/** How often time limits are checked. One timer for all costs less than one for each call. */
+const tickMs = 1_000;
 
 export interface ListenerSetup {
   readonly limits: LimitsConfig;
@@ -54,34 +27,120 @@ export interface ListenerSetup {
   readonly tlsMode: TlsMode;
 }
 
-export function createListener(setup: ListenerSetup): Http2Server | Http2SecureServer {
-  const { limits, timeouts, certificate, tlsMode } = setup;
-  const options = optionsOf(limits);
-  const server =
-    certificate === null
-      ? createServer(options)
-      : createTlsServer({ ...options, handshakeTimeout: timeouts.headersMs }, certificate);
-  if (server instanceof TlsServer && tlsMode === "accepted") {
-    takePlainToo(server, timeouts.headersMs);
-  }
-  // Those that haven't said a word yet are among them.
-  server.maxConnections = limits.connectionsMax;
-  server.on("connection", (socket: Socket) => socket.setKeepAlive(true, silentMs));
+/** The connection that a request came on. */
+export interface Origin {
+  readonly peer: { readonly remoteAddress: string | undefined };
+  readonly certificate: ClientCertificate | null;
+  /** Makes the client send its next calls on a new connection. */
+  drain(): void;
+}
+
+interface Handler {
+  acceptsConnections(): boolean;
+  handle(stream: ServerStream, origin: Origin): StreamListener | null;
+}
+
+function createSecureServer(setup: ListenerSetup, certificate: CertificateSource): Server {
+  const { headersMs } = setup.timeouts;
+  const context = contextOf(certificate);
+  const server = createTlsServer({
+    ...context,
+    ALPNProtocols: ["h2"],
+    handshakeTimeout: headersMs,
+    requestCert: context.ca !== undefined,
+    // A client without a certificate may have a token.
+    rejectUnauthorized: certificate.current().ca !== undefined,
+  });
+  server.on("tlsClientError", (_, socket) => socket.destroy());
+  followCertificate(server, certificate, headersMs);
+  if (setup.tlsMode === "accepted") takePlainToo(server, headersMs);
   return server;
 }
 
-function createTlsServer(
-  options: SecureServerOptions & { readonly handshakeTimeout: number },
-  certificate: CertificateSource,
-): Http2SecureServer {
-  const context = contextOf(certificate);
-  const server = createSecureServer({
-    ...options,
-    ...context,
-    requestCert: context.ca !== undefined,
-    // Who has none may have a token.
-    rejectUnauthorized: certificate.current().ca !== undefined,
-  });
-  followCertificate(server, certificate, options.handshakeTimeout);
-  return server;
+export class Listener {
+  readonly #setup: ListenerSetup;
+  readonly #handler: Handler;
+  readonly #server: Server;
+  /** Includes those whose TLS handshake isn't over. */
+  readonly #sockets = new Set<Socket>();
+  readonly #connections = new Set<Connection>();
+
+  constructor(setup: ListenerSetup, handler: Handler) {
+    const { certificate, limits } = setup;
+    this.#setup = setup;
+    this.#handler = handler;
+    this.#server = certificate === null ? createServer() : createSecureServer(setup, certificate);
+    this.#server.maxConnections = limits.connectionsMax;
+    this.#server.on("connection", (socket) => this.#accept(socket));
+    const usable = certificate === null ? "connection" : "secureConnection";
+    this.#server.on(usable, (socket: Socket) => this.#serve(socket));
+  }
+
+  /** Resolves with `host:port`, where the port is the real one. */
+  async listen(host: string, port: number): Promise<string> {
+    this.#server.listen({ host, port });
+    await once(this.#server, "listening");
+    const ticks = setInterval(() => {
+      for (const connection of this.#connections) connection.tick(tickMs);
+    }, tickMs);
+    this.#server.once("close", () => clearInterval(ticks));
+    const address = this.#server.address();
+    if (address === null || typeof address === "string") throw new Error("no port was bound");
+    return `${host.includes(":") ? `[${host}]` : host}:${address.port}`;
+  }
+
+  /** Takes no more requests, and cuts the connections that are left after the grace period. */
+  async close(): Promise<void> {
+    const closed = once(this.#server, "close");
+    this.#server.close();
+    for (const connection of this.#connections) connection.drain();
+    const cut = setTimeout(() => {
+      for (const socket of this.#sockets) socket.destroy();
+    }, this.#setup.timeouts.shutdownGraceMs);
+    await closed;
+    clearTimeout(cut);
+  }
+
+  #accept(socket: Socket): void {
+    if (!this.#handler.acceptsConnections()) {
+      socket.destroy();
+      return;
+    }
+    socket.setNoDelay(true).setKeepAlive(true, silentMs);
+    this.#sockets.add(socket);
+    socket.once("close", () => this.#sockets.delete(socket));
+  }
+
+  #serve(socket: Socket): void {
+    const cut = (): void => {
+      socket.destroy();
+    };
+    if (socket.destroyed || !this.#server.listening) {
+      cut();
+      return;
+    }
+    const { limits, timeouts, certificate } = this.#setup;
+    const origin: Origin = {
+      peer: { remoteAddress: socket.remoteAddress },
+      certificate: certificateOf(socket, certificate),
+      drain: () => connection.drain(),
+    };
+    const connection = new Connection(socket, {
+      headerBytesMax: limits.headerBytesMax,
+      prefaceMs: timeouts.headersMs,
+      keepAliveMs: timeouts.keepAliveMs,
+      stalledMs: timeouts.requestMaxMs + timeouts.bodyMs,
+      handle: (stream) => this.#handler.handle(stream, origin),
+    });
+    this.#connections.add(connection);
+    socket.on("data", (bytes: Buffer) => connection.receive(bytes));
+    socket
+      .on("drain", () => connection.drained())
+      .on("end", cut)
+      .on("error", cut);
+    socket.once("close", () => {
+      this.#connections.delete(connection);
+      connection.closed();
+    });
+  }
 }

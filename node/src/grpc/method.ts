@@ -18,7 +18,7 @@ export interface Client {
   /** The client has left, or was cut off. */
   readonly destroyed: boolean;
   destroy(): unknown;
-  once(event: "close", listener: () => void): unknown;
+  whenClosed(): Promise<void>;
 }
 
 /** One call of a client. */
@@ -28,7 +28,7 @@ export interface Call {
   /** This API's port minus that of HTTP. */
   readonly portDistance: number;
   /** Checks the client's token again: a stream may outlast it. @throws ApiError */
-  readonly identify: () => Identity;
+  identify(): Identity;
   readonly peer: Caller["peer"];
   /** The client wants to hear of it when there's no leader. */
   readonly needsLeader: boolean;
@@ -37,13 +37,16 @@ export interface Call {
   readonly client: Client;
   readonly counts: Counts;
   /** Counts what the answer takes, until the call ends. @throws ApiError OVERLOADED */
-  readonly hold: (bytes: number) => void;
-  readonly release: (bytes: number) => void;
+  hold(bytes: number): void;
+  release(bytes: number): void;
 }
 
-/** Sends messages, and waits while the client reads none. */
-export interface Output {
-  send(message: Uint8Array): Promise<void>;
+/** The requests and answers of a call. The methods know no more of the transport. */
+export interface Messages {
+  /** Resolves with null after the last request. One read at a time. */
+  read(): Promise<Uint8Array | null>;
+  /** Returns a promise to wait for if the client doesn't keep up. */
+  send(message: Uint8Array): Promise<void> | undefined;
 }
 
 export interface Method extends Signature {
@@ -53,11 +56,7 @@ export interface Method extends Signature {
   readonly isPublic: boolean;
   /** Its requests and answers may go on for as long as the client likes. */
   readonly isStream: boolean;
-  readonly serve: (
-    requests: AsyncIterable<Uint8Array>,
-    output: Output,
-    call: Call,
-  ) => Promise<void>;
+  readonly serve: (messages: Messages, call: Call) => Promise<void>;
 }
 
 /** Two for each of 40,000 operations: settings allow 10,000 on each of four levels. */
@@ -73,10 +72,10 @@ function decode<T>(codec: Message<T>, bytes: Uint8Array): T {
   }
 }
 
-export const callerOf = ({ identify, peer, deadlineMs }: Call): Caller => ({
-  identity: identify(),
-  peer,
-  deadlineMs,
+export const callerOf = (call: Call): Caller => ({
+  identity: call.identify(),
+  peer: call.peer,
+  deadlineMs: call.deadlineMs,
 });
 
 /** Answers up to this are bounded by the number of calls alone. */
@@ -131,16 +130,16 @@ export const unary = <Request, Answer>(
   codecs,
   streams: "nothing",
   ...options,
-  serve: async (requests, output, call) => {
-    for await (const bytes of requests) {
-      const request = decode(codecs[0], bytes);
-      const message = await awaitFeatures(() => answer(request, call), call);
-      const encoded = (await encode?.(message, call)) ?? codecs[1].encode(message).finish();
-      holdAnswer(encoded, call, options.mutates === true);
-      await output.send(encoded);
-      return;
+  serve: async (messages, call) => {
+    const bytes = await messages.read();
+    if (bytes === null) {
+      throw new GrpcError(statusCodes.invalidArgument, "kvcluster: the call has no message");
     }
-    throw new GrpcError(statusCodes.invalidArgument, "kvcluster: the call has no message");
+    const request = decode(codecs[0], bytes);
+    const message = await awaitFeatures(() => answer(request, call), call);
+    const encoded = encode ? await encode(message, call) : codecs[1].encode(message).finish();
+    holdAnswer(encoded, call, options.mutates === true);
+    await messages.send(encoded);
   },
 });
 
@@ -160,17 +159,16 @@ export const streaming = <Request, Answer>(
   codecs,
   streams: "both",
   ...options,
-  serve: (requests, output, call) =>
+  serve: (messages, call) =>
     serve(
-      decodeAll(codecs[0], requests),
-      (answer) => output.send(codecs[1].encode(answer).finish()),
+      decodeAll(codecs[0], messages),
+      async (answer) => await messages.send(codecs[1].encode(answer).finish()),
       call,
     ),
 });
 
-async function* decodeAll<T>(
-  codec: Message<T>,
-  requests: AsyncIterable<Uint8Array>,
-): AsyncGenerator<T> {
-  for await (const bytes of requests) yield decode(codec, bytes);
+async function* decodeAll<T>(codec: Message<T>, messages: Messages): AsyncGenerator<T> {
+  for (let bytes = await messages.read(); bytes !== null; bytes = await messages.read()) {
+    yield decode(codec, bytes);
+  }
 }

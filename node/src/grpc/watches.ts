@@ -112,8 +112,7 @@ class WatchStream {
 
   /** Resolves when no watch is open any more, or the client has left. */
   async ended(): Promise<void> {
-    const left = new Promise<void>((resolve) => this.#call.client.once("close", resolve));
-    await Promise.race([Promise.all(this.#running), left]);
+    await Promise.race([Promise.all(this.#running), this.#call.client.whenClosed()]);
   }
 
   close(): void {

@@ -1,0 +1,356 @@
+/**
+ * The server's side of an HTTP/2 connection (RFC 9113). It knows nothing of gRPC, TLS or clocks:
+ * it gets bytes and ticks, and calls a handler for each request. Everything that a client can make
+ * it keep or do has a limit. ADR 9 explains why this isn't node:http2.
+ */
+import {
+  ConnectionError,
+  defaultWindowBytes,
+  encodeWords,
+  errorCodes,
+  type Frame,
+  FrameReader,
+  frameFlags,
+  frameTypes,
+  lower31Bits,
+  protocolError,
+  settingIds,
+  unpadded,
+  windowBytesMax,
+} from "./frames.ts";
+import {
+  areTrailers,
+  checkPriority,
+  type HeaderBlock,
+  HeaderReader,
+  toRequestHeaders,
+} from "./request-headers.ts";
+import { Sender } from "./sender.ts";
+import { encodeSettings, readInitialWindow, windowTooLarge } from "./settings.ts";
+import {
+  lingerMs,
+  type ServerStream,
+  Stream,
+  type StreamListener,
+  type StreamOwner,
+  streamWindowBytes,
+} from "./stream.ts";
+
+export const streamsMax = 1000;
+/** Handlers continue after a reset, so closed streams count here ("rapid reset", CVE-2023-44487). */
+export const handlersMax: number = 2 * streamsMax;
+/**
+ * Allowance for frames that lead to no answer: resets, pings, settings, empty and invalid frames.
+ * Time and answers restore it, because gRPC's clients ping once for each answer to measure the line.
+ */
+export const wastedFramesMax: number = 2 * streamsMax;
+const wastedFramesPerSecond = 100;
+/** After this many frames, other connections and heartbeats get their turn. */
+export const framesPerTurn = 512;
+/** Restored as soon as it's used. The streams' windows and their handlers limit the memory. */
+const connectionWindowBytes = 1024 * 1024;
+
+const noBytes = Buffer.alloc(0);
+
+/** The part of a socket that a connection uses. */
+export interface Wire {
+  write(bytes: Buffer): boolean;
+  end(bytes: Buffer): unknown;
+  destroy(): unknown;
+  pause(): unknown;
+  resume(): unknown;
+}
+
+export interface ConnectionSetup {
+  readonly headerBytesMax: number;
+  /** Time limit for the client's first frame. */
+  readonly prefaceMs: number;
+  /** How long a connection without streams stays open. */
+  readonly keepAliveMs: number;
+  /** How long a stream can be without progress, unless its handler allows more. */
+  readonly stalledMs: number;
+  /** Must not throw. */
+  readonly handle: (stream: ServerStream) => StreamListener | null;
+}
+
+type Phase = "preface" | "settings" | "open" | "draining" | "ended";
+
+export class Connection {
+  readonly #wire: Wire;
+  readonly #setup: ConnectionSetup;
+  readonly #frames = new FrameReader();
+  readonly #headers: HeaderReader;
+  readonly #sender: Sender;
+  readonly #owner: StreamOwner;
+  readonly #streams = new Map<number, Stream>();
+  #phase: Phase = "preface";
+  /** The highest ID that the client has used before the connection began to drain. */
+  #lastStreamId = 0;
+  #handlers = 0;
+  #wastedFrames = 0;
+  #framesInTurn = 0;
+  #usedWindowBytes = 0;
+  #idleMs = 0;
+
+  constructor(wire: Wire, setup: ConnectionSetup) {
+    this.#wire = wire;
+    this.#setup = setup;
+    this.#headers = new HeaderReader(setup.headerBytesMax);
+    this.#sender = new Sender({
+      write: (bytes) => wire.write(bytes),
+      sent: (streamId, isComplete) => {
+        this.#wastedFrames = Math.max(0, this.#wastedFrames - 1);
+        this.#streams.get(streamId)?.sent(isComplete);
+      },
+    });
+    this.#owner = {
+      sender: this.#sender,
+      stalledMs: setup.stalledMs,
+      initialWindowBytes: defaultWindowBytes,
+      handled: () => {
+        this.#handlers -= 1;
+      },
+      closed: ({ id }) => {
+        this.#streams.delete(id);
+        this.#endIfDrained();
+      },
+    };
+    const settings = encodeSettings([
+      [settingIds.maxConcurrentStreams, streamsMax],
+      [settingIds.initialWindowSize, streamWindowBytes],
+      [settingIds.maxHeaderListSize, setup.headerBytesMax],
+    ]);
+    this.#control(frameTypes.settings, settings);
+    this.#control(frameTypes.windowUpdate, encodeWords(connectionWindowBytes - defaultWindowBytes));
+  }
+
+  receive(bytes: Buffer): void {
+    if (this.#phase === "ended") return;
+    this.#frames.push(bytes);
+    this.#readFrames();
+  }
+
+  /** The socket takes bytes again. */
+  drained(): void {
+    this.#sender.drained();
+  }
+
+  /** The socket is closed. */
+  closed(): void {
+    this.#phase = "ended";
+    for (const stream of this.#streams.values()) stream.close();
+  }
+
+  /** Takes no more requests, and ends after the last answer. Clients repeat the others (§6.8). */
+  drain(): void {
+    if (this.#phase === "draining" || this.#phase === "ended") return;
+    if (this.#phase !== "open") {
+      this.#fail(new ConnectionError(errorCodes.none, ""));
+      return;
+    }
+    this.#phase = "draining";
+    this.#control(frameTypes.goAway, encodeWords(this.#lastStreamId, errorCodes.none));
+    this.#endIfDrained();
+  }
+
+  tick(elapsedMs: number): void {
+    const restored = (wastedFramesPerSecond * elapsedMs) / 1000;
+    this.#wastedFrames = Math.max(0, this.#wastedFrames - restored);
+    for (const stream of this.#streams.values()) stream.tick(elapsedMs);
+    if (this.#streams.size > 0) return;
+    const { prefaceMs, keepAliveMs } = this.#setup;
+    const idleMs = this.#idleMs;
+    this.#idleMs += elapsedMs;
+    if (this.#phase !== "ended") {
+      if (idleMs >= (this.#phase === "open" ? keepAliveMs : prefaceMs)) this.drain();
+    } else if (idleMs >= Math.max(lingerMs, this.#setup.stalledMs)) this.#wire.destroy();
+  }
+
+  #readFrames(): void {
+    try {
+      if (this.#phase === "preface") {
+        if (!this.#frames.readPreface()) return;
+        this.#phase = "settings";
+      }
+      while (this.#phase !== "ended" && this.#framesInTurn < framesPerTurn) {
+        const frame = this.#frames.next();
+        if (frame === null) return;
+        this.#framesInTurn += 1;
+        if (this.#framesInTurn === framesPerTurn) this.#yieldTurn();
+        this.#take(frame);
+        this.#sender.checkBacklog();
+      }
+    } catch (error) {
+      if (!(error instanceof ConnectionError)) throw error;
+      this.#fail(error);
+    }
+  }
+
+  #yieldTurn(): void {
+    this.#wire.pause();
+    setImmediate(() => {
+      this.#framesInTurn = 0;
+      this.#readFrames();
+      if (this.#framesInTurn < framesPerTurn) this.#wire.resume();
+    });
+  }
+
+  #take(frame: Frame): void {
+    const { type } = frame;
+    if (this.#phase === "settings") {
+      if (type !== frameTypes.settings) throw protocolError("the first frame must be SETTINGS");
+      this.#phase = "open";
+    }
+    if (
+      type === frameTypes.headers ||
+      type === frameTypes.continuation ||
+      this.#headers.isInBlock
+    ) {
+      const block = this.#headers.read(frame);
+      if (block !== null) this.#takeHeaders(block);
+    } else if (type === frameTypes.data) this.#takeData(frame);
+    else if (type === frameTypes.windowUpdate) this.#takeWindowUpdate(frame);
+    else if (type === frameTypes.reset) this.#takeReset(frame);
+    else {
+      this.#waste();
+      if (type === frameTypes.settings) this.#takeSettings(frame);
+      if (type === frameTypes.ping) this.#acknowledge(frame, frame.payload);
+      if (type === frameTypes.priority) checkPriority(frame.payload, frame.streamId);
+      if (type === frameTypes.pushPromise) throw protocolError("a client can't push");
+    }
+  }
+
+  #takeHeaders(block: HeaderBlock): void {
+    const { streamId, endsStream, fields } = block;
+    const known = this.#streams.get(streamId);
+    if (known !== undefined) {
+      const fault = known.receive(noBytes, 0, areTrailers(block));
+      if (fault !== null || !areTrailers(block))
+        this.#reset(streamId, fault ?? errorCodes.protocol);
+      return;
+    }
+    if (streamId % 2 === 0 || streamId <= this.#lastStreamId) {
+      throw protocolError(`a request can't have the stream ID ${streamId}`);
+    }
+    if (this.#phase === "draining") return;
+    this.#lastStreamId = streamId;
+    const headers = toRequestHeaders(fields);
+    if (headers === null || this.#streams.size >= streamsMax || this.#handlers >= handlersMax) {
+      this.#reset(streamId, headers === null ? errorCodes.protocol : errorCodes.refusedStream);
+      return;
+    }
+    const stream = new Stream(streamId, headers, this.#owner);
+    this.#streams.set(streamId, stream);
+    this.#handlers += 1;
+    this.#idleMs = 0;
+    stream.listener = this.#setup.handle(stream);
+    const fault = endsStream ? stream.receive(noBytes, 0, true) : null;
+    if (fault !== null) this.#reset(streamId, fault);
+  }
+
+  #takeData(frame: Frame): void {
+    const { streamId, flags, payload } = frame;
+    const piece = unpadded(frame);
+    const isLast = (flags & frameFlags.endStream) !== 0;
+    if (piece.length === 0 && !isLast) this.#waste();
+    this.#usedWindowBytes += payload.length;
+    if (this.#usedWindowBytes >= connectionWindowBytes / 2) {
+      this.#control(frameTypes.windowUpdate, encodeWords(this.#usedWindowBytes));
+      this.#usedWindowBytes = 0;
+    }
+    const stream = this.#find(streamId);
+    if (stream === null && this.#phase === "draining") return;
+    const fault = stream ? stream.receive(piece, payload.length, isLast) : errorCodes.streamClosed;
+    if (fault !== null) this.#reset(streamId, fault);
+  }
+
+  #takeWindowUpdate({ streamId, payload }: Frame): void {
+    const bytes = payload.readUInt32BE(0) & lower31Bits;
+    if (bytes === 0) throw protocolError("a window can't grow by 0");
+    if (streamId === 0) {
+      this.#sender.growWindow(bytes);
+      return;
+    }
+    const answer = this.#find(streamId)?.answer;
+    if (answer === undefined) return;
+    answer.windowBytes += bytes;
+    if (answer.windowBytes > windowBytesMax) this.#reset(streamId, errorCodes.flowControl);
+    else this.#sender.offer(answer);
+  }
+
+  #takeReset({ streamId }: Frame): void {
+    const stream = this.#find(streamId);
+    if (stream?.isSending) this.#waste();
+    stream?.close();
+  }
+
+  #takeSettings(frame: Frame): void {
+    if ((frame.flags & frameFlags.ack) !== 0 && frame.payload.length > 0) {
+      throw new ConnectionError(errorCodes.frameSize, "an acknowledgement has settings");
+    }
+    const before = this.#owner.initialWindowBytes;
+    const after = readInitialWindow(frame.payload) ?? before;
+    this.#acknowledge(frame, noBytes);
+    if (after === before) return;
+    this.#owner.initialWindowBytes = after;
+    for (const { answer } of this.#streams.values()) {
+      answer.windowBytes += after - before;
+      if (answer.windowBytes > windowBytesMax) throw windowTooLarge();
+      this.#sender.offer(answer);
+    }
+  }
+
+  /** Returns null for a stream that is closed or was ignored. @throws ConnectionError */
+  #find(streamId: number): Stream | null {
+    if (streamId % 2 === 0 || (streamId > this.#lastStreamId && this.#phase !== "draining")) {
+      throw protocolError(`stream ${streamId} was never opened`);
+    }
+    return this.#streams.get(streamId) ?? null;
+  }
+
+  /** Counts as waste, or a client could provoke the resets that it may not send (CVE-2025-8671). */
+  #reset(streamId: number, code: number): void {
+    this.#waste();
+    this.#sender.control({
+      type: frameTypes.reset,
+      flags: 0,
+      streamId,
+      payload: encodeWords(code),
+    });
+    this.#streams.get(streamId)?.close();
+  }
+
+  #waste(): void {
+    this.#wastedFrames += 1;
+    if (this.#wastedFrames <= wastedFramesMax) return;
+    throw new ConnectionError(errorCodes.enhanceYourCalm, "too many frames led to no answer");
+  }
+
+  #acknowledge({ type, flags }: Frame, payload: Buffer): void {
+    if ((flags & frameFlags.ack) !== 0) return;
+    this.#sender.control({ type, flags: frameFlags.ack, streamId: 0, payload });
+  }
+
+  #control(type: number, payload: Buffer): void {
+    this.#sender.control({ type, flags: 0, streamId: 0, payload });
+  }
+
+  #fail({ code, message }: ConnectionError): void {
+    const payload = Buffer.concat([encodeWords(this.#lastStreamId, code), Buffer.from(message)]);
+    this.#control(frameTypes.goAway, payload);
+    this.#end();
+  }
+
+  /** In the next tick, because the last answer may not have reached the socket yet. */
+  #endIfDrained(): void {
+    if (this.#phase === "draining" && this.#streams.size === 0) process.nextTick(() => this.#end());
+  }
+
+  /** The socket stays open for a while: closing it with unread bytes would discard our last ones. */
+  #end(): void {
+    if (this.#phase === "ended") return;
+    this.closed();
+    this.#idleMs = 0;
+    this.#wire.end(this.#sender.takeControl());
+  }
+}

@@ -1,0 +1,5 @@
+/** Exports of the HTTP/2 server. */
+export { Connection } from "./connection.ts";
+export { encodeHeaders } from "./hpack.ts";
+export type { RequestHeaders } from "./request-headers.ts";
+export type { ServerStream, StreamListener } from "./stream.ts";

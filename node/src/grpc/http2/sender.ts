@@ -1,0 +1,215 @@
+/**
+ * Writes the frames of one connection. Everything that becomes ready together goes out in one
+ * write, which is where this server saves most of its time. Streams take turns frame by frame, so a
+ * long answer doesn't delay the others. While the socket is full, answers stay with their streams.
+ */
+import {
+  ConnectionError,
+  defaultWindowBytes,
+  encodeFrame,
+  errorCodes,
+  type Frame,
+  frameFlags,
+  frameHeadBytes,
+  frameTypes,
+  payloadBytesMax,
+  windowBytesMax,
+  writeFrameHead,
+} from "./frames.ts";
+import { windowTooLarge } from "./settings.ts";
+
+/** Control frames that can wait for a client that doesn't read. */
+export const controlFramesMax = 10_000;
+const writeBytes = 64 * 1024;
+/** One turn of a stream is at most its headers, a DATA frame and its trailers. */
+const scratch = Buffer.allocUnsafeSlow(writeBytes + 3 * (frameHeadBytes + payloadBytesMax));
+
+/** What a stream hasn't sent yet. */
+export class Answer {
+  readonly streamId: number;
+  windowBytes: number;
+  headers: Buffer | null = null;
+  /** The header block that ends the stream. */
+  trailers: Buffer | null = null;
+  #pieces: Uint8Array[] = [];
+  #bytes = 0;
+
+  constructor(streamId: number, windowBytes: number) {
+    this.streamId = streamId;
+    this.windowBytes = windowBytes;
+  }
+
+  /** Bytes of the body that wait. */
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  append(piece: Uint8Array): void {
+    if (piece.length === 0) return;
+    this.#pieces.push(piece);
+    this.#bytes += piece.length;
+  }
+
+  discard(): void {
+    this.#pieces = [];
+    this.#bytes = 0;
+  }
+
+  moveTo(target: Buffer, start: number, length: number): void {
+    for (let at = start; at < start + length; ) {
+      const piece = this.#pieces[0];
+      if (piece === undefined) throw new Error("an answer has fewer bytes than it counted");
+      const taken = Math.min(piece.length, start + length - at);
+      if (taken === piece.length) {
+        target.set(piece, at);
+        this.#pieces.shift();
+      } else {
+        target.set(piece.subarray(0, taken), at);
+        this.#pieces[0] = piece.subarray(taken);
+      }
+      at += taken;
+    }
+    this.#bytes -= length;
+    this.windowBytes -= length;
+  }
+}
+
+interface SenderPorts {
+  /** Returns false if the socket is full, until `drained` is called. */
+  write(bytes: Buffer): boolean;
+  /** A stream has had a turn. It was its last if `isComplete`. */
+  sent(streamId: number, isComplete: boolean): void;
+}
+
+export class Sender {
+  readonly #ports: SenderPorts;
+  #control: Buffer[] = [];
+  /** Answers that can send a frame now, in the order of their turns. */
+  readonly #ready = new Set<Answer>();
+  /** Answers that wait only for the connection's window. */
+  readonly #starved = new Set<Answer>();
+  #windowBytes = defaultWindowBytes;
+  #isFull = false;
+  #isScheduled = false;
+
+  constructor(ports: SenderPorts) {
+    this.#ports = ports;
+  }
+
+  /** Sends a frame ahead of all answers. */
+  control(frame: Frame): void {
+    this.#control.push(encodeFrame(frame));
+    this.#schedule();
+  }
+
+  /** @throws ConnectionError if the client causes control frames without reading them */
+  checkBacklog(): void {
+    if (this.#control.length <= controlFramesMax) return;
+    throw new ConnectionError(errorCodes.enhanceYourCalm, "the client doesn't read");
+  }
+
+  /** Call it after each change of an answer or its window. */
+  offer(answer: Answer): void {
+    if (answer.headers === null) {
+      if (answer.bytes === 0 ? answer.trailers === null : answer.windowBytes <= 0) return;
+      if (answer.bytes > 0 && this.#windowBytes === 0) {
+        this.#starved.add(answer);
+        return;
+      }
+    }
+    this.#ready.add(answer);
+    this.#schedule();
+  }
+
+  withdraw(answer: Answer): void {
+    this.#ready.delete(answer);
+    this.#starved.delete(answer);
+    answer.discard();
+  }
+
+  /** @throws ConnectionError */
+  growWindow(bytes: number): void {
+    this.#windowBytes += bytes;
+    if (this.#windowBytes > windowBytesMax) throw windowTooLarge();
+    if (this.#starved.size > 0) this.#schedule();
+  }
+
+  drained(): void {
+    this.#isFull = false;
+    this.#schedule();
+  }
+
+  /** Returns the control frames that wait, and forgets them. */
+  takeControl(): Buffer {
+    const bytes = Buffer.concat(this.#control);
+    this.#control = [];
+    return bytes;
+  }
+
+  /** A tick runs after all promises that are settled now, and with them all answers of a batch. */
+  #schedule(): void {
+    if (this.#isScheduled) return;
+    this.#isScheduled = true;
+    process.nextTick(this.#flush);
+  }
+
+  readonly #flush = (): void => {
+    while (!this.#isFull) {
+      const bytes = this.#control.length > 0 ? this.takeControl() : this.#takeAnswers();
+      if (bytes === null) break;
+      this.#isFull = !this.#ports.write(bytes);
+    }
+    this.#isScheduled = false;
+  };
+
+  #takeAnswers(): Buffer | null {
+    let at = 0;
+    // Iterating over a set also visits an answer that was added again for another turn.
+    for (const answer of this.#starved) {
+      if (at >= writeBytes || this.#windowBytes === 0) break;
+      this.#starved.delete(answer);
+      at = this.#takeTurn(answer, at);
+    }
+    for (const answer of this.#ready) {
+      if (at >= writeBytes) break;
+      this.#ready.delete(answer);
+      at = this.#takeTurn(answer, at);
+    }
+    return at === 0 ? null : Buffer.from(scratch.subarray(0, at));
+  }
+
+  #takeTurn(answer: Answer, start: number): number {
+    const { streamId, headers, trailers } = answer;
+    let at = start;
+    if (headers !== null) at = writeBlock(at, headers, { streamId, flags: 0 });
+    answer.headers = null;
+    const length = Math.min(answer.bytes, answer.windowBytes, this.#windowBytes, payloadBytesMax);
+    if (length > 0) {
+      at = writeFrameHead(scratch, at, { type: frameTypes.data, flags: 0, streamId, length });
+      answer.moveTo(scratch, at, length);
+      this.#windowBytes -= length;
+      at += length;
+    }
+    const isComplete = answer.bytes === 0 && trailers !== null;
+    if (isComplete) {
+      at = writeBlock(at, trailers, { streamId, flags: frameFlags.endStream });
+      answer.trailers = null;
+    }
+    if (at > start) this.#ports.sent(streamId, isComplete);
+    this.offer(answer);
+    return at;
+  }
+}
+
+function writeBlock(
+  start: number,
+  block: Buffer,
+  { streamId, flags }: Pick<Frame, "streamId" | "flags">,
+): number {
+  const { length } = block;
+  if (length > payloadBytesMax) throw new Error(`a header block has ${length} bytes`);
+  const head = { type: frameTypes.headers, flags: flags | frameFlags.endHeaders, streamId, length };
+  const at = writeFrameHead(scratch, start, head);
+  scratch.set(block, at);
+  return at + length;
+}

@@ -1,0 +1,47 @@
+/** The SETTINGS frames of both sides (RFC 9113 §6.5). */
+import {
+  ConnectionError,
+  errorCodes,
+  payloadBytesMax,
+  protocolError,
+  settingIds,
+  windowBytesMax,
+} from "./frames.ts";
+
+const settingBytes = 6;
+const frameSizeMax = 0xff_ffff;
+
+export function encodeSettings(
+  settings: readonly (readonly [id: number, value: number])[],
+): Buffer {
+  const bytes = Buffer.alloc(settingBytes * settings.length);
+  for (const [at, [id, value]] of settings.entries()) {
+    bytes.writeUInt32BE(value, bytes.writeUInt16BE(id, settingBytes * at));
+  }
+  return bytes;
+}
+
+/**
+ * Checks a client's settings, and returns the only one that this server uses, if it's among them.
+ * @throws ConnectionError
+ */
+export function readInitialWindow(payload: Buffer): number | null {
+  if (payload.length % settingBytes !== 0) {
+    throw new ConnectionError(errorCodes.frameSize, `settings have ${payload.length} bytes`);
+  }
+  let windowBytes: number | null = null;
+  for (let at = 0; at < payload.length; at += settingBytes) {
+    const [id, value] = [payload.readUInt16BE(at), payload.readUInt32BE(at + 2)];
+    const isInvalid =
+      (id === settingIds.enablePush && value > 1) ||
+      (id === settingIds.maxFrameSize && (value < payloadBytesMax || value > frameSizeMax));
+    if (isInvalid) throw protocolError(`setting ${id} can't be ${value}`);
+    if (id !== settingIds.initialWindowSize) continue;
+    if (value > windowBytesMax) throw windowTooLarge();
+    windowBytes = value;
+  }
+  return windowBytes;
+}
+
+export const windowTooLarge = (): ConnectionError =>
+  new ConnectionError(errorCodes.flowControl, `a window exceeds ${windowBytesMax} bytes`);

@@ -1,0 +1,177 @@
+/** One request and its answer on a connection (RFC 9113 §5.1). */
+import { encodeWords, errorCodes, frameTypes } from "./frames.ts";
+import type { RequestHeaders } from "./request-headers.ts";
+import { Answer, type Sender } from "./sender.ts";
+
+/** Bytes that a client may send on a stream before its handler has read them. */
+export const streamWindowBytes: number = 256 * 1024;
+/** Above this many waiting bytes, a handler should stop writing. */
+const waitingBytesMax = 16 * 1024;
+/** How long a client has to end its side after the server has ended its own. */
+export const lingerMs = 5_000;
+
+/** Is called while frames are read or written, so it must not throw. */
+export interface StreamListener {
+  /** @param piece is valid only during this call */
+  received(piece: Buffer): void;
+  /** The request is complete. */
+  ended(): void;
+  /** The stream takes more of the answer. */
+  drained(): void;
+  /** Both sides have ended, or one has reset the stream, or the connection is gone. */
+  closed(): void;
+}
+
+/** A stream as its handler uses it. */
+export interface ServerStream {
+  readonly headers: RequestHeaders;
+  /** The stream is reset after this long without progress. */
+  idleMsMax: number;
+  /** Too much of the answer waits for the client. */
+  readonly isFull: boolean;
+  /** Lets the client send more. Call it when all that has arrived was used. */
+  requestMore(): void;
+  respond(headers: Buffer): void;
+  /** @param piece must not change afterwards */
+  write(piece: Uint8Array): void;
+  /** Every handler must call it, even on a closed stream. Only the first call has an effect. */
+  end(trailers: Buffer): void;
+  cancel(): void;
+}
+
+/** What a stream needs of its connection. */
+export interface StreamOwner {
+  readonly sender: Sender;
+  readonly stalledMs: number;
+  /** The client's setting for the window of a new stream. */
+  initialWindowBytes: number;
+  handled(): void;
+  closed(stream: Stream): void;
+}
+
+export class Stream implements ServerStream {
+  readonly id: number;
+  readonly headers: RequestHeaders;
+  readonly answer: Answer;
+  listener: StreamListener | null = null;
+  idleMsMax: number;
+  readonly #owner: StreamOwner;
+  #idleMs = 0;
+  #windowBytes = streamWindowBytes;
+  #receivedBytes = 0;
+  #isReceiving = true;
+  #isSending = true;
+  #isHandled = false;
+  #isClosed = false;
+
+  constructor(id: number, headers: RequestHeaders, owner: StreamOwner) {
+    this.id = id;
+    this.headers = headers;
+    this.answer = new Answer(id, owner.initialWindowBytes);
+    this.idleMsMax = owner.stalledMs;
+    this.#owner = owner;
+  }
+
+  get isFull(): boolean {
+    return this.answer.bytes > waitingBytesMax;
+  }
+
+  /** The answer isn't completely sent. */
+  get isSending(): boolean {
+    return this.#isSending;
+  }
+
+  requestMore(): void {
+    if (this.#isClosed || !this.#isReceiving || this.#windowBytes > streamWindowBytes / 2) return;
+    this.#control(frameTypes.windowUpdate, streamWindowBytes - this.#windowBytes);
+    this.#windowBytes = streamWindowBytes;
+  }
+
+  respond(headers: Buffer): void {
+    if (this.#isClosed || this.#isHandled) return;
+    this.answer.headers = headers;
+    this.#owner.sender.offer(this.answer);
+  }
+
+  write(piece: Uint8Array): void {
+    if (this.#isClosed || this.#isHandled) return;
+    this.answer.append(piece);
+    this.#owner.sender.offer(this.answer);
+  }
+
+  end(trailers: Buffer): void {
+    if (this.#isHandled) return;
+    this.#isHandled = true;
+    this.#owner.handled();
+    if (this.#isClosed) return;
+    this.#idleMs = 0;
+    this.idleMsMax = this.#owner.stalledMs;
+    this.answer.trailers = trailers;
+    this.#owner.sender.offer(this.answer);
+    this.requestMore();
+  }
+
+  cancel(): void {
+    this.reset(errorCodes.cancel);
+  }
+
+  reset(code: number): void {
+    if (!this.#isClosed) this.#control(frameTypes.reset, code);
+    this.close();
+  }
+
+  close(): void {
+    if (this.#isClosed) return;
+    this.#isClosed = true;
+    this.#owner.sender.withdraw(this.answer);
+    this.#owner.closed(this);
+    this.listener?.closed();
+  }
+
+  /**
+   * Takes a part of the request's body. Returns the error code to reset the stream with, if any.
+   * @param frameBytes with the padding, which counts for the window
+   */
+  receive(piece: Buffer, frameBytes: number, isLast: boolean): number | null {
+    if (!this.#isReceiving) return errorCodes.streamClosed;
+    this.#windowBytes -= frameBytes;
+    if (this.#windowBytes < 0) return errorCodes.flowControl;
+    this.#receivedBytes += piece.length;
+    if (isLast && !this.#hasAnnouncedLength()) return errorCodes.protocol;
+    this.#isReceiving = !isLast;
+    if (this.#isHandled) {
+      this.requestMore();
+    } else {
+      if (piece.length > 0) this.#idleMs = 0;
+      this.listener?.received(piece);
+      if (isLast) this.listener?.ended();
+    }
+    if (isLast && !this.#isSending) this.close();
+    return null;
+  }
+
+  /** The sender has taken a part of the answer. */
+  sent(isComplete: boolean): void {
+    this.#idleMs = 0;
+    if (!this.isFull) this.listener?.drained();
+    if (!isComplete) return;
+    this.#isSending = false;
+    this.idleMsMax = lingerMs;
+    if (!this.#isReceiving) this.close();
+  }
+
+  tick(elapsedMs: number): void {
+    // Compared before it's raised, because only a part of the first interval was idle.
+    if (this.#idleMs < this.idleMsMax) this.#idleMs += elapsedMs;
+    else this.reset(this.#isSending ? errorCodes.cancel : errorCodes.none);
+  }
+
+  #hasAnnouncedLength(): boolean {
+    const announced = this.headers.get("content-length");
+    return announced === undefined || Number(announced) === this.#receivedBytes;
+  }
+
+  #control(type: number, word: number): void {
+    this.#owner.sender.control({ type, flags: 0, streamId: this.id, payload: encodeWords(word) });
+  }
+}
