@@ -86,7 +86,7 @@ power-cuts: install ## Cut the power of real file systems under load, report wri
 
 fuzz: install ## Attack a node with damaged requests and frames (MINUTES=10 SEED=)
 	@FUZZ_SECONDS=$$((60 * $(or $(MINUTES),10))) $(if $(SEED),SEED=$(SEED)) \
-	  exec node --test tests/security/fuzzer.test.ts
+	  exec node --test tests/security/fuzzer.test.ts node/src/grpc/http2/http2-fuzz.test.ts
 
 # In namespaces of its own: nothing of them is left, however it ends.
 slow-links: install ## Slow lines, and a join with 2 GB of state under load (Linux, root, ethtool)

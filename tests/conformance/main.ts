@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { compareEtcdctl } from "./etcdctl.ts";
 import type { Result } from "./go-tests.ts";
+import { h2specSuite, runH2spec } from "./h2spec.ts";
 import { recipesSuite, runRecipeTests } from "./recipes.ts";
 import { robustnessSuite, runRobustnessTests } from "./robustness.ts";
 import { runStorageTests, storageSuite } from "./storage.ts";
@@ -58,6 +59,12 @@ which KVCluster doesn't have.`,
 comparison ignores IDs, terms, addresses, durations, the client's log, and the values in the status
 table. The first commands are those of the README.`,
     run: compareEtcdctl,
+  },
+  {
+    name: "h2spec",
+    title: "HTTP/2 and HPACK",
+    about: `\`${h2specSuite}\`, with \`--strict\`.`,
+    run: runH2spec,
   },
 ];
 

@@ -1,0 +1,51 @@
+/** h2spec: whether the server under etcd's API follows the RFCs of HTTP/2 and HPACK. */
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { buildOnce, cache, go, type Result } from "./go-tests.ts";
+import { endpointsOf, formOne } from "./stores.ts";
+
+const module = "github.com/summerwind/h2spec";
+const version = "v2.2.1+incompatible";
+
+export const h2specSuite: string = `${module} ${version}`;
+
+function build(): string {
+  return buildOnce("h2spec", version, (program) => {
+    const folder = join(cache, "h2spec");
+    mkdirSync(folder, { recursive: true });
+    writeFileSync(join(folder, "go.mod"), `module h2spec\ngo 1.26\nrequire ${h2specSuite}\n`);
+    go(["build", "-mod=mod", "-o", program, `${module}/cmd/h2spec`], folder);
+  });
+}
+
+const testCase = /<testcase package="(.*?)" classname="(.*?)" time="(.*?)">(.*?)<\/testcase>/gs;
+
+function toResult([, section, name = "", seconds, inner = ""]: RegExpExecArray): Result {
+  const notPassed = inner.includes("<skipped") ? "SKIP" : "FAIL";
+  return {
+    name: `${section}: ${name.replaceAll("&#34;", '"').replaceAll("&#39;", "'")}`,
+    outcome: inner.trim() === "" ? "PASS" : notPassed,
+    seconds: Number(Number(seconds).toFixed(2)),
+  };
+}
+
+/** @param only a section, such as `http2/6.9` */
+export async function runH2spec(only: string): Promise<readonly Result[]> {
+  const program = build();
+  const report = `${program}.xml`;
+  rmSync(report, { force: true });
+  const cluster = await formOne();
+  try {
+    const [host = "", port = ""] = endpointsOf(cluster)[0]?.split(":") ?? [];
+    const args = ["--strict", "--host", host, "--port", port, "--junit-report", report];
+    await once(spawn(program, only === "" ? args : [...args, only], { stdio: "inherit" }), "close");
+    cluster.assertNoUnexpectedEnd();
+  } finally {
+    await cluster.destroy();
+  }
+  const results = [...readFileSync(report, "utf8").matchAll(testCase)].map(toResult);
+  if (results.length === 0) throw new Error(`h2spec ran no test: see ${report}`);
+  return results;
+}
