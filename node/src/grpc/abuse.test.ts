@@ -38,7 +38,7 @@ const put = (etcd: TestEtcd, key: string, value: string) =>
 
 /** Sends bytes as they are. */
 const unread = {
-  encode: (message: Uint8Array) => ({ finish: () => message }),
+  encode: (message: Uint8Array) => message,
   decode: (message: Uint8Array) => message,
 };
 
@@ -201,6 +201,24 @@ test("a watch that opens after its stream has failed is closed again", async () 
   await call.ended;
   for (let i = 0; i < 100 && service.watches.count > 0; i += 1) await turn();
   assert.equal(service.watches.count, 0);
+});
+
+test("a watch keeps little of the bytes that it arrived in", async (t) => {
+  await using etcd = await makeEtcd();
+  const opened = t.mock.method(etcd.service.watches, "open").mock;
+  const request = WatchRequest.encode(watchOf("a", ""));
+  const call = etcd.call("etcdserverpb.Watch/Watch", [unread, unread]);
+  await call.send(request).next();
+  assert.equal(opened.calls[0]?.arguments[1].range.start.buffer.byteLength, request.length);
+  const unknownFields = Buffer.alloc(100_000, Buffer.from([0x78, 0]));
+  assert.equal(
+    await call
+      .send(Buffer.concat([request, unknownFields]))
+      .end()
+      .next(),
+    null,
+  );
+  assert.deepEqual(await call.ended, { status: 3, text: "etcdserver: request is too large" });
 });
 
 test("after the end of a watch, none of its events follow", async () => {

@@ -22,7 +22,7 @@ const clientWith =
       .next();
     call.cancel();
     if (answer === null) return (await call.ended).text;
-    return `OK ${Buffer.from(codecs[1].encode(answer).finish())}`;
+    return `OK ${Buffer.from(codecs[1].encode(answer))}`;
   };
 
 test("without a token, every method but the health check is rejected", async () => {

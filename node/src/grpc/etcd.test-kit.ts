@@ -9,7 +9,7 @@ import { MessageReader, prefixOf } from "./framing.ts";
 import { createEtcdServer, type GrpcServer } from "./index.ts";
 
 interface Codec<Message> {
-  encode(message: Message): { finish(): Uint8Array };
+  encode(message: Message): Uint8Array;
   decode(bytes: Uint8Array): Message;
 }
 
@@ -53,7 +53,7 @@ export class TestCall<Request, Answer> {
   }
 
   send(request: Request): this {
-    this.#stream.write(frame(this.#codecs[0].encode(request).finish()));
+    this.#stream.write(frame(this.#codecs[0].encode(request)));
     return this;
   }
 

@@ -40,6 +40,8 @@ export interface GrpcServerSetup extends ListenerSetup, Pick<Call, "portDistance
 const servesNothing: ReadonlySet<string> = new Set(["REMOVED", "CORRUPT", "NEWER_VERSION"]);
 /** Beside the longest value, for keys and the fields of a message. */
 const messageOverheadBytes = 256 * 1024;
+/** A request on a stream has two keys at most, and a watch keeps all of it in memory. */
+const streamOverheadBytes = 8 * 1024;
 /** Tokens and names of all who log in at the same time. */
 const strangersBytesMax = 1024 * 1024;
 
@@ -88,6 +90,7 @@ export class GrpcServer {
   readonly #listener: Listener;
   readonly #shared: Shared;
   readonly #intake: Intake;
+  readonly #streamsIntake: Intake;
   /** For clients that have shown no token yet, so that they can't use up the node's memory. */
   readonly #strangersIntake: Intake;
   /** Calls that take as long as their clients like. */
@@ -102,6 +105,10 @@ export class GrpcServer {
     this.#shared = { ...setup, answers, counts: new Counts() };
     this.#intake = {
       messageBytesMax: Math.max(limits.bodyBytesMax, limits.valueBytesMax) + messageOverheadBytes,
+      budget: service.uploads,
+    };
+    this.#streamsIntake = {
+      messageBytesMax: 2 * limits.keyBytesMax + streamOverheadBytes,
       budget: service.uploads,
     };
     this.#strangersIntake = {
@@ -140,15 +147,17 @@ export class GrpcServer {
     }
     const path = stream.headers.get(":path") ?? "";
     const method = this.#setup.methods.get(path);
-    const messages = new CallStream(
-      stream,
-      method?.isPublic ? this.#strangersIntake : this.#intake,
-    );
+    const messages = new CallStream(stream, this.#intakeOf(method));
     this.#answer(stream, messages, { path, method, origin }).catch((error: unknown) => {
       this.#setup.log.error({ err: error }, "a call of the etcd API ended in an unexpected way");
       messages.end(statusCodes.internal, "kvcluster: INTERNAL: see the node's log");
     });
     return messages;
+  }
+
+  #intakeOf(method: Method | undefined): Intake {
+    if (method?.isPublic) return this.#strangersIntake;
+    return method?.isStream && !method.mutates ? this.#streamsIntake : this.#intake;
   }
 
   async #answer(stream: ServerStream, messages: CallStream, request: Request): Promise<void> {

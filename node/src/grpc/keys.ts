@@ -39,9 +39,15 @@ export const toKeyValue = ({ key, metadata, value }: KeyOfRange, keysOnly = fals
   lease: toInt64(metadata.lease),
 });
 
-/** Cluster IDs are UUIDs; etcd's have 64 bits. */
-const toNumber = (clusterId: string): bigint =>
-  BigInt(`0x${clusterId.replaceAll("-", "").slice(0, 16)}`);
+let lastCluster = { id: "", number: 0n };
+
+/** Cluster IDs are UUIDs, and etcd's have 64 bits. Every answer needs the same one. */
+function toNumber(id: string): bigint {
+  if (id !== lastCluster.id) {
+    lastCluster = { id, number: BigInt(`0x${id.replaceAll("-", "").slice(0, 16)}`) };
+  }
+  return lastCluster.number;
+}
 
 /** @param revision of a write: the state of this node may be older */
 export const toHeader = (

@@ -42,7 +42,7 @@ test("while clients switch to TLS, plain ones are served on the same port", asyn
   for (const scheme of ["http", "https"]) {
     const session = connect(`${scheme}://127.0.0.1:${server.port}`, { ca: authority.cert });
     const headers = { ":method": "POST", "content-type": "text/plain" };
-    const [answer] = await once(session.request(headers).end(), "response");
+    const [answer] = await once(session.request(headers).end().resume(), "response");
     assert.equal(answer[":status"], 415);
     session.close();
   }

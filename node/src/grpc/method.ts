@@ -137,7 +137,7 @@ export const unary = <Request, Answer>(
     }
     const request = decode(codecs[0], bytes);
     const message = await awaitFeatures(() => answer(request, call), call);
-    const encoded = encode ? await encode(message, call) : codecs[1].encode(message).finish();
+    const encoded = encode ? await encode(message, call) : codecs[1].encode(message);
     holdAnswer(encoded, call, options.mutates === true);
     await messages.send(encoded);
   },
@@ -162,13 +162,14 @@ export const streaming = <Request, Answer>(
   serve: (messages, call) =>
     serve(
       decodeAll(codecs[0], messages),
-      async (answer) => await messages.send(codecs[1].encode(answer).finish()),
+      async (answer) => await messages.send(codecs[1].encode(answer)),
       call,
     ),
 });
 
 async function* decodeAll<T>(codec: Message<T>, messages: Messages): AsyncGenerator<T> {
   for (let bytes = await messages.read(); bytes !== null; bytes = await messages.read()) {
-    yield decode(codec, bytes);
+    // A copy, because a watch keeps its key, and with it all memory that the key is a view of.
+    yield decode(codec, new Uint8Array(bytes));
   }
 }

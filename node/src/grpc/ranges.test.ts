@@ -18,6 +18,6 @@ test("a long list is encoded piece by piece, and is one message", async (t) => {
   const pieces = t.mock.method(turns, "run").mock;
   const encoded = await encodeRange(answer, turns);
   assert.equal(pieces.callCount(), 3);
-  const read = RangeResponse.encode(RangeResponse.decode(encoded)).finish();
-  assert.ok(Buffer.compare(read, RangeResponse.encode(answer).finish()) === 0);
+  const read = RangeResponse.encode(RangeResponse.decode(encoded));
+  assert.ok(Buffer.compare(read, RangeResponse.encode(answer)) === 0);
 });

@@ -264,11 +264,11 @@ const keysPerTurn = 2_000;
 /** Encoded messages that follow each other are one, with the lists of all. */
 export async function encodeRange(answer: RangeResponse, turns: ReadTurns): Promise<Uint8Array> {
   const { kvs, ...about } = answer;
-  if (kvs.length <= keysPerTurn) return RangeResponse.encode(answer).finish();
-  const pieces = [RangeResponse.encode({ ...about, kvs: [] }).finish()];
+  if (kvs.length <= keysPerTurn) return RangeResponse.encode(answer);
+  const pieces = [RangeResponse.encode({ ...about, kvs: [] })];
   for (let at = 0; at < kvs.length; at += keysPerTurn) {
     const part = { ...nothing, header: undefined, kvs: kvs.slice(at, at + keysPerTurn) };
-    pieces.push(await turns.run(() => RangeResponse.encode(part).finish()));
+    pieces.push(await turns.run(() => RangeResponse.encode(part)));
   }
   return Buffer.concat(pieces);
 }

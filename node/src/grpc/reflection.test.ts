@@ -26,7 +26,7 @@ test("another protobuf library learns the API by reflection, and encodes a reque
         (one, other) =>
           one.imports.length - other.imports.length || one.name.localeCompare(other.name),
       )
-      .map((one) => fromBinary(FileDescriptorProtoSchema, FileDescriptor.encode(one).finish()));
+      .map((one) => fromBinary(FileDescriptorProtoSchema, FileDescriptor.encode(one)));
     const registry = createFileRegistry(create(FileDescriptorSetSchema, { file }));
     return registry.getService(service)?.method ?? assert.fail(service);
   };
@@ -40,7 +40,7 @@ test("another protobuf library learns the API by reflection, and encodes a reque
   assert.ok(txn !== undefined);
   const json = JSON.parse('{"compare": [{"key": "YQ==", "target": "MOD", "mod_revision": 0}]}');
   const expected = TxnRequest.encode({ compare: [changedAt("a", 0n)], success: [], failure: [] });
-  assert.deepEqual(toBinary(txn.input, fromJson(txn.input, json)), expected.finish());
+  assert.deepEqual(toBinary(txn.input, fromJson(txn.input, json)), expected);
   assert.equal((await ask({ $case: "symbol", value: "etcdserverpb.KVX" }))?.$case, "failure");
   const long = etcd.call(path, [ReflectionRequest, ReflectionResponse]);
   long.send({ request: { $case: "symbol", value: "x".repeat(257) } }).end();

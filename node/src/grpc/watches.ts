@@ -58,7 +58,9 @@ const onlyOf = (filters: readonly Filter[]): Change["type"] | "none" | null => {
   return noDeletes ? "put" : null;
 };
 
-interface Receiver extends Pick<WatchCreateRequest, "prevKv" | "fragment"> {
+type Wishes = Pick<WatchCreateRequest, "prevKv" | "fragment" | "progressNotify">;
+
+interface Receiver extends Wishes {
   readonly id: bigint;
   /** Its client hasn't canceled it. */
   readonly isOpen: () => boolean;
@@ -126,7 +128,7 @@ class WatchStream {
   }
 
   async #create(request: WatchCreateRequest): Promise<void> {
-    const { key, rangeEnd, startRevision, watchId } = request;
+    const { key, rangeEnd, startRevision, watchId, prevKv, fragment, progressNotify } = request;
     const start = key.length === 0 ? new Uint8Array(1) : key;
     const range = toRange(start, rangeEnd);
     if (isEmpty(range)) return await this.#refuse("mvcc: watcher range is empty");
@@ -152,7 +154,7 @@ class WatchStream {
       const id = watchId === 0n ? this.#newId() : watchId;
       this.#watches.set(id, watch);
       await this.#inTurn(() => this.#tellCreated(id, watch));
-      const running: Promise<void> = this.#run(id, watch, request)
+      const running: Promise<void> = this.#run(id, watch, { prevKv, fragment, progressNotify })
         .catch((error: unknown) => this.#fail(error))
         .finally(() => this.#running.delete(running));
       this.#running.add(running);
@@ -186,7 +188,7 @@ class WatchStream {
     return id;
   }
 
-  async #run(id: bigint, watch: Watch, request: WatchCreateRequest): Promise<void> {
+  async #run(id: bigint, watch: Watch, request: Wishes): Promise<void> {
     const { client } = this.#call;
     try {
       while (this.#watches.get(id) === watch && !client.destroyed) {
@@ -211,7 +213,7 @@ class WatchStream {
   }
 
   /** Nothing has happened for a while. */
-  async #tellQuiet(id: bigint, upTo: number, request: WatchCreateRequest): Promise<void> {
+  async #tellQuiet(id: bigint, upTo: number, request: Wishes): Promise<void> {
     const { leaderId, revision } = this.#call.service.gate.positionFor(callerOf(this.#call));
     // Its client goes to a node that hears what happens.
     if (this.#call.needsLeader && leaderId === 0) throw etcdError(etcdErrors.noLeader);

@@ -19,10 +19,14 @@ interface Waiter {
   readonly reject: (error: unknown) => void;
 }
 
-/** Gets with equal deadlines share a barrier; nearly all have the default one. */
+/** A gRPC client sends the time that it has left, so no two of its deadlines are equal. */
+const deadlineStepMs = 100;
+const stepOf = (deadlineMs: number): number => Math.ceil(deadlineMs / deadlineStepMs);
+
+/** Gets with similar deadlines share a barrier, which has the longest of them. */
 interface Batch {
   readonly replica: ReplicaService;
-  readonly deadlineMs: number;
+  deadlineMs: number;
   readonly waiters: Waiter[];
 }
 
@@ -59,9 +63,10 @@ export class ReadBatcher {
     return new Promise((resolve, reject) => {
       const waiter = { key, resolve, reject };
       const batch = this.#joining.find(
-        (one) => one.deadlineMs === deadlineMs && one.replica === replica,
+        (one) => stepOf(one.deadlineMs) === stepOf(deadlineMs) && one.replica === replica,
       );
       if (batch !== undefined) {
+        batch.deadlineMs = Math.max(batch.deadlineMs, deadlineMs);
         batch.waiters.push(waiter);
         return;
       }

@@ -16,8 +16,8 @@ test("messages are read and written byte by byte as etcd's are", () => {
       targetUnion: { $case: "modRevision", value: 300n },
     },
   );
-  assert.deepEqual(Buffer.from(Compare.encode(compare).finish()), wire);
-  assert.deepEqual(Buffer.from(RangeRequest.encode(RangeRequest.decode(none)).finish()), bytes(""));
+  assert.deepEqual(Buffer.from(Compare.encode(compare)), wire);
+  assert.deepEqual(Buffer.from(RangeRequest.encode(RangeRequest.decode(none))), bytes(""));
 });
 
 test("numbers may be packed, and fields of newer versions are left out", () => {
@@ -38,7 +38,7 @@ test("what is cut off, damaged or nested too deep is no message", () => {
   });
   let deep: TxnRequest = { compare: [], success: [], failure: [] };
   for (let depth = 0; depth < 60; depth += 1) deep = nest(deep);
-  const wire = TxnRequest.encode(deep).finish();
+  const wire = TxnRequest.encode(deep);
   assert.throws(() => TxnRequest.decode(wire), /more than 100 deep/);
 });
 

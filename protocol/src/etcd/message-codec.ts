@@ -36,10 +36,11 @@ export interface Field<T> {
 type Fields = Readonly<Record<string, unknown>>;
 
 export interface Message<T> {
-  encode(message: T, writer?: BinaryWriter): BinaryWriter;
+  encode(message: T): Uint8Array;
   /** @param partsMax messages and packed numbers, which take much more memory than their bytes */
   decode(input: Uint8Array, partsMax?: number): T;
-  /** One that is inside of another. */
+  /** `write` and `read` are for a message inside another one. */
+  write(writer: BinaryWriter, message: T): BinaryWriter;
   read(reader: BinaryReader, length: number): T;
   describe(): readonly FieldSchema[];
 }
@@ -140,7 +141,7 @@ export const nested = <T>(number: number, inner: () => Message<T>): Field<T | un
     absent: undefined,
     wireType: LENGTH_DELIMITED,
     read: (reader) => inner().read(reader, reader.uint32()),
-    write: (writer, value) => value !== undefined && inner().encode(value, writer.fork()).join(),
+    write: (writer, value) => value !== undefined && inner().write(writer.fork(), value).join(),
   })(number);
 
 /** Of the message that is being decoded. */
@@ -221,6 +222,10 @@ export function oneof<F extends Fields>(cases: F): Field<Case<F> | undefined> {
   };
 }
 
+/** Growing a new writer's buffer takes longer than encoding, so one writer is used again. */
+let spareWriter: BinaryWriter | null = null;
+const SPARE_BYTES_MAX = 2 * 1024 * 1024;
+
 type Values<F> = { readonly [K in keyof F]: F[K] extends Field<infer T> ? T : never };
 
 export function message<F extends Fields>(definition: F): Message<Values<F>> {
@@ -246,14 +251,22 @@ export function message<F extends Fields>(definition: F): Message<Values<F>> {
     depth -= 1;
     return values as Values<F>;
   };
+  const write = (writer: BinaryWriter, values: Values<F>): BinaryWriter => {
+    for (const [name, field] of fields) {
+      const value = values[name];
+      if (!field.isAbsent(value)) field.write(writer, value);
+    }
+    return writer;
+  };
   return {
-    encode: (values, writer = new BinaryWriter()) => {
-      for (const [name, { isAbsent, write }] of fields) {
-        const value = values[name];
-        if (!isAbsent(value)) write(writer, value);
-      }
-      return writer;
+    encode: (values) => {
+      const writer = spareWriter ?? new BinaryWriter();
+      spareWriter = null;
+      const encoded = write(writer, values).finish();
+      if (encoded.length <= SPARE_BYTES_MAX) spareWriter = writer;
+      return encoded;
     },
+    write,
     decode: (input, partsMax = Number.POSITIVE_INFINITY) => {
       [depth, partsLeft] = [0, partsMax];
       return read(new BinaryReader(input), input.length);

@@ -223,7 +223,7 @@ export class EtcdClient {
       const pings = setInterval(() => checkAlive(stream), PING_MS);
       try {
         const union = { $case: "createRequest", value: request } as const;
-        stream.write(frame(WatchRequest.encode({ requestUnion: union }).finish()));
+        stream.write(frame(WatchRequest.encode({ requestUnion: union })));
         for await (const message of readMessages(stream)) {
           const response = WatchResponse.decode(message);
           // The next connection signs in again.
@@ -256,7 +256,7 @@ export class EtcdClient {
     const settled = settle(stream);
     // What can't be read is the first reason to fail.
     settled.catch(() => undefined);
-    stream.end(frame(requests.encode(request).finish()));
+    stream.end(frame(requests.encode(request)));
     let answer: Answer | null = null;
     for await (const message of readMessages(stream)) answer = answers.decode(message);
     await settled;
