@@ -57,13 +57,20 @@ export class CallStream implements StreamListener, Messages, Client {
   }
 
   send(message: Uint8Array): Promise<void> | undefined {
-    // The end of this node can come first.
-    if (this.destroyed || this.#isEnded) return undefined;
+    this.beginMessage(message.length);
+    return this.write(message);
+  }
+
+  beginMessage(bytes: number): void {
     if (!this.#hasResponded) this.#stream.respond(answerHeaders);
     this.#hasResponded = true;
-    this.bytes += message.length;
-    this.#stream.write(prefixOf(message));
-    this.#stream.write(message);
+    this.bytes += bytes;
+    this.#stream.write(prefixOf(bytes));
+  }
+
+  /** Does nothing after the call's end, which comes first when this node stops. */
+  write(part: Uint8Array): Promise<void> | undefined {
+    this.#stream.write(part);
     if (!this.#stream.isFull) return undefined;
     this.#draining ??= Promise.withResolvers();
     return this.#draining.promise;

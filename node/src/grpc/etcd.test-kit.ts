@@ -14,7 +14,8 @@ interface Codec<Message> {
 }
 
 /** A message as it's sent. */
-export const frame = (message: Uint8Array): Buffer => Buffer.concat([prefixOf(message), message]);
+export const frame = (message: Uint8Array): Buffer =>
+  Buffer.concat([prefixOf(message.length), message]);
 
 /** How a call ended. */
 export interface Ended {

@@ -7,7 +7,7 @@ import { GrpcError, statusCodes } from "./status.ts";
 const prefixBytes = 5;
 const noBytes = Buffer.alloc(0);
 
-export function prefixOf({ length }: Uint8Array): Buffer {
+export function prefixOf(length: number): Buffer {
   const prefix = Buffer.allocUnsafe(prefixBytes);
   prefix[0] = 0;
   prefix.writeUInt32BE(length, 1);

@@ -19,6 +19,10 @@ export interface Client {
   readonly destroyed: boolean;
   destroy(): unknown;
   whenClosed(): Promise<void>;
+  /** Begins an answer whose bytes follow in any number of writes. */
+  beginMessage(bytes: number): void;
+  /** Returns a promise to wait for if the client doesn't keep up. */
+  write(part: Uint8Array): Promise<void> | undefined;
 }
 
 /** One call of a client. */

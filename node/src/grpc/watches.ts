@@ -11,6 +11,7 @@ import { toRevision } from "../kv/index.ts";
 import { ApiError, type Change, type Watch } from "../service/index.ts";
 import { addEvent } from "./events.ts";
 import { fromRevision, isEmpty, toHeader, toRange } from "./keys.ts";
+import { sendLongRevision } from "./long-revision.ts";
 import { type Call, callerOf, type Method, streaming } from "./method.ts";
 import { etcdError, etcdErrors, toGrpcError } from "./status.ts";
 
@@ -20,8 +21,8 @@ const progressMs = 5_000;
 const allToldMs = 1_000;
 /** Events are sent together up to this size; a single revision may be longer. */
 const responseBytesMax = 1024 * 1024;
-/** Beyond this, a revision is split though the client didn't ask for it: it wouldn't fit. */
-const revisionBytesMax = 16 * 1024 * 1024;
+/** A longer revision isn't kept in memory as a whole. */
+const revisionBytesMax = 4 * 1024 * 1024;
 /** Events above this size need room while their client doesn't read. */
 const smallBytesMax = 8_192;
 /** Of watches that were never opened. */
@@ -38,6 +39,7 @@ const endsWatch: ReadonlySet<string> = new Set([
   "TOKEN_EXPIRED",
   "INVALID_KEY",
   "KEY_TOO_LARGE",
+  "RANGE_TOO_LARGE",
 ]);
 
 type Send = (response: WatchResponse) => Promise<void>;
@@ -74,6 +76,8 @@ class WatchStream {
   readonly #running = new Set<Promise<void>>();
   #nextId = 0n;
   #isClosed = false;
+  /** Half a response is sent, so progress can't be reported. */
+  #isInResponse = false;
   /** For the progress of all watches, without an answer yet. */
   #questions = 0;
   #sending: Promise<void> = Promise.resolve();
@@ -219,7 +223,7 @@ class WatchStream {
     if (this.#call.needsLeader && leaderId === 0) throw etcdError(etcdErrors.noLeader);
     // A watch may begin later than what there is: other watches would take that for their own.
     if (!request.progressNotify || upTo < this.#headed || upTo > revision) return;
-    await this.#tell(id, upTo, {});
+    if (!this.#isInResponse) await this.#tell(id, upTo, {});
   }
 
   /**
@@ -234,36 +238,65 @@ class WatchStream {
   }
 
   /** Whole revisions, unless the client takes them in parts. */
-  async #sendChanges(
-    { id, isOpen, prevKv, fragment }: Receiver,
-    changes: readonly Change[],
-  ): Promise<void> {
+  async #sendChanges(receiver: Receiver, changes: readonly Change[]): Promise<void> {
+    const { id, isOpen, fragment } = receiver;
     const { client, service } = this.#call;
-    let events: Event[] = [];
-    let [first, bytes] = [0, 0];
     try {
-      for (const [at, change] of changes.entries()) {
-        bytes += await addEvent(events, change, prevKv);
-        if (!this.#hold(bytes)) {
-          // Nothing is kept meanwhile: it's read again.
-          events = [];
-          await service.watchRoom.await(client, bytes);
-          for (const one of changes.slice(first, at + 1)) await addEvent(events, one, prevKv);
+      for (let first = 0; first < changes.length && isOpen(); ) {
+        const events = await this.#collect(receiver, changes, first);
+        const revision = changes[first + events.length - 1]?.revision ?? 0;
+        const isSplit = changes[first + events.length]?.revision === revision;
+        if (isSplit && !fragment) {
+          const end = changes.findLastIndex((one) => one.revision === revision) + 1;
+          events.length = 0;
+          service.watchRoom.leave(client);
+          await this.#sendLong(receiver, changes.slice(first, end), revision);
+          first = end;
+          continue;
         }
-        const next = changes[at + 1];
-        const isWhole = next?.revision !== change.revision;
-        const splits = !isWhole && bytes >= (fragment ? responseBytesMax : revisionBytesMax);
-        if (next !== undefined && !splits && !(isWhole && bytes >= responseBytesMax)) continue;
-        const more = { events, fragment: splits && fragment };
+        const more = { events, fragment: isSplit };
         // Thousands of streams must not delay heartbeats. Another watch may have the ID by then.
-        await service.writeTurns.run(() => isOpen() && this.#tell(id, change.revision, more));
-        if (!isOpen()) return;
+        await service.writeTurns.run(() => isOpen() && this.#tell(id, revision, more));
         service.watchRoom.leave(client);
-        events = [];
-        [first, bytes] = [at + 1, 0];
+        first += events.length;
       }
     } finally {
       service.watchRoom.leave(client);
+    }
+  }
+
+  /** Reads the events of one response, from `first` on, and takes room for them. */
+  async #collect(
+    { prevKv, fragment }: Receiver,
+    changes: readonly Change[],
+    first: number,
+  ): Promise<Event[]> {
+    const { client, service } = this.#call;
+    let events: Event[] = [];
+    let bytes = 0;
+    for (let at = first, change = changes[at]; change !== undefined; change = changes[at]) {
+      bytes += await addEvent(events, change, prevKv);
+      at += 1;
+      if (!this.#hold(bytes)) {
+        // Nothing is kept meanwhile: it's read again.
+        events = [];
+        await service.watchRoom.await(client, bytes);
+        for (const one of changes.slice(first, at)) await addEvent(events, one, prevKv);
+      }
+      const canEnd = fragment || changes[at]?.revision !== change.revision;
+      if (bytes >= (canEnd ? responseBytesMax : revisionBytesMax)) break;
+    }
+    return events;
+  }
+
+  async #sendLong(to: Receiver, changes: readonly Change[], revision: number): Promise<void> {
+    if (!to.isOpen()) return;
+    const head = this.#responseOf(to.id, revision);
+    this.#isInResponse = true;
+    try {
+      await sendLongRevision({ head, changes, prevKv: to.prevKv }, this.#call);
+    } finally {
+      this.#isInResponse = false;
     }
   }
 
@@ -293,7 +326,7 @@ class WatchStream {
       const wanted = Math.max(revision, this.#headed);
       // Clients that connect again go on after it, also with watches that were to begin later.
       if (watches.some(({ request }) => (request.from ?? 0) > wanted + 1)) return;
-      if (watches.every(({ waitsFrom }) => (waitsFrom ?? 0) > wanted)) {
+      if (!this.#isInResponse && watches.every(({ waitsFrom }) => (waitsFrom ?? 0) > wanted)) {
         await this.#tell(allWatches, wanted, {});
         return;
       }
@@ -303,10 +336,13 @@ class WatchStream {
   }
 
   async #tell(id: bigint, revision: number, more: Partial<WatchResponse>): Promise<void> {
+    await this.#send({ ...this.#responseOf(id, revision), ...more });
+  }
+
+  #responseOf(watchId: bigint, revision: number): WatchResponse {
     this.#headed = Math.max(this.#headed, revision);
     const position = this.#call.service.gate.positionFor(callerOf(this.#call));
-    const header = toHeader({ ...position, revision: this.#headed });
-    await this.#send({ ...blank, header, watchId: id, ...more });
+    return { ...blank, header: toHeader({ ...position, revision: this.#headed }), watchId };
   }
 }
 

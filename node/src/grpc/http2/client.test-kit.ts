@@ -29,8 +29,9 @@ export const framesOf =
 export const frames = {
   request: (streamId: number, block: Buffer = requestBlock): Buffer =>
     framesOf(frameTypes.headers, frameFlags.endHeaders)(streamId, block),
-  data: framesOf(frameTypes.data),
-  end: framesOf(frameTypes.data, frameFlags.endStream),
+  data: (streamId: number, bytes?: Buffer): Buffer => framesOf(frameTypes.data)(streamId, bytes),
+  end: (streamId: number, bytes?: Buffer): Buffer =>
+    framesOf(frameTypes.data, frameFlags.endStream)(streamId, bytes),
   reset: (streamId: number): Buffer => framesOf(frameTypes.reset)(streamId, encodeWords(8)),
   ping: (): Buffer => framesOf(frameTypes.ping)(0, Buffer.alloc(8)),
   window: (streamId: number, bytes: number): Buffer =>
