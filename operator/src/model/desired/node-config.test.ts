@@ -128,6 +128,7 @@ test("settings of the spec reach the node, and their extremes contradict nothing
     compaction: {
       revisionsKept: compaction.revisionsKept,
       historyBytesMax: compaction.historyBytesMax,
+      olderKeysKeptMs: compaction.olderKeysKeptMs,
     },
     auth: { tokenLifetimeMaxMs: auth.tokenLifetimeMaxMs },
     audit: { file: audit.file, whenFull: audit.whenFull, readPrefixes: audit.readPrefixes },
