@@ -28,6 +28,7 @@ import {
 import { makeFolder } from "../access/auth.test-kit.ts";
 import { makeApi } from "../http/api.test-kit.ts";
 import { makeEtcd, makeServer, type TestEtcd } from "./etcd.test-kit.ts";
+import { strangerStreamsBytesMax } from "./grpc-server.ts";
 import { bytes, putOf, rangeOf, watchOf } from "./requests.test-kit.ts";
 
 const kv = "etcdserverpb.KV";
@@ -168,6 +169,31 @@ test("strangers take no memory from those who have a token", async () => {
   const login = etcd.call("etcdserverpb.Auth/Authenticate", [unread, unread], null);
   login.send(Buffer.alloc(1_000_000)).end();
   assert.equal((await login.ended).status, 3);
+});
+
+test("strangers' streams have one limit for all connections, and others are served", async () => {
+  await using etcd = await makeEtcd("--timeouts.shutdownGraceMs=0");
+  const token = "a".repeat(14_000);
+  const headers = { ":path": "/grpc.health.v1.Health/Check", "content-type": "application/grpc" };
+  const sessions = [1, 2].map(() => connect(`http://${etcd.address}`).on("error", () => undefined));
+  const streams = Array.from({ length: strangerStreamsBytesMax / token.length }, (_, at) =>
+    sessions[at % 2]?.request({ ...headers, ":method": "POST", token }),
+  );
+  const refused = await new Promise((resolve) => {
+    for (const stream of streams) stream?.on("error", resolve);
+  });
+  assert.match(String(refused), /REFUSED_STREAM/);
+  await put(etcd, "a", "1");
+  for (const session of sessions) session.destroy();
+});
+
+test("a flood of empty messages leaves turns to others", async (t) => {
+  await using etcd = await makeEtcd("--timeouts.shutdownGraceMs=0");
+  const turns = t.mock.method(etcd.service.writeTurns, "run").mock;
+  const call = etcd.call("etcdserverpb.Watch/Watch", [unread, unread]);
+  for (let i = 0; i < 100; i += 1) call.send(Buffer.alloc(0));
+  await call.end().next();
+  assert.equal(turns.callCount(), 100);
 });
 
 test("whoever locks without a lease gets one", async () => {

@@ -30,6 +30,7 @@ export class CallStream implements StreamListener, Messages, Client {
   readonly #stream: ServerStream;
   readonly #budget: UploadBudget;
   readonly #reader: MessageReader;
+  readonly #onClosed: () => void;
   #heldBytes = 0;
   /** Why no more can be read. */
   #failure: unknown = null;
@@ -42,7 +43,8 @@ export class CallStream implements StreamListener, Messages, Client {
   #draining: PromiseWithResolvers<void> | null = null;
   #leaving: PromiseWithResolvers<void> | null = null;
 
-  constructor(stream: ServerStream, { messageBytesMax, budget }: Intake) {
+  constructor(stream: ServerStream, { messageBytesMax, budget }: Intake, onClosed: () => void) {
+    this.#onClosed = onClosed;
     this.#stream = stream;
     this.#budget = budget;
     this.#reader = new MessageReader(messageBytesMax);
@@ -130,6 +132,7 @@ export class CallStream implements StreamListener, Messages, Client {
 
   closed(): void {
     this.destroyed = true;
+    this.#onClosed();
     this.#deliver();
     this.drained();
     this.#leaving?.resolve();

@@ -51,3 +51,11 @@ test("a message that comes byte by byte takes no more memory than another", () =
   const grown = process.memoryUsage().heapUsed - before.heapUsed;
   assert.ok(grown < 20_000_000, `${grown} bytes`);
 });
+
+test("a byte after a long message doesn't keep that message in memory", () => {
+  const reader = new MessageReader(1_000_000);
+  const next = frame(Buffer.alloc(0));
+  reader.append(Buffer.concat([frame(Buffer.alloc(300_000)), next]));
+  reader.take();
+  assert.equal(reader.take()?.buffer.byteLength, next.length);
+});

@@ -7,12 +7,8 @@ import { GrpcError, statusCodes } from "./status.ts";
 const prefixBytes = 5;
 const noBytes = Buffer.alloc(0);
 
-export function prefixOf(length: number): Buffer {
-  const prefix = Buffer.allocUnsafe(prefixBytes);
-  prefix[0] = 0;
-  prefix.writeUInt32BE(length, 1);
-  return prefix;
-}
+export const prefixOf = (length: number): Uint8Array =>
+  Uint8Array.of(0, length >>> 24, length >>> 16, length >>> 8, length);
 
 /** Joins the pieces of a body into messages. */
 export class MessageReader {
@@ -38,11 +34,7 @@ export class MessageReader {
     const bytes = this.#bytes + piece.length;
     if (bytes > this.#buffer.length) {
       const doubled = Math.max(bytes, 2 * this.#bytes);
-      const grown = Buffer.allocUnsafe(
-        this.#wanted >= bytes ? Math.min(doubled, this.#wanted) : doubled,
-      );
-      if (this.#bytes > 0) this.#buffer.copy(grown, 0, 0, this.#bytes);
-      this.#buffer = grown;
+      this.#resize(this.#wanted >= bytes ? Math.min(doubled, this.#wanted) : doubled);
     }
     this.#buffer.set(piece, this.#bytes);
     this.#bytes = bytes;
@@ -57,11 +49,21 @@ export class MessageReader {
     this.#bytes -= this.#wanted;
     this.#buffer = this.#bytes === 0 ? noBytes : this.#buffer.subarray(this.#wanted);
     this.#wanted = 0;
+    // Only the pending bytes are counted, so they must not keep much more memory alive.
+    if (this.#bytes > 0 && 4 * this.#bytes < this.#buffer.buffer.byteLength)
+      this.#resize(this.#bytes);
     return message;
   }
 
   clear(): void {
     [this.#buffer, this.#bytes, this.#wanted] = [noBytes, 0, 0];
+  }
+
+  #resize(bytes: number): void {
+    // Not from Node's pool, where one byte would keep 64 KiB alive.
+    const resized = Buffer.allocUnsafeSlow(bytes);
+    if (this.#bytes > 0) this.#buffer.copy(resized, 0, 0, this.#bytes);
+    this.#buffer = resized;
   }
 
   #readLength(): number {

@@ -5,6 +5,7 @@
 import {
   ApiError,
   type ApiLog,
+  type Identity,
   limitErrorLines,
   type Service,
   UploadBudget,
@@ -14,7 +15,7 @@ import { Counts } from "./counts.ts";
 import { encodeHeaders, type ServerStream } from "./http2/index.ts";
 import { Listener, type ListenerSetup, type Origin } from "./listener.ts";
 import type { Call, Messages, Method } from "./method.ts";
-import { NodeCall, type Shared } from "./node-call.ts";
+import { headerNames, NodeCall, type Shared } from "./node-call.ts";
 import { GrpcError, statusCodes, toGrpcError } from "./status.ts";
 
 /** Counts finished calls. Implemented by metrics/. */
@@ -45,6 +46,11 @@ const streamOverheadBytes = 8 * 1024;
 /** Tokens and names of all who log in at the same time. */
 const strangersBytesMax = 1024 * 1024;
 
+/** Memory of an open stream, without its headers. */
+const streamBytes = 2 * 1024;
+/** For the streams of all clients without a valid token. */
+export const strangerStreamsBytesMax: number = 8 * 1024 * 1024;
+
 /** What people use here, by the beginning of a path that only etcd has. */
 const insteadOf: readonly (readonly [string, string])[] = [
   ["/etcdserverpb.Maintenance/Snapshot", "`kv snapshot save FILE` makes a backup"],
@@ -67,8 +73,7 @@ function unknownMethod(path: string): GrpcError {
 }
 
 /** Rejecting one request of a stream would end the others, so it waits for its client's rate. */
-function pace(messages: Messages, call: Call): Messages {
-  const identity = call.identify();
+function pace(messages: Messages, call: Call, identity: Identity): Messages {
   return {
     read: async () => {
       const message = await messages.read();
@@ -79,7 +84,44 @@ function pace(messages: Messages, call: Call): Messages {
   };
 }
 
-interface Request {
+/** @throws ApiError LIMIT_REACHED, OVERLOADED, or what the method throws */
+async function serveWithinLimits(
+  method: Method,
+  messages: CallStream,
+  { call, identity }: { readonly call: Call; readonly identity: Identity },
+): Promise<void> {
+  if (method.isStream && !method.mutates) {
+    return await method.serve(pace(messages, call, identity), call);
+  }
+  const { clients } = call.service;
+  const client = clients.enter(identity);
+  if (method.isStream) {
+    // It writes a key and then waits for its turn, which isn't a request in flight any more.
+    clients.leave(client, 0);
+    return await method.serve(messages, call);
+  }
+  try {
+    await method.serve(messages, call);
+  } finally {
+    clients.leave(client, messages.bytes);
+  }
+}
+
+/** Both are null if the method needs no identity. */
+interface Identified {
+  readonly identity: Identity | null;
+  readonly refusal: unknown;
+}
+
+function identify(method: Method | undefined, call: Call): Identified {
+  try {
+    return { identity: method?.isPublic === false ? call.identify() : null, refusal: null };
+  } catch (error) {
+    return { identity: null, refusal: error };
+  }
+}
+
+interface Request extends Identified {
   readonly path: string;
   readonly method: Method | undefined;
   readonly origin: Origin;
@@ -93,6 +135,9 @@ export class GrpcServer {
   readonly #streamsIntake: Intake;
   /** For clients that have shown no token yet, so that they can't use up the node's memory. */
   readonly #strangersIntake: Intake;
+  /** A stream counts in one of them until it's closed, which can be long after its answer. */
+  readonly #knownStreams: UploadBudget;
+  readonly #strangerStreams = new UploadBudget(strangerStreamsBytesMax);
   /** Calls that take as long as their clients like. */
   readonly #streams = new Set<CallStream>();
   /** This node has been ready since it started. It may have no leader by now, and says so. */
@@ -115,7 +160,10 @@ export class GrpcServer {
       messageBytesMax: limits.headerBytesMax,
       budget: new UploadBudget(strangersBytesMax),
     };
+    const streamsMax = limits.requestsInFlightMax + limits.watchesMax + limits.connectionsMax;
+    this.#knownStreams = new UploadBudget(2 * streamBytes * streamsMax);
     this.#listener = new Listener(setup, {
+      headerNames,
       // As with etcd: clients send a share of their calls to any node that accepts connections.
       acceptsConnections: () => {
         this.#hasBegun ||= service.health.check("/readyz", false).status === 200;
@@ -138,17 +186,28 @@ export class GrpcServer {
   }
 
   #handle(stream: ServerStream, origin: Origin): CallStream | null {
+    const { headers } = stream;
     // Any website can make browsers send other types, with the certificate of whoever visits it.
-    if (!stream.headers.get("content-type")?.startsWith("application/grpc")) {
+    const isGrpc = headers.get("content-type")?.startsWith("application/grpc") === true;
+    const path = headers.get(":path") ?? "";
+    const method = isGrpc ? this.#setup.methods.get(path) : undefined;
+    let bytes = streamBytes;
+    for (const value of headers.values()) bytes += value.length;
+    const messages = new CallStream(stream, this.#intakeOf(method), () => budget.release(bytes));
+    const isStream = method?.isStream === true;
+    const call = new NodeCall(this.#shared, { headers, origin, client: messages, isStream });
+    const { identity, refusal } = identify(method, call);
+    const budget = identity === null ? this.#strangerStreams : this.#knownStreams;
+    if (!budget.tryReserve(0, bytes)) return null;
+    if (!isGrpc) {
       stream.respond(notGrpc.headers);
       stream.write(notGrpc.body);
       stream.end(notGrpc.trailers);
-      return null;
+      return messages;
     }
-    const path = stream.headers.get(":path") ?? "";
-    const method = this.#setup.methods.get(path);
-    const messages = new CallStream(stream, this.#intakeOf(method));
-    this.#answer(stream, messages, { path, method, origin }).catch((error: unknown) => {
+    if (isStream) stream.idleMsMax = Number.POSITIVE_INFINITY;
+    const request = { path, method, origin, identity, refusal };
+    this.#answer(messages, call, request).catch((error: unknown) => {
       this.#setup.log.error({ err: error }, "a call of the etcd API ended in an unexpected way");
       messages.end(statusCodes.internal, "kvcluster: INTERNAL: see the node's log");
     });
@@ -160,20 +219,17 @@ export class GrpcServer {
     return method?.isStream && !method.mutates ? this.#streamsIntake : this.#intake;
   }
 
-  async #answer(stream: ServerStream, messages: CallStream, request: Request): Promise<void> {
-    const { path, method, origin } = request;
+  async #answer(messages: CallStream, call: NodeCall, request: Request): Promise<void> {
+    const { path, method, identity, refusal } = request;
     const startedAt = performance.now();
     const isStream = method?.isStream === true;
-    const { headers } = stream;
-    const call = new NodeCall(this.#shared, { headers, origin, client: messages, isStream });
     let code = "OK";
     try {
       if (method === undefined) throw unknownMethod(path);
-      if (isStream) {
-        stream.idleMsMax = Number.POSITIVE_INFINITY;
-        this.#streams.add(messages);
-      }
-      await this.#serveWithinLimits(method, messages, call);
+      if (refusal !== null) throw refusal;
+      if (isStream) this.#streams.add(messages);
+      if (identity === null) await method.serve(messages, call);
+      else await serveWithinLimits(method, messages, { call, identity });
       messages.end(statusCodes.ok, "");
     } catch (error) {
       if (messages.destroyed) messages.end(statusCodes.canceled, "");
@@ -189,24 +245,6 @@ export class GrpcServer {
         code,
         seconds: (performance.now() - startedAt) / 1000,
       });
-    }
-  }
-
-  /** @throws ApiError LIMIT_REACHED, OVERLOADED, or what the method throws */
-  async #serveWithinLimits(method: Method, messages: CallStream, call: Call): Promise<void> {
-    if (method.isPublic) return await method.serve(messages, call);
-    if (method.isStream && !method.mutates) return await method.serve(pace(messages, call), call);
-    const { clients } = this.#setup.service;
-    const client = clients.enter(call.identify());
-    if (method.isStream) {
-      // It writes a key and then waits for its turn, which isn't a request in flight any more.
-      clients.leave(client, 0);
-      return await method.serve(messages, call);
-    }
-    try {
-      await method.serve(messages, call);
-    } finally {
-      clients.leave(client, messages.bytes);
     }
   }
 

@@ -11,7 +11,7 @@ import {
   followCertificate,
   takePlainToo,
 } from "../tls/index.ts";
-import { Connection, type ServerStream, type StreamListener } from "./http2/index.ts";
+import { Connection, type ServerStream, type StreamListener, Turns } from "./http2/index.ts";
 
 /** After this long without a packet, the system checks whether a client is still there. */
 const silentMs = 30_000;
@@ -36,6 +36,7 @@ export interface Origin {
 }
 
 interface Handler {
+  readonly headerNames: ReadonlySet<string>;
   acceptsConnections(): boolean;
   handle(stream: ServerStream, origin: Origin): StreamListener | null;
 }
@@ -64,6 +65,7 @@ export class Listener {
   /** Includes those whose TLS handshake isn't over. */
   readonly #sockets = new Set<Socket>();
   readonly #connections = new Set<Connection>();
+  readonly #turns = new Turns();
 
   constructor(setup: ListenerSetup, handler: Handler) {
     const { certificate, limits } = setup;
@@ -127,8 +129,10 @@ export class Listener {
     };
     const connection = new Connection(socket, {
       headerBytesMax: limits.headerBytesMax,
+      headerNames: this.#handler.headerNames,
+      turns: this.#turns,
       prefaceMs: timeouts.headersMs,
-      keepAliveMs: timeouts.keepAliveMs,
+      keepAliveMs: timeouts.keepAliveMs || Number.POSITIVE_INFINITY,
       stalledMs: timeouts.requestMaxMs + timeouts.bodyMs,
       handle: (stream) => this.#handler.handle(stream, origin),
     });

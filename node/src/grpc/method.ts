@@ -165,15 +165,18 @@ export const streaming = <Request, Answer>(
   ...options,
   serve: (messages, call) =>
     serve(
-      decodeAll(codecs[0], messages),
+      decodeAll(codecs[0], messages, call),
       async (answer) => await messages.send(codecs[1].encode(answer)),
       call,
     ),
 });
 
-async function* decodeAll<T>(codec: Message<T>, messages: Messages): AsyncGenerator<T> {
-  for (let bytes = await messages.read(); bytes !== null; bytes = await messages.read()) {
+async function* decodeAll<T>(codec: Message<T>, messages: Messages, call: Call): AsyncGenerator<T> {
+  for (;;) {
+    const bytes = await messages.read();
+    if (bytes === null) return;
     // A copy, because a watch keeps its key, and with it all memory that the key is a view of.
-    yield decode(codec, new Uint8Array(bytes));
+    // In turns, because one read from a socket can hold thousands of messages.
+    yield await call.service.writeTurns.run(() => decode(codec, new Uint8Array(bytes)));
   }
 }

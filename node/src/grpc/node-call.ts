@@ -7,6 +7,14 @@ import type { Origin } from "./listener.ts";
 import type { Call, Client } from "./method.ts";
 import { GrpcError, statusCodes } from "./status.ts";
 
+export const headerNames: ReadonlySet<string> = new Set([
+  "content-type",
+  "token",
+  "authorization",
+  "grpc-timeout",
+  "hasleader",
+]);
+
 const unitsMs: Readonly<Record<string, number>> = {
   H: 3_600_000,
   M: 60_000,

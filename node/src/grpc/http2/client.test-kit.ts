@@ -13,6 +13,7 @@ import {
 import { encodeHeaders } from "./hpack.ts";
 import { encodeSettings } from "./settings.ts";
 import type { ServerStream } from "./stream.ts";
+import { Turns } from "./turns.ts";
 
 export const requestBlock: Buffer = encodeHeaders({
   ":method": "POST",
@@ -66,6 +67,8 @@ export class RawClient {
     };
     this.connection = new Connection(wire, {
       ...{ headerBytesMax: 16_384, prefaceMs: 10_000, keepAliveMs: 72_000, stalledMs: 30_000 },
+      headerNames: new Set(),
+      turns: new Turns(),
       handle: (stream) => {
         this.streams.push(stream);
         return { received: ignore, ended: ignore, drained: ignore, closed };

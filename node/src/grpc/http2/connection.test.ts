@@ -1,13 +1,15 @@
 /** Known attacks on HTTP/2 servers, and the limits that stop them. h2spec checks the protocol. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { setImmediate as turn } from "node:timers/promises";
 import { frames, framesOf, RawClient, requestBlock } from "./client.test-kit.ts";
-import { framesPerTurn, handlersMax, streamsMax, wastedFramesMax } from "./connection.ts";
+import { handlersMax, promptFrames, streamsMax, wastedFramesMax } from "./connection.ts";
 import { errorCodes, frameTypes, payloadBytesMax, preface, settingIds } from "./frames.ts";
 import { encodeHeaders } from "./hpack.ts";
 import { framesPerBlockMax } from "./request-headers.ts";
-import { controlFramesMax } from "./sender.ts";
+import { Answer, controlBytesMax } from "./sender.ts";
 import { streamWindowBytes } from "./stream.ts";
+import { framesPerTurn, Turns, waitingConnectionsMax } from "./turns.ts";
 
 const trailers = encodeHeaders({ "grpc-status": "0" });
 const wasteful = "11 too many frames led to no answer";
@@ -58,7 +60,7 @@ test("a client can cancel all its streams at once, and has no more than the maxi
 
 for (const [name, frame] of Object.entries({
   pings: frames.ping(),
-  settings: frames.setting(settingIds.initialWindowSize, 1),
+  settings: frames.setting(settingIds.enablePush, 0),
   priorities: framesOf(frameTypes.priority)(1, Buffer.alloc(5)),
   "empty data": frames.data(1),
   "unknown frames": framesOf(0xfe)(0),
@@ -72,12 +74,15 @@ for (const [name, frame] of Object.entries({
   });
 }
 
-test("a ping for each answer is no flood", async () => {
+// etcd's client does this in KeepAliveOnce.
+test("a ping and a reset after each answer are no flood", async () => {
   const client = await RawClient.connect();
-  await client.send(frames.request(1));
-  for (let i = 0; i < 2 * wastedFramesMax; i += 1) {
-    client.streams[0]?.write(Buffer.from("a"));
-    await client.send(frames.ping());
+  for (let id = 1; id < 4 * wastedFramesMax; id += 2) {
+    await client.send(frames.request(id));
+    client.streams.at(-1)?.write(Buffer.from("a"));
+    await client.send();
+    await client.send(frames.ping(), frames.reset(id));
+    client.streams.at(-1)?.end(trailers);
   }
   assert.equal(client.goAway, null);
 });
@@ -85,12 +90,13 @@ test("a ping for each answer is no flood", async () => {
 test("a client that causes control frames and doesn't read them is cut off", async () => {
   const client = await RawClient.connect();
   client.isReading = false;
-  for (let sent = 0; sent <= controlFramesMax + 100; sent += 100) {
+  const pingsMax = controlBytesMax / frames.ping().length;
+  for (let sent = 0; sent <= pingsMax + 200; sent += 100) {
     await client.send(times(100, frames.ping()));
     await client.wait(1);
   }
   assert.equal(client.state, "ended");
-  assert.ok(client.received.length <= controlFramesMax + 102);
+  assert.ok(client.received.length <= pingsMax + 102);
 });
 
 test("a header block has a limit in frames, in bytes and after decompression", async () => {
@@ -111,12 +117,46 @@ test("a header block has a limit in frames, in bytes and after decompression", a
   }
 });
 
-test("a flood of frames leaves turns to others", async () => {
+test("floods on many connections leave turns to heartbeats and to quiet clients", async () => {
+  const turns = new Turns();
+  const clients: RawClient[] = [];
+  for (let i = 0; i < waitingConnectionsMax + 3; i += 1) {
+    clients.push(await RawClient.connect({ turns }));
+  }
+  const [quiet, ...floods] = clients;
+  const flood = onStreams(streamsMax, (id) => [frames.request(id)]);
+  for (const { connection } of floods) connection.receive(flood);
+  quiet?.connection.receive(frames.request(1));
+  const opened = (): number => floods.reduce((sum, { streams }) => sum + streams.length, 0);
+  assert.ok(opened() <= framesPerTurn + floods.length * promptFrames);
+  assert.equal(quiet?.streams.length, 1);
+  assert.match(floods.at(-1)?.goAway ?? "", /^11 too many connections/);
+  for (const { connection } of floods.slice(3)) connection.closed();
+  while (floods[2]?.isPaused) await turn();
+  assert.equal(floods[2]?.streams.length, streamsMax);
+});
+
+test("changing the windows of many streams counts as many frames", async () => {
   const client = await RawClient.connect();
-  client.connection.receive(onStreams(streamsMax, (id) => [frames.request(id)]));
-  assert.ok(client.isPaused && client.streams.length <= framesPerTurn);
-  await client.send();
-  assert.equal(client.streams.length, streamsMax);
+  await client.send(onStreams(streamsMax, (id) => [frames.request(id)]));
+  await client.send(onStreams(50, (id) => [frames.setting(settingIds.initialWindowSize, id)]));
+  assert.equal(client.goAway, wasteful);
+});
+
+test("a stream keeps only the headers that its handler reads", async () => {
+  const client = await RawClient.connect({ headerNames: new Set(["token"]) });
+  const more = encodeHeaders({ other: "a", token: "b" }).subarray(1);
+  await client.send(frames.request(1, Buffer.concat([requestBlock, more])));
+  assert.deepEqual([...(client.streams[0]?.headers.values() ?? [])], ["POST", "http", "/", "b"]);
+});
+
+test("the last bytes of a long answer don't keep all of it in memory", () => {
+  const [answer, message, sent] = [new Answer(1, 0), Buffer.alloc(100_000), Buffer.alloc(100_000)];
+  answer.append(message);
+  answer.moveTo(sent, 0, 99_999);
+  message.fill(1);
+  answer.moveTo(sent, 0, 1);
+  assert.equal(sent[0], 0);
 });
 
 test("a client can send no more than the handler has asked for", async () => {

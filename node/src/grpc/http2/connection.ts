@@ -13,6 +13,7 @@ import {
   frameFlags,
   frameTypes,
   lower31Bits,
+  overloaded,
   protocolError,
   settingIds,
   unpadded,
@@ -35,6 +36,7 @@ import {
   type StreamOwner,
   streamWindowBytes,
 } from "./stream.ts";
+import type { Turns } from "./turns.ts";
 
 export const streamsMax = 1000;
 /** Handlers continue after a reset, so closed streams count here ("rapid reset", CVE-2023-44487). */
@@ -45,8 +47,8 @@ export const handlersMax: number = 2 * streamsMax;
  */
 export const wastedFramesMax: number = 2 * streamsMax;
 const wastedFramesPerSecond = 100;
-/** After this many frames, other connections and heartbeats get their turn. */
-export const framesPerTurn = 512;
+/** Frames of one read that never wait for their turn, so that a flood doesn't delay quiet clients. */
+export const promptFrames = 16;
 /** Restored as soon as it's used. The streams' windows and their handlers limit the memory. */
 const connectionWindowBytes = 1024 * 1024;
 
@@ -63,13 +65,17 @@ export interface Wire {
 
 export interface ConnectionSetup {
   readonly headerBytesMax: number;
+  /** The headers that the handler reads. Others aren't kept. */
+  readonly headerNames: ReadonlySet<string>;
+  /** Shared by all connections. */
+  readonly turns: Turns;
   /** Time limit for the client's first frame. */
   readonly prefaceMs: number;
   /** How long a connection without streams stays open. */
   readonly keepAliveMs: number;
   /** How long a stream can be without progress, unless its handler allows more. */
   readonly stalledMs: number;
-  /** Must not throw. */
+  /** Must not throw. Returns null to refuse the stream, which lets the client try again. */
   readonly handle: (stream: ServerStream) => StreamListener | null;
 }
 
@@ -88,7 +94,6 @@ export class Connection {
   #lastStreamId = 0;
   #handlers = 0;
   #wastedFrames = 0;
-  #framesInTurn = 0;
   #usedWindowBytes = 0;
   #idleMs = 0;
 
@@ -99,7 +104,7 @@ export class Connection {
     this.#sender = new Sender({
       write: (bytes) => wire.write(bytes),
       sent: (streamId, isComplete) => {
-        this.#wastedFrames = Math.max(0, this.#wastedFrames - 1);
+        this.#wastedFrames = Math.max(0, this.#wastedFrames - 2);
         this.#streams.get(streamId)?.sent(isComplete);
       },
     });
@@ -138,6 +143,7 @@ export class Connection {
   /** The socket is closed. */
   closed(): void {
     this.#phase = "ended";
+    this.#frames.clear();
     for (const stream of this.#streams.values()) stream.close();
   }
 
@@ -166,34 +172,34 @@ export class Connection {
     } else if (idleMs >= Math.max(lingerMs, this.#setup.stalledMs)) this.#wire.destroy();
   }
 
-  #readFrames(): void {
+  /** Returns false if the rest has to wait. */
+  #readFrames(): boolean {
+    const { turns } = this.#setup;
     try {
       if (this.#phase === "preface") {
-        if (!this.#frames.readPreface()) return;
+        if (!this.#frames.readPreface()) return true;
         this.#phase = "settings";
       }
-      while (this.#phase !== "ended" && this.#framesInTurn < framesPerTurn) {
+      for (let count = 0; count < promptFrames || !turns.isOver; count += 1) {
         const frame = this.#frames.next();
-        if (frame === null) return;
-        this.#framesInTurn += 1;
-        if (this.#framesInTurn === framesPerTurn) this.#yieldTurn();
+        if (frame === null) return true;
+        turns.countFrame();
         this.#take(frame);
         this.#sender.checkBacklog();
       }
+      if (!turns.wait(this.#resume)) throw overloaded("too many connections send many frames");
+      this.#wire.pause();
+      return false;
     } catch (error) {
       if (!(error instanceof ConnectionError)) throw error;
       this.#fail(error);
+      return true;
     }
   }
 
-  #yieldTurn(): void {
-    this.#wire.pause();
-    setImmediate(() => {
-      this.#framesInTurn = 0;
-      this.#readFrames();
-      if (this.#framesInTurn < framesPerTurn) this.#wire.resume();
-    });
-  }
+  readonly #resume = (): void => {
+    if (this.#readFrames()) this.#wire.resume();
+  };
 
   #take(frame: Frame): void {
     const { type } = frame;
@@ -234,7 +240,7 @@ export class Connection {
     }
     if (this.#phase === "draining") return;
     this.#lastStreamId = streamId;
-    const headers = toRequestHeaders(fields);
+    const headers = toRequestHeaders(fields, this.#setup.headerNames);
     if (headers === null || this.#streams.size >= streamsMax || this.#handlers >= handlersMax) {
       this.#reset(streamId, headers === null ? errorCodes.protocol : errorCodes.refusedStream);
       return;
@@ -244,6 +250,11 @@ export class Connection {
     this.#handlers += 1;
     this.#idleMs = 0;
     stream.listener = this.#setup.handle(stream);
+    if (stream.listener === null) {
+      this.#handlers -= 1;
+      this.#reset(streamId, errorCodes.refusedStream);
+      return;
+    }
     const fault = endsStream ? stream.receive(noBytes, 0, true) : null;
     if (fault !== null) this.#reset(streamId, fault);
   }
@@ -280,7 +291,8 @@ export class Connection {
 
   #takeReset({ streamId }: Frame): void {
     const stream = this.#find(streamId);
-    if (stream?.isSending) this.#waste();
+    // To cancel after the first answer is how clients end calls that could go on.
+    if (stream?.isAnswered === false) this.#waste();
     stream?.close();
   }
 
@@ -292,6 +304,7 @@ export class Connection {
     const after = readInitialWindow(frame.payload) ?? before;
     this.#acknowledge(frame, noBytes);
     if (after === before) return;
+    this.#waste(this.#streams.size / 16);
     this.#owner.initialWindowBytes = after;
     for (const { answer } of this.#streams.values()) {
       answer.windowBytes += after - before;
@@ -320,10 +333,10 @@ export class Connection {
     this.#streams.get(streamId)?.close();
   }
 
-  #waste(): void {
-    this.#wastedFrames += 1;
+  #waste(frames = 1): void {
+    this.#wastedFrames += frames;
     if (this.#wastedFrames <= wastedFramesMax) return;
-    throw new ConnectionError(errorCodes.enhanceYourCalm, "too many frames led to no answer");
+    throw overloaded("too many frames led to no answer");
   }
 
   #acknowledge({ type, flags }: Frame, payload: Buffer): void {

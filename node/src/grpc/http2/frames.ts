@@ -65,6 +65,9 @@ export class ConnectionError extends Error {
 export const protocolError = (message: string): ConnectionError =>
   new ConnectionError(errorCodes.protocol, message);
 
+export const overloaded = (message: string): ConnectionError =>
+  new ConnectionError(errorCodes.enhanceYourCalm, message);
+
 export function writeFrameHead(
   target: Buffer,
   at: number,
@@ -123,6 +126,17 @@ function checkShape(type: number, streamId: number, length: number): void {
 
 const noBytes = Buffer.alloc(0);
 
+/** For bytes that may be kept for long. In Node's pool, they would keep 64 KiB alive. */
+export function ownCopy(...pieces: readonly Uint8Array[]): Buffer {
+  const copy = Buffer.allocUnsafeSlow(pieces.reduce((sum, { length }) => sum + length, 0));
+  let at = 0;
+  for (const piece of pieces) {
+    copy.set(piece, at);
+    at += piece.length;
+  }
+  return copy;
+}
+
 /** A frame's payload is a view of the received bytes: copy what you keep. */
 export class FrameReader {
   #bytes: Buffer = noBytes;
@@ -130,7 +144,7 @@ export class FrameReader {
 
   push(bytes: Buffer): void {
     const isEmpty = this.#at === this.#bytes.length;
-    this.#bytes = isEmpty ? bytes : Buffer.concat([this.#bytes.subarray(this.#at), bytes]);
+    this.#bytes = isEmpty ? bytes : ownCopy(this.#bytes.subarray(this.#at), bytes);
     this.#at = 0;
   }
 
@@ -149,16 +163,25 @@ export class FrameReader {
   next(): Frame | null {
     const bytes = this.#bytes;
     const start = this.#at + frameHeadBytes;
-    if (this.#at === bytes.length) [this.#bytes, this.#at] = [noBytes, 0];
-    if (start > bytes.length) return null;
+    if (start > bytes.length) return this.#keepRest();
     const word = bytes.readUInt32BE(this.#at);
     const length = word >>> 8;
     const type = word & 0xff;
     const flags = bytes[this.#at + 4] ?? 0;
     const streamId = bytes.readUInt32BE(this.#at + 5) & lower31Bits;
     checkShape(type, streamId, length);
-    if (start + length > bytes.length) return null;
+    if (start + length > bytes.length) return this.#keepRest();
     this.#at = start + length;
     return { type, flags, streamId, payload: bytes.subarray(start, this.#at) };
+  }
+
+  clear(): void {
+    [this.#bytes, this.#at] = [noBytes, 0];
+  }
+
+  #keepRest(): null {
+    if (this.#at === this.#bytes.length) this.clear();
+    else if (this.#at > 0) [this.#bytes, this.#at] = [ownCopy(this.#bytes.subarray(this.#at)), 0];
+    return null;
   }
 }

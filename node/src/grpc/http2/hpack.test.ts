@@ -7,6 +7,7 @@ import { seededRandom } from "../../../../tests/seeded-random.test-kit.ts";
 import { Connection } from "./connection.ts";
 import { encodeHeaders, HeaderDecoder } from "./hpack.ts";
 import { decodeHuffman } from "./huffman.ts";
+import { Turns } from "./turns.ts";
 
 const hex = (text: string): Buffer => Buffer.from(text, "hex");
 
@@ -33,13 +34,16 @@ test("Huffman padding is a short run of ones, and EOS is no symbol", () => {
 });
 
 test("node:http2 and this server understand each other's headers", async (t) => {
+  const names = ["accept", "etag", "via", "www-authenticate", "token", "x-other"];
   const server = createServer((socket) => {
     const connection = new Connection(socket, {
       ...{ headerBytesMax: 65_536, prefaceMs: 1, keepAliveMs: 1, stalledMs: 1 },
+      headerNames: new Set(names),
+      turns: new Turns(),
       handle: (stream) => {
         const echoed = [...stream.headers].filter(([name]) => name[0] !== ":");
         stream.end(encodeHeaders({ ":status": "200", ...Object.fromEntries(echoed) }));
-        return null;
+        return { received() {}, ended() {}, drained() {}, closed() {} };
       },
     });
     socket.on("data", (bytes: Buffer) => connection.receive(bytes));
@@ -54,7 +58,6 @@ test("node:http2 and this server understand each other's headers", async (t) => 
   const values = Array.from({ length: 300 }, (_, length) =>
     `<${String.fromCharCode(...Array.from({ length }, character))}>`.replaceAll("\x7f", "a"),
   );
-  const names = ["accept", "etag", "via", "www-authenticate", "token", "x-other"];
   for (let i = 0; i < 500; i += 1) {
     const sent = Object.fromEntries(names.map((name) => [name, values[below(values.length)]]));
     const [answer] = await once(session.request(sent), "response");

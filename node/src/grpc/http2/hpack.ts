@@ -1,5 +1,5 @@
 /** Header compression (RFC 7541). Reads all of it, and writes only uncompressed fields. */
-import { ConnectionError, errorCodes } from "./frames.ts";
+import { ConnectionError, errorCodes, overloaded, ownCopy } from "./frames.ts";
 import { decodeHuffman } from "./huffman.ts";
 
 export interface HeaderField {
@@ -152,10 +152,7 @@ export class HeaderDecoder {
 }
 
 export const headersTooLong = (bytesMax: number): ConnectionError =>
-  new ConnectionError(
-    errorCodes.enhanceYourCalm,
-    `a request's headers exceed ${bytesMax} bytes (limits.headerBytesMax)`,
-  );
+  overloaded(`a request's headers exceed ${bytesMax} bytes (limits.headerBytesMax)`);
 
 function encodeString(text: string): Buffer {
   const length = [Math.min(text.length, 0x7f)];
@@ -171,7 +168,7 @@ const newName = Buffer.from([0]);
 
 /** The block doesn't depend on a connection's state, so a constant can hold it. */
 export const encodeHeaders = (fields: Readonly<Record<string, string>>): Buffer =>
-  Buffer.concat([
+  ownCopy(
     noTable,
     ...Object.entries(fields).flatMap((field) => [newName, ...field.map(encodeString)]),
-  ]);
+  );

@@ -3,3 +3,4 @@ export { Connection } from "./connection.ts";
 export { encodeHeaders } from "./hpack.ts";
 export type { RequestHeaders } from "./request-headers.ts";
 export type { ServerStream, StreamListener } from "./stream.ts";
+export { Turns } from "./turns.ts";

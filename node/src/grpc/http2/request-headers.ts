@@ -6,12 +6,13 @@ import {
   frameFlags,
   frameTypes,
   lower31Bits,
+  ownCopy,
   protocolError,
   unpadded,
 } from "./frames.ts";
 import { HeaderDecoder, type HeaderField, headersTooLong } from "./hpack.ts";
 
-/** The first value of each name. */
+/** The first value of each name that the server reads. */
 export type RequestHeaders = ReadonlyMap<string, string>;
 
 export interface HeaderBlock {
@@ -70,14 +71,14 @@ export class HeaderReader {
       const endsStream = (flags & frameFlags.endStream) !== 0;
       const fragment = fragmentOf(frame);
       if (isLast) return { streamId, endsStream, fields: this.#decoder.decode(fragment) };
-      const fragments = [Buffer.from(fragment)];
+      const fragments = [ownCopy(fragment)];
       this.#unfinished = { streamId, endsStream, fragments, bytes: fragment.length };
       return null;
     }
     if (type !== frameTypes.continuation || before?.streamId !== streamId) {
       throw protocolError("the frames of a header block must follow each other");
     }
-    before.fragments.push(Buffer.from(frame.payload));
+    before.fragments.push(ownCopy(frame.payload));
     before.bytes += frame.payload.length;
     if (before.bytes > this.#bytesMax || before.fragments.length > framesPerBlockMax) {
       throw headersTooLong(this.#bytesMax);
@@ -106,15 +107,18 @@ const isRegular = ({ name, value, isValid }: HeaderField): boolean =>
   !forbiddenNames.has(name) &&
   (name !== "te" || value === "trailers");
 
-/** Returns null for a malformed request. */
-export function toRequestHeaders(fields: readonly HeaderField[]): RequestHeaders | null {
+/** Keeps the pseudo-headers and those in `names`. Returns null for a malformed request. */
+export function toRequestHeaders(
+  fields: readonly HeaderField[],
+  names: ReadonlySet<string>,
+): RequestHeaders | null {
   const headers = new Map<string, string>();
   let hasRegular = false;
   for (const field of fields) {
     const { name, value, isValid } = field;
     if (isRegular(field)) {
       hasRegular = true;
-      if (headers.has(name)) continue;
+      if (!(names.has(name) || name === "content-length") || headers.has(name)) continue;
     } else if (hasRegular || !isValid || !pseudoNames.has(name) || headers.has(name)) {
       return null;
     }

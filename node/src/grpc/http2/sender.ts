@@ -4,14 +4,14 @@
  * long answer doesn't delay the others. While the socket is full, answers stay with their streams.
  */
 import {
-  ConnectionError,
   defaultWindowBytes,
   encodeFrame,
-  errorCodes,
   type Frame,
   frameFlags,
   frameHeadBytes,
   frameTypes,
+  overloaded,
+  ownCopy,
   payloadBytesMax,
   windowBytesMax,
   writeFrameHead,
@@ -19,7 +19,10 @@ import {
 import { windowTooLarge } from "./settings.ts";
 
 /** Control frames that can wait for a client that doesn't read. */
-export const controlFramesMax = 10_000;
+export const controlBytesMax: number = 64 * 1024;
+/** An answer with more waiting bytes counts as full. Its handler accounts for its memory. */
+export const waitingBytesMax: number = 16 * 1024;
+const noBytes = Buffer.alloc(0);
 const writeBytes = 64 * 1024;
 /** One turn of a stream is at most its headers, a DATA frame and its trailers. */
 const scratch = Buffer.allocUnsafeSlow(writeBytes + 3 * (frameHeadBytes + payloadBytesMax));
@@ -65,7 +68,10 @@ export class Answer {
         this.#pieces.shift();
       } else {
         target.set(piece.subarray(0, taken), at);
-        this.#pieces[0] = piece.subarray(taken);
+        const rest = piece.subarray(taken);
+        // Once no handler accounts for it, a short rest must not keep a long message alive.
+        const pins = rest.length <= waitingBytesMax && rest.buffer.byteLength > 2 * waitingBytesMax;
+        this.#pieces[0] = pins ? ownCopy(rest) : rest;
       }
       at += taken;
     }
@@ -83,7 +89,9 @@ interface SenderPorts {
 
 export class Sender {
   readonly #ports: SenderPorts;
-  #control: Buffer[] = [];
+  /** Its first `#controlBytes` are frames. */
+  #control: Buffer = noBytes;
+  #controlBytes = 0;
   /** Answers that can send a frame now, in the order of their turns. */
   readonly #ready = new Set<Answer>();
   /** Answers that wait only for the connection's window. */
@@ -98,14 +106,18 @@ export class Sender {
 
   /** Sends a frame ahead of all answers. */
   control(frame: Frame): void {
-    this.#control.push(encodeFrame(frame));
+    const bytes = encodeFrame(frame);
+    if (this.#controlBytes + bytes.length > this.#control.length) {
+      this.#control = ownCopy(this.#control, Buffer.alloc(this.#control.length + bytes.length));
+    }
+    this.#controlBytes += bytes.copy(this.#control, this.#controlBytes);
     this.#schedule();
   }
 
   /** @throws ConnectionError if the client causes control frames without reading them */
   checkBacklog(): void {
-    if (this.#control.length <= controlFramesMax) return;
-    throw new ConnectionError(errorCodes.enhanceYourCalm, "the client doesn't read");
+    if (this.#controlBytes <= controlBytesMax) return;
+    throw overloaded("the client doesn't read");
   }
 
   /** Call it after each change of an answer or its window. */
@@ -141,8 +153,8 @@ export class Sender {
 
   /** Returns the control frames that wait, and forgets them. */
   takeControl(): Buffer {
-    const bytes = Buffer.concat(this.#control);
-    this.#control = [];
+    const bytes = this.#control.subarray(0, this.#controlBytes);
+    [this.#control, this.#controlBytes] = [noBytes, 0];
     return bytes;
   }
 
@@ -155,7 +167,7 @@ export class Sender {
 
   readonly #flush = (): void => {
     while (!this.#isFull) {
-      const bytes = this.#control.length > 0 ? this.takeControl() : this.#takeAnswers();
+      const bytes = this.#controlBytes > 0 ? this.takeControl() : this.#takeAnswers();
       if (bytes === null) break;
       this.#isFull = !this.#ports.write(bytes);
     }
@@ -175,7 +187,7 @@ export class Sender {
       this.#ready.delete(answer);
       at = this.#takeTurn(answer, at);
     }
-    return at === 0 ? null : Buffer.from(scratch.subarray(0, at));
+    return at === 0 ? null : ownCopy(scratch.subarray(0, at));
   }
 
   #takeTurn(answer: Answer, start: number): number {

@@ -1,12 +1,10 @@
 /** One request and its answer on a connection (RFC 9113 §5.1). */
 import { encodeWords, errorCodes, frameTypes } from "./frames.ts";
 import type { RequestHeaders } from "./request-headers.ts";
-import { Answer, type Sender } from "./sender.ts";
+import { Answer, type Sender, waitingBytesMax } from "./sender.ts";
 
 /** Bytes that a client may send on a stream before its handler has read them. */
 export const streamWindowBytes: number = 256 * 1024;
-/** Above this many waiting bytes, a handler should stop writing. */
-const waitingBytesMax = 16 * 1024;
 /** How long a client has to end its side after the server has ended its own. */
 export const lingerMs = 5_000;
 
@@ -61,6 +59,7 @@ export class Stream implements ServerStream {
   #receivedBytes = 0;
   #isReceiving = true;
   #isSending = true;
+  #isAnswered = false;
   #isHandled = false;
   #isClosed = false;
 
@@ -76,9 +75,9 @@ export class Stream implements ServerStream {
     return this.answer.bytes > waitingBytesMax;
   }
 
-  /** The answer isn't completely sent. */
-  get isSending(): boolean {
-    return this.#isSending;
+  /** A part of the answer was sent. */
+  get isAnswered(): boolean {
+    return this.#isAnswered;
   }
 
   requestMore(): void {
@@ -153,6 +152,7 @@ export class Stream implements ServerStream {
   /** The sender has taken a part of the answer. */
   sent(isComplete: boolean): void {
     this.#idleMs = 0;
+    this.#isAnswered = true;
     if (!this.isFull) this.listener?.drained();
     if (!isComplete) return;
     this.#isSending = false;
