@@ -97,11 +97,11 @@ const run = async (context: BenchContext): Promise<PartReport> => {
   const rows: string[][] = [];
   for (const allowed of FLOOD_RATES) {
     const { alone, besideFlood } = await measureBoth(context, allowed);
-    for (const of of ["p50", "p99"] as const) {
-      const before = median(alone.map((one) => one[of]));
-      const beside = median(besideFlood.map((one) => one[of]));
+    for (const quantile of ["p50", "p99"] as const) {
+      const before = median(alone.map((one) => one[quantile]));
+      const beside = median(besideFlood.map((one) => one[quantile]));
       const ratio = (beside / before).toFixed(2);
-      rows.push([`${allowed}`, of, milliseconds(before), milliseconds(beside), ratio]);
+      rows.push([`${allowed}`, quantile, milliseconds(before), milliseconds(beside), ratio]);
     }
   }
   const text =

@@ -1,0 +1,11 @@
+import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
+import { join } from "node:path";
+import { test } from "node:test";
+
+// The compiler accepts some code that Node's type stripping rejects, and CI runs no benchmark.
+test("the benchmark loads all its parts, and names them", () => {
+  const args = [join(import.meta.dirname, "main.ts"), "--alone", "--only", "nothing"];
+  const { stderr } = spawnSync(process.execPath, args, { encoding: "utf8" });
+  assert.match(stderr, /--only takes throughput, .*, go; not nothing/);
+});
