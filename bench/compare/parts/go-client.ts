@@ -73,6 +73,9 @@ async function compare(
   for (const [title, load, inFlight] of rows) {
     const by = ({ perSecond }: Result): number => perSecond;
     const order = { ...fill, ...times, load, inFlight };
+    // V8 compiles the code for each kind of load while it runs, which takes longer than a turn.
+    const warmUp = { ...order, warmUpSeconds: 0, seconds: warmUpSeconds };
+    for (const running of systemsOf(both)) await runLoad(context, running, warmUp);
     const results = await inTurns(both, {
       turns,
       by,

@@ -5,7 +5,7 @@ import { type AddressInfo, createServer } from "node:net";
 import { test } from "node:test";
 import { seededRandom } from "../../../../tests/seeded-random.test-kit.ts";
 import { Connection } from "./connection.ts";
-import { encodeHeaders, HeaderDecoder } from "./hpack.ts";
+import { encodeHeaders, fieldsMax, HeaderDecoder } from "./hpack.ts";
 import { decodeHuffman } from "./huffman.ts";
 import { Turns } from "./turns.ts";
 
@@ -25,6 +25,12 @@ test("the requests of RFC 7541, C.4 are decoded", () => {
     ":authority www.example.com",
     "custom-key custom-value",
   ]);
+});
+
+test("a block has a maximum number of fields", () => {
+  const decoder = new HeaderDecoder(65_536);
+  assert.equal(decoder.decode(Buffer.alloc(fieldsMax, 0x82)).length, fieldsMax);
+  assert.throws(() => decoder.decode(Buffer.alloc(fieldsMax + 1, 0x82)), /over 128 headers/);
 });
 
 test("Huffman padding is a short run of ones, and EOS is no symbol", () => {

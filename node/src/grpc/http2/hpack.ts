@@ -10,6 +10,8 @@ export interface HeaderField {
 }
 
 const tableBytesMax = 4_096;
+/** A field can take one byte to send, and much longer to check. gRPC's clients send a dozen. */
+export const fieldsMax = 128;
 /** What a field counts in addition to its name and value (§4.1). */
 const fieldOverheadBytes = 32;
 /** No index or length in a block of an allowed size needs more than four extra bytes. */
@@ -77,6 +79,7 @@ export class HeaderDecoder {
       // One byte can stand for a field of 4 KiB.
       listBytes += bytesOf(field);
       if (listBytes > this.#listBytesMax) throw headersTooLong(this.#listBytesMax);
+      if (fields.length === fieldsMax) throw overloaded(`a request has over ${fieldsMax} headers`);
       fields.push(field);
     }
     return fields;
