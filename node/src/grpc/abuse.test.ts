@@ -27,8 +27,8 @@ import {
 } from "@kvcluster/protocol/etcd-locks";
 import { makeFolder } from "../access/auth.test-kit.ts";
 import { makeApi } from "../http/api.test-kit.ts";
+import { ReadTurns } from "../service/index.ts";
 import { makeEtcd, makeServer, type TestEtcd } from "./etcd.test-kit.ts";
-import { strangerStreamsBytesMax } from "./grpc-server.ts";
 import { bytes, putOf, rangeOf, watchOf } from "./requests.test-kit.ts";
 
 const kv = "etcdserverpb.KV";
@@ -171,25 +171,10 @@ test("strangers take no memory from those who have a token", async () => {
   assert.equal((await login.ended).status, 3);
 });
 
-test("strangers' streams have one limit for all connections, and others are served", async () => {
+test("requests on a stream take turns, but not behind the events of watches", async (t) => {
   await using etcd = await makeEtcd("--timeouts.shutdownGraceMs=0");
-  const token = "a".repeat(14_000);
-  const headers = { ":path": "/grpc.health.v1.Health/Check", "content-type": "application/grpc" };
-  const sessions = [1, 2].map(() => connect(`http://${etcd.address}`).on("error", () => undefined));
-  const streams = Array.from({ length: strangerStreamsBytesMax / token.length }, (_, at) =>
-    sessions[at % 2]?.request({ ...headers, ":method": "POST", token }),
-  );
-  const refused = await new Promise((resolve) => {
-    for (const stream of streams) stream?.on("error", resolve);
-  });
-  assert.match(String(refused), /REFUSED_STREAM/);
-  await put(etcd, "a", "1");
-  for (const session of sessions) session.destroy();
-});
-
-test("a flood of empty messages leaves turns to others", async (t) => {
-  await using etcd = await makeEtcd("--timeouts.shutdownGraceMs=0");
-  const turns = t.mock.method(etcd.service.writeTurns, "run").mock;
+  t.mock.method(etcd.service.writeTurns, "run", () => new Promise(() => undefined));
+  const turns = t.mock.method(ReadTurns.prototype, "run").mock;
   const call = etcd.call("etcdserverpb.Watch/Watch", [unread, unread]);
   for (let i = 0; i < 100; i += 1) call.send(Buffer.alloc(0));
   await call.end().next();

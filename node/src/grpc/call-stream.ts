@@ -99,7 +99,7 @@ export class CallStream implements StreamListener, Messages, Client {
   }
 
   destroy(): void {
-    this.#stream.cancel();
+    this.#stream.abort();
   }
 
   whenClosed(): Promise<void> {

@@ -7,6 +7,7 @@ import {
   type ApiLog,
   type Identity,
   limitErrorLines,
+  ReadTurns,
   type Service,
   UploadBudget,
 } from "../service/index.ts";
@@ -16,6 +17,7 @@ import { encodeHeaders, type ServerStream } from "./http2/index.ts";
 import { Listener, type ListenerSetup, type Origin } from "./listener.ts";
 import type { Call, Messages, Method } from "./method.ts";
 import { headerNames, NodeCall, type Shared } from "./node-call.ts";
+import { OpenStreams, streamBytes } from "./open-streams.ts";
 import { GrpcError, statusCodes, toGrpcError } from "./status.ts";
 
 /** Counts finished calls. Implemented by metrics/. */
@@ -45,11 +47,6 @@ const messageOverheadBytes = 256 * 1024;
 const streamOverheadBytes = 8 * 1024;
 /** Tokens and names of all who log in at the same time. */
 const strangersBytesMax = 1024 * 1024;
-
-/** Memory of an open stream, without its headers. */
-const streamBytes = 2 * 1024;
-/** For the streams of all clients without a valid token. */
-export const strangerStreamsBytesMax: number = 8 * 1024 * 1024;
 
 /** What people use here, by the beginning of a path that only etcd has. */
 const insteadOf: readonly (readonly [string, string])[] = [
@@ -135,9 +132,7 @@ export class GrpcServer {
   readonly #streamsIntake: Intake;
   /** For clients that have shown no token yet, so that they can't use up the node's memory. */
   readonly #strangersIntake: Intake;
-  /** A stream counts in one of them until it's closed, which can be long after its answer. */
-  readonly #knownStreams: UploadBudget;
-  readonly #strangerStreams = new UploadBudget(strangerStreamsBytesMax);
+  readonly #open: OpenStreams;
   /** Calls that take as long as their clients like. */
   readonly #streams = new Set<CallStream>();
   /** This node has been ready since it started. It may have no leader by now, and says so. */
@@ -147,7 +142,7 @@ export class GrpcServer {
     const { service, limits } = setup;
     this.#setup = { ...setup, log: limitErrorLines(setup.log) };
     const answers = new UploadBudget(limits.answerBytesMax);
-    this.#shared = { ...setup, answers, counts: new Counts() };
+    this.#shared = { ...setup, answers, counts: new Counts(), requestTurns: new ReadTurns() };
     this.#intake = {
       messageBytesMax: Math.max(limits.bodyBytesMax, limits.valueBytesMax) + messageOverheadBytes,
       budget: service.uploads,
@@ -160,8 +155,7 @@ export class GrpcServer {
       messageBytesMax: limits.headerBytesMax,
       budget: new UploadBudget(strangersBytesMax),
     };
-    const streamsMax = limits.requestsInFlightMax + limits.watchesMax + limits.connectionsMax;
-    this.#knownStreams = new UploadBudget(2 * streamBytes * streamsMax);
+    this.#open = new OpenStreams(limits.answerBytesMax + 2 * streamBytes * limits.watchesMax);
     this.#listener = new Listener(setup, {
       headerNames,
       // As with etcd: clients send a share of their calls to any node that accepts connections.
@@ -191,14 +185,14 @@ export class GrpcServer {
     const isGrpc = headers.get("content-type")?.startsWith("application/grpc") === true;
     const path = headers.get(":path") ?? "";
     const method = isGrpc ? this.#setup.methods.get(path) : undefined;
-    let bytes = streamBytes;
-    for (const value of headers.values()) bytes += value.length;
-    const messages = new CallStream(stream, this.#intakeOf(method), () => budget.release(bytes));
+    const messages = new CallStream(stream, this.#intakeOf(method), () =>
+      this.#open.close(messages),
+    );
     const isStream = method?.isStream === true;
     const call = new NodeCall(this.#shared, { headers, origin, client: messages, isStream });
     const { identity, refusal } = identify(method, call);
-    const budget = identity === null ? this.#strangerStreams : this.#knownStreams;
-    if (!budget.tryReserve(0, bytes)) return null;
+    origin.connection.isKnown ||= identity !== null;
+    if (!this.#open.open(messages, headers, identity)) return null;
     if (!isGrpc) {
       stream.respond(notGrpc.headers);
       stream.write(notGrpc.body);
@@ -254,7 +248,7 @@ export class GrpcServer {
     const code = error instanceof ApiError ? error.code : `GRPC_${status}`;
     if (status === statusCodes.internal) this.#setup.log.error({ err: error }, `${path} failed`);
     // Clients look for another node only when their connection ends.
-    if (servesNothing.has(code)) origin.drain();
+    if (servesNothing.has(code)) origin.connection.drain();
     const delay = error instanceof ApiError ? error.extras.delay : undefined;
     if (delay === undefined) messages.end(status, message);
     else void delay.then(() => messages.end(status, message));

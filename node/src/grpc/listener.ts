@@ -31,8 +31,7 @@ export interface ListenerSetup {
 export interface Origin {
   readonly peer: { readonly remoteAddress: string | undefined };
   readonly certificate: ClientCertificate | null;
-  /** Makes the client send its next calls on a new connection. */
-  drain(): void;
+  readonly connection: Pick<Connection, "drain" | "isKnown">;
 }
 
 interface Handler {
@@ -122,12 +121,7 @@ export class Listener {
       return;
     }
     const { limits, timeouts, certificate } = this.#setup;
-    const origin: Origin = {
-      peer: { remoteAddress: socket.remoteAddress },
-      certificate: certificateOf(socket, certificate),
-      drain: () => connection.drain(),
-    };
-    const connection = new Connection(socket, {
+    const connection: Connection = new Connection(socket, {
       headerBytesMax: limits.headerBytesMax,
       headerNames: this.#handler.headerNames,
       turns: this.#turns,
@@ -136,6 +130,11 @@ export class Listener {
       stalledMs: timeouts.requestMaxMs + timeouts.bodyMs,
       handle: (stream) => this.#handler.handle(stream, origin),
     });
+    const origin: Origin = {
+      peer: { remoteAddress: socket.remoteAddress },
+      certificate: certificateOf(socket, certificate),
+      connection,
+    };
     this.#connections.add(connection);
     socket.on("data", (bytes: Buffer) => connection.receive(bytes));
     socket

@@ -7,6 +7,7 @@ import {
   ApiError,
   type Caller,
   type Identity,
+  type ReadTurns,
   type Service,
   toApiError,
 } from "../service/index.ts";
@@ -40,6 +41,8 @@ export interface Call {
   readonly deadlineMs: number;
   readonly client: Client;
   readonly counts: Counts;
+  /** For requests on streams. Renewals of leases must not wait behind the events of watches. */
+  readonly requestTurns: ReadTurns;
   /** Counts what the answer takes, until the call ends. @throws ApiError OVERLOADED */
   hold(bytes: number): void;
   release(bytes: number): void;
@@ -177,6 +180,6 @@ async function* decodeAll<T>(codec: Message<T>, messages: Messages, call: Call):
     if (bytes === null) return;
     // A copy, because a watch keeps its key, and with it all memory that the key is a view of.
     // In turns, because one read from a socket can hold thousands of messages.
-    yield await call.service.writeTurns.run(() => decode(codec, new Uint8Array(bytes)));
+    yield await call.requestTurns.run(() => decode(codec, new Uint8Array(bytes)));
   }
 }

@@ -40,7 +40,8 @@ function authorizationOf(headers: RequestHeaders): string | undefined {
 }
 
 /** What all calls of a server share. */
-export interface Shared extends Pick<Call, "service" | "limits" | "portDistance" | "counts"> {
+export interface Shared
+  extends Pick<Call, "service" | "limits" | "portDistance" | "counts" | "requestTurns"> {
   readonly timeouts: TimeoutsConfig;
   /** Long answers that are being made or sent. */
   readonly answers: UploadBudget;
@@ -59,6 +60,7 @@ export class NodeCall implements Call {
   readonly limits: LimitsConfig;
   readonly portDistance: number;
   readonly counts: Counts;
+  readonly requestTurns: Call["requestTurns"];
   readonly peer: Call["peer"];
   readonly client: Client;
   readonly needsLeader: boolean;
@@ -75,6 +77,7 @@ export class NodeCall implements Call {
     this.limits = shared.limits;
     this.portDistance = shared.portDistance;
     this.counts = shared.counts;
+    this.requestTurns = shared.requestTurns;
     this.peer = origin.peer;
     this.client = client;
     this.needsLeader = headers.get("hasleader") === "true";
@@ -95,7 +98,7 @@ export class NodeCall implements Call {
     } catch (error) {
       if (!(error instanceof ApiError && error.code === "TOKEN_EXPIRED")) throw error;
       // Clients show a new one only when they connect again, and stay for as long as they can.
-      this.#origin.drain();
+      this.#origin.connection.drain();
       const detail = "kvcluster: the client's certificate has expired";
       throw new GrpcError(statusCodes.unavailable, detail);
     }

@@ -75,6 +75,30 @@ test("no other watch begins between the parts of a revision", async () => {
   );
 });
 
+test("a watch that is canceled between the parts of a revision gets the rest", async (t) => {
+  await using etcd = await makeEtcd("--timeouts.shutdownGraceMs=0");
+  for (const key of ["a1", "a2", "a3"]) await put(etcd, key, "1".repeat(700_000));
+  const codecs = [DeleteRangeRequest, DeleteRangeResponse] as const;
+  const removal = etcd.call("etcdserverpb.KV/DeleteRange", codecs);
+  const { header } = await etcd.ask(removal, deleteOf("a", "b"));
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  const call = watch(etcd);
+  await call.send(watchOf("z", "", { progressNotify: true })).next();
+  const parts = { startRevision: header?.revision ?? 0n, prevKv: true, fragment: true };
+  await call.send(watchOf("a", "b", parts)).next();
+  while (etcd.service.watchRoom.bytes < 1_400_000) await turn();
+  for (let i = 0; i < 10; i += 1) await turn();
+  // The quiet watch would report its progress now.
+  t.mock.timers.tick(6_000);
+  t.mock.timers.reset();
+  await put(etcd, "z", "1");
+  call.send({ requestUnion: { $case: "cancelRequest", value: { watchId: 1n } } });
+  while (etcd.service.watches.count > 1) await turn();
+  const answers = [await call.next(), await call.next(), await call.next()];
+  const seen = answers.map((one) => `${one?.watchId} ${one?.events.length} ${one?.fragment}`);
+  assert.deepEqual(seen, ["1 2 true", "1 1 false", "0 1 false"]);
+});
+
 test("a watch that begins later hears of no progress before", async () => {
   await using etcd = await makeEtcd();
   const call = watch(etcd);

@@ -76,8 +76,8 @@ class WatchStream {
   readonly #running = new Set<Promise<void>>();
   #nextId = 0n;
   #isClosed = false;
-  /** Half a response is sent, so progress can't be reported. */
-  #isInResponse = false;
+  /** A part of a revision is sent. Any other response now would make clients lose events. */
+  #isInRevision = false;
   /** For the progress of all watches, without an answer yet. */
   #questions = 0;
   #sending: Promise<void> = Promise.resolve();
@@ -223,7 +223,7 @@ class WatchStream {
     if (this.#call.needsLeader && leaderId === 0) throw etcdError(etcdErrors.noLeader);
     // A watch may begin later than what there is: other watches would take that for their own.
     if (!request.progressNotify || upTo < this.#headed || upTo > revision) return;
-    if (!this.#isInResponse) await this.#tell(id, upTo, {});
+    if (!this.#isInRevision) await this.#tell(id, upTo, {});
   }
 
   /**
@@ -241,8 +241,9 @@ class WatchStream {
   async #sendChanges(receiver: Receiver, changes: readonly Change[]): Promise<void> {
     const { id, isOpen, fragment } = receiver;
     const { client, service } = this.#call;
+    const goesOn = (): boolean => isOpen() || (this.#isInRevision && !client.destroyed);
     try {
-      for (let first = 0; first < changes.length && isOpen(); ) {
+      for (let first = 0; first < changes.length && goesOn(); ) {
         const events = await this.#collect(receiver, changes, first);
         const revision = changes[first + events.length - 1]?.revision ?? 0;
         const isSplit = changes[first + events.length]?.revision === revision;
@@ -254,13 +255,19 @@ class WatchStream {
           first = end;
           continue;
         }
-        const more = { events, fragment: isSplit };
         // Thousands of streams must not delay heartbeats. Another watch may have the ID by then.
-        await service.writeTurns.run(() => isOpen() && this.#tell(id, revision, more));
+        await service.writeTurns.run(() => {
+          if (!goesOn()) return undefined;
+          const response = { ...this.#responseOf(id, revision), events, fragment: isSplit };
+          this.#isInRevision = isSplit;
+          return this.#send(response);
+        });
         service.watchRoom.leave(client);
         first += events.length;
       }
     } finally {
+      // After a failure. The client discards the parts, and watches again from that revision.
+      if (this.#isInRevision) client.destroy();
       service.watchRoom.leave(client);
     }
   }
@@ -292,11 +299,11 @@ class WatchStream {
   async #sendLong(to: Receiver, changes: readonly Change[], revision: number): Promise<void> {
     if (!to.isOpen()) return;
     const head = this.#responseOf(to.id, revision);
-    this.#isInResponse = true;
+    this.#isInRevision = true;
     try {
       await sendLongRevision({ head, changes, prevKv: to.prevKv }, this.#call);
     } finally {
-      this.#isInResponse = false;
+      this.#isInRevision = false;
     }
   }
 
@@ -326,7 +333,7 @@ class WatchStream {
       const wanted = Math.max(revision, this.#headed);
       // Clients that connect again go on after it, also with watches that were to begin later.
       if (watches.some(({ request }) => (request.from ?? 0) > wanted + 1)) return;
-      if (!this.#isInResponse && watches.every(({ waitsFrom }) => (waitsFrom ?? 0) > wanted)) {
+      if (!this.#isInRevision && watches.every(({ waitsFrom }) => (waitsFrom ?? 0) > wanted)) {
         await this.#tell(allWatches, wanted, {});
         return;
       }

@@ -23,7 +23,7 @@ export type { GetResult, KeyOfRange, RangePage, StoredKey, TransactionResult } f
 export { type ApiLog, LineLimit, limitErrorLines } from "./line-limit.ts";
 export type { MemberAddress } from "./other-members.ts";
 export { PageSlots } from "./page-slots.ts";
-export type { ReadTurns } from "./read-turns.ts";
+export { ReadTurns } from "./read-turns.ts";
 export type { Sealer } from "./sealer.ts";
 export { type PublicFacts, Service } from "./service.ts";
 export { codeOf, toApiError } from "./to-api-error.ts";

@@ -9,7 +9,7 @@ import { encodeHeaders } from "./hpack.ts";
 import { framesPerBlockMax } from "./request-headers.ts";
 import { Answer, controlBytesMax } from "./sender.ts";
 import { streamWindowBytes } from "./stream.ts";
-import { framesPerTurn, Turns, waitingConnectionsMax } from "./turns.ts";
+import { framesPerTurn, Turns, waitingStrangersMax } from "./turns.ts";
 
 const trailers = encodeHeaders({ "grpc-status": "0" });
 const wasteful = "11 too many frames led to no answer";
@@ -120,17 +120,19 @@ test("a header block has a limit in frames, in bytes and after decompression", a
 test("floods on many connections leave turns to heartbeats and to quiet clients", async () => {
   const turns = new Turns();
   const clients: RawClient[] = [];
-  for (let i = 0; i < waitingConnectionsMax + 3; i += 1) {
+  for (let i = 0; i < waitingStrangersMax + 4; i += 1) {
     clients.push(await RawClient.connect({ turns }));
   }
   const [quiet, ...floods] = clients;
+  Object.assign(floods.at(-1)?.connection ?? {}, { isKnown: true });
   const flood = onStreams(streamsMax, (id) => [frames.request(id)]);
   for (const { connection } of floods) connection.receive(flood);
   quiet?.connection.receive(frames.request(1));
   const opened = (): number => floods.reduce((sum, { streams }) => sum + streams.length, 0);
   assert.ok(opened() <= framesPerTurn + floods.length * promptFrames);
   assert.equal(quiet?.streams.length, 1);
-  assert.match(floods.at(-1)?.goAway ?? "", /^11 too many connections/);
+  assert.match(floods.at(-2)?.goAway ?? "", /^11 too many connections/);
+  assert.deepEqual([floods.at(-1)?.goAway, floods.at(-1)?.isPaused], [null, true]);
   for (const { connection } of floods.slice(3)) connection.closed();
   while (floods[2]?.isPaused) await turn();
   assert.equal(floods[2]?.streams.length, streamsMax);
@@ -205,7 +207,7 @@ test("a stream without progress is reset, unless its handler allows that", async
   await client.wait(3);
   await client.send(frames.data(1), frames.data(3, Buffer.alloc(1)));
   await client.wait(1);
-  assert.equal(client.closedStreams, 1);
+  assert.deepEqual([client.closedStreams, client.resetCodes], [1, [errorCodes.internal]]);
   await client.wait(1000);
   assert.deepEqual([client.closedStreams, client.goAway], [2, null]);
 });

@@ -82,6 +82,8 @@ export interface ConnectionSetup {
 type Phase = "preface" | "settings" | "open" | "draining" | "ended";
 
 export class Connection {
+  /** Its client has shown who it is, so it isn't cut off when many others flood the server. */
+  isKnown = false;
   readonly #wire: Wire;
   readonly #setup: ConnectionSetup;
   readonly #frames = new FrameReader();
@@ -180,14 +182,19 @@ export class Connection {
         if (!this.#frames.readPreface()) return true;
         this.#phase = "settings";
       }
-      for (let count = 0; count < promptFrames || !turns.isOver; count += 1) {
+      for (
+        let count = 0;
+        count < promptFrames || !turns.isOver || this.#frames.isEmpty;
+        count += 1
+      ) {
         const frame = this.#frames.next();
         if (frame === null) return true;
         turns.countFrame();
         this.#take(frame);
         this.#sender.checkBacklog();
       }
-      if (!turns.wait(this.#resume)) throw overloaded("too many connections send many frames");
+      if (!turns.wait(this.#resume, this.isKnown))
+        throw overloaded("too many connections send many frames");
       this.#wire.pause();
       return false;
     } catch (error) {

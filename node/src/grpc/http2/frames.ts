@@ -18,11 +18,11 @@ export const frameFlags = { endStream: 1, ack: 1, endHeaders: 4, padded: 8, prio
 export const errorCodes = {
   none: 0,
   protocol: 1,
+  internal: 2,
   flowControl: 3,
   streamClosed: 5,
   frameSize: 6,
   refusedStream: 7,
-  cancel: 8,
   compression: 9,
   enhanceYourCalm: 11,
 } as const;
@@ -143,8 +143,7 @@ export class FrameReader {
   #at = 0;
 
   push(bytes: Buffer): void {
-    const isEmpty = this.#at === this.#bytes.length;
-    this.#bytes = isEmpty ? bytes : ownCopy(this.#bytes.subarray(this.#at), bytes);
+    this.#bytes = this.isEmpty ? bytes : ownCopy(this.#bytes.subarray(this.#at), bytes);
     this.#at = 0;
   }
 
@@ -175,12 +174,16 @@ export class FrameReader {
     return { type, flags, streamId, payload: bytes.subarray(start, this.#at) };
   }
 
+  get isEmpty(): boolean {
+    return this.#at === this.#bytes.length;
+  }
+
   clear(): void {
     [this.#bytes, this.#at] = [noBytes, 0];
   }
 
   #keepRest(): null {
-    if (this.#at === this.#bytes.length) this.clear();
+    if (this.isEmpty) this.clear();
     else if (this.#at > 0) [this.#bytes, this.#at] = [ownCopy(this.#bytes.subarray(this.#at)), 0];
     return null;
   }

@@ -102,7 +102,7 @@ async function checkDamage(below: Below): Promise<void> {
     const cut = below(bytes.length);
     client.connection.receive(bytes.subarray(0, cut));
     const stream = client.streams[below(client.streams.length)];
-    const acts = [() => stream?.write(noise()), () => stream?.end(block), () => stream?.cancel()];
+    const acts = [() => stream?.write(noise()), () => stream?.end(block), () => stream?.abort()];
     acts[below(5)]?.();
     if (below(100) === 0) client.connection.drain();
     await client.send(bytes.subarray(cut));

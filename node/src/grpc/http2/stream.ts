@@ -34,7 +34,7 @@ export interface ServerStream {
   write(piece: Uint8Array): void;
   /** Every handler must call it, even on a closed stream. Only the first call has an effect. */
   end(trailers: Buffer): void;
-  cancel(): void;
+  abort(): void;
 }
 
 /** What a stream needs of its connection. */
@@ -110,8 +110,9 @@ export class Stream implements ServerStream {
     this.requestMore();
   }
 
-  cancel(): void {
-    this.reset(errorCodes.cancel);
+  /** Not with CANCEL: etcd's client would end its watches instead of opening them again. */
+  abort(): void {
+    this.reset(errorCodes.internal);
   }
 
   reset(code: number): void {
@@ -163,7 +164,7 @@ export class Stream implements ServerStream {
   tick(elapsedMs: number): void {
     // Compared before it's raised, because only a part of the first interval was idle.
     if (this.#idleMs < this.idleMsMax) this.#idleMs += elapsedMs;
-    else this.reset(this.#isSending ? errorCodes.cancel : errorCodes.none);
+    else this.reset(this.#isSending ? errorCodes.internal : errorCodes.none);
   }
 
   #hasAnnouncedLength(): boolean {

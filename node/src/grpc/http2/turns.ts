@@ -5,12 +5,13 @@
 
 /** For all connections together. Those with more frames wait for the next turn, in order. */
 export const framesPerTurn = 1024;
-/** Each waiting connection holds up to three reads of 64 KiB. */
-export const waitingConnectionsMax = 256;
+/** Connections of unknown clients that can wait. Each holds up to three reads of 64 KiB. */
+export const waitingStrangersMax = 256;
 
 export class Turns {
   #frames = 0;
   readonly #waiting = new Set<() => void>();
+  readonly #strangers = new Set<() => void>();
 
   get isOver(): boolean {
     return this.#frames >= framesPerTurn;
@@ -21,9 +22,10 @@ export class Turns {
     if (this.#frames === framesPerTurn) setImmediate(() => this.#begin());
   }
 
-  /** Calls `resume` in a later turn. Returns false if too many wait already. */
-  wait(resume: () => void): boolean {
-    if (this.#waiting.size >= waitingConnectionsMax) return false;
+  /** Calls `resume` in a later turn. Returns false if too many strangers wait already. */
+  wait(resume: () => void, isKnown: boolean): boolean {
+    if (!isKnown && this.#strangers.size >= waitingStrangersMax) return false;
+    if (!isKnown) this.#strangers.add(resume);
     this.#waiting.add(resume);
     return true;
   }
@@ -33,6 +35,7 @@ export class Turns {
     for (const resume of this.#waiting) {
       if (this.isOver) return;
       this.#waiting.delete(resume);
+      this.#strangers.delete(resume);
       resume();
     }
   }
