@@ -29,7 +29,7 @@ export class MessageReader {
     return this.#bytes;
   }
 
-  /** Copies the piece: it takes more memory than its bytes, and clients can send them one by one. */
+  /** Copies the piece, which is a view of a larger buffer. Clients can send bytes one by one. */
   append(piece: Buffer): void {
     const bytes = this.#bytes + piece.length;
     if (bytes > this.#buffer.length) {

@@ -41,7 +41,7 @@ export async function sendLongRevision(
     measured.push({ change, bytes });
     total += bytes;
     if (total <= messageBytesMax) continue;
-    const why = `revision ${change.revision} has more than 2 GiB of events: watch it with fragments`;
+    const why = `revision ${change.revision} has over 2 GiB of events: watch it with fragments`;
     throw new ApiError("RANGE_TOO_LARGE", why);
   }
   client.beginMessage(total);

@@ -1,4 +1,4 @@
-/** A call as its method sees it: who calls, how long they wait, and what memory the answer takes. */
+/** A call as its method sees it: who calls, how long they wait, and the memory of its answer. */
 import type { LimitsConfig, TimeoutsConfig } from "../config/index.ts";
 import { ApiError, type Identity, type Service, type UploadBudget } from "../service/index.ts";
 import type { Counts } from "./counts.ts";

@@ -39,15 +39,15 @@ import {
 import type { Turns } from "./turns.ts";
 
 export const streamsMax = 1000;
-/** Handlers continue after a reset, so closed streams count here ("rapid reset", CVE-2023-44487). */
+/** Handlers continue after a reset, so closed streams count ("rapid reset", CVE-2023-44487). */
 export const handlersMax: number = 2 * streamsMax;
 /**
  * Allowance for frames that lead to no answer: resets, pings, settings, empty and invalid frames.
- * Time and answers restore it, because gRPC's clients ping once for each answer to measure the line.
+ * Time and answers restore it, because gRPC's clients ping after answers to measure the line.
  */
 export const wastedFramesMax: number = 2 * streamsMax;
 const wastedFramesPerSecond = 100;
-/** Frames of one read that never wait for their turn, so that a flood doesn't delay quiet clients. */
+/** Frames of one read that never wait for a turn, so that floods don't delay quiet clients. */
 export const promptFrames = 16;
 /** Restored as soon as it's used. The streams' windows and their handlers limit the memory. */
 const connectionWindowBytes = 1024 * 1024;
@@ -328,7 +328,7 @@ export class Connection {
     return this.#streams.get(streamId) ?? null;
   }
 
-  /** Counts as waste, or a client could provoke the resets that it may not send (CVE-2025-8671). */
+  /** Counts as waste, or a client could provoke the resets it may not send (CVE-2025-8671). */
   #reset(streamId: number, code: number): void {
     this.#waste();
     this.#sender.control({
@@ -366,7 +366,7 @@ export class Connection {
     if (this.#phase === "draining" && this.#streams.size === 0) process.nextTick(() => this.#end());
   }
 
-  /** The socket stays open for a while: closing it with unread bytes would discard our last ones. */
+  /** The socket stays open for a while: closing it with unread bytes would discard ours. */
   #end(): void {
     if (this.#phase === "ended") return;
     this.closed();

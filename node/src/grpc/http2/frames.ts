@@ -147,7 +147,7 @@ export class FrameReader {
     this.#at = 0;
   }
 
-  /** Consumes a client's first bytes, or returns false if some are missing. @throws ConnectionError */
+  /** Consumes a client's first bytes. Returns false if some are missing. @throws ConnectionError */
   readPreface(): boolean {
     const first = this.#bytes.subarray(0, preface.length);
     if (!first.equals(preface.subarray(0, first.length))) {
