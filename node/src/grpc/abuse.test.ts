@@ -246,18 +246,21 @@ test("after the end of a watch, none of its events follow", async () => {
   assert.equal(told.at(-1), true);
 });
 
-test("a thousand questions for the progress at once have a few answers", async () => {
+test("a thousand questions for the progress at once have two answers", async () => {
   await using etcd = await makeEtcd();
   const call = etcd.call("etcdserverpb.Watch/Watch", watches);
   await call.send(watchOf("a", "")).next();
+  const barrier = Promise.withResolvers<void>();
+  etcd.node.memory.gate = barrier.promise;
   for (let i = 0; i < 1000; i += 1) {
     call.send({ requestUnion: { $case: "progressRequest", value: {} } });
   }
-  await put(etcd, "b", "");
+  // Its rejection shows that all questions were read.
+  assert.ok((await call.send(watchOf("b", "a")).next())?.canceled);
+  barrier.resolve();
+  assert.deepEqual([(await call.next())?.watchId, (await call.next())?.watchId], [-1n, -1n]);
   await put(etcd, "a", "");
-  let answers = 0;
-  while ((await call.next())?.events.length === 0) answers += 1;
-  assert.ok(answers < 100, `${answers} answers`);
+  assert.equal((await call.next())?.events.length, 1);
   call.end();
 });
 
