@@ -9,6 +9,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { batchCounts } from "./compare/batch-counts.ts";
+import { fill } from "./compare/fill.ts";
 import { startKvCluster } from "./compare/kvcluster-system.ts";
 import { toMix } from "./compare/load-order.ts";
 import { profileShares } from "./compare/profile-shares.ts";
@@ -61,6 +62,8 @@ try {
   let requests = 0;
   const window = { from: 0, to: 0 };
   try {
+    // Otherwise gets would find nothing.
+    await fill(running.target, { ...order, from: 0, to: order.keys, secondsMax: 60 });
     await measure(running, { ...order, seconds: Number(flags.warmup) });
     const counts = await batchCounts();
     const before = sumOf(running.pids().map(threadSeconds));

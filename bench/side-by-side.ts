@@ -10,6 +10,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
+import { fill } from "./compare/fill.ts";
 import { type KvClusterChoice, startKvCluster } from "./compare/kvcluster-system.ts";
 import { toMix } from "./compare/load-order.ts";
 import { type Measured, measure } from "./compare/run-load.ts";
@@ -31,6 +32,7 @@ const { values: flags } = parseArgs({
 const MIB = 1024 * 1024;
 /** The other's ports begin so many above the first one's. */
 const OTHER_PORTS = 500;
+const data = { keys: 100_000, valueBytes: 256 };
 
 /** One round of one system, everything a request. */
 interface Round {
@@ -69,8 +71,7 @@ const playRound = async (running: RunningSystem, seconds: number): Promise<Round
     connections: Number(flags.connections),
     seconds,
     warmUpSeconds: 0,
-    keys: 100_000,
-    valueBytes: 256,
+    ...data,
   });
   const requests = load.perSecond * load.seconds;
   const grown = used(before, threadsOf(running));
@@ -115,6 +116,9 @@ try {
   for (const [at, choice] of choices.entries()) {
     running.push(await startKvCluster(join(folder, String(at)), choice));
   }
+  // Otherwise gets would find nothing.
+  const all = { ...data, from: 0, to: data.keys, secondsMax: 60 };
+  await Promise.all(running.map(({ target }) => fill(target, all)));
   const both = (seconds: number): Promise<Round[]> =>
     Promise.all(running.map((one) => playRound(one, seconds)));
   await both(Number(flags.warmup));
