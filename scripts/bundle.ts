@@ -4,8 +4,8 @@
  *
  *   node scripts/bundle.ts node client     into node/dist/ and client/dist/
  */
-import { globSync, rmSync } from "node:fs";
-import { basename, join } from "node:path";
+import { globSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { basename, join, resolve } from "node:path";
 import { type BuildOptions, type BuildResult, build, type Metafile, type Plugin } from "esbuild";
 import { bundleConsole } from "./console-bundle.ts";
 import { agentOnly, compiledSchemas, lazyBuiltins } from "./slim-client.ts";
@@ -46,12 +46,43 @@ const requireHttp: Plugin = {
   },
 };
 
+/** What fastify loads for schemas of routes and for `inject`. A node uses neither. */
+const withoutFastifyExtras: Plugin = {
+  name: "without-fastify-extras",
+  setup({ onResolve, onLoad }) {
+    const filter = /^(@fastify\/(ajv|fast-json-stringify)-compiler|light-my-request)$/;
+    onResolve({ filter }, ({ path }) => ({ path, namespace: "left-out" }));
+    onLoad({ filter: /.*/, namespace: "left-out" }, ({ path }) => ({
+      contents: `throw new Error("scripts/bundle.ts leaves out ${path}");`,
+    }));
+  },
+};
+
+/**
+ * V8 keeps a program's text, with two bytes for each character if a single one needs that. esbuild
+ * escapes such characters, except in comments.
+ */
+const oneByteText: Plugin = {
+  name: "one-byte-text",
+  setup({ onEnd }) {
+    const escaped = (wide: string): string =>
+      `\\u${wide.charCodeAt(0).toString(16).padStart(4, "0")}`;
+    onEnd(({ metafile }) => {
+      for (const path of Object.keys(metafile?.outputs ?? {}).map((one) => resolve(root, one))) {
+        writeFileSync(path, readFileSync(path, "utf8").replaceAll(/[\u0080-\uffff]/g, escaped));
+      }
+    });
+  },
+};
+
 export async function bundle(workspace: Workspace, folder: string): Promise<Metafile> {
   if (workspace === "console") return (await bundleConsole(join(folder, "files"))).metafile;
   const files = entries[workspace].map((entry) => join(root, workspace, "src", entry));
-  const options = workspace === "client" ? forClient : {};
-  return (await bundleFiles(files, folder, options)).metafile;
+  const options: Partial<Record<Workspace, BuildOptions>> = { client: forClient, node: forNode };
+  return (await bundleFiles(files, folder, options[workspace])).metafile;
 }
+
+const forNode: BuildOptions = { plugins: [requireHttp, withoutFastifyExtras, oneByteText] };
 
 /** Unlike the rest, the client also runs on the Node that machines come with. */
 export const forClient: BuildOptions = {

@@ -28,7 +28,7 @@ import type { RequestMetrics } from "./ports.ts";
 import { Query } from "./query.ts";
 import { requestIds } from "./request-ids.ts";
 import type { Call, Route } from "./route.ts";
-import { frameworkPath, RouteTable } from "./router.ts";
+import { frameworkPath, RouteTable, withoutSchemas } from "./router.ts";
 import { splitTarget, type Target } from "./target.ts";
 
 declare module "fastify" {
@@ -187,6 +187,7 @@ export class ApiServer {
       return503OnClosing: false,
       rewriteUrl: (request) => splitTarget(request.url ?? "/").route,
       routerOptions: { maxParamLength: parameterCharsMax, querystringParser: () => ({}) },
+      schemaController: withoutSchemas,
       serverFactory: (handler) => createListener(this.setup, handler),
       clientErrorHandler: (error, socket) =>
         answerConnectionError(error, socket, { metrics, logger }),

@@ -1,5 +1,6 @@
 /** The table of routes: says which methods a path has. */
 
+import type { FastifyServerOptions } from "fastify";
 import type { Method, Route } from "./route.ts";
 import { keyRoutePath } from "./target.ts";
 
@@ -49,3 +50,12 @@ export class RouteTable {
     return this.routes.filter(({ path }) => path === found.path).map(({ method }) => method);
   }
 }
+
+const noCompiler = (): never => {
+  throw new Error("routes check their own input: fastify must not be given a schema");
+};
+
+/** Otherwise fastify loads compilers of schemas, which cost each node memory and time to start. */
+export const withoutSchemas: NonNullable<FastifyServerOptions["schemaController"]> = {
+  compilersFactory: { buildValidator: noCompiler, buildSerializer: noCompiler },
+};
