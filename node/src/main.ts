@@ -4,6 +4,7 @@
  */
 import { readFileSync } from "node:fs";
 import { totalmem } from "node:os";
+import { setFlagsFromString } from "node:v8";
 import { destination, type Logger, pino } from "pino";
 import { AuthConfigurationError } from "./access/index.ts";
 import { AuditFileError } from "./audit/index.ts";
@@ -107,6 +108,11 @@ const stopAtSignal = (running: NodeProcess, log: Logger): void => {
  * that is ended while it starts would wait for its SIGKILL. Whatever was begun is as after a crash.
  */
 const endWhileStarting = (): void => process.exit(exitCodes.stopped);
+
+// V8 would choose the heap's growth from how fast it fills. Ours hardly grows, so V8 leaves it so
+// little room that short-lived Buffers start several full collections a second (nodejs/node#61967).
+// The heap's limit holds as before.
+setFlagsFromString("--heap-growing-percent=300");
 
 process.on("SIGTERM", endWhileStarting);
 const config = readConfig();
