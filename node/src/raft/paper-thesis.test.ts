@@ -4,7 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type Effects, toNodeId } from "./index.ts";
+import { type Effects, type Input, toNodeId } from "./index.ts";
 import {
   ledCluster,
   peers,
@@ -134,6 +134,31 @@ test("§6.4: no read is served before the leader has committed in its term", () 
   assert.deepEqual(raft.step([{ type: "readIndex", id: 1 }]).messages, []);
   const committed = raft.step([received(acknowledgement(2, 2, 4))]);
   assert.ok(typesOf(committed.messages).includes("heartbeat"));
+});
+
+const readRequest = (term: number): Input =>
+  received({ type: "readIndexRequest", ...peers, term: inTerm(term), batch: 7 });
+
+test("§6.4: with three voters, a follower's request in this term confirms the leader", () => {
+  const raft = loneMember();
+  elect(raft);
+  raft.step([received(acknowledgement(2, 2, 4))]);
+  assert.deepEqual(raft.step([readRequest(1)]).messages, []);
+  const answer = { type: "readIndexResponse", from: 1, to: 2, term: 2, batch: 7, readIndex: 4 };
+  assert.deepEqual(raft.step([readRequest(2)]).messages, [answer]);
+});
+
+test("§6.4: a follower's read also waits until the leader has committed in its term", () => {
+  const raft = loneMember();
+  elect(raft);
+  assert.deepEqual(raft.step([readRequest(2)]).messages, []);
+});
+
+test("§6.4: a learner's request confirms no leader", () => {
+  const cluster = ledCluster(3, 1);
+  const request = { type: "readIndexRequest", ...peers, term: inTerm(2), batch: 7 } as const;
+  const { messages } = cluster.step(1, [received({ ...request, from: toNodeId(4) })]);
+  assert.deepEqual(typesOf(messages), ["heartbeat", "heartbeat"]);
 });
 
 // ── thesis §9.6 PreVote

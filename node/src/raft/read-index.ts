@@ -15,8 +15,21 @@ import {
 import { hasQuorum } from "./quorum.ts";
 import type { LogIndex, NodeId } from "./types.ts";
 
-/** Queues a read for the next round, or refuses it at the limit. */
+/**
+ * A follower asks after its reads have arrived, so its request shows what its answer to a heartbeat
+ * would: it was still in this term then. With three voters, it and the leader are a majority.
+ */
+function confirmsItself(node: NodeState, leadership: Leadership, from: NodeId): boolean {
+  if (!hasCommittedInTerm(node, leadership)) return false;
+  return hasQuorum(node.configurations.voters, (id) => id === node.id || id === from);
+}
+
+/** Answers a read that needs no round, queues it for the next one, or refuses it at the limit. */
 export function takeRead(node: NodeState, leadership: Leadership, read: WaitingRead): void {
+  if (read.type === "remote" && confirmsItself(node, leadership, read.from)) {
+    answerRemote(node, read, node.commitIndex);
+    return;
+  }
   const pending = leadership.waitingReads.length + (leadership.readRound?.reads.length ?? 0);
   if (pending < node.options.pendingReadsMax) {
     leadership.waitingReads.push(read);

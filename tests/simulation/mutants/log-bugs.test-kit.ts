@@ -52,6 +52,18 @@ export const logBugs: readonly Mutant[] = [
     caughtBy: { suite: "simulation", promises: STALE_READS, scenario: APART, seedsMax: 20 },
   },
   {
+    bug: "a follower's request confirms its leader, although the two are no majority",
+    seenIn: "thesis §6.4",
+    edits: [
+      {
+        file: "raft/read-index.ts",
+        find: "(id) => id === node.id || id === from);\n",
+        replace: "() => from !== node.id);\n",
+      },
+    ],
+    caughtBy: byGolden("read index of a follower at a deposed leader"),
+  },
+  {
     bug: "a late answer to an earlier round confirms a read",
     seenIn: "etcd #20418, raft #397",
     edits: [
