@@ -129,7 +129,7 @@ export class KvNode implements NodeService {
       if (isDraining) return "draining";
       return this.#isStarting ? "starting" : this.#phaseWithoutReplica();
     }
-    const { corrupt, removed } = this.#running.replica.status();
+    const { corrupt, removed } = this.#running.replica.standing;
     if (corrupt) return "corrupt";
     if (removed) return "removed";
     return isDraining ? "draining" : "serving";

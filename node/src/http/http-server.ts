@@ -263,10 +263,10 @@ export class ApiServer {
 
   #open(
     route: Route | null,
-    about: { readonly requestId: string; readonly target: Target },
+    { requestId, target }: { readonly requestId: string; readonly target: Target },
     raw: RawExchange,
   ): Exchange {
-    const exchange = new Exchange(this.#ports, { ...about, route }, raw);
+    const exchange = new Exchange(this.#ports, { requestId, target, route }, raw);
     this.#inFlight.add(exchange);
     return exchange;
   }

@@ -8,7 +8,12 @@ import type { Server } from "node:http";
 import type { Socket } from "node:net";
 import type { Exchange } from "./exchange.ts";
 import { readyEvent, refuseCertificate } from "./listener.ts";
-import { type PlainRequest, plainHeadBytesMax, readPlainRequest } from "./plain-request.ts";
+import {
+  KnownHeaders,
+  type PlainRequest,
+  plainHeadBytesMax,
+  readPlainRequest,
+} from "./plain-request.ts";
 import { PlainResponse } from "./plain-response.ts";
 
 /** What a client may send ahead of an answer. */
@@ -35,6 +40,7 @@ export class PlainConnections {
   readonly keepAliveHeaders: string;
   /** An unused connection is closed after so long. */
   readonly idleMs: number;
+  readonly knownHeaders: KnownHeaders = new KnownHeaders();
   readonly #listeners: readonly unknown[];
   #heldMs = 0;
 
@@ -129,7 +135,7 @@ export class PlainConnection {
     }
     // It follows the last request that this connection was for: nobody would read an answer.
     if (!this.socket.writable) return;
-    const request = readPlainRequest(bytes, this.#all.headBytesMax);
+    const request = readPlainRequest(bytes, this.#all.headBytesMax, this.#all.knownHeaders);
     // node:http takes care of clients that don't read their answers.
     if (request === null || this.socket.writableNeedDrain) {
       this.#handOver(bytes, performance.now());

@@ -4,7 +4,14 @@ import { createServer } from "node:http";
 import { type Duplex, duplexPair } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import { test } from "node:test";
-import { type PlainRequest, plainHeadBytesMax, readPlainRequest } from "./plain-request.ts";
+import {
+  KnownHeaders,
+  knownHeadersMax,
+  knownHeadersMs,
+  type PlainRequest,
+  plainHeadBytesMax,
+  readPlainRequest,
+} from "./plain-request.ts";
 
 const get = "GET /v1/kv/a?x=1 HTTP/1.1\r\nHost: x\r\nAccept: */*\r\n\r\n";
 const put =
@@ -13,8 +20,10 @@ const put =
 const json = "Content-Type: application/json\r\nContent-Length: 2";
 const post = `POST /v1/txn HTTP/1.1\r\nHost: x\r\n${json}\r\n\r\n{}`;
 
+const known = new KnownHeaders();
+
 const read = (text: string): PlainRequest | null =>
-  readPlainRequest(Buffer.from(text, "latin1"), plainHeadBytesMax);
+  readPlainRequest(Buffer.from(text, "latin1"), plainHeadBytesMax, known);
 
 /** A request as both readers describe it. */
 interface Seen {
@@ -147,4 +156,26 @@ test("no change of one byte makes a plain request that node:http reads different
     }
   }
   assert.ok(plain > 1_000, `only ${plain} of them were plain`);
+});
+
+test("headers are remembered for a moment, and only so many", (t) => {
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  const headers = new KnownHeaders();
+  const readNumber = (n: number): unknown => headers.read(`Host: ${n}\r\n\r\n`);
+  const first = Array.from({ length: knownHeadersMax + 1 }, (_, n) => readNumber(n));
+  assert.equal(readNumber(knownHeadersMax - 1), first[knownHeadersMax - 1]);
+  assert.notEqual(readNumber(knownHeadersMax), first[knownHeadersMax]);
+  t.mock.timers.tick(knownHeadersMs);
+  const again = readNumber(0);
+  assert.notEqual(again, first[0]);
+  t.mock.timers.tick(knownHeadersMs);
+  assert.notEqual(readNumber(0), again);
+});
+
+test("remembered headers don't make a request with another body or method plain", () => {
+  const headers = new KnownHeaders();
+  const isPlain = (text: string): boolean =>
+    readPlainRequest(Buffer.from(text, "latin1"), plainHeadBytesMax, headers) !== null;
+  const texts = [put, put.slice(0, -1), `${put}c`, put.replace("PUT", "GET")];
+  assert.deepEqual(texts.map(isPlain), [true, false, false, false]);
 });

@@ -19,16 +19,16 @@ export interface PlainRequest {
 /** Longest request line with headers. */
 export const plainHeadBytesMax = 4_096;
 
-const blankLine = "\r\n\r\n";
+const blankLine = Buffer.from("\r\n\r\n");
 
 /** One space after the colon, none at the end, and only printable ASCII. */
 const fieldPattern = String.raw`[A-Za-z\d-]+: [!-~](?:[ -~]*[!-~])?\r\n`;
 const startPattern = String.raw`(?:GET|PUT) \/v1\/kv\/|POST \/v1\/(?:txn|batch)[ ?]`;
 const targetPattern = String.raw`\/[\w.~!$&'()*+,;=:@/%?-]*`;
-const headPattern = new RegExp(
-  String.raw`^(?=${startPattern})(GET|PUT|POST) (${targetPattern}) HTTP\/1\.1\r\n` +
-    String.raw`(?:${fieldPattern})+\r\n$`,
+const linePattern = new RegExp(
+  String.raw`^(?=${startPattern})(GET|PUT|POST) (${targetPattern}) HTTP\/1\.1\r\n`,
 );
+const fieldsPattern = new RegExp(String.raw`^(?:${fieldPattern})+\r\n$`);
 
 /** They change how a request is read or answered. `Connection` and `Content-Length` do too. */
 const specialHeaders: ReadonlySet<string> = new Set([
@@ -42,42 +42,66 @@ const keepAlivePattern = /^keep-alive$/i;
 /** fastify rejects others, whatever the route. */
 const contentTypePattern = /^[\w.+*-]+\/[\w.+*-]+(?:;|$)/;
 
-/** null when a header comes twice, or is one of `specialHeaders`. */
-function readHeaders(head: string, from: number): Record<string, string> | null {
+type Headers = PlainRequest["headers"];
+
+/** @param fields all lines after the first one. @returns null when they aren't plain */
+function readHeaders(fields: string): Headers | null {
+  if (!fieldsPattern.test(fields)) return null;
   const headers: Record<string, string> = {};
-  for (let at = from; at < head.length - 2; ) {
-    const colon = head.indexOf(":", at);
-    const end = head.indexOf("\r", colon);
-    const name = head.slice(at, colon).toLowerCase();
+  for (let at = 0; at < fields.length - 2; ) {
+    const colon = fields.indexOf(":", at);
+    const end = fields.indexOf("\r", colon);
+    const name = fields.slice(at, colon).toLowerCase();
     // Names that every object has, such as `constructor`, count as given.
     if (headers[name] !== undefined || specialHeaders.has(name)) return null;
-    headers[name] = head.slice(colon + 2, end);
+    headers[name] = fields.slice(colon + 2, end);
     at = end + 2;
   }
-  return headers;
+  if (headers["host"] === undefined) return null;
+  if (!keepAlivePattern.test(headers["connection"] ?? "keep-alive")) return null;
+  return contentTypePattern.test(headers["content-type"] ?? "*/*") ? headers : null;
+}
+
+export const knownHeadersMax = 256;
+/** They hold tokens, which must not stay in memory (access/token-memory.ts). */
+export const knownHeadersMs = 1000;
+
+/** The headers of the last moments, by their text: most clients send the same ones each time. */
+export class KnownHeaders {
+  readonly #byText = new Map<string, Headers>();
+
+  read(fields: string): Headers | null {
+    const known = this.#byText.get(fields);
+    if (known !== undefined) return known;
+    const headers = readHeaders(fields);
+    if (headers === null || this.#byText.size >= knownHeadersMax) return headers;
+    if (this.#byText.size === 0) setTimeout(() => this.#byText.clear(), knownHeadersMs).unref();
+    this.#byText.set(fields, headers);
+    return headers;
+  }
 }
 
 /**
  * The request that `bytes` are, from the first to the last one.
  * @returns null when they are anything else: part of a request, several ones, or not plain
  */
-export function readPlainRequest(bytes: Buffer, headBytesMax: number): PlainRequest | null {
+export function readPlainRequest(
+  bytes: Buffer,
+  headBytesMax: number,
+  known: KnownHeaders,
+): PlainRequest | null {
   const headBytes = bytes.indexOf(blankLine) + blankLine.length;
   if (headBytes < blankLine.length || headBytes > headBytesMax) return null;
   // Only the head: its strings keep alive what they were cut from.
   const head = bytes.toString("latin1", 0, headBytes);
-  const [, method, url] = headPattern.exec(head) ?? [];
+  const [line = "", word, url] = linePattern.exec(head) ?? [];
   if (url === undefined) return null;
-  const headers = readHeaders(head, head.indexOf("\n") + 1);
-  if (headers === null || headers["host"] === undefined) return null;
-  if (!keepAlivePattern.test(headers["connection"] ?? "keep-alive")) return null;
-  if (!contentTypePattern.test(headers["content-type"] ?? "*/*")) return null;
+  const headers = known.read(head.slice(line.length));
+  if (headers === null) return null;
+  const method = word === "GET" ? "GET" : word === "PUT" ? "PUT" : "POST";
   const body = bytes.subarray(headBytes);
   const length = headers["content-length"];
-  const common = { url, httpVersion: "1.1", headers, body, complete: true } as const;
-  if (method === "GET") {
-    return length === undefined && body.length === 0 ? { method, ...common } : null;
-  }
-  if (length !== String(body.length)) return null;
-  return { method: method === "POST" ? "POST" : "PUT", ...common };
+  const isWhole =
+    method === "GET" ? length === undefined && body.length === 0 : length === String(body.length);
+  return isWhole ? { method, url, httpVersion: "1.1", headers, body, complete: true } : null;
 }

@@ -1,10 +1,13 @@
 /** Writes the answer to a plain request: the same bytes as `ServerResponse` of node:http. */
-import { STATUS_CODES, validateHeaderValue } from "node:http";
+import { STATUS_CODES } from "node:http";
 import type { Socket } from "node:net";
 import type { PlainConnection } from "./plain-connections.ts";
 
 /** Longer bodies aren't copied to join them with their headers. */
 const joinedBytesMax = 16_384;
+
+/** As node:http has it. */
+const notInValue = /[^\t\x20-\x7e\x80-\xff]/;
 
 let dateSecond = 0;
 let date = "";
@@ -61,7 +64,7 @@ export class PlainResponse {
     for (let at = 0; at < list.length; at += 2) {
       const name = list[at] ?? "";
       const value = list[at + 1] ?? "";
-      validateHeaderValue(name, value);
+      if (notInValue.test(value)) throw new TypeError(`invalid character in header ${name}`);
       head += `${name}: ${value}\r\n`;
       if (name === "connection") this.#isLast = true;
     }

@@ -45,6 +45,8 @@ import type { StateReader } from "./state-reader.ts";
 
 export class Replica implements ReplicaService {
   readonly reader: StateReader;
+  /** As in `status()`, which costs too much for every request. */
+  readonly standing: Pick<Standing, "corrupt" | "removed">;
   readonly #setup: ReplicaSetup;
   readonly #self: NodeId;
   readonly #loop: CoreLoop;
@@ -101,6 +103,7 @@ export class Replica implements ReplicaService {
     this.#pending = [this.#forwarding, this.#admin, this.#reads, this.#leases];
     this.#health = new Health({ ...options, learnerGapMax: options.raft.promotionGapMax });
     this.#standing = new Standing(this.#self, this.#health);
+    this.standing = this.#standing;
     this.#sender = this.#createSender();
     this.#receiver = this.#createReceiver();
     this.#housekeeping = this.#createHousekeeping();
@@ -180,8 +183,7 @@ export class Replica implements ReplicaService {
     this.#standing.drain(untilMs);
     const { role, configuration } = this.#loop.status;
     const voters = configuration.members.filter((member) => member.role === "voter");
-    if (role !== "leader" || voters.length < 2) return;
-    await this.#handOver(deadlineMs);
+    if (role === "leader" && voters.length > 1) await this.#handOver(deadlineMs);
   }
 
   #handOver(deadlineMs: number): Promise<LogIndex> {
@@ -343,10 +345,9 @@ export class Replica implements ReplicaService {
     if (this.#standing.noteConfiguration(this.#loop.status)) this.#setup.observer.onRemoved();
     if (!this.#health.noteLeader(leader)) return;
     this.#health.hasten();
-    if (leader !== null) {
-      this.#leaderChanges += 1;
-      this.#loop.schedule();
-    }
+    if (leader === null) return;
+    this.#leaderChanges += 1;
+    this.#loop.schedule();
   }
 
   #applied(applied: Applied): void {
@@ -375,10 +376,9 @@ export class Replica implements ReplicaService {
   }
 
   #offered(incoming: IncomingSnapshot): void {
-    const isFree = !this.#loop.stopped && !this.#receiver.installing;
-    if (isFree && isSnapshotWanted(this.#loop, this.#self, incoming))
-      this.#receiver.begin(incoming);
-    else incoming.reject();
+    const isBusy = this.#loop.stopped || this.#receiver.installing;
+    if (isBusy || !isSnapshotWanted(this.#loop, this.#self, incoming)) incoming.reject();
+    else this.#receiver.begin(incoming);
   }
 
   #tick(): void {

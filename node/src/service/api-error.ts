@@ -26,7 +26,11 @@ export class ApiError extends Error {
 
   /** @param detail what was attempted, with its values; never a stored value or a secret. */
   constructor(code: ErrorCode, detail: string, extras: ApiErrorExtras = {}) {
+    // Nobody reads the stack of a refusal, and it's a tenth of a get that finds no key.
+    const { stackTraceLimit } = Error;
+    Error.stackTraceLimit = 0;
     super(detail, extras.cause === undefined ? undefined : { cause: extras.cause });
+    Error.stackTraceLimit = stackTraceLimit;
     this.code = code;
     this.extras = extras;
   }
