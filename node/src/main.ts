@@ -109,13 +109,24 @@ const stopAtSignal = (running: NodeProcess, log: Logger): void => {
  */
 const endWhileStarting = (): void => process.exit(exitCodes.stopped);
 
-// V8 would choose the heap's growth from how fast it fills. Ours hardly grows, so V8 leaves it so
-// little room that short-lived Buffers start several full collections a second (nodejs/node#61967).
-// The heap's limit holds as before.
-setFlagsFromString("--heap-growing-percent=300");
+/** With less, a node needs its memory more than it needs the speed. */
+const roomyBytesMin = 2 ** 30;
+
+/**
+ * V8 lets a heap grow by how fast it fills. Ours hardly does, and gets so little room that Buffers
+ * start several full collections a second (nodejs/node#61967). The heap's limit holds as before.
+ * Call it after the start: a thread that starts with other flags compiles Node's own code again.
+ */
+const letHeapGrow = ({ memoryBytes }: Config): void => {
+  if ((memoryBytes || availableMemoryBytes()) < roomyBytesMin) return;
+  setFlagsFromString("--heap-growing-percent=300");
+};
 
 process.on("SIGTERM", endWhileStarting);
 const config = readConfig();
 const log = createLog(config);
 log.info({ version, node: process.version, config: effectiveConfig(config) }, "starting");
-void start(config, log).then((running) => stopAtSignal(running, log));
+void start(config, log).then((running) => {
+  stopAtSignal(running, log);
+  letHeapGrow(config);
+});

@@ -6,6 +6,7 @@ import { lowerIndex } from "./log-index.ts";
 import type { Message } from "./messages.ts";
 import { type Leadership, leadershipOf, type NodeState } from "./node-state.ts";
 import type { PeerProgress } from "./progress.ts";
+import type { NodeId } from "./types.ts";
 
 /** Sends what only the leader of this term may say. */
 export function sendAsLeader(node: NodeState, message: Message): void {
@@ -25,6 +26,17 @@ export function broadcastReadRound(node: NodeState, leadership: Leadership): voi
     const peer = leadership.peers.get(id);
     if (peer !== undefined) sendHeartbeat(node, leadership, peer);
   }
+}
+
+/**
+ * A heartbeat to a follower whose reads would wait for one: a commit is held back while entries
+ * gather for it, and it's paused until it answers.
+ */
+export function hurryFollower(node: NodeState, leadership: Leadership, id: NodeId): void {
+  const peer = leadership.peers.get(id);
+  if (peer === undefined) return;
+  const isBehind = peer.commitSent < lowerIndex(peer.matchIndex, node.commitIndex);
+  if (isBehind || peer.isPaused) sendHeartbeat(node, leadership, peer);
 }
 
 function sendHeartbeat(node: NodeState, leadership: Leadership, peer: PeerProgress): void {

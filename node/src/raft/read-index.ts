@@ -4,7 +4,7 @@
  * other leader had committed anything before the round began. A round's number is made here and
  * never reused, so that a late answer confirms nothing newer (etcd #20418). No clock is involved.
  */
-import { broadcastReadRound } from "./heartbeat.ts";
+import { broadcastReadRound, hurryFollower } from "./heartbeat.ts";
 import type { HeartbeatResponse } from "./messages.ts";
 import {
   hasCommittedInTerm,
@@ -27,6 +27,7 @@ function confirmsItself(node: NodeState, leadership: Leadership, from: NodeId): 
 /** Answers a read that needs no round, queues it for the next one, or refuses it at the limit. */
 export function takeRead(node: NodeState, leadership: Leadership, read: WaitingRead): void {
   if (read.type === "remote" && confirmsItself(node, leadership, read.from)) {
+    hurryFollower(node, leadership, read.from);
     answerRemote(node, read, node.commitIndex);
     return;
   }
