@@ -4,12 +4,13 @@
  */
 import { after, afterEach, before, type TestContext } from "node:test";
 import { type Images, provideImages } from "./images.test-kit.ts";
-import { Kube } from "./kube.test-kit.ts";
+import { Kube, type KubeItem } from "./kube.test-kit.ts";
 import { reachKubernetes, undoAll } from "./lab.test-kit.ts";
 import { Operator } from "./operator.test-kit.ts";
 import { Shell, type ShellPlace } from "./pods.test-kit.ts";
 import { keepLogs, type Measure, measure, type Teller } from "./report.test-kit.ts";
-import { Store } from "./store.test-kit.ts";
+import { API, Store } from "./store.test-kit.ts";
+import { becomes, NotYet } from "./waiting.test-kit.ts";
 
 /** Paid by a file that is run alone: `make e2e` has brought up the lab and built the images. */
 const OPEN_MS = 20 * 60_000;
@@ -38,7 +39,7 @@ export class Stage {
     try {
       const operator = new Operator(kube, operatorNamespace, await provideImages(kube));
       const stage = new Stage(kube, operator, area);
-      await stage.#clearOperator();
+      await stage.#clearOperator(removeNamespace);
       await stage.makeNamespace(stage.namespace);
       return stage;
     } catch (error) {
@@ -79,8 +80,8 @@ export class Stage {
     try {
       await undoAll();
       // The operator goes last: it is what lets KVClusters go in order.
-      for (const name of this.#namespaces) await removeNamespace(this.kube, name);
-      await this.#clearOperator();
+      await Promise.all(this.#namespaces.map((name) => emptyNamespace(this.kube, name)));
+      await this.#clearOperator(emptyNamespace);
       await this.operator.forgetDefinition();
     } finally {
       // Its process would keep the file from ending.
@@ -89,11 +90,11 @@ export class Stage {
   }
 
   /** Also what a run that was cut short has left. */
-  async #clearOperator(): Promise<void> {
+  async #clearOperator(remove: typeof removeNamespace): Promise<void> {
     const { namespace } = this.operator;
     if ((await this.kube.find(`/api/v1/namespaces/${namespace}`)) === null) return;
     await this.operator.removeRelease();
-    await removeNamespace(this.kube, namespace);
+    await remove(this.kube, namespace);
     await this.operator.forgetRights();
   }
 }
@@ -101,6 +102,21 @@ export class Stage {
 async function removeNamespace(kube: Kube, name: string): Promise<void> {
   if ((await kube.find(`/api/v1/namespaces/${name}`)) === null) return;
   await kube.kubectl(["delete", "namespace", name, "--timeout=180s"], { timeoutMs: 200_000 });
+}
+
+/**
+ * Deletes a namespace, but only waits for what runs in it. Kubernetes itself looks again after half
+ * of the pods' grace period, however soon they end.
+ */
+async function emptyNamespace(kube: Kube, name: string): Promise<void> {
+  await kube.kubectl(["delete", "namespace", name, "--wait=false", "--ignore-not-found"]);
+  const lists = [`/api/v1/namespaces/${name}/pods`, `${API}/namespaces/${name}/kvclusters`];
+  const look = async (): Promise<true | NotYet> => {
+    const found = await Promise.all(lists.map((path) => kube.find<{ items: KubeItem[] }>(path)));
+    const left = found.flatMap((list) => list?.items ?? []).map(({ metadata }) => metadata.name);
+    return left.length === 0 || new NotYet(left.join(", "));
+  };
+  await becomes(`nothing runs in ${name}`, look, { withinMs: 180_000 });
 }
 
 export interface StageOptions {

@@ -16,7 +16,7 @@ export interface StoreEvent extends KubeItem {
   readonly note: string;
 }
 
-const API = "/apis/kvcluster.io/v1alpha1";
+export const API = "/apis/kvcluster.io/v1alpha1";
 const METRICS_PORT = 8_000;
 /** Three pods start, form a cluster and catch up, on a small machine that is busy. */
 export const SETTLE_MS = 180_000;
