@@ -105,12 +105,14 @@ async function removeNamespace(kube: Kube, name: string): Promise<void> {
 }
 
 /**
- * Deletes a namespace, but only waits for what runs in it. Kubernetes itself looks again after half
- * of the pods' grace period, however soon they end.
+ * Deletes a namespace, but only waits for what runs in it. Kubernetes would delete the pods, and
+ * then wait half of their grace period before it deletes the rest, however soon they end.
  */
 async function emptyNamespace(kube: Kube, name: string): Promise<void> {
   await kube.kubectl(["delete", "namespace", name, "--wait=false", "--ignore-not-found"]);
   const lists = [`/api/v1/namespaces/${name}/pods`, `${API}/namespaces/${name}/kvclusters`];
+  // An answer of 404 is fine: the definition may be gone. Any other failure shows in what is left.
+  await Promise.all(lists.map((path) => kube.send(path, { method: "DELETE" })));
   const look = async (): Promise<true | NotYet> => {
     const found = await Promise.all(lists.map((path) => kube.find<{ items: KubeItem[] }>(path)));
     const left = found.flatMap((list) => list?.items ?? []).map(({ metadata }) => metadata.name);
