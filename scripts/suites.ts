@@ -55,7 +55,7 @@ export const suites: readonly Suite[] = [
   { name: "fuzz", run: "parallel", required: true },
   { name: "tidy", run: "parallel", required: true },
   { name: "console", run: "serial", required: false, findObstacle: whyNoBrowser },
-  { name: "etcd", run: "parallel", required: false, findObstacle: whyNoEtcdClients },
+  { name: "etcd", run: "serial", required: false, findObstacle: whyNoEtcdClients },
   { name: "e2e", run: "serial", required: false, fileMinutesMax: 30 },
   { name: "e2e-full", run: "serial", required: false, fileMinutesMax: 70 },
   { name: "slow-links", run: "serial", required: false, fileMinutesMax: 40 },
