@@ -127,7 +127,7 @@ export const electionBugs: readonly Mutant[] = [
     caughtBy: byGolden("check quorum leader steps down"),
   },
   {
-    bug: "a lone voter tells of its term before its own vote is durable",
+    bug: "a lone voter announces its term before its own vote is durable",
     seenIn: "this repository",
     edits: [
       {

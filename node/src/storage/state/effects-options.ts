@@ -3,14 +3,15 @@ import type { EraLimits } from "./history-eras.ts";
 import type { HashSecret } from "./keyed-hash.ts";
 import type { IdempotencyLimits } from "./pending-idempotency.ts";
 
-// First bytes of what is hashed for effects that are no events (whose first byte is a tag).
-export const HASH_COMPACTION = 0x43;
-export const HASH_SETTINGS = 0x46;
-export const HASH_CONFIGURATION = 0x47;
-export const HASH_LEASE = 0x4c;
-export const HASH_IDEMPOTENCY = 0x49;
-
-export const HASH_REENCRYPTED = 0x52;
+/** First bytes of what is hashed for effects that are no events (whose first byte is a tag). */
+export const hashMarks = {
+  compaction: 0x43,
+  settings: 0x46,
+  configuration: 0x47,
+  idempotency: 0x49,
+  lease: 0x4c,
+  reencrypted: 0x52,
+} as const;
 
 export interface EffectsOptions extends EraLimits {
   /** Records kept in memory for those that overwrite them. */

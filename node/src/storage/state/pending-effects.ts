@@ -51,15 +51,7 @@ import { BatchRow } from "./batch-row.ts";
 import { currentRecords } from "./current-records.ts";
 import { decodeRow } from "./decoding.ts";
 import type { StoredRow } from "./detached-values.ts";
-import {
-  type EffectsOptions,
-  HASH_COMPACTION,
-  HASH_CONFIGURATION,
-  HASH_IDEMPOTENCY,
-  HASH_LEASE,
-  HASH_REENCRYPTED,
-  HASH_SETTINGS,
-} from "./effects-options.ts";
+import { type EffectsOptions, hashMarks } from "./effects-options.ts";
 import type { Engine, EngineBatch } from "./engine.ts";
 import { CurrentEra } from "./history-eras.ts";
 import {
@@ -139,7 +131,7 @@ export class PendingEffects implements StateView, EffectSink {
   changeSettings(settings: ClusterSettings): void {
     this.follow(settings);
     const row = encodeSettings(settings);
-    this.#hashMarked(HASH_SETTINGS, row);
+    this.#hashMarked(hashMarks.settings, row);
     this.putMeta(SETTINGS_KEY, row);
   }
 
@@ -248,7 +240,7 @@ export class PendingEffects implements StateView, EffectSink {
 
   /** It stays where it is, in its record or in a row of its own: readers may be looking for it. */
   replaceValue(key: Uint8Array, value: Uint8Array, previous: StoredRecord): void {
-    this.#hashMarked(HASH_REENCRYPTED, key);
+    this.#hashMarked(hashMarks.reencrypted, key);
     this.#hash(value);
     const record = withValue(previous, value);
     const isDetached = previous.value === null;
@@ -259,12 +251,12 @@ export class PendingEffects implements StateView, EffectSink {
   }
 
   grantLease(id: bigint, lease: Omit<StoredLease, "keyBytes">): void {
-    this.#hashMarked(HASH_LEASE, this.#leases.grant(id, lease));
+    this.#hashMarked(hashMarks.lease, this.#leases.grant(id, lease));
   }
 
   endLease(id: bigint, why: LeaseEnd): void {
     this.#leases.end(id, why);
-    this.#hashMarked(HASH_LEASE, leaseKey(id));
+    this.#hashMarked(hashMarks.lease, leaseKey(id));
   }
 
   recordOf(mark: IdempotencyMark): number | null {
@@ -272,7 +264,7 @@ export class PendingEffects implements StateView, EffectSink {
   }
 
   remember(mark: IdempotencyMark, result: CommandResult): void {
-    this.#hashMarked(HASH_IDEMPOTENCY, this.#idempotency.add(mark, result, this.timestampMs));
+    this.#hashMarked(hashMarks.idempotency, this.#idempotency.add(mark, result, this.timestampMs));
   }
 
   takeLeaseChanges(): readonly LeaseChange[] {
@@ -282,7 +274,7 @@ export class PendingEffects implements StateView, EffectSink {
   compact(compactRevision: Revision): void {
     this.figures.compactRevision = compactRevision;
     const { bytes, view } = this.#scratch.reserve(9);
-    bytes[0] = HASH_COMPACTION;
+    bytes[0] = hashMarks.compaction;
     view.setBigUint64(1, BigInt(compactRevision));
     this.#hash(bytes.subarray(0, 9));
   }
@@ -293,7 +285,7 @@ export class PendingEffects implements StateView, EffectSink {
    */
   changeMembers(data: Uint8Array): void {
     if (isFirstConfiguration(data)) this.#begin();
-    this.#hashMarked(HASH_CONFIGURATION, data);
+    this.#hashMarked(hashMarks.configuration, data);
   }
 
   #begin(): void {
