@@ -10,12 +10,14 @@ import { Agent, type IncomingMessage, request as send } from "node:http";
 import { test } from "node:test";
 import { mintToken } from "@kvcluster/client";
 import { defaultLimits, encodeKeyPath, headers } from "@kvcluster/protocol";
+import { isLong } from "../budget.test-kit.ts";
 import { onCluster, type TestCluster } from "./cluster.test-kit.ts";
 import { environmentWith, MIB, peakMiB } from "./memory-limit.test-kit.ts";
 import { metric } from "./metric.test-kit.ts";
 import type { TestNode } from "./node.test-kit.ts";
 
-const MEMORY_MIB = 512;
+/** From 1 GiB on, a node lets its heap grow further before it collects garbage. */
+const MEMORIES_MIB = isLong ? [512, 1024] : [512];
 const SMALLEST_MIB = 256;
 const KEYS = 96;
 const VALUE = Buffer.alloc(defaultLimits.valueBytesMax, "v");
@@ -160,7 +162,11 @@ const recover = async (cluster: TestCluster, check: Check, leader: TestNode): Pr
   await check("puts after a restart", absent, repeat(16, put));
 };
 
-const scenario = async (cluster: TestCluster, note: (text: string) => void): Promise<void> => {
+const scenario = async (
+  cluster: TestCluster,
+  memoryMiB: number,
+  note: (text: string) => void,
+): Promise<void> => {
   const caller = new Caller(cluster);
   const leader = await cluster.leader();
   const [follower] = cluster.others(leader);
@@ -171,7 +177,7 @@ const scenario = async (cluster: TestCluster, note: (text: string) => void): Pro
     note(`${what}: ${JSON.stringify([...counts])}, peaks ${peaks.join(" ")} MiB`);
     cluster.assertNoUnexpectedEnd();
     for (const status of counts.keys()) assert.ok(EXPECTED.has(status), `${what}: ${status}`);
-    for (const peak of peaks) assert.ok(peak < MEMORY_MIB, `${what}: ${peak} MiB`);
+    for (const peak of peaks) assert.ok(peak < memoryMiB, `${what}: ${peak} MiB`);
   };
   try {
     await writeLargest(check, leader, follower);
@@ -182,14 +188,16 @@ const scenario = async (cluster: TestCluster, note: (text: string) => void): Pro
   }
 };
 
-test(
-  "nodes with 512 MiB serve or reject every request at its largest size",
-  { timeout: 600_000 },
-  onCluster((cluster, t) => scenario(cluster, (text) => t.diagnostic(text)), {
-    environment: environmentWith(MEMORY_MIB),
-    settings,
-  }),
-);
+for (const memoryMiB of MEMORIES_MIB) {
+  test(
+    `nodes with ${memoryMiB} MiB serve or reject every request at its largest size`,
+    { timeout: 600_000 },
+    onCluster((cluster, t) => scenario(cluster, memoryMiB, (text) => t.diagnostic(text)), {
+      environment: environmentWith(memoryMiB),
+      settings,
+    }),
+  );
+}
 
 /** Pages of all keys for many readers at a time, while the keys are written again. */
 const readMany = async (cluster: TestCluster, note: (text: string) => void): Promise<void> => {
