@@ -8,8 +8,11 @@ import { whyNoPowerLoss } from "./power-loss.ts";
 
 export interface Suite {
   readonly name: string;
-  /** One file of all serial suites runs at a time: each keeps several nodes and disks busy. */
-  readonly run: "parallel" | "serial";
+  /**
+   * Files of the same lane run one at a time: each keeps several nodes or a browser busy.
+   * Left out: the suite's files run beside any others.
+   */
+  readonly lane?: "nodes" | "browser";
   /** `make test` fails when a required suite has no test file: a lost suite must not look green. */
   readonly required: boolean;
   /** Files that `make test` leaves to `make test-all`. */
@@ -41,37 +44,40 @@ const mostOfCluster = /cluster\/(?!(balancer|crash|membership|snapshot|transacti
 
 /** In the order in which they start: the slow ones first, so that none is left for the end. */
 export const suites: readonly Suite[] = [
-  { name: "cluster", run: "serial", required: true, long: mostOfCluster },
-  { name: "linearizability", run: "serial", required: true, long: /robustness\.test/ },
-  { name: "power-cuts", run: "parallel", required: true, findObstacle: whyNoPowerLoss },
-  { name: "local", run: "parallel", required: true },
-  { name: "simulation", run: "parallel", required: true },
-  { name: "operator", run: "parallel", required: true },
-  { name: "security", run: "parallel", required: true },
-  { name: "unit", run: "parallel", required: true },
-  { name: "paper", run: "parallel", required: true },
-  { name: "golden", run: "parallel", required: true },
-  { name: "auth-matrix", run: "parallel", required: true },
-  { name: "fuzz", run: "parallel", required: true },
-  { name: "tidy", run: "parallel", required: true },
-  { name: "console", run: "serial", required: false, findObstacle: whyNoBrowser },
-  { name: "etcd", run: "serial", required: false, findObstacle: whyNoEtcdClients },
-  { name: "e2e", run: "serial", required: false, fileMinutesMax: 30 },
-  { name: "e2e-full", run: "serial", required: false, fileMinutesMax: 70 },
-  { name: "slow-links", run: "serial", required: false, fileMinutesMax: 40 },
-  { name: "arm64", run: "serial", required: false, fileMinutesMax: 60 },
+  { name: "cluster", lane: "nodes", required: true, long: mostOfCluster },
+  { name: "linearizability", lane: "nodes", required: true, long: /robustness\.test/ },
+  { name: "console", lane: "browser", required: false, findObstacle: whyNoBrowser },
+  { name: "power-cuts", required: true, findObstacle: whyNoPowerLoss },
+  { name: "local", required: true },
+  { name: "simulation", required: true },
+  { name: "operator", required: true },
+  { name: "security", required: true },
+  { name: "unit", required: true },
+  { name: "paper", required: true },
+  { name: "golden", required: true },
+  { name: "auth-matrix", required: true },
+  { name: "fuzz", required: true },
+  { name: "tidy", required: true },
+  { name: "etcd", lane: "nodes", required: false, findObstacle: whyNoEtcdClients },
+  { name: "newcomer", required: false },
+  { name: "e2e", lane: "nodes", required: false, fileMinutesMax: 30 },
+  { name: "e2e-full", lane: "nodes", required: false, fileMinutesMax: 70 },
+  { name: "slow-links", lane: "nodes", required: false, fileMinutesMax: 40 },
+  { name: "arm64", lane: "nodes", required: false, fileMinutesMax: 60 },
   // After e2e, which brings the kinds of prometheus-operator: it looks at those too then.
-  { name: "kubernetes", run: "serial", required: false },
+  { name: "kubernetes", lane: "nodes", required: false },
 ];
 
 /**
  * Run only when asked for by name: suites that need a Kubernetes (KUBECONFIG, or the lab), clients
- * of etcd, a browser (`console`), a network of their own (`slow-links`) or an emulator (`arm64`).
+ * of etcd, a browser (`console`), npm's registry (`newcomer`), a network of their own
+ * (`slow-links`) or an emulator (`arm64`).
  */
 export const suitesByRequestOnly: ReadonlySet<string> = new Set([
   "console",
   "etcd",
   "kubernetes",
+  "newcomer",
   "e2e",
   "e2e-full",
   "slow-links",

@@ -4,6 +4,7 @@
  *
  *   node scripts/test.ts                       every suite but those by request only
  *   node scripts/test.ts --all                 the same with the files that take long
+ *   node scripts/test.ts --all console         the same, and a suite that runs by request only
  *   node scripts/test.ts unit raft storage     suites by name, or files whose path contains a word
  */
 
@@ -49,10 +50,11 @@ function choose(
   const names = new Set([...suites.map((suite) => suite.name), ...files.map(suiteOf)]);
   const isLong = (path: string): boolean =>
     suites.find(({ name }) => name === suiteOf(path))?.long?.test(path) === true;
-  const isChosen = (path: string): boolean =>
-    words.length === 0
-      ? !suitesByRequestOnly.has(suiteOf(path)) && (withLong || !isLong(path))
-      : words.some((word) => (names.has(word) ? suiteOf(path) === word : path.includes(word)));
+  const isNamed = (path: string): boolean =>
+    words.some((word) => (names.has(word) ? suiteOf(path) === word : path.includes(word)));
+  const isUsual = (path: string): boolean =>
+    !suitesByRequestOnly.has(suiteOf(path)) && (withLong || (words.length === 0 && !isLong(path)));
+  const isChosen = (path: string): boolean => isNamed(path) || isUsual(path);
   const chosen = new Map<string, string[]>();
   for (const path of files.filter(isChosen)) {
     chosen.set(suiteOf(path), [...(chosen.get(suiteOf(path)) ?? []), path]);
@@ -61,23 +63,23 @@ function choose(
 }
 
 /**
- * Runs files, as many at a time as there are cores, but only one of a serial suite. Those come
- * first in the list: they wait a lot, and the others fill the time.
+ * Runs files, as many at a time as there are cores, but only one of each lane. The longest lane
+ * comes first in the list: its files wait a lot, and the others fill the time.
  */
 async function runAll(runs: readonly Run[]): Promise<readonly Outcome[]> {
   const waiting = [...runs];
   const outcomes: Outcome[] = [];
-  let isSerialRunning = false;
+  const busyLanes = new Set<Suite["lane"]>();
   const take = (): Run | undefined => {
-    const at = waiting.findIndex(({ suite }) => suite.run === "parallel" || !isSerialRunning);
+    const at = waiting.findIndex(({ suite }) => !busyLanes.has(suite.lane));
     return at < 0 ? undefined : waiting.splice(at, 1)[0];
   };
   const work = async (): Promise<void> => {
     for (let next = take(); next !== undefined; next = take()) {
-      const isSerial = next.suite.run === "serial";
-      isSerialRunning ||= isSerial;
+      const { lane } = next.suite;
+      if (lane !== undefined) busyLanes.add(lane);
       outcomes.push(await runFiles(next));
-      if (isSerial) isSerialRunning = false;
+      busyLanes.delete(lane);
     }
   };
   await Promise.all(Array.from({ length: availableParallelism() }, work));
@@ -150,17 +152,20 @@ function findObstacles(chosen: readonly Suite[]): ReadonlyMap<string, string> {
 
 /** What is wrong although no test failed: something that should have run did not. */
 function findGaps(
-  words: readonly string[],
+  args: readonly string[],
   outcomes: readonly Outcome[],
   obstacles: ReadonlyMap<string, string>,
 ): string[] {
+  const isUsual = args.length === 0 || args.includes("--all");
   const ran = new Set([...outcomes.map((outcome) => outcome.suite), ...obstacles.keys()]);
   const gaps = outcomes
     .filter((outcome) => outcome.tests === 0)
     .map((outcome) => `suite ${outcome.suite} ran no test`);
   const required = suites.filter((suite) => suite.required && !ran.has(suite.name));
   // Whoever asks for a suite by its name wants it to run.
-  if (words.length > 0) return [...gaps, ...obstacles.values()];
+  const blocked = [...obstacles].filter(([name]) => !isUsual || args.includes(name));
+  gaps.push(...blocked.map(([, obstacle]) => obstacle));
+  if (!isUsual) return gaps;
   return [...gaps, ...required.map((suite) => `suite ${suite.name} has no test file`)];
 }
 
@@ -171,7 +176,7 @@ async function main(args: readonly string[]): Promise<number> {
   const known = suites.filter((suite) => chosen.has(suite.name));
   const isKnown = (name: string): boolean => suites.some((suite) => suite.name === name);
   const unknown = [...chosen.keys()].filter((name) => !isKnown(name));
-  const others = unknown.map((name): Suite => ({ name, run: "serial", required: false }));
+  const others = unknown.map((name): Suite => ({ name, lane: "nodes", required: false }));
   const obstacles = findObstacles(known);
   const running = [...known, ...others].filter(({ name }) => !obstacles.has(name));
   const runs = running.flatMap((suite) => {
@@ -184,7 +189,7 @@ async function main(args: readonly string[]): Promise<number> {
   printTotals(outcomes);
   const overall = { tests: 0, pass: 0, fail: 0, skipped: 0 };
   for (const outcome of outcomes) addTotals(overall, outcome);
-  const gaps = findGaps(words, outcomes, obstacles);
+  const gaps = findGaps(args, outcomes, obstacles);
   for (const obstacle of obstacles.values()) console.log(`\n${obstacle}`);
   if (overall.fail > 0) console.log(`\n${repeatFailures(outcomes.flatMap((one) => one.failures))}`);
   console.log(`\n${[...gaps.map((gap) => `✖ ${gap}`), totalsLine(overall)].join("\n")}`);
