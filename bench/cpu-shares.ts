@@ -3,6 +3,7 @@
  * and, from V8's sampling profiles of all threads that run JavaScript, by source folder and by
  * function. CPU seconds are counted, so the figures bear other work on the machine better than a
  * rate does. `node bench/cpu-shares.ts --mix put --connections 256 --seconds 8 [--profile]`
+ * With `--go http` or `--go grpc`, puts or gets come from that client of bench/go-client.
  */
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -12,6 +13,7 @@ import { batchCounts } from "./compare/batch-counts.ts";
 import { fill } from "./compare/fill.ts";
 import { startKvCluster } from "./compare/kvcluster-system.ts";
 import { toMix } from "./compare/load-order.ts";
+import { buildGoClient, runLoad } from "./compare/parts/go-client.ts";
 import { profileShares } from "./compare/profile-shares.ts";
 import { measure } from "./compare/run-load.ts";
 import { type ThreadTimes, threadSeconds } from "./compare/thread-times.ts";
@@ -23,6 +25,7 @@ const { values: flags } = parseArgs({
     seconds: { type: "string", default: "8" },
     warmup: { type: "string", default: "3" },
     keys: { type: "string", default: "100000" },
+    go: { type: "string" },
     top: { type: "string", default: "40" },
     profile: { type: "boolean", default: false },
   },
@@ -48,6 +51,7 @@ if (flags.profile) {
   process.env["NODE_OPTIONS"] = `--cpu-prof --cpu-prof-interval=500 --cpu-prof-dir=${profiles}`;
 }
 try {
+  if (flags.go !== undefined) await buildGoClient({ folder });
   const running = await startKvCluster(join(folder, "data"));
   delete process.env["NODE_OPTIONS"];
   const order = {
@@ -59,19 +63,30 @@ try {
     keys: Number(flags.keys),
     valueBytes: 256,
   } as const;
+  const goOrder = { ...order, inFlight: order.connections };
+  const play = async (seconds: number) => {
+    if (flags.go !== undefined) {
+      const load = `${flags.go} ${order.mix}`;
+      return { ...(await runLoad({ folder }, running, { ...goOrder, load, seconds })), errors: 0 };
+    }
+    const result = await measure(running, { ...order, seconds });
+    return { ...result, operations: result.perSecond * result.seconds };
+  };
   let requests = 0;
   const window = { from: 0, to: 0 };
   try {
     // Otherwise gets would find nothing.
-    await fill(running.target, { ...order, from: 0, to: order.keys, secondsMax: 60 });
-    await measure(running, { ...order, seconds: Number(flags.warmup) });
+    await (flags.go === undefined
+      ? fill(running.target, { ...order, from: 0, to: order.keys, secondsMax: 60 })
+      : runLoad({ folder }, running, { ...goOrder, load: "grpc fill", seconds: 0 }));
+    await play(Number(flags.warmup));
     const counts = await batchCounts();
     const before = sumOf(running.pids().map(threadSeconds));
     window.from = monotonicMicros();
-    const result = await measure(running, order);
+    const result = await play(order.seconds);
     window.to = monotonicMicros();
     const after = sumOf(running.pids().map(threadSeconds));
-    requests = result.perSecond * result.seconds;
+    requests = result.operations;
     say(
       `${Math.round(result.perSecond)}/s, p50 ${result.p50.toFixed(2)} ms, ${result.errors} errors`,
     );

@@ -15,6 +15,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 
 	etcd "go.etcd.io/etcd/client/v3"
@@ -199,10 +200,13 @@ func main() {
 	}
 	start := time.Now()
 	latencies := repeat(run, order.Seconds)
+	var used syscall.Rusage
+	check(syscall.Getrusage(syscall.RUSAGE_SELF, &used))
 	check(json.NewEncoder(os.Stdout).Encode(map[string]any{
-		"operations": unmeasured + len(latencies),
-		"perSecond":  float64(len(latencies)) / time.Since(start).Seconds(),
-		"p50":        latencies[len(latencies)/2],
-		"p99":        latencies[len(latencies)*99/100],
+		"operations":          unmeasured + len(latencies),
+		"perSecond":           float64(len(latencies)) / time.Since(start).Seconds(),
+		"p50":                 latencies[len(latencies)/2],
+		"p99":                 latencies[len(latencies)*99/100],
+		"generatorCpuSeconds": time.Duration(used.Utime.Nano() + used.Stime.Nano()).Seconds(),
 	}))
 }

@@ -33,22 +33,29 @@ interface Load {
   readonly seconds?: number;
 }
 
-type Result = Readonly<Record<"perSecond" | "p50" | "p99" | "cpuMicros", number>>;
+type Figure = "operations" | "perSecond" | "p50" | "p99" | "cpuMicros" | "generatorCpuSeconds";
+type Result = Readonly<Record<Figure, number>>;
+type Place = Pick<BenchContext, "folder">;
 
 const API_SERVER_PORTS = { kvcluster: 25_401, etcd: 25_402 };
 const LOAD_MS_MAX = 120_000;
-const programOf = ({ folder }: BenchContext): string => join(folder, "go-client");
+const programOf = ({ folder }: Place): string => join(folder, "go-client");
 const systemsOf = ({ kvcluster, etcd }: Both<RunningSystem>): readonly RunningSystem[] =>
   etcd === null ? [kvcluster] : [kvcluster, etcd];
 
-async function runLoad(context: BenchContext, on: RunningSystem, asked: Load): Promise<Result> {
+export async function buildGoClient(place: Place): Promise<void> {
+  const cwd = join(import.meta.dirname, "../../go-client");
+  await execute("go", ["build", "-o", programOf(place)], { cwd });
+}
+
+export async function runLoad(place: Place, on: RunningSystem, asked: Load): Promise<Result> {
   const { system, token, caFile } = on.target;
   const load = system === "etcd" ? asked.load.replace("http", "grpc") : asked.load;
   const endpoints = load.startsWith("grpc") ? on.etcdEndpoints : on.target.endpoints;
   const order = JSON.stringify({ ...asked, load, endpoints, token });
   const before = cpuSeconds(on.pids());
   const options = { env: { SSL_CERT_FILE: caFile }, timeout: LOAD_MS_MAX };
-  const result = JSON.parse((await execute(programOf(context), [order], options)).stdout);
+  const result = JSON.parse((await execute(programOf(place), [order], options)).stdout);
   return { ...result, cpuMicros: ((cpuSeconds(on.pids()) - before) * 1e6) / result.operations };
 }
 
@@ -157,8 +164,7 @@ Each row shows the median turn. CPU time is that of the three members, per opera
 The targets for etcd's client are 2 × etcd's puts/s, 1.5 × its gets/s, and no higher p99.`;
 
 async function run(context: BenchContext): Promise<PartReport> {
-  const cwd = join(import.meta.dirname, "../../go-client");
-  await execute("go", ["build", "-o", programOf(context)], { cwd });
+  await buildGoClient(context);
   const rows = [...(await measureClients(context)), ...(await measureApiServers(context))];
   const head = ["/s", "p50 ms", "p99 ms", "CPU µs"];
   const figures = [...head, ...head.map((name) => `etcd ${name}`), "ratio /s", "ratio p99"];
