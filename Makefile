@@ -43,8 +43,8 @@ screenshots: install build ## Take the README's pictures of the console, in Chro
 test-etcd: install ## etcdctl and the API server of Kubernetes as clients (both in PATH)
 	@node scripts/test.ts etcd
 
-test-long: install ## The same with every historic bug and every moment of a crash (SUITE=mutants)
-	@TEST_BUDGET=long node scripts/test.ts $(SUITE)
+test-long: install ## test-all with every seed, historic bug and moment of a crash (SUITE=mutants)
+	@TEST_BUDGET=long node scripts/test.ts $(or $(SUITE),--all)
 
 check: install ## Type-check, lint, format check, house rules
 	@echo "tsc -b"; tsc -b
@@ -114,7 +114,7 @@ e2e: install ## What a newcomer does here, and the operator on Kubernetes (KUBEC
 e2e-full: install ## All of e2e and every fault of machines, volumes, operator and RBAC (an hour)
 	@rm -f .e2e/measures.jsonl
 	@node tests/e2e/kubernetes/prepare.ts
-	@node scripts/test.ts newcomer e2e e2e-full kubernetes
+	@TEST_BUDGET=long node scripts/test.ts newcomer e2e e2e-full kubernetes
 
 e2e-report: e2e-full ## e2e-full, and its figures into docs/e2e-report.md
 	@node tests/e2e/kubernetes/write-report.ts

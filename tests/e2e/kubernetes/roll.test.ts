@@ -1,6 +1,7 @@
 /** Rolling updates: quorum-aware, the leader last; the operator's own upgrade restarts nothing. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { isLong } from "../../budget.test-kit.ts";
 import { setStage } from "./stage.test-kit.ts";
 import type { Store } from "./store.test-kit.ts";
 import { underLoad } from "./under-load.test-kit.ts";
@@ -31,13 +32,16 @@ test("a roll of three costs one election, and no request of clients that never r
   assert.ok(elections <= 1, `${elections} elections`);
 });
 
-test("kubectl rollout restart restarts every pod", { timeout: 480_000 }, async () => {
-  const pods = await store.uids();
-  const { kube, namespace, name } = store;
-  await kube.kubectl(["-n", namespace, "rollout", "restart", `statefulset/${name}`]);
-  await store.areMadeAnew(pods);
-  await store.settles();
-});
+// The same roll with another cause, which operator/src/model/plan/children.test.ts has too.
+if (isLong) {
+  test("kubectl rollout restart restarts every pod", { timeout: 480_000 }, async () => {
+    const pods = await store.uids();
+    const { kube, namespace, name } = store;
+    await kube.kubectl(["-n", namespace, "rollout", "restart", `statefulset/${name}`]);
+    await store.areMadeAnew(pods);
+    await store.settles();
+  });
+}
 
 test("policies change without a restart", { timeout: 180_000 }, async (t) => {
   const pods = await store.uids();

@@ -1,6 +1,7 @@
 /** Scaling under load: no acknowledged write is lost, and clients that never retry see no error. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { isLong } from "../../budget.test-kit.ts";
 import { setStage } from "./stage.test-kit.ts";
 import type { Store } from "./store.test-kit.ts";
 import { underLoad } from "./under-load.test-kit.ts";
@@ -83,18 +84,21 @@ test("kubectl scale of the StatefulSet by a stranger is put back", {
   assert.equal((await store.status()).members?.length, 3);
 });
 
-test("an even number of members is warned about", { timeout: 180_000 }, async () => {
-  await store.scale(4);
-  await store.settles();
-  const warnings = (await store.events()).filter(({ type }) => type === "Warning");
-  assert.ok(
-    warnings.some(({ note }) => /even|odd/i.test(note)),
-    warnings.map(({ reason, note }) => `${reason}: ${note}`).join("\n"),
-  );
-  await store.scale(3);
-  await store.settles();
-  assert.deepEqual(await claimNames(), ["data-kv-0", "data-kv-1", "data-kv-2"]);
-});
+// operator/src/model/plan/plan-story.test.ts has the warning too.
+if (isLong) {
+  test("an even number of members is warned about", { timeout: 180_000 }, async () => {
+    await store.scale(4);
+    await store.settles();
+    const warnings = (await store.events()).filter(({ type }) => type === "Warning");
+    assert.ok(
+      warnings.some(({ note }) => /even|odd/i.test(note)),
+      warnings.map(({ reason, note }) => `${reason}: ${note}`).join("\n"),
+    );
+    await store.scale(3);
+    await store.settles();
+    assert.deepEqual(await claimNames(), ["data-kv-0", "data-kv-1", "data-kv-2"]);
+  });
+}
 
 test("scaled to 0 and back it has all its data", { timeout: 300_000 }, async (t) => {
   const { clusterId } = await store.status();

@@ -1,6 +1,7 @@
 /** A settled cluster costs the API server nothing; a deleted one keeps what its retention says. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { isLong } from "../../budget.test-kit.ts";
 import { pause } from "../../cluster/polling.test-kit.ts";
 import { setStage } from "./stage.test-kit.ts";
 import type { Store } from "./store.test-kit.ts";
@@ -15,7 +16,8 @@ const stage = setStage("settled", {
   },
 });
 
-const MINUTE_MS = 60_000;
+/** The operator checks the cluster every ten seconds. */
+const QUIET_SECONDS = isLong ? 60 : 25;
 const WRITES = /^(POST|PUT|PATCH|APPLY|DELETE|DELETECOLLECTION)$/i;
 
 /** Writes that the operator asked of the API server, but its lease; by its own count. */
@@ -56,7 +58,7 @@ async function versions(): Promise<ReadonlyMap<string, string>> {
   return found;
 }
 
-test("for a minute nothing is written", { timeout: 300_000 }, async (t) => {
+test(`for ${QUIET_SECONDS} seconds nothing is written`, { timeout: 300_000 }, async (t) => {
   await store.settles();
   // What the kubelet and the StatefulSet's controller still had to say has been said.
   await becomes(
@@ -69,7 +71,7 @@ test("for a minute nothing is written", { timeout: 300_000 }, async (t) => {
     { withinMs: 120_000 },
   );
   const [seen, asked] = [await versions(), await operatorWrites()];
-  await pause(MINUTE_MS);
+  await pause(QUIET_SECONDS * 1_000);
   const changed = differences(seen, await versions());
   const writes = [...(await operatorWrites())].flatMap(([labels, count]) => {
     const more = count - (asked.get(labels) ?? 0);
