@@ -13,6 +13,9 @@ import {
 
 const scenario = shareCluster();
 
+/** The page handles this answer, but the browser reports every 404. */
+const endedLease = /status of 404 .*\/v1\/leases\/\d+/;
+
 test(
   "watches are shown by client, whichever member has them",
   scenario(async (cluster, t) => {
@@ -56,16 +59,24 @@ test(
     const token = await tokenFor(cluster);
     const address = cluster.nodes[0]?.clientAddress ?? assert.fail();
     const path = "/console/coordination";
-    const page = await visit(t, { address, path, token });
+    const page = await visit(t, { address, path, token, expected: endedLease });
     await page.getByRole("heading", { name: "2 locks are held, 1 client waits" }).waitFor();
     await page.getByText("Gets it next").waitFor();
     await assertAccessible(page);
     await keepShot(page, "coordination");
-    await first.release();
+    // The worst moment: the page has listed the holder's lease, and now asks for it.
+    let released: Promise<void> | null = null;
+    await page.route("**/v1/leases/*", async (route) => {
+      released ??= first.release();
+      await released;
+      await route.continue();
+    });
     await page.getByRole("heading", { name: "2 locks are held, nobody waits" }).waitFor();
+    await page.unrouteAll({ behavior: "wait" });
     await page.getByRole("link", { name: "migrations/orders" }).click();
     await page.waitForURL(/lock=migrations/);
-    const small = await visit(t, { address, path, token, size: phone, theme: "dark" });
+    const onPhone = { size: phone, theme: "dark", expected: endedLease } as const;
+    const small = await visit(t, { address, path, token, ...onPhone });
     await small.getByRole("heading", { name: /2 locks are held/ }).waitFor();
     await assertFits(small);
     await assertAccessible(small);
