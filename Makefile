@@ -30,8 +30,8 @@ run: build ## Start three nodes and a load balancer here (NODES=5 for five)
 test: install ## Run the tests but the longest, with totals per suite (SUITE="raft unit" to choose)
 	@node scripts/test.ts $(SUITE)
 
-test-all: install ## The same, with every test of clusters of real nodes (ALSO=console)
-	@node scripts/test.ts --all $(ALSO)
+test-all: install ## The same, with every test of clusters of real nodes (ALSO=console BUT=operator)
+	@node scripts/test.ts --all $(ALSO) $(addprefix --no-,$(BUT))
 
 test-console: install ## The web console in a headless Chromium (SHOTS=folder keeps screenshots)
 	@node scripts/test.ts console
@@ -109,7 +109,7 @@ correctness: install ## Update the figures of docs/correctness.md (minutes)
 e2e: install ## What a newcomer does here, and the operator on Kubernetes (KUBECONFIG, or the lab)
 	@rm -f .e2e/measures.jsonl
 	@node tests/e2e/kubernetes/prepare.ts
-	@node scripts/test.ts newcomer e2e kubernetes
+	@node scripts/test.ts newcomer e2e kubernetes $(ALSO)
 
 e2e-full: install ## All of e2e and every fault of machines, volumes, operator and RBAC (an hour)
 	@rm -f .e2e/measures.jsonl

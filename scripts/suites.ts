@@ -17,17 +17,22 @@ export interface Suite {
   readonly required: boolean;
   /** Files that `make test` leaves to `make test-all`. */
   readonly long?: RegExp;
+  /** Files that run last, with nothing beside them: a busy machine could make them fail. */
+  readonly alone?: RegExp;
   /** A file that takes longer than this hangs. Left out: 20 minutes. */
   readonly fileMinutesMax?: number;
   /** Why this machine can't run the suite; null if it can. `make test` reports it and goes on. */
   readonly findObstacle?: () => string | null;
 }
 
-/** The browser of tests/console/browser.test-kit.ts. */
+/** Debian's headless shell needs less than half the processor time of its whole Chromium. */
+const headlessShell = "/usr/bin/chromium-headless-shell";
+export const browserProgram: string =
+  process.env["CHROMIUM"] ?? (existsSync(headlessShell) ? headlessShell : "/usr/bin/chromium");
+
 function whyNoBrowser(): string | null {
-  const program = process.env["CHROMIUM"] ?? "/usr/bin/chromium";
-  if (existsSync(program)) return null;
-  return `there is no ${program}: install chromium, or set CHROMIUM to the path of one`;
+  if (existsSync(browserProgram)) return null;
+  return `there is no ${browserProgram}: install chromium, or set CHROMIUM to the path of one`;
 }
 
 /** Real clients of etcd: `etcdctl`, and the API server of Kubernetes. */
@@ -42,8 +47,12 @@ function whyNoEtcdClients(): string | null {
 /** All but nodes that crash, join, catch up and take transactions. */
 const mostOfCluster = /cluster\/(?!(balancer|crash|membership|snapshot|transactions)\.)/;
 
+/** They fail after an election that they didn't cause. */
+const countingElections = /\/(loss|repair|roll|scale|settled)\./;
+
 /** In the order in which they start: the slow ones first, so that none is left for the end. */
 export const suites: readonly Suite[] = [
+  { name: "e2e", lane: "nodes", required: false, fileMinutesMax: 30, alone: countingElections },
   { name: "cluster", lane: "nodes", required: true, long: mostOfCluster },
   { name: "linearizability", lane: "nodes", required: true, long: /robustness\.test/ },
   { name: "console", lane: "browser", required: false, findObstacle: whyNoBrowser },
@@ -60,11 +69,10 @@ export const suites: readonly Suite[] = [
   { name: "tidy", required: true },
   { name: "etcd", lane: "nodes", required: false, findObstacle: whyNoEtcdClients },
   { name: "newcomer", required: false },
-  { name: "e2e", lane: "nodes", required: false, fileMinutesMax: 30 },
   { name: "e2e-full", lane: "nodes", required: false, fileMinutesMax: 70 },
   { name: "slow-links", lane: "nodes", required: false, fileMinutesMax: 40 },
   { name: "arm64", lane: "nodes", required: false, fileMinutesMax: 60 },
-  // After e2e, which brings the kinds of prometheus-operator: it looks at those too then.
+  // After e2e's monitoring, which brings the kinds of prometheus-operator: it checks those too.
   { name: "kubernetes", lane: "nodes", required: false },
 ];
 
@@ -112,4 +120,21 @@ export function processKeyOf(path: string): string {
   const folder = path.slice(0, path.lastIndexOf("/"));
   const isShared = sharingSuites.has(suite) && !foldersAlone.has(folder);
   return isShared ? `${suite} ${folder}` : path;
+}
+
+/** Test files that run in one process: mostly one. */
+export interface Run {
+  readonly paths: readonly string[];
+  readonly suite: Suite;
+}
+
+const isAlone = ({ paths, suite }: Run): boolean => paths.some((path) => suite.alone?.test(path));
+
+/** Which of those that wait starts now, if a core is free. */
+export function nextRun(waiting: readonly Run[], running: readonly Run[]): Run | undefined {
+  if (running.some(isAlone)) return undefined;
+  const hasFreeLane = ({ suite: { lane } }: Run): boolean =>
+    lane === undefined || running.every(({ suite }) => suite.lane !== lane);
+  const next = waiting.find((run) => !isAlone(run) && hasFreeLane(run));
+  return next ?? (running.length === 0 ? waiting[0] : undefined);
 }

@@ -5,6 +5,7 @@
  *   node scripts/test.ts                       every suite but those by request only
  *   node scripts/test.ts --all                 the same with the files that take long
  *   node scripts/test.ts --all console         the same, and a suite that runs by request only
+ *   node scripts/test.ts --all --no-operator   the same without a suite
  *   node scripts/test.ts unit raft storage     suites by name, or files whose path contains a word
  */
 
@@ -14,7 +15,15 @@ import { availableParallelism, tmpdir } from "node:os";
 import { join } from "node:path";
 import { run } from "node:test";
 import { bundleAnew } from "./bundle.ts";
-import { processKeyOf, type Suite, suiteOf, suites, suitesByRequestOnly } from "./suites.ts";
+import {
+  nextRun,
+  processKeyOf,
+  type Run,
+  type Suite,
+  suiteOf,
+  suites,
+  suitesByRequestOnly,
+} from "./suites.ts";
 import { addTotals, type Report, repeatFailures, report, totalsLine } from "./test-report.ts";
 
 /** A file that takes longer than this hangs, unless its suite allows more. */
@@ -26,12 +35,6 @@ interface Outcome extends Report {
   readonly suite: string;
   readonly files: number;
   readonly durationMs: number;
-}
-
-/** Test files that run in one process: mostly one. */
-interface Run {
-  readonly paths: readonly string[];
-  readonly suite: Suite;
 }
 
 /** Test files, tracked or not yet, but never ignored ones (dist/). Sorted by path. */
@@ -69,20 +72,20 @@ function choose(
 async function runAll(runs: readonly Run[]): Promise<readonly Outcome[]> {
   const waiting = [...runs];
   const outcomes: Outcome[] = [];
-  const busyLanes = new Set<Suite["lane"]>();
-  const take = (): Run | undefined => {
-    const at = waiting.findIndex(({ suite }) => !busyLanes.has(suite.lane));
-    return at < 0 ? undefined : waiting.splice(at, 1)[0];
+  const running = new Map<Run, Promise<void>>();
+  const finish = async (one: Run): Promise<void> => {
+    outcomes.push(await runFiles(one));
+    running.delete(one);
   };
-  const work = async (): Promise<void> => {
-    for (let next = take(); next !== undefined; next = take()) {
-      const { lane } = next.suite;
-      if (lane !== undefined) busyLanes.add(lane);
-      outcomes.push(await runFiles(next));
-      busyLanes.delete(lane);
+  while (waiting.length + running.size > 0) {
+    const next = nextRun(waiting, [...running.keys()]);
+    if (next === undefined || running.size >= availableParallelism()) {
+      await Promise.race(running.values());
+      continue;
     }
-  };
-  await Promise.all(Array.from({ length: availableParallelism() }, work));
+    waiting.splice(waiting.indexOf(next), 1);
+    running.set(next, finish(next));
+  }
   return outcomes;
 }
 
@@ -156,12 +159,13 @@ function findGaps(
   outcomes: readonly Outcome[],
   obstacles: ReadonlyMap<string, string>,
 ): string[] {
-  const isUsual = args.length === 0 || args.includes("--all");
+  const isUsual = args.every((one) => one.startsWith("--")) || args.includes("--all");
   const ran = new Set([...outcomes.map((outcome) => outcome.suite), ...obstacles.keys()]);
   const gaps = outcomes
     .filter((outcome) => outcome.tests === 0)
     .map((outcome) => `suite ${outcome.suite} ran no test`);
-  const required = suites.filter((suite) => suite.required && !ran.has(suite.name));
+  const isMissing = (name: string): boolean => !ran.has(name) && !args.includes(`--no-${name}`);
+  const required = suites.filter((suite) => suite.required && isMissing(suite.name));
   // Whoever asks for a suite by its name wants it to run.
   const blocked = [...obstacles].filter(([name]) => !isUsual || args.includes(name));
   gaps.push(...blocked.map(([, obstacle]) => obstacle));
@@ -170,8 +174,9 @@ function findGaps(
 }
 
 async function main(args: readonly string[]): Promise<number> {
-  const words = args.filter((one) => one !== "--all");
-  const chosen = choose(listTestFiles(), words, words.length < args.length);
+  const words = args.filter((one) => !one.startsWith("--"));
+  const files = listTestFiles().filter((path) => !args.includes(`--no-${suiteOf(path)}`));
+  const chosen = choose(files, words, args.includes("--all"));
   if (chosen.size === 0) return explainNothingChosen(words);
   const known = suites.filter((suite) => chosen.has(suite.name));
   const isKnown = (name: string): boolean => suites.some((suite) => suite.name === name);
@@ -184,7 +189,8 @@ async function main(args: readonly string[]): Promise<number> {
     return [...paths.values()].map((together) => ({ paths: together, suite }));
   });
   shareCompiledCode();
-  await bundlePrograms();
+  // Those only read the sources.
+  if (running.some(({ name }) => name !== "tidy")) await bundlePrograms();
   const outcomes = sumUp(running, await runAll(runs));
   printTotals(outcomes);
   const overall = { tests: 0, pass: 0, fail: 0, skipped: 0 };

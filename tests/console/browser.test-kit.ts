@@ -10,10 +10,8 @@ import { after, type TestContext } from "node:test";
 import { mintToken, readSecret } from "@kvcluster/client";
 import type { KvClaim } from "@kvcluster/protocol";
 import { type Browser, chromium, type Page } from "playwright-core";
+import { browserProgram } from "../../scripts/suites.ts";
 import type { TestCluster } from "../cluster/cluster.test-kit.ts";
-
-/** Debian's; CHROMIUM names another one. */
-const browserProgram = process.env["CHROMIUM"] ?? "/usr/bin/chromium";
 
 export const desktop = { width: 1280, height: 800 } as const;
 export const phone = { width: 360, height: 740 } as const;

@@ -112,7 +112,9 @@ async function emptyNamespace(kube: Kube, name: string): Promise<void> {
   await kube.kubectl(["delete", "namespace", name, "--wait=false", "--ignore-not-found"]);
   const lists = [`/api/v1/namespaces/${name}/pods`, `${API}/namespaces/${name}/kvclusters`];
   // An answer of 404 is fine: the definition may be gone. Any other failure shows in what is left.
-  await Promise.all(lists.map((path) => kube.send(path, { method: "DELETE" })));
+  const remove = (path: string): Promise<unknown> =>
+    kube.send(`${path}?gracePeriodSeconds=1`, { method: "DELETE" });
+  await Promise.all(lists.map(remove));
   const look = async (): Promise<true | NotYet> => {
     const found = await Promise.all(lists.map((path) => kube.find<{ items: KubeItem[] }>(path)));
     const left = found.flatMap((list) => list?.items ?? []).map(({ metadata }) => metadata.name);
