@@ -106,7 +106,7 @@ test(
     assert.ok(next !== undefined);
     const page = await visit(t, {
       ...{ address: leader.clientAddress, token: await tokenFor(cluster) },
-      expected: /40\d/,
+      expected: /status of 40\d/,
     });
     const row = page.getByRole("row").filter({ hasText: leader.name });
     await row.getByRole("button", { name: "Hand over…" }).click();

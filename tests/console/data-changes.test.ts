@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import type { KVStoreClient } from "@kvcluster/client";
-import type { Page } from "playwright-core";
+import type { Page, Request } from "playwright-core";
 import { shareCluster, type TestCluster } from "../cluster/cluster.test-kit.ts";
 import { eventually } from "../cluster/polling.test-kit.ts";
 import { assertAccessible, keepShot, tokenFor } from "./browser.test-kit.ts";
@@ -29,7 +29,7 @@ async function type(page: Page, text: string): Promise<void> {
 
 const open = async (t: TestContext, cluster: TestCluster, value: string): Promise<Page> => {
   await clientOf(cluster).put(key, value);
-  const page = await visitData(t, cluster, { query, expected: /40[14]|412/ });
+  const page = await visitData(t, cluster, { query, expected: /status of (40[14]|412)/ });
   await page.getByRole("region", { name: "Value" }).getByText(value).waitFor();
   return page;
 };
@@ -141,6 +141,32 @@ test(
 );
 
 test(
+  "a change right before the list is read isn't missed",
+  scenario(async (cluster, t) => {
+    await clientOf(cluster).put(key, "old");
+    const page = await visitData(t, cluster, { query: "prefix=elsewhere/" });
+    const sent: Request[] = [];
+    page.on("request", (request) => sent.push(request));
+    /** If the page reads the key without waiting for the list, it gets the old value. */
+    const write = async (): Promise<void> => {
+      await page.locator("article").waitFor();
+      await page.evaluate("new Promise((done) => requestAnimationFrame(() => setTimeout(done)))");
+      await sent.find((request) => request.url().includes("/v1/kv/flags"))?.response();
+      await clientOf(cluster).put(key, "newer");
+    };
+    let written: Promise<void> | null = null;
+    await page.route(/\/v1\/kv\?prefix=flags/, async (route) => {
+      written ??= write();
+      await written;
+      await route.continue();
+    });
+    await page.goto(new URL(`?${query}`, page.url()).href);
+    await page.getByRole("region", { name: "Value" }).getByText("newer").waitFor();
+    await page.unrouteAll({ behavior: "wait" });
+  }),
+);
+
+test(
   "a new key never replaces one, and appears in the list at once",
   scenario(async (cluster, t) => {
     const client = clientOf(cluster);
@@ -241,6 +267,8 @@ test(
     await page.getByRole("button", { name: "Import…" }).click();
     await page.getByLabel("File").setInputFiles({ name: "a", mimeType: "text/plain", buffer });
     await page.getByText("Keys that the file deletes: 1.").waitFor();
+    // As on a busy machine, where the answer comes before the event.
+    await page.evaluate('addEventListener("close", (event) => event.stopPropagation(), true)');
     let requests = 0;
     await page.route("**/v1/batch", async (route) => {
       requests += 1;

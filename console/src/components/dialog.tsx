@@ -17,8 +17,11 @@ export interface DialogProps {
   readonly isDangerous?: boolean;
   /** False while something that it needs isn't filled in. */
   readonly isReady?: boolean;
-  /** The dialog closes when it has succeeded; else it shows why not. */
-  readonly onConfirm?: () => Promise<void>;
+  /**
+   * The dialog closes when it has succeeded; else it shows why not.
+   * @param isOpen false as soon as somebody cancels; `onClose` is called a moment later
+   */
+  readonly onConfirm?: (isOpen: () => boolean) => Promise<void>;
   readonly onClose: () => void;
 }
 
@@ -35,7 +38,7 @@ export function Dialog(props: DialogProps): JSX.Element {
     isBusy.value = true;
     fault.value = null;
     try {
-      await props.onConfirm?.();
+      await props.onConfirm?.(() => place.current?.open === true);
       place.current?.close();
     } catch (error) {
       fault.value = messageOf(error);

@@ -2,7 +2,6 @@
 import type { BatchOperation } from "@kvcluster/protocol";
 import { useSignal } from "@preact/signals";
 import type { JSX } from "preact";
-import { useEffect, useMemo } from "preact/hooks";
 import { ask } from "../../api/request.ts";
 import { messageOf } from "../../api/words.ts";
 import { Dialog } from "../../components/dialog.tsx";
@@ -44,15 +43,15 @@ async function readFile(file: File): Promise<readonly BatchOperation[]> {
 
 /**
  * From the beginning, also after a failure: writing the same values twice does no harm.
- * @param signal ends it between two requests; what is written by then stays
+ * @param isWanted false ends it between two requests; what is written by then stays
  */
 async function importAll(
   operations: readonly BatchOperation[],
-  signal: AbortSignal,
+  isWanted: () => boolean,
   onWritten: (keys: number) => void,
 ): Promise<void> {
   for (const batch of toBatches(operations)) {
-    if (signal.aborted) return;
+    if (!isWanted()) return;
     await ask("/v1/batch", { method: "POST", json: { operations: batch } });
     onWritten(batch.length);
   }
@@ -62,8 +61,6 @@ function ImportDialog({ onClose }: { onClose: () => void }): JSX.Element {
   const operations = useSignal<readonly BatchOperation[] | null>(null);
   const fault = useSignal<string | null>(null);
   const done = useSignal(0);
-  const left = useMemo(() => new AbortController(), []);
-  useEffect(() => () => left.abort(), [left]);
   const choose = (file: File | undefined): void => {
     operations.value = null;
     fault.value = null;
@@ -84,9 +81,9 @@ function ImportDialog({ onClose }: { onClose: () => void }): JSX.Element {
       title="Import keys"
       confirm={all.length === 0 ? "Import" : `Import ${formatCount(all.length)} keys`}
       isReady={all.length > 0}
-      onConfirm={async () => {
+      onConfirm={async (isOpen) => {
         done.value = 0;
-        await importAll(all, left.signal, (keys) => {
+        await importAll(all, isOpen, (keys) => {
           done.value += keys;
         });
       }}

@@ -50,7 +50,10 @@ function useKey(key: ByteString, at: number | null, level: Level): KeyState {
       }),
     [level, key, at],
   );
+  const hasBegun = level.hasBegun.value;
   useEffect(() => {
+    // A value that is older than the list could miss a change for good.
+    if (!hasBegun) return;
     const left = new AbortController();
     readKey(key, at, left.signal).then(
       (stored) => setRead({ type: "read", stored }),
@@ -59,7 +62,7 @@ function useKey(key: ByteString, at: number | null, level: Level): KeyState {
       },
     );
     return () => left.abort();
-  }, [key, at, round]);
+  }, [key, at, round, hasBegun]);
   return { read, existedAt, refresh };
 }
 

@@ -3,7 +3,7 @@
  * pages are of one revision, and changes begin right after it, so that nothing is missed.
  */
 import type { ListPage, WatchedChange } from "@kvcluster/protocol";
-import { type Signal, signal } from "@preact/signals";
+import { computed, type ReadonlySignal, type Signal, signal } from "@preact/signals";
 import { useEffect, useMemo } from "preact/hooks";
 import { ask } from "../../api/request.ts";
 import { watch } from "../../api/watch.ts";
@@ -45,6 +45,10 @@ export class Level {
   readonly state: Signal<LevelState> = signal(nothing);
   /** Keys that have just changed, shown or not, and the last revision at which they existed. */
   readonly changed: Signal<ReadonlyMap<ByteString, number>> = signal(new Map());
+  /** Changes before the first page are never reported. False: it has neither come nor failed. */
+  readonly hasBegun: ReadonlySignal<boolean> = computed(
+    () => this.state.value.revision !== null || this.state.value.error !== null,
+  );
   readonly #options: LevelOptions;
   readonly #left = new AbortController();
   #next: string | null = null;
