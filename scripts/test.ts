@@ -30,6 +30,7 @@ import { addTotals, type Report, repeatFailures, report, totalsLine } from "./te
 const FILE_MINUTES_MAX = 20;
 
 const root = join(import.meta.dirname, "..");
+const flags: ReadonlySet<string> = new Set(["--all", ...suites.map(({ name }) => `--no-${name}`)]);
 
 interface Outcome extends Report {
   readonly suite: string;
@@ -159,7 +160,7 @@ function findGaps(
   outcomes: readonly Outcome[],
   obstacles: ReadonlyMap<string, string>,
 ): string[] {
-  const isUsual = args.every((one) => one.startsWith("--")) || args.includes("--all");
+  const isUsual = args.every((one) => flags.has(one)) || args.includes("--all");
   const ran = new Set([...outcomes.map((outcome) => outcome.suite), ...obstacles.keys()]);
   const gaps = outcomes
     .filter((outcome) => outcome.tests === 0)
@@ -174,10 +175,14 @@ function findGaps(
 }
 
 async function main(args: readonly string[]): Promise<number> {
-  const words = args.filter((one) => !one.startsWith("--"));
+  const words = args.filter((one) => !flags.has(one));
   const files = listTestFiles().filter((path) => !args.includes(`--no-${suiteOf(path)}`));
+  const unmatched = words.filter((word) => choose(files, [word], false).size === 0);
+  if (unmatched.length > 0) {
+    console.log(`✖ no test file matches: ${unmatched.join(" ")}`);
+    return 1;
+  }
   const chosen = choose(files, words, args.includes("--all"));
-  if (chosen.size === 0) return explainNothingChosen(words);
   const known = suites.filter((suite) => chosen.has(suite.name));
   const isKnown = (name: string): boolean => suites.some((suite) => suite.name === name);
   const unknown = [...chosen.keys()].filter((name) => !isKnown(name));
@@ -200,14 +205,6 @@ async function main(args: readonly string[]): Promise<number> {
   if (overall.fail > 0) console.log(`\n${repeatFailures(outcomes.flatMap((one) => one.failures))}`);
   console.log(`\n${[...gaps.map((gap) => `✖ ${gap}`), totalsLine(overall)].join("\n")}`);
   return overall.fail > 0 || gaps.length > 0 ? 1 : 0;
-}
-
-function explainNothingChosen(words: readonly string[]): number {
-  const optional = suites.filter((suite) => !suite.required).map((suite) => suite.name);
-  console.log(`✖ no test file matches: ${words.join(" ")}`);
-  if (!words.every((word) => optional.includes(word))) return 1;
-  console.log(`  (this repository has no ${words.join(" or ")} tests yet, so nothing was proven)`);
-  return 0;
 }
 
 process.exitCode = await main(process.argv.slice(2));
