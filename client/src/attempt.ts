@@ -93,6 +93,8 @@ export interface FailedCall {
   readonly verdict: RetryVerdict;
   readonly failure: AttemptFailure;
   readonly signals: Endings;
+  /** Why the attempt before failed, if there was one. */
+  readonly earlier?: KVClientError | null;
 }
 
 const PATH_SHOWN_CHARACTERS = 120;
@@ -150,13 +152,15 @@ function answerError(attempted: string, view: AttemptView, answer: HttpAnswer): 
 }
 
 function connectionError(attempted: string, failed: FailedCall, error: Error): KVClientError {
-  const { failure, signals, view } = failed;
+  const { failure, signals, view, earlier = null } = failed;
   const details = { message: `${attempted}: ${describeError(error)}`, ...context(view) };
   if (signals.isClosed) return new KVClientError("CLOSED", details);
   if (signals.isCaller) return new KVClientError("ABORTED", details);
   if (error instanceof AnswerTooLargeError) return new KVClientError("ANSWER_TOO_LARGE", details);
   if (signals.isDeadline) {
-    return new KVClientError("DEADLINE_EXCEEDED", { ...details, retryable: true });
+    // This attempt may only have had a millisecond.
+    const message = details.message + (earlier === null ? "" : `; before that: ${earlier.message}`);
+    return new KVClientError("DEADLINE_EXCEEDED", { ...details, message, retryable: true });
   }
   const code = failure.type === "notSent" ? "UNREACHABLE" : "CONNECTION_BROKEN";
   return new KVClientError(code, { ...details, retryable: true });

@@ -193,7 +193,8 @@ export class Requester {
       (state.isUncertain && performance.now() - state.startedMs >= limits.repeatMsMax) ||
       !this.#budget.withdraw();
     leader.suspect();
-    const error = toError({ view, verdict, failure, signals: this.#endings(state) });
+    const signals = this.#endings(state);
+    const error = toError({ view, verdict, failure, signals, earlier: state.lastError });
     if (isOver) throw error;
     state.lastError = error;
     return { type: "again", afterMs: this.#pauseBefore(state, failure) };

@@ -56,3 +56,13 @@ test("a deadline beyond the longest timer doesn't expire at once", async () => {
   const tooLong = { probeTimeoutMs: 2 ** 31 };
   assert.throws(() => open([node], tooLong), /limits.probeTimeoutMs must be a number from 0 to/);
 });
+
+test("an attempt that the deadline cuts short doesn't hide why the one before failed", async () => {
+  const node = await startBackend("a");
+  node.behaviour = (_request, response) => {
+    if (node.received.length === 1) response.writeHead(502).end();
+  };
+  const client = open([node], { timeoutMs: 2_000, readAttemptTimeoutMs: 60_000 });
+  const message = /: deadline; before that: GET .*status 502/;
+  await assert.rejects(client.get("k"), { code: "DEADLINE_EXCEEDED", message });
+});
