@@ -1,12 +1,20 @@
 /**
- * How much of a long list one run takes. `make test` takes a part, another one each time;
- * `make test-long` takes all.
+ * How much a test explores, and from which seed.
+ *
+ * `make test` and `make test-integration` use a fixed seed, so the same commit always runs the same
+ * tests. `make test-long` runs every case, picks a new seed and prints it. `SEED=n` replays it.
  */
+
+/** True in `make test-long`. */
 export const isLong: boolean = process.env["TEST_BUDGET"] === "long";
 
-/** Every so manyth item, from a random one on. */
-export const draw = <T>(items: readonly T[], every: number): readonly T[] => {
+/** The seed for every random choice that a test makes: a positive integer, 1 by default. */
+export const seed: number = Number(process.env["SEED"] || 1);
+if (!Number.isSafeInteger(seed) || seed < 1) throw new Error("SEED must be a positive integer");
+
+/** Returns every item in `make test-long`. Otherwise returns every nth, offset by the seed. */
+export function draw<T>(items: readonly T[], every: number): readonly T[] {
   if (isLong) return items;
-  const first = Math.floor(Math.random() * Math.min(every, items.length));
+  const first = seed % Math.min(every, items.length);
   return items.filter((_, at) => at % every === first);
-};
+}

@@ -18,13 +18,13 @@ import {
 import { Replica, type Runtime, type SealingKeys } from "../../node/src/replica/index.ts";
 import { createMember } from "../../node/src/storage/member-files.ts";
 import type { StorageOptions } from "../../node/src/storage/options.ts";
+import type { WriterAnswer } from "../../node/src/storage/writer-messages.ts";
 import {
   openSimulatedStorage,
   SIMULATED_ROOT,
   SimulatedDisk,
   type SimulatedStorage,
-} from "../../node/src/storage/simulated.ts";
-import type { WriterAnswer } from "../../node/src/storage/writer-messages.ts";
+} from "../../node/testing/storage/simulated.ts";
 import { EventQueue } from "./event-queue.ts";
 import {
   APPLY_US,

@@ -1,12 +1,12 @@
 /** Every method with every kind of unusable argument: nothing may be sent. */
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
+import { startBackend } from "../testing/http/backend.ts";
+import { Slot, usableArguments, vary } from "../testing/slots.ts";
 import { KVStoreClient } from "./client.ts";
 import { ClusterAdmin } from "./cluster-admin.ts";
 import { KVClientError } from "./errors.ts";
-import { startBackend } from "./http/backend.test-kit.ts";
 import { Leases } from "./leases.ts";
-import { Slot, usableArguments, vary } from "./slots.test-kit.ts";
 
 /** "a🎉b" cut in the middle of the emoji. */
 const halfCharacter = "a🎉b".slice(0, 2);

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { test } from "node:test";
-import { breakOff, failure, open, putAnswer } from "./client.test-kit.ts";
+import { breakOff, failure, open, putAnswer } from "../testing/client.ts";
+import { type Backend, refuse, startBackend, until } from "../testing/http/backend.ts";
 import { UnknownOutcomeError } from "./errors.ts";
-import { type Backend, refuse, startBackend, until } from "./http/backend.test-kit.ts";
 
 /** An address at which nothing listens. */
 async function deadEndpoint(): Promise<string> {

@@ -4,10 +4,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import jwt from "jsonwebtoken";
+import { refuse, startBackend } from "../testing/http/backend.ts";
 import { KVStoreClient } from "./client.ts";
 import { createTokenSource, readSecret } from "./credentials.ts";
 import { KVClientError } from "./errors.ts";
-import { refuse, startBackend } from "./http/backend.test-kit.ts";
 
 function makeFolder(): string {
   const folder = mkdtempSync(join(tmpdir(), "kv-credentials-"));

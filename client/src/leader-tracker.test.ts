@@ -1,8 +1,8 @@
 /** Which node gets the writes while leaders freeze and come back. */
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
+import { type Backend, startBackend, until } from "../testing/http/backend.ts";
 import { KVStoreClient } from "./client.ts";
-import { type Backend, startBackend, until } from "./http/backend.test-kit.ts";
 
 const putAnswer: Backend["behaviour"] = (_request, response) => {
   response.end('{"revision":7,"created":false}');

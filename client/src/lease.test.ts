@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { test } from "node:test";
+import { type Backend, type Behaviour, refuse, startBackend } from "../testing/http/backend.ts";
 import { KVStoreClient } from "./client.ts";
-import { type Backend, type Behaviour, refuse, startBackend } from "./http/backend.test-kit.ts";
 import type { Lease } from "./lease.ts";
 
 const TTL_MS = 1000;

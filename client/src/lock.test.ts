@@ -1,8 +1,8 @@
 /** How a lock is taken: each step that isn't needed makes every handover slower. */
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
+import { type Backend, startBackend } from "../testing/http/backend.ts";
 import { KVStoreClient } from "./client.ts";
-import { type Backend, startBackend } from "./http/backend.test-kit.ts";
 
 const OWN_REVISION = 10;
 

@@ -5,10 +5,10 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { breakOff, failure, open, putAnswer } from "./client.test-kit.ts";
+import { breakOff, failure, open, putAnswer } from "../testing/client.ts";
+import { type Behaviour, refuse, startBackend } from "../testing/http/backend.ts";
 import type { KVStoreClient } from "./client.ts";
 import { type KVClientError, UnknownOutcomeError } from "./errors.ts";
-import { type Behaviour, refuse, startBackend } from "./http/backend.test-kit.ts";
 
 type Writes = Readonly<Record<string, (client: KVStoreClient) => Promise<unknown>>>;
 

@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { after, test } from "node:test";
+import { type Backend, type Behaviour, refuse, startBackend } from "../testing/http/backend.ts";
 import { KVStoreClient } from "./client.ts";
-import { type Backend, type Behaviour, refuse, startBackend } from "./http/backend.test-kit.ts";
 import type { RevisionChanges } from "./watch.ts";
 
 type Item = readonly [key: string, revision: number, createRevision?: number];

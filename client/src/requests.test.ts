@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
+import { refuse, startBackend } from "../testing/http/backend.ts";
 import { KVStoreClient } from "./client.ts";
 import { textOf } from "./encoding.ts";
-import { refuse, startBackend } from "./http/backend.test-kit.ts";
 import { batchBody, conditionHeaders, deletePath, keyPath, listPath } from "./requests.ts";
 
 test("keys of any bytes are written in paths and queries", () => {

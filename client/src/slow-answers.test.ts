@@ -1,8 +1,8 @@
 /** Answers that take their time, and deadlines that leave it to them. */
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
+import { type Backend, startBackend } from "../testing/http/backend.ts";
 import { KVStoreClient } from "./client.ts";
-import { type Backend, startBackend } from "./http/backend.test-kit.ts";
 import type { ClientLimits } from "./options.ts";
 
 function open(nodes: readonly Backend[], limits: Partial<ClientLimits> = {}): KVStoreClient {

@@ -1,8 +1,8 @@
 /** Watches through nodes and proxies that fail in every way. */
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
+import { type Backend, type Behaviour, refuse, startBackend } from "../testing/http/backend.ts";
 import { KVStoreClient } from "./client.ts";
-import { type Backend, type Behaviour, refuse, startBackend } from "./http/backend.test-kit.ts";
 import type { ClientLimits } from "./options.ts";
 import type { RevisionChanges } from "./watch.ts";
 

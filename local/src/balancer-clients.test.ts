@@ -10,8 +10,8 @@ import {
   refuse,
   startBackend,
   until,
-} from "../../client/src/http/backend.test-kit.ts";
-import { lead, startBalancer, startPair } from "./balancer.test-kit.ts";
+} from "../../client/testing/http/backend.ts";
+import { lead, startBalancer, startPair } from "../testing/balancer.ts";
 import type { Balancer } from "./balancer.ts";
 import { upstreamConnections } from "./balancer-settings.ts";
 

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { request as httpRequest } from "node:http";
 import { connect } from "node:net";
 import { test } from "node:test";
-import { refuse, startBackend, until } from "../../client/src/http/backend.test-kit.ts";
-import { lead, problemOf, startBalancer, startPair } from "./balancer.test-kit.ts";
+import { refuse, startBackend, until } from "../../client/testing/http/backend.ts";
+import { lead, problemOf, startBalancer, startPair } from "../testing/balancer.ts";
 import type { Balancer } from "./balancer.ts";
 
 test("requests beyond the limit are refused at once", async () => {

@@ -6,8 +6,8 @@ import {
   refuse,
   startBackend,
   until,
-} from "../../client/src/http/backend.test-kit.ts";
-import { lead, problemOf, startBalancer, startPair } from "./balancer.test-kit.ts";
+} from "../../client/testing/http/backend.ts";
+import { lead, problemOf, startBalancer, startPair } from "../testing/balancer.ts";
 
 test("a request and its answer pass unchanged, with the client's address added", async () => {
   const a = await startBackend("a");

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { setImmediate } from "node:timers/promises";
 import { mintToken } from "@kvcluster/client";
 import { errorInfo, type Verb } from "@kvcluster/protocol";
-import { audience, issuer, signToken, unsignedToken } from "../../node/src/access/auth.test-kit.ts";
+import { audience, issuer, signToken, unsignedToken } from "../../node/testing/access/auth.ts";
 import {
   claimsFor,
   everything,

@@ -6,6 +6,11 @@ import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import type { Grant, Verb } from "@kvcluster/protocol";
 import type { FastifyInstance, InjectOptions, LightMyRequestResponse } from "fastify";
 import { pino } from "pino";
+import { openAuth } from "../../node/src/access/index.ts";
+import { type Config, loadConfig } from "../../node/src/config/index.ts";
+import { createHttpServer } from "../../node/src/http/create.ts";
+import type { ApiServer } from "../../node/src/http/http-server.ts";
+import { Service } from "../../node/src/service/index.ts";
 import {
   audience,
   issuer,
@@ -20,15 +25,10 @@ import {
   signToken,
   type TestFolder,
   type TestKeyPair,
-} from "../../node/src/access/auth.test-kit.ts";
-import { openAuth } from "../../node/src/access/index.ts";
-import { type Config, loadConfig } from "../../node/src/config/index.ts";
-import { createHttpServer } from "../../node/src/http/create.ts";
-import type { ApiServer } from "../../node/src/http/http-server.ts";
-import { noHistory } from "../../node/src/service/history.test-kit.ts";
-import { Service } from "../../node/src/service/index.ts";
-import { clusterId, MemoryNode } from "../../node/src/service/memory-node.test-kit.ts";
-import { makeSealer } from "../../node/src/service/sealer.test-kit.ts";
+} from "../../node/testing/access/auth.ts";
+import { noHistory } from "../../node/testing/service/history.ts";
+import { clusterId, MemoryNode } from "../../node/testing/service/memory-node.ts";
+import { makeSealer } from "../../node/testing/service/sealer.ts";
 
 /** Issuer of tokens whose key is not trusted to grant. */
 export const foreignIssuer = "https://foreign.test";

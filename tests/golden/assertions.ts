@@ -4,12 +4,12 @@
  */
 import assert from "node:assert/strict";
 import { toLogIndex } from "../../node/src/raft/index.ts";
-import type { TestCluster } from "../../node/src/raft/test-cluster.test-kit.ts";
+import type { TestCluster } from "../../node/testing/raft/test-cluster.ts";
 import {
   formatConfiguration,
   formatEntries,
   formatMessage,
-} from "../../node/src/raft/test-format.test-kit.ts";
+} from "../../node/testing/raft/test-format.ts";
 
 type Assertion = (cluster: TestCluster, words: readonly string[]) => void;
 

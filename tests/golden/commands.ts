@@ -7,12 +7,12 @@ import {
   toNodeId,
   toTerm,
 } from "../../node/src/raft/index.ts";
-import { type TestCluster, testMember } from "../../node/src/raft/test-cluster.test-kit.ts";
+import { type TestCluster, testMember } from "../../node/testing/raft/test-cluster.ts";
 import {
   formatEntries,
   formatProgress,
   formatStatus,
-} from "../../node/src/raft/test-format.test-kit.ts";
+} from "../../node/testing/raft/test-format.ts";
 
 export type Command = (
   cluster: TestCluster,

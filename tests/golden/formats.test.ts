@@ -17,8 +17,12 @@ import {
 } from "../../node/src/kv/index.ts";
 import { encodeConfiguration, toClusterId, toLogIndex, toTerm } from "../../node/src/raft/index.ts";
 import { readWhole } from "../../node/src/storage/files.ts";
-import { SIMULATED_ROOT } from "../../node/src/storage/simulated.ts";
 import type { EngineRow } from "../../node/src/storage/state/index.ts";
+import { writePeerMessage } from "../../node/src/transport/codec/peer-message.ts";
+import { SegmentWriter } from "../../node/src/transport/codec/segment-writer.ts";
+import { route } from "../../node/src/transport/frame.ts";
+import { DialHandshake } from "../../node/src/transport/handshake.ts";
+import { SIMULATED_ROOT } from "../../node/testing/storage/simulated.ts";
 import {
   append,
   apply,
@@ -26,12 +30,8 @@ import {
   exportFrom,
   newDisk,
   openOn,
-} from "../../node/src/storage/storage.test-kit.ts";
-import { direction, messages } from "../../node/src/transport/codec/messages.test-kit.ts";
-import { writePeerMessage } from "../../node/src/transport/codec/peer-message.ts";
-import { SegmentWriter } from "../../node/src/transport/codec/segment-writer.ts";
-import { route } from "../../node/src/transport/frame.ts";
-import { DialHandshake } from "../../node/src/transport/handshake.ts";
+} from "../../node/testing/storage/storage.ts";
+import { direction, messages } from "../../node/testing/transport/codec/messages.ts";
 
 const BYTES_PER_LINE = 32;
 const CLUSTER = toClusterId("00112233445566778899aabbccddeeff");

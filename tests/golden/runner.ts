@@ -1,5 +1,5 @@
 /** Runs the commands of a golden script on a cluster in memory and returns what they printed. */
-import { TestCluster } from "../../node/src/raft/test-cluster.test-kit.ts";
+import { TestCluster } from "../../node/testing/raft/test-cluster.ts";
 import { checkAssertion } from "./assertions.ts";
 import { type Command, commands } from "./commands.ts";
 

@@ -7,13 +7,13 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
-import { inputsWith } from "../../operator/src/model/desired/desired.test-kit.ts";
 import {
   clusterRuleGroups,
   type Json,
   operatorAlerts,
   operatorRuleGroups,
 } from "../../operator/src/model/index.ts";
+import { inputsWith } from "../../operator/testing/model/desired/desired.ts";
 import { mustRun, run } from "../e2e/kubernetes/kube.test-kit.ts";
 import {
   fourOfFive,

@@ -13,10 +13,10 @@ import type {
   ObservedClaim,
   ObservedSecret,
 } from "../../operator/src/model/index.ts";
-import { makeCluster } from "../../operator/src/model/plan/plan.test-kit.ts";
-import { World } from "../../operator/src/model/plan/world.test-kit.ts";
-import { Violation } from "../../operator/src/model/plan/world-rules.test-kit.ts";
 import type { KubeView } from "../../operator/src/reconcile/index.ts";
+import { makeCluster } from "../../operator/testing/model/plan/plan.ts";
+import { World } from "../../operator/testing/model/plan/world.ts";
+import { Violation } from "../../operator/testing/model/plan/world-rules.ts";
 import { ModelKubeError } from "./model-error.test-kit.ts";
 import { SimRestore } from "./restore.test-kit.ts";
 import { SimVolumes, storedQuantity } from "./volumes.test-kit.ts";

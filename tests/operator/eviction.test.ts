@@ -11,7 +11,7 @@ import {
   TokenIssuer,
 } from "../../operator/src/kube/index.ts";
 import type { KVClusterSpec } from "../../operator/src/model/index.ts";
-import { makeCluster } from "../../operator/src/model/plan/plan.test-kit.ts";
+import { makeCluster } from "../../operator/testing/model/plan/plan.ts";
 import { Stage } from "./scenario.test-kit.ts";
 import { SmallApiServer } from "./small-api-server.test-kit.ts";
 

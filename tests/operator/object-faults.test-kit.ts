@@ -1,6 +1,6 @@
 /** What people, quotas and policy engines do to the Kubernetes objects of a cluster. */
 import type { KubeObject } from "../../operator/src/model/index.ts";
-import type { Random } from "../../operator/src/model/plan/world-random.test-kit.ts";
+import type { Random } from "../../operator/testing/model/plan/world-random.ts";
 import type { ApiServer } from "./api-server.test-kit.ts";
 import { mutate } from "./scenarios.test-kit.ts";
 

@@ -6,8 +6,6 @@
 import { MutationMemory } from "../../operator/src/kube/index.ts";
 import type { OperatorDefaults } from "../../operator/src/model/index.ts";
 import { plan } from "../../operator/src/model/index.ts";
-import type { Random } from "../../operator/src/model/plan/world-random.test-kit.ts";
-import { Violation } from "../../operator/src/model/plan/world-rules.test-kit.ts";
 import {
   type KubePort,
   type KubeView,
@@ -18,6 +16,8 @@ import {
   reconcile,
   type StoreAccess,
 } from "../../operator/src/reconcile/index.ts";
+import type { Random } from "../../operator/testing/model/plan/world-random.ts";
+import { Violation } from "../../operator/testing/model/plan/world-rules.ts";
 import type { ApiServer, Snapshot } from "./api-server.test-kit.ts";
 import { ModelKubeError } from "./model-error.test-kit.ts";
 

@@ -6,13 +6,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { KVClusterSpec } from "../../operator/src/model/index.ts";
-import { makeSpec } from "../../operator/src/model/plan/plan.test-kit.ts";
+import { makeSpec } from "../../operator/testing/model/plan/plan.ts";
 import {
   accidents,
   repairMachines,
   strike,
-} from "../../operator/src/model/plan/world-faults.test-kit.ts";
-import { createRandom, type Random } from "../../operator/src/model/plan/world-random.test-kit.ts";
+} from "../../operator/testing/model/plan/world-faults.ts";
+import { createRandom, type Random } from "../../operator/testing/model/plan/world-random.ts";
 import { disturb, repairObjects } from "./object-faults.test-kit.ts";
 import type { Kill } from "./operator-process.test-kit.ts";
 import { endState, run, Stage } from "./scenario.test-kit.ts";

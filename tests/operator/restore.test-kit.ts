@@ -5,7 +5,7 @@ import {
   type ObservedRestorePod,
   type RestoreOutcome,
 } from "../../operator/src/model/index.ts";
-import type { World } from "../../operator/src/model/plan/world.test-kit.ts";
+import type { World } from "../../operator/testing/model/plan/world.ts";
 
 const RUNS_MS = 10_000;
 

@@ -1,8 +1,8 @@
 /** Scripts of what users and machines do, run until all is quiet, and what is left at the end. */
 import assert from "node:assert/strict";
 import type { KVCluster } from "../../operator/src/model/index.ts";
-import { createRandom } from "../../operator/src/model/plan/world-random.test-kit.ts";
 import type { Planner, ReconcileResult } from "../../operator/src/reconcile/index.ts";
+import { createRandom } from "../../operator/testing/model/plan/world-random.ts";
 import { ApiServer } from "./api-server.test-kit.ts";
 import { type Kill, OperatorProcess, type ProcessOptions } from "./operator-process.test-kit.ts";
 

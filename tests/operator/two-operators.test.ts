@@ -1,7 +1,7 @@
 /** Two operators that see the same cluster: one manages it, and the spec can hand it over. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { createRandom } from "../../operator/src/model/plan/world-random.test-kit.ts";
+import { createRandom } from "../../operator/testing/model/plan/world-random.ts";
 import { ApiServer } from "./api-server.test-kit.ts";
 import { OperatorProcess } from "./operator-process.test-kit.ts";
 

@@ -7,11 +7,11 @@
 import { ROCKS_DEFAULTS } from "../../node/src/storage/rocksdb.ts";
 import { RocksFolders } from "../../node/src/storage/rocksdb-folders.ts";
 import type { Engine } from "../../node/src/storage/state/index.ts";
-import { bytes, commandEntry, ORIGIN, put } from "../../node/src/storage/state/state.test-kit.ts";
 import {
   STATE_MACHINE_DEFAULTS,
   StateMachine,
 } from "../../node/src/storage/state/state-machine.ts";
+import { bytes, commandEntry, ORIGIN, put } from "../../node/testing/storage/state/state.ts";
 
 const MIB = 1_048_576;
 /** RocksDB begins another log after each MiB. */

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
-import { makeFolder } from "../../node/src/access/auth.test-kit.ts";
+import { makeFolder } from "../../node/testing/access/auth.ts";
 import { eventually } from "../cluster/polling.test-kit.ts";
 import { programOf } from "../program.test-kit.ts";
 import { DEADLINE, startTarget } from "./target.test-kit.ts";

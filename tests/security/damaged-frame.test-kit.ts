@@ -5,10 +5,6 @@
 import { type NodeId, toLogIndex } from "../../node/src/raft/index.ts";
 import type { PeerMessage } from "../../node/src/replica/index.ts";
 import { writePeerMessage } from "../../node/src/transport/codec/peer-message.ts";
-import {
-  randomMessages,
-  randomSnapshotBegin,
-} from "../../node/src/transport/codec/random-message.test-kit.ts";
 import { SegmentWriter } from "../../node/src/transport/codec/segment-writer.ts";
 import {
   completeFrame,
@@ -18,6 +14,10 @@ import {
 } from "../../node/src/transport/frame.ts";
 import type { Purpose } from "../../node/src/transport/handshake.ts";
 import { writeCount, writeSnapshotBegin } from "../../node/src/transport/snapshot-frames.ts";
+import {
+  randomMessages,
+  randomSnapshotBegin,
+} from "../../node/testing/transport/codec/random-message.ts";
 import type { Random } from "../simulation/random.test-kit.ts";
 import { SELF } from "./peer-port.test-kit.ts";
 

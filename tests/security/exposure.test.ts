@@ -7,8 +7,8 @@ import { randomBytes } from "node:crypto";
 import { readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { before, test } from "node:test";
-import { leaderStatus, makeSources } from "../../node/src/metrics/metrics.test-kit.ts";
 import { createMetrics } from "../../node/src/metrics/metrics.ts";
+import { leaderStatus, makeSources } from "../../node/testing/metrics/metrics.ts";
 import { exchangeRaw } from "./raw-connection.test-kit.ts";
 import { DEADLINE, fetchOnce, startTarget, type Target } from "./target.test-kit.ts";
 

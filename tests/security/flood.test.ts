@@ -1,8 +1,8 @@
 /** A client that ignores its limit. `make bench ONLY=flood` measures what it costs the others. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { makeFolder } from "../../node/src/access/auth.test-kit.ts";
 import { refusalsPerSecond } from "../../node/src/service/clients.ts";
+import { makeFolder } from "../../node/testing/access/auth.ts";
 import { DEADLINE, everything, refusalOf, startTarget } from "./target.test-kit.ts";
 
 const CONNECTIONS = 16;

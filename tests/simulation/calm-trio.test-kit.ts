@@ -4,7 +4,7 @@ import { optionsWith } from "../../bench/scale/timeouts.ts";
 import { VirtualCluster } from "../../bench/scale/virtual-cluster.ts";
 import type { NodeId } from "../../node/src/raft/index.ts";
 import type { ReplicaOptions, SealingKeys } from "../../node/src/replica/index.ts";
-import { SIMULATED_STORAGE } from "../../node/src/storage/simulated.ts";
+import { SIMULATED_STORAGE } from "../../node/testing/storage/simulated.ts";
 
 /** Nothing here takes longer. */
 export const WITHIN_US = 30_000_000;

@@ -8,7 +8,7 @@ import type { Member, NodeId } from "../../node/src/raft/index.ts";
 import type { Identity } from "../../node/src/replica/index.ts";
 import type { BootstrapRequest } from "../../node/src/storage/bootstrap.ts";
 import type { StorageOptions } from "../../node/src/storage/options.ts";
-import type { SimulatedDisk, SimulatedStorage } from "../../node/src/storage/simulated.ts";
+import type { SimulatedDisk, SimulatedStorage } from "../../node/testing/storage/simulated.ts";
 import { type Life, ProcessEnded } from "./life.test-kit.ts";
 import type { Random } from "./random.test-kit.ts";
 import type { System } from "./system.test-kit.ts";

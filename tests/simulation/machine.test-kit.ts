@@ -12,7 +12,7 @@ import {
   toIncarnation,
 } from "../../node/src/raft/index.ts";
 import type { ReplicaOptions } from "../../node/src/replica/index.ts";
-import { noKeys } from "../../node/src/replica/replica.test-kit.ts";
+import { noKeys } from "../../node/testing/replica/replica.ts";
 import type { Coverage } from "./coverage.test-kit.ts";
 import { Disk } from "./disk.test-kit.ts";
 import { Life } from "./life.test-kit.ts";

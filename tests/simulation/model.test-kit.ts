@@ -15,7 +15,7 @@ import {
   keyText,
   ReferenceState,
   type Version,
-} from "../../node/src/storage/state/reference-state.test-kit.ts";
+} from "../../node/testing/storage/state/reference-state.ts";
 
 export { keyText };
 

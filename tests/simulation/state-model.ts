@@ -8,7 +8,7 @@ import {
   type ModelFigures,
   type ModelOptions,
   runModel,
-} from "../../node/src/storage/state/model-run.test-kit.ts";
+} from "../../node/testing/storage/state/model-run.ts";
 
 const readArguments = (): { readonly commands: number; readonly seed: number } => {
   const { values } = parseArgs({

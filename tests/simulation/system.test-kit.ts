@@ -5,7 +5,7 @@ import { pathToFileURL } from "node:url";
 export type KvModule = typeof import("../../node/src/kv/index.ts");
 type RaftModule = typeof import("../../node/src/raft/index.ts");
 type ReplicaModule = typeof import("../../node/src/replica/index.ts");
-type StorageModule = typeof import("../../node/src/storage/simulated.ts");
+type StorageModule = typeof import("../../node/testing/storage/simulated.ts");
 type PeerCodecModule = typeof import("../../node/src/transport/codec/peer-message.ts");
 type SegmentModule = typeof import("../../node/src/transport/codec/segment-writer.ts");
 type SnapshotFramesModule = typeof import("../../node/src/transport/snapshot-frames.ts");
@@ -30,7 +30,7 @@ export const loadSystem = async (source: string): Promise<System> => {
     kv: await load<KvModule>("kv/index.ts"),
     raft: await load<RaftModule>("raft/index.ts"),
     replica: await load<ReplicaModule>("replica/index.ts"),
-    storage: await load<StorageModule>("storage/simulated.ts"),
+    storage: await load<StorageModule>("../testing/storage/simulated.ts"),
     codec: {
       ...(await load<PeerCodecModule>("transport/codec/peer-message.ts")),
       ...(await load<SegmentModule>("transport/codec/segment-writer.ts")),

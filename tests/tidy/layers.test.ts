@@ -154,10 +154,10 @@ const arrowsPointDown: Rule = (file) => {
 
 /** Test kits may serve tests of other layers, but product code never leans on test code. */
 const productNeedsNoTests: Rule = (file) =>
-  isTestCode(file.path)
+  isTestCode(file.path) || file.path.startsWith("bench/")
     ? []
     : importsOf(file).flatMap(({ specifier, start }) =>
-        /\.test(-kit)?\.ts$/.test(specifier) || /(^|\/)tests\//.test(specifier)
+        /\.test(-kit)?\.ts$/.test(specifier) || /(^|\/)(tests|testing)\//.test(specifier)
           ? [violation(file, start, `product code imports test code: ${specifier}`)]
           : [],
       );
@@ -243,8 +243,14 @@ test("an import that keeps to the layers is not", () => {
 });
 
 test("product code that imports test code is found", () => {
-  const found = productNeedsNoTests(parse("node/src/a.ts", 'import "./clock.test-kit.ts";'));
-  assert.equal(found.length, 1);
+  for (const path of ["./clock.test.ts", "../testing/clock.ts", "../../tests/clock.ts"]) {
+    assert.equal(productNeedsNoTests(parse("node/src/a.ts", `import "${path}";`)).length, 1, path);
+  }
+});
+
+test("test kits are in a workspace's testing/ directory, not in src/", () => {
+  const kits = repository.map(({ path }) => path).filter((path) => /\/src\/.*-kit\./.test(path));
+  assertNone(kits);
 });
 
 test("a package that is imported outside of its home is found", () => {

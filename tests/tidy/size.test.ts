@@ -1,4 +1,4 @@
-/** The linter limits functions and files, the formatter code. Comments and texts are left. */
+/** The linter limits functions, and the formatter wraps code. This covers comments and strings. */
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

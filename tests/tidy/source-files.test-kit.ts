@@ -82,5 +82,5 @@ export function violation(file: SourceFile, offset: number, what: string): Viola
 
 /** Tests and what serves them only. */
 export function isTestCode(path: string): boolean {
-  return /\.test(-kit)?\.ts$/.test(path) || path.startsWith("tests/");
+  return /\.test(-kit)?\.ts$|^tests\/|^\w+\/testing\//.test(path);
 }

@@ -4,9 +4,9 @@ import { mkdirSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import type { Command } from "commander";
-import { startBackend } from "../http/backend.test-kit.ts";
-import { Slot, usableArguments, vary } from "../slots.test-kit.ts";
-import { kv, makeFolder } from "./cli.test-kit.ts";
+import { kv, makeFolder } from "../../testing/cli/cli.ts";
+import { startBackend } from "../../testing/http/backend.ts";
+import { Slot, usableArguments, vary } from "../../testing/slots.ts";
 import { exitCodes } from "./exit-codes.ts";
 import { createProgram } from "./program.ts";
 

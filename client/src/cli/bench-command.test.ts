@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type Backend, refuse, startBackend } from "../http/backend.test-kit.ts";
+import { kv } from "../../testing/cli/cli.ts";
+import { type Backend, refuse, startBackend } from "../../testing/http/backend.ts";
 import { figuresOf } from "./bench-command.ts";
-import { kv } from "./cli.test-kit.ts";
 
 async function startStore(): Promise<{ node: Backend; env: NodeJS.ProcessEnv }> {
   const node = await startBackend("a");

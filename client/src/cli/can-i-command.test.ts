@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { AccessAnswer, AccessRules } from "@kvcluster/protocol";
-import { startBackend } from "../http/backend.test-kit.ts";
-import { kv } from "./cli.test-kit.ts";
+import { kv } from "../../testing/cli/cli.ts";
+import { startBackend } from "../../testing/http/backend.ts";
 import { exitCodes } from "./exit-codes.ts";
 
 async function answering(document: AccessAnswer | AccessRules) {

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { chmodSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { refuse, startBackend } from "../http/backend.test-kit.ts";
-import { kv, makeFolder } from "./cli.test-kit.ts";
+import { kv, makeFolder } from "../../testing/cli/cli.ts";
+import { refuse, startBackend } from "../../testing/http/backend.ts";
 import { exitCodes } from "./exit-codes.ts";
 
 const notFound = refuse("KEY_NOT_FOUND", { status: 404, retryable: false });

@@ -3,8 +3,8 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import jwt from "jsonwebtoken";
-import { startBackend } from "../http/backend.test-kit.ts";
-import { kv, makeFolder } from "./cli.test-kit.ts";
+import { kv, makeFolder } from "../../testing/cli/cli.ts";
+import { startBackend } from "../../testing/http/backend.ts";
 import { changePrefix } from "./current-prefix.ts";
 import { exitCodes } from "./exit-codes.ts";
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type Behaviour, refuse, startBackend } from "../http/backend.test-kit.ts";
-import { kv } from "./cli.test-kit.ts";
+import { kv } from "../../testing/cli/cli.ts";
+import { type Behaviour, refuse, startBackend } from "../../testing/http/backend.ts";
 import { exitCodes } from "./exit-codes.ts";
 import { describeProgress } from "./progress.ts";
 

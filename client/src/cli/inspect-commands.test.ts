@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { readFileSync, rmSync } from "node:fs";
 import { dirname } from "node:path";
 import { test } from "node:test";
-import { type Behaviour, refuse, startBackend } from "../http/backend.test-kit.ts";
-import { kv } from "./cli.test-kit.ts";
+import { kv } from "../../testing/cli/cli.ts";
+import { type Behaviour, refuse, startBackend } from "../../testing/http/backend.ts";
 import { exitCodes } from "./exit-codes.ts";
 import { diffLines, withContext } from "./line-diff.ts";
 

@@ -3,8 +3,8 @@ import { readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { PassThrough } from "node:stream";
 import { test } from "node:test";
-import { type Backend, refuse, startBackend, until } from "../http/backend.test-kit.ts";
-import { kv, makeFolder } from "./cli.test-kit.ts";
+import { kv, makeFolder } from "../../testing/cli/cli.ts";
+import { type Backend, refuse, startBackend, until } from "../../testing/http/backend.ts";
 import { exitCodes } from "./exit-codes.ts";
 import { runCli } from "./program.ts";
 

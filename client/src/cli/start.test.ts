@@ -6,8 +6,8 @@ import { basename, join } from "node:path";
 import { test } from "node:test";
 import { promisify } from "node:util";
 import { bundle } from "../../../scripts/bundle.ts";
-import { startBackend } from "../http/backend.test-kit.ts";
-import { makeFolder } from "./cli.test-kit.ts";
+import { makeFolder } from "../../testing/cli/cli.ts";
+import { startBackend } from "../../testing/http/backend.ts";
 
 /** Code that a simple request loads. */
 const GET_BYTES_MAX = 850_000;

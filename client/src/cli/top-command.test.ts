@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { startBackend } from "../http/backend.test-kit.ts";
-import { kv } from "./cli.test-kit.ts";
+import { kv } from "../../testing/cli/cli.ts";
+import { startBackend } from "../../testing/http/backend.ts";
 
 test("kv top shows the members, and what is written between two looks", async () => {
   const node = await startBackend("a");

@@ -1,8 +1,6 @@
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { test } from "node:test";
-import { ApiError } from "../service/api-error.ts";
-import type { Need } from "../service/authorization.ts";
 import {
   goodClaims,
   issuer,
@@ -16,7 +14,9 @@ import {
   type RecordingLog,
   signToken,
   type TestFolder,
-} from "./auth.test-kit.ts";
+} from "../../testing/access/auth.ts";
+import { ApiError } from "../service/api-error.ts";
+import type { Need } from "../service/authorization.ts";
 import { type Auth, openAuth } from "./auth.ts";
 import { failureLinesMax } from "./failure-log.ts";
 import { AuthConfigurationError } from "./reasons.ts";

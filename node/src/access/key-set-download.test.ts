@@ -3,7 +3,6 @@ import { once } from "node:events";
 import { createServer, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 import { type TestContext, test } from "node:test";
-import { ApiError } from "../service/index.ts";
 import {
   goodClaims,
   keySetText,
@@ -13,7 +12,8 @@ import {
   makeRecordingLog,
   nowMs,
   signToken,
-} from "./auth.test-kit.ts";
+} from "../../testing/access/auth.ts";
+import { ApiError } from "../service/index.ts";
 import { openAuth } from "./auth.ts";
 import { authFileBytesMax } from "./auth-files.ts";
 import { refreshMsMax, refreshMsMin } from "./key-set-download.ts";

@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { rmSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
-import { ApiError } from "../service/api-error.ts";
 import {
   goodClaims,
   keySetText,
@@ -17,7 +16,8 @@ import {
   type Signer,
   signToken,
   type TestFolder,
-} from "./auth.test-kit.ts";
+} from "../../testing/access/auth.ts";
+import { ApiError } from "../service/api-error.ts";
 import { type Auth, openAuth } from "./auth.ts";
 import { AuthConfigurationError } from "./reasons.ts";
 

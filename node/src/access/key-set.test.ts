@@ -1,7 +1,13 @@
 import assert from "node:assert/strict";
 import { generateKeyPairSync } from "node:crypto";
 import { test } from "node:test";
-import { audience, issuer, keySetText, makeKeyPair, makeSecret } from "./auth.test-kit.ts";
+import {
+  audience,
+  issuer,
+  keySetText,
+  makeKeyPair,
+  makeSecret,
+} from "../../testing/access/auth.ts";
 import { type KeySet, keySetKeysMax, parseKeySet } from "./key-set.ts";
 import type { KeySetSpec } from "./keys.ts";
 import { AuthConfigurationError } from "./reasons.ts";

@@ -3,8 +3,8 @@ import { generateKeyPairSync, randomBytes } from "node:crypto";
 import { chmodSync, mkdirSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import { makeFolder, makeKeyPair, makeSpec } from "../../testing/access/auth.ts";
 import { algorithms } from "../config/index.ts";
-import { makeFolder, makeKeyPair, makeSpec } from "./auth.test-kit.ts";
 import {
   authFileBytesMax,
   findSecretFault,

@@ -1,10 +1,6 @@
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { test } from "node:test";
-import type { AuthConfig } from "../config/index.ts";
-import { toClusterId } from "../raft/index.ts";
-import { Gate } from "../service/gate.ts";
-import { MemoryNode } from "../service/memory-node.test-kit.ts";
 import {
   makeAuthConfig,
   makeFolder,
@@ -13,7 +9,11 @@ import {
   makeSecret,
   nowMs,
   type TestFolder,
-} from "./auth.test-kit.ts";
+} from "../../testing/access/auth.ts";
+import { MemoryNode } from "../../testing/service/memory-node.ts";
+import type { AuthConfig } from "../config/index.ts";
+import { toClusterId } from "../raft/index.ts";
+import { Gate } from "../service/gate.ts";
 import { type Auth, openAuth } from "./auth.ts";
 
 interface Opening {

@@ -1,8 +1,6 @@
 import assert from "node:assert/strict";
 import { createHmac } from "node:crypto";
 import { test } from "node:test";
-import { algorithms } from "../config/index.ts";
-import type { Algorithm } from "./algorithms.ts";
 import {
   goodClaims,
   makeFolder,
@@ -13,8 +11,10 @@ import {
   type Signer,
   signToken,
   unsignedToken,
-} from "./auth.test-kit.ts";
-import { makeSecretVerifier, makeVerifier, reasonOf } from "./verifier.test-kit.ts";
+} from "../../testing/access/auth.ts";
+import { makeSecretVerifier, makeVerifier, reasonOf } from "../../testing/access/verifier.ts";
+import { algorithms } from "../config/index.ts";
+import type { Algorithm } from "./algorithms.ts";
 
 test("a good token of each algorithm is accepted, with one bit changed it is not", async () => {
   using folder = makeFolder();

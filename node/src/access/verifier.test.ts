@@ -10,11 +10,11 @@ import {
   nowMs,
   nowSeconds,
   signToken,
-} from "./auth.test-kit.ts";
+} from "../../testing/access/auth.ts";
+import { limits, makeSecretVerifier, reasonOf } from "../../testing/access/verifier.ts";
 import { type AuthKeySpec, loadKeys } from "./keys.ts";
 import { noPolicies, parsePolicies } from "./policies.ts";
 import type { AuthFailureReason } from "./reasons.ts";
-import { limits, makeSecretVerifier, reasonOf } from "./verifier.test-kit.ts";
 import { createVerifier } from "./verifier.ts";
 
 test("a verified token tells subject, issuer, key and its own grants", async () => {

@@ -3,7 +3,12 @@ import { mkdirSync, renameSync, rmSync, symlinkSync, writeFileSync } from "node:
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
-import { makeFolder, makeRecordingLog, type RecordingLog, silentLog } from "./auth.test-kit.ts";
+import {
+  makeFolder,
+  makeRecordingLog,
+  type RecordingLog,
+  silentLog,
+} from "../../testing/access/auth.ts";
 import { loadWatched, type WatchedFiles, type WatchedSource } from "./watched-files.ts";
 
 /** Long, so that only `poll` looks. */

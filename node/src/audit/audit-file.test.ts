@@ -4,8 +4,8 @@ import { basename, dirname } from "node:path";
 import { test } from "node:test";
 import { auditFullNames, auditStart } from "@kvcluster/protocol";
 import { checkAuditFiles, filesOf } from "../../../client/src/cli/audit-files.ts";
+import { actor, makeAudit, putOf } from "../../testing/audit/audit-log.ts";
 import { AuditFile } from "./audit-file.ts";
-import { actor, makeAudit, putOf } from "./audit-log.test-kit.ts";
 import { piecesOf } from "./audit-stdout.ts";
 
 const small = { fileBytesMax: 300, filesMax: 3 };

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { rmSync, truncateSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { auditStart } from "@kvcluster/protocol";
+import { actor, makeAudit, putOf } from "../../testing/audit/audit-log.ts";
 import { AuditFileError } from "./audit-file.ts";
-import { actor, makeAudit, putOf } from "./audit-log.test-kit.ts";
 import type { AuditOutput } from "./audit-log.ts";
 import { refusalsMax, refusedClientsMax, waitingCharsMax } from "./audit-log.ts";
 

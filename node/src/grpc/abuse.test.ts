@@ -25,11 +25,11 @@ import {
   UnlockRequest,
   UnlockResponse,
 } from "@kvcluster/protocol/etcd-locks";
-import { makeFolder } from "../access/auth.test-kit.ts";
-import { makeApi } from "../http/api.test-kit.ts";
+import { makeFolder } from "../../testing/access/auth.ts";
+import { makeEtcd, makeServer, type TestEtcd } from "../../testing/grpc/etcd.ts";
+import { bytes, putOf, rangeOf, watchOf } from "../../testing/grpc/requests.ts";
+import { makeApi } from "../../testing/http/api.ts";
 import { ReadTurns } from "../service/index.ts";
-import { makeEtcd, makeServer, type TestEtcd } from "./etcd.test-kit.ts";
-import { bytes, putOf, rangeOf, watchOf } from "./requests.test-kit.ts";
 
 const kv = "etcdserverpb.KV";
 const ranges = [RangeRequest, RangeResponse] as const;

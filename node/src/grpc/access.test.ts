@@ -3,9 +3,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Grant } from "@kvcluster/protocol";
 import type { Message } from "@kvcluster/protocol/etcd";
-import { makeEtcd, type TestEtcd } from "./etcd.test-kit.ts";
+import { makeEtcd, type TestEtcd } from "../../testing/grpc/etcd.ts";
+import { bytes, changedAt, watchOf } from "../../testing/grpc/requests.ts";
 import { etcdMethods } from "./index.ts";
-import { bytes, changedAt, watchOf } from "./requests.test-kit.ts";
 
 const nameOf = (path: string): string => path.slice(path.lastIndexOf("/") + 1);
 const paths = [...etcdMethods.keys()];

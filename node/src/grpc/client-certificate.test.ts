@@ -10,8 +10,8 @@ import {
   issueCertificate,
   validForDays,
 } from "../../../local/src/index.ts";
-import { makeApi } from "../http/api.test-kit.ts";
-import { TestCall } from "./etcd.test-kit.ts";
+import { TestCall } from "../../testing/grpc/etcd.ts";
+import { makeApi } from "../../testing/http/api.ts";
 import { createEtcdServer } from "./index.ts";
 import { statusCodes } from "./status.ts";
 

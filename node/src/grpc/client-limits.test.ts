@@ -12,10 +12,10 @@ import {
   WatchResponse,
 } from "@kvcluster/protocol/etcd";
 import { LockRequest, LockResponse } from "@kvcluster/protocol/etcd-locks";
-import { issuer, makeFolder } from "../access/auth.test-kit.ts";
+import { issuer, makeFolder } from "../../testing/access/auth.ts";
+import { makeEtcd } from "../../testing/grpc/etcd.ts";
+import { bytes, rangeOf, watchOf } from "../../testing/grpc/requests.ts";
 import { refusalsPerSecond } from "../service/clients.ts";
-import { makeEtcd } from "./etcd.test-kit.ts";
-import { bytes, rangeOf, watchOf } from "./requests.test-kit.ts";
 
 /** An API with a policy that limits the subject of all test tokens. */
 async function makeLimited(limits: ClientLimits) {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MemberListRequest, MemberListResponse } from "@kvcluster/protocol/etcd";
-import { makeEtcd } from "./etcd.test-kit.ts";
+import { makeEtcd } from "../../testing/grpc/etcd.ts";
 
 test("members are listed with the addresses that clients of etcd can use", async () => {
   await using etcd = await makeEtcd();

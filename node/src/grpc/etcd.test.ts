@@ -40,8 +40,15 @@ import {
   UnlockRequest,
   UnlockResponse,
 } from "@kvcluster/protocol/etcd-locks";
-import { makeEtcd, type TestEtcd } from "./etcd.test-kit.ts";
-import { bytes, changedAt, deleteOf, putOf, rangeOf, watchOf } from "./requests.test-kit.ts";
+import { makeEtcd, type TestEtcd } from "../../testing/grpc/etcd.ts";
+import {
+  bytes,
+  changedAt,
+  deleteOf,
+  putOf,
+  rangeOf,
+  watchOf,
+} from "../../testing/grpc/requests.ts";
 
 const kv = "etcdserverpb.KV";
 const onlyApp = [{ prefix: "app/", verbs: ["read", "write"] }] as const;

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
-import { frame } from "./etcd.test-kit.ts";
+import { frame } from "../../testing/grpc/etcd.ts";
 import { MessageReader } from "./framing.ts";
 
 function* push(reader: MessageReader, piece: Buffer): Generator<Buffer> {

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { PutRequest, PutResponse, RangeRequest, RangeResponse } from "@kvcluster/protocol/etcd";
-import { makeEtcd } from "./etcd.test-kit.ts";
-import { putOf, rangeOf } from "./requests.test-kit.ts";
+import { makeEtcd } from "../../testing/grpc/etcd.ts";
+import { putOf, rangeOf } from "../../testing/grpc/requests.ts";
 
 const MIB = 1_048_576;
 

@@ -11,8 +11,8 @@ import {
   PutRequest,
   PutResponse,
 } from "@kvcluster/protocol/etcd";
-import { makeEtcd, type TestEtcd } from "./etcd.test-kit.ts";
-import { putOf } from "./requests.test-kit.ts";
+import { makeEtcd, type TestEtcd } from "../../testing/grpc/etcd.ts";
+import { putOf } from "../../testing/grpc/requests.ts";
 
 const ID = 7n;
 const grant = (etcd: TestEtcd) =>

@@ -5,7 +5,7 @@ import { connect } from "node:http2";
 import { connect as connectPlain } from "node:net";
 import { test } from "node:test";
 import { createAuthority, issueCertificate, validForDays } from "../../../local/src/index.ts";
-import { makeApi } from "../http/api.test-kit.ts";
+import { makeApi } from "../../testing/http/api.ts";
 import { ApiError } from "../service/index.ts";
 import { createEtcdServer } from "./index.ts";
 

@@ -9,8 +9,8 @@ import {
   WatchRequest,
   WatchResponse,
 } from "@kvcluster/protocol/etcd";
-import { makeEtcd, type TestEtcd } from "./etcd.test-kit.ts";
-import { deleteOf, putOf, watchOf } from "./requests.test-kit.ts";
+import { makeEtcd, type TestEtcd } from "../../testing/grpc/etcd.ts";
+import { deleteOf, putOf, watchOf } from "../../testing/grpc/requests.ts";
 
 const kv = "etcdserverpb.KV";
 const valueBytes = 1_500_000;

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { LeaseGrantRequest, LeaseGrantResponse } from "@kvcluster/protocol/etcd";
+import { makeEtcd } from "../../testing/grpc/etcd.ts";
 import { ReplicaError } from "../replica/index.ts";
-import { makeEtcd } from "./etcd.test-kit.ts";
 
 test("a write waits until its deadline for a new cluster to enable its features", async (t) => {
   await using etcd = await makeEtcd("--timeouts.requestDefaultMs=1000");

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { RangeResponse } from "@kvcluster/protocol/etcd";
+import { bytes } from "../../testing/grpc/requests.ts";
 import { ReadTurns } from "../service/read-turns.ts";
 import { encodeRange } from "./ranges.ts";
-import { bytes } from "./requests.test-kit.ts";
 
 test("a long list is encoded piece by piece, and is one message", async (t) => {
   const numbers = { createRevision: 1n, modRevision: 2n, version: 3n, lease: 0n };

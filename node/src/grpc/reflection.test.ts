@@ -8,8 +8,8 @@ import {
   ReflectionRequest,
   ReflectionResponse,
 } from "@kvcluster/protocol/etcd-reflection";
-import { makeEtcd } from "./etcd.test-kit.ts";
-import { changedAt } from "./requests.test-kit.ts";
+import { makeEtcd } from "../../testing/grpc/etcd.ts";
+import { changedAt } from "../../testing/grpc/requests.ts";
 
 test("another protobuf library learns the API by reflection, and encodes a request", async () => {
   await using etcd = await makeEtcd();

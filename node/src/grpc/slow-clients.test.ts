@@ -12,8 +12,8 @@ import {
   WatchRequest,
   WatchResponse,
 } from "@kvcluster/protocol/etcd";
-import { makeEtcd, type TestEtcd } from "./etcd.test-kit.ts";
-import { bytes, putOf, rangeOf, watchOf } from "./requests.test-kit.ts";
+import { makeEtcd, type TestEtcd } from "../../testing/grpc/etcd.ts";
+import { bytes, putOf, rangeOf, watchOf } from "../../testing/grpc/requests.ts";
 
 const BOUNDED = { timeout: 10_000 };
 const kv = "etcdserverpb.KV";

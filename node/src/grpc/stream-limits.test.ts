@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { connect } from "node:http2";
 import { test } from "node:test";
 import { WatchRequest, WatchResponse } from "@kvcluster/protocol/etcd";
-import { frame, makeEtcd } from "./etcd.test-kit.ts";
+import { frame, makeEtcd } from "../../testing/grpc/etcd.ts";
 import { OpenStreams, strangerStreamsBytesMax, streamBytes } from "./open-streams.ts";
 
 const token = "a".repeat(14_000);

@@ -9,8 +9,8 @@ import {
   TxnRequest,
   TxnResponse,
 } from "@kvcluster/protocol/etcd";
-import { makeEtcd, type TestEtcd } from "./etcd.test-kit.ts";
-import { bytes, changedAt, deleteOf, putOf, rangeOf } from "./requests.test-kit.ts";
+import { makeEtcd, type TestEtcd } from "../../testing/grpc/etcd.ts";
+import { bytes, changedAt, deleteOf, putOf, rangeOf } from "../../testing/grpc/requests.ts";
 
 const put = (key: string, value: string, more: Partial<PutRequest> = {}) =>
   ({ request: { $case: "requestPut", value: putOf(key, value, more) } }) as const;

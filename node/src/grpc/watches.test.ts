@@ -12,8 +12,8 @@ import {
   WatchRequest,
   WatchResponse,
 } from "@kvcluster/protocol/etcd";
-import { makeEtcd, type TestEtcd } from "./etcd.test-kit.ts";
-import { deleteOf, putOf, watchOf } from "./requests.test-kit.ts";
+import { makeEtcd, type TestEtcd } from "../../testing/grpc/etcd.ts";
+import { deleteOf, putOf, watchOf } from "../../testing/grpc/requests.ts";
 
 const put = (etcd: TestEtcd, key: string, value: string) =>
   etcd.ask(etcd.call("etcdserverpb.KV/Put", [PutRequest, PutResponse]), putOf(key, value));

@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { AccessRules } from "@kvcluster/protocol";
-import { issuer, makeFolder } from "../access/auth.test-kit.ts";
-import { makeApi, problemOf, type TestApi } from "./api.test-kit.ts";
+import { issuer, makeFolder } from "../../testing/access/auth.ts";
+import { makeApi, problemOf, type TestApi } from "../../testing/http/api.ts";
 
 const policies = [
   {

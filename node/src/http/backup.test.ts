@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { test } from "node:test";
 import { crc32 } from "node:zlib";
 import { backupEndBytes, isBackupEnd } from "@kvcluster/protocol";
-import { makeApi, problemOf, type TestApi, until } from "./api.test-kit.ts";
+import { makeApi, problemOf, type TestApi, until } from "../../testing/http/api.ts";
 
 const url = "/v1/maintenance/snapshot";
 

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { ClientLimits } from "@kvcluster/protocol";
-import { issuer, makeFolder } from "../access/auth.test-kit.ts";
-import { makeApi, type TestApi, until } from "./api.test-kit.ts";
+import { issuer, makeFolder } from "../../testing/access/auth.ts";
+import { makeApi, type TestApi, until } from "../../testing/http/api.ts";
 
 interface Limited extends AsyncDisposable {
   readonly api: TestApi;

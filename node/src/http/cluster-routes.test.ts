@@ -11,8 +11,8 @@ import {
   stateHashSchema,
 } from "@kvcluster/protocol";
 import Value from "typebox/value";
-import { blankIncarnation, clusterId } from "../service/memory-node.test-kit.ts";
-import { makeApi, problemOf } from "./api.test-kit.ts";
+import { makeApi, problemOf } from "../../testing/http/api.ts";
+import { blankIncarnation, clusterId } from "../../testing/service/memory-node.ts";
 
 const assertMatches = (schema: JsonSchema<unknown>, value: unknown): void => {
   assert.deepEqual([...Value.Errors(schema, value)], []);

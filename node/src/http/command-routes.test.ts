@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { makeApi, problemOf, type TestApi } from "./api.test-kit.ts";
+import { makeApi, problemOf, type TestApi } from "../../testing/http/api.ts";
 
 const base64 = (text: string): string => Buffer.from(text).toString("base64");
 

@@ -7,7 +7,7 @@ import { before, test } from "node:test";
 import { gunzipSync } from "node:zlib";
 import type { SignInIssuer } from "@kvcluster/protocol";
 import { bundleAnew } from "../../../scripts/bundle.ts";
-import { makeApi } from "./api.test-kit.ts";
+import { makeApi } from "../../testing/http/api.ts";
 import { consoleRoutes } from "./console-routes.ts";
 import type { Call, PlainAnswer } from "./route.ts";
 

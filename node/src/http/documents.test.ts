@@ -6,8 +6,8 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { promisify } from "node:util";
 import { readExamples, toPattern } from "../../../tests/documented-commands.test-kit.ts";
-import { makeFolder } from "../access/auth.test-kit.ts";
-import { makeApi } from "./api.test-kit.ts";
+import { makeFolder } from "../../testing/access/auth.ts";
+import { makeApi } from "../../testing/http/api.ts";
 import { apiRoutes } from "./create.ts";
 
 const run = promisify(execFile);

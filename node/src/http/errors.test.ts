@@ -11,8 +11,8 @@ import {
 } from "@kvcluster/protocol";
 import type { InjectOptions } from "fastify";
 import Value from "typebox/value";
+import { makeApi, problemOf, type TestApi } from "../../testing/http/api.ts";
 import { CryptoError } from "../crypto/index.ts";
-import { makeApi, problemOf, type TestApi } from "./api.test-kit.ts";
 
 const codes = Object.keys(errorTable) as ErrorCode[];
 

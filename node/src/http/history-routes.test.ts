@@ -5,7 +5,7 @@ import { createServer, type RequestListener } from "node:http";
 import type { AddressInfo } from "node:net";
 import { type TestContext, test } from "node:test";
 import type { ClusterHistory } from "@kvcluster/protocol";
-import { makeApi, problemOf, type TestApi } from "./api.test-kit.ts";
+import { makeApi, problemOf, type TestApi } from "../../testing/http/api.ts";
 import { answerBytesMax } from "./ask-member.ts";
 
 /** Adds a member whose clients' address leads to `listener`. */

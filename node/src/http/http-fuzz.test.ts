@@ -9,9 +9,9 @@ import { connect } from "node:net";
 import { test } from "node:test";
 import { errorInfo, isErrorCode } from "@kvcluster/protocol";
 import { seededRandom } from "../../../tests/seeded-random.test-kit.ts";
+import { makeApi, type TestApi } from "../../testing/http/api.ts";
 import { toRevision } from "../kv/index.ts";
 import { ApiError } from "../service/api-error.ts";
-import { makeApi, type TestApi } from "./api.test-kit.ts";
 import { decodeContinue, encodeContinue } from "./continue-token.ts";
 
 /** Picks inputs. */

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate, setTimeout } from "node:timers/promises";
-import { until } from "./api.test-kit.ts";
-import { host, listen, Wire } from "./wire.test-kit.ts";
+import { until } from "../../testing/http/api.ts";
+import { host, listen, Wire } from "../../testing/http/wire.ts";
 
 test("requests pipelined on one connection are answered in order on it", async () => {
   await using on = await listen();

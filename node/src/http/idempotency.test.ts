@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { headers } from "@kvcluster/protocol";
 import type { InjectOptions } from "fastify";
-import { makeApi, problemOf } from "./api.test-kit.ts";
+import { makeApi, problemOf } from "../../testing/http/api.ts";
 
 const KEY = { "idempotency-key": '"8e03978e-40d5-43e8-bc93-6894a57f9324"' };
 

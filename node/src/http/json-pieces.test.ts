@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { ListPage } from "@kvcluster/protocol";
+import { makeApi } from "../../testing/http/api.ts";
 import { ReadTurns } from "../service/read-turns.ts";
-import { makeApi } from "./api.test-kit.ts";
 import { jsonPieces } from "./json-pieces.ts";
 
 const item = (n: number, value: string) => {

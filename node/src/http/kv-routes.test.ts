@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { makeApi, problemOf, until } from "./api.test-kit.ts";
+import { makeApi, problemOf, until } from "../../testing/http/api.ts";
 
 test("a put answers 201 with the revision as ETag, and 200 when the key existed", async () => {
   await using api = await makeApi();

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { headers } from "@kvcluster/protocol";
 import type { InjectOptions } from "fastify";
+import { makeApi, problemOf } from "../../testing/http/api.ts";
 import { FEATURE_VERSION } from "../kv/index.ts";
-import { makeApi, problemOf } from "./api.test-kit.ts";
 
 const grant = (body: object): InjectOptions => ({
   method: "POST",

@@ -9,7 +9,7 @@ import {
   issueCertificate,
   validForDays,
 } from "../../../local/src/index.ts";
-import { makeApiWith } from "./api.test-kit.ts";
+import { makeApiWith } from "../../testing/http/api.ts";
 
 const day = validForDays(1);
 const authority = await createAuthority("Servers", day);

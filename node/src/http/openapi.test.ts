@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Validator } from "@seriousme/openapi-schema-validator";
-import { makeApi, problemOf } from "./api.test-kit.ts";
+import { makeApi, problemOf } from "../../testing/http/api.ts";
 import { apiRoutes } from "./create.ts";
 import { ApiServer } from "./http-server.ts";
 import { renderOpenApi } from "./openapi.ts";

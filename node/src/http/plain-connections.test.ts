@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate } from "node:timers/promises";
-import { until } from "./api.test-kit.ts";
-import { host, type Listening, listen, type Wire } from "./wire.test-kit.ts";
+import { until } from "../../testing/http/api.ts";
+import { host, type Listening, listen, type Wire } from "../../testing/http/wire.ts";
 
 /** No deadline passes, however busy this machine is. */
 const patient = ["--timeouts.requestDefaultMs=60000", "--timeouts.requestMaxMs=60000"];

@@ -8,10 +8,16 @@ import type { Socket } from "node:net";
 import { test } from "node:test";
 import { setImmediate } from "node:timers/promises";
 import { seededRandom } from "../../../tests/seeded-random.test-kit.ts";
-import { type Draw, drawFrom } from "../kv/random-command.test-kit.ts";
-import { until } from "./api.test-kit.ts";
+import { until } from "../../testing/http/api.ts";
+import {
+  host,
+  type Listening,
+  listen,
+  listenSecurely,
+  type Wire,
+} from "../../testing/http/wire.ts";
+import { type Draw, drawFrom } from "../../testing/kv/random-command.ts";
 import { readyEvent } from "./listener.ts";
-import { host, type Listening, listen, listenSecurely, type Wire } from "./wire.test-kit.ts";
 
 const seed = Number(process.env["SEED"] ?? 20_261_220);
 const rounds = Number(process.env["FUZZ_ROUNDS"] ?? 100);

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { ListPage } from "@kvcluster/protocol";
+import { makeApi, problemOf, type TestApi } from "../../testing/http/api.ts";
 import { toClusterId } from "../raft/index.ts";
-import { makeApi, problemOf, type TestApi } from "./api.test-kit.ts";
 
 const fill = async (api: TestApi, keys: readonly string[]): Promise<void> => {
   for (const key of keys) await api.send({ method: "PUT", url: `/v1/kv/${key}`, payload: key });

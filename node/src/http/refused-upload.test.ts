@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { test } from "node:test";
 import { setImmediate } from "node:timers/promises";
 import { promisify } from "node:util";
-import { host, listen } from "./wire.test-kit.ts";
+import { host, listen } from "../../testing/http/wire.ts";
 
 const uploadBytes = 8_000_000;
 

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { PassThrough } from "node:stream";
 import { test } from "node:test";
+import { makeApi } from "../../testing/http/api.ts";
 import { UploadBudget } from "../service/index.ts";
-import { makeApi } from "./api.test-kit.ts";
 import { type BodyLimits, readBody } from "./body-reader.ts";
 
 const overloaded = { code: "OVERLOADED" };

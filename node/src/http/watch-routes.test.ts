@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { connect } from "node:net";
 import { test } from "node:test";
 import { setImmediate } from "node:timers/promises";
-import { makeApi } from "./api.test-kit.ts";
+import { makeApi } from "../../testing/http/api.ts";
 
 const KEYS = 20;
 const VALUE = "v".repeat(100_000);

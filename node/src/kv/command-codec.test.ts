@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { seededRandom } from "../../../tests/seeded-random.test-kit.ts";
+import { drawCommand, drawFrom } from "../../testing/kv/random-command.ts";
 import { DecodeError } from "../codec/index.ts";
 import { FEATURE_VERSION } from "./cluster-settings.ts";
 import { decodeCommand, encodeCommand, readHeader, stampTimestamp } from "./command-codec.ts";
-import { drawCommand, drawFrom } from "./random-command.test-kit.ts";
 import type { Command, CommandHeader } from "./types.ts";
 import { toRevision } from "./types.ts";
 

@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { encodeEventBlock } from "../../testing/kv/event-block.ts";
+import { HARD_KEYS } from "../../testing/kv/random-command.ts";
 import { DecodeError } from "../codec/index.ts";
-import { encodeEventBlock } from "./event-block.test-kit.ts";
 import { decodeEvent, decodeEventBlock, writeEvent } from "./event-codec.ts";
 import {
   currentKey,
@@ -15,7 +16,6 @@ import {
   historyRange,
   prefixEnd,
 } from "./key-space.ts";
-import { HARD_KEYS } from "./random-command.test-kit.ts";
 import { decodeRecord, decodeVersion, encodeRecord, TOMBSTONE } from "./record-codec.ts";
 import { toRevision } from "./types.ts";
 

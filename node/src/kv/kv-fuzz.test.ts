@@ -2,14 +2,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { seededRandom } from "../../../tests/seeded-random.test-kit.ts";
+import { encodeEventBlock } from "../../testing/kv/event-block.ts";
+import { type Draw, drawCommand, drawFrom, drawKey } from "../../testing/kv/random-command.ts";
 import { DecodeError } from "../codec/index.ts";
 import { decodeCommand, encodeCommand, readHeader } from "./command-codec.ts";
-import { encodeEventBlock } from "./event-block.test-kit.ts";
 import { decodeEvent, decodeEventBlock } from "./event-codec.ts";
 import { decodeRecordBlock } from "./idempotency-codec.ts";
 import { decodeEventKey, decodeHistoryKey, eventKey, historyKey } from "./key-space.ts";
 import { findPackedRecord, packedRecordBytes, writePackedRecord } from "./packed-history.ts";
-import { type Draw, drawCommand, drawFrom, drawKey } from "./random-command.test-kit.ts";
 import { decodeRecord, decodeVersion, encodeRecord, TOMBSTONE } from "./record-codec.ts";
 import { toRevision } from "./types.ts";
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { connect } from "node:net";
 import { test } from "node:test";
-import { leaderStatus, makeSources, parseExposition } from "./metrics.test-kit.ts";
+import { leaderStatus, makeSources, parseExposition } from "../../testing/metrics/metrics.ts";
 import { createMetrics } from "./metrics.ts";
 import {
   type MetricsServer,

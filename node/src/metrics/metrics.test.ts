@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { leaderStatus, makeSources, parseExposition } from "./metrics.test-kit.ts";
+import { leaderStatus, makeSources, parseExposition } from "../../testing/metrics/metrics.ts";
 import { createMetrics, metricGroups } from "./metrics.ts";
 
 const docs = metricGroups.flatMap(({ metrics }) => metrics);

@@ -1,8 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type Message, toNodeId, whyImpossible } from "./index.ts";
-import { requestVote, T } from "./paper.test-kit.ts";
-import { at, entry, inTerm } from "./test-entries.test-kit.ts";
+import { requestVote, T } from "../../testing/raft/paper.ts";
+import { at, entry, inTerm } from "../../testing/raft/test-entries.ts";
 import {
   acknowledgement,
   append,
@@ -10,7 +9,8 @@ import {
   loneMember,
   received,
   ticks,
-} from "./test-member.test-kit.ts";
+} from "../../testing/raft/test-member.ts";
+import { type Message, toNodeId, whyImpossible } from "./index.ts";
 
 const STRANGER = toNodeId(77);
 const LAST_TERM = Number.MAX_SAFE_INTEGER;

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { seededRandom } from "../../../tests/seeded-random.test-kit.ts";
+import { testMember } from "../../testing/raft/test-cluster.ts";
 import { DecodeError } from "../codec/index.ts";
 import {
   type Configuration,
@@ -9,7 +10,6 @@ import {
   encodeFirstConfiguration,
   isFirstConfiguration,
 } from "./index.ts";
-import { testMember } from "./test-cluster.test-kit.ts";
 
 const configuration: Configuration = {
   members: [

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { testMember } from "../../testing/raft/test-cluster.ts";
+import { at } from "../../testing/raft/test-entries.ts";
 import { ConfigurationHistory } from "./configuration-history.ts";
 import { InvariantViolation, toNodeId } from "./index.ts";
-import { testMember } from "./test-cluster.test-kit.ts";
-import { at } from "./test-entries.test-kit.ts";
 
 const voters = (...ids: number[]): { members: ReturnType<typeof testMember>[] } => ({
   members: ids.map((id) => testMember(id)),

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { testMember } from "../../testing/raft/test-cluster.ts";
+import { at, inTerm } from "../../testing/raft/test-entries.ts";
+import { loneMember, received } from "../../testing/raft/test-member.ts";
 import { encodeConfiguration, type RaftRestore, toNodeId } from "./index.ts";
-import { testMember } from "./test-cluster.test-kit.ts";
-import { at, inTerm } from "./test-entries.test-kit.ts";
-import { loneMember, received } from "./test-member.test-kit.ts";
 
 /** Whether node 1, with entries up to 6 of term 2, votes for a log that ends at 4, term 1. */
 function votes(restore: Partial<RaftRestore>): boolean {

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { at, entry } from "../../testing/raft/test-entries.ts";
 import { EntryCache } from "./entry-cache.ts";
 import { InvariantViolation } from "./index.ts";
-import { at, entry } from "./test-entries.test-kit.ts";
 
 function cacheOf(first: number, last: number, bytes: number = 10): EntryCache {
   const cache = new EntryCache();

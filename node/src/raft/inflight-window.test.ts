@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { at } from "../../testing/raft/test-entries.ts";
 import { InflightWindow } from "./inflight-window.ts";
-import { at } from "./test-entries.test-kit.ts";
 
 test("the window is full by count, and an acknowledgement frees all up to its index", () => {
   const window = new InflightWindow(3, 1000);

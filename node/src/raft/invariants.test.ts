@@ -1,5 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { testMember } from "../../testing/raft/test-cluster.ts";
+import { at, entry, inTerm } from "../../testing/raft/test-entries.ts";
 import {
   ClusterInvariants,
   checkInvariants,
@@ -8,8 +10,6 @@ import {
   toNodeId,
 } from "./index.ts";
 import { checkLogMatching, type ObservedLog } from "./invariants.ts";
-import { testMember } from "./test-cluster.test-kit.ts";
-import { at, entry, inTerm } from "./test-entries.test-kit.ts";
 
 function status(change: Partial<RaftStatus> = {}): RaftStatus {
   return {

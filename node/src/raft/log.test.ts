@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { at, entry, inTerm } from "../../testing/raft/test-entries.ts";
 import { InvariantViolation } from "./index.ts";
 import { RaftLog } from "./log.ts";
-import { at, entry, inTerm } from "./test-entries.test-kit.ts";
 
 function logOf(...terms: number[]): RaftLog {
   const log = new RaftLog({

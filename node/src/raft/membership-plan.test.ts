@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { testMember } from "../../testing/raft/test-cluster.ts";
+import { at } from "../../testing/raft/test-entries.ts";
 import { type Configuration, type MembershipChange, toNodeId } from "./index.ts";
 import { MEMBER_NAME_LENGTH_MAX, MEMBERS_MAX, planConfiguration } from "./membership-plan.ts";
-import { testMember } from "./test-cluster.test-kit.ts";
-import { at } from "./test-entries.test-kit.ts";
 
 const three: Configuration = { members: [testMember(1), testMember(2), testMember(3, "learner")] };
 

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { at, entry, inTerm } from "../../testing/raft/test-entries.ts";
 import { type AppendEntriesResponse, InvariantViolation, toNodeId } from "./index.ts";
 import { Outbox } from "./outbox.ts";
-import { at, entry, inTerm } from "./test-entries.test-kit.ts";
 
 const acknowledgement = (
   matchIndex: number,

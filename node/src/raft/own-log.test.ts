@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Effects, Input, Raft } from "./index.ts";
-import { at, inTerm } from "./test-entries.test-kit.ts";
+import { at, inTerm } from "../../testing/raft/test-entries.ts";
 import {
   acknowledgement,
   elect,
@@ -9,7 +8,8 @@ import {
   persist,
   proposals,
   received,
-} from "./test-member.test-kit.ts";
+} from "../../testing/raft/test-member.ts";
+import type { Effects, Input, Raft } from "./index.ts";
 
 test("a thousand proposals in one step are one write and one message per follower", () => {
   const raft = loneMember();

@@ -4,7 +4,6 @@
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type Effects, type Input, toNodeId } from "./index.ts";
 import {
   ledCluster,
   peers,
@@ -14,9 +13,9 @@ import {
   T,
   typesOf,
   voteOf,
-} from "./paper.test-kit.ts";
-import { TestCluster } from "./test-cluster.test-kit.ts";
-import { inTerm } from "./test-entries.test-kit.ts";
+} from "../../testing/raft/paper.ts";
+import { TestCluster } from "../../testing/raft/test-cluster.ts";
+import { inTerm } from "../../testing/raft/test-entries.ts";
 import {
   acknowledgement,
   append,
@@ -25,7 +24,8 @@ import {
   persist,
   received,
   ticks,
-} from "./test-member.test-kit.ts";
+} from "../../testing/raft/test-member.ts";
+import { type Effects, type Input, toNodeId } from "./index.ts";
 
 // ── thesis §3.10 Leadership transfer
 

@@ -4,7 +4,6 @@
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type Effects, type Input, type Raft, toNodeId } from "./index.ts";
 import {
   candidate,
   ledCluster,
@@ -15,9 +14,9 @@ import {
   T,
   typesOf,
   voteOf,
-} from "./paper.test-kit.ts";
-import { TestCluster, testMember } from "./test-cluster.test-kit.ts";
-import { at, entry, inTerm } from "./test-entries.test-kit.ts";
+} from "../../testing/raft/paper.ts";
+import { TestCluster, testMember } from "../../testing/raft/test-cluster.ts";
+import { at, entry, inTerm } from "../../testing/raft/test-entries.ts";
 import {
   acknowledgement,
   append,
@@ -25,7 +24,8 @@ import {
   loneMember,
   received,
   ticks,
-} from "./test-member.test-kit.ts";
+} from "../../testing/raft/test-member.ts";
+import { type Effects, type Input, type Raft, toNodeId } from "./index.ts";
 
 // ── §5.1 Raft basics
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { at, inTerm } from "../../testing/raft/test-entries.ts";
 import { PendingWrites } from "./pending-writes.ts";
-import { at, inTerm } from "./test-entries.test-kit.ts";
 
 test("a write proves everything up to its last entry, and earlier writes with it", () => {
   const writes = new PendingWrites();

@@ -1,5 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { defaultOptions } from "../../testing/raft/test-cluster.ts";
+import { at } from "../../testing/raft/test-entries.ts";
 import { toNodeId } from "./index.ts";
 import {
   acknowledge,
@@ -12,8 +14,6 @@ import {
   refuse,
   SNAPSHOT_PAUSE_ELECTION_TIMEOUTS_MAX,
 } from "./progress.ts";
-import { defaultOptions } from "./test-cluster.test-kit.ts";
-import { at } from "./test-entries.test-kit.ts";
 
 const probing = (nextIndex: number): PeerProgress =>
   newProgress(toNodeId(2), at(nextIndex), defaultOptions);

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { at } from "../../testing/raft/test-entries.ts";
 import { type NodeId, toNodeId } from "./index.ts";
 import { hasQuorum, quorumIndex, quorumSize, tallyVotes } from "./quorum.ts";
-import { at } from "./test-entries.test-kit.ts";
 
 const ids = (count: number): NodeId[] => Array.from({ length: count }, (_, n) => toNodeId(n + 1));
 

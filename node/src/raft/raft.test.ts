@@ -1,15 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import {
-  type Effects,
-  encodeConfiguration,
-  type Input,
-  InvariantViolation,
-  type SnapshotMetadata,
-  toNodeId,
-} from "./index.ts";
-import { defaultOptions, testMember } from "./test-cluster.test-kit.ts";
-import { at, entry, inTerm } from "./test-entries.test-kit.ts";
+import { defaultOptions, testMember } from "../../testing/raft/test-cluster.ts";
+import { at, entry, inTerm } from "../../testing/raft/test-entries.ts";
 import {
   acknowledgement,
   append,
@@ -19,7 +11,15 @@ import {
   proposals,
   received,
   ticks,
-} from "./test-member.test-kit.ts";
+} from "../../testing/raft/test-member.ts";
+import {
+  type Effects,
+  encodeConfiguration,
+  type Input,
+  InvariantViolation,
+  type SnapshotMetadata,
+  toNodeId,
+} from "./index.ts";
 
 test("reads that wait are bounded at the leader", () => {
   const raft = loneMember({ pendingReadsMax: 2 });

@@ -1,6 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { addFigures, noFigures, type RunFigures, runRandomly } from "./random-run.test-kit.ts";
+import {
+  addFigures,
+  noFigures,
+  type RunFigures,
+  runRandomly,
+} from "../../testing/raft/random-run.ts";
 
 /** About a million steps; `make consensus` runs more. */
 const SEEDS = 350;

@@ -1,5 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { defaultOptions, testMember } from "../../testing/raft/test-cluster.ts";
+import { at, inTerm } from "../../testing/raft/test-entries.ts";
+import { ticks } from "../../testing/raft/test-member.ts";
 import {
   createRaft,
   encodeConfiguration,
@@ -7,9 +10,6 @@ import {
   type RaftRestore,
   toNodeId,
 } from "./index.ts";
-import { defaultOptions, testMember } from "./test-cluster.test-kit.ts";
-import { at, inTerm } from "./test-entries.test-kit.ts";
-import { ticks } from "./test-member.test-kit.ts";
 
 const restore: RaftRestore = {
   id: toNodeId(1),

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { at, inTerm } from "../../testing/raft/test-entries.ts";
 import { InvariantViolation } from "./index.ts";
 import { TermRuns } from "./term-runs.ts";
-import { at, inTerm } from "./test-entries.test-kit.ts";
 
 /** Terms 1 1 1 4 4 5 5 6 6 6 at indexes 1 to 10. */
 function figure7(): TermRuns {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { at } from "./test-entries.test-kit.ts";
+import { at } from "../../testing/raft/test-entries.ts";
 import { UncommittedBytes } from "./uncommitted-bytes.ts";
 
 test("a batch is freed once its last entry is committed", () => {

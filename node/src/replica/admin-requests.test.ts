@@ -1,8 +1,5 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Acceptance } from "../raft/index.ts";
-import { AdminRequests } from "./admin-requests.ts";
-import type { AdminRequest, PeerMessage } from "./ports.ts";
 import {
   appended,
   appliedUpTo,
@@ -12,7 +9,10 @@ import {
   statusWith,
   term,
   transferred,
-} from "./replica.test-kit.ts";
+} from "../../testing/replica/replica.ts";
+import type { Acceptance } from "../raft/index.ts";
+import { AdminRequests } from "./admin-requests.ts";
+import type { AdminRequest, PeerMessage } from "./ports.ts";
 
 const remove: AdminRequest = {
   type: "changeMembership",

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { at, summaryAt } from "../../testing/replica/replica.ts";
 import { Applier } from "./applier.ts";
 import type { Applied } from "./ports.ts";
-import { at, summaryAt } from "./replica.test-kit.ts";
 
 const createApplier = () => {
   const asked: number[] = [];

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { at, node } from "../../testing/replica/replica.ts";
 import type { Progress, RaftStatus } from "../raft/index.ts";
 import { CatchingUp, SILENCE_MS_MAX } from "./catching-up.ts";
-import { at, node } from "./replica.test-kit.ts";
 
 const GAP_MAX = 10;
 

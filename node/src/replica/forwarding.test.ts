@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { appended, at, statusWith } from "../../testing/replica/replica.ts";
 import { DecodeError } from "../codec/index.ts";
 import {
   type Command,
@@ -13,7 +14,6 @@ import { type NodeId, type Term, toNodeId, toTerm } from "../raft/index.ts";
 import { Forwarding } from "./forwarding.ts";
 import type { PeerMessage } from "./ports.ts";
 import { ProposalTable } from "./proposals.ts";
-import { appended, at, statusWith } from "./replica.test-kit.ts";
 
 const ORIGIN = 77;
 const SELF = toNodeId(1);

@@ -1,7 +1,7 @@
 /** Proposals that come while a write is under way leave together behind it. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Follower } from "./follower.test-kit.ts";
+import { Follower } from "../../testing/replica/follower.ts";
 import { FIRST_SEQUENCE } from "./proposals.ts";
 
 /** A follower that has heard of its leader and writes an entry of it. */

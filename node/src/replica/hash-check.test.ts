@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { at, endOf, node } from "../../testing/replica/replica.ts";
 import type { Command } from "../kv/index.ts";
 import type { RaftStatus } from "../raft/index.ts";
 import { HashCheck } from "./hash-check.ts";
-import { at, endOf, node } from "./replica.test-kit.ts";
 
 const members = [1, 2, 3].map((id) => ({ id: node(id), name: `n${id}`, role: "voter" }));
 

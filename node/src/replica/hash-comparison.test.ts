@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { at, node } from "../../testing/replica/replica.ts";
 import type { Configuration } from "../raft/index.ts";
 import { compareHashes, hasDifference } from "./hash-comparison.ts";
-import { at, node } from "./replica.test-kit.ts";
 
 /** Voters 1 to `voters`, then learners. */
 const members = (voters: number, learners = 0): Configuration => ({

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { node } from "../../testing/replica/replica.ts";
 import type { RaftStatus } from "../raft/index.ts";
 import { Health } from "./health.ts";
-import { node } from "./replica.test-kit.ts";
 import { Standing } from "./standing.ts";
 
 const limits = { healthCheckMs: 100, healthTimeoutMs: 300, learnerGapMax: 5 };

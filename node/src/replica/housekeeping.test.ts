@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { at, node, summaryAt, term } from "../../testing/replica/replica.ts";
 import type { Command } from "../kv/index.ts";
 import type { RaftStatus } from "../raft/index.ts";
 import { Housekeeping, type HousekeepingPorts } from "./housekeeping.ts";
 import type { StateSummary } from "./ports.ts";
-import { at, node, summaryAt, term } from "./replica.test-kit.ts";
 
 const limits = {
   logEntriesKept: 0,

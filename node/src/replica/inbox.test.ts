@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { at, node, term } from "../../testing/replica/replica.ts";
 import type { Message } from "../raft/index.ts";
 import { Inbox } from "./inbox.ts";
-import { at, node, term } from "./replica.test-kit.ts";
 
 const append = (bytes: number): Message => ({
   type: "appendEntries",

@@ -4,8 +4,8 @@
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Follower } from "./follower.test-kit.ts";
-import { endOf } from "./replica.test-kit.ts";
+import { Follower } from "../../testing/replica/follower.ts";
+import { endOf } from "../../testing/replica/replica.ts";
 
 test("entries that arrive while a snapshot is installed are not written before it", () => {
   const follower = new Follower();

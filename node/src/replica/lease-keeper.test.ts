@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { appliedUpTo, endOf, term } from "../../testing/replica/replica.ts";
 import type { Command } from "../kv/index.ts";
 import { LeaseKeeper } from "./lease-keeper.ts";
 import type { LeaseChange } from "./ports.ts";
-import { appliedUpTo, endOf, term } from "./replica.test-kit.ts";
 
 const granted = (lease: bigint, ttlMs: number): LeaseChange => ({
   type: "granted",

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { appliedUpTo, endOf, node, statusWith, term } from "../../testing/replica/replica.ts";
 import { LeaseKeeper } from "./lease-keeper.ts";
 import { LeaseRequests } from "./lease-requests.ts";
 import type { PeerMessage } from "./ports.ts";
-import { appliedUpTo, endOf, node, statusWith, term } from "./replica.test-kit.ts";
 
 const status = statusWith({ leader: node(2), role: "follower" });
 

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { at, node } from "../../testing/replica/replica.ts";
 import type { Progress, RaftStatus } from "../raft/index.ts";
 import { trimTarget } from "./log-trimming.ts";
-import { at, node } from "./replica.test-kit.ts";
 
 const limits = { logEntriesKept: 10, logEntriesKeptMax: 100, logTrimEntries: 20 };
 

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { at, node, term } from "../../testing/replica/replica.ts";
 import type { LogWrite, Message } from "../raft/index.ts";
 import { LogWriter } from "./log-writer.ts";
 import type { Storage } from "./ports.ts";
-import { at, node, term } from "./replica.test-kit.ts";
 
 const vote = (to: number): Message => ({
   type: "requestVoteResponse",

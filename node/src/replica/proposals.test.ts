@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { endOf } from "../../testing/replica/replica.ts";
 import {
   type Command,
   type CommandResult,
@@ -10,7 +11,6 @@ import {
 } from "../kv/index.ts";
 import { toTerm } from "../raft/index.ts";
 import { ProposalTable } from "./proposals.ts";
-import { endOf } from "./replica.test-kit.ts";
 
 const term = toTerm(1);
 const limits = { proposalsMax: 3, proposalBytesMax: 100 };

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { appliedUpTo, at, endOf, granted, statusWith } from "../../testing/replica/replica.ts";
 import { ReadBarriers } from "./read-barriers.ts";
-import { appliedUpTo, at, endOf, granted, statusWith } from "./replica.test-kit.ts";
 import { requestKind } from "./request-id.ts";
 
 const STATUS = statusWith();

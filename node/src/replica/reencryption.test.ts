@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { endOf, noKeys, statusWith, summaryAt } from "../../testing/replica/replica.ts";
 import { type ClusterSettings, type Reencryption, toRevision } from "../kv/index.ts";
 import type { ReplicaSetup } from "./ports.ts";
 import {
@@ -8,7 +9,6 @@ import {
   type ReencryptionFacts,
   type ReencryptionStep,
 } from "./reencryption.ts";
-import { endOf, noKeys, statusWith, summaryAt } from "./replica.test-kit.ts";
 import { ReplicaError } from "./service.ts";
 
 const LIMITS = { requestMaxMs: 60, olderKeysKeptMs: 500, historyKeptRevisions: 9 };

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { at, node, noKeys, summaryAt } from "../../testing/replica/replica.ts";
 import {
   type ClusterSettings,
   type Command,
@@ -9,7 +10,6 @@ import {
 } from "../kv/index.ts";
 import type { RaftStatus } from "../raft/index.ts";
 import type { Announcement, PeerMessage } from "./ports.ts";
-import { at, node, noKeys, summaryAt } from "./replica.test-kit.ts";
 import { SettingsAgreement } from "./settings-agreement.ts";
 import type { PendingChange } from "./settings-plan.ts";
 

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { node } from "../../testing/replica/replica.ts";
 import type { ClusterSettings, SealingKey } from "../kv/index.ts";
 import { toIncarnation } from "../raft/index.ts";
 import type { Announcement } from "./ports.ts";
-import { node } from "./replica.test-kit.ts";
 import { needsOfKeys, planSettings, type SettingsPlan } from "./settings-plan.ts";
 
 const key = (id: string, fingerprint = id): SealingKey => ({ id, fingerprint });

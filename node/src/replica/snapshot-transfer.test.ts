@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { at, node, summaryAt, term } from "../../testing/replica/replica.ts";
 import type { SnapshotMetadata, Term } from "../raft/index.ts";
 import type { IncomingSnapshot, SnapshotSink, SnapshotSource, StateSummary } from "./ports.ts";
-import { at, node, summaryAt, term } from "./replica.test-kit.ts";
 import { SnapshotReceiver } from "./snapshot-receiver.ts";
 import { SnapshotSender } from "./snapshot-sender.ts";
 

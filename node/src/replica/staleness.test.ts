@@ -1,7 +1,7 @@
 /** The age of a follower's data, which is not the age of the last message from its leader. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Follower } from "./follower.test-kit.ts";
+import { Follower } from "../../testing/replica/follower.ts";
 
 /** A follower that has applied up to 5 and holds up to 9, which its leader commits later. */
 function laggingFollower(): Follower {

@@ -15,10 +15,10 @@ import {
   RangeRequest,
   RangeResponse,
 } from "@kvcluster/protocol/etcd";
-import { issuer, makeFolder } from "../access/auth.test-kit.ts";
-import { makeEtcd } from "../grpc/etcd.test-kit.ts";
-import { deleteOf, putOf, rangeOf } from "../grpc/requests.test-kit.ts";
-import { makeApi, type TestApi } from "../http/api.test-kit.ts";
+import { issuer, makeFolder } from "../../testing/access/auth.ts";
+import { makeEtcd } from "../../testing/grpc/etcd.ts";
+import { deleteOf, putOf, rangeOf } from "../../testing/grpc/requests.ts";
+import { makeApi, type TestApi } from "../../testing/http/api.ts";
 import { namedBytesMax } from "./audit.ts";
 
 type Entry = Readonly<Record<string, unknown>>;

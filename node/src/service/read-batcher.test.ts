@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { MemoryNode } from "./memory-node.test-kit.ts";
+import { MemoryNode } from "../../testing/service/memory-node.ts";
 import { ReadBatcher } from "./read-batcher.ts";
 import { ReadTurns } from "./read-turns.ts";
 

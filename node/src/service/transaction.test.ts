@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { makeApi, problemOf, type TestApi, until } from "../http/api.test-kit.ts";
+import { makeApi, problemOf, type TestApi, until } from "../../testing/http/api.ts";
 import type { Caller } from "./gate.ts";
 import type { KeyOfRange, TransactionResult } from "./keys.ts";
 import type { Service } from "./service.ts";

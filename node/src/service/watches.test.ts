@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { seededRandom } from "../../../tests/seeded-random.test-kit.ts";
-import { makeApi, type TestApi, until } from "../http/api.test-kit.ts";
-import { drawFrom } from "../kv/random-command.test-kit.ts";
+import { makeApi, type TestApi, until } from "../../testing/http/api.ts";
+import { drawFrom } from "../../testing/kv/random-command.ts";
 import type { Change } from "./changes.ts";
 import type { Caller } from "./gate.ts";
 import type { Service } from "./service.ts";

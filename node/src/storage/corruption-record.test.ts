@@ -1,10 +1,7 @@
 // A replica that has diverged knows it for good, whenever the power fails.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { encodeCommand } from "../kv/index.ts";
-import { type Entry, toLogIndex } from "../raft/index.ts";
-import type { HashReport, SnapshotSource } from "../replica/index.ts";
-import type { SimulatedDisk } from "./simulated-disk.ts";
+import type { SimulatedDisk } from "../../testing/storage/simulated-disk.ts";
 import {
   append,
   apply,
@@ -17,7 +14,10 @@ import {
   putEntries,
   putEntry,
   type TestStorage,
-} from "./storage.test-kit.ts";
+} from "../../testing/storage/storage.ts";
+import { encodeCommand } from "../kv/index.ts";
+import { type Entry, toLogIndex } from "../raft/index.ts";
+import type { HashReport, SnapshotSource } from "../replica/index.ts";
 
 const CHECKPOINT = 1024;
 const VERDICT = CHECKPOINT + 1;

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { MemoryEngine } from "../../testing/storage/state/memory-engine.ts";
+import { bytes, EVERYTHING, readerOf } from "../../testing/storage/state/state.ts";
 import { CurrentReader } from "./current-reader.ts";
 import { StorageError, type StorageErrorCode } from "./errors.ts";
-import { MemoryEngine } from "./state/memory-engine.ts";
-import { bytes, EVERYTHING, readerOf } from "./state/state.test-kit.ts";
 
 /** What the node is told when reads fail with an error of this code. */
 async function reportedAfter(code: StorageErrorCode): Promise<readonly StorageErrorCode[]> {

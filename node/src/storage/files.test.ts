@@ -5,9 +5,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { seededRandom } from "../../../tests/seeded-random.test-kit.ts";
+import { SimulatedCrash, SimulatedFiles } from "../../testing/storage/simulated-files.ts";
 import { StorageError } from "./errors.ts";
 import { type Files, readWhole, realFiles, writeAtomically } from "./files.ts";
-import { SimulatedCrash, SimulatedFiles } from "./simulated-files.ts";
 
 const bytesOf = (text: string): Uint8Array => new TextEncoder().encode(text);
 const textOf = (bytes: Uint8Array): string => new TextDecoder().decode(bytes);

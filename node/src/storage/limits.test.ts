@@ -1,12 +1,8 @@
 // Limits of the store when they are reached, and a disk that refuses, on a simulated disk.
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { encodeCommand, toRevision } from "../kv/index.ts";
-import { type Entry, toLogIndex, toTerm } from "../raft/index.ts";
-import { ioError, type StorageError } from "./errors.ts";
-import type { StorageOptions } from "./options.ts";
-import { SIMULATED_STORAGE } from "./simulated-disk.ts";
-import { openSimulatedStorage, steadyTime } from "./simulated-storage.ts";
+import { SIMULATED_STORAGE } from "../../testing/storage/simulated-disk.ts";
+import { openSimulatedStorage, steadyTime } from "../../testing/storage/simulated-storage.ts";
 import {
   append,
   apply,
@@ -20,7 +16,11 @@ import {
   putEntry,
   read,
   type TestStorage,
-} from "./storage.test-kit.ts";
+} from "../../testing/storage/storage.ts";
+import { encodeCommand, toRevision } from "../kv/index.ts";
+import { type Entry, toLogIndex, toTerm } from "../raft/index.ts";
+import { ioError, type StorageError } from "./errors.ts";
+import type { StorageOptions } from "./options.ts";
 import type { StorageTiming } from "./writer-client.ts";
 
 /** A store whose timings and fatal errors are kept. */

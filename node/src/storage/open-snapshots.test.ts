@@ -1,8 +1,7 @@
 // What happens to a snapshot that is being read when another one takes the place of the state.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { SnapshotSource } from "../replica/index.ts";
-import { MemoryEngine, SnapshotImport } from "./state/index.ts";
+import { MemoryEngine } from "../../testing/storage/state/memory-engine.ts";
 import {
   append,
   apply,
@@ -12,7 +11,9 @@ import {
   openOn,
   putEntries,
   type TestStorage,
-} from "./storage.test-kit.ts";
+} from "../../testing/storage/storage.ts";
+import type { SnapshotSource } from "../replica/index.ts";
+import { SnapshotImport } from "./state/index.ts";
 
 const storeWith = (entries: number): TestStorage => {
   const store = openOn(newDisk(1));

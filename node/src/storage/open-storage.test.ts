@@ -5,6 +5,7 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, it } from "node:test";
+import { bytesOf, ORIGIN, putEntries, putEntry } from "../../testing/storage/storage.ts";
 import { type Entry, type SnapshotMetadata, toLogIndex } from "../raft/index.ts";
 import type {
   Applied,
@@ -17,7 +18,6 @@ import type {
 import { type DataFolder, openDataFolder } from "./data-folder.ts";
 import type { StorageError } from "./errors.ts";
 import { type OpenedStorage, openStorage } from "./open-storage.ts";
-import { bytesOf, ORIGIN, putEntries, putEntry } from "./storage.test-kit.ts";
 import type { StorageTiming } from "./writer-client.ts";
 
 const ADDRESSES = { peerAddress: "127.0.0.1:5101", clientAddress: "http://127.0.0.1:5001" };

@@ -2,9 +2,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { seededRandom } from "../../../tests/seeded-random.test-kit.ts";
-import { type Entry, toLogIndex } from "../raft/index.ts";
-import { SimulatedDisk } from "./simulated-disk.ts";
-import { SimulatedCrash } from "./simulated-files.ts";
+import { SimulatedDisk } from "../../testing/storage/simulated-disk.ts";
+import { SimulatedCrash } from "../../testing/storage/simulated-files.ts";
 import {
   append,
   apply,
@@ -19,7 +18,8 @@ import {
   REQUEST,
   read,
   type TestStorage,
-} from "./storage.test-kit.ts";
+} from "../../testing/storage/storage.ts";
+import { type Entry, toLogIndex } from "../raft/index.ts";
 
 /** Opens after a power cut; the power may fail again while it opens. */
 const reopen = (disk: SimulatedDisk, random: () => number): TestStorage => {

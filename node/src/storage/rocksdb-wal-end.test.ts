@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { seededRandom } from "../../../tests/seeded-random.test-kit.ts";
+import { SimulatedCrash, SimulatedFiles } from "../../testing/storage/simulated-files.ts";
 import { readWhole } from "./files.ts";
 import { type LogEnd, WalEndFile } from "./rocksdb-wal-end.ts";
-import { SimulatedCrash, SimulatedFiles } from "./simulated-files.ts";
 
 const FOLDER = "/state";
 const PATH = `${FOLDER}/DURABLE`;

@@ -4,12 +4,12 @@ import { cpSync, mkdtempSync, readdirSync, rmSync, statSync, truncateSync } from
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
+import { configurationEntry, members, ORIGIN } from "../../testing/storage/state/state.ts";
 import { StorageError } from "./errors.ts";
 import { ROCKS_DEFAULTS, RocksEngine } from "./rocksdb.ts";
 import { RocksFolders } from "./rocksdb-folders.ts";
 import { RocksWal } from "./rocksdb-wal.ts";
 import type { Engine } from "./state/index.ts";
-import { configurationEntry, members, ORIGIN } from "./state/state.test-kit.ts";
 import { StateMachine } from "./state/state-machine.ts";
 
 /** RocksDB begins another log after 64 KiB, and keeps the one before until both are full. */

@@ -5,9 +5,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { Worker } from "node:worker_threads";
+import { testEngineContract } from "../../testing/storage/state/engine-contract.ts";
 import { StorageError } from "./errors.ts";
 import { ROCKS_DEFAULTS, RocksEngine } from "./rocksdb.ts";
-import { testEngineContract } from "./state/engine-contract.test-kit.ts";
 
 const makeFolder = (): Promise<string> => mkdtemp(join(tmpdir(), "kvcluster-rocksdb-"));
 

@@ -6,11 +6,11 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
+import { bytesOf, ORIGIN } from "../../testing/storage/storage.ts";
 import { type Command, encodeCommand } from "../kv/index.ts";
 import { type Entry, toLogIndex, toTerm } from "../raft/index.ts";
 import { openDataFolder } from "./data-folder.ts";
 import { openStorage } from "./open-storage.ts";
-import { bytesOf, ORIGIN } from "./storage.test-kit.ts";
 
 /** The least that can be set. */
 const heapBytes = 16 * 1024 * 1024;

@@ -1,9 +1,9 @@
 // What the main thread asks of the writer thread, and when.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { CONFIGURATION } from "../../testing/storage/storage.ts";
 import { toLogIndex, toTerm } from "../raft/index.ts";
 import type { ScanResult, SnapshotSink, StateReader } from "../replica/index.ts";
-import { CONFIGURATION } from "./storage.test-kit.ts";
 import { WriterClient } from "./writer-client.ts";
 import type { WriterRequest } from "./writer-messages.ts";
 

@@ -1,7 +1,6 @@
 // What the store does beside a sync, and what must wait for it.
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { type Entry, toLogIndex, toTerm } from "../raft/index.ts";
 import {
   append,
   apply,
@@ -11,7 +10,8 @@ import {
   putEntries,
   putEntry,
   type TestStorage,
-} from "./storage.test-kit.ts";
+} from "../../testing/storage/storage.ts";
+import { type Entry, toLogIndex, toTerm } from "../raft/index.ts";
 
 /** Asks for all at once and notes the order of the answers. */
 const orderOf = (

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { CLUSTER } from "../../testing/transport/transport.ts";
 import { DecodeError } from "../codec/index.ts";
 import { toClusterId, toNodeId } from "../raft/index.ts";
 import {
@@ -12,7 +13,6 @@ import {
   route,
 } from "./frame.ts";
 import { checksum, SessionTags } from "./frame-check.ts";
-import { CLUSTER } from "./transport.test-kit.ts";
 
 const WAY = route(CLUSTER, toNodeId(1), toNodeId(2));
 const LANE: Lane = { route: WAY, check: checksum };

@@ -2,6 +2,16 @@ import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { connect, type Socket } from "node:net";
 import { test } from "node:test";
+import {
+  CLUSTER,
+  incarnationOf,
+  ManualRuntime,
+  memberAt,
+  SECRET,
+  startPeer,
+  type TestPeer,
+  until,
+} from "../../testing/transport/transport.ts";
 import { toClusterId, toIncarnation, toNodeId } from "../raft/index.ts";
 import {
   AcceptHandshake,
@@ -13,16 +23,6 @@ import {
 } from "./handshake.ts";
 import { defaultTransportLimits } from "./options.ts";
 import { TcpTransport } from "./tcp-transport.ts";
-import {
-  CLUSTER,
-  incarnationOf,
-  ManualRuntime,
-  memberAt,
-  SECRET,
-  startPeer,
-  type TestPeer,
-  until,
-} from "./transport.test-kit.ts";
 
 const options = (self: number, secret: Uint8Array = SECRET) => ({
   clusterId: CLUSTER,

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { connectAll, heartbeat, startPeer, until } from "../../testing/transport/transport.ts";
 import { toLogIndex, toNodeId, toTerm } from "../raft/index.ts";
 import type { PeerMessage } from "../replica/index.ts";
-import { connectAll, heartbeat, startPeer, until } from "./transport.test-kit.ts";
 
 type OneOfEach = {
   readonly [Type in PeerMessage["type"]]: Extract<PeerMessage, { readonly type: Type }>;

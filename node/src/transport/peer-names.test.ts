@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import type { LookupFunction } from "node:net";
 import { test } from "node:test";
-import { heartbeat, isConnected, startPeer, until } from "./transport.test-kit.ts";
+import { heartbeat, isConnected, startPeer, until } from "../../testing/transport/transport.ts";
 
 /** What DNS says, one answer for each time that it is asked; the last one stays. */
 function answering(answers: readonly (string | null)[], asked: string[]): LookupFunction {

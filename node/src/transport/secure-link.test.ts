@@ -10,13 +10,7 @@ import {
   type Validity,
   validForDays,
 } from "../../../local/src/index.ts";
-import { toNodeId } from "../raft/index.ts";
-import type { Purpose } from "./handshake.ts";
-import { dial, type HandshakeOutcome } from "./handshake-socket.ts";
-import type { PeerCertificate, PeerTls } from "./options.ts";
-import { boundPort, defaultTransportLimits } from "./options.ts";
-import { plainDial } from "./rogue-peer.test-kit.ts";
-import { SecureSockets } from "./secure-sockets.ts";
+import { plainDial } from "../../testing/transport/rogue-peer.ts";
 import {
   append,
   CLUSTER,
@@ -31,7 +25,13 @@ import {
   type TestPeerOptions,
   turns,
   until,
-} from "./transport.test-kit.ts";
+} from "../../testing/transport/transport.ts";
+import { toNodeId } from "../raft/index.ts";
+import type { Purpose } from "./handshake.ts";
+import { dial, type HandshakeOutcome } from "./handshake-socket.ts";
+import type { PeerCertificate, PeerTls } from "./options.ts";
+import { boundPort, defaultTransportLimits } from "./options.ts";
+import { SecureSockets } from "./secure-sockets.ts";
 
 const authority = await createAuthority("Peers", validForDays(1));
 

@@ -2,13 +2,24 @@
 // rules: a rogue end speaks raw frames here.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import {
+  ROGUE,
+  rogueReceiver,
+  rogueSender,
+  type Write,
+} from "../../testing/transport/rogue-peer.ts";
+import {
+  memberAt,
+  startPeer,
+  type TestPeer,
+  turns,
+  until,
+} from "../../testing/transport/transport.ts";
 import { toRevision } from "../kv/index.ts";
 import { toLogIndex, toTerm } from "../raft/index.ts";
 import type { SnapshotSource } from "../replica/index.ts";
 import type { SegmentWriter } from "./codec/segment-writer.ts";
-import { ROGUE, rogueReceiver, rogueSender, type Write } from "./rogue-peer.test-kit.ts";
 import { writeCount, writeResult, writeSnapshotBegin } from "./snapshot-frames.ts";
-import { memberAt, startPeer, type TestPeer, turns, until } from "./transport.test-kit.ts";
 
 const metadata = {
   index: toLogIndex(90),

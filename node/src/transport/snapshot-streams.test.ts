@@ -1,10 +1,6 @@
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { test } from "node:test";
-import { toRevision } from "../kv/index.ts";
-import { type SnapshotMetadata, toLogIndex, toNodeId, toTerm } from "../raft/index.ts";
-import type { IncomingSnapshot, SnapshotSource } from "../replica/index.ts";
-import { defaultTransportLimits } from "./options.ts";
 import {
   connectAll,
   heartbeat,
@@ -14,7 +10,11 @@ import {
   type TestPeer,
   turns,
   until,
-} from "./transport.test-kit.ts";
+} from "../../testing/transport/transport.ts";
+import { toRevision } from "../kv/index.ts";
+import { type SnapshotMetadata, toLogIndex, toNodeId, toTerm } from "../raft/index.ts";
+import type { IncomingSnapshot, SnapshotSource } from "../replica/index.ts";
+import { defaultTransportLimits } from "./options.ts";
 
 const CHUNK = 256 * 1024;
 const metadata: SnapshotMetadata = {

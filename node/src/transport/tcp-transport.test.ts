@@ -1,9 +1,7 @@
 import assert from "node:assert/strict";
 import { createServer, type Socket } from "node:net";
 import { test } from "node:test";
-import { toNodeId } from "../raft/index.ts";
-import { boundPort } from "./options.ts";
-import { ROGUE, rogueReceiver } from "./rogue-peer.test-kit.ts";
+import { ROGUE, rogueReceiver } from "../../testing/transport/rogue-peer.ts";
 import {
   append,
   connectAll,
@@ -14,7 +12,9 @@ import {
   startPeer,
   turns,
   until,
-} from "./transport.test-kit.ts";
+} from "../../testing/transport/transport.ts";
+import { toNodeId } from "../raft/index.ts";
+import { boundPort } from "./options.ts";
 
 test("messages of all sizes arrive unchanged and in order", async (t) => {
   const a = await startPeer(t, 1);

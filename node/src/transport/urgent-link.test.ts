@@ -1,9 +1,7 @@
 import assert from "node:assert/strict";
 import { connect, createServer, type Socket } from "node:net";
 import { type TestContext, test } from "node:test";
-import { dial, type HandshakeOutcome } from "./handshake-socket.ts";
-import { boundPort } from "./options.ts";
-import { plainDial } from "./rogue-peer.test-kit.ts";
+import { plainDial } from "../../testing/transport/rogue-peer.ts";
 import {
   append,
   CLUSTER,
@@ -17,7 +15,9 @@ import {
   type TestPeer,
   turns,
   until,
-} from "./transport.test-kit.ts";
+} from "../../testing/transport/transport.ts";
+import { dial, type HandshakeOutcome } from "./handshake-socket.ts";
+import { boundPort } from "./options.ts";
 
 /** In a hello: magic, version, then the purpose. */
 const PURPOSE_AT = 5;

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ManualClock } from "../kube/scripted-api-server.test-kit.ts";
+import { ManualClock } from "../../testing/kube/scripted-api-server.ts";
 import type { ClusterKey, ReconcileResult } from "../reconcile/index.ts";
 import { Controller, type Log } from "./controller.ts";
 import { OperatorMetrics } from "./metrics.ts";

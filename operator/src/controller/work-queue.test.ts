@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ManualClock } from "../kube/scripted-api-server.test-kit.ts";
+import { ManualClock } from "../../testing/kube/scripted-api-server.ts";
 import { WorkQueue, type WorkQueueSettings } from "./work-queue.ts";
 
 const make = (settings?: WorkQueueSettings): { queue: WorkQueue; clock: ManualClock } => {

@@ -5,10 +5,10 @@
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { clusterWith } from "../../testing/kube/kube-fixtures.ts";
 import { childLabels, desiredChildren, type KubeObject, keepAnnotations } from "../model/index.ts";
 import { recordsOf } from "./decode-json.ts";
 import { secretObject } from "./generated-secrets.ts";
-import { clusterWith } from "./kube-fixtures.test-kit.ts";
 
 type Metadata = Pick<KubeObject["metadata"], "labels" | "annotations" | "ownerReferences">;
 

@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import { Caches } from "./caches.ts";
-import { wireCluster } from "./kube-fixtures.test-kit.ts";
+import { wireCluster } from "../../testing/kube/kube-fixtures.ts";
 import {
   type Exchange,
   ManualClock,
   ScriptedApiServer,
   wireObject,
-} from "./scripted-api-server.test-kit.ts";
+} from "../../testing/kube/scripted-api-server.ts";
+import { Caches } from "./caches.ts";
 
 const PLURALS = {
   kvclusters: "/apis/kvcluster.io/v1alpha1",

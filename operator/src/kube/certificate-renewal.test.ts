@@ -8,12 +8,12 @@ import { type TestContext, test } from "node:test";
 import { connect, createServer as createTlsServer } from "node:tls";
 import { KubeConfig } from "@kubernetes/client-node";
 import { createAuthority, issueCertificate, validForDays } from "@kvcluster/certificates";
+import { base64, clusterWith, live } from "../../testing/kube/kube-fixtures.ts";
 import { type ObservedCertificates, serviceHosts } from "../model/index.ts";
 import { renewCertificates } from "./certificate-renewal.ts";
 import { findCertificateFault, readCertificates } from "./certificate-secrets.ts";
 import { systemClock } from "./clock.ts";
 import { KubeConnection } from "./connection.ts";
-import { base64, clusterWith, live } from "./kube-fixtures.test-kit.ts";
 import { resources } from "./resources.ts";
 
 const DAY = 86_400_000;

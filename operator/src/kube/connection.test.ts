@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { KubeConfig } from "@kubernetes/client-node";
+import { ManualClock, ScriptedApiServer } from "../../testing/kube/scripted-api-server.ts";
 import { systemClock } from "./clock.ts";
 import { KubeConnection } from "./connection.ts";
 import { loadKubeConfig } from "./credentials.ts";
 import { isKubeError, type KubeError } from "./kube-error.ts";
-import { ManualClock, ScriptedApiServer } from "./scripted-api-server.test-kit.ts";
 
 const get = { method: "GET", path: "/api/v1/things" } as const;
 const post = { method: "POST", path: "/api/v1/things", body: { a: 1 } } as const;

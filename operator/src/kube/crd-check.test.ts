@@ -1,8 +1,12 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
+import {
+  type Exchange,
+  ManualClock,
+  ScriptedApiServer,
+} from "../../testing/kube/scripted-api-server.ts";
 import { schemaVersion, schemaVersionAnnotation } from "../model/index.ts";
 import { type CrdFault, checkCrd } from "./crd-check.ts";
-import { type Exchange, ManualClock, ScriptedApiServer } from "./scripted-api-server.test-kit.ts";
 
 async function check(
   t: TestContext,

@@ -1,14 +1,14 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import type { EventIntent } from "../model/index.ts";
-import { EventRecorder } from "./event-recorder.ts";
-import { clusterUid, clusterWith } from "./kube-fixtures.test-kit.ts";
+import { clusterUid, clusterWith } from "../../testing/kube/kube-fixtures.ts";
 import {
   type Exchange,
   ManualClock,
   ScriptedApiServer,
   wireObject,
-} from "./scripted-api-server.test-kit.ts";
+} from "../../testing/kube/scripted-api-server.ts";
+import type { EventIntent } from "../model/index.ts";
+import { EventRecorder } from "./event-recorder.ts";
 
 const EVENTS = "/apis/events.k8s.io/v1/namespaces/shop/events";
 const cluster = clusterWith();

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { base64, clusterUid, clusterWith, live } from "../../testing/kube/kube-fixtures.ts";
 import type { CreateSecretAction } from "../model/index.ts";
 import { at, type LiveObject } from "./decode-json.ts";
 import { observeSecret, secretBytes, secretObject } from "./generated-secrets.ts";
-import { base64, clusterUid, clusterWith, live } from "./kube-fixtures.test-kit.ts";
 import { resources } from "./resources.ts";
 
 const make = (contents: CreateSecretAction["contents"], isOwned = false): LiveObject => {

@@ -1,5 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { base64, clusterWith } from "../../testing/kube/kube-fixtures.ts";
+import {
+  ManualClock,
+  ScriptedApiServer,
+  wireObject,
+} from "../../testing/kube/scripted-api-server.ts";
 import {
   changeKeyRing,
   findRingFault,
@@ -7,8 +13,6 @@ import {
   type KeyAction,
   observeKeyRing,
 } from "./key-ring.ts";
-import { base64, clusterWith } from "./kube-fixtures.test-kit.ts";
-import { ManualClock, ScriptedApiServer, wireObject } from "./scripted-api-server.test-kit.ts";
 
 interface Ring {
   readonly id: string;

@@ -1,18 +1,18 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import { controllerRef, type KubeAction } from "../model/index.ts";
-import type { KubePort } from "../reconcile/index.ts";
-import { Caches } from "./caches.ts";
-import { EventRecorder } from "./event-recorder.ts";
-import { base64, clusterUid, clusterWith, wireCluster } from "./kube-fixtures.test-kit.ts";
-import { createKubePort } from "./kube-port.ts";
-import { OwnWrites } from "./own-writes.ts";
+import { base64, clusterUid, clusterWith, wireCluster } from "../../testing/kube/kube-fixtures.ts";
 import {
   type Exchange,
   ManualClock,
   ScriptedApiServer,
   wireObject,
-} from "./scripted-api-server.test-kit.ts";
+} from "../../testing/kube/scripted-api-server.ts";
+import { controllerRef, type KubeAction } from "../model/index.ts";
+import type { KubePort } from "../reconcile/index.ts";
+import { Caches } from "./caches.ts";
+import { EventRecorder } from "./event-recorder.ts";
+import { createKubePort } from "./kube-port.ts";
+import { OwnWrites } from "./own-writes.ts";
 import { TokenIssuer } from "./token-issuer.ts";
 
 const KEY = { namespace: "shop", name: "store" };

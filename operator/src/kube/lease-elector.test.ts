@@ -1,7 +1,11 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
+import {
+  type Exchange,
+  ManualClock,
+  ScriptedApiServer,
+} from "../../testing/kube/scripted-api-server.ts";
 import { type ElectionEnd, LeaseElector } from "./lease-elector.ts";
-import { type Exchange, ManualClock, ScriptedApiServer } from "./scripted-api-server.test-kit.ts";
 
 const LEASE = "/apis/coordination.k8s.io/v1/namespaces/kv/leases/operator";
 /** One jittered try of somebody who waits: 2 s and a tenth of it. */

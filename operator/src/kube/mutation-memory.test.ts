@@ -1,10 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { clusterWith } from "../../testing/kube/kube-fixtures.ts";
+import {
+  ManualClock,
+  ScriptedApiServer,
+  wireObject,
+} from "../../testing/kube/scripted-api-server.ts";
 import { Caches } from "./caches.ts";
 import { EventRecorder } from "./event-recorder.ts";
-import { clusterWith } from "./kube-fixtures.test-kit.ts";
 import { createKubePort } from "./kube-port.ts";
-import { ManualClock, ScriptedApiServer, wireObject } from "./scripted-api-server.test-kit.ts";
 import { TokenIssuer } from "./token-issuer.ts";
 
 const key = { namespace: "shop", name: "store" };

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { live } from "../../testing/kube/kube-fixtures.ts";
+import { ManualClock, ScriptedApiServer } from "../../testing/kube/scripted-api-server.ts";
 import type { RejectedPod } from "../model/index.ts";
 import { AbsenceMemory } from "./absence-memory.ts";
-import { live } from "./kube-fixtures.test-kit.ts";
 import { readRejections } from "./observe-rejections.ts";
 import { resources } from "./resources.ts";
-import { ManualClock, ScriptedApiServer } from "./scripted-api-server.test-kit.ts";
 
 const set = live(resources.statefulSet, "store", { spec: { replicas: 2 } });
 const cluster = { namespace: "shop", name: "store" };

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { clusterUid, clusterWith } from "../model/desired/desired.test-kit.ts";
+import { live } from "../../testing/kube/kube-fixtures.ts";
+import { clusterUid, clusterWith } from "../../testing/model/desired/desired.ts";
 import type { RestoreOutcome } from "../model/index.ts";
-import { live } from "./kube-fixtures.test-kit.ts";
 import { observeRestorePod } from "./observe-restore-pod.ts";
 import { resources } from "./resources.ts";
 

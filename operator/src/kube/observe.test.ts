@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { clusterUid, clusterWith, live } from "./kube-fixtures.test-kit.ts";
+import { clusterUid, clusterWith, live } from "../../testing/kube/kube-fixtures.ts";
 import { observeClaim } from "./observe-claim.ts";
 import { observePod } from "./observe-pod.ts";
 import { observeStatefulSet } from "./observe-stateful-set.ts";

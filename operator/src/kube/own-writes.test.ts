@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { live } from "./kube-fixtures.test-kit.ts";
+import { live } from "../../testing/kube/kube-fixtures.ts";
 import { OwnWrites } from "./own-writes.ts";
 import { resources } from "./resources.ts";
 

@@ -1,14 +1,14 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import { ObjectStore } from "./object-store.ts";
-import { Reflector, type ReflectorHooks } from "./reflector.ts";
-import { resources } from "./resources.ts";
 import {
   type Exchange,
   ManualClock,
   ScriptedApiServer,
   wireObject,
-} from "./scripted-api-server.test-kit.ts";
+} from "../../testing/kube/scripted-api-server.ts";
+import { ObjectStore } from "./object-store.ts";
+import { Reflector, type ReflectorHooks } from "./reflector.ts";
+import { resources } from "./resources.ts";
 
 interface Bench {
   readonly server: ScriptedApiServer;

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { clusterWith } from "../../testing/kube/kube-fixtures.ts";
+import { ManualClock, ScriptedApiServer } from "../../testing/kube/scripted-api-server.ts";
 import { carryOut } from "./cluster-actions.ts";
-import { clusterWith } from "./kube-fixtures.test-kit.ts";
-import { ManualClock, ScriptedApiServer } from "./scripted-api-server.test-kit.ts";
 
 const path = "/apis/apps/v1/namespaces/shop/statefulsets";
 

@@ -1,9 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { clusterWith } from "../../testing/kube/kube-fixtures.ts";
+import {
+  ManualClock,
+  ScriptedApiServer,
+  wireObject,
+} from "../../testing/kube/scripted-api-server.ts";
 import { certificateSecretName } from "../model/index.ts";
-import { clusterWith } from "./kube-fixtures.test-kit.ts";
 import { readCertManager } from "./requested-certificate.ts";
-import { ManualClock, ScriptedApiServer, wireObject } from "./scripted-api-server.test-kit.ts";
 
 const cluster = clusterWith({ tls: { mode: "CertManager", issuerRef: { name: "company" } } });
 

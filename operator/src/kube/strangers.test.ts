@@ -1,8 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { clusterUid, clusterWith } from "../../testing/kube/kube-fixtures.ts";
+import {
+  ManualClock,
+  ScriptedApiServer,
+  wireObject,
+} from "../../testing/kube/scripted-api-server.ts";
 import { carryOut } from "./cluster-actions.ts";
-import { clusterUid, clusterWith } from "./kube-fixtures.test-kit.ts";
-import { ManualClock, ScriptedApiServer, wireObject } from "./scripted-api-server.test-kit.ts";
 
 const object = {
   apiVersion: "v1",

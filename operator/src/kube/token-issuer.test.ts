@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import { ManualClock, ScriptedApiServer } from "./scripted-api-server.test-kit.ts";
+import { ManualClock, ScriptedApiServer } from "../../testing/kube/scripted-api-server.ts";
 import { TokenIssuer } from "./token-issuer.ts";
 
 const ISSUER = "https://kubernetes.default.svc";

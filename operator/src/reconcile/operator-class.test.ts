@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { KVCluster } from "../model/index.ts";
 import {
   always,
   apply,
@@ -10,7 +9,8 @@ import {
   Ports,
   partsOf,
   run,
-} from "./reconcile.test-kit.ts";
+} from "../../testing/reconcile/reconcile.ts";
+import type { KVCluster } from "../model/index.ts";
 import { reconcile } from "./reconcile.ts";
 
 test("of two operators the first to record its class manages a cluster", async () => {

@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Action, NodeView, ObservedStatefulSet, Plan } from "../model/index.ts";
 import {
   addMember,
   always,
@@ -17,7 +16,8 @@ import {
   partsOf,
   podAt,
   run,
-} from "./reconcile.test-kit.ts";
+} from "../../testing/reconcile/reconcile.ts";
+import type { Action, NodeView, ObservedStatefulSet, Plan } from "../model/index.ts";
 import { reconcile } from "./reconcile.ts";
 
 test("objects are repaired before the store is asked, also when the store is silent", async () => {

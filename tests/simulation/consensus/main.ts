@@ -11,7 +11,7 @@ import {
   noFigures,
   type RunFigures,
   runRandomly,
-} from "../../../node/src/raft/random-run.test-kit.ts";
+} from "../../../node/testing/raft/random-run.ts";
 
 const REPORT_EVERY_S = 60;
 

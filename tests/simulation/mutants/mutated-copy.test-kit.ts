@@ -8,20 +8,23 @@ import type { Edit } from "./mutant.test-kit.ts";
 
 const root = join(shippedSource, "../..");
 /** What the simulation loads. */
-const SIMULATED = ["codec", "raft", "kv", "replica", "storage", "transport"].map(
-  (layer) => `node/src/${layer}`,
-);
+const SIMULATED = [
+  ...["codec", "raft", "kv", "replica", "storage", "transport"].map((layer) => `node/src/${layer}`),
+  "node/testing/storage",
+];
 /** What the tests of a copy load. */
 const TESTED = [
   "node/src",
+  "node/testing",
   "node/package.json",
   "tsconfig.base.json",
   "tests/golden",
   "tests/auth-matrix",
+  "tests/budget.test-kit.ts",
   "tests/seeded-random.test-kit.ts",
 ];
 
-const isShipped = (path: string): boolean => !/\.test(-kit)?\.ts$/.test(path);
+const isShipped = (path: string): boolean => !path.endsWith(".test.ts");
 
 /** Calls `work` with the root of a copy that has `edits`; the copy is gone afterwards. */
 export const withMutatedCopy = async <T>(

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
-import { startBackend } from "../../http/backend.test-kit.ts";
-import { answersFor, fakeKubectl, secret } from "./kubectl.test-kit.ts";
+import { answersFor, fakeKubectl, secret } from "../../../testing/cli/kubectl/kubectl.ts";
+import { startBackend } from "../../../testing/http/backend.ts";
 
 test("kubectl kv console signs in once with its link, and passes the rest on", async () => {
   const node = await startBackend("store-1");

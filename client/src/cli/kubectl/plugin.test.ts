@@ -7,9 +7,15 @@ import {
   issueCertificate,
   validForDays,
 } from "../../../../certificates/src/index.ts";
-import { type Backend, listenOn, startBackend } from "../../http/backend.test-kit.ts";
+import {
+  type Answer,
+  answersFor,
+  fakeKubectl,
+  secret,
+  store,
+} from "../../../testing/cli/kubectl/kubectl.ts";
+import { type Backend, listenOn, startBackend } from "../../../testing/http/backend.ts";
 import { exitCodes } from "../exit-codes.ts";
-import { type Answer, answersFor, fakeKubectl, secret, store } from "./kubectl.test-kit.ts";
 import { createPlugin } from "./plugin.ts";
 import { PodForwards } from "./pod-forwards.ts";
 import { keepFresh } from "./reach.ts";

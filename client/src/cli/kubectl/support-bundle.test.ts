@@ -4,9 +4,9 @@ import { readdirSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { startBackend } from "../../http/backend.test-kit.ts";
-import { makeFolder } from "../cli.test-kit.ts";
-import { answersFor, fakeKubectl, secret } from "./kubectl.test-kit.ts";
+import { makeFolder } from "../../../testing/cli/cli.ts";
+import { answersFor, fakeKubectl, secret } from "../../../testing/cli/kubectl/kubectl.ts";
+import { startBackend } from "../../../testing/http/backend.ts";
 import { redactObject, redactText } from "./redaction.ts";
 
 /** Parts that a signature and a private key would have. */

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
-import { frames, framesOf, RawClient, requestBlock } from "./client.test-kit.ts";
+import { frames, framesOf, RawClient, requestBlock } from "../../../testing/grpc/http2/client.ts";
 import { handlersMax, promptFrames, streamsMax, wastedFramesMax } from "./connection.ts";
 import { errorCodes, frameTypes, payloadBytesMax, preface, settingIds } from "./frames.ts";
 import { encodeHeaders } from "./hpack.ts";

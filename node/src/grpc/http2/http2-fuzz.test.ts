@@ -5,7 +5,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { seededRandom } from "../../../../tests/seeded-random.test-kit.ts";
-import { frames, framesOf, RawClient } from "./client.test-kit.ts";
+import { frames, framesOf, RawClient } from "../../../testing/grpc/http2/client.ts";
 import { defaultWindowBytes, frameFlags, frameTypes, settingIds } from "./frames.ts";
 import { encodeHeaders } from "./hpack.ts";
 

@@ -2,11 +2,19 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { seededRandom } from "../../../../tests/seeded-random.test-kit.ts";
+import {
+  entries,
+  entry,
+  FOLDER,
+  newLog,
+  openLog,
+  put,
+  readAll,
+} from "../../../testing/storage/log/log.ts";
 import { DecodeError } from "../../codec/index.ts";
 import { StorageError } from "../errors.ts";
 import { packEntries, unpackEntries, visitEntries } from "./entry-block.ts";
 import { decodeFrameHeader } from "./frame.ts";
-import { entries, entry, FOLDER, newLog, openLog, put, readAll } from "./log.test-kit.ts";
 import { decodeSegmentHeader, SEGMENT_HEADER_BYTES } from "./segment-header.ts";
 
 const ROUNDS = 3000;

@@ -3,10 +3,17 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { seededRandom } from "../../../../tests/seeded-random.test-kit.ts";
+import {
+  entries,
+  NO_VOTE,
+  newLog,
+  openLog,
+  readAll,
+  type TestLog,
+} from "../../../testing/storage/log/log.ts";
+import { SimulatedCrash } from "../../../testing/storage/simulated-files.ts";
 import { type Entry, type HardState, toNodeId, toTerm } from "../../raft/index.ts";
-import { SimulatedCrash } from "../simulated-files.ts";
 import { packEntries } from "./entry-block.ts";
-import { entries, NO_VOTE, newLog, openLog, readAll, type TestLog } from "./log.test-kit.ts";
 import type { SegmentedLog } from "./log.ts";
 
 /** What a correct log holds. */

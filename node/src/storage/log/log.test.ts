@@ -1,9 +1,6 @@
 // What the log keeps, what it refuses and what it repairs, case by case.
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { toNodeId, toTerm } from "../../raft/index.ts";
-import { ENTRY_HEADER_BYTES, packEntries } from "./entry-block.ts";
-import { encodeFrameHeader, FRAME_ALIGNMENT, FRAME_HEADER_BYTES, frameBytes } from "./frame.ts";
 import {
   entries,
   entry,
@@ -15,7 +12,10 @@ import {
   readAll,
   reopen,
   type TestLog,
-} from "./log.test-kit.ts";
+} from "../../../testing/storage/log/log.ts";
+import { toNodeId, toTerm } from "../../raft/index.ts";
+import { ENTRY_HEADER_BYTES, packEntries } from "./entry-block.ts";
+import { encodeFrameHeader, FRAME_ALIGNMENT, FRAME_HEADER_BYTES, frameBytes } from "./frame.ts";
 import { SEGMENT_HEADER_BYTES } from "./segment-header.ts";
 
 const indexes = (list: readonly { index: number }[]): number[] => list.map(({ index }) => index);

@@ -2,6 +2,19 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { seededRandom } from "../../../../tests/seeded-random.test-kit.ts";
+import { drawCommand, drawFrom } from "../../../testing/kv/random-command.ts";
+import { MemoryEngine } from "../../../testing/storage/state/memory-engine.ts";
+import { ReferenceState } from "../../../testing/storage/state/reference-state.ts";
+import {
+  applyAll,
+  assertReadsAsModel,
+  bytes,
+  commandEntry,
+  ORIGIN,
+  put,
+  readerOf,
+  remove,
+} from "../../../testing/storage/state/state.ts";
 import {
   type Command,
   decodeEventBlock,
@@ -15,22 +28,9 @@ import {
   tagRange,
   toRevision,
 } from "../../kv/index.ts";
-import { drawCommand, drawFrom } from "../../kv/random-command.test-kit.ts";
 import type { Entry } from "../../raft/index.ts";
 import type { EngineRange, EngineRow } from "./engine.ts";
 import { erasAfter } from "./history-eras.ts";
-import { MemoryEngine } from "./memory-engine.ts";
-import { ReferenceState } from "./reference-state.test-kit.ts";
-import {
-  applyAll,
-  assertReadsAsModel,
-  bytes,
-  commandEntry,
-  ORIGIN,
-  put,
-  readerOf,
-  remove,
-} from "./state.test-kit.ts";
 import { STATE_MACHINE_DEFAULTS, StateMachine } from "./state-machine.ts";
 
 /** Numbers from `first` to `last`. */

@@ -1,11 +1,17 @@
 /** Values with rows of their own, when a compaction removes them in the middle of a read. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { InterleavedEngine } from "../../../testing/storage/state/interleaved-engine.ts";
+import { MemoryEngine } from "../../../testing/storage/state/memory-engine.ts";
+import {
+  bytes,
+  commandEntry,
+  ORIGIN,
+  put,
+  readerOf,
+} from "../../../testing/storage/state/state.ts";
 import { toRevision } from "../../kv/index.ts";
 import type { ScanRequest } from "../../replica/index.ts";
-import { InterleavedEngine } from "./interleaved-engine.test-kit.ts";
-import { MemoryEngine } from "./memory-engine.ts";
-import { bytes, commandEntry, ORIGIN, put, readerOf } from "./state.test-kit.ts";
 import { StateMachine } from "./state-machine.ts";
 import type { EngineReader } from "./state-reader.ts";
 

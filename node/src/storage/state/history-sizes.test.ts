@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { MemoryEngine } from "../../../testing/storage/state/memory-engine.ts";
+import { applyAll, put } from "../../../testing/storage/state/state.ts";
 import { toRevision } from "../../kv/index.ts";
-import { MemoryEngine } from "./memory-engine.ts";
-import { applyAll, put } from "./state.test-kit.ts";
 import { STATE_MACHINE_DEFAULTS, StateMachine } from "./state-machine.ts";
 
 const MIB = 1_048_576;

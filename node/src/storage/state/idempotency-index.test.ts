@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { seededRandom } from "../../../../tests/seeded-random.test-kit.ts";
-import { drawFrom } from "../../kv/random-command.test-kit.ts";
+import { drawFrom } from "../../../testing/kv/random-command.ts";
 import { IdempotencyIndex } from "./idempotency-index.ts";
 
 const idOf = (number: number): Uint8Array => Buffer.from(`${number}`.padStart(16));

@@ -1,5 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { MemoryEngine } from "../../../testing/storage/state/memory-engine.ts";
+import {
+  bytes,
+  ORIGIN,
+  put,
+  readerOf,
+  remove,
+  termAt,
+} from "../../../testing/storage/state/state.ts";
 import {
   type Command,
   encodeCommand,
@@ -9,10 +18,8 @@ import {
   toRevision,
 } from "../../kv/index.ts";
 import { toLogIndex } from "../../raft/index.ts";
-import { MemoryEngine } from "./memory-engine.ts";
 import { FORGOTTEN_AT_ONCE } from "./pending-idempotency.ts";
 import { SnapshotImport } from "./snapshot-import.ts";
-import { bytes, ORIGIN, put, readerOf, remove, termAt } from "./state.test-kit.ts";
 import { STATE_MACHINE_DEFAULTS, StateMachine } from "./state-machine.ts";
 
 const LIMITS = { recordsMax: 3, recordMsMax: 1000 };

@@ -3,7 +3,6 @@ export type { Engine, EngineBatch, EngineIterator, EngineRange, EngineRow } from
 export { foundCluster } from "./found-cluster.ts";
 export { ERA_DEFAULTS, type EraLimits } from "./history-eras.ts";
 export type { HashSecret } from "./keyed-hash.ts";
-export { MemoryEngine } from "./memory-engine.ts";
 export { USAGE_FIGURES } from "./prefix-usage.ts";
 export { READER_DEFAULTS, type ReaderOptions } from "./range-scanner.ts";
 export { SnapshotDecoder } from "./snapshot-decoder.ts";

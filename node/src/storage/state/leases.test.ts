@@ -1,9 +1,17 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { MemoryEngine } from "../../../testing/storage/state/memory-engine.ts";
+import {
+  applyAll,
+  bytes,
+  commandEntry,
+  ORIGIN,
+  put,
+  readerOf,
+  remove,
+} from "../../../testing/storage/state/state.ts";
 import { type Command, DELETION_BYTES_MAX, leasedKeyBytes } from "../../kv/index.ts";
 import type { Entry } from "../../raft/index.ts";
-import { MemoryEngine } from "./memory-engine.ts";
-import { applyAll, bytes, commandEntry, ORIGIN, put, readerOf, remove } from "./state.test-kit.ts";
 import { StateMachine } from "./state-machine.ts";
 
 const LEASE = 2n ** 63n;

@@ -1,11 +1,18 @@
 /** What applying commands takes in memory, by what crosses into the engine at a time. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { MemoryEngine } from "../../../testing/storage/state/memory-engine.ts";
+import {
+  bytes,
+  commandEntry,
+  ORIGIN,
+  put,
+  readerOf,
+  remove,
+} from "../../../testing/storage/state/state.ts";
 import { type Command, DELETION_BYTES_MAX, toRevision } from "../../kv/index.ts";
 import type { Entry } from "../../raft/index.ts";
 import type { EngineBatch, WriteOptions } from "./engine.ts";
-import { MemoryEngine } from "./memory-engine.ts";
-import { bytes, commandEntry, ORIGIN, put, readerOf, remove } from "./state.test-kit.ts";
 import { StateMachine } from "./state-machine.ts";
 
 const MIB = 1_048_576;

@@ -1,10 +1,17 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { MemoryEngine } from "../../../testing/storage/state/memory-engine.ts";
+import {
+  applyAll,
+  bytes,
+  EVERYTHING,
+  put,
+  readerOf,
+  usePackedHistory,
+} from "../../../testing/storage/state/state.ts";
 import { TAG_HISTORY, TAG_PACKED_HISTORY, tagRange, toRevision } from "../../kv/index.ts";
 import type { Engine } from "./engine.ts";
-import { MemoryEngine } from "./memory-engine.ts";
 import { READER_DEFAULTS } from "./range-scanner.ts";
-import { applyAll, bytes, EVERYTHING, put, readerOf, usePackedHistory } from "./state.test-kit.ts";
 import { StateMachine } from "./state-machine.ts";
 import { EngineReader } from "./state-reader.ts";
 

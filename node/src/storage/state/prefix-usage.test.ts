@@ -2,9 +2,17 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { seededRandom } from "../../../../tests/seeded-random.test-kit.ts";
-import { drawFrom } from "../../kv/random-command.test-kit.ts";
-import { MemoryEngine } from "./memory-engine.ts";
-import { applyAll, bytes, drawEntry, EVERYTHING, ORIGIN, put, readerOf } from "./state.test-kit.ts";
+import { drawFrom } from "../../../testing/kv/random-command.ts";
+import { MemoryEngine } from "../../../testing/storage/state/memory-engine.ts";
+import {
+  applyAll,
+  bytes,
+  drawEntry,
+  EVERYTHING,
+  ORIGIN,
+  put,
+  readerOf,
+} from "../../../testing/storage/state/state.ts";
 import { STATE_MACHINE_DEFAULTS, StateMachine } from "./state-machine.ts";
 
 const startsWith = (key: Uint8Array, prefix: Uint8Array): boolean =>

@@ -1,9 +1,7 @@
 /** Rot in the state: whoever reads a row that cannot be read is told so, nobody is told wrong. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { toRevision } from "../../kv/index.ts";
-import { StorageError } from "../errors.ts";
-import { MemoryEngine } from "./memory-engine.ts";
+import { MemoryEngine } from "../../../testing/storage/state/memory-engine.ts";
 import {
   applyAll,
   assertSame,
@@ -13,7 +11,9 @@ import {
   readerOf,
   remove,
   usePackedHistory,
-} from "./state.test-kit.ts";
+} from "../../../testing/storage/state/state.ts";
+import { toRevision } from "../../kv/index.ts";
+import { StorageError } from "../errors.ts";
 import { StateMachine } from "./state-machine.ts";
 
 const KEYS = ["a", "b", "c"].map(bytes);

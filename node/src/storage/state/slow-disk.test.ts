@@ -1,8 +1,14 @@
 /** Reads from a disk that needs some milliseconds for each row, as when nothing is cached. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { MemoryEngine } from "./memory-engine.ts";
-import { bytes, commandEntry, ORIGIN, put, readerOf } from "./state.test-kit.ts";
+import { MemoryEngine } from "../../../testing/storage/state/memory-engine.ts";
+import {
+  bytes,
+  commandEntry,
+  ORIGIN,
+  put,
+  readerOf,
+} from "../../../testing/storage/state/state.ts";
 import { StateMachine } from "./state-machine.ts";
 
 const ROW_MS = 2;

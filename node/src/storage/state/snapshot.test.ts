@@ -4,15 +4,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { seededRandom } from "../../../../tests/seeded-random.test-kit.ts";
-import { toRevision, valueKey } from "../../kv/index.ts";
-import { drawFrom } from "../../kv/random-command.test-kit.ts";
-import { toLogIndex } from "../../raft/index.ts";
-import { ROCKS_DEFAULTS, RocksEngine } from "../rocksdb.ts";
-import type { Engine } from "./engine.ts";
-import { MemoryEngine } from "./memory-engine.ts";
-import type { SnapshotExport } from "./snapshot-export.ts";
-import { CHUNK_BYTES_MAX, decodeChunk, encodeChunk } from "./snapshot-format.ts";
-import { SnapshotImport } from "./snapshot-import.ts";
+import { drawFrom } from "../../../testing/kv/random-command.ts";
+import { MemoryEngine } from "../../../testing/storage/state/memory-engine.ts";
 import {
   bytes,
   commandEntry,
@@ -21,7 +14,14 @@ import {
   members,
   ORIGIN,
   put,
-} from "./state.test-kit.ts";
+} from "../../../testing/storage/state/state.ts";
+import { toRevision, valueKey } from "../../kv/index.ts";
+import { toLogIndex } from "../../raft/index.ts";
+import { ROCKS_DEFAULTS, RocksEngine } from "../rocksdb.ts";
+import type { Engine } from "./engine.ts";
+import type { SnapshotExport } from "./snapshot-export.ts";
+import { CHUNK_BYTES_MAX, decodeChunk, encodeChunk } from "./snapshot-format.ts";
+import { SnapshotImport } from "./snapshot-import.ts";
 import { StateMachine } from "./state-machine.ts";
 
 /** A state with members, history, deletions, a compaction half done and a value of many chunks. */

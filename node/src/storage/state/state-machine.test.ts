@@ -1,16 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type Command, toRevision } from "../../kv/index.ts";
-import { type Entry, toLogIndex } from "../../raft/index.ts";
-import { StorageError } from "../errors.ts";
-import { MemoryEngine } from "./memory-engine.ts";
-import {
-  blankFigures,
-  encodeFigures,
-  FIGURES_KEY,
-  HASH_CHECKPOINT_ENTRIES,
-  HASH_CHECKPOINTS_MAX,
-} from "./meta.ts";
+import { MemoryEngine } from "../../../testing/storage/state/memory-engine.ts";
 import {
   bytes,
   commandEntry,
@@ -20,7 +10,17 @@ import {
   ORIGIN,
   put,
   remove,
-} from "./state.test-kit.ts";
+} from "../../../testing/storage/state/state.ts";
+import { type Command, toRevision } from "../../kv/index.ts";
+import { type Entry, toLogIndex } from "../../raft/index.ts";
+import { StorageError } from "../errors.ts";
+import {
+  blankFigures,
+  encodeFigures,
+  FIGURES_KEY,
+  HASH_CHECKPOINT_ENTRIES,
+  HASH_CHECKPOINTS_MAX,
+} from "./meta.ts";
 import { STATE_MACHINE_DEFAULTS, StateMachine } from "./state-machine.ts";
 
 const open = (): { readonly engine: MemoryEngine; readonly state: StateMachine } => {

@@ -1,6 +1,6 @@
 /** The short version of the model test. `make model COMMANDS=…` runs it for longer. */
 import { test } from "node:test";
-import { runModel } from "./model-run.test-kit.ts";
+import { runModel } from "../../../testing/storage/state/model-run.ts";
 
 test("the state answers as the model does, over crashes, snapshots and small limits", async () => {
   for (let seed = 1; seed <= 16; seed += 1) {

@@ -1,14 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { seededRandom } from "../../../../tests/seeded-random.test-kit.ts";
-import { type Revision, toRevision } from "../../kv/index.ts";
-import { drawCommand, drawFrom, HARD_KEYS } from "../../kv/random-command.test-kit.ts";
-import type { GetResult, ScanRequest, ScanResult } from "../../replica/index.ts";
-import { StorageError } from "../errors.ts";
-import { InterleavedEngine } from "./interleaved-engine.test-kit.ts";
-import { MemoryEngine } from "./memory-engine.ts";
-import { READER_DEFAULTS } from "./range-scanner.ts";
-import { ReferenceState } from "./reference-state.test-kit.ts";
+import { drawCommand, drawFrom, HARD_KEYS } from "../../../testing/kv/random-command.ts";
+import { InterleavedEngine } from "../../../testing/storage/state/interleaved-engine.ts";
+import { MemoryEngine } from "../../../testing/storage/state/memory-engine.ts";
+import { ReferenceState } from "../../../testing/storage/state/reference-state.ts";
 import {
   applyAll,
   assertSame,
@@ -20,7 +16,11 @@ import {
   readerOf,
   remove,
   usePackedHistory,
-} from "./state.test-kit.ts";
+} from "../../../testing/storage/state/state.ts";
+import { type Revision, toRevision } from "../../kv/index.ts";
+import type { GetResult, ScanRequest, ScanResult } from "../../replica/index.ts";
+import { StorageError } from "../errors.ts";
+import { READER_DEFAULTS } from "./range-scanner.ts";
 import { StateMachine } from "./state-machine.ts";
 import { EngineReader } from "./state-reader.ts";
 

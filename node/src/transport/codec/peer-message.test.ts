@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { seededRandom } from "../../../../tests/seeded-random.test-kit.ts";
+import { direction, messages, snapshot } from "../../../testing/transport/codec/messages.ts";
 import { DecodeError } from "../../codec/index.ts";
 import { type Entry, toLogIndex, toTerm } from "../../raft/index.ts";
 import type { PeerMessage } from "../../replica/index.ts";
@@ -10,7 +11,6 @@ import {
   readSnapshotBegin,
   writeSnapshotBegin,
 } from "../snapshot-frames.ts";
-import { direction, messages, snapshot } from "./messages.test-kit.ts";
 import { queuedBytes, readPeerMessage, writePeerMessage } from "./peer-message.ts";
 import { SegmentWriter } from "./segment-writer.ts";
 

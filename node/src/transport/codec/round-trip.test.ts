@@ -1,10 +1,13 @@
 // Whatever a type can hold comes back from the wire.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import {
+  randomMessages,
+  randomSnapshotBegin,
+} from "../../../testing/transport/codec/random-message.ts";
 import { toNodeId } from "../../raft/index.ts";
 import { readSnapshotBegin, writeSnapshotBegin } from "../snapshot-frames.ts";
 import { readPeerMessage, writePeerMessage } from "./peer-message.ts";
-import { randomMessages, randomSnapshotBegin } from "./random-message.test-kit.ts";
 import { SegmentWriter } from "./segment-writer.ts";
 
 const ROUNDS = 300;

@@ -1,8 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import {
+  childOf,
+  inputsWith,
+  settled,
+  templateField,
+} from "../../../testing/model/desired/desired.ts";
 import type { IssuerView, NodeView } from "../observed.ts";
 import { issuerFaults, knownIssuer, quotaFaults, refusesQuotas } from "./access-config-map.ts";
-import { childOf, inputsWith, settled, templateField } from "./desired.test-kit.ts";
 import { valueAt } from "./json.ts";
 
 const issuer: IssuerView = {

@@ -1,9 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import {
+  childOf,
+  inputsWith,
+  settled,
+  templateField,
+} from "../../../testing/model/desired/desired.ts";
 import type { KubeObject, Observed } from "../observed.ts";
 import { certManagerFaults } from "../plan/certificates.ts";
 import { secretFaults } from "../plan/secrets.ts";
-import { childOf, inputsWith, settled, templateField } from "./desired.test-kit.ts";
 import type { DesiredInputs } from "./inputs.ts";
 import { valueAt } from "./json.ts";
 import { certificateSecretName } from "./tls.ts";

@@ -1,9 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { fullSpec } from "../../../../tests/kubernetes/specs.test-kit.ts";
+import {
+  childOf,
+  clusterWith,
+  copyOf,
+  inputsWith,
+} from "../../../testing/model/desired/desired.ts";
 import { childLabels, childNames, intentAnnotation } from "../names.ts";
 import { childKey, desiredChildren } from "./children.ts";
-import { childOf, clusterWith, copyOf, inputsWith } from "./desired.test-kit.ts";
 import { differsFrom } from "./difference.ts";
 import { stableHash } from "./stable-hash.ts";
 

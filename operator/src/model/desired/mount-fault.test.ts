@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { container, inputsWith } from "./desired.test-kit.ts";
+import { container, inputsWith } from "../../../testing/model/desired/desired.ts";
 import { mountFaults } from "./mount-fault.ts";
 
 const withMount = (mountPath: string) =>

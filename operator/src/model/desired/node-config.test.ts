@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type Config, loadConfig } from "../../../../node/src/config/index.ts";
 import { fullSpec } from "../../../../tests/kubernetes/specs.test-kit.ts";
+import { childOf, container, inputsWith } from "../../../testing/model/desired/desired.ts";
 import type { IssuerView } from "../observed.ts";
-import { childOf, container, inputsWith } from "./desired.test-kit.ts";
 import { valueAt } from "./json.ts";
 
 interface Others {

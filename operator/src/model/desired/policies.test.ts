@@ -6,8 +6,8 @@ import {
   parsePolicies,
 } from "../../../../node/src/access/policies.ts";
 import { fullSpec } from "../../../../tests/kubernetes/specs.test-kit.ts";
+import { apiIssuer, childOf, inputsWith } from "../../../testing/model/desired/desired.ts";
 import type { IssuerView } from "../observed.ts";
-import { apiIssuer, childOf, inputsWith } from "./desired.test-kit.ts";
 import { valueAt } from "./json.ts";
 import { policyFaults } from "./policy-fault.ts";
 

@@ -1,8 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import {
+  childOf,
+  clusterUid,
+  container,
+  type Fields,
+  inputsWith,
+} from "../../../testing/model/desired/desired.ts";
 import type { RestoreSpec } from "../api/types.ts";
 import { selectorLabels } from "../names.ts";
-import { childOf, clusterUid, container, type Fields, inputsWith } from "./desired.test-kit.ts";
 import { valueAt } from "./json.ts";
 import { buildRestoreClaim, buildRestorePod } from "./restore.ts";
 

@@ -2,8 +2,13 @@ import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { test } from "node:test";
 import { fullSpec } from "../../../../tests/kubernetes/specs.test-kit.ts";
+import {
+  childOf,
+  container,
+  inputsWith,
+  templateField,
+} from "../../../testing/model/desired/desired.ts";
 import { configAnnotation, ownVolumes } from "../names.ts";
-import { childOf, container, inputsWith, templateField } from "./desired.test-kit.ts";
 import { valueAt } from "./json.ts";
 import { shutdownGraceMs } from "./node-config.ts";
 

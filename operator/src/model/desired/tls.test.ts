@@ -1,5 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import {
+  childOf,
+  clusterWith,
+  container,
+  inputsWith,
+  settled,
+  templateField,
+} from "../../../testing/model/desired/desired.ts";
+import { observe } from "../../../testing/model/plan/scene.ts";
 import type { KVCluster } from "../api/types.ts";
 import type { Observed, PeerTls } from "../observed.ts";
 import {
@@ -8,16 +17,7 @@ import {
   renewalWants,
   tlsStatusOf,
 } from "../plan/certificates.ts";
-import { observe } from "../plan/scene.test-kit.ts";
 import { authoritiesToPublish, trustedAuthorities } from "./authority-config-map.ts";
-import {
-  childOf,
-  clusterWith,
-  container,
-  inputsWith,
-  settled,
-  templateField,
-} from "./desired.test-kit.ts";
 import type { DesiredInputs } from "./inputs.ts";
 import { valueAt } from "./json.ts";
 import { certifiedMembers, hasPeerTls, peerTlsOf, tlsModeOf } from "./tls.ts";

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { observe } from "../../../testing/model/plan/scene.ts";
+import { answer } from "../../../testing/model/plan/steps.ts";
 import type { NodeView, Observed } from "../observed.ts";
 import { addresses } from "./addresses.ts";
 import { factsOf } from "./facts.ts";
-import { observe } from "./scene.test-kit.ts";
-import { answer } from "./steps.test-kit.ts";
 
 /** As after a move from another namespace: members 1 and 2 have addresses of before. */
 function moved(observed: Observed): Observed {

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { CLUSTER_ID } from "../../../testing/model/plan/scene.ts";
+import { answer } from "../../../testing/model/plan/steps.ts";
 import { bootstrap } from "./bootstrap.ts";
-import { CLUSTER_ID } from "./scene.test-kit.ts";
-import { answer } from "./steps.test-kit.ts";
 
 const blank = { 0: "blank", 1: "blank", 2: "blank" } as const;
 

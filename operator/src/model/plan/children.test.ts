@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { copyOf, inputsWith, settled } from "../../../testing/model/desired/desired.ts";
 import { desiredChildren } from "../desired/children.ts";
-import { copyOf, inputsWith, settled } from "../desired/desired.test-kit.ts";
 import type { DesiredInputs } from "../desired/inputs.ts";
 import type { KubeObject, Observed, ObservedClaim } from "../observed.ts";
 import type { KubeAction } from "./action.ts";

@@ -1,10 +1,10 @@
 /** After a mistaken `kubectl delete pvc`, each volume exists for as long as its pod. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { begin, condition, type Life, run, told } from "./life.test-kit.ts";
-import { makeSpec } from "./plan.test-kit.ts";
+import { begin, condition, type Life, run, told } from "../../../testing/model/plan/life.ts";
+import { makeSpec } from "../../../testing/model/plan/plan.ts";
+import { answer } from "../../../testing/model/plan/steps.ts";
 import { replaceMember } from "./replace-member.ts";
-import { answer } from "./steps.test-kit.ts";
 import { stuckPods } from "./stuck-pods.ts";
 
 function deleteClaims({ world }: Life): void {

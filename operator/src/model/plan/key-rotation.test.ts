@@ -1,6 +1,7 @@
 /** The operator's part in a rotation of encryption keys, from the first key to its deletion. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { CLUSTER_ID, NOW, observe } from "../../../testing/model/plan/scene.ts";
 import type { KVClusterSpec, KVClusterStatus } from "../api/types.ts";
 import type { Observed, ObservedKeyRing, ToldKeys } from "../observed.ts";
 import { formatTime } from "../time.ts";
@@ -12,7 +13,6 @@ import {
   planKeyRotation,
   RING_KEYS_MAX,
 } from "./key-rotation.ts";
-import { CLUSTER_ID, NOW, observe } from "./scene.test-kit.ts";
 
 const HOUR = 3_600_000;
 const encryption = { rotateEvery: "10h", deleteOldKeysAfter: "3h" };

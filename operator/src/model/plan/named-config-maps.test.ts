@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { defaults, makeSpec } from "../../../testing/model/plan/plan.ts";
+import { observe } from "../../../testing/model/plan/scene.ts";
 import type { KVClusterSpec } from "../api/types.ts";
 import { configMapFaults } from "./named-config-maps.ts";
-import { defaults, makeSpec } from "./plan.test-kit.ts";
 import { plan } from "./plan.ts";
-import { observe } from "./scene.test-kit.ts";
 
 const issuerOf = (name: string, key: string) => ({
   name,

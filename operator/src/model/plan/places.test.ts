@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { observe } from "../../../testing/model/plan/scene.ts";
 import { describePlace, placesOf } from "./places.ts";
-import { observe } from "./scene.test-kit.ts";
 import { storeViewsOf } from "./store-views.ts";
 
 function described(reason: string): string {

@@ -1,17 +1,21 @@
 /**
  * The planner in random worlds: whatever users, machines and disks do, no rule is broken
- * (`world.test-kit.ts` checks each executed action); and once the faults stop, the world comes to
+ * (`world.ts` checks each executed action); and once the faults stop, the world comes to
  * what the spec says and then nothing is written any more.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { isDeepStrictEqual } from "node:util";
-import { defaults, makeSpec, planStatefulSetOnly } from "./plan.test-kit.ts";
+import { defaults, makeSpec, planStatefulSetOnly } from "../../../testing/model/plan/plan.ts";
+import { World } from "../../../testing/model/plan/world.ts";
+import { heal, strike } from "../../../testing/model/plan/world-faults.ts";
+import {
+  type PassOptions,
+  type Planner,
+  SimOperator,
+} from "../../../testing/model/plan/world-operator.ts";
+import { Violation } from "../../../testing/model/plan/world-rules.ts";
 import { createPlanner } from "./plan.ts";
-import { World } from "./world.test-kit.ts";
-import { heal, strike } from "./world-faults.test-kit.ts";
-import { type PassOptions, type Planner, SimOperator } from "./world-operator.test-kit.ts";
-import { Violation } from "./world-rules.test-kit.ts";
 
 const STEPS = 80;
 const SETTLE_PASSES_MAX = 1000;

@@ -1,7 +1,7 @@
 /** Whole lives of clusters in a world without chance faults: what is done, told, and written. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { begin, condition, reasons, run, told } from "./life.test-kit.ts";
+import { begin, condition, reasons, run, told } from "../../../testing/model/plan/life.ts";
 
 test("a new cluster is bootstrapped, grows to its size and tells how", () => {
   const life = begin();

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { defaults } from "../../../testing/model/plan/plan.ts";
+import { CLUSTER_ID, observe, type Scene } from "../../../testing/model/plan/scene.ts";
 import { childKey } from "../desired/children.ts";
 import type { KubeObject, Observed, ObservedSecret } from "../observed.ts";
 import type { Action } from "./action.ts";
-import { defaults } from "./plan.test-kit.ts";
 import { plan } from "./plan.ts";
-import { CLUSTER_ID, observe, type Scene } from "./scene.test-kit.ts";
 
 /** What is seen after Kubernetes' part of a plan was carried out to the letter. */
 function carryOut(observed: Observed, actions: readonly Action[]): Observed {

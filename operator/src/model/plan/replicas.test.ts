@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { CLUSTER_ID, factsIn, type Scene } from "./scene.test-kit.ts";
+import { CLUSTER_ID, factsIn, type Scene } from "../../../testing/model/plan/scene.ts";
 
 const replicas = (scene: Scene): number => factsIn(scene).replicas;
 

@@ -1,14 +1,14 @@
 // A backup is restored once, before there is a store, and never over data.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { defaults } from "../../../testing/model/plan/plan.ts";
+import { CLUSTER_ID, observe, type Scene } from "../../../testing/model/plan/scene.ts";
 import type { RestoreSpec } from "../api/types.ts";
 import { intentAnnotation } from "../names.ts";
 import type { ObservedRestorePod, RestoreOutcome } from "../observed.ts";
 import type { Plan } from "./action.ts";
 import { conditionOf } from "./condition.ts";
-import { defaults } from "./plan.test-kit.ts";
 import { plan } from "./plan.ts";
-import { CLUSTER_ID, observe, type Scene } from "./scene.test-kit.ts";
 
 const restore: RestoreSpec = {
   persistentVolumeClaim: { claimName: "backups", path: "monday.kvsnap" },

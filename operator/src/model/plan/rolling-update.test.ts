@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { CLUSTER_ID, NOW, observe, type Scene } from "../../../testing/model/plan/scene.ts";
+import { answer } from "../../../testing/model/plan/steps.ts";
 import type { ObservedPod } from "../observed.ts";
 import { formatTime } from "../time.ts";
 import { factsOf } from "./facts.ts";
 import { rollingUpdate } from "./rolling-update.ts";
-import { CLUSTER_ID, NOW, observe, type Scene } from "./scene.test-kit.ts";
-import { answer } from "./steps.test-kit.ts";
 
 const old = { revision: "old" };
 const allOld = { 0: old, 1: old, 2: old };

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { LONG_AGO, NOW } from "../../../testing/model/plan/scene.ts";
+import { answer } from "../../../testing/model/plan/steps.ts";
 import { OUT_OF_SERVICE_AFTER_MS } from "./limits.ts";
 import { scaleDown } from "./scale-down.ts";
-import { LONG_AGO, NOW } from "./scene.test-kit.ts";
-import { answer } from "./steps.test-kit.ts";
 
 const to3 = { spec: { replicas: 3 }, pods: 5 };
 /** Its pod has not been ready since then. */

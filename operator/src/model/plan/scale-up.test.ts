@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { answer } from "../../../testing/model/plan/steps.ts";
 import { scaleUp } from "./scale-up.ts";
-import { answer } from "./steps.test-kit.ts";
 
 test("blank nodes at wanted ordinals are admitted one at a time, the lowest first", () => {
   const nodes = { 3: "blank", 4: "blank" } as const;

@@ -1,11 +1,11 @@
 /** Each reason of each condition, and what brings it about. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { makeSpec, planStatefulSetOnly } from "../../../testing/model/plan/plan.ts";
+import { CLUSTER_ID, NOW, observe, type Scene } from "../../../testing/model/plan/scene.ts";
 import type { Condition, KVClusterStatus } from "../api/types.ts";
-import { makeSpec, planStatefulSetOnly } from "./plan.test-kit.ts";
 import { createPlanner } from "./plan.ts";
 import { conditionReasons } from "./reasons.ts";
-import { CLUSTER_ID, NOW, observe, type Scene } from "./scene.test-kit.ts";
 
 const defaults = { image: "kv:1", operatorNamespace: "system", operatorLabels: {} };
 const planner = createPlanner(planStatefulSetOnly);

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { NOW, type Scene } from "./scene.test-kit.ts";
-import { answer } from "./steps.test-kit.ts";
+import { NOW, type Scene } from "../../../testing/model/plan/scene.ts";
+import { answer } from "../../../testing/model/plan/steps.ts";
 import { stuckPods } from "./stuck-pods.ts";
 
 const crashing = { revision: "old", isReady: false, problem: "CrashLoopBackOff" } as const;

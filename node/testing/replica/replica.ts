@@ -1,0 +1,94 @@
+/** Small builders for the tests of the driver's parts. */
+import {
+  type Acceptance,
+  type LogIndex,
+  type NodeId,
+  type RaftStatus,
+  type ReadGrant,
+  type Term,
+  toLogIndex,
+  toNodeId,
+  toTerm,
+} from "../../src/raft/index.ts";
+import type { Accepted } from "../../src/replica/pending-requests.ts";
+import type { Applied, SealingKeys, StateSummary } from "../../src/replica/ports.ts";
+import { ReplicaError } from "../../src/replica/service.ts";
+
+export const at = (index: number): LogIndex => toLogIndex(index);
+export const node = (id: number): NodeId => toNodeId(id);
+export const term = (number: number): Term => toTerm(number);
+
+export const summaryAt = (appliedIndex: number): StateSummary =>
+  ({
+    appliedIndex: at(appliedIndex),
+    appliedTerm: term(1),
+    revision: appliedIndex,
+    compactRevision: 0,
+    keys: 0,
+    leases: 0,
+    hash: 0,
+    checkpoint: null,
+    settings: { featureVersion: 1, sealingKey: null },
+  }) as StateSummary;
+
+export const appliedUpTo = (index: number): Applied => ({
+  summary: summaryAt(index),
+  settled: [],
+  leases: [],
+  divergence: null,
+});
+
+/** What node 1 knows of its cluster. */
+export const statusWith = (more: Partial<RaftStatus> = {}): RaftStatus => ({
+  id: node(1),
+  role: "follower",
+  term: term(3),
+  votedFor: null,
+  leader: null,
+  commitIndex: at(0),
+  lastIndex: at(0),
+  persistedIndex: at(0),
+  firstIndex: at(1),
+  configuration: { members: [] },
+  configurationIndex: at(0),
+  transferTarget: null,
+  progress: [],
+  ...more,
+});
+
+/** Of a node that encrypts nothing. */
+export const noKeys: SealingKeys = {
+  active: () => null,
+  use: () => {},
+  problem: () => "",
+  ids: [],
+  olderKeys: [],
+  reseal: () => null,
+  retireOlderKeys: () => {},
+};
+
+const NOTHING: Accepted = { accepted: [], reads: [], transferred: [] };
+export const appended = (...accepted: readonly Acceptance[]): Accepted => ({
+  ...NOTHING,
+  accepted,
+});
+export const granted = (...reads: readonly ReadGrant[]): Accepted => ({ ...NOTHING, reads });
+export const transferred = (...ids: readonly number[]): Accepted => ({
+  ...NOTHING,
+  transferred: ids,
+});
+
+/** How a promise ended, or `pending`, once all that is ready has run. */
+export const endOf = async (promise: Promise<unknown>): Promise<unknown> => {
+  let end: unknown = "pending";
+  promise.then(
+    (value) => {
+      end = value;
+    },
+    (error: unknown) => {
+      end = error instanceof ReplicaError ? error.code : error;
+    },
+  );
+  for (let turn = 0; turn < 5; turn += 1) await undefined;
+  return end;
+};

@@ -1,0 +1,306 @@
+/**
+ * A node in memory for the tests of the service and of its APIs: the real state machine, state
+ * store and reader over the in-memory engine. Consensus is left out: what is proposed is applied at
+ * once, and tests switch on the refusals that a replica can give.
+ */
+import assert from "node:assert/strict";
+import { setImmediate } from "node:timers/promises";
+import { type Command, type CommandResult, encodeCommand } from "../../src/kv/index.ts";
+import {
+  type ClusterId,
+  type Configuration,
+  type Entry,
+  type EntryType,
+  encodeConfiguration,
+  type Incarnation,
+  type LogIndex,
+  type Member,
+  type MembershipChange,
+  type NodeId,
+  type RaftStatus,
+  toClusterId,
+  toIncarnation,
+  toLogIndex,
+  toNodeId,
+  toTerm,
+} from "../../src/raft/index.ts";
+import {
+  type AdminRequest,
+  type AppliedListeners,
+  type Identity,
+  type JoinRequest,
+  type LeaseAsk,
+  type NodePhase,
+  type NodeService,
+  ReplicaError,
+  type ReplicaErrorCode,
+  type ReplicaService,
+  type ReplicaStatus,
+  type SnapshotSource,
+} from "../../src/replica/index.ts";
+import { EngineReader, StateMachine } from "../../src/storage/state/index.ts";
+import { MemoryEngine } from "../storage/state/memory-engine.ts";
+
+export const clusterId: string = "0123456789abcdef0123456789abcdef";
+const origin = 7;
+const term = toTerm(1);
+
+export class MemoryReplica implements ReplicaService {
+  readonly reader: EngineReader;
+  readonly store: StateMachine;
+  /** Every proposal, read or admin request is refused with it while it is set. */
+  refusal: ReplicaError | null = null;
+  ready = true;
+  hasLeader = true;
+  staleness: number | null = 0;
+  /** Barriers asked for. */
+  barriers = 0;
+  proposals = 0;
+  /** Proposals and barriers wait for it. */
+  gate: Promise<void> = Promise.resolve();
+  /** Proposals that wait for it. */
+  waiting = 0;
+  readonly #applied: AppliedListeners;
+  #configuration: Configuration;
+
+  constructor(engine: MemoryEngine, member: Member, applied: AppliedListeners) {
+    this.#applied = applied;
+    this.store = StateMachine.open(engine);
+    this.reader = new EngineReader(engine);
+    this.#configuration = { members: [member] };
+    this.#append("configuration", encodeConfiguration(this.#configuration));
+  }
+
+  refuse(code: ReplicaErrorCode): void {
+    this.refusal = new ReplicaError(code, `the test refuses with ${code}`);
+  }
+
+  async propose(command: Command, _deadlineMs: number): Promise<CommandResult> {
+    this.waiting += 1;
+    await this.gate;
+    this.waiting -= 1;
+    if (this.refusal !== null) throw this.refusal;
+    this.proposals += 1;
+    const header = { origin, sequence: this.proposals, timestampMs: Date.now() };
+    const [settled] = this.#append("command", encodeCommand(header, command)).settled;
+    if (settled === undefined) throw new Error("the state machine settled nothing");
+    return settled.result;
+  }
+
+  async readBarrier(_deadlineMs: number): Promise<LogIndex> {
+    this.barriers += 1;
+    await this.gate;
+    if (this.refusal !== null) throw this.refusal;
+    this.staleness = 0;
+    return this.store.summary.appliedIndex;
+  }
+
+  /** Time stands still. */
+  async lease({ lease }: LeaseAsk, _deadlineMs: number): Promise<number> {
+    if (this.refusal !== null) throw this.refusal;
+    const [found] = this.reader.leases(lease, 1);
+    return found?.id === lease ? found.ttlMs : 0;
+  }
+
+  stalenessMs(): number | null {
+    return this.staleness;
+  }
+
+  async admin(request: AdminRequest, _deadlineMs: number): Promise<LogIndex> {
+    if (this.refusal !== null) throw this.refusal;
+    if (request.type === "transferLeadership") return this.store.summary.appliedIndex;
+    this.#configuration = this.#changed(request.change);
+    this.#append("configuration", encodeConfiguration(this.#configuration));
+    return this.store.summary.appliedIndex;
+  }
+
+  status(): ReplicaStatus {
+    return {
+      raft: this.#raftStatus(),
+      state: this.store.summary,
+      counters: {
+        leaderChanges: 1,
+        proposalsAccepted: this.proposals,
+        proposalsFailed: 0,
+        proposalsPending: 0,
+        readsPending: 0,
+        entriesApplied: this.store.summary.appliedIndex,
+        inboxItems: 0,
+        inboxBytes: 0,
+        snapshotsSent: 0,
+        snapshotsFailed: 0,
+        snapshotsInstalled: 0,
+        hashChecksUndecided: 0,
+        leases: { granted: 0, expired: 0, revoked: 0, renewed: 0 },
+      },
+      ready: this.ready,
+      notReadyReason: this.ready ? "" : "no linearizable read has succeeded yet",
+      corrupt: false,
+      removed: false,
+      pendingChanges: [],
+      keyNeeds: [],
+      unreadable: null,
+    };
+  }
+
+  storageStats(): { readonly logBytes: number; readonly stateBytes: number } {
+    return { logBytes: 1000, stateBytes: 2000 };
+  }
+
+  #append(type: EntryType, data: Uint8Array): ReturnType<StateMachine["apply"]> {
+    const index = toLogIndex(this.store.summary.appliedIndex + 1);
+    const entry: Entry = { index, term, type, data };
+    const applied = this.store.apply([entry], origin);
+    for (const listener of this.#applied) listener(applied.summary.revision);
+    return applied;
+  }
+
+  #changed(change: MembershipChange): Configuration {
+    const { members } = this.#configuration;
+    if (change.type === "addLearner") {
+      const id = toNodeId(this.store.summary.appliedIndex + 1);
+      const { type: _, ...described } = change;
+      return { members: [...members, { id, ...described, role: "learner" }] };
+    }
+    const one = (member: Member): Member[] => {
+      if (member.id !== change.nodeId) return [member];
+      switch (change.type) {
+        case "promote":
+          return [{ ...member, role: "voter" }];
+        case "demote":
+          return [{ ...member, role: "learner" }];
+        case "remove":
+          return [];
+        case "updateAddresses": {
+          const { peerAddress, clientAddress } = change;
+          return [{ ...member, peerAddress, clientAddress }];
+        }
+      }
+    };
+    return { members: members.flatMap(one) };
+  }
+
+  #raftStatus(): RaftStatus {
+    const index = this.store.summary.appliedIndex;
+    const [self] = this.#configuration.members;
+    if (self === undefined) throw new Error("the test removed the only member");
+    return {
+      id: self.id,
+      role: "leader",
+      term,
+      votedFor: self.id,
+      leader: this.hasLeader ? self.id : null,
+      commitIndex: index,
+      lastIndex: index,
+      persistedIndex: index,
+      firstIndex: toLogIndex(1),
+      configuration: this.#configuration,
+      configurationIndex: this.store.configurationIndex,
+      transferTarget: null,
+      progress: this.#configuration.members.slice(1).map(({ id }) => ({
+        id,
+        matchIndex: index,
+        nextIndex: toLogIndex(index + 1),
+        state: "replicate" as const,
+        recentActive: true,
+      })),
+    };
+  }
+}
+
+const self: Member = {
+  id: toNodeId(1),
+  incarnation: toIncarnation("1".repeat(32)),
+  name: "node-1",
+  peerAddress: "127.0.0.1:5101",
+  clientAddress: "http://127.0.0.1:5001",
+  role: "voter",
+};
+
+/** Of the node after `makeBlank`. */
+export const blankIncarnation: Incarnation = toIncarnation("b".repeat(32));
+
+export class MemoryNode implements NodeService {
+  readonly name = "node-1";
+  readonly applied: AppliedListeners = new Set();
+  readonly memory: MemoryReplica = new MemoryReplica(new MemoryEngine(), self, this.applied);
+  phaseNow: NodePhase = "serving";
+  identityNow: Identity | null = {
+    clusterId: toClusterId(clusterId),
+    nodeId: self.id,
+    incarnation: self.incarnation,
+    name: self.name,
+  };
+  openSnapshots = 0;
+  /** Snapshots are aborted after so many chunks. */
+  snapshotChunksMax: number = Number.POSITIVE_INFINITY;
+
+  phase(): NodePhase {
+    return this.phaseNow;
+  }
+  identity(): Identity | null {
+    return this.identityNow;
+  }
+  incarnation(): Incarnation {
+    return this.identityNow?.incarnation ?? blankIncarnation;
+  }
+  replica(): ReplicaService | null {
+    const hasNone = ["blank", "starting", "incompatible"].includes(this.phaseNow);
+    return hasNone ? null : this.memory;
+  }
+  dataFault(): string | null {
+    return this.phaseNow === "incompatible" ? "log entry 7 needs feature version 2" : null;
+  }
+  makeBlank(): void {
+    this.phaseNow = "blank";
+    this.identityNow = null;
+  }
+  async bootstrap(): Promise<Identity> {
+    return this.#become(toClusterId(clusterId), self.id);
+  }
+  async join({ clusterId: joined, nodeId, members }: JoinRequest): Promise<Identity> {
+    const admitted = members.find(({ id }) => id === nodeId)?.incarnation;
+    if (this.identityNow === null && admitted !== blankIncarnation) {
+      throw new ReplicaError("STALE_ADMISSION", `incarnation ${admitted} was admitted`);
+    }
+    return this.#become(joined, nodeId);
+  }
+  async drain(): Promise<void> {
+    this.phaseNow = "draining";
+  }
+  async openSnapshot(): Promise<SnapshotSource> {
+    const source = this.memory.store.exportSnapshot();
+    this.openSnapshots += 1;
+    let chunks = 0;
+    return {
+      metadata: source.metadata,
+      revision: source.revision,
+      next: (done, onAborted) => {
+        chunks += 1;
+        setImmediate().then(
+          () => (chunks > this.snapshotChunksMax ? onAborted() : done(source.next())),
+          (error: unknown) => assert.fail(String(error)),
+        );
+      },
+      close: () => {
+        this.openSnapshots -= 1;
+        source.close();
+      },
+    };
+  }
+
+  #become(joined: ClusterId, nodeId: NodeId): Identity {
+    if (this.identityNow !== null) {
+      throw new ReplicaError("ALREADY_BOOTSTRAPPED", `this node is ${this.identityNow.name}`);
+    }
+    const identity = {
+      clusterId: joined,
+      nodeId,
+      incarnation: blankIncarnation,
+      name: self.name,
+    };
+    this.identityNow = identity;
+    this.phaseNow = "serving";
+    return identity;
+  }
+}

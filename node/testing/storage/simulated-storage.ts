@@ -1,0 +1,198 @@
+/**
+ * Log and state on a simulated disk, all in the caller's thread: the shipped code on both sides of
+ * the thread boundary, with a writer thread of simulated time between them. It works on one batch
+ * of requests at a time and answers when the disk would be done. Whatever the disk loses or breaks,
+ * the code that has to cope with it is the code that ships.
+ */
+import type { Recovered, Runtime, Storage } from "../../src/replica/index.ts";
+import { LogAndState } from "../../src/storage/log-and-state.ts";
+import type { StorageOptions } from "../../src/storage/options.ts";
+import {
+  EngineReader,
+  READER_DEFAULTS,
+  type ReaderOptions,
+} from "../../src/storage/state/index.ts";
+import { Writer } from "../../src/storage/writer.ts";
+import { type StorageListeners, WriterClient } from "../../src/storage/writer-client.ts";
+import type { WriterAnswer } from "../../src/storage/writer-messages.ts";
+import { SIMULATED_ROOT, SIMULATED_STORAGE, type SimulatedDisk } from "./simulated-disk.ts";
+
+/** The time in which the writer thread lives. */
+export interface ThreadTime {
+  nowUs(): number;
+  /** The machine's clock, which may be slow or fast. */
+  monotonicMs(): number;
+  later(delayUs: number, task: () => void): void;
+  /** What a message to the thread takes. */
+  readonly hopUs: number;
+  /** What the disk takes for the work that has these answers. */
+  workUs(answers: readonly WriterAnswer[]): number;
+  /** What a sync takes beside other work. */
+  syncUs(): number;
+}
+
+/** Where each piece of work takes the same time. */
+export const steadyTime = (
+  runtime: Pick<Runtime, "after" | "monotonicMs">,
+  workUs: number,
+): ThreadTime => ({
+  nowUs: () => runtime.monotonicMs() * 1000,
+  monotonicMs: () => runtime.monotonicMs(),
+  later: (delayUs, task) => void runtime.after(delayUs / 1000, task),
+  hopUs: 0,
+  workUs: () => workUs,
+  syncUs: () => workUs,
+});
+
+export interface SimulatedStorageSetup extends StorageListeners {
+  readonly disk: SimulatedDisk;
+  readonly origin: number;
+  readonly time: ThreadTime;
+  /** The power failed inside an operation (`SimulatedFiles.crashAfter`): the node is down. */
+  readonly onPowerLoss: (error: Error) => void;
+  readonly options?: StorageOptions;
+  /** Called once log and state are open. */
+  readonly readerOptions?: () => Partial<ReaderOptions>;
+}
+
+export interface SimulatedStorage {
+  readonly storage: Storage;
+  readonly recovered: Recovered;
+  /** Ends this life: nothing is carried out or called back any more. Then crash the disk or not. */
+  kill(): void;
+}
+
+/**
+ * @throws StorageError when what is on the disk cannot be served
+ * @throws SimulatedCrash when the power fails meanwhile
+ */
+export const openSimulatedStorage = (setup: SimulatedStorageSetup): SimulatedStorage => {
+  const { disk, options = SIMULATED_STORAGE } = setup;
+  // Opening waits for each sync: nothing else goes on yet.
+  disk.files.deferSyncs((perform) => perform());
+  const data = openData(setup, options);
+  const readerOptions = setup.readerOptions?.();
+  const thread = new SimulatedThread(setup.time);
+  const { hopUs } = setup.time;
+  disk.files.deferSyncs((perform) => thread.sync(perform));
+  const defer = (): Promise<void> => new Promise((resolve) => thread.later(hopUs, resolve));
+  const openReader = (): EngineReader =>
+    new EngineReader(data.engine, { ...READER_DEFAULTS, ...readerOptions, defer });
+  const writer = new Writer(data, options, {
+    answer: (answer) => thread.answer(answer),
+    access: (engine) => ({ path: engine.path, handle: null }),
+    monotonicMs: () => setup.time.monotonicMs(),
+    defer: (task) => thread.defer(task),
+    onError: (error) => {
+      // By name: the disk may have been made by another release.
+      if (!(error instanceof Error) || error.name !== "SimulatedCrash") return;
+      thread.end();
+      setup.onPowerLoss(error);
+    },
+  });
+  const client = new WriterClient({
+    send: (requests) => {
+      writer.enqueue(requests);
+      thread.wake();
+    },
+    schedule: (task) => thread.later(hopUs, task),
+    openReader: (_access, done) => thread.later(hopUs, () => done(openReader())),
+    closeReader: () => undefined,
+    // The caller of the read meets it, too.
+    onDamage: () => undefined,
+    onFatal: setup.onFatal,
+    onTiming: setup.onTiming,
+    onNotice: setup.onNotice,
+  });
+  client.open(openReader());
+  thread.connect(writer, client);
+  const kill = (): void => {
+    thread.end();
+    client.stop();
+  };
+  return { storage: client, recovered: data.recovered(), kill };
+};
+
+const openData = (setup: SimulatedStorageSetup, options: StorageOptions): LogAndState => {
+  const { disk, origin, onNotice } = setup;
+  const { files, states, random } = disk;
+  const opened: LogAndState[] = [];
+  LogAndState.open(
+    { files, root: SIMULATED_ROOT, states, random, origin, options, onNotice },
+    (data) => opened.push(data),
+  );
+  const [data] = opened;
+  if (data === undefined) throw new Error("simulated states open within the call");
+  return data;
+};
+
+class SimulatedThread {
+  readonly #time: ThreadTime;
+  #writer: Writer | null = null;
+  #client: WriterClient | null = null;
+  #answers: WriterAnswer[] = [];
+  #freeAtUs = 0;
+  #isAwake = false;
+  #isOver = false;
+
+  constructor(time: ThreadTime) {
+    this.#time = time;
+  }
+
+  connect(writer: Writer, client: WriterClient): void {
+    this.#writer = writer;
+    this.#client = client;
+    // The answer `opened` is for the one who opened the storage.
+    this.#answers = [];
+  }
+
+  later(delayUs: number, task: () => void): void {
+    this.#time.later(delayUs, () => {
+      if (!this.#isOver) task();
+    });
+  }
+
+  answer(answer: WriterAnswer): void {
+    this.#answers.push(answer);
+  }
+
+  defer(task: () => void): void {
+    this.later(this.#time.hopUs, () => {
+      task();
+      this.#deliver(0);
+    });
+  }
+
+  /** A sync on its way to the disk, beside other work. */
+  sync(perform: () => void): void {
+    this.later(this.#time.syncUs(), () => {
+      perform();
+      this.#deliver(0);
+    });
+  }
+
+  wake(): void {
+    if (this.#isAwake) return;
+    this.#isAwake = true;
+    this.later(Math.max(this.#time.hopUs, this.#freeAtUs - this.#time.nowUs()), () => {
+      this.#isAwake = false;
+      this.#writer?.run();
+      this.#deliver(this.#time.workUs(this.#answers));
+    });
+  }
+
+  end(): void {
+    this.#isOver = true;
+  }
+
+  #deliver(workUs: number): void {
+    const answers = this.#answers;
+    if (answers.length === 0) return;
+    this.#answers = [];
+    const nowUs = this.#time.nowUs();
+    this.#freeAtUs = Math.max(nowUs, this.#freeAtUs) + workUs;
+    this.later(this.#freeAtUs - nowUs, () => {
+      for (const answer of answers) this.#client?.receive(answer);
+    });
+  }
+}

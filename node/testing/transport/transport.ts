@@ -1,0 +1,244 @@
+/**
+ * What the transport's tests share: a runtime whose time moves only when a test says so, and
+ * transports on real loopback sockets that remember what they received.
+ */
+import type { TestContext } from "node:test";
+import {
+  type ClusterId,
+  type Incarnation,
+  type Member,
+  type NodeId,
+  toClusterId,
+  toIncarnation,
+  toLogIndex,
+  toNodeId,
+  toTerm,
+} from "../../src/raft/index.ts";
+import type { IncomingSnapshot, PeerMessage } from "../../src/replica/index.ts";
+import {
+  defaultTransportLimits,
+  type TransportLimits,
+  type TransportOptions,
+  type TransportRuntime,
+} from "../../src/transport/options.ts";
+import { TcpTransport } from "../../src/transport/tcp-transport.ts";
+
+export const CLUSTER: ClusterId = toClusterId("00112233445566778899aabbccddeeff");
+export const SECRET: Uint8Array = new Uint8Array(32).fill(7);
+
+interface Timer {
+  dueMs: number;
+  readonly everyMs: number | null;
+  readonly task: () => void;
+}
+
+/** Timers fire only in `advance`; `defer` is the real setImmediate. */
+export class ManualRuntime implements TransportRuntime {
+  #nowMs = 1_000;
+  readonly #startedAtMs = Date.now() - 1_000;
+  /** Time that went by on the wall only. */
+  wallAheadMs = 0;
+  readonly #timers = new Set<Timer>();
+
+  get timers(): number {
+    return this.#timers.size;
+  }
+
+  defer(task: () => void): void {
+    setImmediate(task);
+  }
+  every(ms: number, task: () => void): () => void {
+    return this.#add({ dueMs: this.#nowMs + ms, everyMs: ms, task });
+  }
+  after(ms: number, task: () => void): () => void {
+    return this.#add({ dueMs: this.#nowMs + ms, everyMs: null, task });
+  }
+  monotonicMs(): number {
+    return this.#nowMs;
+  }
+  wallMs(): number {
+    return this.#startedAtMs + this.#nowMs + this.wallAheadMs;
+  }
+  random(): number {
+    return 0.5;
+  }
+  fatal(error: Error): never {
+    throw error;
+  }
+
+  /** Moves time on, in order of due times. */
+  advance(ms: number): void {
+    const endMs = this.#nowMs + ms;
+    for (;;) {
+      const due = [...this.#timers].filter((timer) => timer.dueMs <= endMs);
+      const next = due.sort((a, b) => a.dueMs - b.dueMs)[0];
+      if (next === undefined) break;
+      this.#nowMs = Math.max(this.#nowMs, next.dueMs);
+      if (next.everyMs === null) this.#timers.delete(next);
+      else next.dueMs += next.everyMs;
+      next.task();
+    }
+    this.#nowMs = endMs;
+  }
+
+  #add(timer: Timer): () => void {
+    this.#timers.add(timer);
+    return () => this.#timers.delete(timer);
+  }
+}
+
+/** Resolves when `condition` holds, looking again after each turn of the loop. */
+export async function until(condition: () => boolean, what: string): Promise<void> {
+  const deadline = performance.now() + 20_000;
+  while (!condition()) {
+    if (performance.now() > deadline) throw new Error(`never happened: ${what}`);
+    await new Promise((resolve) => setImmediate(resolve));
+  }
+}
+
+/** Lets sockets do what is already under way. */
+export async function turns(count: number = 20): Promise<void> {
+  for (let at = 0; at < count; at += 1) await new Promise((resolve) => setImmediate(resolve));
+}
+
+export interface Received {
+  readonly from: NodeId;
+  readonly message: PeerMessage;
+}
+
+export interface TestPeer {
+  readonly id: NodeId;
+  readonly transport: TcpTransport;
+  readonly runtime: ManualRuntime;
+  readonly received: Received[];
+  readonly snapshots: IncomingSnapshot[];
+  readonly unreachable: NodeId[];
+  readonly logs: string[];
+  readonly port: number;
+  member(): Member;
+}
+
+type Passed = "incarnation" | "secrets" | "clusterId" | "tls" | "lookup";
+
+export interface TestPeerOptions extends Partial<Pick<TransportOptions, Passed>> {
+  readonly limits?: Partial<TransportLimits>;
+  readonly port?: number;
+}
+
+/** A started transport that listens; closed when the test ends. */
+export async function startPeer(
+  t: TestContext,
+  id: number,
+  options: TestPeerOptions = {},
+): Promise<TestPeer> {
+  const runtime = new ManualRuntime();
+  const logs: string[] = [];
+  const log = (fields: object, message: string): void => {
+    logs.push(`${message} ${JSON.stringify(fields)}`);
+  };
+  const transport = new TcpTransport({
+    clusterId: options.clusterId ?? CLUSTER,
+    self: toNodeId(id),
+    incarnation: options.incarnation ?? incarnationOf(id),
+    listen: { host: "127.0.0.1", port: options.port ?? 0 },
+    secrets: options.secrets ?? (() => [SECRET]),
+    limits: { ...defaultTransportLimits, ...options.limits },
+    runtime,
+    log: { info: log, warn: log },
+    tls: options.tls ?? null,
+    ...(options.lookup === undefined ? {} : { lookup: options.lookup }),
+  });
+  t.after(() => transport.close());
+  const received: Received[] = [];
+  const snapshots: IncomingSnapshot[] = [];
+  const unreachable: NodeId[] = [];
+  transport.start({
+    onMessage: (from, message) => received.push({ from, message }),
+    onSnapshot: (snapshot) => snapshots.push(snapshot),
+    onUnreachable: (peer) => unreachable.push(peer),
+  });
+  const port = await transport.listen();
+  const member = (): Member => memberAt(id, port);
+  return {
+    id: toNodeId(id),
+    transport,
+    runtime,
+    received,
+    snapshots,
+    unreachable,
+    logs,
+    port,
+    member,
+  };
+}
+
+/** Each test member's own; a revived one gets another. */
+export const incarnationOf = (id: number): Incarnation =>
+  toIncarnation(id.toString(16).padStart(32, "0"));
+
+export function memberAt(id: number, port: number): Member {
+  return {
+    id: toNodeId(id),
+    incarnation: incarnationOf(id),
+    name: `n${id}`,
+    peerAddress: `127.0.0.1:${port}`,
+    clientAddress: `http://127.0.0.1:${5000 + id}`,
+    role: "voter",
+  };
+}
+
+export function isConnected(peer: TestPeer, to: number): boolean {
+  return peer.transport.stats().peers.some((stats) => stats.peer === to && stats.connected);
+}
+
+/** Makes them members of each other and waits until all links are up. */
+export async function connectAll(...peers: readonly TestPeer[]): Promise<void> {
+  const members = peers.map((peer) => peer.member());
+  for (const peer of peers) peer.transport.setPeers(members);
+  await until(
+    () => peers.every((a) => peers.every((b) => a === b || isConnected(a, b.id))),
+    "all links are up",
+  );
+}
+
+export function heartbeat(from: number, to: number, readSequence: number): PeerMessage {
+  return {
+    type: "raft",
+    message: {
+      type: "heartbeat",
+      from: toNodeId(from),
+      to: toNodeId(to),
+      term: toTerm(3),
+      leaderCommit: toLogIndex(5),
+      readSequence,
+    },
+  };
+}
+
+/** Entries of these sizes. */
+export function append(from: number, to: number, sizes: readonly number[]): PeerMessage {
+  return {
+    type: "raft",
+    message: {
+      type: "appendEntries",
+      from: toNodeId(from),
+      to: toNodeId(to),
+      term: toTerm(3),
+      prevLogIndex: toLogIndex(10),
+      prevLogTerm: toTerm(2),
+      leaderCommit: toLogIndex(9),
+      entries: sizes.map((size, at) => ({
+        index: toLogIndex(11 + at),
+        term: toTerm(3),
+        type: "command",
+        data: new Uint8Array(size).fill(at + 1),
+      })),
+    },
+  };
+}
+
+/** Null for a message that carries no part of the log. */
+export function entrySizes({ message }: Received): number[] | null {
+  if (message.type !== "raft" || message.message.type !== "appendEntries") return null;
+  return message.message.entries.map(({ data }) => data.length);
+}
