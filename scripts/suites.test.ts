@@ -1,40 +1,61 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { nextRun, processKeyOf, type Run, suiteOf, suites } from "./suites.ts";
+import { isInTier, isNamedBy, nextRun, planRuns, type Run, suiteOf, TIERS } from "./suites.ts";
 
-test("a test file belongs to the folder under tests/, or to the suite its name tells", () => {
-  assert.equal(suiteOf("tests/cluster/kill-leader.test.ts"), "cluster");
-  assert.equal(suiteOf("tests/tidy/paper.test.ts"), "tidy");
-  assert.equal(suiteOf("node/src/raft/paper.test.ts"), "paper");
-  assert.equal(suiteOf("node/src/raft/golden.test.ts"), "golden");
-  assert.equal(suiteOf("node/src/http/auth-matrix.test.ts"), "auth-matrix");
-  assert.equal(suiteOf("node/src/transport/frame-fuzz.test.ts"), "fuzz");
-  assert.equal(suiteOf("node/src/raft/paper-less.test.ts"), "paper");
-  assert.equal(suiteOf("node/src/raft/newspaper.test.ts"), "unit");
+test("a file belongs to its directory under tests/, or to the suite in its name", () => {
+  assert.equal(suiteOf("tests/cluster/kill-leader.test.ts").name, "cluster");
+  assert.equal(suiteOf("tests/tidy/paper.test.ts").name, "tidy");
+  assert.equal(suiteOf("node/src/raft/paper.test.ts").name, "paper");
+  assert.equal(suiteOf("node/src/transport/frame-fuzz.test.ts").name, "fuzz");
+  assert.equal(suiteOf("node/src/raft/paper-less.test.ts").name, "paper");
+  assert.equal(suiteOf("node/src/raft/newspaper.test.ts").name, "unit");
 });
 
-test("unit tests of a folder share a process, and no other tests do", () => {
-  const keys = ["a.test.ts", "b.test.ts"].map((name) => processKeyOf(`node/src/raft/${name}`));
-  assert.equal(keys[0], keys[1]);
-  assert.notEqual(keys[0], processKeyOf("node/src/raft/paper.test.ts"));
-  assert.notEqual(keys[0], processKeyOf("node/src/kv/a.test.ts"));
-  const ownProcess = ["tests/cluster/a.test.ts", "client/src/cli/a.test.ts"];
-  assert.deepEqual(ownProcess.map(processKeyOf), ownProcess);
+test("a directory that is in no tier is an error, so that no test is forgotten", () => {
+  assert.throws(() => suiteOf("tests/new/a.test.ts"), /add new to scripts\/suites\.ts/);
 });
 
-test("one file of a lane runs at a time, and those that count elections run last and alone", () => {
-  const runOf = (path: string): Run => ({
-    paths: [path],
-    suite: suites.find(({ name }) => name === suiteOf(path)) ?? assert.fail(path),
-  });
-  const loss = runOf("tests/e2e/kubernetes/loss.test.ts");
-  const plugin = runOf("tests/e2e/kubernetes/plugin.test.ts");
-  const charts = runOf("tests/kubernetes/charts.test.ts");
-  const locks = runOf("tests/simulation/locks.test.ts");
-  assert.equal(nextRun([loss, plugin, charts, locks], []), plugin);
-  assert.equal(nextRun([loss, charts, locks], [plugin]), locks);
-  assert.equal(nextRun([loss, charts], [locks]), charts);
-  assert.equal(nextRun([loss], [locks]), undefined);
-  assert.equal(nextRun([loss], []), loss);
-  assert.equal(nextRun([locks], [loss]), undefined);
+test("a file runs in its own tier and in the long one", () => {
+  const tiersOf = (path: string): string[] => TIERS.filter((tier) => isInTier(path, tier));
+  assert.deepEqual(tiersOf("node/src/kv/a.test.ts"), ["test", "test-long"]);
+  assert.deepEqual(tiersOf("tests/cluster/a.test.ts"), ["test-integration", "test-long"]);
+  assert.deepEqual(tiersOf("tests/cluster/a.long.test.ts"), ["test-long"]);
+  assert.deepEqual(tiersOf("tests/arm64/a.test.ts"), ["test-long"]);
+  assert.deepEqual(tiersOf("tests/tidy/a.test.ts"), ["check"]);
+});
+
+test("a word selects a suite by its name, and otherwise files by their path", () => {
+  assert.ok(isNamedBy("tests/operator/a.test.ts", "operator"));
+  assert.ok(!isNamedBy("operator/src/a.test.ts", "operator"));
+  assert.ok(isNamedBy("operator/src/a.test.ts", "operator/src"));
+});
+
+test("unit tests of one directory share a process, and other tests don't", () => {
+  const groups = [
+    ["tests/cluster/a.test.ts"],
+    ["tests/cluster/b.test.ts"],
+    ["client/src/cli/a.test.ts"],
+    ["client/src/cli/b.test.ts"],
+    ["node/src/kv/a.test.ts"],
+    ["node/src/raft/a.test.ts", "node/src/raft/b.test.ts"],
+    ["node/src/raft/paper.test.ts"],
+  ];
+  assert.deepEqual(
+    planRuns(groups.flat().sort()).map(({ paths }) => paths),
+    groups,
+  );
+});
+
+test("one file of a lane runs at a time, and exclusive files run last and alone", () => {
+  const runOf = (path: string): Run => ({ paths: [path], suite: suiteOf(path) });
+  const exclusive = runOf("tests/slow-links/a.test.ts");
+  const journey = runOf("tests/e2e/a.test.ts");
+  const charts = runOf("tests/kubernetes/a.test.ts");
+  const locks = runOf("tests/simulation/a.test.ts");
+  assert.equal(nextRun([exclusive, journey, charts, locks], []), journey);
+  assert.equal(nextRun([exclusive, charts, locks], [journey]), locks);
+  assert.equal(nextRun([exclusive, charts], [locks]), charts);
+  assert.equal(nextRun([exclusive], [locks]), undefined);
+  assert.equal(nextRun([exclusive], []), exclusive);
+  assert.equal(nextRun([locks], [exclusive]), undefined);
 });

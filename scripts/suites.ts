@@ -1,140 +1,190 @@
 /**
- * Which suite a test file belongs to, and how each suite runs. A test file is named *.test.ts and
- * found by its place: tests/<suite>/ or, beside the code, by its name.
+ * Assigns each test file to a suite and a tier, and decides which files may run at the same time.
+ *
+ * A suite is a directory under tests/. Tests beside the code are the suite `unit`, unless their
+ * name says otherwise (`paper`, `fuzz`). A file is in its suite's tier, except that `*.long.test.ts`
+ * is always in the long tier.
  */
 import { existsSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { whyNoPowerLoss } from "./power-loss.ts";
 
+/** Each tier is named after the make target that runs it. */
+export const TIERS = ["check", "test", "test-integration", "e2e", "test-long"] as const;
+export type Tier = (typeof TIERS)[number];
+
 export interface Suite {
   readonly name: string;
-  /**
-   * Files of the same lane run one at a time: each keeps several nodes or a browser busy.
-   * Left out: the suite's files run beside any others.
-   */
-  readonly lane?: "nodes" | "browser";
-  /** `make test` fails when a required suite has no test file: a lost suite must not look green. */
-  readonly required: boolean;
-  /** Files that `make test` leaves to `make test-all`. */
-  readonly long?: RegExp;
-  /** Files that run last, with nothing beside them: a busy machine could make them fail. */
-  readonly alone?: RegExp;
-  /** A file that takes longer than this hangs. Left out: 20 minutes. */
+  readonly tier: Tier;
+  /** Files of the same lane run one at a time, because they share a Kubernetes. */
+  readonly lane?: "kubernetes";
+  /** Nothing runs beside the suite's files: they need both cores, or start their own Kubernetes. */
+  readonly isExclusive?: true;
+  /** Time limit for one file. Defaults to 20 minutes. */
   readonly fileMinutesMax?: number;
-  /** Why this machine can't run the suite; null if it can. `make test` reports it and goes on. */
+  /** Returns why this machine can't run the suite, or null if it can. */
   readonly findObstacle?: () => string | null;
 }
 
-/** Debian's headless shell needs less than half the processor time of its whole Chromium. */
-const headlessShell = "/usr/bin/chromium-headless-shell";
+/** Debian's headless shell needs less than half the CPU time of its whole Chromium. */
+const HEADLESS_SHELL = "/usr/bin/chromium-headless-shell";
 export const browserProgram: string =
-  process.env["CHROMIUM"] ?? (existsSync(headlessShell) ? headlessShell : "/usr/bin/chromium");
+  process.env["CHROMIUM"] ?? (existsSync(HEADLESS_SHELL) ? HEADLESS_SHELL : "/usr/bin/chromium");
 
 function whyNoBrowser(): string | null {
   if (existsSync(browserProgram)) return null;
   return `there is no ${browserProgram}: install chromium, or set CHROMIUM to the path of one`;
 }
 
-/** Real clients of etcd: `etcdctl`, and the API server of Kubernetes. */
-function whyNoEtcdClients(): string | null {
-  const folders = (process.env["PATH"] ?? "").split(delimiter);
-  const missing = ["etcdctl", "kube-apiserver"].filter(
-    (name) => !folders.some((folder) => existsSync(join(folder, name))),
-  );
-  return missing.length === 0 ? null : `no ${missing.join(" and no ")} in PATH`;
+function needs(...programs: readonly string[]): () => string | null {
+  return () => {
+    const directories = (process.env["PATH"] ?? "").split(delimiter);
+    const missing = programs.filter(
+      (name) => !directories.some((at) => existsSync(join(at, name))),
+    );
+    return missing.length === 0 ? null : `${missing.join(", ")} not found in PATH`;
+  };
 }
 
-/** All but nodes that crash, join, catch up and take transactions. */
-const mostOfCluster = /cluster\/(?!(balancer|crash|membership|snapshot|transactions)\.)/;
+function whyNoNetworkNamespaces(): string | null {
+  if (process.getuid?.() !== 0) return "only root may create network namespaces";
+  return needs("unshare", "ip", "tc", "ethtool")();
+}
 
-/** They fail after an election that they didn't cause. */
-const countingElections = /\/(loss|repair|roll|scale|settled)\./;
-
-/** In the order in which they start: the slow ones first, so that none is left for the end. */
+/** In the order in which they start: slow suites first, so that none is left for the end. */
 export const suites: readonly Suite[] = [
-  { name: "e2e", lane: "nodes", required: false, fileMinutesMax: 30, alone: countingElections },
-  { name: "cluster", lane: "nodes", required: true, long: mostOfCluster },
-  { name: "linearizability", lane: "nodes", required: true, long: /robustness\.test/ },
-  { name: "console", lane: "browser", required: false, findObstacle: whyNoBrowser },
-  { name: "power-cuts", required: true, findObstacle: whyNoPowerLoss },
-  { name: "local", required: true },
-  { name: "simulation", required: true },
-  { name: "operator", required: true },
-  { name: "security", required: true },
-  { name: "unit", required: true },
-  { name: "paper", required: true },
-  { name: "golden", required: true },
-  { name: "auth-matrix", required: true },
-  { name: "fuzz", required: true },
-  { name: "tidy", required: true },
-  { name: "etcd", lane: "nodes", required: false, findObstacle: whyNoEtcdClients },
-  { name: "newcomer", required: false },
-  { name: "e2e-full", lane: "nodes", required: false, fileMinutesMax: 70 },
-  { name: "slow-links", lane: "nodes", required: false, fileMinutesMax: 40 },
-  { name: "arm64", lane: "nodes", required: false, fileMinutesMax: 60 },
-  // After e2e's monitoring, which brings the kinds of prometheus-operator: it checks those too.
-  { name: "kubernetes", lane: "nodes", required: false },
+  { name: "e2e", tier: "e2e", lane: "kubernetes", fileMinutesMax: 30 },
+  { name: "e2e-full", tier: "test-long", lane: "kubernetes", fileMinutesMax: 70 },
+  // After e2e, which installs prometheus-operator's CRDs: this suite validates against them.
+  { name: "kubernetes", tier: "e2e", lane: "kubernetes" },
+
+  { name: "linearizability", tier: "test-integration" },
+  {
+    name: "power-cuts",
+    tier: "test-integration",
+    fileMinutesMax: 70,
+    findObstacle: whyNoPowerLoss,
+  },
+  { name: "cluster", tier: "test-integration" },
+  { name: "local", tier: "test-integration" },
+  { name: "console", tier: "test-integration", findObstacle: whyNoBrowser },
+  { name: "etcd", tier: "test-integration", findObstacle: needs("etcd", "etcdctl") },
+  { name: "security", tier: "test-integration" },
+  { name: "operator-process", tier: "test-integration" },
+
+  { name: "simulation", tier: "test" },
+  { name: "smoke", tier: "test" },
+  { name: "operator", tier: "test" },
+  { name: "unit", tier: "test" },
+  { name: "paper", tier: "test" },
+  { name: "golden", tier: "test" },
+  { name: "auth-matrix", tier: "test" },
+  { name: "fuzz", tier: "test" },
+
+  { name: "tidy", tier: "check" },
+
+  { name: "newcomer", tier: "test-long" },
+  { name: "release", tier: "test-long" },
+  { name: "ordinary-clients", tier: "test-long" },
+  { name: "arm64", tier: "test-long", fileMinutesMax: 60 },
+  {
+    name: "conformance",
+    tier: "test-long",
+    isExclusive: true,
+    fileMinutesMax: 60,
+    findObstacle: needs("go", "etcd", "etcdctl"),
+  },
+  {
+    name: "slow-links",
+    tier: "test-long",
+    isExclusive: true,
+    fileMinutesMax: 60,
+    findObstacle: whyNoNetworkNamespaces,
+  },
+  {
+    name: "kubernetes-on-kvcluster",
+    tier: "test-long",
+    isExclusive: true,
+    fileMinutesMax: 40,
+    findObstacle: needs("kube-apiserver"),
+  },
+];
+
+const SUITE_BY_FILE_NAME: readonly (readonly [RegExp, string])[] = [
+  [/^paper[.-]/, "paper"],
+  [/(^|[.-])fuzz[.-]/, "fuzz"],
 ];
 
 /**
- * Run only when asked for by name: suites that need a Kubernetes (KUBECONFIG, or the lab), clients
- * of etcd, a browser (`console`), npm's registry (`newcomer`), a network of their own
- * (`slow-links`) or an emulator (`arm64`).
+ * Returns the suite of a test file.
+ *
+ * @param path Relative to the repository's root.
+ * @throws Error if the file is in a directory of tests/ that isn't listed in `suites`.
  */
-export const suitesByRequestOnly: ReadonlySet<string> = new Set([
-  "console",
-  "etcd",
-  "kubernetes",
-  "newcomer",
-  "e2e",
-  "e2e-full",
-  "slow-links",
-  "arm64",
-]);
-
-const suiteByFileName: readonly (readonly [RegExp, string])[] = [
-  [/^paper[.-]/, "paper"],
-  [/^golden[.-]/, "golden"],
-  [/^auth-matrix[.-]/, "auth-matrix"],
-  [/(^|[.-])fuzz[.-]/, "fuzz"],
-  [/^simulation[.-]/, "simulation"],
-];
-
-/** The suite of a test file, from its path relative to the repository's root. */
-export function suiteOf(path: string): string {
-  const directory = /^tests\/([^/]+)\//.exec(path)?.[1];
-  if (directory !== undefined) return directory;
+export function suiteOf(path: string): Suite {
   const fileName = path.slice(path.lastIndexOf("/") + 1);
-  return suiteByFileName.find(([pattern]) => pattern.test(fileName))?.[1] ?? "unit";
+  const name =
+    /^tests\/([^/]+)\//.exec(path)?.[1] ??
+    SUITE_BY_FILE_NAME.find(([pattern]) => pattern.test(fileName))?.[1] ??
+    "unit";
+  const suite = suites.find((one) => one.name === name);
+  if (suite === undefined)
+    throw new Error(`${path} is in no tier: add ${name} to scripts/suites.ts`);
+  return suite;
 }
 
-/** `node --test` gives each file a process, and most take less time than loading their code. */
-const sharingSuites: ReadonlySet<string> = new Set(["unit", "paper", "golden", "auth-matrix"]);
-
-/** Their tests change what belongs to the process, such as its standard input, or run others. */
-const foldersAlone: ReadonlySet<string> = new Set(["client/src/cli", "scripts"]);
-
-/** Test files with the same key run in one process, one after the other. */
-export function processKeyOf(path: string): string {
-  const suite = suiteOf(path);
-  const folder = path.slice(0, path.lastIndexOf("/"));
-  const isShared = sharingSuites.has(suite) && !foldersAlone.has(folder);
-  return isShared ? `${suite} ${folder}` : path;
+export function tierOf(path: string): Tier {
+  return path.endsWith(".long.test.ts") ? "test-long" : suiteOf(path).tier;
 }
 
-/** Test files that run in one process: mostly one. */
+/** The long tier also repeats the other tiers, with every case and a new seed. */
+export function isInTier(path: string, tier: Tier): boolean {
+  return tier === "test-long" ? tierOf(path) !== "check" : tierOf(path) === tier;
+}
+
+/** A word of `SUITE=` is the name of a suite, or else a part of a path. */
+export function isNamedBy(path: string, word: string): boolean {
+  const isSuite = suites.some(({ name }) => name === word);
+  return isSuite ? suiteOf(path).name === word : path.includes(word);
+}
+
+/** Test files that run in one process, one after the other. */
 export interface Run {
   readonly paths: readonly string[];
   readonly suite: Suite;
 }
 
-const isAlone = ({ paths, suite }: Run): boolean => paths.some((path) => suite.alone?.test(path));
+/** Most files of these suites take less time to run than to load, so they share processes. */
+const SHARING_SUITES: ReadonlySet<string> = new Set([
+  "unit",
+  "paper",
+  "golden",
+  "auth-matrix",
+  "tidy",
+]);
 
-/** Which of those that wait starts now, if a core is free. */
+/** Their tests change the process, such as its standard input, or run other tests. */
+const ISOLATED_DIRECTORIES: ReadonlySet<string> = new Set(["client/src/cli", "scripts"]);
+
+function processKeyOf(path: string): string {
+  const { name } = suiteOf(path);
+  const directory = path.slice(0, path.lastIndexOf("/"));
+  const isShared = SHARING_SUITES.has(name) && !ISOLATED_DIRECTORIES.has(directory);
+  return isShared ? `${name} ${directory}` : path;
+}
+
+/** Groups files into processes, in the order in which they should start. */
+export function planRuns(paths: readonly string[]): readonly Run[] {
+  return suites.flatMap((suite) => {
+    const own = paths.filter((path) => suiteOf(path) === suite);
+    return [...Map.groupBy(own, processKeyOf).values()].map((group) => ({ paths: group, suite }));
+  });
+}
+
+/** Returns the run that may start on a free core, if any. Exclusive runs come last. */
 export function nextRun(waiting: readonly Run[], running: readonly Run[]): Run | undefined {
-  if (running.some(isAlone)) return undefined;
-  const hasFreeLane = ({ suite: { lane } }: Run): boolean =>
-    lane === undefined || running.every(({ suite }) => suite.lane !== lane);
-  const next = waiting.find((run) => !isAlone(run) && hasFreeLane(run));
-  return next ?? (running.length === 0 ? waiting[0] : undefined);
+  if (running.some(({ suite }) => suite.isExclusive)) return undefined;
+  const mayStart = ({ suite: { lane, isExclusive } }: Run): boolean =>
+    !isExclusive && (lane === undefined || running.every(({ suite }) => suite.lane !== lane));
+  return waiting.find(mayStart) ?? (running.length === 0 ? waiting[0] : undefined);
 }

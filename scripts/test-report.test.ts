@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { run, test } from "node:test";
-import { type Report, repeatFailures, report, totalsLine } from "./test-report.ts";
+import { type Report, repeatFailures, report, slowestFiles, totalsLine } from "./test-report.ts";
 
 /** Runs files with these contents as the real runner would, and returns totals and output. */
 async function runFiles(contents: readonly string[]): Promise<{ totals: Report; text: string }> {
@@ -32,7 +32,8 @@ test("passes, failures and skips are counted once, however deep they are", async
     test("left out", { skip: "no disk" }, () => {});
   });`;
   const { totals, text } = await runFiles([nested, `test("fine", () => {});`]);
-  const { failures, ...counts } = totals;
+  const { failures, files, ...counts } = totals;
+  assert.equal(files.filter(({ durationMs }) => durationMs > 0).length, 2);
   assert.deepEqual(counts, { tests: 4, pass: 2, fail: 1, skipped: 1 });
   assert.equal(failures.length, 1);
   assert.ok(text.includes(failures[0] ?? "none"));
@@ -43,7 +44,8 @@ test("passes, failures and skips are counted once, however deep they are", async
 
 test("a file without tests and a file that crashes are failures", async () => {
   const { totals, text } = await runFiles(["", `throw new Error("at the top");`]);
-  const { failures, ...counts } = totals;
+  const { failures, files, ...counts } = totals;
+  assert.equal(files.filter(({ durationMs }) => durationMs > 0).length, 2);
   assert.deepEqual(counts, { tests: 2, pass: 0, fail: 2, skipped: 0 });
   assert.equal(failures.length, 2);
   assert.match(failures.join(""), /case-0\.test\.mjs contains no test/);
@@ -62,4 +64,10 @@ test("failures are repeated by their beginnings, and what is left out is counted
 test("the last line is the form that machines read", () => {
   const line = totalsLine({ tests: 3, pass: 1, fail: 1, skipped: 1 });
   assert.equal(line, "tests 3 pass 1 fail 1 skipped 1");
+});
+
+test("the ten slowest files are listed, the slowest first", () => {
+  const files = Array.from({ length: 12 }, (_, i) => ({ path: `${i}.ts`, durationMs: i * 1_500 }));
+  const rows = slowestFiles(files).split("\n").slice(1);
+  assert.deepEqual([rows.length, rows[0], rows[9]], [10, "    16.5 s  11.ts", "     3.0 s  2.ts"]);
 });

@@ -15,17 +15,24 @@ export interface Totals {
   skipped: number;
 }
 
-/** The totals of one run, and each failure as it was printed. */
+export interface FileTime {
+  readonly path: string;
+  /** Of the file's process. If files share a process, the sum of the file's tests. */
+  durationMs: number;
+}
+
+/** The totals of one run, each failure as it was printed, and how long each file took. */
 export interface Report extends Totals {
   readonly failures: readonly string[];
+  readonly files: readonly FileTime[];
 }
+
+const SLOWEST_FILES = 10;
 
 /** Of one failure repeated after the totals; in full it stands where it happened. */
 const REPEATED_LINES_MAX = 16;
 
-interface FileResult extends Totals {
-  readonly path: string;
-}
+interface FileResult extends Totals, FileTime {}
 
 interface Sink {
   write(text: string): unknown;
@@ -33,11 +40,24 @@ interface Sink {
 
 const emptyTotals = (): Totals => ({ tests: 0, pass: 0, fail: 0, skipped: 0 });
 
-export function addTotals(into: Totals, totals: Totals): void {
-  into.tests += totals.tests;
-  into.pass += totals.pass;
-  into.fail += totals.fail;
-  into.skipped += totals.skipped;
+export function sumTotals(parts: Iterable<Totals>): Totals {
+  const sum = emptyTotals();
+  for (const { tests, pass, fail, skipped } of parts) {
+    sum.tests += tests;
+    sum.pass += pass;
+    sum.fail += fail;
+    sum.skipped += skipped;
+  }
+  return sum;
+}
+
+/** Returns a table of the ten slowest files. */
+export function slowestFiles(files: readonly FileTime[]): string {
+  const rows = files
+    .toSorted((a, b) => b.durationMs - a.durationMs)
+    .slice(0, SLOWEST_FILES)
+    .map(({ path, durationMs }) => `${(durationMs / 1000).toFixed(1).padStart(8)} s  ${path}`);
+  return ["Slowest files:", ...rows].join("\n");
 }
 
 /** `tests 12 pass 12 fail 0 skipped 0`, the form in which a machine reads the outcome. */
@@ -69,13 +89,12 @@ export async function report(
   run: TestsStream,
   { root, out, imported = [] }: ReportOptions,
 ): Promise<Report> {
-  const totals = emptyTotals();
   const failures: string[] = [];
   const told: Telling = { out, failures };
   const files = new Map<string, FileResult>();
   const resultOf = (file: string | undefined): FileResult => {
     const path = relative(root, file ?? "unknown file");
-    const known = files.get(path) ?? { path, ...emptyTotals() };
+    const known = files.get(path) ?? { path, durationMs: 0, ...emptyTotals() };
     files.set(path, known);
     return known;
   };
@@ -86,17 +105,18 @@ export async function report(
     if (isWholeFile(data)) {
       const results = (imported.length > 0 ? imported : [data.file]).map(resultOf);
       settleFiles(data, results, told);
-    } else if (data.details.type !== "suite" || !hasFailedInside(data)) {
-      tally(data, resultOf(data.file), told);
+      return;
     }
+    const result = resultOf(data.file);
+    if (data.nesting === 0) result.durationMs += data.details.duration_ms;
+    if (data.details.type !== "suite" || !hasFailedInside(data)) tally(data, result, told);
   });
   await new Promise<void>((resolve, reject) => {
     run.on("end", resolve);
     run.on("error", reject);
     run.resume();
   });
-  for (const result of files.values()) addTotals(totals, result);
-  return { ...totals, failures };
+  return { ...sumTotals(files.values()), failures, files: [...files.values()] };
 }
 
 /** Where results go: to the output at once, failures to the end of it once more. */
@@ -119,15 +139,15 @@ function settleFiles(
   const [first, ...others] = results;
   if (first === undefined) throw new Error("a process without a test file");
   if (!data.details.passed && !hasFailedInside(data)) tally(data, first, told);
-  const totals = emptyTotals();
+  if (others.length === 0) first.durationMs = data.details.duration_ms;
   for (const result of results) {
     if (result.tests === 0) {
       result.tests += 1;
       result.fail += 1;
       tellFailure(`✖ ${result.path} contains no test\n`, told);
     }
-    addTotals(totals, result);
   }
+  const totals = sumTotals(results);
   const mark = totals.fail > 0 ? "✖" : "✔";
   const what = others.length === 0 ? first.path : `${dirname(first.path)}/*`;
   const tests = `${totals.tests} ${totals.tests === 1 ? "test" : "tests"}`;

@@ -1,75 +1,106 @@
 /**
- * `make test`: runs the suites, prints totals per suite and overall, and exits non-zero on any
- * failure, on a file or suite without tests, and when a required suite has lost its files.
+ * Runs one tier of tests, and prints totals per suite and the ten slowest files. It fails if a test
+ * fails, if a file has no test, or if a suite has lost its files.
  *
- *   node scripts/test.ts                       every suite but those by request only
- *   node scripts/test.ts --all                 the same with the files that take long
- *   node scripts/test.ts --all console         the same, and a suite that runs by request only
- *   node scripts/test.ts --all --no-operator   the same without a suite
- *   node scripts/test.ts unit raft storage     suites by name, or files whose path contains a word
+ *   node scripts/test.ts                              the tier of `make test`
+ *   node scripts/test.ts --tier test-integration      another tier (suites.ts lists them)
+ *   node scripts/test.ts paper storage/log            suites by name, or files by a part of the path
+ *   node scripts/test.ts --watch raft                 reruns the files that a change affects
+ *
+ * In a subdirectory, such as a workspace, it only runs the files below that directory.
  */
 
-import { execFileSync } from "node:child_process";
-import { existsSync, mkdtempSync, rmSync } from "node:fs";
+import { spawnSync } from "node:child_process";
+import { randomInt } from "node:crypto";
+import { globSync, mkdtempSync, rmSync } from "node:fs";
 import { availableParallelism, tmpdir } from "node:os";
-import { join } from "node:path";
+import { join, relative } from "node:path";
 import { run } from "node:test";
+import { parseArgs } from "node:util";
 import { bundleAnew } from "./bundle.ts";
 import {
+  isInTier,
+  isNamedBy,
   nextRun,
-  processKeyOf,
+  planRuns,
   type Run,
   type Suite,
   suiteOf,
   suites,
-  suitesByRequestOnly,
+  TIERS,
+  type Tier,
+  tierOf,
 } from "./suites.ts";
-import { addTotals, type Report, repeatFailures, report, totalsLine } from "./test-report.ts";
+import {
+  type Report,
+  repeatFailures,
+  report,
+  slowestFiles,
+  sumTotals,
+  totalsLine,
+} from "./test-report.ts";
 
-/** A file that takes longer than this hangs, unless its suite allows more. */
 const FILE_MINUTES_MAX = 20;
+const SEED_MAX = 1_000_000_000;
 
 const root = join(import.meta.dirname, "..");
-const flags: ReadonlySet<string> = new Set(["--all", ...suites.map(({ name }) => `--no-${name}`)]);
+
+/** An error that the caller can fix. It's printed without a stack trace. */
+class UsageError extends Error {}
+
+interface Request {
+  readonly tier: Tier;
+  readonly words: readonly string[];
+  /** Prefix of the paths to consider: empty, or a directory with a trailing slash. */
+  readonly scope: string;
+  readonly isWatching: boolean;
+}
 
 interface Outcome extends Report {
-  readonly suite: string;
-  readonly files: number;
+  readonly suite: Suite;
   readonly durationMs: number;
 }
 
-/** Test files, tracked or not yet, but never ignored ones (dist/). Sorted by path. */
+function parseRequest(): Request {
+  const { values, positionals: words } = parseArgs({
+    options: { tier: { type: "string", default: "test" }, watch: { type: "boolean" } },
+    allowPositionals: true,
+  });
+  const tier = TIERS.find((name) => name === values.tier);
+  if (tier === undefined) throw new UsageError(`--tier must be one of ${TIERS.join(", ")}`);
+  const directory = relative(root, process.cwd());
+  const scope = directory === "" || directory.startsWith("..") ? "" : `${directory}/`;
+  return { tier, words, scope, isWatching: values.watch === true };
+}
+
 function listTestFiles(): string[] {
-  const git = ["ls-files", "--cached", "--others", "--exclude-standard", "--", "*.test.ts"];
-  const listed = execFileSync("git", git, { cwd: root, encoding: "utf8" });
-  const isPresent = (path: string): boolean => path !== "" && existsSync(join(root, path));
-  return [...new Set(listed.split("\n"))].filter(isPresent).sort();
+  const exclude = ["**/node_modules", "**/dist"];
+  return globSync("**/*.test.ts", { cwd: root, exclude }).sort();
 }
 
-function choose(
-  files: readonly string[],
-  words: readonly string[],
-  withLong: boolean,
-): Map<string, string[]> {
-  const names = new Set([...suites.map((suite) => suite.name), ...files.map(suiteOf)]);
-  const isLong = (path: string): boolean =>
-    suites.find(({ name }) => name === suiteOf(path))?.long?.test(path) === true;
-  const isNamed = (path: string): boolean =>
-    words.some((word) => (names.has(word) ? suiteOf(path) === word : path.includes(word)));
-  const isUsual = (path: string): boolean =>
-    !suitesByRequestOnly.has(suiteOf(path)) && (withLong || (words.length === 0 && !isLong(path)));
-  const isChosen = (path: string): boolean => isNamed(path) || isUsual(path);
-  const chosen = new Map<string, string[]>();
-  for (const path of files.filter(isChosen)) {
-    chosen.set(suiteOf(path), [...(chosen.get(suiteOf(path)) ?? []), path]);
+/** @throws UsageError if a word matches nothing, or a suite of a whole tier has no files */
+function chooseFiles({ tier, words, scope }: Request): string[] {
+  const all = listTestFiles().filter((path) => path.startsWith(scope));
+  const inTier = all.filter((path) => isInTier(path, tier));
+  for (const word of words) {
+    if (inTier.some((path) => isNamedBy(path, word))) continue;
+    const elsewhere = all.find((path) => isNamedBy(path, word));
+    if (elsewhere !== undefined) {
+      throw new UsageError(`${word} is in another tier: make ${tierOf(elsewhere)} SUITE=${word}`);
+    }
+    const names = new Set(inTier.map((path) => suiteOf(path).name));
+    throw new UsageError(`no test file matches ${word}. The suites are: ${[...names].join(" ")}`);
   }
-  return chosen;
+  if (words.length > 0) return inTier.filter((path) => words.some((one) => isNamedBy(path, one)));
+  if (inTier.length === 0) throw new UsageError(`make ${tier} has no test file in ${scope}`);
+  const isLost = (suite: Suite): boolean =>
+    suite.tier === tier && !inTier.some((path) => suiteOf(path) === suite);
+  const lost = scope === "" ? suites.find(isLost) : undefined;
+  if (lost !== undefined) throw new UsageError(`suite ${lost.name} has no test file`);
+  return inTier;
 }
 
-/**
- * Runs files, as many at a time as there are cores, but only one of each lane. The longest lane
- * comes first in the list: its files wait a lot, and the others fill the time.
- */
+/** Runs as many processes at a time as there are cores. */
 async function runAll(runs: readonly Run[]): Promise<readonly Outcome[]> {
   const waiting = [...runs];
   const outcomes: Outcome[] = [];
@@ -92,34 +123,18 @@ async function runAll(runs: readonly Run[]): Promise<readonly Outcome[]> {
 
 async function runFiles({ paths, suite }: Run): Promise<Outcome> {
   const startedMs = performance.now();
-  const timeout = (suite.fileMinutesMax ?? FILE_MINUTES_MAX) * 60_000;
+  const extraMinutes = Number(process.env["MINUTES"] || 0);
+  const timeout = ((suite.fileMinutesMax ?? FILE_MINUTES_MAX) + extraMinutes) * 60_000;
   const files = paths.map((path) => join(root, path));
   const isAlone = files.length === 1;
   const together = { files: [join(root, "scripts/test-together.ts")], argv: files };
   const stream = run({ cwd: root, ...(isAlone ? { files } : together), concurrency: 1, timeout });
   const imported = isAlone ? [] : files;
-  const totals = await report(stream, { root, out: process.stdout, imported });
-  const durationMs = performance.now() - startedMs;
-  return { suite: suite.name, files: files.length, durationMs, ...totals };
+  const results = await report(stream, { root, out: process.stdout, imported });
+  return { suite, durationMs: performance.now() - startedMs, ...results };
 }
 
-/** What the files of each suite came to, in the order of `chosen`. */
-function sumUp(chosen: readonly Suite[], outcomes: readonly Outcome[]): readonly Outcome[] {
-  return chosen.map(({ name }) => {
-    const ofSuite = outcomes.filter(({ suite }) => suite === name);
-    const totals = { tests: 0, pass: 0, fail: 0, skipped: 0 };
-    for (const outcome of ofSuite) addTotals(totals, outcome);
-    return {
-      ...totals,
-      suite: name,
-      files: ofSuite.reduce((sum, one) => sum + one.files, 0),
-      durationMs: ofSuite.reduce((sum, one) => sum + one.durationMs, 0),
-      failures: ofSuite.flatMap(({ failures }) => failures),
-    };
-  });
-}
-
-/** What tests start as processes of their own, they start hundreds of times. */
+/** Tests start these programs hundreds of times, and a bundle starts in a third of the time. */
 async function bundlePrograms(): Promise<void> {
   for (const workspace of ["node", "client", "local", "console", "operator"] as const) {
     await bundleAnew(workspace);
@@ -127,84 +142,96 @@ async function bundlePrograms(): Promise<void> {
   process.env["KVCLUSTER_TEST_BUNDLES"] = "1";
 }
 
-/** Keeps what Node compiles, so that the hundreds of processes of a run don't each do it again. */
+/** Starts a Kubernetes if there is none, and gives it the images of this checkout. */
+function prepareKubernetes(): void {
+  const script = join(root, "tests/e2e/kubernetes/prepare.ts");
+  const { status } = spawnSync(process.execPath, [script], { cwd: root, stdio: "inherit" });
+  if (status !== 0) throw new UsageError("no Kubernetes for the tests: see tests/e2e/README.md");
+}
+
+/** Caches what Node compiles, for all processes of this run. */
 function shareCompiledCode(): void {
-  const folder = mkdtempSync(join(tmpdir(), "kvcluster-compiled-"));
-  process.env["NODE_COMPILE_CACHE"] = folder;
-  process.on("exit", () => rmSync(folder, { recursive: true, force: true }));
+  const directory = mkdtempSync(join(tmpdir(), "kvcluster-compiled-"));
+  process.env["NODE_COMPILE_CACHE"] = directory;
+  process.on("exit", () => rmSync(directory, { recursive: true, force: true }));
 }
 
-function printTotals(outcomes: readonly Outcome[]): void {
-  const row = (cells: readonly (string | number)[]): string =>
-    cells.map((cell, i) => (i === 0 ? `${cell}`.padEnd(16) : `${cell}`.padStart(9))).join("");
-  console.log(`\n${row(["suite", "files", "tests", "pass", "fail", "skipped", "seconds"])}`);
-  for (const outcome of outcomes) {
-    const { suite, files, tests, pass, fail, skipped, durationMs } = outcome;
-    console.log(row([suite, files, tests, pass, fail, skipped, (durationMs / 1000).toFixed(1)]));
+/** Sets the variables that tests/budget.test-kit.ts reads. Returns the line that names the seed. */
+function chooseBudget({ tier, words }: Request): string | null {
+  if (tier === "test-long") {
+    process.env["TEST_BUDGET"] = "long";
+    process.env["SEED"] ||= `${randomInt(1, SEED_MAX)}`;
+  }
+  const seed = process.env["SEED"];
+  if (!seed) return null;
+  const suite = words.length === 0 ? "" : ` SUITE="${words.join(" ")}"`;
+  return `Seed ${seed}. To repeat this run: make ${tier}${suite} SEED=${seed}`;
+}
+
+function printSuites(outcomes: readonly Outcome[]): void {
+  const row = (...cells: readonly (string | number)[]): string =>
+    cells.map((cell, i) => (i === 0 ? `${cell}`.padEnd(24) : `${cell}`.padStart(9))).join("");
+  console.log(`\n${row("suite", "files", "tests", "pass", "fail", "skipped", "seconds")}`);
+  for (const suite of suites) {
+    const own = outcomes.filter((outcome) => outcome.suite === suite);
+    if (own.length === 0) continue;
+    const { tests, pass, fail, skipped } = sumTotals(own);
+    const files = own.flatMap((outcome) => outcome.files).length;
+    const seconds = own.reduce((sum, { durationMs }) => sum + durationMs, 0) / 1000;
+    console.log(row(suite.name, files, tests, pass, fail, skipped, seconds.toFixed(1)));
   }
 }
 
-/** Suites that this machine can't run, and why. */
-function findObstacles(chosen: readonly Suite[]): ReadonlyMap<string, string> {
-  const found = new Map<string, string>();
-  for (const { name, findObstacle } of chosen) {
-    const obstacle = findObstacle?.() ?? null;
-    if (obstacle !== null) found.set(name, `suite ${name} CANNOT RUN HERE: ${obstacle}`);
+/**
+ * Returns the suites that this machine can't run, each with a message.
+ *
+ * @throws UsageError in CI, or if the caller named what to run: nothing may be left out then.
+ */
+function findObstacles(files: readonly string[], { words }: Request): Map<Suite, string> {
+  const obstacles = new Map<Suite, string>();
+  for (const suite of new Set(files.map(suiteOf))) {
+    const obstacle = suite.findObstacle?.() ?? null;
+    if (obstacle !== null) obstacles.set(suite, `suite ${suite.name} CANNOT RUN HERE: ${obstacle}`);
   }
-  return found;
+  if (obstacles.size > 0 && (words.length > 0 || process.env["CI"])) {
+    throw new UsageError([...obstacles.values()].join("\n"));
+  }
+  return obstacles;
 }
 
-/** What is wrong although no test failed: something that should have run did not. */
-function findGaps(
-  args: readonly string[],
-  outcomes: readonly Outcome[],
-  obstacles: ReadonlyMap<string, string>,
-): string[] {
-  const isUsual = args.every((one) => flags.has(one)) || args.includes("--all");
-  const ran = new Set([...outcomes.map((outcome) => outcome.suite), ...obstacles.keys()]);
-  const gaps = outcomes
-    .filter((outcome) => outcome.tests === 0)
-    .map((outcome) => `suite ${outcome.suite} ran no test`);
-  const isMissing = (name: string): boolean => !ran.has(name) && !args.includes(`--no-${name}`);
-  const required = suites.filter((suite) => suite.required && isMissing(suite.name));
-  // Whoever asks for a suite by its name wants it to run.
-  const blocked = [...obstacles].filter(([name]) => !isUsual || args.includes(name));
-  gaps.push(...blocked.map(([, obstacle]) => obstacle));
-  if (!isUsual) return gaps;
-  return [...gaps, ...required.map((suite) => `suite ${suite.name} has no test file`)];
+/** Node's own watch mode. Tests run the sources, because bundles would be out of date. */
+function watch(files: readonly string[]): number {
+  const args = ["--test", "--watch", ...files];
+  return spawnSync(process.execPath, args, { cwd: root, stdio: "inherit" }).status ?? 1;
 }
 
-async function main(args: readonly string[]): Promise<number> {
-  const words = args.filter((one) => !flags.has(one));
-  const files = listTestFiles().filter((path) => !args.includes(`--no-${suiteOf(path)}`));
-  const unmatched = words.filter((word) => choose(files, [word], false).size === 0);
-  if (unmatched.length > 0) {
-    console.log(`✖ no test file matches: ${unmatched.join(" ")}`);
-    return 1;
-  }
-  const chosen = choose(files, words, args.includes("--all"));
-  const known = suites.filter((suite) => chosen.has(suite.name));
-  const isKnown = (name: string): boolean => suites.some((suite) => suite.name === name);
-  const unknown = [...chosen.keys()].filter((name) => !isKnown(name));
-  const others = unknown.map((name): Suite => ({ name, lane: "nodes", required: false }));
-  const obstacles = findObstacles(known);
-  const running = [...known, ...others].filter(({ name }) => !obstacles.has(name));
-  const runs = running.flatMap((suite) => {
-    const paths = Map.groupBy(chosen.get(suite.name) ?? [], processKeyOf);
-    return [...paths.values()].map((together) => ({ paths: together, suite }));
-  });
+async function main(request: Request): Promise<number> {
+  const startedMs = performance.now();
+  const chosen = chooseFiles(request);
+  const obstacles = findObstacles(chosen, request);
+  const files = chosen.filter((path) => !obstacles.has(suiteOf(path)));
+  const seedLine = chooseBudget(request);
+  if (seedLine !== null) console.log(seedLine);
+  if (request.isWatching) return watch(files);
   shareCompiledCode();
-  // Those only read the sources.
-  if (running.some(({ name }) => name !== "tidy")) await bundlePrograms();
-  const outcomes = sumUp(running, await runAll(runs));
-  printTotals(outcomes);
-  const overall = { tests: 0, pass: 0, fail: 0, skipped: 0 };
-  for (const outcome of outcomes) addTotals(overall, outcome);
-  const gaps = findGaps(args, outcomes, obstacles);
+  if (request.tier !== "check") await bundlePrograms();
+  if (files.some((path) => suiteOf(path).lane === "kubernetes")) prepareKubernetes();
+  const outcomes = await runAll(planRuns(files));
+  const totals = sumTotals(outcomes);
+  printSuites(outcomes);
+  console.log(`\n${slowestFiles(outcomes.flatMap((outcome) => outcome.files))}`);
   for (const obstacle of obstacles.values()) console.log(`\n${obstacle}`);
-  if (overall.fail > 0) console.log(`\n${repeatFailures(outcomes.flatMap((one) => one.failures))}`);
-  console.log(`\n${[...gaps.map((gap) => `✖ ${gap}`), totalsLine(overall)].join("\n")}`);
-  return overall.fail > 0 || gaps.length > 0 ? 1 : 0;
+  if (totals.fail > 0) console.log(`\n${repeatFailures(outcomes.flatMap((one) => one.failures))}`);
+  if (seedLine !== null) console.log(`\n${seedLine}`);
+  console.log(`\nFinished in ${Math.round((performance.now() - startedMs) / 1000)} s`);
+  console.log(totalsLine(totals));
+  return totals.fail > 0 ? 1 : 0;
 }
 
-process.exitCode = await main(process.argv.slice(2));
+try {
+  process.exitCode = await main(parseRequest());
+} catch (error) {
+  if (!(error instanceof UsageError)) throw error;
+  console.error(`✖ ${error.message}`);
+  process.exitCode = 1;
+}

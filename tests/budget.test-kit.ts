@@ -18,3 +18,10 @@ export function draw<T>(items: readonly T[], every: number): readonly T[] {
   const first = seed % Math.min(every, items.length);
   return items.filter((_, at) => at % every === first);
 }
+
+/** How long each open-ended search of `make test-long` runs, such as fuzzing. `MINUTES=n` sets it. */
+export const minutes: number = Number(process.env["MINUTES"] || 2);
+if (!(minutes > 0)) throw new Error("MINUTES must be a positive number");
+
+/** `WRITE=1`: tests that have a report in docs/ rewrite it. */
+export const writesReports: boolean = Boolean(process.env["WRITE"]);

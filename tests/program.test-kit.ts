@@ -1,11 +1,31 @@
-/** Where the programs are that tests start. */
+/** Finds and runs the programs that tests start. */
+import assert from "node:assert/strict";
+import { spawn } from "node:child_process";
+import { once } from "node:events";
 import { join } from "node:path";
 
-/** `make test` bundles them: hundreds are started, each in a third of the time. */
+const root = join(import.meta.dirname, "..");
+
+/** The test runner bundles them: hundreds are started, each in a third of the time. */
 const isBundled = process.env["KVCLUSTER_TEST_BUNDLES"] !== undefined;
 
 /** @param source `node/src/main.ts` */
 export function programOf(source: string): string {
   const bundled = source.replace(/^(\w+)\/src\/(?:.*\/)?(\w[\w-]*)\.ts$/, "$1/dist/$2.js");
-  return join(import.meta.dirname, "..", isBundled ? bundled : source);
+  return join(root, isBundled ? bundled : source);
+}
+
+/** Runs a command in the repository's root, shows its output, and fails unless it exits with 0. */
+export async function runCommand(command: string, args: readonly string[]): Promise<void> {
+  // With this variable, a child that has tests would report them in the runner's binary format.
+  const { NODE_TEST_CONTEXT: _, ...env } = process.env;
+  const child = spawn(command, args, { cwd: root, env, stdio: ["ignore", "pipe", "inherit"] });
+  child.stdout.pipe(process.stdout, { end: false });
+  const [code, signal] = await once(child, "close");
+  assert.equal(signal ?? code, 0, `${command} ${args.join(" ")} failed. Its output is above.`);
+}
+
+/** Runs a script of this repository, such as `tests/simulation/main.ts`, like `runCommand`. */
+export function runScript(path: string, ...args: readonly string[]): Promise<void> {
+  return runCommand(process.execPath, [path, ...args]);
 }

@@ -30,7 +30,7 @@ async function isFree(port: number): Promise<boolean> {
 
 /** The ports of a block that is free as a whole, ascending; its guard is not among them. */
 async function takeBlock(): Promise<number[]> {
-  const start = Math.floor(Math.random() * BLOCKS);
+  const start = process.pid % BLOCKS;
   for (let at = 0; at < BLOCKS; at += 1) {
     const first = PORT_MIN + ((start + at) % BLOCKS) * BLOCK_PORTS;
     const guard = await listen(first + BLOCK_PORTS - 1);

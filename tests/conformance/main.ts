@@ -1,6 +1,6 @@
 /**
- * `make conformance`: tests that others wrote for etcd, against three nodes. Writes their results
- * to docs/conformance.md. Needs Go, which fetches and builds them once, and etcd and etcdctl.
+ * Runs tests that others wrote for etcd against three nodes. With --write, their results go to
+ * docs/conformance.md. Needs Go, which fetches and builds them once, and etcd and etcdctl.
  */
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -86,12 +86,12 @@ ${results.map(toRow).join("\n")}
 `;
 
 const { values, positionals: chosen } = parseArgs({
-  options: { only: { type: "string", default: "" } },
+  options: { only: { type: "string", default: "" }, write: { type: "boolean", default: false } },
   allowPositionals: true,
 });
 const names = suites.map(({ name }) => name);
 if (chosen.some((name) => !names.includes(name)) || (values.only !== "" && chosen.length !== 1)) {
-  throw new RangeError(`SUITE takes ${names.join(", ")}. ONLY needs exactly one of them.`);
+  throw new RangeError(`The suites are ${names.join(", ")}. --only needs exactly one of them.`);
 }
 
 /** As the report has it; empty: it wasn't run whole yet. */
@@ -115,8 +115,8 @@ for (const suite of suites) {
 }
 const introduction = `# Conformance
 
-Made by \`make conformance\`; do not edit. These tests were written for etcd. They run against three
-nodes, over [etcd's API](etcd.md).
+Made by \`make test-long SUITE=conformance WRITE=1\`; do not edit.
+These tests were written for etcd. They run against three nodes, over [etcd's API](etcd.md).
 `;
 const report = [introduction, ...chapters].filter(Boolean).join("\n");
-if (values.only === "") writeFileSync(reportFile, report);
+if (values.write && values.only === "") writeFileSync(reportFile, report);

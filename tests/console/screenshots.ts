@@ -19,7 +19,7 @@ async function load(cluster: TestCluster, signal: AbortSignal): Promise<void> {
     for (let count = 0; !signal.aborted; count += 1) {
       await client.put("services/cart/10.0.0.1:8080", String(count));
       for (let read = 0; read < READS_PER_WRITE; read += 1) await client.get("config/app");
-      await setTimeout(Math.random() * 60);
+      await setTimeout(30);
     }
   };
   await Promise.all(cluster.nodes.map((node) => one(cluster.at(node))));

@@ -149,7 +149,7 @@ async function play(stage: Stage): Promise<void> {
 }
 
 async function runTests(names: readonly string[]): Promise<void> {
-  const args = [join(root, "scripts/test.ts"), ...names];
+  const args = [join(root, "scripts/test.ts"), "--tier=test-long", ...names];
   const run = spawn(process.execPath, args, { cwd: root, stdio: "inherit" });
   assert.deepEqual(await once(run, "exit"), [0, null], "end-to-end tests");
 }

@@ -5,13 +5,11 @@
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { seed } from "../budget.test-kit.ts";
 import { plainFaults } from "./faults.test-kit.ts";
 import { runRobustness } from "./robustness-run.test-kit.ts";
 
 const LIMIT = { timeout: 600_000 } as const;
-
-/** Another one each time, printed by the run; a seed given by ROBUSTNESS_SEED is played again. */
-const seed = Number(process.env["ROBUSTNESS_SEED"] ?? Date.now() % 1_000_000);
 
 test("every kind of fault leaves a linearizable history and a whole cluster", LIMIT, async (t) => {
   const figures = await runRobustness({

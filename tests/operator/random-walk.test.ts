@@ -13,14 +13,14 @@ import {
   strike,
 } from "../../operator/testing/model/plan/world-faults.ts";
 import { createRandom, type Random } from "../../operator/testing/model/plan/world-random.ts";
+import { seed as firstSeed, isLong } from "../budget.test-kit.ts";
 import { disturb, repairObjects } from "./object-faults.test-kit.ts";
 import type { Kill } from "./operator-process.test-kit.ts";
 import { endState, run, Stage } from "./scenario.test-kit.ts";
 
-/** `SEED=17 node …` walks once; `WALKS=2000 node …` walks more. */
-const { SEED, WALKS = "30" } = process.env;
-const seeds =
-  SEED === undefined ? Array.from({ length: Number(WALKS) }, (_, i) => i + 1) : [Number(SEED)];
+/** `SEED=17 WALKS=1 node …` replays one walk. */
+const walks = Number(process.env["WALKS"] || (isLong ? 300 : 30));
+const seeds = Array.from({ length: walks }, (_, i) => firstSeed + i);
 const EDITS = 6;
 /** Some don't start, until the next edit. */
 const IMAGES = ["kv:1", "kv:2", "kv:3", "kv:1", "kv:2", "broken:1", "huge:1", "mute:1"];

@@ -5,13 +5,11 @@
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { seed } from "../budget.test-kit.ts";
 import { diskFaults } from "../linearizability/faults.test-kit.ts";
 import { runRobustness } from "../linearizability/robustness-run.test-kit.ts";
 
 const LIMIT = { timeout: 600_000 } as const;
-
-/** A different seed each time, printed by the run. ROBUSTNESS_SEED repeats one. */
-const seed = Number(process.env["ROBUSTNESS_SEED"] ?? Date.now() % 1_000_000);
 
 test("no acknowledged write is lost when disks fail", LIMIT, async (t) => {
   const figures = await runRobustness({

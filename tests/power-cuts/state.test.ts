@@ -4,14 +4,15 @@
  */
 import assert from "node:assert/strict";
 import { type ChildProcess, spawn } from "node:child_process";
-import { randomInt } from "node:crypto";
 import { once } from "node:events";
 import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { test } from "node:test";
+import { seed } from "../budget.test-kit.ts";
 import { PowerLossDisk } from "../linearizability/power-loss-disk.test-kit.ts";
+import { Random } from "../simulation/random.test-kit.ts";
 
 const WRITER = join(import.meta.dirname, "state-writer.test-kit.ts");
 const CUTS = Number(process.env["POWER_CUTS"] ?? 6);
@@ -55,6 +56,7 @@ class Writer {
 test("a state under load is whole after each of many power cuts", async (t) => {
   const folder = mkdtempSync(join(tmpdir(), "kvcluster-power-"));
   const disk = new PowerLossDisk(folder);
+  const random = new Random(seed);
   let writer: Writer | null = null;
   try {
     let synced = 0;
@@ -64,7 +66,7 @@ test("a state under load is whole after each of many power cuts", async (t) => {
       const recovered = await writer.reaches(0);
       t.diagnostic(`cut ${cut}: ${recovered} entries, ${synced} synced`);
       assert.ok(recovered >= synced, `${recovered} entries are left of ${synced} synced ones`);
-      await writer.reaches(recovered + randomInt(ENTRIES_MIN, ENTRIES_MAX));
+      await writer.reaches(recovered + random.integer(ENTRIES_MIN, ENTRIES_MAX));
       await disk.cutPower();
       await writer.kill();
       synced = writer.synced;

@@ -1,12 +1,13 @@
 /**
  * Random requests of clients with few permissions and random frames of nodes that know the peer
  * secret, damaged or not. The node must neither end, nor block its event loop, nor use more memory
- * than it may. `make fuzz` attacks for 10 minutes.
+ * than it may. `make test-long SUITE=fuzzer MINUTES=10` attacks for longer.
  */
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import type { ClusterStatus } from "@kvcluster/protocol";
 import type { NodeId } from "../../node/src/raft/index.ts";
+import { isLong, minutes, seed } from "../budget.test-kit.ts";
 import { environmentWith, peakMiB } from "../cluster/memory-limit.test-kit.ts";
 import { plainPeers } from "../cluster/node.test-kit.ts";
 import { eventually, pause } from "../cluster/polling.test-kit.ts";
@@ -18,8 +19,7 @@ import { PeerPort, STRANGER } from "./peer-port.test-kit.ts";
 import { RawConnection, statusesOf } from "./raw-connection.test-kit.ts";
 import { startTarget, type Target } from "./target.test-kit.ts";
 
-const seconds = Number(process.env["FUZZ_SECONDS"] ?? 8);
-const seed = Number(process.env["SEED"] ?? Math.floor(Date.now() / 1_000));
+const seconds = isLong ? 60 * minutes : 8;
 const MEMORY_MIB = 512;
 const CLIENTS = 4;
 const FRAMES_MAX = 50;

@@ -4,7 +4,7 @@ import type { Outcome } from "./simulation.test-kit.ts";
 const EVENTS_SHOWN = 120;
 
 export const replayCommand = (seed: number): string =>
-  `make simulate SEED=${seed}   (node tests/simulation/main.ts --seed ${seed})`;
+  `node tests/simulation/main.ts --seed ${seed}`;
 
 /** Text for people; `events` of the trace at its end. */
 export const describeFailure = (outcome: Outcome, events: number = EVENTS_SHOWN): string => {

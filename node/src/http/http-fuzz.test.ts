@@ -8,6 +8,7 @@ import { Agent, request as httpRequest } from "node:http";
 import { connect } from "node:net";
 import { test } from "node:test";
 import { errorInfo, isErrorCode } from "@kvcluster/protocol";
+import { seed } from "../../../tests/budget.test-kit.ts";
 import { seededRandom } from "../../../tests/seeded-random.test-kit.ts";
 import { makeApi, type TestApi } from "../../testing/http/api.ts";
 import { toRevision } from "../kv/index.ts";
@@ -33,7 +34,6 @@ class Dice {
   }
 }
 
-const seed = Number(process.env["SEED"] ?? 20_261_122);
 const rounds = Number(process.env["FUZZ_ROUNDS"] ?? 1000);
 
 interface Reply {

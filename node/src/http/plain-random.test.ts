@@ -7,6 +7,7 @@ import { once } from "node:events";
 import type { Socket } from "node:net";
 import { test } from "node:test";
 import { setImmediate } from "node:timers/promises";
+import { seed } from "../../../tests/budget.test-kit.ts";
 import { seededRandom } from "../../../tests/seeded-random.test-kit.ts";
 import { until } from "../../testing/http/api.ts";
 import {
@@ -19,7 +20,6 @@ import {
 import { type Draw, drawFrom } from "../../testing/kv/random-command.ts";
 import { readyEvent } from "./listener.ts";
 
-const seed = Number(process.env["SEED"] ?? 20_261_220);
 const rounds = Number(process.env["FUZZ_ROUNDS"] ?? 100);
 
 /** Stands for the Authorization header, which differs between the servers but not in length. */

@@ -60,7 +60,8 @@ export const readResults = (
   files: readonly string[],
 ): Promise<readonly TestResult[]> => {
   const paths = files.map((file) => join(root, file));
-  const { NODE_TEST_CONTEXT: _, ...env } = process.env;
+  // A mutant must be caught by the tests as `make test` runs them, whatever this run's seed is.
+  const { NODE_TEST_CONTEXT: _, TEST_BUDGET: _budget, SEED: _seed, ...env } = process.env;
   return new Promise((resolve, reject) => {
     const options = { cwd: root, env, timeout: TESTS_MS_MAX, maxBuffer: 2 ** 28 };
     const parameters = ["--test", "--test-reporter=tap", ...paths];

@@ -4,13 +4,13 @@
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { seed as firstSeed, isLong, minutes } from "../../../../tests/budget.test-kit.ts";
 import { seededRandom } from "../../../../tests/seeded-random.test-kit.ts";
 import { frames, framesOf, RawClient } from "../../../testing/grpc/http2/client.ts";
 import { defaultWindowBytes, frameFlags, frameTypes, settingIds } from "./frames.ts";
 import { encodeHeaders } from "./hpack.ts";
 
-const firstSeed = Number(process.env["SEED"] ?? 1);
-const seconds = Number(process.env["FUZZ_SECONDS"] ?? 0);
+const seconds = isLong ? 60 * minutes : 0;
 const runsMin = 300;
 const block = encodeHeaders({ ":status": "200" });
 

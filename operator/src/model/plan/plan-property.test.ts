@@ -6,6 +6,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { isDeepStrictEqual } from "node:util";
+import { isLong, seed } from "../../../../tests/budget.test-kit.ts";
 import { defaults, makeSpec, planStatefulSetOnly } from "../../../testing/model/plan/plan.ts";
 import { World } from "../../../testing/model/plan/world.ts";
 import { heal, strike } from "../../../testing/model/plan/world-faults.ts";
@@ -94,10 +95,9 @@ const describe = (world: World): string =>
     1,
   );
 
-/** `SEED=132 node …` lives one world again and prints it; `WORLDS=5000 node …` lives more. */
-const seed = process.env["SEED"];
-const worlds = Number(process.env["WORLDS"] ?? 300);
-const seeds = seed === undefined ? Array.from({ length: worlds }, (_, i) => i) : [Number(seed)];
+/** `SEED=132 WORLDS=1 node …` replays one world and prints it. */
+const worlds = Number(process.env["WORLDS"] || (isLong ? 2_000 : 300));
+const seeds = Array.from({ length: worlds }, (_, i) => seed + i);
 
 test("in random worlds no rule is broken, and each settles as specified and stays so", () => {
   for (const one of seeds) {
@@ -107,7 +107,7 @@ test("in random worlds no rule is broken, and each settles as specified and stay
       heal(life.world, life.world.random.pick([0, 1, 2, 3, 3, 5]));
       settle(life, planner);
     } catch (error) {
-      if (seed !== undefined) console.log(life.world.log.slice(-120).join("\n"));
+      if (worlds === 1) console.log(life.world.log.slice(-120).join("\n"));
       throw new Error(`seed ${one}`, { cause: error });
     }
   }

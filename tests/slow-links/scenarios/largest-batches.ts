@@ -1,12 +1,12 @@
 /** Nodes with slow lines to each other keep their leader, whatever clients write. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { onCluster, type TestCluster } from "../cluster/cluster.test-kit.ts";
-import { haveUrgentConnections, writeLargestBatch } from "../cluster/largest-batch.test-kit.ts";
-import { WriteLoad } from "../cluster/load.test-kit.ts";
-import type { TestNode } from "../cluster/node.test-kit.ts";
-import { verify } from "../cluster/verify.test-kit.ts";
-import { SlowNetwork } from "./slow-network.test-kit.ts";
+import { onCluster, type TestCluster } from "../../cluster/cluster.test-kit.ts";
+import { haveUrgentConnections, writeLargestBatch } from "../../cluster/largest-batch.test-kit.ts";
+import { WriteLoad } from "../../cluster/load.test-kit.ts";
+import type { TestNode } from "../../cluster/node.test-kit.ts";
+import { verify } from "../../cluster/verify.test-kit.ts";
+import { SlowNetwork } from "../slow-network.test-kit.ts";
 
 const SPEED = { megabitsPerSecond: 10, oneWayMs: 25 };
 const WRITE_MS = 60_000;

@@ -3,10 +3,10 @@ import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { test } from "node:test";
 import type { KVStoreClient } from "@kvcluster/client";
-import { onCluster, type TestCluster } from "../cluster/cluster.test-kit.ts";
-import { metric } from "../cluster/metric.test-kit.ts";
-import { forEachAtMost } from "../cluster/polling.test-kit.ts";
-import { hashesAgree } from "../cluster/verify.test-kit.ts";
+import { onCluster, type TestCluster } from "../../cluster/cluster.test-kit.ts";
+import { metric } from "../../cluster/metric.test-kit.ts";
+import { forEachAtMost } from "../../cluster/polling.test-kit.ts";
+import { hashesAgree } from "../../cluster/verify.test-kit.ts";
 
 const STORE_BYTES = 2_000_000_000;
 const VALUE_BYTES = 1_000_000;

@@ -1,0 +1,7 @@
+/** Simulates whole clusters from seeds that no earlier run has tried. */
+import { test } from "node:test";
+import { minutes, seed } from "../budget.test-kit.ts";
+import { runScript } from "../program.test-kit.ts";
+
+test("clusters keep every guarantee with new seeds", () =>
+  runScript("tests/simulation/main.ts", `--from=${seed}`, `--seconds=${60 * minutes}`));
