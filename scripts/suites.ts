@@ -160,6 +160,7 @@ const SHARING_SUITES: ReadonlySet<string> = new Set([
   "paper",
   "golden",
   "auth-matrix",
+  "operator",
   "tidy",
 ]);
 

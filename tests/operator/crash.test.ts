@@ -3,26 +3,33 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { draw } from "../budget.test-kit.ts";
 import type { Kill, Moment } from "./operator-process.test-kit.ts";
-import { endState, run, Stage } from "./scenario.test-kit.ts";
+import { endState, run, runUndisturbed, Stage } from "./scenario.test-kit.ts";
 import { loseVolume, scenarios } from "./scenarios.test-kit.ts";
 
-for (const [name, steps] of Object.entries(scenarios)) {
+/** Every crash point of a run. Only `addMember` has two parts, and so a middle. */
+function killsAround(writes: readonly string[]): readonly Kill[] {
+  return writes.flatMap((what, write) => {
+    const middle: readonly Moment[] = what.startsWith("addMember") ? ["middle"] : [];
+    return (["before", ...middle, "after"] as const).map((moment) => ({ write, moment }));
+  });
+}
+
+for (const [index, [name, steps]] of Object.entries(scenarios).entries()) {
   test(`${name}: killed around a write, it ends as if nothing had happened`, async (t) => {
-    const undisturbed = await run(steps);
-    assert.equal(undisturbed.server.world.store.bootstraps, 1);
-    const wanted = endState(undisturbed.server);
-    const moments: readonly Moment[] = ["before", "middle", "after"];
-    let runs = 0;
-    for (const [write, what] of draw([...undisturbed.writes.entries()], 5)) {
-      for (const moment of moments) {
-        if (moment === "middle" && !what.startsWith("addMember")) continue;
-        const { server, wasKilled } = await run(steps, { kill: { write, moment } });
-        assert.ok(wasKilled, `write ${write} was not reached`);
-        assert.deepEqual(endState(server), wanted, `killed ${moment} write ${write}, ${what}`);
-        runs += 1;
-      }
+    const undisturbed = await runUndisturbed(steps);
+    assert.equal(undisturbed.world.store.bootstraps, 1);
+    const wanted = endState(undisturbed.world);
+    // Most scenarios start with the same install, so each one draws from another offset.
+    const all = killsAround(undisturbed.writes);
+    const kills = draw([...all.slice(3 * index), ...all.slice(0, 3 * index)], 41);
+    for (const kill of kills) {
+      const { world, wasKilled } = await run(steps, { kill });
+      const { write, moment } = kill;
+      assert.ok(wasKilled, `write ${write} was not reached`);
+      const what = undisturbed.writes[write];
+      assert.deepEqual(endState(world), wanted, `killed ${moment} write ${write}, ${what}`);
     }
-    t.diagnostic(`${undisturbed.writes.length} writes, ${runs} runs`);
+    t.diagnostic(`${undisturbed.writes.length} writes, ${kills.length} runs`);
   });
 }
 
@@ -30,14 +37,14 @@ for (const [name, steps] of Object.entries(scenarios)) {
 async function loseTwo(kill: Kill | null): Promise<readonly string[]> {
   const repair = { enabled: true, replaceAfterSeconds: 60, replacementsPerDayMax: 1 };
   const stage = new Stage({ kill });
-  stage.server.create({ repair });
+  stage.world.create({ repair });
   await stage.settle("install");
-  loseVolume(1)(stage.server);
+  loseVolume(1)(stage.world);
   await stage.settle("the first replacement");
-  loseVolume(2)(stage.server);
+  loseVolume(2)(stage.world);
   for (let pass = 0; pass < 40; pass += 1) await stage.pass();
-  assert.deepEqual(stage.server.world.store.replacements.length, 1, JSON.stringify(kill));
-  assert.equal(stage.server.cluster?.status?.replacements?.length, 1);
+  assert.deepEqual(stage.world.store.replacements.length, 1, JSON.stringify(kill));
+  assert.equal(stage.world.cluster.status?.replacements?.length, 1);
   return stage.writes;
 }
 
@@ -45,7 +52,9 @@ test("the brake of repair holds, wherever in a replacement the operator is kille
   const writes = await loseTwo(null);
   const removal = writes.findIndex((write) => write.startsWith("removeMember"));
   assert.ok(removal > 0);
-  for (let write = removal - 2; write < writes.length; write += 1) {
+  const crashPoints = [...writes.keys()].slice(removal - 2);
+  // The writes around the removal always run: that is where the brake could lose count.
+  for (const write of [...crashPoints.slice(0, 4), ...draw(crashPoints.slice(4), 4)]) {
     await loseTwo({ write, moment: "after" });
   }
 });

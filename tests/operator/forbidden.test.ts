@@ -16,37 +16,36 @@ const service = {
 const isLoadBalancer = ({ kind, spec }: KubeObject): boolean =>
   kind === "Service" && (spec as { type?: string }).type === "LoadBalancer";
 
-const degradedOf = ({ server }: Stage): Condition | undefined =>
-  server.cluster?.status?.conditions?.find(({ type }) => type === "Degraded");
+const degradedOf = ({ world }: Stage): Condition | undefined =>
+  world.cluster.status?.conditions?.find(({ type }) => type === "Degraded");
 
 test("a forbidden LoadBalancer stops neither repairs, scaling nor rolls", async () => {
   const stage = new Stage();
-  const { server } = stage;
-  server.create();
+  const { world } = stage;
+  world.create();
   await stage.settle("install");
-  server.forbid = (object) => (isLoadBalancer(object) ? "exceeded quota" : null);
-  server.edit({ service, image: "kv:2", replicas: 5 });
-  loseVolume(1)(server);
+  world.forbid = (object) => (isLoadBalancer(object) ? "exceeded quota" : null);
+  world.editSpec({ service, image: "kv:2", replicas: 5 });
+  loseVolume(1)(world);
   const isDone = (): boolean =>
-    server.world.store.voters().length === 5 &&
-    server.view().pods.every(({ image, isReady }) => image === "kv:2" && isReady);
+    world.store.voters().length === 5 &&
+    world.view().pods.every(({ image, isReady }) => image === "kv:2" && isReady);
   for (let pass = 0; pass < PASSES_MAX && !isDone(); pass += 1) await stage.pass();
   assert.ok(isDone(), stage.writes.slice(-5).join("; "));
   assert.match(
     degradedOf(stage)?.message ?? "",
     /Could not apply Service demo \(forbidden\): exceeded quota/,
   );
-  server.forbid = () => null;
+  world.forbid = () => null;
   await stage.settle("the quota was raised");
-  const live = server.children.get("Service/demo");
+  const live = world.children.get("Service/demo");
   assert.ok(live !== undefined && isLoadBalancer(live));
 });
 
 test("a pod that a quota rejects makes the cluster Degraded after a minute", async () => {
   const stage = new Stage();
-  const { server } = stage;
-  const { world } = server;
-  server.create();
+  const { world } = stage;
+  world.create();
   world.kubernetes.podsMax = 2;
   const from = world.now;
   while (world.now - from <= 60_000) {

@@ -9,7 +9,7 @@ import { test } from "node:test";
 import type { KVClusterSpec } from "../../operator/src/model/index.ts";
 import { otherOperatorEvent } from "../../operator/src/reconcile/operator-class.ts";
 import { makeSpec } from "../../operator/testing/model/plan/plan.ts";
-import type { ApiServer } from "./api-server.test-kit.ts";
+import type { World } from "../../operator/testing/model/plan/world.ts";
 import { Stage } from "./scenario.test-kit.ts";
 import { loseVolume, mutate } from "./scenarios.test-kit.ts";
 
@@ -45,18 +45,18 @@ interface Situation {
   readonly about: string;
   readonly spec?: Partial<KVClusterSpec>;
   /** Before there is a store. */
-  readonly before?: (server: ApiServer) => void;
-  readonly happens?: (server: ApiServer) => void;
+  readonly before?: (world: World) => void;
+  readonly happens?: (world: World) => void;
 }
 
 const { storage, repair, service } = makeSpec();
-const grow = (server: ApiServer): void => server.edit({ storage: { ...storage, size: "20Gi" } });
+const grow = (world: World): void => world.editSpec({ storage: { ...storage, size: "20Gi" } });
 const image =
   (name: string) =>
-  (server: ApiServer): void =>
-    server.edit({ image: name });
+  (world: World): void =>
+    world.editSpec({ image: name });
 
-function deleteClaim({ world }: ApiServer): void {
+function deleteClaim(world: World): void {
   const claim = world.kubernetes.claimAt(0);
   if (claim !== undefined) claim.isDeleting = true;
 }
@@ -76,9 +76,9 @@ const situations: Readonly<Record<string, Situation>> = {
   },
   "a scale-up that finds no room": {
     about: "nodes are voters; pod",
-    happens: (server) => {
-      server.world.kubernetes.noRoomFrom = 3;
-      server.edit({ replicas: 5 });
+    happens: (world) => {
+      world.kubernetes.noRoomFrom = 3;
+      world.editSpec({ replicas: 5 });
     },
   },
   "a deleted volume claim": { about: "only as long as the pod", happens: deleteClaim },
@@ -90,9 +90,9 @@ const situations: Readonly<Record<string, Situation>> = {
   "a scale-down that would leave deleted claims": {
     about: "too much data would go with pods",
     spec: { repair: { ...repair, enabled: false } },
-    happens: (server) => {
-      deleteClaim(server);
-      server.edit({ replicas: 1 });
+    happens: (world) => {
+      deleteClaim(world);
+      world.editSpec({ replicas: 1 });
     },
   },
   "a deleted peer Secret": {
@@ -106,56 +106,56 @@ const situations: Readonly<Record<string, Situation>> = {
   "a mutating webhook": { about: "changed by a mutating webhook", before: mutate },
   "a forbidden Service": {
     about: "Could not apply Service",
-    happens: (server) => {
+    happens: (world) => {
       const quota = "exceeded quota: services, requested: services.loadbalancers=1";
       const why = `services "demo" is forbidden: ${quota}`;
-      server.forbid = ({ kind }) => (kind === "Service" ? why : null);
-      server.edit({ service: { ...service, labels: { team: "shop" } } });
+      world.forbid = ({ kind }) => (kind === "Service" ? why : null);
+      world.editSpec({ service: { ...service, labels: { team: "shop" } } });
     },
   },
   "a rejected pod": {
     about: "is rejected by the API server",
-    happens: (server) => {
-      server.world.kubernetes.podsMax = 2;
-      loseVolume(2)(server);
+    happens: (world) => {
+      world.kubernetes.podsMax = 2;
+      loseVolume(2)(world);
     },
   },
   "a volume that can't grow": {
     about: "Could not grow claim",
-    happens: (server) => {
-      server.volumes.growth = "refused";
-      grow(server);
+    happens: (world) => {
+      world.volumeGrowth = "refused";
+      grow(world);
     },
   },
   "a StatefulSet that would be invalid": {
     about: "Could not recreate the StatefulSet",
-    happens: (server) => {
-      server.templateFault = "spec.template: Invalid value";
-      grow(server);
+    happens: (world) => {
+      world.templateFault = "spec.template: Invalid value";
+      grow(world);
     },
   },
   "a size below that of the volumes": {
     about: "can't shrink",
     spec: { storage: { ...storage, size: "10Gi" } },
-    happens: (server) => server.edit({ storage: { ...storage, size: "5Gi" } }),
+    happens: (world) => world.editSpec({ storage: { ...storage, size: "5Gi" } }),
   },
 };
 
 /** What the conditions said in the minutes after it happened. */
 async function messagesOf({ spec, before, happens }: Situation): Promise<readonly string[]> {
   const stage = new Stage();
-  const { server } = stage;
+  const { world } = stage;
   const messages = new Set<string>();
   const watch = async (passes: number): Promise<void> => {
     for (let pass = 0; pass < passes; pass += 1) {
       await stage.pass();
-      for (const { message } of server.cluster?.status?.conditions ?? []) messages.add(message);
+      for (const { message } of world.cluster.status?.conditions ?? []) messages.add(message);
     }
   };
-  before?.(server);
-  server.create(spec);
+  before?.(world);
+  world.create(spec);
   await watch(40);
-  happens?.(server);
+  happens?.(world);
   await watch(80);
   return [...messages];
 }
@@ -173,9 +173,9 @@ for (const [name, situation] of Object.entries(situations)) {
 }
 
 test("the documentation quotes what an operator says about a cluster of another one", () => {
-  const server = new Stage().server;
-  server.create();
-  const cluster = server.cluster ?? assert.fail();
+  const world = new Stage().world;
+  world.create();
+  const cluster = world.cluster;
   const status = { operatorClass: "kvcluster-system/kvcluster-operator" };
   const event = otherOperatorEvent("team/kvcluster-operator", { ...cluster, status });
   assert.ok(quotes.includes(event?.note ?? ""), `${event?.note}`);

@@ -5,7 +5,7 @@ import { type Action, type Observed, plan } from "../../operator/src/model/index
 import type { Planner } from "../../operator/src/reconcile/index.ts";
 import { run, Stage, type Step } from "./scenario.test-kit.ts";
 
-const install: Step = (server) => server.create();
+const install: Step = (world) => world.create();
 
 /** The planner without some of its actions. */
 const without =
@@ -46,9 +46,9 @@ test("a planner that makes the store whenever the first node is blank is caught"
       : planned;
   };
   const stage = new Stage({ plan: eager });
-  install(stage.server);
+  install(stage.world);
   await stage.settle("install");
-  stage.server.world.loseData();
+  stage.world.loseData();
   await assert.rejects(async () => {
     for (let pass = 0; pass < 20; pass += 1) await stage.pass();
   }, /bootstrapped twice/);
@@ -66,6 +66,6 @@ test("a planner that removes a member which clients still reach is caught", asyn
     });
     return { ...planned, actions };
   };
-  const shrink: Step = (server) => server.edit({ replicas: 1 });
+  const shrink: Step = (world) => world.editSpec({ replicas: 1 });
   await assert.rejects(run([install, shrink], { plan: hasty }), /while the Service sends clients/);
 });

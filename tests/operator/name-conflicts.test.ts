@@ -3,8 +3,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Stage } from "./scenario.test-kit.ts";
 
-const degradedIn = ({ server }: Stage): string => {
-  const conditions = server.cluster?.status?.conditions ?? [];
+const degradedIn = ({ world }: Stage): string => {
+  const conditions = world.cluster.status?.conditions ?? [];
   const { status, reason, message } = conditions.find(({ type }) => type === "Degraded") ?? {};
   return `${status} ${reason}: ${message}`;
 };
@@ -12,15 +12,15 @@ const degradedIn = ({ server }: Stage): string => {
 for (const stranger of ["Secret/demo-auth", "PersistentVolumeClaim/data-demo-1"]) {
   test(`no pod starts with ${stranger} of somebody else, until it is gone`, async () => {
     const stage = new Stage();
-    const { server } = stage;
-    server.strangers.add(stranger);
-    server.create();
+    const { world } = stage;
+    world.strangers.add(stranger);
+    world.create();
     for (let pass = 0; pass < 10; pass += 1) await stage.pass();
-    assert.equal(server.world.kubernetes.pods.length, 0);
+    assert.equal(world.kubernetes.pods.length, 0);
     const [kind, name] = stranger.split("/");
     const told = `True ChildrenFaulty: ${kind} ${name} lacks the label of this KVCluster`;
     assert.ok(degradedIn(stage).startsWith(told), degradedIn(stage));
-    server.strangers.delete(stranger);
+    world.strangers.delete(stranger);
     await stage.settle("the name is free");
     assert.equal(degradedIn(stage), "False AsExpected: nothing is wrong");
   });
@@ -28,16 +28,16 @@ for (const stranger of ["Secret/demo-auth", "PersistentVolumeClaim/data-demo-1"]
 
 test("a store goes on while somebody else's claim has the name that a new node needs", async () => {
   const stage = new Stage();
-  const { server } = stage;
-  server.create();
+  const { world } = stage;
+  world.create();
   await stage.settle("install");
-  server.strangers.add("PersistentVolumeClaim/data-demo-4");
-  server.edit({ replicas: 5, image: "kv:2" });
+  world.strangers.add("PersistentVolumeClaim/data-demo-4");
+  world.editSpec({ replicas: 5, image: "kv:2" });
   for (let pass = 0; pass < 10; pass += 1) await stage.pass();
-  assert.equal(server.view().statefulSet?.replicas, 3);
+  assert.equal(world.view().statefulSet?.replicas, 3);
   assert.match(degradedIn(stage), /PersistentVolumeClaim data-demo-4 lacks the label/);
-  assert.equal(server.view().statefulSet?.image, "kv:2", "other changes don't wait");
-  server.edit({ replicas: 3 });
+  assert.equal(world.view().statefulSet?.image, "kv:2", "other changes don't wait");
+  world.editSpec({ replicas: 3 });
   await stage.settle("back to three");
   assert.equal(degradedIn(stage), "False AsExpected: nothing is wrong");
 });

@@ -1,10 +1,10 @@
 /** What people, quotas and policy engines do to the Kubernetes objects of a cluster. */
 import type { KubeObject } from "../../operator/src/model/index.ts";
+import type { World } from "../../operator/testing/model/plan/world.ts";
 import type { Random } from "../../operator/testing/model/plan/world-random.ts";
-import type { ApiServer } from "./api-server.test-kit.ts";
 import { mutate } from "./scenarios.test-kit.ts";
 
-type Fault = (server: ApiServer, random: Random) => void;
+type Fault = (world: World, random: Random) => void;
 
 const generated = [
   { name: "demo-auth", key: "jwt-secret" },
@@ -13,12 +13,9 @@ const generated = [
 ];
 
 /** `kubectl delete`: of a StatefulSet with its pods left alone. */
-const deleteChild: Fault = ({ children, world }, random) => {
-  const keys = [...children.keys()];
-  if (keys.length === 0) return;
-  const key = random.pick(keys);
-  children.delete(key);
-  if (key.startsWith("StatefulSet/")) world.kubernetes.statefulSet = null;
+const deleteChild: Fault = (world, random) => {
+  const keys = [...world.children.keys()];
+  if (keys.length > 0) world.deleteChild(random.pick(keys));
 };
 
 const deleteSecret: Fault = ({ secrets }, random) =>
@@ -26,24 +23,24 @@ const deleteSecret: Fault = ({ secrets }, random) =>
 
 const forbidden = ["Service", "NetworkPolicy", "PodDisruptionBudget", "ConfigMap", "StatefulSet"];
 
-const forbid: Fault = (server, random) => {
+const forbid: Fault = (world, random) => {
   const kind = random.pick(forbidden);
-  server.forbid = (object: KubeObject) => (object.kind === kind ? "exceeded quota" : null);
+  world.forbid = (object: KubeObject) => (object.kind === kind ? "exceeded quota" : null);
 };
 
-const allow: Fault = (server) => {
-  server.forbid = () => null;
-  server.replacementFault = null;
+const allow: Fault = (world) => {
+  world.forbid = () => null;
+  world.replacementFault = null;
 };
 
-const forbidReplacement: Fault = (server) => {
-  server.replacementFault = "exceeded quota: count/statefulsets.apps=1";
+const forbidReplacement: Fault = (world) => {
+  world.replacementFault = "exceeded quota: count/statefulsets.apps=1";
 };
 
-const installWebhook: Fault = (server) => mutate(server);
+const installWebhook: Fault = (world) => mutate(world);
 
-const removeWebhook: Fault = (server) => {
-  server.webhook = (object) => object;
+const removeWebhook: Fault = (world) => {
+  world.webhook = (object) => object;
 };
 
 const faults: readonly Fault[] = [
@@ -51,18 +48,17 @@ const faults: readonly Fault[] = [
   ...[installWebhook, removeWebhook],
 ];
 
-export const disturb = (server: ApiServer, random: Random): void =>
-  random.pick(faults)(server, random);
+export const disturb = (world: World, random: Random): void => random.pick(faults)(world, random);
 
 /** Quotas are raised, webhooks are gone, and lost Secrets are put back as the messages advise. */
-export function repairObjects(server: ApiServer, random: Random): void {
-  allow(server, random);
-  removeWebhook(server, random);
+export function repairObjects(world: World, random: Random): void {
+  allow(world, random);
+  removeWebhook(world, random);
   // Without a volume, the operator makes them anew.
-  if (server.world.kubernetes.claims.length === 0) return;
+  if (world.kubernetes.claims.length === 0) return;
   for (const { name, key } of generated) {
-    if (server.secrets.has(name)) continue;
-    server.secrets.set(name, {
+    if (world.secrets.has(name)) continue;
+    world.secrets.set(name, {
       name,
       uid: `${name}-back`,
       keys: [key],

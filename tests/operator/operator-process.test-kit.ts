@@ -3,9 +3,9 @@
  * after or in the middle of one (from then on nothing it does has any effect), and its caches may
  * be late, each kind by itself, as if events were lost until the next list.
  */
-import { MutationMemory } from "../../operator/src/kube/index.ts";
-import type { OperatorDefaults } from "../../operator/src/model/index.ts";
-import { plan } from "../../operator/src/model/index.ts";
+import { MutationMemory } from "../../operator/src/kube/mutation-memory.ts";
+import type { KVCluster, OperatorDefaults } from "../../operator/src/model/index.ts";
+import { childKey, plan } from "../../operator/src/model/index.ts";
 import {
   type KubePort,
   type KubeView,
@@ -16,10 +16,9 @@ import {
   reconcile,
   type StoreAccess,
 } from "../../operator/src/reconcile/index.ts";
+import type { World } from "../../operator/testing/model/plan/world.ts";
+import { SimKubeError } from "../../operator/testing/model/plan/world-error.ts";
 import type { Random } from "../../operator/testing/model/plan/world-random.ts";
-import { Violation } from "../../operator/testing/model/plan/world-rules.ts";
-import type { ApiServer, Snapshot } from "./api-server.test-kit.ts";
-import { ModelKubeError } from "./model-error.test-kit.ts";
 
 /** Where in a write the process is killed. `middle`: a member is added and has not joined. */
 export type Moment = "before" | "middle" | "after";
@@ -39,6 +38,12 @@ export interface ProcessOptions {
   readonly operatorClass?: string;
 }
 
+/** Everything at one moment. A cache shows an older one. */
+interface Snapshot {
+  readonly cluster: KVCluster | null;
+  readonly view: Omit<KubeView, "cluster">;
+}
+
 const defaults: OperatorDefaults = {
   image: "kv:1",
   operatorNamespace: "kvcluster-system",
@@ -53,7 +58,7 @@ const never = (): Promise<never> => new Promise(() => {});
 
 export class OperatorProcess {
   readonly writes: string[] = [];
-  readonly #server: ApiServer;
+  readonly #world: World;
   readonly #options: ProcessOptions;
   readonly #history: Snapshot[] = [];
   /** By kind of cache: how many snapshots it has seen. It never goes back. */
@@ -63,8 +68,8 @@ export class OperatorProcess {
   readonly #killed = Promise.withResolvers<"killed">();
   isKilled = false;
 
-  constructor(server: ApiServer, options: ProcessOptions = {}) {
-    this.#server = server;
+  constructor(world: World, options: ProcessOptions = {}) {
+    this.#world = world;
     this.#options = options;
     this.#remember();
   }
@@ -75,7 +80,7 @@ export class OperatorProcess {
     const parts = {
       kube: this.#kube(),
       members: this.#members(),
-      clock: { now: () => this.#server.world.now + this.#server.world.clockErrorMs },
+      clock: { now: () => this.#world.now + this.#world.clockErrorMs },
       plan: this.#options.plan ?? plan,
       operatorClass: this.#options.operatorClass ?? "kvcluster-system/kvcluster-operator",
       defaults,
@@ -83,8 +88,12 @@ export class OperatorProcess {
     return await Promise.race([this.#killed.promise, reconcile(parts, key)]);
   }
 
+  #snapshot(): Snapshot {
+    return { cluster: this.#world.findCluster(), view: this.#world.view() };
+  }
+
   #remember(): void {
-    this.#history.push(this.#server.snapshot());
+    this.#history.push(this.#snapshot());
     this.#taken += 1;
     const kept = (this.#options.lateBy ?? 0) + 1;
     while (this.#history.length > kept) this.#history.shift();
@@ -98,7 +107,7 @@ export class OperatorProcess {
     const at = Math.max(this.#seen.get(kind) ?? 0, this.#taken - 1 - behind);
     this.#seen.set(kind, at);
     const oldest = this.#taken - this.#history.length;
-    return this.#history[Math.max(0, at - oldest)] ?? this.#server.snapshot();
+    return this.#history[Math.max(0, at - oldest)] ?? this.#snapshot();
   }
 
   /** Carries a write out, unless the process is killed before it. */
@@ -125,28 +134,35 @@ export class OperatorProcess {
   }
 
   #kube(): KubePort {
-    const server = this.#server;
+    const world = this.#world;
     return {
       cluster: async (_key, mode = "cached") =>
-        mode === "fresh" ? server.cluster : this.#cached("clusters").cluster,
+        mode === "fresh" ? world.findCluster() : this.#cached("clusters").cluster,
       look: async (cluster, mode = "cached") => ({ cluster, ...this.#look(mode) }),
-      adminSecret: async () => (server.secrets.has("demo-auth") ? new Uint8Array(32) : null),
+      adminSecret: async () => (world.secrets.has("demo-auth") ? new Uint8Array(32) : null),
       recordEvent: async () => {},
       execute: (cluster, action) =>
         this.#write(`${action.type} ${nameOf(action)}`, () => {
-          const answer = server.execute(cluster, action);
-          if (action.type !== "apply" || answer === null) return;
-          this.#mutations.note(cluster.metadata, action.object, answer);
+          if (world.findCluster()?.metadata.uid !== cluster.metadata.uid) {
+            throw new SimKubeError("notFound", "the owner is gone");
+          }
+          world.execute(action);
+          if (action.type !== "apply") return;
+          const stored = world.children.get(childKey(action.object)) ?? action.object;
+          this.#mutations.note(cluster.metadata, action.object, stored);
         }),
       writeStatus: (cluster, status) =>
-        this.#write("status", () => server.writeStatus(cluster, status)),
+        this.#write("status", () => {
+          if (world.writeStatus(cluster, status)) return;
+          throw new SimKubeError("conflict", "the object has been modified");
+        }),
     };
   }
 
   #look(mode: ReadMode): Omit<KubeView, "cluster"> {
     const mutations = this.#mutations.of(key);
-    if (mode === "fresh") return { ...this.#server.view(), mutations };
-    const { secrets, strangers, configMaps, issuer, capabilities } = this.#server.view();
+    if (mode === "fresh") return { ...this.#world.view(), mutations };
+    const { secrets, strangers, configMaps, issuer, capabilities } = this.#world.view();
     return {
       secrets,
       // Claims are looked for on a fresh read only.
@@ -165,22 +181,14 @@ export class OperatorProcess {
   }
 
   #members(): MembersPort {
-    const { world, violations } = this.#server;
+    const world = this.#world;
     return {
-      survey: async (cluster, { pods }) => {
-        const view = { ...this.#server.view(), cluster, pods };
-        return world.survey(view, 0);
-      },
+      survey: async (_cluster, { pods }) => world.nodes.survey(pods, 0),
       execute: (_cluster, action) =>
         this.#write(
           `${action.type} ${nameOf(action)}`,
           () => {
-            try {
-              world.execute(action);
-            } catch (error) {
-              if (error instanceof Violation) violations.push(error);
-              throw error;
-            }
+            world.execute(action);
             const { clusterId } = world.store;
             return action.type === "bootstrap" && clusterId !== null
               ? { type: "bootstrapped" as const, clusterId }
@@ -191,7 +199,7 @@ export class OperatorProcess {
           },
         ),
       confirmMembers: async (_cluster: unknown, _access: StoreAccess) => {
-        if (world.store.leader === null) throw new ModelKubeError("unavailable", "no leader");
+        if (world.store.leader === null) throw new SimKubeError("unavailable", "no leader");
         return new Set(world.store.members.map(({ name }) => name));
       },
       forget: () => {},

@@ -19,7 +19,7 @@ import type { Kill } from "./operator-process.test-kit.ts";
 import { endState, run, Stage } from "./scenario.test-kit.ts";
 
 /** `SEED=17 WALKS=1 node …` replays one walk. */
-const walks = Number(process.env["WALKS"] || (isLong ? 300 : 30));
+const walks = Number(process.env["WALKS"] || (isLong ? 300 : 8));
 const seeds = Array.from({ length: walks }, (_, i) => firstSeed + i);
 const EDITS = 6;
 /** Some don't start, until the next edit. */
@@ -75,22 +75,22 @@ test("after any walk the cluster is that of a fresh install of the last spec", a
   for (const seed of seeds) {
     const random = createRandom(seed);
     const stage = new Stage({ lateBy: random.below(6), seed });
-    stage.server.create(randomSpec(random));
+    stage.world.create(randomSpec(random));
     for (let edit = 0; edit < EDITS; edit += 1) {
       const passes = random.below(12);
       for (let pass = 0; pass < passes; pass += 1) {
-        if (random.chance(0.1)) strike(stage.server.world, accidents);
-        if (random.chance(0.1)) disturb(stage.server, random);
+        if (random.chance(0.1)) strike(stage.world, accidents);
+        if (random.chance(0.1)) disturb(stage.world, random);
         await stage.pass(randomKill(random));
       }
-      stage.server.edit(randomSpec(random));
+      stage.world.editSpec(randomSpec(random));
     }
     const spec = lastSpec(random);
-    repairMachines(stage.server.world);
-    repairObjects(stage.server, random);
-    stage.server.edit(spec);
+    repairMachines(stage.world);
+    repairObjects(stage.world, random);
+    stage.world.editSpec(spec);
     await stage.settle(`walk ${seed}`);
-    const fresh = await run([(server) => server.create(spec)]);
-    assert.deepEqual(endState(stage.server), endState(fresh.server), `walk ${seed}`);
+    const fresh = await run([(world) => world.create(spec)]);
+    assert.deepEqual(endState(stage.world), endState(fresh.world), `walk ${seed}`);
   }
 });

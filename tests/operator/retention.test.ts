@@ -9,29 +9,29 @@ const storage = (whenDeleted: "Retain" | "Delete") =>
 test("data that is to be retained by now is never deleted with its KVCluster", async () => {
   for (const lateBy of [0, 6]) {
     const stage = new Stage({ lateBy });
-    const { server } = stage;
-    server.create({ storage: storage("Delete") });
+    const { world } = stage;
+    world.create({ storage: storage("Delete") });
     await stage.settle("install");
-    server.edit({ storage: storage("Retain") });
-    assert.throws(() => server.delete(), /hasn't applied whenDeleted yet/);
+    world.editSpec({ storage: storage("Retain") });
+    assert.throws(() => world.delete(), /hasn't applied whenDeleted yet/);
     await stage.settle("the change");
-    server.delete();
-    assert.equal(server.view().claims.filter(({ isDeleting }) => !isDeleting).length, 3);
-    assert.equal(server.secrets.size, 3);
+    world.delete();
+    assert.equal(world.view().claims.filter(({ isDeleting }) => !isDeleting).length, 3);
+    assert.equal(world.secrets.size, 3);
   }
 });
 
 test("a paused KVCluster of an earlier operator can be deleted", async () => {
   const stage = new Stage();
-  const { server } = stage;
-  server.create({ storage: storage("Retain") });
+  const { world } = stage;
+  world.create({ storage: storage("Retain") });
   await stage.settle("install");
   // Nothing owns them, and they lack an annotation that came later.
-  for (const [name, secret] of server.secrets) {
-    server.secrets.set(name, { ...secret, lacks: [{ message: "", live: null }] });
+  for (const [name, secret] of world.secrets) {
+    world.secrets.set(name, { ...secret, lacks: [{ message: "", live: null }] });
   }
-  server.edit({ paused: true });
+  world.editSpec({ paused: true });
   await stage.settle("the upgrade");
-  server.delete();
-  assert.equal(server.secrets.size, 3);
+  world.delete();
+  assert.equal(world.secrets.size, 3);
 });

@@ -2,12 +2,12 @@
 import assert from "node:assert/strict";
 import type { KVCluster } from "../../operator/src/model/index.ts";
 import type { Planner, ReconcileResult } from "../../operator/src/reconcile/index.ts";
+import { World } from "../../operator/testing/model/plan/world.ts";
 import { createRandom } from "../../operator/testing/model/plan/world-random.ts";
-import { ApiServer } from "./api-server.test-kit.ts";
 import { type Kill, OperatorProcess, type ProcessOptions } from "./operator-process.test-kit.ts";
 
 /** One thing that happens; the cluster settles after it. */
-export type Step = (server: ApiServer) => void;
+export type Step = (world: World) => void;
 
 export interface RunOptions {
   readonly kill?: Kill | null;
@@ -18,7 +18,7 @@ export interface RunOptions {
 }
 
 export interface Run {
-  readonly server: ApiServer;
+  readonly world: World;
   /** Every write that the operator made, in order. */
   readonly writes: readonly string[];
   readonly wasKilled: boolean;
@@ -30,7 +30,7 @@ const PASSES_MAX = 600;
 
 /** A world and the operator in it: a killed process is started again, fresh. */
 export class Stage {
-  readonly server: ApiServer = new ApiServer(7);
+  readonly world: World = new World(7);
   wasKilled = false;
   readonly #options: ProcessOptions;
   readonly #lateBy: number;
@@ -41,7 +41,7 @@ export class Stage {
     const random = createRandom(seed);
     this.#lateBy = lateBy;
     this.#options = { lateBy, random, ...(plan === undefined ? {} : { plan }) };
-    this.#process = new OperatorProcess(this.server, { ...this.#options, kill });
+    this.#process = new OperatorProcess(this.world, { ...this.#options, kill });
   }
 
   get writes(): readonly string[] {
@@ -54,14 +54,14 @@ export class Stage {
     const result = await this.#process.pass();
     if (result === "killed") this.wasKilled = true;
     if (result === "killed") this.#restart(null);
-    assert.deepEqual(this.server.violations.map(String), []);
-    this.server.world.tick();
+    assert.deepEqual(this.world.violations.map(String), []);
+    this.world.tick();
     return result;
   }
 
   #restart(kill: Kill | null): void {
     this.#writes.push(...this.#process.writes);
-    this.#process = new OperatorProcess(this.server, { ...this.#options, kill });
+    this.#process = new OperatorProcess(this.world, { ...this.#options, kill });
   }
 
   /** Passes and time until nothing is written and nothing is left to do. */
@@ -84,11 +84,20 @@ export class Stage {
 export async function run(steps: readonly Step[], options: RunOptions = {}): Promise<Run> {
   const stage = new Stage(options);
   for (const [index, step] of steps.entries()) {
-    step(stage.server);
+    step(stage.world);
     await stage.settle(`step ${index}`);
   }
-  const { server, writes, wasKilled } = stage;
-  return { server, writes, wasKilled };
+  const { world, writes, wasKilled } = stage;
+  return { world, writes, wasKilled };
+}
+
+const undisturbedRuns = new Map<readonly Step[], Promise<Run>>();
+
+/** Runs a scenario without faults, once per process. Callers must not change the result. */
+export function runUndisturbed(steps: readonly Step[]): Promise<Run> {
+  const result = undisturbedRuns.get(steps) ?? run(steps);
+  undisturbedRuns.set(steps, result);
+  return result;
 }
 
 function isAtRest(result: ReconcileResult | "killed"): boolean {
@@ -100,8 +109,9 @@ function isAtRest(result: ReconcileResult | "killed"): boolean {
 }
 
 /** What counts at the end: no ids, versions or times, which differ from run to run. */
-export function endState(server: ApiServer): object {
-  const { world, children, secrets, cluster } = server;
+export function endState(world: World): object {
+  const { children, secrets } = world;
+  const cluster = world.findCluster();
   const { members, bootstraps } = world.store;
   return {
     bootstraps,
@@ -110,11 +120,9 @@ export function endState(server: ApiServer): object {
       [...children.entries()].toSorted().map(([key, object]) => [key, withoutIds(object)]),
     ),
     secrets: [...secrets.values()].map(({ name, isOwned }) => `${name} ${isOwned}`).toSorted(),
-    ...(server.view().statefulSet === null
-      ? {}
-      : { replicas: server.view().statefulSet?.replicas }),
-    pods: server.view().pods.map(({ name, revision, isReady }) => `${name} ${revision} ${isReady}`),
-    claims: server.view().claims.map(({ name, isOwned }) => `${name} ${isOwned}`),
+    ...(world.view().statefulSet === null ? {} : { replicas: world.view().statefulSet?.replicas }),
+    pods: world.view().pods.map(({ name, revision, isReady }) => `${name} ${revision} ${isReady}`),
+    claims: world.view().claims.map(({ name, isOwned }) => `${name} ${isOwned}`),
     status: cluster === null ? null : statusOf(cluster),
   };
 }

@@ -6,15 +6,15 @@ import { makeOlder } from "./scenarios.test-kit.ts";
 
 async function installed(): Promise<Stage> {
   const stage = new Stage();
-  stage.server.create();
+  stage.world.create();
   await stage.settle("install");
   return stage;
 }
 
 /** Claim templates can't be changed. */
-function growVolumes({ server }: Stage): void {
+function growVolumes({ world }: Stage): void {
   const retention = { whenDeleted: "Retain", whenScaled: "Delete" } as const;
-  server.edit({ storage: { size: "2Gi", retention } });
+  world.editSpec({ storage: { size: "2Gi", retention } });
 }
 
 async function passes(stage: Stage, count: number): Promise<void> {
@@ -26,21 +26,21 @@ const replacements = ({ writes }: Stage): number =>
 
 test("an upgrade of the operator makes no StatefulSet anew, and restarts no pod", async () => {
   const stage = await installed();
-  const { server } = stage;
-  makeOlder(server);
+  const { world } = stage;
+  makeOlder(world);
   await stage.settle("the upgrade");
-  server.edit({ replicas: 5 });
+  world.editSpec({ replicas: 5 });
   await stage.settle("more nodes");
   assert.equal(replacements(stage), 0);
-  assert.equal(server.world.restartsByUs, 0);
+  assert.equal(world.restartsByUs, 0);
 });
 
 for (const unlabelled of ["Secret/demo-auth", "PersistentVolumeClaim/data-demo-1"]) {
   test(`a StatefulSet is made anew though ${unlabelled} lacks our label`, async () => {
     const stage = await installed();
-    const { server } = stage;
-    const { kubernetes } = server.world;
-    server.strangers.add(unlabelled);
+    const { world } = stage;
+    const { kubernetes } = world;
+    world.strangers.add(unlabelled);
     growVolumes(stage);
     await passes(stage, 10);
     assert.equal(replacements(stage), 1);
@@ -54,36 +54,36 @@ for (const unlabelled of ["Secret/demo-auth", "PersistentVolumeClaim/data-demo-1
 
 test("a StatefulSet that may not be made anew is still scaled and rolled", async () => {
   const stage = await installed();
-  const { server } = stage;
-  server.replacementFault = "exceeded quota: count/statefulsets.apps=1";
+  const { world } = stage;
+  world.replacementFault = "exceeded quota: count/statefulsets.apps=1";
   growVolumes(stage);
-  server.edit({ image: "kv:2", replicas: 5 });
+  world.editSpec({ image: "kv:2", replicas: 5 });
   await passes(stage, 100);
   assert.deepEqual(
-    server.view().pods.map(({ image, isReady }) => `${image} ${isReady}`),
+    world.view().pods.map(({ image, isReady }) => `${image} ${isReady}`),
     Array.from({ length: 5 }, () => "kv:2 true"),
   );
-  const degraded = server.cluster?.status?.conditions?.find(({ type }) => type === "Degraded");
+  const degraded = world.cluster.status?.conditions?.find(({ type }) => type === "Degraded");
   assert.match(degraded?.message ?? "", /Could not recreate the StatefulSet .*exceeded quota/);
-  server.replacementFault = null;
+  world.replacementFault = null;
   await stage.settle("the quota is raised");
 });
 
 test("an image that never ran goes when the spec drops it; one that ran stays", async () => {
   const stage = await installed();
-  const { server } = stage;
-  const images = (): readonly string[] => server.view().pods.map(({ image }) => image);
+  const { world } = stage;
+  const images = (): readonly string[] => world.view().pods.map(({ image }) => image);
   const former = images();
-  server.edit({ image: "broken:1" });
+  world.editSpec({ image: "broken:1" });
   await passes(stage, 30);
   assert.ok(images().includes("broken:1"), "one pod has it");
-  server.dropImage();
+  world.dropImage();
   await stage.settle("the typo is taken back");
   assert.deepEqual(images(), former);
 
-  server.edit({ image: "kv:2" });
+  world.editSpec({ image: "kv:2" });
   await stage.settle("a new version");
-  server.dropImage();
+  world.dropImage();
   await stage.settle("the spec names none");
   assert.deepEqual(images(), ["kv:2", "kv:2", "kv:2"]);
 });

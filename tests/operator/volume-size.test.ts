@@ -8,7 +8,7 @@ const sized = (size: string) => ({ storage: { size, retention } });
 
 async function installed(size = "1Gi"): Promise<Stage> {
   const stage = new Stage();
-  stage.server.create(sized(size));
+  stage.world.create(sized(size));
   await stage.settle("install");
   return stage;
 }
@@ -17,21 +17,21 @@ async function passes(stage: Stage, count = 10): Promise<void> {
   for (let pass = 0; pass < count; pass += 1) await stage.pass();
 }
 
-const requestsIn = ({ server }: Stage): readonly string[] =>
-  server.view().claims.map(({ requested }) => requested);
+const requestsIn = ({ world }: Stage): readonly string[] =>
+  world.view().claims.map(({ requested }) => requested);
 
-function degradedIn({ server }: Stage): string {
-  const conditions = server.cluster?.status?.conditions ?? [];
+function degradedIn({ world }: Stage): string {
+  const conditions = world.cluster.status?.conditions ?? [];
   const { reason, message } = conditions.find(({ type }) => type === "Degraded") ?? {};
   return `${reason}: ${message}`;
 }
 
 test("a StatefulSet stays until the API server accepts the one with larger volumes", async () => {
   const stage = await installed();
-  const { server } = stage;
-  const { kubernetes } = server.world;
-  server.templateFault = "spec.template.spec.affinity: Required value: topologyKey";
-  server.edit(sized("2Gi"));
+  const { world } = stage;
+  const { kubernetes } = world;
+  world.templateFault = "spec.template.spec.affinity: Required value: topologyKey";
+  world.editSpec(sized("2Gi"));
   await passes(stage);
   assert.match(degradedIn(stage), /Could not recreate the StatefulSet \(invalid\): .*topologyKey/);
   const [drained] = kubernetes.pods;
@@ -39,7 +39,7 @@ test("a StatefulSet stays until the API server accepts the one with larger volum
   kubernetes.removePod(drained);
   await passes(stage);
   assert.equal(kubernetes.pods.length, 3, "the pod came back");
-  server.templateFault = null;
+  world.templateFault = null;
   await stage.settle("the template is corrected");
   assert.deepEqual(requestsIn(stage), ["2Gi", "2Gi", "2Gi"]);
 });
@@ -57,28 +57,28 @@ test("a size that Kubernetes rounds is settled", async () => {
 
 test("a size that the storage class refuses can be taken back", async () => {
   const stage = await installed();
-  const { server } = stage;
-  server.volumes.growth = "refused";
-  server.edit(sized("2Gi"));
+  const { world } = stage;
+  world.volumeGrowth = "refused";
+  world.editSpec(sized("2Gi"));
   await passes(stage);
   assert.match(degradedIn(stage), /Could not grow claim data-demo-0 to 2Gi \(forbidden\)/);
-  server.edit(sized("1Gi"));
+  world.editSpec(sized("1Gi"));
   await stage.settle("the former size");
   assert.equal(degradedIn(stage), "AsExpected: nothing is wrong");
 });
 
 test("a mistyped size can be corrected until the volumes have grown", async () => {
   const stage = await installed();
-  const { server } = stage;
-  server.volumes.growth = "pending";
-  server.edit(sized("1000Gi"));
+  const { world } = stage;
+  world.volumeGrowth = "pending";
+  world.editSpec(sized("1000Gi"));
   await passes(stage);
   assert.deepEqual(requestsIn(stage), ["1000Gi", "1000Gi", "1000Gi"]);
-  server.volumes.growth = "done";
-  server.edit(sized("100Gi"));
+  world.volumeGrowth = "done";
+  world.editSpec(sized("100Gi"));
   await stage.settle("the size that was meant");
   assert.deepEqual(requestsIn(stage), ["100Gi", "100Gi", "100Gi"]);
-  server.edit(sized("10Gi"));
+  world.editSpec(sized("10Gi"));
   await stage.settle("less than the volumes have");
   assert.match(
     degradedIn(stage),

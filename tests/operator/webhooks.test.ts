@@ -5,21 +5,21 @@ import type { KubeObject } from "../../operator/src/model/index.ts";
 import { Stage } from "./scenario.test-kit.ts";
 import { mutate } from "./scenarios.test-kit.ts";
 
-const conditionOf = ({ server }: Stage, type: string): { status: string; message: string } => {
-  const found = server.cluster?.status?.conditions?.find((one) => one.type === type);
+const conditionOf = ({ world }: Stage, type: string): { status: string; message: string } => {
+  const found = world.cluster.status?.conditions?.find((one) => one.type === type);
   return found ?? assert.fail(`no condition ${type}`);
 };
 
 test("a webhook that rewrites the pod template stops neither rolls nor rest", async () => {
   const stage = new Stage();
-  const { server } = stage;
-  mutate(server);
-  server.create();
+  const { world } = stage;
+  mutate(world);
+  world.create();
   await stage.settle("install");
-  server.edit({ image: "kv:2" });
+  world.editSpec({ image: "kv:2" });
   await stage.settle("the roll");
   assert.deepEqual(
-    server.view().pods.map(({ image }) => image),
+    world.view().pods.map(({ image }) => image),
     ["mirror.corp/kv:2", "mirror.corp/kv:2", "mirror.corp/kv:2"],
   );
   const { message } = conditionOf(stage, "Progressing");
@@ -32,13 +32,13 @@ test("a webhook that rewrites the pod template stops neither rolls nor rest", as
 
 test("what a person changes afterwards is still put right", async () => {
   const stage = new Stage();
-  const { server } = stage;
-  mutate(server);
-  server.create();
+  const { world } = stage;
+  mutate(world);
+  world.create();
   await stage.settle("install");
   const key = "StatefulSet/demo";
-  const live = server.children.get(key) as KubeObject & { spec: object };
-  server.children.set(key, { ...live, spec: { ...live.spec, serviceName: "other" } });
+  const live = world.children.get(key) as KubeObject & { spec: object };
+  world.children.set(key, { ...live, spec: { ...live.spec, serviceName: "other" } });
   const before = stage.writes.length;
   await stage.pass();
   assert.match(stage.writes.slice(before).join(), /orphanStatefulSet/);

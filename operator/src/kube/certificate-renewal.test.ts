@@ -2,18 +2,16 @@
 import assert from "node:assert/strict";
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import { once } from "node:events";
-import { createServer, type IncomingMessage } from "node:http";
 import type { AddressInfo } from "node:net";
 import { type TestContext, test } from "node:test";
 import { connect, createServer as createTlsServer } from "node:tls";
-import { KubeConfig } from "@kubernetes/client-node";
 import { createAuthority, issueCertificate, validForDays } from "@kvcluster/certificates";
 import { base64, clusterWith, live } from "../../testing/kube/kube-fixtures.ts";
+import { ManualClock, ScriptedApiServer } from "../../testing/kube/scripted-api-server.ts";
 import { type ObservedCertificates, serviceHosts } from "../model/index.ts";
 import { renewCertificates } from "./certificate-renewal.ts";
 import { findCertificateFault, readCertificates } from "./certificate-secrets.ts";
-import { systemClock } from "./clock.ts";
-import { KubeConnection } from "./connection.ts";
+import type { KubeConnection } from "./connection.ts";
 import { resources } from "./resources.ts";
 
 const DAY = 86_400_000;
@@ -25,54 +23,18 @@ interface Secret {
   data: Record<string, string>;
 }
 
-/** An API server that has nothing but Secrets. */
+/** The Secrets of an API server, and a connection to it. */
 class Secrets {
-  readonly all = new Map<string, Secret>();
+  readonly all: Map<string, Secret>;
   readonly connection: KubeConnection;
 
-  private constructor(server: string) {
-    const config = new KubeConfig();
-    config.loadFromClusterAndUser(
-      { name: "secrets", server, skipTLSVerify: true },
-      { name: "tester", token: "none" },
-    );
-    this.connection = new KubeConnection({ config, clock: systemClock, random: Math.random });
+  private constructor(server: ScriptedApiServer) {
+    this.all = server.serveObjects("secrets");
+    this.connection = server.connect(new ManualClock());
   }
 
   static async start(t: TestContext): Promise<Secrets> {
-    const server = createServer(async (request, response) => {
-      const [status, answer] = await secrets.#answer(request);
-      response.writeHead(status, { "content-type": "application/json" });
-      response.end(JSON.stringify(answer));
-    }).listen(0, "127.0.0.1");
-    await once(server, "listening");
-    const secrets = new Secrets(`http://127.0.0.1:${(server.address() as AddressInfo).port}`);
-    t.after(() => {
-      server.close();
-      server.closeAllConnections();
-    });
-    return secrets;
-  }
-
-  async #answer(request: IncomingMessage): Promise<readonly [number, object]> {
-    let text = "";
-    for await (const chunk of request) text += chunk;
-    const name = /secrets\/([^?]+)/.exec(request.url ?? "")?.[1] ?? "";
-    const found = this.all.get(name);
-    if (request.method === "POST") {
-      const made: Secret = JSON.parse(text);
-      Object.assign(made.metadata, { uid: "1", resourceVersion: "1" });
-      this.all.set(String(made.metadata["name"]), made);
-      return [201, made];
-    }
-    if (found === undefined) return [404, { code: 404, reason: "NotFound" }];
-    if (request.method === "GET") return [200, found];
-    const patch: Secret = JSON.parse(text);
-    const { resourceVersion } = found.metadata;
-    assert.equal(patch.metadata["resourceVersion"], resourceVersion);
-    found.metadata["resourceVersion"] = `${Number(resourceVersion) + 1}`;
-    Object.assign(found.data, patch.data);
-    return [200, found];
+    return new Secrets(await ScriptedApiServer.start(t));
   }
 
   text(name: string, key: string): string {

@@ -157,6 +157,9 @@ test("an eviction names the uid that was seen; a budget that refuses is told onc
   });
   await refused;
   assert.equal(bench.server.count, 3, "it is not tried again at once");
+  const replaced = assert.rejects(bench.port.execute(cluster, action), { code: "conflict" });
+  (await bench.server.next()).refuse(409, "Conflict");
+  await replaced;
 });
 
 test("a Secret is created; one that is there is success and stays as it is", async (t) => {

@@ -1,6 +1,6 @@
 /**
- * An API server that does only what a test tells it: each request waits until the test takes it and
- * answers, streams or cuts it. And a clock that stands still until the test moves it.
+ * An HTTP server that plays the API server as a test scripts it. A request waits until the test takes
+ * it with `next`, unless a handler from `serve` wants it. Also a clock that only the test advances.
  */
 
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
@@ -9,6 +9,7 @@ import type { TestContext } from "node:test";
 import { KubeConfig } from "@kubernetes/client-node";
 import type { KubeClock } from "../../src/kube/clock.ts";
 import { KubeConnection } from "../../src/kube/connection.ts";
+import { at, isRecord } from "../../src/kube/decode-json.ts";
 
 /** A test that would wait for ever says for what. */
 async function soon<T>(promise: Promise<T>, what: () => string): Promise<T> {
@@ -151,10 +152,11 @@ interface Taker {
 export class ScriptedApiServer {
   readonly #server: Server;
   readonly #arrived: Exchange[] = [];
-  #takers: Taker[] = [];
-  /** Requests that arrived, all told. */
-  count = 0;
-  /** As well, TCP connections. */
+  readonly #handlers: Taker[] = [];
+  readonly #takers: Taker[] = [];
+  /** `METHOD path` of every request so far. */
+  readonly requests: string[] = [];
+  /** TCP connections so far. */
   connections = 0;
 
   static async start(t: TestContext): Promise<ScriptedApiServer> {
@@ -182,6 +184,30 @@ export class ScriptedApiServer {
     return `http://127.0.0.1:${(this.#server.address() as AddressInfo).port}`;
   }
 
+  /** The number of requests so far. */
+  get count(): number {
+    return this.requests.length;
+  }
+
+  /** Handles every wanted request from now on. A later handler takes precedence. */
+  serve(isWanted: (exchange: Exchange) => boolean, take: (exchange: Exchange) => void): void {
+    this.#handlers.unshift({ isWanted, take });
+  }
+
+  /**
+   * Serves a resource such as `secrets` from a map by name, which the test can read and change.
+   * Updates and merge patches must name the current resourceVersion.
+   */
+  serveObjects<T extends WireObject>(plural: string): Map<string, T> {
+    const objects = new Map<string, T>();
+    const route = new RegExp(`/${plural}(?:/([^/]+))?$`);
+    this.serve(
+      ({ path }) => route.test(path),
+      (exchange) => serveObject(exchange, objects, route.exec(exchange.path)?.[1]),
+    );
+    return objects;
+  }
+
   /** The next request that is wanted, when it is there, in the order in which they arrive. */
   async next(isWanted: (exchange: Exchange) => boolean = () => true): Promise<Exchange> {
     const index = this.#arrived.findIndex(isWanted);
@@ -206,12 +232,55 @@ export class ScriptedApiServer {
     let body = "";
     for await (const chunk of request) body += String(chunk);
     const exchange = new Exchange(request, response, body);
-    this.count++;
+    this.requests.push(`${exchange.method} ${exchange.path}`);
+    const handler = this.#handlers.find(({ isWanted }) => isWanted(exchange));
+    if (handler === undefined) this.#handOver(exchange);
+    else handler.take(exchange);
+  }
+
+  #handOver(exchange: Exchange): void {
     const index = this.#takers.findIndex(({ isWanted }) => isWanted(exchange));
     const [taker] = index === -1 ? [] : this.#takers.splice(index, 1);
     if (taker === undefined) this.#arrived.push(exchange);
     else taker.take(exchange);
   }
+}
+
+export interface WireObject {
+  metadata: Record<string, unknown>;
+}
+
+/** @param name from the path; a POST has it in the body */
+function serveObject(exchange: Exchange, objects: Map<string, WireObject>, name?: string): void {
+  const { method } = exchange;
+  const sent = method === "GET" ? {} : exchange.json();
+  const key = name ?? String(at(sent, "metadata", "name"));
+  const found = objects.get(key);
+  const version = found?.metadata["resourceVersion"];
+  const save = (status: number, object: unknown): void => {
+    const resourceVersion = String(Number(version ?? 0) + 1);
+    const metadata = { uid: `uid-${key}`, resourceVersion };
+    const saved = mergePatch(object, { metadata }) as WireObject;
+    objects.set(key, saved);
+    exchange.reply(status, saved);
+  };
+  if (method === "POST" && found === undefined) save(201, sent);
+  else if (method === "POST") exchange.refuse(409, "AlreadyExists");
+  else if (found === undefined) exchange.refuse(404, "NotFound");
+  else if (method === "GET") exchange.reply(200, found);
+  else if (at(sent, "metadata", "resourceVersion") !== version) exchange.refuse(409, "Conflict");
+  else save(200, method === "PATCH" ? mergePatch(found, sent) : sent);
+}
+
+/** Applies a JSON merge patch (RFC 7386). */
+function mergePatch(target: unknown, patch: unknown): unknown {
+  if (!isRecord(patch)) return patch;
+  const merged = { ...(isRecord(target) ? target : {}) };
+  for (const [field, value] of Object.entries(patch)) {
+    if (value === null) delete merged[field];
+    else merged[field] = mergePatch(merged[field], value);
+  }
+  return merged;
 }
 
 /** A ConfigMap as the wire has it. */

@@ -7,8 +7,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { isDeepStrictEqual } from "node:util";
 import { isLong, seed } from "../../../../tests/budget.test-kit.ts";
+import { createWorld } from "../../../testing/model/plan/life.ts";
 import { defaults, makeSpec, planStatefulSetOnly } from "../../../testing/model/plan/plan.ts";
-import { World } from "../../../testing/model/plan/world.ts";
+import type { World } from "../../../testing/model/plan/world.ts";
 import { heal, strike } from "../../../testing/model/plan/world-faults.ts";
 import {
   type PassOptions,
@@ -32,7 +33,7 @@ function begin(seed: number, plan: Planner): Life {
   const { storage } = makeSpec();
   const whenScaled = seed % 3 === 0 ? "Retain" : "Delete";
   const retention = { ...storage.retention, whenScaled } as const;
-  const world = new World(seed, { storage: { ...storage, retention } });
+  const world = createWorld(seed, { storage: { ...storage, retention } });
   return { world, operator: new SimOperator(world, plan) };
 }
 
@@ -50,7 +51,8 @@ function suffer({ world, operator }: Life, options: PassOptions = {}): void {
 function settle({ world, operator }: Life, plan: Planner): void {
   let quiet = 0;
   for (let pass = 0; pass < SETTLE_PASSES_MAX; pass++) {
-    const { nodes, view } = { nodes: world.survey(world.look(), 0), view: world.look() };
+    const view = world.look();
+    const nodes = world.nodes.survey(view.pods, 0);
     const next = plan({ ...view, nodes, now: world.now }, defaults);
     const isSame = isDeepStrictEqual(next.status, world.cluster.status);
     const isQuiet =

@@ -202,7 +202,7 @@ test("a paused cluster is looked at and told of, and not changed", () => {
   const life = begin();
   life.world.editSpec({ paused: true, replicas: 5, image: "kv:2" });
   const { actions } = life.operator;
-  life.world.kubernetes.statefulSet = null;
+  life.world.deleteChild("StatefulSet/demo");
   run(life, 20);
   assert.equal(life.operator.actions, actions);
   assert.equal(condition(life, "Progressing"), "False Paused");

@@ -1,7 +1,8 @@
 /** The life of a cluster in a world without chance faults. */
 import type { Condition, KVClusterSpec } from "../../../src/model/api/types.ts";
 import { createPlanner } from "../../../src/model/plan/plan.ts";
-import { planStatefulSetOnly } from "./plan.ts";
+import { makeCluster, planStatefulSetOnly } from "./plan.ts";
+import { secretsOf } from "./scene.ts";
 import { World } from "./world.ts";
 import { SimOperator } from "./world-operator.ts";
 
@@ -19,8 +20,16 @@ export function run({ world, operator }: Life, passes: number, ticksAfterEach = 
   }
 }
 
+/** A world with a KVCluster and its Secrets, which `planStatefulSetOnly` doesn't create. */
+export function createWorld(seed: number, spec: Partial<KVClusterSpec>): World {
+  const world = new World(seed);
+  for (const [name, secret] of secretsOf(makeCluster(spec))) world.secrets.set(name, secret);
+  world.create(spec);
+  return world;
+}
+
 export function begin(spec: Partial<KVClusterSpec> = {}): Life {
-  const world = new World(1, spec);
+  const world = createWorld(1, spec);
   world.writes = 0;
   const life = { world, operator: new SimOperator(world, planner) };
   run(life, 60);

@@ -68,7 +68,8 @@ export const planStatefulSetOnly: ChildrenPlanner = ({ statefulSet, cluster }, _
   const isRight = statefulSet?.replicas === wants.replicas && statefulSet.image === wants.image;
   if (isRight) return { actions: [], faults: [], mutated: [] };
   const { name, namespace } = cluster.metadata;
-  const spec = { replicas: wants.replicas, image: wants.image };
+  const template = { spec: { containers: [{ image: wants.image }] } };
+  const spec = { replicas: wants.replicas, template };
   const object = {
     apiVersion: "apps/v1",
     kind: "StatefulSet",

@@ -1,5 +1,5 @@
 /** What users, machines and disks do to a simulated world. */
-import type { World } from "./world.ts";
+import { STATEFUL_SET, type World } from "./world.ts";
 import type { BadImage, SimPod } from "./world-kubernetes.ts";
 import { canLoseData } from "./world-rules.ts";
 
@@ -123,7 +123,7 @@ function startNode({ kubernetes, random }: World): void {
 
 /** Of one voter in a minority only: what is lost for a majority is lost. */
 const isExpendable = (world: World, pod: SimPod): boolean => {
-  const id = world.diskOf(pod)?.nodeId;
+  const id = world.nodes.diskOf(pod)?.nodeId;
   const isVoter = world.store.voters().some((voter) => voter.id === id);
   return !isVoter || canLoseData(world);
 };
@@ -136,7 +136,7 @@ function loseVolume(world: World, pod: SimPod): void {
 }
 
 function corruptDisk(world: World, pod: SimPod): void {
-  const disk = world.diskOf(pod);
+  const disk = world.nodes.diskOf(pod);
   if (disk !== null && isExpendable(world, pod)) disk.isCorrupt = true;
 }
 
@@ -147,8 +147,8 @@ function scaleStatefulSet({ kubernetes, random }: World): void {
   set.generation += 1;
 }
 
-function orphan({ kubernetes }: World): void {
-  kubernetes.statefulSet = null;
+function orphan(world: World): void {
+  world.deleteChild(STATEFUL_SET);
 }
 
 function changeWrites(world: World): void {

@@ -39,12 +39,18 @@ export interface SimPod {
 }
 
 export interface SimClaim {
+  readonly name: string;
   readonly ordinal: number;
   readonly uid: string;
   /** A local volume is on this Kubernetes node; null: it follows its pod. */
   nodeName: string | null;
   readonly isLocal: boolean;
-  isBound: boolean;
+  requested: string;
+  /** null: it isn't bound to a volume yet. */
+  capacity: string | null;
+  /** The KVCluster owns it, so it's deleted with the KVCluster. */
+  isOwned: boolean;
+  readonly isForRestore: boolean;
   disk: Disk | null;
   isDeleting: boolean;
   readonly createdAt: number;
@@ -54,6 +60,9 @@ export interface SimStatefulSet {
   uid: string;
   replicas: number;
   image: string;
+  /** Hash of the pod template. */
+  revision: string;
+  readonly claimSize: string;
   generation: number;
   observedGeneration: number;
 }
@@ -142,41 +151,57 @@ export class SimKubernetes {
     for (let ordinal = 0; ordinal < set.replicas; ordinal++) {
       const pod = this.podAt(ordinal);
       if (pod !== undefined) {
-        if (pod.nodeName === null && this.claimAt(ordinal) === undefined)
-          this.#createClaim(ordinal);
+        if (pod.nodeName === null && this.claimAt(ordinal) === undefined) {
+          this.#createClaim(ordinal, set);
+        }
         continue;
       }
       // The StatefulSet controller does not use a claim that is going.
       if (this.claimAt(ordinal)?.isDeleting === true) continue;
-      if (this.claimAt(ordinal) === undefined) this.#createClaim(ordinal);
+      if (this.claimAt(ordinal) === undefined) this.#createClaim(ordinal, set);
       if (this.pods.length >= this.podsMax) {
         if (!this.#rejectedSince.has(ordinal)) this.#rejectedSince.set(ordinal, this.now);
         continue;
       }
       this.#rejectedSince.delete(ordinal);
-      this.#createPod(ordinal, set.image);
+      this.#createPod(ordinal, set);
     }
   }
 
-  #createClaim(ordinal: number): void {
-    this.claims.push({
+  #createClaim(ordinal: number, { claimSize }: SimStatefulSet): void {
+    const isLocal = this.#random.chance(0.5);
+    this.claims.push({ ...this.#newClaim(ordinal, claimSize), isLocal });
+  }
+
+  /** Creates the first claim before the StatefulSet does, to restore a backup into it. */
+  createRestoreClaim(size: string): void {
+    const claim = this.#newClaim(0, size);
+    this.claims.push({ ...claim, capacity: size, isOwned: true, isForRestore: true });
+  }
+
+  #newClaim(ordinal: number, requested: string): SimClaim {
+    return {
+      name: `data-${NAME}-${ordinal}`,
       ordinal,
       uid: this.newUid(),
       nodeName: null,
-      isLocal: this.#random.chance(0.5),
-      isBound: false,
+      isLocal: false,
+      requested,
+      capacity: null,
+      isOwned: false,
+      isForRestore: false,
       disk: null,
       isDeleting: false,
       createdAt: this.now,
-    });
+    };
   }
 
-  #createPod(ordinal: number, image: string): void {
+  #createPod(ordinal: number, { image, revision }: SimStatefulSet): void {
     this.pods.push({
       name: `${NAME}-${ordinal}`,
       ordinal,
       uid: this.newUid(),
-      revision: `r-${image}`,
+      revision,
       image,
       nodeName: null,
       startsIn: null,
@@ -227,7 +252,7 @@ export class SimKubernetes {
     }
     pod.problem = null;
     pod.nodeName = this.#emptiest(able);
-    claim.isBound = true;
+    claim.capacity ??= claim.requested;
     if (claim.isLocal) claim.nodeName = pod.nodeName;
     pod.startsIn = 1 + this.#random.below(3);
   }
@@ -312,14 +337,15 @@ export class SimKubernetes {
     return this.claims
       .map(
         (claim): ObservedClaim => ({
-          name: `data-${NAME}-${claim.ordinal}`,
+          name: claim.name,
           ordinal: claim.ordinal,
           uid: claim.uid,
-          phase: claim.isBound ? "Bound" : "Pending",
-          requested: "1Gi",
-          capacity: claim.isBound ? "1Gi" : null,
+          phase: claim.capacity === null ? "Pending" : "Bound",
+          requested: claim.requested,
+          capacity: claim.capacity,
           isDeleting: claim.isDeleting,
-          isOwned: false,
+          isOwned: claim.isOwned,
+          isForRestore: claim.isForRestore,
           createdAt: claim.createdAt,
         }),
       )
@@ -329,7 +355,8 @@ export class SimKubernetes {
   observedStatefulSet(): ObservedStatefulSet | null {
     const set = this.statefulSet;
     if (set === null) return null;
-    const updateRevision = set.observedGeneration === set.generation ? `r-${set.image}` : null;
-    return { ...set, updateRevision, claimSize: "1Gi", isDeleting: false };
+    const { revision, ...observed } = set;
+    const updateRevision = set.observedGeneration === set.generation ? revision : null;
+    return { ...observed, updateRevision, isDeleting: false };
   }
 }

@@ -6,8 +6,9 @@
 import { isDeepStrictEqual } from "node:util";
 import type { NodeView, Observed, OperatorDefaults } from "../../../src/model/observed.ts";
 import type { Action, EventIntent, Plan } from "../../../src/model/plan/action.ts";
+import type { KubeView } from "../../../src/reconcile/index.ts";
 import { defaults } from "./plan.ts";
-import type { KubeView, World } from "./world.ts";
+import type { World } from "./world.ts";
 import { Violation } from "./world-rules.ts";
 
 export type Planner = (observed: Observed, defaults: OperatorDefaults) => Plan;
@@ -62,7 +63,7 @@ export class SimOperator {
     const cached = world.lookLate(lateBy);
     const first = this.#decide(cached, []);
     const ok = this.#carryOut(first.actions.filter(isRepair));
-    const nodes = world.survey(cached, mute);
+    const nodes = world.nodes.survey(cached.pods, mute);
     let view = cached;
     let last = this.#decide(view, nodes);
     if (ok && last.actions.some((action) => !isRepair(action)) && !neverFresh) {

@@ -1,52 +1,79 @@
 /**
- * A simulated world: Kubernetes, the store, the user's resource, and what an operator can see of
- * them, at once or late. Time passes in `tick` only; `execute` is where the rules are checked.
+ * A simulated world: the API server with one KVCluster and its objects, the controllers and kubelets
+ * behind it (`world-kubernetes.ts`), and the store's nodes (`world-nodes.ts`). Tests of the planner
+ * and of the whole operator share it. Time passes only in `tick`, and `execute` checks the rules.
  */
-import assert from "node:assert/strict";
-import type { KVCluster, KVClusterSpec, KVClusterStatus } from "../../../src/model/api/types.ts";
-import type { NodeView, Observed } from "../../../src/model/observed.ts";
-import type { Action, KubeAction, StoreAction } from "../../../src/model/plan/action.ts";
+import { createHash } from "node:crypto";
+import { at, listOf } from "../../../src/kube/decode-json.ts";
+import type {
+  Action,
+  KubeAction,
+  KubeObject,
+  KVCluster,
+  KVClusterSpec,
+  KVClusterStatus,
+  ObservedSecret,
+} from "../../../src/model/index.ts";
+import type { KubeView } from "../../../src/reconcile/index.ts";
 import { makeCluster } from "./plan.ts";
-import { secretsOf } from "./scene.ts";
-import { type SimClaim, SimKubernetes, type SimPod } from "./world-kubernetes.ts";
+import { SimKubeError } from "./world-error.ts";
+import { SimKubernetes } from "./world-kubernetes.ts";
+import { SimNodes } from "./world-nodes.ts";
 import { createRandom, type Random } from "./world-random.ts";
-import { checkData, checkReplacement, checkScaleDown, Violation } from "./world-rules.ts";
-import { type Disk, SimStore } from "./world-store.ts";
+import { SimRestore } from "./world-restore.ts";
+import { checkData, Violation } from "./world-rules.ts";
+import { SimStore } from "./world-store.ts";
+import { resizeClaim, storedQuantity, type VolumeGrowth } from "./world-volumes.ts";
 
-export type KubeView = Omit<Observed, "nodes" | "now">;
+type ActionOf<Type> = Extract<KubeAction, { readonly type: Type }>;
 
 const LATE_VIEWS_MAX = 60;
-const CAUGHT_UP = 100;
-const DRAIN_MS = 30_000;
-const HOUR_MS = 3_600_000;
-const DAY_MS = 24 * HOUR_MS;
+export const STATEFUL_SET = "StatefulSet/demo";
+
+const keyOf = ({ kind, metadata }: KubeObject): string => `${kind}/${metadata.name}`;
+const sizeOf = (claim: unknown): string =>
+  String(at(claim, "spec", "resources", "requests", "storage") ?? "1Gi");
 
 export class World {
   readonly random: Random;
   readonly kubernetes: SimKubernetes;
   readonly store: SimStore = new SimStore();
+  readonly nodes: SimNodes = new SimNodes(this);
+  /** Objects that the operator applied, by `KIND/NAME`. */
+  readonly children: Map<string, KubeObject> = new Map();
+  readonly secrets: Map<string, ObservedSecret> = new Map();
+  /** Secrets and claims of others that have the name of one of ours, as `KIND/NAME`. */
+  readonly strangers: Set<string> = new Set();
   readonly log: string[] = [];
-  cluster: KVCluster;
-  /** Clients write so many entries a tick. */
+  /** Every rule that was broken, even if the operator caught the error. */
+  readonly violations: Violation[] = [];
+  /** Entries that clients write per tick. */
   writes = 5;
   restartsByUs = 0;
   /** How far the operator's clock is ahead. */
   clockErrorMs = 0;
   /** The user deleted the data on purpose, or everything is lost. */
   mayLoseData = false;
+  volumeGrowth: VolumeGrowth = "done";
+  /** Why the user's pod template makes every StatefulSet invalid. */
+  templateFault: string | null = null;
+  /** Why the StatefulSet may not be recreated: a quota, or a policy against deletions. */
+  replacementFault: string | null = null;
+  /** Runs when an eviction arrives, before the API server handles it. */
+  beforeEviction: (() => void) | null = null;
+  /** A quota or a policy. Returns why an object may not be applied, or null if it may. */
+  forbid: (object: KubeObject) => string | null = () => null;
+  /** A mutating webhook. */
+  webhook: (object: KubeObject) => KubeObject = (object) => object;
+  readonly #restore = new SimRestore(this);
   readonly #history: KubeView[] = [];
+  #cluster: KVCluster | null = null;
+  #clustersCreated = 0;
+  #resourceVersion = 0;
 
-  constructor(seed: number, spec: Partial<KVClusterSpec> = {}) {
+  constructor(seed: number) {
     this.random = createRandom(seed);
     this.kubernetes = new SimKubernetes(this.random);
-    this.cluster = makeCluster(spec);
-    this.remember();
-  }
-
-  /** Every volume is empty. */
-  loseData(): void {
-    this.mayLoseData = true;
-    for (const claim of this.kubernetes.claims) claim.disk = null;
   }
 
   get now(): number {
@@ -54,293 +81,310 @@ export class World {
   }
 
   tick(ms = 5_000): void {
-    this.kubernetes.tick(ms, (pod) => this.isServing(pod));
+    this.kubernetes.tick(ms, (pod) => this.nodes.isServing(pod));
     this.store.tick(this.kubernetes.live(), this.writes);
+    this.#restore.tick();
     if (!this.mayLoseData) checkData(this);
     this.remember();
   }
 
-  diskOf(pod: SimPod): Disk | null {
-    return this.kubernetes.claimAt(pod.ordinal)?.disk ?? null;
+  /** Empties every volume. */
+  loseData(): void {
+    this.mayLoseData = true;
+    for (const claim of this.kubernetes.claims) claim.disk = null;
   }
 
-  /** Its readiness probe: it serves linearizable reads. */
-  isServing(pod: SimPod): boolean {
-    const disk = this.diskOf(pod);
-    const { store } = this;
-    if (disk === null || disk.isCorrupt || disk.clusterId !== store.clusterId) return false;
-    const isMember = store.members.some(({ id }) => id === disk.nodeId);
-    return isMember && store.leader !== null && store.commitIndex - disk.matchIndex <= CAUGHT_UP;
+  /** The KVCluster. Throws if there is none. */
+  get cluster(): KVCluster {
+    if (this.#cluster === null) throw new SimKubeError("notFound", "there is no KVCluster");
+    return this.#cluster;
+  }
+
+  findCluster(): KVCluster | null {
+    return this.#cluster;
+  }
+
+  create(spec: Partial<KVClusterSpec> = {}): void {
+    this.#clustersCreated += 1;
+    const cluster = makeCluster(spec);
+    const metadata = { ...cluster.metadata, uid: `uid-demo-${this.#clustersCreated}` };
+    this.#save({ ...cluster, metadata });
   }
 
   editSpec(changes: Partial<KVClusterSpec>): void {
-    const { metadata, spec } = this.cluster;
-    this.#replace({
-      ...this.cluster,
-      metadata: { ...metadata, generation: metadata.generation + 1 },
-      spec: { ...spec, ...changes },
-    });
     this.log.push(`user edits spec: ${JSON.stringify(changes)}`);
+    this.#replaceSpec({ ...this.cluster.spec, ...changes });
   }
 
-  /** @returns false when `seen` is not the newest */
+  /** The user deletes the line `image: …`. */
+  dropImage(): void {
+    const { image: _, ...spec } = this.cluster.spec;
+    this.#replaceSpec(spec);
+  }
+
+  #replaceSpec(spec: KVClusterSpec): void {
+    const { metadata } = this.cluster;
+    const generation = metadata.generation + 1;
+    this.#save({ ...this.cluster, metadata: { ...metadata, generation }, spec });
+  }
+
+  /**
+   * Deletes the KVCluster and, as the garbage collector does, everything that it owns.
+   * @throws SimKubeError invalid if the chart's admission policy rejects the deletion
+   */
+  delete(): void {
+    const { spec, status } = this.cluster;
+    if (spec.storage.retention.whenDeleted === "Retain" && status?.whenDeleted === "Delete") {
+      throw new SimKubeError("invalid", "the operator hasn't applied whenDeleted yet");
+    }
+    const { kubernetes } = this;
+    this.#cluster = null;
+    for (const key of this.children.keys()) this.deleteChild(key);
+    for (const pod of kubernetes.pods) kubernetes.deletePod(pod);
+    for (const [name, { isOwned }] of this.secrets) if (isOwned) this.secrets.delete(name);
+    for (const claim of kubernetes.claims.filter(({ isOwned }) => isOwned)) {
+      claim.isDeleting = true;
+      this.mayLoseData = true;
+    }
+  }
+
+  /** Deletes the child `KIND/NAME`. The pods of a StatefulSet are orphaned. */
+  deleteChild(key: string): void {
+    this.children.delete(key);
+    if (key === STATEFUL_SET) this.kubernetes.statefulSet = null;
+  }
+
+  /** @returns false if `seen` isn't the latest version */
   writeStatus(seen: KVCluster, status: KVClusterStatus): boolean {
-    if (seen.metadata.resourceVersion !== this.cluster.metadata.resourceVersion) return false;
+    if (seen.metadata.resourceVersion !== this.#cluster?.metadata.resourceVersion) return false;
     const { clusterId } = this.cluster.status ?? {};
     if (clusterId !== undefined && clusterId !== status.clusterId) {
-      throw new Violation(`status.clusterId ${clusterId} becomes ${status.clusterId}`);
+      const violation = new Violation(`status.clusterId ${clusterId} becomes ${status.clusterId}`);
+      this.violations.push(violation);
+      throw violation;
     }
     this.store.limitSize(seen.spec.replicas);
-    this.#replace({ ...this.cluster, status });
+    this.#save({ ...this.cluster, status });
     return true;
   }
 
-  #replace(cluster: KVCluster): void {
-    const resourceVersion = String(Number(this.cluster.metadata.resourceVersion) + 1);
-    this.cluster = { ...cluster, metadata: { ...cluster.metadata, resourceVersion } };
+  #save(cluster: KVCluster): void {
+    const resourceVersion = this.#nextResourceVersion();
+    this.#cluster = { ...cluster, metadata: { ...cluster.metadata, resourceVersion } };
     this.remember();
   }
 
+  #nextResourceVersion(): string {
+    this.#resourceVersion += 1;
+    return String(this.#resourceVersion);
+  }
+
+  /** The current state of everything but the KVCluster. */
+  view(): Omit<KubeView, "cluster"> {
+    const { kubernetes } = this;
+    return {
+      children: new Map(this.children),
+      // An operator adds what it remembers of its own applies.
+      mutations: new Map(),
+      secrets: new Map(this.secrets),
+      strangers: new Set(this.strangers),
+      configMaps: new Map(),
+      statefulSet: kubernetes.observedStatefulSet(),
+      pods: kubernetes.observedPods(),
+      rejectedPods: kubernetes.rejectedPods(),
+      claims: kubernetes.observedClaims(),
+      restorePod: this.#restore.observe(),
+      issuer: { type: "known", issuers: ["https://issuer"], jwks: '{"keys":[]}' },
+      capabilities: { serviceMonitor: true, prometheusRule: true },
+    };
+  }
+
+  look(): KubeView {
+    return { cluster: this.cluster, ...this.view() };
+  }
+
+  /** Records the current state for `lookLate`. */
   remember(): void {
+    if (this.#cluster === null) return;
     this.#history.push(this.look());
     if (this.#history.length > LATE_VIEWS_MAX) this.#history.shift();
   }
 
-  look(): KubeView {
-    return {
-      cluster: this.cluster,
-      children: new Map(),
-      mutations: new Map(),
-      rejectedPods: this.kubernetes.rejectedPods(),
-      secrets: secretsOf(this.cluster),
-      strangers: new Set(),
-      configMaps: new Map(),
-      statefulSet: this.kubernetes.observedStatefulSet(),
-      pods: this.kubernetes.observedPods(),
-      claims: this.kubernetes.observedClaims(),
-      restorePod: null,
-      issuer: { type: "unknown", why: "test" },
-      capabilities: { serviceMonitor: false, prometheusRule: false },
-    };
-  }
-
+  /** The state `by` changes ago. */
   lookLate(by: number): KubeView {
     return this.#history.at(-1 - by) ?? this.#history[0] ?? this.look();
   }
 
-  /** @param mute how likely a node's answer is lost */
-  survey({ pods }: KubeView, mute: number): readonly NodeView[] {
-    return pods
-      .filter(({ ip }) => ip !== null)
-      .map(({ name, uid }): NodeView => {
-        const pod = this.kubernetes.pods.find((one) => one.uid === uid);
-        const isUp = pod?.isUp === true && this.kubernetes.isNodeUp(pod.nodeName);
-        if (!isUp || this.random.chance(mute)) {
-          return { pod: name, type: "unreachable", why: "timeout" };
-        }
-        return this.#answer(pod);
-      });
-  }
-
-  #answer(pod: SimPod): NodeView {
-    const disk = this.diskOf(pod);
-    const base = { pod: pod.name, type: "answered", version: pod.image, reasons: [] } as const;
-    const silent = { isReady: false, status: null };
-    if (disk === null) return { ...base, ...silent, phase: "blank" };
-    if (disk.isCorrupt) return { ...base, ...silent, phase: "corrupt" };
-    if (disk.isRemoved) return { ...base, ...silent, phase: "removed" };
-    const status = this.store.statusOf(pod.name, disk, this.kubernetes.live());
-    const isGoing = pod.deletingUntil !== null || this.now < pod.drainingUntil;
-    const isReady = !isGoing && this.isServing(pod);
-    return { ...base, phase: isGoing ? "draining" : "serving", isReady, status };
-  }
-
+  /** Executes an action of the operator. @throws Violation, SimKubeError */
   execute(action: Action): void {
-    this.log.push(`operator: ${JSON.stringify(action)}`);
-    switch (action.type) {
-      case "bootstrap":
-      case "addMember":
-      case "removeMember":
-      case "transferLeadership":
-      case "drainNode":
-      case "updateAddresses":
-        this.#askStore(action);
-        break;
-      default:
-        this.#change(action);
+    const logged = "object" in action ? { ...action, object: keyOf(action.object) } : action;
+    this.log.push(`operator: ${JSON.stringify(logged)}`);
+    try {
+      this.#dispatch(action);
+    } catch (error) {
+      if (error instanceof Violation) this.violations.push(error);
+      throw error;
     }
     this.remember();
   }
 
-  #change(action: KubeAction): void {
+  #dispatch(action: Action): void {
     switch (action.type) {
       case "apply":
-        this.#apply(action.object["spec"] as { replicas: number; image: string });
+        this.#apply(action.object);
+        break;
+      case "createSecret":
+        this.#createSecret(action);
+        break;
+      case "deleteChild":
+        this.deleteChild(keyOf(action.object));
+        break;
+      case "orphanStatefulSet":
+        this.#orphanStatefulSet(action.uid);
+        break;
+      case "setOwned":
+        this.#setOwned(action);
         break;
       case "deletePod":
-        this.#deletePod(action.uid, action.force);
+        if (!this.#restore.deletePod(action.uid)) this.#deletePod(action.uid, action.force);
         break;
       case "evictPod":
-        this.#deletePod(action.uid, false);
+        this.evict(action.pod, action.uid);
         break;
       case "deleteClaim":
-        this.#deleteClaim(action.uid, action.member);
+        this.#deleteClaim(action);
         break;
-      default:
+      case "resizeClaim":
+        this.#resizeClaim(action);
+        break;
+      case "renewCertificates":
+      case "rotateKey":
+      case "deleteKeys":
         throw new Violation(`no simulation of ${action.type}`);
+      default:
+        this.nodes.execute(action);
     }
   }
 
-  #apply({ replicas, image }: { replicas: number; image: string }): void {
-    const ordinals = this.store.members.map(({ name }) => Number(name.slice("demo-".length)));
+  #apply(intent: KubeObject): void {
+    const rejection = this.forbid(intent);
+    if (rejection !== null) throw new SimKubeError("forbidden", rejection);
+    const object = storedQuantity(this.webhook(intent));
+    if (object.kind === "Pod") this.#restore.applyPod(object);
+    else if (object.kind === "PersistentVolumeClaim") {
+      this.kubernetes.createRestoreClaim(sizeOf(object));
+    } else this.#applyChild(object);
+  }
+
+  #applyChild(object: KubeObject): void {
+    const uid = this.children.get(keyOf(object))?.metadata.uid ?? this.kubernetes.newUid();
+    if (object.kind === "StatefulSet") this.#applyStatefulSet(object, uid);
+    const metadata = { ...object.metadata, uid, resourceVersion: this.#nextResourceVersion() };
+    // Like a real server, it adds fields that a comparison with the intent has to ignore.
+    this.children.set(keyOf(object), { ...object, metadata, status: { filledIn: true } });
+  }
+
+  #applyStatefulSet(object: KubeObject, uid: string): void {
+    this.#validateTemplate();
+    const replicas = Number(at(object, "spec", "replicas"));
+    this.#checkReplicas(replicas);
+    const template = at(object, "spec", "template");
+    const image = String(at(listOf(at(template, "spec", "containers"))[0], "image"));
+    const revision = createHash("sha256").update(JSON.stringify(template)).digest("hex");
+    const claimSize = sizeOf(listOf(at(object, "spec", "volumeClaimTemplates"))[0]);
+    const { kubernetes } = this;
+    const set = kubernetes.statefulSet ?? { uid, claimSize, generation: 0, observedGeneration: 0 };
+    kubernetes.statefulSet = { ...set, replicas, image, revision, generation: set.generation + 1 };
+  }
+
+  #validateTemplate(): void {
+    if (this.templateFault !== null) throw new SimKubeError("invalid", this.templateFault);
+  }
+
+  #checkReplicas(replicas: number): void {
+    const { members } = this.store;
+    const current = this.kubernetes.statefulSet?.replicas;
+    if (replicas > (current ?? members.length) && this.strangers.size > 0) {
+      throw new Violation(`a pod starts with ${[...this.strangers]} of somebody else`);
+    }
+    const ordinals = members.map(({ name }) => Number(name.slice("demo-".length)));
     const needed = Math.max(-1, ...ordinals) + 1;
-    const set = this.kubernetes.statefulSet;
-    const isLess = replicas < needed && replicas < (set?.replicas ?? needed);
-    if (isLess && this.cluster.spec.replicas !== 0) {
+    if (replicas < Math.min(needed, current ?? needed) && this.cluster.spec.replicas !== 0) {
       throw new Violation(`the StatefulSet gets ${replicas} replicas, ${needed} hold members`);
     }
-    if (set !== null) {
-      Object.assign(set, { replicas, image, generation: set.generation + 1 });
+  }
+
+  #orphanStatefulSet(uid: string): void {
+    this.#validateTemplate();
+    if (this.replacementFault !== null) throw new SimKubeError("forbidden", this.replacementFault);
+    if (this.kubernetes.statefulSet?.uid === uid) this.deleteChild(STATEFUL_SET);
+  }
+
+  #createSecret({ name, contents, isOwned }: ActionOf<"createSecret">): void {
+    if (this.secrets.has(name)) return;
+    const isUsed = this.kubernetes.claims.some((claim) => !claim.isDeleting && claim.disk);
+    if (isUsed && contents !== "jwtSecret") {
+      throw new Violation(`Secret ${name} is recreated although nodes have the former one`);
+    }
+    const keys = { jwtSecret: "jwt-secret", keyRing: "key-ring.json", peerSecret: "peer-secret" };
+    const uid = this.kubernetes.newUid();
+    this.secrets.set(name, { name, uid, keys: [keys[contents]], isOwned, fault: null });
+  }
+
+  #setOwned({ kind, name, isOwned }: ActionOf<"setOwned">): void {
+    if (kind === "Secret") {
+      const secret = this.secrets.get(name);
+      if (secret !== undefined) this.secrets.set(name, { ...secret, isOwned, lacks: [] });
       return;
     }
-    const uid = this.kubernetes.newUid();
-    const made = { uid, replicas, image, generation: 1, observedGeneration: 0 };
-    this.kubernetes.statefulSet = made;
+    const claim = this.kubernetes.claims.find((one) => one.name === name);
+    if (claim !== undefined) claim.isOwned = isOwned;
+  }
+
+  /**
+   * Evicts a pod if the disruption budget allows it. The budget's status is never stale here.
+   * @param uid the operator's precondition; a drain has none
+   */
+  evict(name: string, uid?: string): void {
+    const { kubernetes } = this;
+    this.beforeEviction?.();
+    const pod = kubernetes.pods.find((one) => one.name === name);
+    if (pod === undefined) return;
+    if (uid !== undefined && pod.uid !== uid) throw new SimKubeError("conflict", "another pod");
+    const allowed = at(this.children.get("PodDisruptionBudget/demo"), "spec", "maxUnavailable");
+    const ready = kubernetes.pods.filter((one) => one.isReady && one.deletingUntil === null);
+    const unavailable = (kubernetes.statefulSet?.replicas ?? 0) - ready.length;
+    if (typeof allowed === "number" && unavailable >= allowed) {
+      throw new SimKubeError("disruptionBudget", `${unavailable} of ${allowed} are unavailable`);
+    }
+    if (uid === undefined) kubernetes.deletePod(pod);
+    else this.#deletePod(uid, false);
   }
 
   #deletePod(uid: string, force: boolean): void {
-    const pod = this.kubernetes.pods.find((one) => one.uid === uid);
-    assert.ok(pod, "precondition: the pod is another one");
-    if (force) {
-      if (this.kubernetes.isNodeUp(pod.nodeName)) this.#checkDown(pod);
-      this.kubernetes.removePod(pod);
-      return;
-    }
-    if (pod.deletingUntil === null) this.#checkDown(pod);
-    this.kubernetes.deletePod(pod);
+    const { kubernetes, nodes } = this;
+    const pod = kubernetes.pods.find((one) => one.uid === uid);
+    if (pod === undefined) return;
+    const isRestart = force ? kubernetes.isNodeUp(pod.nodeName) : pod.deletingUntil === null;
+    if (isRestart) nodes.checkRestart(pod);
+    if (force) kubernetes.removePod(pod);
+    else kubernetes.deletePod(pod);
   }
 
-  /** Never two voters down by our hand: whoever else votes must be up, staying and caught up. */
-  #checkDown(pod: SimPod): void {
-    const live = this.kubernetes.live();
-    const disk = this.diskOf(pod);
-    const voter = this.store.voters().find(({ id }) => id === disk?.nodeId);
-    if (voter === undefined || disk === null || !this.store.isUp(voter.id, live)) return;
-    if (!this.isServing(pod) && !pod.isUp) return;
-    this.restartsByUs += 1;
-    const others = this.store.voters().length - 1;
-    const { replicas } = this.cluster.spec;
-    if (others < Math.max(this.store.othersNeeded(), Math.min(replicas, 3) - 1)) {
-      throw new Violation(`${pod.name} is restarted, and only ${others} other voters exist`);
-    }
-    for (const other of this.store.voters()) {
-      if (other.id === voter.id) continue;
-      const podOfOther = this.kubernetes.pods.find(({ name }) => name === other.name);
-      const isFine =
-        podOfOther !== undefined &&
-        podOfOther.deletingUntil === null &&
-        this.store.isUp(other.id, live) &&
-        this.isServing(podOfOther);
-      if (!isFine) throw new Violation(`${pod.name} is restarted while ${other.name} is away`);
-    }
-  }
-
-  #deleteClaim(uid: string, member: string): void {
+  #deleteClaim({ uid, member }: ActionOf<"deleteClaim">): void {
     const claim = this.kubernetes.claims.find((one) => one.uid === uid);
-    assert.ok(claim, "precondition: the claim is another one");
+    if (claim === undefined) return;
     const isMember = this.store.members.some(
       ({ id, name }) => name === member || id === claim.disk?.nodeId,
     );
-    // The reconciler proves it before; a plan that asks for it shows a wrong belief.
+    // The reconciler checks this too, but a plan that asks for it is already wrong.
     if (isMember) throw new Violation(`the claim of member ${member} would be deleted`);
     claim.isDeleting = true;
   }
 
-  #askStore(action: StoreAction): void {
-    const { store, kubernetes } = this;
-    switch (action.type) {
-      case "bootstrap":
-        this.#bootstrap(action.pod);
-        break;
-      case "addMember":
-        this.#addMember(action.pod);
-        break;
-      case "removeMember":
-        this.#removeMember(action.nodeId, action.isReplacement);
-        break;
-      case "transferLeadership": {
-        const target = store.voters().find(({ name }) => name === action.to);
-        assert.ok(target && store.isUp(target.id, kubernetes.live()), "the target is away");
-        store.lead(target.id);
-        break;
-      }
-      case "drainNode":
-        this.#drainNode(action.pod);
-        break;
-      case "updateAddresses":
-        throw new Violation("no address is wrong");
-    }
-  }
-
-  #drainNode(name: string): void {
-    const pod = this.kubernetes.pods.find((one) => one.name === name);
-    assert.ok(pod?.isUp && this.kubernetes.isNodeUp(pod.nodeName), "the node is away");
-    pod.drainingUntil = this.now + DRAIN_MS;
-  }
-
-  #checkClaim({ isDeleting, ordinal }: SimClaim): void {
-    if (isDeleting) throw new Violation(`member ${ordinal} is to stand on a claim that is going`);
-  }
-
-  #bootstrap(name: string): void {
-    if (this.store.bootstraps > 0) throw new Violation("the store is bootstrapped twice");
-    const pod = this.kubernetes.pods.find((one) => one.name === name);
-    const claim = pod && this.kubernetes.claimAt(pod.ordinal);
-    assert.ok(pod?.isUp && claim && claim.disk === null, "the node is not blank");
-    this.#checkClaim(claim);
-    claim.disk = this.store.bootstrap(name);
-  }
-
-  #addMember(name: string): void {
-    const { store, kubernetes } = this;
-    const pod = kubernetes.pods.find((one) => one.name === name);
-    const claim = pod && kubernetes.claimAt(pod.ordinal);
-    assert.ok(store.leader !== null, "no leader");
-    assert.ok(
-      store.members.every((member) => member.name !== name),
-      "a namesake",
-    );
-    assert.ok(pod?.isUp && claim && claim.disk === null, "the node is not blank");
-    this.#checkClaim(claim);
-    const id = store.addLearner(name);
-    // Stopped in between: a learner that nobody is.
-    if (this.random.chance(0.1)) throw new Error("the join was lost");
-    claim.disk = store.newDisk(id);
-  }
-
-  #removeMember(id: number, isReplacement: boolean): void {
-    const { store, kubernetes } = this;
-    const member = store.members.find((one) => one.id === id);
-    assert.ok(member, "no such member");
-    const rest = store.members.filter((one) => one.id !== id);
-    if (!store.hasQuorum(rest, kubernetes.live())) {
-      throw new Violation(`without ${member.name} (${id}) no majority of the rest is up`);
-    }
-    if (store.leader === id) throw new Violation(`the leader ${member.name} is removed`);
-    const pod = kubernetes.pods.find(({ name }) => name === member.name);
-    if (isReplacement) checkReplacement(this, member);
-    else checkScaleDown(this, member);
-    // A wrong clock can cost clients a few errors, but never data.
-    const isInService = pod?.isInService === true && this.clockErrorMs === 0;
-    if (isInService && this.isServing(pod)) {
-      throw new Violation(`${member.name} is removed while the Service sends clients to it`);
-    }
-    store.remove(id, isReplacement);
-    if (!isReplacement) return;
-    store.replacements.push(this.now);
-    // By the operator's clock, which may have been wrong by an hour either way.
-    const recent = store.replacements.filter((at) => this.now - at < DAY_MS - 2 * HOUR_MS).length;
-    const limit = this.cluster.spec.repair.replacementsPerDayMax;
-    if (recent > limit) throw new Violation(`${recent} replacements within a day`);
+  #resizeClaim({ claim: name, size }: ActionOf<"resizeClaim">): void {
+    const claim = this.kubernetes.claims.find((one) => one.name === name);
+    if (claim === undefined) throw new SimKubeError("notFound", name);
+    resizeClaim(claim, size, this.volumeGrowth);
   }
 }

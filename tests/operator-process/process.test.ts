@@ -4,10 +4,17 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { after, test } from "node:test";
+import { after, type TestContext, test } from "node:test";
+import {
+  schemaVersion,
+  schemaVersionAnnotation,
+} from "../../operator/src/model/api/schema-version.ts";
+import {
+  ScriptedApiServer,
+  type WireObject,
+} from "../../operator/testing/kube/scripted-api-server.ts";
 import { eventually } from "../cluster/polling.test-kit.ts";
 import { programOf } from "../program.test-kit.ts";
-import { SmallApiServer } from "./small-api-server.test-kit.ts";
 
 const program = programOf("operator/src/main.ts");
 const DEADLINE = { timeout: 120_000 };
@@ -56,9 +63,57 @@ class Operator {
   }
 }
 
-async function serve(): Promise<{ server: SmallApiServer; env: Record<string, string> }> {
-  const server = new SmallApiServer();
-  const url = await server.listen();
+const LEASE = "kvcluster-operator";
+
+interface Lease extends WireObject {
+  readonly spec: { readonly holderIdentity: string; readonly leaseDurationSeconds: number };
+}
+
+type Leases = Map<string, Lease>;
+
+const holderOf = (leases: Leases): string | undefined => leases.get(LEASE)?.spec.holderIdentity;
+
+function takeLease(leases: Leases, holderIdentity: string): void {
+  const resourceVersion = String(Number(leases.get(LEASE)?.metadata["resourceVersion"] ?? 0) + 1);
+  const metadata = { namespace: "system", name: LEASE, uid: "lease", resourceVersion };
+  // It must not expire during the test, however slow the machine is.
+  leases.set(LEASE, { metadata, spec: { holderIdentity, leaseDurationSeconds: 3_600 } });
+}
+
+/** @param version of the CRD's schema; null: there is no CRD */
+function serveCrd(server: ScriptedApiServer, version: number | null): void {
+  const annotations = { [schemaVersionAnnotation]: String(version) };
+  server.serve(
+    ({ path }) => path.includes("/customresourcedefinitions/"),
+    (exchange) => {
+      if (version === null) exchange.refuse(404, "NotFound");
+      else exchange.reply(200, { metadata: { annotations } });
+    },
+  );
+}
+
+/** Every list is empty, every watch is silent, and no object is found. */
+function serveNothing(server: ScriptedApiServer): void {
+  server.serve(
+    () => true,
+    (exchange) => {
+      const isList = /\/(v1|v1alpha1)\/[a-z]+$/.test(exchange.path);
+      if (exchange.query("watch") === "true") exchange.open();
+      else if (isList) exchange.reply(200, { metadata: { resourceVersion: "1" }, items: [] });
+      else exchange.refuse(404, "NotFound");
+    },
+  );
+}
+
+/** Starts an API server with the CRD and no objects. `env` points an operator at it. */
+async function serve(
+  t: TestContext,
+): Promise<{ server: ScriptedApiServer; leases: Leases; env: Record<string, string> }> {
+  const server = await ScriptedApiServer.start(t);
+  serveNothing(server);
+  serveCrd(server, schemaVersion);
+  const leases = server.serveObjects<Lease>("leases");
+  const { url } = server;
   const folder = mkdtempSync(join(tmpdir(), "kvcluster-operator-"));
   const kubeconfig = join(folder, "kubeconfig.json");
   const one = "test";
@@ -73,10 +128,7 @@ async function serve(): Promise<{ server: SmallApiServer; env: Record<string, st
       "current-context": one,
     }),
   );
-  after(() => {
-    server.close();
-    rmSync(folder, { recursive: true, force: true });
-  });
+  t.after(() => rmSync(folder, { recursive: true, force: true }));
   const env = {
     KUBECONFIG: kubeconfig,
     NODE_IMAGE: "kvcluster/node:1",
@@ -84,7 +136,7 @@ async function serve(): Promise<{ server: SmallApiServer; env: Record<string, st
     POD_NAMESPACE: "system",
     HTTP_PORT: "0",
   };
-  return { server, env };
+  return { server, leases, env };
 }
 
 test("settings that are not understood are refused, each by name", DEADLINE, async () => {
@@ -98,21 +150,21 @@ test("settings that are not understood are refused, each by name", DEADLINE, asy
   assert.match(unknown.output, /--replica/);
 });
 
-test("without Kubernetes it says so", DEADLINE, async () => {
-  const { env } = await serve();
+test("without Kubernetes it says so", DEADLINE, async (t) => {
+  const { env } = await serve(t);
   const { KUBECONFIG: _, ...rest } = env;
   const operator = new Operator(rest);
   assert.equal(await operator.ended, 2);
   assert.match(operator.output, /no Kubernetes cluster to speak to/);
 });
 
-test("a CRD that is absent or older is refused with what to do", DEADLINE, async () => {
-  const { server, env } = await serve();
+test("a CRD that is absent or older is refused with what to do", DEADLINE, async (t) => {
+  const { server, env } = await serve(t);
   for (const [version, code] of [
     [null, "CRD_ABSENT"],
     [0, "CRD_UNVERSIONED"],
   ] as const) {
-    server.crdVersion = version;
+    serveCrd(server, version);
     const operator = new Operator(env);
     assert.equal(await operator.ended, 2);
     assert.match(operator.output, new RegExp(code));
@@ -124,11 +176,11 @@ test("a CRD that is absent or older is refused with what to do", DEADLINE, async
   );
 });
 
-test("it leads, is ready, and gives the Lease back at SIGTERM", DEADLINE, async () => {
-  const { server, env } = await serve();
+test("it leads, is ready, and gives the Lease back at SIGTERM", DEADLINE, async (t) => {
+  const { leases, env } = await serve(t);
   const operator = new Operator(env);
   const url = await operator.leads();
-  assert.match(server.lease?.spec.holderIdentity ?? "", /^operator-0_/);
+  assert.match(holderOf(leases) ?? "", /^operator-0_/);
   for (const path of ["livez", "readyz", "startupz"]) {
     assert.equal((await fetch(`${url}/${path}`)).status, 200, path);
   }
@@ -138,33 +190,33 @@ test("it leads, is ready, and gives the Lease back at SIGTERM", DEADLINE, async 
   operator.terminate();
   operator.terminate();
   assert.equal(await operator.ended, 0);
-  assert.equal(server.lease?.spec.holderIdentity, "");
+  assert.equal(holderOf(leases), "");
 });
 
-test("a standby is ready and does nothing; it ends in order, too", DEADLINE, async () => {
-  const { server, env } = await serve();
-  server.takeLease("another");
+test("a standby is ready and does nothing; it ends in order, too", DEADLINE, async (t) => {
+  const { leases, env } = await serve(t);
+  takeLease(leases, "another");
   const operator = new Operator(env);
   const url = await operator.url();
   await eventually("it is ready", async () => (await fetch(`${url}/readyz`)).status === 200);
   assert.match(await (await fetch(`${url}/metrics`)).text(), /kvcluster_operator_leader 0\n/);
   operator.terminate();
   assert.equal(await operator.ended, 0);
-  assert.equal(server.lease?.spec.holderIdentity, "another");
+  assert.equal(holderOf(leases), "another");
 });
 
-test("a leader that loses the Lease ends and says why", DEADLINE, async () => {
-  const { server, env } = await serve();
+test("a leader that loses the Lease ends and says why", DEADLINE, async (t) => {
+  const { leases, env } = await serve(t);
   const operator = new Operator(env);
   await operator.leads();
-  server.takeLease("another");
+  takeLease(leases, "another");
   assert.equal(await operator.ended, 3);
   assert.match(operator.output, /the Lease was lost/);
-  assert.equal(server.lease?.spec.holderIdentity, "another");
+  assert.equal(holderOf(leases), "another");
 });
 
-test("without leader election it works at once and asks for no Lease", DEADLINE, async () => {
-  const { server, env } = await serve();
+test("without leader election it works at once and asks for no Lease", DEADLINE, async (t) => {
+  const { server, env } = await serve(t);
   const operator = new Operator(env, ["--leader-election=false"]);
   await operator.leads();
   assert.ok(!server.requests.some((request) => request.includes("/leases")));

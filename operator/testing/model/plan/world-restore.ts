@@ -4,38 +4,26 @@ import {
   type KubeObject,
   type ObservedRestorePod,
   type RestoreOutcome,
-} from "../../operator/src/model/index.ts";
-import type { World } from "../../operator/testing/model/plan/world.ts";
+} from "../../../src/model/index.ts";
+import type { Scene } from "./world-rules.ts";
 
 const RUNS_MS = 10_000;
 
 export class SimRestore {
-  readonly #world: World;
+  readonly #world: Scene;
   #pod: (Omit<ObservedRestorePod, "outcome" | "isLeaving"> & { readonly endsAt: number }) | null =
     null;
-  /** Uid of the claim that was made for it. */
-  claim: string | null = null;
   #outcome: RestoreOutcome = { type: "running", problem: null };
 
-  constructor(world: World) {
+  constructor(world: Scene) {
     this.#world = world;
-  }
-
-  /** @returns the claim's uid */
-  applyClaim(): string {
-    const { kubernetes } = this.#world;
-    this.claim = kubernetes.newUid();
-    const volume = { nodeName: null, isLocal: false, isBound: true, disk: null };
-    const claim = { ordinal: 0, uid: this.claim, isDeleting: false, createdAt: this.#world.now };
-    kubernetes.claims.push({ ...claim, ...volume });
-    return this.claim;
   }
 
   applyPod({ metadata }: KubeObject): void {
     if (this.#pod !== null) return;
     const intent = metadata.annotations?.[intentAnnotation] ?? null;
     const uid = this.#world.kubernetes.newUid();
-    this.#pod = { name: metadata.name, uid, intent, endsAt: this.#world.now + RUNS_MS };
+    this.#pod = { name: metadata.name, uid, intent, endsAt: this.#world.kubernetes.now + RUNS_MS };
     this.#outcome = { type: "running", problem: null };
   }
 
@@ -46,10 +34,14 @@ export class SimRestore {
     return true;
   }
 
+  tick(): void {
+    if (this.#pod === null || this.#outcome.type !== "running") return;
+    if (this.#world.kubernetes.now >= this.#pod.endsAt) this.#outcome = this.#end();
+  }
+
   observe(): ObservedRestorePod | null {
     if (this.#pod === null) return null;
-    const { endsAt, ...pod } = this.#pod;
-    if (this.#outcome.type === "running" && this.#world.now >= endsAt) this.#outcome = this.#end();
+    const { endsAt: _, ...pod } = this.#pod;
     return { ...pod, isLeaving: false, outcome: this.#outcome };
   }
 

@@ -1,0 +1,31 @@
+/** How the simulated API server treats the sizes of volumes. */
+import { compareQuantities, type KubeObject, parseQuantity } from "../../../src/model/index.ts";
+import { SimKubeError } from "./world-error.ts";
+import type { SimClaim } from "./world-kubernetes.ts";
+
+/** What the storage class does with a larger request. `pending`: it never finishes. */
+export type VolumeGrowth = "done" | "pending" | "refused";
+
+const isLess = (a: string, b: string): boolean => (compareQuantities(a, b) ?? 0) < 0;
+
+/** Validates and applies a new request as Kubernetes does since 1.32. */
+export function resizeClaim(claim: SimClaim, size: string, growth: VolumeGrowth): void {
+  if (growth === "refused") {
+    throw new SimKubeError("forbidden", "the storageclass must support resize");
+  }
+  if (isLess(size, claim.requested) && !isLess(claim.capacity ?? "0", size)) {
+    throw new SimKubeError("invalid", "field can not be less than status.capacity");
+  }
+  claim.requested = size;
+  if (growth === "done" && claim.capacity !== null) claim.capacity = size;
+}
+
+/** The object as the API server keeps it: no amount is finer than thousandths. */
+export function storedQuantity(object: KubeObject): KubeObject {
+  const text = JSON.stringify(object).replace(/"storage":"([^"]+)"/, (_, size: string) => {
+    const amount = parseQuantity(size) ?? 0n;
+    const thousandths = (amount + 999_999n) / 1_000_000n;
+    return `"storage":"${thousandths * 1_000_000n === amount ? size : `${thousandths}m`}"`;
+  });
+  return JSON.parse(text) as KubeObject;
+}
