@@ -23,6 +23,12 @@ process.on("exit", () => {
   for (const folder of folders) rmSync(folder, { recursive: true, force: true });
 });
 
+/** A busy machine can stall a process for longer than the default of 700 ms. */
+const ELECTION_TIMEOUT_MS = 1_500;
+
+/** No election timeout passes during a test, so only a hand-over can change the leader. */
+export const withoutElections: Settings = { raft: { electionTimeoutMs: 60_000 } };
+
 export interface ClusterOptions {
   readonly nodes?: number;
   readonly settings?: Settings;
@@ -102,7 +108,9 @@ export class TestCluster {
   }
 
   async #settings(): Promise<Settings> {
-    const { settings = {}, servesEtcd } = this.#options;
+    const { settings: given = {}, servesEtcd } = this.#options;
+    const raft = { electionTimeoutMs: ELECTION_TIMEOUT_MS, ...given["raft"] };
+    const settings = { ...given, raft };
     if (servesEtcd !== true) return settings;
     return { ...settings, listen: { etcd: `127.0.0.1:${await choosePort()}` } };
   }

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type Entry, type KVStoreClient, UnknownOutcomeError } from "@kvcluster/client";
 import { DEADLINE, shareCluster, type TestCluster } from "./cluster.test-kit.ts";
-import { WriteLoad } from "./load.test-kit.ts";
+import { startLoad, stopLoad } from "./load.test-kit.ts";
 import { eventually } from "./polling.test-kit.ts";
 
 const onShared = shareCluster();
@@ -144,7 +144,7 @@ test(
         }
       },
     });
-    const load = new WriteLoad(cluster.client()).start();
+    const load = await startLoad(cluster);
     await load.progresses();
     for (const node of cluster.nodes) {
       await node.kill();
@@ -154,12 +154,12 @@ test(
       node.start();
       await cluster.isReady(node);
     }
-    await load.stop();
+    await stopLoad(load);
     const { revision } = await client.put("load/end", "");
     await eventually("the cache has the last change", () => cache.revision >= revision);
     const stored = summary(await listAll(client, "load/"));
     assert.deepEqual(summary(cache.entries()), stored);
     assert.deepEqual(summary([...derived.values()]), stored);
-    t.diagnostic(`${load.count} writes, ${stored.length} keys`);
+    t.diagnostic(`${load.written} writes, ${stored.length} keys`);
   }),
 );

@@ -5,10 +5,9 @@ import { test } from "node:test";
 import { ROCKS_DEFAULTS, RocksEngine } from "../../node/src/storage/rocksdb.ts";
 import { decodeFigures, encodeFigures, FIGURES_KEY } from "../../node/src/storage/state/meta.ts";
 import { DEADLINE, onCluster, type TestCluster } from "./cluster.test-kit.ts";
-import { WriteLoad } from "./load.test-kit.ts";
+import { startLoad, verify } from "./load.test-kit.ts";
 import type { TestNode } from "./node.test-kit.ts";
 import { eventually } from "./polling.test-kit.ts";
-import { verify } from "./verify.test-kit.ts";
 
 /** More than lie between two checkpoints of the hash. */
 const WRITES_PER_CHECK = 1100;
@@ -36,9 +35,9 @@ test(
   DEADLINE,
   onCluster(
     async (cluster, t) => {
-      const before = new WriteLoad(cluster.client(), { prefix: "load/before/" }).start();
+      const before = await startLoad(cluster, { prefix: "before/" });
       await before.progresses();
-      const histories = [await before.stop()];
+      await before.stop();
       const [wrong] = cluster.nodes;
       assert.ok(wrong !== undefined);
       const healthy = cluster.others(wrong);
@@ -47,7 +46,7 @@ test(
       wrong.start();
       await cluster.isReady(wrong);
       await cluster.change("lead", (admin) => admin.transferLeader(wrong.name));
-      const load = new WriteLoad(cluster.client()).start();
+      const load = await startLoad(cluster);
       await load.progresses(WRITES_PER_CHECK);
       await isCorrupt(cluster, wrong);
       await cluster.leader(healthy);
@@ -64,7 +63,8 @@ test(
       await load.progresses();
       await cluster.areReady(healthy);
       await wrong.terminate();
-      t.diagnostic(await verify(cluster, [...histories, await load.stop()]));
+      t.diagnostic(await verify(cluster, load));
+      t.diagnostic(await verify(cluster, before));
     },
     { settings: { replica: { hashCheckMs: 200 } } },
   ),

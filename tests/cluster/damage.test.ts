@@ -12,11 +12,11 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import type { Workload } from "../linearizability/workload.test-kit.ts";
 import { DEADLINE, onCluster, shareCluster, type TestCluster } from "./cluster.test-kit.ts";
-import { WriteLoad } from "./load.test-kit.ts";
+import { startLoad, verify } from "./load.test-kit.ts";
 import { TestNode } from "./node.test-kit.ts";
 import { eventually } from "./polling.test-kit.ts";
-import { verify } from "./verify.test-kit.ts";
 
 const onShared = shareCluster();
 
@@ -71,12 +71,11 @@ async function readUntilCorrupt(cluster: TestCluster, node: TestNode): Promise<n
 }
 
 /**
- * A follower with a few hundred writes on its disk, stopped. Hardly any key is written twice: most
+ * A follower with a few hundred writes on its disk, stopped. No key is written twice: most
  * of the disk is what a list reads, not history.
  */
-async function stopFollower(cluster: TestCluster): Promise<readonly [TestNode, WriteLoad]> {
-  const options = { valueBytes: 500, keysPerWriter: 100_000 };
-  const load = new WriteLoad(cluster.client(), options).start();
+async function stopFollower(cluster: TestCluster): Promise<readonly [TestNode, Workload]> {
+  const load = await startLoad(cluster, { mix: "inserts", valueBytes: 500 });
   await load.progresses(200);
   const [node] = cluster.others(await cluster.leader());
   assert.ok(node !== undefined);
@@ -106,7 +105,7 @@ test(
     damage(segment, 0.5);
     node.start();
     await isCorrupt(cluster, node, segment);
-    t.diagnostic(await verify(cluster, [await load.stop()]));
+    t.diagnostic(await verify(cluster, load));
   }),
 );
 
@@ -126,7 +125,7 @@ test(
     const answered = await readUntilCorrupt(cluster, node);
     assert.equal(answered, 0, "a damaged table was read as if it were whole");
     await isCorrupt(cluster, node, ".sst");
-    t.diagnostic(await verify(cluster, [await load.stop()]));
+    t.diagnostic(await verify(cluster, load));
   }),
 );
 
@@ -148,7 +147,7 @@ test(
   "a torn last record of the log is cut off and the node goes on",
   DEADLINE,
   onShared(async (cluster, t) => {
-    const load = new WriteLoad(cluster.client(), { valueBytes: 500 }).start();
+    const load = await startLoad(cluster, { valueBytes: 500 });
     await load.progresses(200);
     const [node] = cluster.others(await cluster.leader());
     assert.ok(node !== undefined);
@@ -164,7 +163,7 @@ test(
     assert.ok(notice !== undefined, `nothing is told of it:\n${node.logTail()}`);
     t.diagnostic(`told: ${JSON.parse(notice).msg}`);
     await load.progresses();
-    t.diagnostic(await verify(cluster, [await load.stop()]));
+    t.diagnostic(await verify(cluster, load));
   }),
 );
 
@@ -184,9 +183,9 @@ test(
     second.start();
     assert.deepEqual(await second.ends(), DATA_FOLDER_REFUSED, second.logTail());
     assert.ok(second.log().includes(`process ${first.pid}`), second.logTail());
-    const load = new WriteLoad(cluster.client()).start();
+    const load = await startLoad(cluster);
     await load.progresses();
-    t.diagnostic(await verify(cluster, [await load.stop()]));
+    t.diagnostic(await verify(cluster, load));
   }),
 );
 

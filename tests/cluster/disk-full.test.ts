@@ -10,10 +10,9 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import type { KVStoreClient } from "@kvcluster/client";
 import { runScenario, type TestCluster } from "./cluster.test-kit.ts";
-import { WriteLoad } from "./load.test-kit.ts";
+import { startLoad, verify } from "./load.test-kit.ts";
 import type { Settings, TestNode } from "./node.test-kit.ts";
 import { eventually } from "./polling.test-kit.ts";
-import { verify } from "./verify.test-kit.ts";
 
 const MIB = 1_048_576;
 /** 64 MiB: the reserve. */
@@ -117,7 +116,7 @@ diskTest(
   "a node whose disk is full ends and says so; with room it recovers",
   { diskBytes: 48 * MIB, freeBytesMin: 0 },
   async ({ cluster, node, disk }, t) => {
-    const load = new WriteLoad(cluster.client(), { valueBytes: 4_000 }).start();
+    const load = await startLoad(cluster, { valueBytes: 4_000 });
     await load.progresses();
     const ending = node.ends();
     disk.fill(256 * 1024);
@@ -128,7 +127,7 @@ diskTest(
     node.start();
     await cluster.isReady(node);
     await load.progresses();
-    t.diagnostic(await verify(cluster, [await load.stop()]));
+    t.diagnostic(await verify(cluster, load));
   },
 );
 
@@ -136,7 +135,7 @@ diskTest(
   "a node at its disk reserve refuses writes, and one writer can't use up the room of others",
   { diskBytes: 256 * MIB, freeBytesMin: 64 * MIB },
   async ({ cluster, node, disk }, t) => {
-    const load = new WriteLoad(cluster.client(cluster.others(node))).start();
+    const load = await startLoad(cluster, { client: cluster.client(cluster.others(node)) });
     await load.progresses();
     const client = cluster.at(node);
     await client.set("reserve/before", "x");
@@ -169,7 +168,7 @@ diskTest(
     await load.progresses(500);
     disk.empty();
     await eventually("the flood is let in again", () => greedy.set("flood/again", "x"));
-    t.diagnostic(await verify(cluster, [await load.stop()]));
+    t.diagnostic(await verify(cluster, load));
   },
 );
 
@@ -181,16 +180,16 @@ diskTest(
     log: { entriesKept: 50, entriesKeptMax: 100, trimEntries: 20 },
   },
   async ({ cluster, node, disk }, t) => {
-    const load = new WriteLoad(cluster.client(), { valueBytes: 30_000 }).start();
+    const load = await startLoad(cluster, { mix: "inserts", valueBytes: 36_000 });
     await load.progresses(300);
     await node.kill();
     await load.progresses(300);
-    const history = await load.stop();
+    await load.stop();
     disk.fill(20 * MIB);
     node.start();
     await eventually("it refuses a snapshot", async () => /refused a snapshot/.test(node.log()));
     disk.empty();
     await cluster.isReady(node);
-    t.diagnostic(await verify(cluster, [history]));
+    t.diagnostic(await verify(cluster, load));
   },
 );

@@ -4,9 +4,8 @@ import { test } from "node:test";
 import type { EncryptionStatus } from "@kvcluster/protocol";
 import { DEADLINE, onCluster, type TestCluster } from "./cluster.test-kit.ts";
 import { readRing, rotate, sealWith, writeSecretly } from "./key-ring.test-kit.ts";
-import { WriteLoad } from "./load.test-kit.ts";
+import { startLoad, stopLoad, verify } from "./load.test-kit.ts";
 import { eventually } from "./polling.test-kit.ts";
-import { verify } from "./verify.test-kit.ts";
 
 const ENTRIES = 16_000;
 const PER_BATCH = 125;
@@ -56,7 +55,10 @@ test(
     async (cluster, t) => {
       await fill(cluster);
       const before = await cluster.client().get("old/7");
-      const load = new WriteLoad(cluster.client()).start();
+      // The rotation compacts the history, so only inserts can be checked afterwards.
+      const load = await startLoad(cluster, { mix: "inserts" });
+      // These overwrite and delete keys while they're encrypted again.
+      const overwriting = await startLoad(cluster, { prefix: "contended/", writers: 2 });
       await load.progresses();
       const [first] = cluster.nodes;
       assert.ok(first !== undefined);
@@ -82,8 +84,7 @@ test(
         },
         { withinMs: 60_000 },
       );
-      const { compactRevision } = await cluster.client().status();
-      const history = await load.stop();
+      await Promise.all([stopLoad(load), stopLoad(overwriting)]);
       for (const node of cluster.nodes) {
         writeSecretly(node.keyRing, { ...rotated, keys: { "key-2": rotated.keys["key-2"] } });
         await node.terminate();
@@ -96,7 +97,7 @@ test(
         [after?.modRevision, after?.version],
         [before?.modRevision, before?.version],
       );
-      t.diagnostic(await verify(cluster, [history], { compactRevision }));
+      t.diagnostic(await verify(cluster, load));
     },
     { settings },
   ),

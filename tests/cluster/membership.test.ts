@@ -4,10 +4,9 @@ import { rmSync } from "node:fs";
 import { test } from "node:test";
 import type { ClusterMember, MemberInfo } from "@kvcluster/protocol";
 import { DEADLINE, shareCluster, type TestCluster } from "./cluster.test-kit.ts";
-import { WriteLoad } from "./load.test-kit.ts";
+import { startLoad, verify } from "./load.test-kit.ts";
 import type { TestNode } from "./node.test-kit.ts";
 import { eventually } from "./polling.test-kit.ts";
-import { verify } from "./verify.test-kit.ts";
 
 const onShared = shareCluster();
 
@@ -44,7 +43,7 @@ test(
   "3 → 4 → 5 → 4 → 3 members under load, the leader among those removed",
   DEADLINE,
   onShared(async (cluster, t) => {
-    const load = new WriteLoad(cluster.client()).start();
+    const load = await startLoad(cluster);
     await load.progresses();
     for (const name of ["node-4", "node-5"]) {
       const node = await cluster.addProcess(name);
@@ -60,17 +59,14 @@ test(
     await drop(cluster, follower);
 
     const leader = await cluster.leader();
-    const removedAtMs = performance.now();
     await removeMember(cluster, leader);
-    await cluster.leader(cluster.others(leader), { everyMs: 5 });
-    const electedMs = performance.now() - removedAtMs;
+    await cluster.leader(cluster.others(leader));
     await load.progresses();
-    t.diagnostic(`the leader was removed and replaced within ${electedMs.toFixed(0)} ms`);
     await knowsThatItIsRemoved(cluster, leader);
     await drop(cluster, leader);
     const { members } = await cluster.client().cluster();
     assert.equal(members.length, 3);
-    t.diagnostic(await verify(cluster, [await load.stop()]));
+    t.diagnostic(await verify(cluster, load));
   }),
 );
 
@@ -78,7 +74,7 @@ test(
   "a node whose folder is gone is blank, inert, and joins under a new id",
   DEADLINE,
   onShared(async (cluster, t) => {
-    const load = new WriteLoad(cluster.client()).start();
+    const load = await startLoad(cluster);
     await load.progresses();
     const [lost] = cluster.others(await cluster.leader());
     assert.ok(lost !== undefined);
@@ -103,7 +99,7 @@ test(
     await cluster.isComplete();
     await load.progresses();
     t.diagnostic(`member ${oldId} came back as ${newId}`);
-    t.diagnostic(await verify(cluster, [await load.stop()]));
+    t.diagnostic(await verify(cluster, load));
   }),
 );
 

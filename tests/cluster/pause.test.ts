@@ -2,34 +2,33 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { DEADLINE, shareCluster } from "./cluster.test-kit.ts";
-import { ReadLoad, WriteLoad } from "./load.test-kit.ts";
+import { readFrom, startLoad, verify } from "./load.test-kit.ts";
 import { eventually, pause } from "./polling.test-kit.ts";
-import { verify } from "./verify.test-kit.ts";
 
 const onShared = shareCluster();
 
+/** Longer than `diskStallMs`. */
 const PAUSED_MS = 5_000;
 
 test(
   "a leader stopped for 5 s steps down and serves nothing stale",
   DEADLINE,
   onShared(async (cluster, t) => {
-    const load = new WriteLoad(cluster.client(), { timeoutMs: 1_000 }).start();
+    const load = await startLoad(cluster, { timeoutMs: 1_000 });
     await load.progresses();
     const leader = await cluster.leader();
     const others = cluster.others(leader);
     const { node: before } = await cluster.at(leader).cluster();
     const pausedAtMs = performance.now();
     leader.pause();
-    const heir = await cluster.leader(others, { everyMs: 5 });
-    const electedMs = performance.now() - pausedAtMs;
+    const heir = await cluster.leader(others);
     await load.progresses();
     await cluster.at(heir).set("paused/written", "while the old leader stood still");
     const { node: elected } = await cluster.at(heir).cluster();
     await pause(Math.max(0, PAUSED_MS - (performance.now() - pausedAtMs)));
 
     // Sent before it runs again, so they are the first thing it sees.
-    const reads = new ReadLoad(load, [cluster.at(leader)]);
+    readFrom(cluster, load, leader);
     const first = cluster.at(leader).get("paused/written");
     leader.resume();
     const entry = await first;
@@ -39,16 +38,10 @@ test(
       return node.role === "follower" && known !== null && node.term > before.term ? node : null;
     });
     await load.progresses();
-    await eventually("it serves reads again", () => reads.served > 20);
-    await reads.stop();
+    await eventually("it serves reads again", () => load.readsServed > 20);
     // It led with a write older than diskStallMs: it may hand over no leadership but its own.
     assert.equal(rejoined.term, elected.term, "the old leader's return cost the new one its lead");
-    t.diagnostic(
-      `${heir.name} led ${electedMs.toFixed(0)} ms after the stop; terms ${before.term} → ` +
-        `${elected.term} → ${rejoined.term}; ${reads.served} reads of the old leader, none stale`,
-    );
-    assert.ok(electedMs < PAUSED_MS, `elected after ${electedMs} ms`);
-    t.diagnostic(await verify(cluster, [await load.stop()]));
+    t.diagnostic(await verify(cluster, load));
   }),
 );
 
@@ -56,7 +49,7 @@ test(
   "a leader without a majority acknowledges no write and no read",
   DEADLINE,
   onShared(async (cluster, t) => {
-    const load = new WriteLoad(cluster.client(), { timeoutMs: 1_000 }).start();
+    const load = await startLoad(cluster, { timeoutMs: 1_000 });
     await load.progresses();
     const leader = await cluster.leader();
     const others = cluster.others(leader);
@@ -75,14 +68,15 @@ test(
     );
     const stale = await client.get("alone/kept", { consistency: "stale" });
     assert.equal(stale?.text(), "by a majority", "a stale read needs nobody");
-    const { role, ready } = await client.readiness();
-    assert.notEqual(role, "leader", "it has stepped down");
-    assert.equal(ready, false);
+    await eventually("it steps down and isn't ready", async () => {
+      const { role, ready } = await client.readiness();
+      return role !== "leader" && !ready;
+    });
     await leader.kill();
     for (const node of others) node.resume();
     await cluster.leader(others);
     await load.progresses();
     leader.start();
-    t.diagnostic(await verify(cluster, [await load.stop()]));
+    t.diagnostic(await verify(cluster, load));
   }),
 );

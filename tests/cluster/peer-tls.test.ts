@@ -2,13 +2,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createAuthority, issueCertificate, validForDays } from "../../local/src/index.ts";
+import type { Workload } from "../linearizability/workload.test-kit.ts";
 import { DEADLINE, onCluster, type TestCluster } from "./cluster.test-kit.ts";
-import { WriteLoad } from "./load.test-kit.ts";
+import { failures, startLoad, verify } from "./load.test-kit.ts";
 import { metric } from "./metric.test-kit.ts";
 import { plainPeers, type Settings, type TestNode } from "./node.test-kit.ts";
 import { peerUri } from "./peer-certificates.test-kit.ts";
 import { eventually } from "./polling.test-kit.ts";
-import { verify } from "./verify.test-kit.ts";
 
 type Way = "plain" | "accepted" | "required";
 
@@ -27,7 +27,7 @@ async function encryptedLinks(cluster: TestCluster, node: TestNode): Promise<num
 }
 
 /** Restarts the nodes one after the other for each way. */
-async function roll(cluster: TestCluster, load: WriteLoad, ways: readonly Way[]): Promise<void> {
+async function roll(cluster: TestCluster, load: Workload, ways: readonly Way[]): Promise<void> {
   for (const way of ways) {
     for (const node of cluster.nodes) {
       await node.terminate();
@@ -54,11 +54,10 @@ for (const [where, { from, ways }] of Object.entries(switches)) {
     DEADLINE,
     onCluster(
       async (cluster, t) => {
-        const load = new WriteLoad(cluster.client(), { timeoutMs: 60_000 }).start();
+        const load = await startLoad(cluster, { timeoutMs: 60_000 });
         await roll(cluster, load, ways);
-        const done = await load.stop();
-        assert.equal(done.refused, 0);
-        t.diagnostic(await verify(cluster, [done]));
+        t.diagnostic(await verify(cluster, load));
+        assert.deepEqual(failures(load, "failed"), []);
       },
       { settings: from === "plain" ? plainPeers : {} },
     ),
@@ -71,7 +70,7 @@ test(
   "an authority is replaced while nodes run, and they still find each other",
   DEADLINE,
   onCluster(async (cluster, t) => {
-    const load = new WriteLoad(cluster.client(), { timeoutMs: 60_000 }).start();
+    const load = await startLoad(cluster, { timeoutMs: 60_000 });
     const { peers, nodes } = cluster;
     const [last, next] = [await peers.authority(), await createAuthority("Next", validForDays(1))];
     const both = last.cert + next.cert;
@@ -94,6 +93,6 @@ test(
       await cluster.isReady(node);
       await load.progresses();
     }
-    t.diagnostic(await verify(cluster, [await load.stop()]));
+    t.diagnostic(await verify(cluster, load));
   }),
 );

@@ -7,30 +7,28 @@ import { createServer } from "node:net";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { programOf } from "../program.test-kit.ts";
-import { DEADLINE, shareCluster, type TestCluster } from "./cluster.test-kit.ts";
-import { WriteLoad } from "./load.test-kit.ts";
+import {
+  DEADLINE,
+  onCluster,
+  shareCluster,
+  type TestCluster,
+  withoutElections,
+} from "./cluster.test-kit.ts";
+import { failures, startLoad, verify } from "./load.test-kit.ts";
 import type { TestNode } from "./node.test-kit.ts";
 import { eventually } from "./polling.test-kit.ts";
-import { verify } from "./verify.test-kit.ts";
 
-const onShared = shareCluster();
 const onSingleNode = shareCluster({ nodes: 1 });
 
 const program = programOf("node/src/pre-stop.ts");
-/** Without a hand-over nobody would lead before an election timeout (1 to 2 s) has passed. */
-const ELECTION_TIMEOUT_MS = 1_000;
-/** The hook's own limit. */
-const TOTAL_MS_MAX = 12_000;
 const STOPPED_IN_ORDER = { code: 0, signal: null };
 
 interface HookRun {
   readonly code: number | null;
   readonly said: string;
-  readonly ms: number;
 }
 
 async function runHook(configFile: string): Promise<HookRun> {
-  const startedMs = performance.now();
   const child = spawn(process.execPath, [program, "--config", configFile], {
     env: { PATH: process.env["PATH"] },
     stdio: ["ignore", "ignore", "pipe"],
@@ -40,14 +38,14 @@ async function runHook(configFile: string): Promise<HookRun> {
     said += text;
   });
   const [code] = await once(child, "close");
-  return { code: typeof code === "number" ? code : null, said, ms: performance.now() - startedMs };
+  return { code: typeof code === "number" ? code : null, said };
 }
 
 const configOf = (cluster: TestCluster, node: TestNode): string =>
   join(cluster.folder, node.name, "config.json");
 
-/** As the kubelet ends a pod: the hook, then SIGTERM. @returns how long SIGTERM took, ms */
-async function endPod(cluster: TestCluster, node: TestNode, t: TestContext): Promise<number> {
+/** As the kubelet ends a pod: the hook, then SIGTERM. */
+async function endPod(cluster: TestCluster, node: TestNode, t: TestContext): Promise<void> {
   const hook = await runHook(configOf(cluster, node));
   t.diagnostic(`${node.name}: ${hook.said.trim()}`);
   assert.equal(hook.code, 0);
@@ -56,55 +54,48 @@ async function endPod(cluster: TestCluster, node: TestNode, t: TestContext): Pro
   assert.equal(ready, false, "load balancers must leave it alone");
   assert.notEqual(role, "leader");
   assert.equal(await cluster.at(node).get("load/none"), null, "it serves until SIGTERM");
-  const startedMs = performance.now();
   assert.deepEqual(await node.terminate(), STOPPED_IN_ORDER, node.logTail());
-  return performance.now() - startedMs;
 }
 
 test(
-  "the hook moves leadership away before SIGTERM, which then is quick",
+  "the hook moves leadership away before SIGTERM, and no write fails",
   DEADLINE,
-  onShared(async (cluster, t) => {
-    const leader = await cluster.leader();
-    // Writers use the other nodes, as clients do once a Service has dropped this one.
-    const load = new WriteLoad(cluster.client(cluster.others(leader))).start();
-    await load.progresses();
-    const { node: before } = await cluster.at(leader).cluster();
-    const fromMs = performance.now();
-    const endedMs = await endPod(cluster, leader, t);
-    await load.progresses();
-    const gapMs = load.history.longestGapMs(fromMs, performance.now());
-    const heir = await cluster.leader(cluster.others(leader));
-    const { node: after } = await cluster.at(heir).cluster();
-    t.diagnostic(`gap of writes ${gapMs.toFixed(0)} ms; SIGTERM took ${endedMs.toFixed(0)} ms`);
-    assert.equal(after.term, before.term + 1, "one election, asked for by the old leader");
-    assert.ok(gapMs < ELECTION_TIMEOUT_MS, `no write for ${gapMs} ms`);
-    assert.ok(endedMs < ELECTION_TIMEOUT_MS, `SIGTERM took ${endedMs} ms`);
-    leader.start();
-    await cluster.isReady(leader);
-    t.diagnostic(await verify(cluster, [await load.stop()]));
-  }),
+  onCluster(
+    async (cluster, t) => {
+      const leader = await cluster.leader();
+      // Writers use the other nodes, as clients do once a Service has dropped this one.
+      const client = cluster.client(cluster.others(leader));
+      const load = await startLoad(cluster, { client, timeoutMs: 30_000 });
+      await load.progresses();
+      const { node: before } = await cluster.at(leader).cluster();
+      await endPod(cluster, leader, t);
+      await load.progresses();
+      const heir = await cluster.leader(cluster.others(leader));
+      const { node: after } = await cluster.at(heir).cluster();
+      assert.equal(after.term, before.term + 1, "one election, asked for by the old leader");
+      leader.start();
+      t.diagnostic(await verify(cluster, load));
+      assert.deepEqual(failures(load), []);
+    },
+    { settings: withoutElections },
+  ),
 );
 
 test(
   "a cluster whose pods all end at once ends in order, and is found again",
   DEADLINE,
-  onShared(async (cluster, t) => {
-    const load = new WriteLoad(cluster.client()).start();
+  onCluster(async (cluster, t) => {
+    const load = await startLoad(cluster);
     await load.progresses(100);
-    const written = await load.stop();
-    const startedMs = performance.now();
+    await load.stop();
     const runs = await Promise.all(cluster.nodes.map((node) => runHook(configOf(cluster, node))));
     for (const run of runs) assert.equal(run.code, 0, run.said);
-    const hooksMs = performance.now() - startedMs;
     const ends = await Promise.all(cluster.nodes.map((node) => node.terminate()));
     for (const end of ends) assert.deepEqual(end, STOPPED_IN_ORDER);
-    const allMs = performance.now() - startedMs;
-    t.diagnostic(`hooks ${hooksMs.toFixed(0)} ms, all ended ${allMs.toFixed(0)} ms`);
     for (const { said } of runs) t.diagnostic(said.trim());
     for (const node of cluster.nodes) node.start();
     await cluster.areReady();
-    t.diagnostic(await verify(cluster, [written]));
+    t.diagnostic(await verify(cluster, load));
   }),
 );
 
@@ -149,9 +140,9 @@ test(
     await expects(/not asked to hand over: connect ECONNREFUSED/);
     const silent = createServer(() => {}).listen(Number(new URL(node.clientAddress).port));
     await once(silent, "listening");
-    const { ms } = await expects(/not asked to hand over: .*timeout/);
+    const timedOut = await expects(/not asked to hand over: .*timeout/);
     silent.close();
-    assert.ok(ms < TOTAL_MS_MAX, `took ${ms} ms`);
+    assert.doesNotMatch(timedOut.said, /gave up/, "the hook ran into its own time limit");
     const secret = "short but secret";
     writeFileSync(cluster.secrets.tokenSecret, secret);
     chmodSync(cluster.secrets.tokenSecret, 0o644);

@@ -14,10 +14,9 @@ import {
   sealWith,
   writeSecretly,
 } from "./key-ring.test-kit.ts";
-import { WriteLoad } from "./load.test-kit.ts";
+import { startLoad, verify } from "./load.test-kit.ts";
 import type { TestNode } from "./node.test-kit.ts";
 import { eventually } from "./polling.test-kit.ts";
-import { verify } from "./verify.test-kit.ts";
 
 const onShared = shareCluster();
 
@@ -65,7 +64,7 @@ test(
   "a new active key seals, the old one still opens; without it no start",
   DEADLINE,
   onCluster(async (cluster, t) => {
-    const load = new WriteLoad(cluster.client()).start();
+    const load = await startLoad(cluster);
     await load.progresses();
     const client = cluster.client();
     await client.set("rotation/old", "sealed with key-1");
@@ -88,7 +87,7 @@ test(
     node.start();
     await cluster.isReady(node);
     assert.equal((await cluster.at(node).get("rotation/old"))?.text(), "sealed with key-1");
-    t.diagnostic(await verify(cluster, [await load.stop()]));
+    t.diagnostic(await verify(cluster, load));
   }),
 );
 
@@ -150,7 +149,7 @@ test(
   DEADLINE,
   onShared(async (cluster, t) => {
     const { peerSecret } = cluster.secrets;
-    const load = new WriteLoad(cluster.client()).start();
+    const load = await startLoad(cluster);
     await load.progresses();
     const former = readFileSync(peerSecret, "utf8");
     const next = `${newKey()}\n`;
@@ -169,7 +168,7 @@ test(
     });
     replaceSecretly(peerSecret, next);
     await restart(second);
-    t.diagnostic(await verify(cluster, [await load.stop()]));
+    t.diagnostic(await verify(cluster, load));
   }),
 );
 

@@ -4,8 +4,7 @@ import { test } from "node:test";
 import { FaultNetwork, Line } from "../linearizability/fault-network.test-kit.ts";
 import { DEADLINE, onCluster, type TestCluster } from "./cluster.test-kit.ts";
 import { haveUrgentConnections, writeLargestBatch } from "./largest-batch.test-kit.ts";
-import { WriteLoad } from "./load.test-kit.ts";
-import { verify } from "./verify.test-kit.ts";
+import { startLoad, verify } from "./load.test-kit.ts";
 
 const MEGABITS_PER_SECOND = 10;
 const ONE_WAY_MS = 25;
@@ -31,7 +30,7 @@ test("the largest batches over 10 Mbit/s cost no leader", DEADLINE, async (t) =>
   const scenario = onCluster(
     async (cluster) => {
       await haveUrgentConnections(cluster);
-      const load = new WriteLoad(cluster.client(), { timeoutMs: 30_000 }).start();
+      const load = await startLoad(cluster, { timeoutMs: 30_000 });
       await load.progresses();
       const leader = await cluster.leader();
       const { node: before } = await cluster.at(leader).cluster();
@@ -44,7 +43,7 @@ test("the largest batches over 10 Mbit/s cost no leader", DEADLINE, async (t) =>
         assert.deepEqual([after.role, after.term], ["leader", before.term], `via ${via.name}`);
       }
       network.heal();
-      t.diagnostic(await verify(cluster, [await load.stop()]));
+      t.diagnostic(await verify(cluster, load));
     },
     {
       network,

@@ -3,10 +3,9 @@ import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { test } from "node:test";
 import { DEADLINE, shareCluster, type TestCluster } from "./cluster.test-kit.ts";
-import { WriteLoad } from "./load.test-kit.ts";
+import { startLoad, verify } from "./load.test-kit.ts";
 import { metric } from "./metric.test-kit.ts";
 import type { TestNode } from "./node.test-kit.ts";
-import { verify } from "./verify.test-kit.ts";
 
 /** So small that a moment's absence needs a snapshot. */
 const settings = {
@@ -28,7 +27,7 @@ test(
   "a node that was away past the log's and the history's end catches up by a snapshot",
   DEADLINE,
   onShared(async (cluster, t) => {
-    const load = new WriteLoad(cluster.client(), { valueBytes: 1_000 }).start();
+    let load = await startLoad(cluster, { valueBytes: 1_000 });
     await load.progresses();
     const leader = await cluster.leader();
     const [away] = cluster.others(leader);
@@ -36,7 +35,10 @@ test(
     const { appliedIndex: leftAt } = await cluster.at(away).hash();
     await away.kill();
     await load.progresses(600);
+    t.diagnostic(await verify(cluster, load));
+    // The next load begins with the state that the first one left, and is checked against it.
     const compactRevision = await compactTo(cluster, leader);
+    load = await startLoad(cluster, { valueBytes: 1_000 });
     await load.progresses(200);
     away.start();
     await cluster.isReady(away);
@@ -44,7 +46,7 @@ test(
     const installed = await metric(away, "kvcluster_snapshots_installed_total");
     t.diagnostic(`${away.name} left at index ${leftAt}, history before ${compactRevision} is gone`);
     assert.ok(installed >= 1, "it caught up without a snapshot");
-    t.diagnostic(await verify(cluster, [await load.stop()], { compactRevision }));
+    t.diagnostic(await verify(cluster, load));
   }),
 );
 
@@ -56,15 +58,15 @@ test(
     for (let n = 0; n < LARGE_VALUES; n += 1) {
       await large.set(`large/${n}`, randomBytes(LARGE_VALUE_BYTES));
     }
-    const load = new WriteLoad(cluster.client(), { writers: 32 }).start();
+    const load = await startLoad(cluster, { writers: 32 });
     await load.progresses(500);
-    const before = load.count;
+    const before = load.written;
     const joining = await cluster.addProcess();
     await cluster.admit(joining);
     await cluster.isComplete();
     const snapshots = await metric(joining, "kvcluster_snapshots_installed_total");
-    t.diagnostic(`${load.count - before} writes and ${snapshots} snapshots until it was a voter`);
+    t.diagnostic(`${load.written - before} writes and ${snapshots} snapshots until it was a voter`);
     assert.ok(snapshots >= 1, "it caught up without a snapshot");
-    t.diagnostic(await verify(cluster, [await load.stop()]));
+    t.diagnostic(await verify(cluster, load));
   }),
 );

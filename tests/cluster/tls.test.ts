@@ -6,12 +6,12 @@ import { request } from "node:https";
 import { test } from "node:test";
 import { connect } from "node:tls";
 import { mintToken, readSecret } from "@kvcluster/client";
+import { OrdinaryClient, viaAgent } from "../ordinary-clients/ordinary-client.test-kit.ts";
 import { CertificateFolder } from "../security/certificates.test-kit.ts";
 import { DEADLINE, onCluster } from "./cluster.test-kit.ts";
-import { WriteLoad } from "./load.test-kit.ts";
+import { failures, startLoad, verify } from "./load.test-kit.ts";
 import { metric } from "./metric.test-kit.ts";
 import type { TestNode } from "./node.test-kit.ts";
-import { ClientLoop } from "./ordinary-clients.test-kit.ts";
 import { eventually } from "./polling.test-kit.ts";
 
 const files = await CertificateFolder.make();
@@ -32,22 +32,6 @@ async function servedSerial({ clientAddress }: TestNode): Promise<string> {
 
 /** Longer than a busy machine keeps anybody waiting: only what fails otherwise is a failure. */
 const timeoutMs = 60_000;
-
-/** Sends each request once. @param agent false: on a connection of its own */
-const putLoop = (url: string, token: string, agent: false | undefined): ClientLoop =>
-  new ClientLoop(
-    () =>
-      new Promise((resolve) => {
-        const headers = { authorization: `Bearer ${token}`, "x-kv-timeout-ms": timeoutMs };
-        const put = request(url, { method: "PUT", ca, headers, agent });
-        put.once("error", (error) => resolve(String(error)));
-        put.once("response", (answer) => {
-          const { statusCode = 0 } = answer;
-          answer.resume().once("end", () => resolve(statusCode < 300 ? null : `${statusCode}`));
-        });
-        put.end("x");
-      }),
-  );
 
 async function post(url: string, token: string): Promise<number | undefined> {
   const sent = request(url, { method: "POST", ca, headers: { authorization: `Bearer ${token}` } });
@@ -75,14 +59,16 @@ test(
   DEADLINE,
   onCluster(async (cluster, t) => {
     const secret = await readSecret(cluster.secrets.tokenSecret);
-    const grants = [{ prefix: "", verbs: ["write" as const] }];
+    const grants = [{ prefix: "", verbs: ["read", "write"] }] as const;
     const token = mintToken({ secret, subject: "tests", ttlSeconds: 3_600, grants });
-    const loops = cluster.nodes.flatMap(({ clientAddress }) => [
-      putLoop(`${clientAddress}/v1/kv/loop`, token, false),
-      putLoop(`${clientAddress}/v1/kv/loop`, token, undefined),
-    ]);
+    const loops = cluster.nodes.flatMap(({ name, clientAddress: base }) =>
+      [true, false].map((keepAlive) => {
+        const send = viaAgent({ base, token: () => token }, { ca, keepAlive, timeoutMs });
+        return OrdinaryClient.start(`loop/${name}/${keepAlive}`, send, { pauseMs: 40 });
+      }),
+    );
     t.after(() => Promise.all(loops.map((loop) => loop.stop())));
-    const load = new WriteLoad(cluster.client(), { timeoutMs }).start();
+    const load = await startLoad(cluster, { timeoutMs });
     const watch = cluster.client().watch({ prefix: "last" })[Symbol.asyncIterator]();
     const event = watch.next();
     // If something else fails first, that's the failure to show.
@@ -112,8 +98,8 @@ test(
       await cluster.isReady(node);
       await load.progresses();
     }
-    const { refused } = await load.stop();
-    assert.equal(refused, 0);
+    t.diagnostic(await verify(cluster, load));
+    assert.deepEqual(failures(load, "failed"), []);
     await cluster.client().set("last", "value");
     assert.equal((await event).value?.changes[0]?.entry?.text(), "value");
     await watch.return?.();

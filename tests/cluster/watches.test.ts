@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { RevisionChanges } from "@kvcluster/client";
 import { DEADLINE, onCluster } from "./cluster.test-kit.ts";
-import { WriteLoad } from "./load.test-kit.ts";
+import { startLoad, stopLoad } from "./load.test-kit.ts";
 
 test(
   "watches get every change exactly once while all nodes restart and one is killed",
@@ -20,7 +20,7 @@ test(
       return told;
     };
     const watches = [follow(), follow(), follow()];
-    const load = new WriteLoad(cluster.client()).start();
+    const load = await startLoad(cluster);
     await load.progresses();
     for (const node of cluster.nodes) {
       await node.terminate();
@@ -33,7 +33,7 @@ test(
     await load.progresses();
     leader.start();
     await cluster.isReady(leader);
-    await load.stop();
+    await stopLoad(load);
     await client.put("end", "");
     const results = await Promise.all(watches);
     const { revision } = await client.put("after", "");

@@ -74,9 +74,9 @@ export type Answer =
 export type Outcome =
   | { readonly type: "ok"; readonly answer: Answer }
   /** Refused for good: it has no effect, ever. */
-  | { readonly type: "failed" }
+  | { readonly type: "failed"; readonly code?: string; readonly isRetryable?: boolean }
   /** It may have taken effect, or may still. */
-  | { readonly type: "unknown" };
+  | { readonly type: "unknown"; readonly code?: string };
 
 export interface Operation {
   readonly client: number;
@@ -140,7 +140,7 @@ export const isWrite = (request: Request): request is WriteRequest =>
 /** For people: one operation in a line. */
 export function describeOperation(operation: Operation): string {
   const { client, request, calledAt, returnedAt, outcome } = operation;
-  const answer = outcome.type === "ok" ? JSON.stringify(outcome.answer) : outcome.type;
+  const answer = JSON.stringify(outcome.type === "ok" ? outcome.answer : outcome);
   const short = answer.length > 300 ? `${answer.slice(0, 300)}…` : answer;
   const time = `${calledAt.toFixed(3)}–${returnedAt.toFixed(3)}`;
   return `client ${client} at ${time}: ${JSON.stringify(request)} → ${short}`;

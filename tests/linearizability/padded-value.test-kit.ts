@@ -1,10 +1,15 @@
-/** Values are as long as the benchmark's on the wire and short in a history. */
+/** Values are padded on the wire and short in a history. */
 
 /** The size that the benchmark writes. */
 const VALUE_BYTES = 256;
 const FILLER = ".";
 
-export const packValue = (value: string): string => value.padEnd(VALUE_BYTES, FILLER);
+/** Marks a value so that `packValue` pads it to another size. */
+export const withSize = (value: string, bytes: number): string =>
+  bytes === VALUE_BYTES ? value : `${bytes}#${value}`;
+
+export const packValue = (value: string): string =>
+  value.padEnd(Number(/^(\d{1,7})#/.exec(value)?.[1] ?? VALUE_BYTES), FILLER);
 
 /** The value, or the whole text when it is not one that `packValue` made. */
 export function unpackValue(text: string): string {

@@ -1,9 +1,9 @@
 /**
- * A client that sends each request once and says honestly what came of it. It shares no code with
- * the product's client, whose own judgement is on trial too: a write that was sent counts as
- * unknown unless the answer says in so many words that it had no effect.
+ * The one client that never retries. It shares no code with the product's client, which is under
+ * test too: a write that was sent counts as unknown unless the response says that it had no effect.
  */
-import { Agent, type IncomingHttpHeaders, request as send } from "node:http";
+import * as http from "node:http";
+import * as https from "node:https";
 import { encodeKeyPath, encodeKeyQuery, formatEtag, parseEtag } from "@kvcluster/protocol";
 import type {
   Answer,
@@ -27,7 +27,7 @@ export interface Performer {
   perform(request: Request, options: PerformOptions): Promise<Outcome>;
 }
 
-interface HttpCall {
+export interface HttpCall {
   readonly method: "GET" | "PUT" | "DELETE" | "POST";
   readonly path: string;
   readonly headers?: Readonly<Record<string, string>>;
@@ -36,13 +36,13 @@ interface HttpCall {
 
 interface HttpAnswer {
   readonly status: number;
-  readonly headers: IncomingHttpHeaders;
+  readonly headers: http.IncomingHttpHeaders;
   readonly text: string;
 }
 
 type Exchanged =
   | { readonly type: "answer"; readonly answer: HttpAnswer }
-  | { readonly type: "broken"; readonly wasSent: boolean };
+  | { readonly type: "broken"; readonly wasSent: boolean; readonly error: Error };
 
 /** What a problem document says, as far as it matters here. */
 interface Told {
@@ -63,13 +63,17 @@ const UNKNOWN: Outcome = { type: "unknown" };
 export class PlainClient implements Performer {
   readonly #base: string;
   readonly #token: () => string;
-  readonly #agent = new Agent({ keepAlive: true, maxSockets: 64 });
+  readonly #transport: typeof http | typeof https;
+  readonly #agent: http.Agent;
 
   /**
    * @param base a node's or a balancer's URL
    * @param token asked for each request: one from a file is renewed
+   * @param agent how connections are made and kept
    */
-  constructor(base: string, token: () => string) {
+  constructor(base: string, token: () => string, agent: https.AgentOptions = {}) {
+    this.#transport = base.startsWith("https:") ? https : http;
+    this.#agent = new this.#transport.Agent({ keepAlive: true, maxSockets: 64, ...agent });
     this.#base = base;
     this.#token = token;
   }
@@ -146,25 +150,28 @@ export class PlainClient implements Performer {
     return { type: "ok", answer: { type: "page", revision, records } };
   }
 
+  /** Gives the node a deadline shortly before the client's own. */
   #exchange(call: HttpCall, timeoutMs: number): Promise<Exchanged> {
+    const deadline = { "x-kv-timeout-ms": String(Math.max(1, Math.floor(timeoutMs * 0.9))) };
+    return this.send({ ...call, headers: { ...deadline, ...call.headers } }, timeoutMs);
+  }
+
+  /** Sends one HTTP request, once. */
+  send(call: HttpCall, timeoutMs: number): Promise<Exchanged> {
     return new Promise((resolve) => {
-      const outgoing = send(`${this.#base}${call.path}`, {
+      const outgoing = this.#transport.request(`${this.#base}${call.path}`, {
         agent: this.#agent,
         method: call.method,
-        headers: {
-          authorization: `Bearer ${this.#token()}`,
-          "x-kv-timeout-ms": String(Math.max(1, Math.floor(timeoutMs * 0.9))),
-          ...call.headers,
-        },
+        headers: { authorization: `Bearer ${this.#token()}`, ...call.headers },
         signal: AbortSignal.timeout(timeoutMs),
       });
       outgoing.on("error", (error: NodeJS.ErrnoException) => {
-        resolve({ type: "broken", wasSent: !NEVER_SENT.has(error.code ?? "") });
+        resolve({ type: "broken", wasSent: !NEVER_SENT.has(error.code ?? ""), error });
       });
       outgoing.on("response", (incoming) => {
         const chunks: Buffer[] = [];
         incoming.on("data", (chunk: Buffer) => chunks.push(chunk));
-        incoming.on("error", () => resolve({ type: "broken", wasSent: true }));
+        incoming.on("error", (error) => resolve({ type: "broken", wasSent: true, error }));
         incoming.on("end", () => {
           const { statusCode: status = 0, headers } = incoming;
           const text = Buffer.concat(chunks).toString();

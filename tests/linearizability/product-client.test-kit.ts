@@ -20,13 +20,14 @@ export class ProductClient implements Performer {
     this.#client = client;
   }
 
-  async perform(request: Request, options: CallOptions): Promise<Outcome> {
+  async perform(request: Request, { timeoutMs }: CallOptions): Promise<Outcome> {
     try {
-      return { type: "ok", answer: await this.answer(request, options) };
+      return { type: "ok", answer: await this.answer(request, { timeoutMs }) };
     } catch (error) {
-      if (error instanceof UnknownOutcomeError) return { type: "unknown" };
+      if (error instanceof UnknownOutcomeError) return { type: "unknown", code: error.code };
       if (!(error instanceof KVClientError)) throw error;
-      if (error.code !== "CONDITION_FAILED") return { type: "failed" };
+      const { code, retryable: isRetryable } = error;
+      if (code !== "CONDITION_FAILED") return { type: "failed", code, isRetryable };
       const modRevision = error.problem?.revision ?? 0;
       return { type: "ok", answer: { type: "conditionFailed", modRevision } };
     }

@@ -6,19 +6,25 @@
 import assert from "node:assert/strict";
 import { cpSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { eventually, pause } from "../cluster/polling.test-kit.ts";
+import { pause } from "../cluster/polling.test-kit.ts";
 import { hashesAgree } from "../cluster/verify.test-kit.ts";
 import { Random } from "../simulation/random.test-kit.ts";
-import { check } from "./checker.test-kit.ts";
 import type { Fault } from "./faults.test-kit.ts";
-import { LockContest } from "./lock-contest.test-kit.ts";
-import type { History, NamedRecord, Operation, Violation } from "./operation.test-kit.ts";
+import { LOCK, LockContest } from "./lock-contest.test-kit.ts";
+import type { History, Operation, Violation } from "./operation.test-kit.ts";
 import type { PlainClient } from "./plain-client.test-kit.ts";
-import { readBack } from "./read-back.test-kit.ts";
+import { checkWorkload } from "./read-back.test-kit.ts";
 import { Figures } from "./robustness-figures.test-kit.ts";
 import { Site, type SiteOptions } from "./site.test-kit.ts";
 import { Watcher } from "./watcher.test-kit.ts";
-import { PREFIX, Workload } from "./workload.test-kit.ts";
+import {
+  CALM_TIMEOUT_MS,
+  KEYS_OF_PREFIX,
+  PREFIX,
+  PREFIXES,
+  readState,
+  Workload,
+} from "./workload.test-kit.ts";
 
 export interface RunOptions {
   readonly seed: number;
@@ -35,7 +41,6 @@ export interface RunOptions {
 /** Reads at past revisions of all keys after a round, beside those that clients made. */
 const PAST_LISTS = 40;
 const SEED_WRITES = 120;
-const READ_TIMEOUT_MS = 30_000;
 /** Calm between two faults, at most, when the nodes are not waited for. */
 const CALM_MS_MAX = 800;
 const evidenceFolder: string = join(import.meta.dirname, "../../.robustness");
@@ -58,11 +63,6 @@ export async function runRobustness(options: RunOptions): Promise<Figures> {
   } finally {
     await run.close();
   }
-}
-
-interface Base {
-  readonly revision: number;
-  readonly records: readonly NamedRecord[];
 }
 
 class RobustnessRun {
@@ -96,14 +96,13 @@ class RobustnessRun {
     let operations: readonly Operation[] = [];
     try {
       await this.#site.form();
-      let base: Base = { revision: 0, records: [] };
+      await this.#seed();
       do {
         this.#round += 1;
-        const workload = await this.#makeWorkload(base);
-        base = await this.#readState();
+        const workload = await this.#startWorkload();
         operations = workload.operations;
-        await this.#playFaults(workload, base);
-        base = await this.#verify(workload, base);
+        await this.#playFaults(workload);
+        await this.#verify(workload);
       } while (goesOn(this.#figures));
       this.#site.cluster.assertNoUnexpectedEnd();
       return this.#figures;
@@ -113,42 +112,43 @@ class RobustnessRun {
     }
   }
 
-  async #makeWorkload({ revision }: Base): Promise<Workload> {
-    const first = this.#site.productClient(this.#nodeAddresses());
-    const label = `${this.#options.seed}-${this.#round}-`;
-    const seeding = new Workload(this.#site.ways(), {
-      random: this.#random.fork(`seeding ${this.#round}`),
-      label,
-      baseRevision: revision,
-    });
-    if (this.#round === 1) await seeding.seed(this.#clients()[0] ?? assert.fail(), SEED_WRITES);
-    await first.close();
-    const { revision: baseRevision } = await hashesAgree(this.#site.cluster);
-    const random = this.#random.fork(`round ${this.#round}`);
-    const { pauseMs = 0 } = this.#options;
-    return new Workload(this.#site.ways(), { random, label, baseRevision, pauseMs });
+  /** Writes some keys first, so that the first round has a history to compact. */
+  async #seed(): Promise<void> {
+    const client = this.#clients()[0] ?? assert.fail("no node");
+    for (let n = 0; n < SEED_WRITES; n += 1) {
+      const key = `${PREFIX}${n % PREFIXES}/${n % KEYS_OF_PREFIX}`;
+      const request = { type: "put", key, value: `s${n}`, condition: { type: "none" } } as const;
+      const { type } = await client.perform(request, { timeoutMs: CALM_TIMEOUT_MS });
+      assert.equal(type, "ok", "a write failed before any fault");
+    }
   }
 
-  async #playFaults(workload: Workload, base: Base): Promise<void> {
+  async #startWorkload(): Promise<Workload> {
+    await hashesAgree(this.#site.cluster);
+    const random = this.#random.fork(`round ${this.#round}`);
+    const { pauseMs = 0 } = this.#options;
+    return await Workload.start(this.#site.clients(), { random, pauseMs });
+  }
+
+  async #playFaults(workload: Workload): Promise<void> {
     const startedMs = performance.now();
     const clients = this.#site.productClients();
-    this.#watchers = clients.map((client) => new Watcher(client, base.revision + 1));
+    this.#watchers = clients.map((client) => new Watcher(client, workload.base.revision + 1));
     const contest = new LockContest([...clients, ...clients]);
-    workload.start();
     try {
-      await this.#playRound(workload, base, startedMs);
+      await this.#playRound(workload, startedMs);
       const faults = await contest.end();
       if (faults.length > 0) throw new ViolationError(faults, "the error");
     } finally {
       // Clients that go on would keep a run that failed from ending.
       await Promise.all([workload.stop(), contest.stop()]);
     }
-    if (workload.failure !== null) throw workload.failure;
+    workload.throwIfFailed();
     this.#figures.locksTaken += contest.taken;
     this.#figures.addLoad(workload.operations, startedMs, performance.now());
   }
 
-  async #playRound(workload: Workload, base: Base, startedMs: number): Promise<void> {
+  async #playRound(workload: Workload, startedMs: number): Promise<void> {
     const { faults, faultsOfRound, log } = this.#options;
     for (let n = 1; n <= faultsOfRound; n += 1) {
       const random = this.#random.fork(`fault ${n} of round ${this.#round}`);
@@ -159,7 +159,7 @@ class RobustnessRun {
         site: this.#site,
         random,
         written: () => workload.written,
-        baseRevision: base.revision,
+        baseRevision: workload.base.revision,
       };
       await fault(scene);
       this.#figures.addFault(name);
@@ -168,12 +168,11 @@ class RobustnessRun {
       log(`  ${(atMs / 1_000).toFixed(1)} s: ${name}, ${(tookMs / 1_000).toFixed(1)} s`);
       if (random.chance(0.5)) await this.#site.cluster.isComplete();
       else await pause(random.between(0, CALM_MS_MAX));
-      if (workload.failure !== null) throw workload.failure;
+      workload.throwIfFailed();
     }
     await this.#site.heal();
     await this.#site.cluster.isComplete();
-    const calm = workload.written + 50;
-    await eventually("writes go on after all faults", () => workload.written >= calm);
+    await workload.progresses();
   }
 
   /** Every kind once before any again. */
@@ -185,69 +184,43 @@ class RobustnessRun {
     return this.#deck.pop() ?? assert.fail("no faults");
   }
 
-  async #verify(workload: Workload, base: Base): Promise<Base> {
-    const calmMs = performance.now();
-    await hashesAgree(this.#site.cluster);
-    const clients = this.#clients();
-    const last = await this.#readState();
-    const states = await this.#readStates(base, last);
-    const operations = [...this.#unresolved, ...workload.operations, ...states];
-    const revisions = await readBack({
-      clients,
-      baseRevision: base.revision,
-      lastRevision: last.revision,
-      operations,
+  async #verify(workload: Workload): Promise<void> {
+    const { revision } = await hashesAgree(this.#site.cluster);
+    const past = await this.#readPastStates(workload.base.revision, revision);
+    const {
+      history,
+      violations: found,
+      resolved,
+      checkerMs,
+    } = await checkWorkload(workload, {
+      nodes: this.#clients(),
+      others: LOCK,
+      operations: [...this.#unresolved, ...past],
     });
-    const history: History = { base, operations, revisions };
-    const beforeMs = performance.now();
-    this.#options.log(`  read back in ${((beforeMs - calmMs) / 1_000).toFixed(1)} s`);
-    const { violations: found, resolved } = check(history);
+    const { operations, revisions } = history;
     const told = await Promise.all(this.#watchers.map((watcher) => watcher.compare(revisions)));
     const violations = [...found, ...told.flat()];
-    this.#figures.addCheck(history, resolved.size, performance.now() - beforeMs);
+    this.#figures.addCheck(history, resolved.size, checkerMs);
     this.#unresolved = operations.filter(
       (operation) => operation.outcome.type === "unknown" && !resolved.has(operation),
     );
     this.#options.log(`  round ${this.#round}: ${this.#figures.describeLastRound()}`);
-    if (violations.length === 0) return last;
+    if (violations.length === 0) return;
     const where = this.#keep(JSON.stringify(violations, null, 1), operations, history);
     throw new ViolationError(violations, where);
   }
 
-  /** What each node has in the end, and states of the past, as operations of one more client. */
-  async #readStates(base: Base, last: Base): Promise<readonly Operation[]> {
+  async #readPastStates(first: number, last: number): Promise<readonly Operation[]> {
     const random = this.#random.fork(`states of round ${this.#round}`);
     const clients = this.#clients();
-    const past = Array.from({ length: PAST_LISTS }, (_, i) => ({
-      client: clients[i % clients.length] ?? assert.fail(),
-      at: random.integer(base.revision, last.revision),
-    }));
-    const all = [...clients.map((client) => ({ client, at: null })), ...past];
-    return await Promise.all(all.map(({ client, at }) => this.#list(client, at)));
-  }
-
-  async #list(client: PlainClient, at: number | null): Promise<Operation> {
-    const request = { type: "list", prefix: PREFIX, at } as const;
-    const calledAt = performance.now();
-    const outcome = await client.perform(request, { timeoutMs: READ_TIMEOUT_MS });
-    const returnedAt = performance.now();
-    assert.equal(outcome.type, "ok", `${PREFIX} at ${at} cannot be read`);
-    return { client: -1, request, calledAt, returnedAt, outcome };
-  }
-
-  async #readState(): Promise<Base> {
-    const client = this.#clients()[0] ?? assert.fail("no node");
-    const { outcome } = await this.#list(client, null);
-    if (outcome.type !== "ok" || outcome.answer.type !== "page") assert.fail("no page");
-    return outcome.answer;
+    const reads = Array.from({ length: PAST_LISTS }, (_, i) =>
+      readState(clients[i % clients.length] ?? assert.fail(), PREFIX, random.integer(first, last)),
+    );
+    return (await Promise.all(reads)).map(({ operation }) => operation);
   }
 
   #clients(): readonly PlainClient[] {
-    return this.#nodeAddresses().map((address) => this.#site.plainClient(address));
-  }
-
-  #nodeAddresses(): readonly string[] {
-    return this.#site.cluster.nodes.map((node) => node.clientAddress);
+    return this.#site.cluster.nodes.map((node) => this.#site.plainClient(node.clientAddress));
   }
 
   /** @returns the folder with history and logs */

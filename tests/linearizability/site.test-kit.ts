@@ -16,7 +16,7 @@ import { PlainClient } from "./plain-client.test-kit.ts";
 import { PowerLossDisk } from "./power-loss-disk.test-kit.ts";
 import { ProductClient } from "./product-client.test-kit.ts";
 import { TransactionClient } from "./transaction-client.test-kit.ts";
-import type { Ways } from "./workload.test-kit.ts";
+import { type Clients, clientsEverywhere } from "./workload.test-kit.ts";
 
 const NAMES: readonly string[] = ["node-1", "node-2", "node-3"];
 const DAY_SECONDS = 86_400;
@@ -27,6 +27,8 @@ const DAY_SECONDS = 86_400;
  * lose the end of one and not the next. What is durable when is as it ships.
  */
 const settings: Settings = {
+  // The default. Most faults last long enough for an election, and extra elections do no harm.
+  raft: { electionTimeoutMs: 700 },
   storage: { writeBufferBytes: 1_048_576 },
   log: { entriesKept: 300, entriesKeptMax: 600, trimEntries: 150 },
   compaction: { revisionsKept: 0 },
@@ -88,18 +90,18 @@ export class Site {
   }
 
   /** Plain clients at each node and at the balancer, the product's over all nodes and at it. */
-  ways(): Ways {
+  clients(): Clients {
     const nodes = this.cluster.nodes.map((node) => node.clientAddress);
     const [direct, balanced] = this.productClients();
-    return {
-      nodes: nodes.map((base) => this.plainClient(base)),
-      others: [
+    return clientsEverywhere(
+      nodes.map((base) => this.plainClient(base)),
+      [
         this.plainClient(this.balancerAddress),
         new ProductClient(direct),
         new ProductClient(balanced),
         new TransactionClient(direct),
       ],
-    };
+    );
   }
 
   /** One over all nodes, and one at the balancer. */

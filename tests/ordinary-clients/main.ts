@@ -6,7 +6,8 @@ import { spawnSync } from "node:child_process";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { TestCluster } from "../cluster/cluster.test-kit.ts";
-import { ClientProgram, restartInTurn, type Target } from "../cluster/ordinary-clients.test-kit.ts";
+import { restartInTurn } from "../cluster/ordinary-clients.test-kit.ts";
+import { OrdinaryClient, type Target, viaFetch } from "./ordinary-client.test-kit.ts";
 
 const { values } = parseArgs({ options: { restarts: { type: "string", default: "20" } } });
 const restarts = Number(values.restarts);
@@ -28,23 +29,27 @@ const candidates = [
     check: ["python3", "-c", "import requests"],
     command: ["python3", here("client.py")],
   },
-  {
-    name: "Node fetch",
-    check: [process.execPath, "--version"],
-    command: [process.execPath, here("client.ts")],
-  },
 ];
 
 const programs = candidates.filter(({ check }) => isUsable(check));
-const clients: { readonly name: string; readonly program: ClientProgram }[] = [];
+const clients: { readonly name: string; readonly client: OrdinaryClient }[] = [];
 
-function start(target: Target): readonly ClientProgram[] {
-  const started = programs.map(({ name, command }) => ({
-    name: `${name} at ${new URL(target.url).origin}`,
-    program: new ClientProgram(command, target),
-  }));
+function start(target: Target, prefix: string): readonly OrdinaryClient[] {
+  const started = [
+    ...programs.map(({ name, command }) => ({
+      name: `${name} at ${target.base}`,
+      client: OrdinaryClient.spawn(`${prefix}program`, command, target),
+    })),
+    ...[100, 1_000_000].map((valueBytes) => ({
+      name: `Node fetch, ${valueBytes} bytes, at ${target.base}`,
+      client: OrdinaryClient.start(`${prefix}${valueBytes}`, viaFetch(target), {
+        valueBytes,
+        pauseMs: 500,
+      }),
+    })),
+  ];
   clients.push(...started);
-  return started.map(({ program }) => program);
+  return started.map(({ client }) => client);
 }
 
 try {
@@ -56,9 +61,9 @@ try {
   throw error;
 } finally {
   await cluster.destroy();
-  for (const { name, program } of clients) {
-    console.log(`${name}: ${program.requests} requests, ${program.failures.length} failed`);
-    for (const failure of program.failures.slice(0, 5)) console.log(`  ${failure}`);
+  for (const { name, client } of clients) {
+    console.log(`${name}: ${client.requests} requests, ${client.failures.length} failed`);
+    for (const failure of client.failures.slice(0, 5)) console.log(`  ${failure}`);
   }
 }
-process.exitCode = clients.every(({ program }) => program.failures.length === 0) ? 0 : 1;
+process.exitCode = clients.every(({ client }) => client.failures.length === 0) ? 0 : 1;

@@ -1,39 +1,39 @@
-/** The write load as a pod of the namespace, and what it measured. */
+/** Starts the load (load-program.ts) in a pod beside the store, and asserts on its report. */
 import assert from "node:assert/strict";
+import { randomUUID } from "node:crypto";
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { seed } from "../../budget.test-kit.ts";
+import type { LoadReport, LoadSettings, LoadWindow } from "./load-program.ts";
+import { tokenPath } from "./pods.test-kit.ts";
 import { ProgramPod } from "./program-pod.test-kit.ts";
+import { reportFolder } from "./report.test-kit.ts";
 import type { Store } from "./store.test-kit.ts";
 import { becomes, NotYet } from "./waiting.test-kit.ts";
 
-const PROGRAM = "tests/e2e/kubernetes/write-load.ts";
-const FILES: readonly string[] = [PROGRAM, "tests/e2e/kubernetes/program-server.ts"];
-const VERIFY_MS = 120_000;
-/** Each has one write under way: a node that vanishes may cost each of them that one. */
+export type { LoadReport, LoadWindow };
+
+const root = join(import.meta.dirname, "../../..");
+const PROGRAM = "tests/e2e/kubernetes/load-program.ts";
+/** Tens of thousands of revisions may have to be read back. */
+const VERIFY_MS = 240_000;
+const FAILURES_SHOWN_MAX = 30;
+/** Each has one write in flight: a node that vanishes may cost each of them that one. */
 export const WRITERS = 6;
-
-export interface LoadWindow {
-  readonly seconds: number;
-  readonly acknowledged: number;
-  readonly unknown: number;
-  readonly refused: number;
-  /** Longest time between two acknowledgements, all writers together. */
-  readonly longestGapMs: number;
-  /** Sum of the gaps of more than 250 ms. */
-  readonly unavailableMs: number;
-  readonly reasons: Readonly<Record<string, number>>;
-}
-
-interface Verified {
-  readonly acknowledged: number;
-  readonly revisions: number;
-  readonly unknown: number;
-  readonly faultCount: number;
-  readonly faults: readonly string[];
-}
 
 export interface LoadPlace {
   readonly image: string;
   /** Nodes that are about to be lost. */
   readonly awayFrom?: readonly string[];
+  /** Nothing breaks: clients that never retry run as well, and none of their requests may fail. */
+  readonly isPlanned?: boolean;
+  /**
+   * Pods of the store. With them, clients at each pod and at the Service contend for the same
+   * keys. Without them, `WRITERS` clients insert keys through the Service.
+   */
+  readonly pods?: readonly string[];
+  /** The service account `load` must be allowed to read and write it. The default is `load/`. */
+  readonly prefix?: string;
 }
 
 export class Load {
@@ -43,23 +43,36 @@ export class Load {
     this.#pod = pod;
   }
 
-  /** Starts it and waits until writes are acknowledged. The KVCluster lets `load` write `load/`. */
-  static async start(store: Store, { image, awayFrom = [] }: LoadPlace): Promise<Load> {
-    const name = `load-${Math.random().toString(36).slice(2, 8)}`;
-    const load = new Load(
-      await ProgramPod.start(store, {
-        ...{ name, image, awayFrom, program: PROGRAM, files: FILES },
-        env: {
-          ...{ LOAD_ENDPOINT: store.url, LOAD_PREFIX: `load/${name}/` },
-          LOAD_WRITERS: `${WRITERS}`,
-        },
-      }),
-    );
+  /** Starts the pod and waits until its clients are served. */
+  static async start(store: Store, place: LoadPlace): Promise<Load> {
+    const { image, awayFrom = [], isPlanned = false, pods = [], prefix = "load/" } = place;
+    const name = `load-${randomUUID().slice(0, 6)}`;
+    const settings: LoadSettings = {
+      service: store.url,
+      tokenFile: tokenPath,
+      prefix: `${prefix}${name}/`,
+      seed,
+      writers: WRITERS,
+      nodes: pods.map((pod) => store.podUrl(pod)),
+      hasOrdinaryClients: isPlanned,
+    };
+    const env = { LOAD_SETTINGS: JSON.stringify(settings) };
+    const files = [...sourcesOf(PROGRAM)];
+    const pod = await ProgramPod.start(store, {
+      name,
+      image,
+      awayFrom,
+      program: PROGRAM,
+      files,
+      env,
+    });
+    const load = new Load(pod);
     await becomes(
-      `${name} gets writes acknowledged`,
+      `${name} is served`,
       async () => {
-        const { acknowledged } = await load.#ask<{ acknowledged: number }>("/");
-        return acknowledged > 50 ? true : new NotYet(`${acknowledged} acknowledged`);
+        const counts = await load.#ask<{ written: number; requests: number }>("/");
+        const isServed = counts.written > 50 && (!isPlanned || counts.requests > 10);
+        return isServed || new NotYet(JSON.stringify(counts));
       },
       { withinMs: 90_000 },
     );
@@ -67,35 +80,64 @@ export class Load {
     return load;
   }
 
-  /** What happened since the load was started or last asked. */
+  /** What happened since the load started or since the last call. */
   async window(): Promise<LoadWindow> {
     return await this.#ask<LoadWindow>("/window");
   }
 
-  /** Waits until so many more writes were acknowledged, in a window that stays open. */
+  /** Waits until this many more writes are acknowledged. The window stays open. */
   async progresses(writes = 200): Promise<void> {
-    const { acknowledged: before } = await this.#ask<{ acknowledged: number }>("/");
+    let before: number | null = null;
     await becomes(
       `${writes} more writes are acknowledged`,
       async () => {
-        const { acknowledged } = await this.#ask<{ acknowledged: number }>("/");
-        return acknowledged >= before + writes || new NotYet(`${acknowledged - before} more`);
+        const { written } = await this.#ask<{ written: number }>("/");
+        before ??= written;
+        return written >= before + writes || new NotYet(`${written - before} more`);
       },
-      { withinMs: 60_000 },
+      { withinMs: 90_000 },
     );
   }
 
-  /** Stops, reads all back, and throws when an acknowledged write is missing or wrong. */
-  async verify(): Promise<{ readonly acknowledged: number; readonly unknown: number }> {
-    const told = await this.#ask<Verified>("/verify", AbortSignal.timeout(VERIFY_MS));
-    assert.equal(told.faultCount, 0, `${told.faultCount} faults:\n${told.faults.join("\n")}`);
-    assert.ok(told.acknowledged > 0, "the load wrote nothing");
-    assert.equal(told.revisions, told.acknowledged, "two writes were given one revision");
+  /**
+   * Stops the clients, checks the history and removes the pod.
+   * @throws AssertionError if the history isn't linearizable or an ordinary client saw an error
+   */
+  async verify(): Promise<LoadReport & { readonly acknowledged: number }> {
+    const report = await this.#ask<LoadReport>("/verify", AbortSignal.timeout(VERIFY_MS));
+    if (report.violationCount > 0) await this.#saveHistory();
     await this.#pod.remove();
-    return { acknowledged: told.acknowledged, unknown: told.unknown };
+    const violations = report.violations.map(({ rule, message }) => `${rule}: ${message}`);
+    assert.equal(report.violationCount, 0, violations.join("\n"));
+    const { requests, failures } = report.ordinary;
+    const shown = failures.slice(0, FAILURES_SHOWN_MAX).join("\n");
+    assert.equal(
+      failures.length,
+      0,
+      `${failures.length} of ${requests} requests failed:\n${shown}`,
+    );
+    return { ...report, acknowledged: report.writes };
+  }
+
+  async #saveHistory(): Promise<void> {
+    mkdirSync(reportFolder, { recursive: true });
+    const path = join(reportFolder, "history.json");
+    writeFileSync(path, await this.#pod.ask("/history", AbortSignal.timeout(VERIFY_MS)));
+    console.log(`the history with the violations: ${path}`);
   }
 
   async #ask<T>(path: string, signal?: AbortSignal): Promise<T> {
     return JSON.parse(await this.#pod.ask(path, signal));
   }
+}
+
+/** A file and everything that it imports by a relative path. */
+function sourcesOf(file: string, found = new Set<string>()): ReadonlySet<string> {
+  if (found.has(file)) return found;
+  found.add(file);
+  const source = readFileSync(join(root, file), "utf8");
+  for (const [, path = ""] of source.matchAll(/ from "(\.[^"]+)";$/gm)) {
+    sourcesOf(join(dirname(file), path), found);
+  }
+  return found;
 }

@@ -1,7 +1,6 @@
 /** A scenario under write load: what clients felt while it went on, and that nothing was lost. */
 import assert from "node:assert/strict";
 import { Load, WRITERS } from "./load.test-kit.ts";
-import { PlainLoad } from "./plain-load.test-kit.ts";
 import type { Stage } from "./stage.test-kit.ts";
 import type { Store } from "./store.test-kit.ts";
 import { timed } from "./waiting.test-kit.ts";
@@ -35,11 +34,7 @@ export async function underLoad(
   store: Store,
   { awayFrom = [], isPlanned = false, act }: Scenario,
 ): Promise<UnderLoad> {
-  const place = { image: stage.images.node, awayFrom };
-  const [load, plain] = await Promise.all([
-    Load.start(store, place),
-    isPlanned ? PlainLoad.start(store, place) : null,
-  ]);
+  const load = await Load.start(store, { image: stage.images.node, awayFrom, isPlanned });
   // Starting the load's own pod may starve a node: what that costs is none of the scenario's.
   await load.progresses();
   await load.window();
@@ -48,8 +43,7 @@ export async function underLoad(
   await load.progresses();
   const window = await load.window();
   const elections = (await store.term()) - termBefore;
-  const { acknowledged, unknown } = await load.verify();
-  const plainRequests = await plain?.verify();
+  const { acknowledged, unknown, ordinary } = await load.verify();
   return {
     failed: window.refused + window.unknown,
     elections,
@@ -62,7 +56,7 @@ export async function underLoad(
       "longest write gap ms": window.longestGapMs,
       "write unavailability ms": window.unavailableMs,
       elections,
-      ...(plainRequests === undefined ? {} : { "requests without retries": plainRequests }),
+      ...(isPlanned ? { "requests without retries": ordinary.requests } : {}),
     },
   };
 }

@@ -3,9 +3,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { onCluster, type TestCluster } from "../../cluster/cluster.test-kit.ts";
 import { haveUrgentConnections, writeLargestBatch } from "../../cluster/largest-batch.test-kit.ts";
-import { WriteLoad } from "../../cluster/load.test-kit.ts";
+import { startLoad, verify } from "../../cluster/load.test-kit.ts";
 import type { TestNode } from "../../cluster/node.test-kit.ts";
-import { verify } from "../../cluster/verify.test-kit.ts";
 import { SlowNetwork } from "../slow-network.test-kit.ts";
 
 const SPEED = { megabitsPerSecond: 10, oneWayMs: 25 };
@@ -37,7 +36,7 @@ test("the largest batches over 10 Mbit/s and 50 ms cost no leader", {
   const scenario = onCluster(
     async (cluster) => {
       await haveUrgentConnections(cluster);
-      const load = new WriteLoad(cluster.client(), { timeoutMs: 60_000 }).start();
+      const load = await startLoad(cluster, { timeoutMs: 60_000 });
       await load.progresses();
       const leader = await cluster.leader();
       const { node: before } = await cluster.at(leader).cluster();
@@ -50,7 +49,7 @@ test("the largest batches over 10 Mbit/s and 50 ms cost no leader", {
       t.diagnostic(`${tookMs.length} batches of 3 MB in ${least} to ${most} ms each`);
       assert.deepEqual([after.role, after.term], ["leader", before.term]);
       assert.ok(least >= BATCH_MS_MIN, "the lines are not slow");
-      t.diagnostic(await verify(cluster, [await load.stop()]));
+      t.diagnostic(await verify(cluster, load));
     },
     { hosts: network.hosts },
   );
