@@ -71,8 +71,7 @@ export const startKvCluster = async (
   const scheme = isSecure ? "https" : "http";
   const endpoints = NODES.map((id) => `127.0.0.1:${HTTP_PORT_BASE + portOffset + id}`);
   const readyUrl = (member: number): string => `${scheme}://${endpoints[member]}/readyz`;
-  // The flag is for earlier commits.
-  const launcher = spawn(process.execPath, ["--conditions=kvcluster-dist", program], {
+  const launcher = spawn(process.execPath, [program], {
     env: { ...process.env, ...env, ...settings },
     stdio: ["ignore", "pipe", "inherit"],
   });

@@ -5,7 +5,7 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { breakOff, failure, open, putAnswer } from "../testing/client.ts";
+import { breakOff, failure, open } from "../testing/client.ts";
 import { type Behaviour, refuse, startBackend } from "../testing/http/backend.ts";
 import type { KVStoreClient } from "./client.ts";
 import { type KVClientError, UnknownOutcomeError } from "./errors.ts";
@@ -106,23 +106,6 @@ test("a token that is gone after a write was sent doesn't settle it", async (t) 
   };
   assert.ok((await failure(client.set("k", "v"))) instanceof UnknownOutcomeError);
   assert.equal(node.received.length, 2);
-});
-
-test("a cluster that doesn't support idempotency keys yet gets none", async () => {
-  for (const code of ["UPGRADE_PENDING", "UNSUPPORTED_HEADER"]) {
-    const node = await startBackend("a");
-    const client = open([node]);
-    node.behaviour = (request, response, body) => {
-      const isRefused = request.headers["idempotency-key"] !== undefined;
-      (isRefused ? refuse(code) : putAnswer)(request, response, body);
-    };
-    await client.set("k", "v");
-    await client.set("k", "v");
-    assert.equal(node.received.length, 3);
-    node.behaviour = breakOff;
-    assert.ok((await failure(client.set("k", "v"))) instanceof UnknownOutcomeError);
-    assert.equal(node.received.length, 4, "without a key, it isn't sent again");
-  }
 });
 
 test("a write without an idempotency key is never repeated after an unknown outcome", async (t) => {

@@ -48,7 +48,7 @@ export interface RequesterParts {
 interface CallState {
   readonly call: Call;
   /** The same for each attempt of an idempotent write; null: it has none. */
-  idempotencyKey: string | null;
+  readonly idempotencyKey: string | null;
   /** An attempt was sent, and may have taken effect. */
   isUncertain: boolean;
   /** The first attempt, in monotonic ms. */
@@ -69,16 +69,12 @@ type Step =
 
 /** No further attempt of a write begins so shortly before the deadline. */
 const LAST_WRITE_MS = 20;
-/** How long a client does without idempotency keys after a cluster refused one. */
-const WITHOUT_KEYS_MS = 60_000;
 
 export class Requester {
   readonly #parts: RequesterParts;
   readonly #budget: RetryBudget;
   readonly #closing = new AbortController();
   #calls = 0;
-  /** Monotonic ms: until then, the cluster is taken not to support idempotency keys. */
-  #keysFromMs = 0;
   #clusterId: string | null = null;
 
   constructor(parts: RequesterParts) {
@@ -119,7 +115,7 @@ export class Requester {
     try {
       return await this.#run({
         call,
-        idempotencyKey: this.#idempotencyKeyFor(call),
+        idempotencyKey: call.kind === "idempotentWrite" ? randomUUID() : null,
         isUncertain: false,
         startedMs: performance.now(),
         signal: AbortSignal.any(signals),
@@ -180,9 +176,7 @@ export class Requester {
     if (endsConnection(view)) leader.suspect();
     const failure = classify(view, call.accept ?? []);
     if (failure === null) return answered(view);
-    if (this.#mayRenewToken(state, view) || this.#mayDropKey(state, view)) {
-      return { type: "again", afterMs: 0 };
-    }
+    if (this.#mayRenewToken(state, view)) return { type: "again", afterMs: 0 };
     const judged = judge(kindOf(state), failure);
     state.isUncertain ||= failure.type === "broken" && call.kind !== "read";
     const verdict = state.isUncertain && !isSettled(view) ? "outcomeUnknown" : judged;
@@ -267,23 +261,6 @@ export class Requester {
     const isRefused = view.outcome.type === "answer" && view.outcome.answer.status === 401;
     if (!isRefused || state.hasRenewedToken || !this.#parts.tokens.renew()) return false;
     state.hasRenewedToken = true;
-    state.tried.clear();
-    return true;
-  }
-
-  #idempotencyKeyFor({ kind }: Call): string | null {
-    const isSupported = performance.now() >= this.#keysFromMs;
-    return kind === "idempotentWrite" && isSupported ? randomUUID() : null;
-  }
-
-  /** During an upgrade, members don't support keys yet. The refusal changed nothing. */
-  #mayDropKey(state: CallState, { outcome }: AttemptView): boolean {
-    if (state.idempotencyKey === null || state.isUncertain || outcome.type !== "answer")
-      return false;
-    const code = decodeProblem(outcome.answer)?.code ?? "";
-    if (code !== "UPGRADE_PENDING" && code !== "UNSUPPORTED_HEADER") return false;
-    this.#keysFromMs = performance.now() + WITHOUT_KEYS_MS;
-    state.idempotencyKey = null;
     state.tried.clear();
     return true;
   }

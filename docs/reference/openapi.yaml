@@ -1586,6 +1586,7 @@ components:
       required:
         - policies
         - keys
+        - quotas
       properties:
         policies:
           type: array

@@ -14,7 +14,12 @@
 import { randomBytes } from "node:crypto";
 import { chmodSync, existsSync, mkdirSync, readdirSync, readFileSync, renameSync } from "node:fs";
 import { join } from "node:path";
-import { type ClusterRecord, decodeClusterRecord } from "./decode-cluster-record.ts";
+import {
+  type ClusterRecord,
+  decodeClusterRecord,
+  isDevelopmentRecord,
+  RECORD_FORMAT,
+} from "./decode-cluster-record.ts";
 import { type FolderLock, LOCK_FILE, LOCK_OWNER_FILE, lockFolder } from "./folder-lock.ts";
 import { LaunchError, messageOf } from "./launch-error.ts";
 import type { LaunchSettings, LocalNode } from "./launch-settings.ts";
@@ -27,8 +32,6 @@ const NODE_FOLDER = /^node-\d+$/;
 const EARLY_NAMES: readonly string[] = [
   LOCK_FILE,
   LOCK_OWNER_FILE,
-  // Of starts before December 2026, whose lock had a journal.
-  `${LOCK_FILE}-journal`,
   SECRETS_FOLDER,
   `${RECORD_FILE}.partial`,
 ];
@@ -39,7 +42,7 @@ export interface SecretFiles {
   readonly tokenSecret: string;
   readonly peerSecret: string;
   readonly keyRing: string;
-  /** Made by the first start, if it is of a release since December 2026, as is the next one. */
+  /** Made by the first start, as is the next one. */
   readonly peerAuthority: string;
   /** The folder that has a certificate for each node. */
   readonly peerCertificates: string;
@@ -123,13 +126,14 @@ function writeRecord(path: string, record: ClusterRecord): void {
 
 /**
  * Opens the folder, or makes it. Nothing is written into a folder that is not ours.
- * @throws LaunchError: foreign, damaged, in use, or not accessible
+ * @throws LaunchError: foreign, of another format, damaged, in use, or not accessible
  */
 export function openClusterFolder(settings: LaunchSettings, nodesDefault: number): ClusterFolder {
   const path = settings.dataFolder;
   const names = listFolder(path);
   const isWhole = names.includes(RECORD_FILE);
-  if (!isWhole) assertEmptyOrBegun(path, names);
+  if (isWhole) assertSupported(path);
+  else assertEmptyOrBegun(path, names);
   const lock = lockFolder(path);
   try {
     const notices: string[] = [];
@@ -156,6 +160,17 @@ function listFolder(path: string): string[] {
   } catch (cause) {
     throw new LaunchError(`the data folder ${path} cannot be used: ${messageOf(cause)}`, { cause });
   }
+}
+
+/** Runs before the lock is taken, because locking writes into the directory. */
+function assertSupported(path: string): void {
+  if (!isDevelopmentRecord(readFileSync(join(path, RECORD_FILE), "utf8"))) return;
+  throw new LaunchError(
+    `${path} was written by a development build whose format this version can't read ` +
+      "(UNSUPPORTED_FORMAT). Nothing was changed.\n" +
+      "Move or delete the directory, or set KV_DATA to another one.\n" +
+      "To keep the keys, run `kv export` with the build that wrote them, and then `kv import`.",
+  );
 }
 
 function assertEmptyOrBegun(path: string, names: readonly string[]): void {
@@ -188,7 +203,7 @@ function readRecord(path: string): ClusterRecord {
 }
 
 const makeRecord = (settings: LaunchSettings, nodesDefault: number): ClusterRecord => ({
-  format: "kvcluster local cluster",
+  format: RECORD_FORMAT,
   version: 1,
   createdAt: new Date().toISOString(),
   clusterId: null,

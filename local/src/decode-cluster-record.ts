@@ -1,8 +1,10 @@
 /** Reads `cluster.json`, the record of a local cluster. */
 
+export const RECORD_FORMAT = "kvcluster.io/local-cluster";
+
 /** What is known of a local cluster between two runs. */
 export interface ClusterRecord {
-  readonly format: "kvcluster local cluster";
+  readonly format: typeof RECORD_FORMAT;
   readonly version: 1;
   readonly createdAt: string;
   /** null until node 1 was bootstrapped. */
@@ -15,6 +17,10 @@ export interface ClusterRecord {
 
 const isCount = (value: unknown): boolean => Number.isSafeInteger(value) && Number(value) >= 1;
 
+/** Development builds wrote version 1, too. Only the name of the format distinguishes them. */
+export const isDevelopmentRecord = (text: string): boolean =>
+  /"format":\s*"kvcluster local cluster"/.test(text);
+
 /** The record, or what is wrong with it. */
 export function decodeClusterRecord(text: string): ClusterRecord | { readonly fault: string } {
   let document: Partial<Record<keyof ClusterRecord, unknown>>;
@@ -25,7 +31,7 @@ export function decodeClusterRecord(text: string): ClusterRecord | { readonly fa
     return { fault: "it is not JSON" };
   }
   const { format, version, createdAt, clusterId, nodes, peerPortBase } = document;
-  if (format !== "kvcluster local cluster") return { fault: 'its "format" is not ours' };
+  if (format !== RECORD_FORMAT) return { fault: 'its "format" is not ours' };
   if (version !== 1) return { fault: `its version is ${String(version)}, this program reads 1` };
   const isWhole =
     typeof createdAt === "string" &&

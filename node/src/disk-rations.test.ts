@@ -25,7 +25,7 @@ test("who has stored their ration can still delete, and others can write", () =>
     guards: [],
     operations: [{ type: "put", key, value: key }],
   };
-  const lease: Command = { type: "grantLease", lease: 1n, ttlMs: 1, owner: "o" };
+  const lease: Command = { type: "grantLease", lease: 1n, ttlMs: 1, owner: "o", leasesMax: 9 };
   assert.deepEqual(take(rations, "greedy", batch, lease), [false, false]);
   const remove: Command = { type: "delete", key, condition };
   const clear: Command = { type: "batch", guards: [], operations: [{ type: "delete", key }] };

@@ -196,8 +196,8 @@ export interface KeyInForce {
 export interface AccessRules {
   readonly policies: readonly PolicyInForce[];
   readonly keys: readonly KeyInForce[];
-  /** All of them, whatever was asked. Earlier versions have none. */
-  readonly quotas?: readonly QuotaInForce[];
+  /** All of them, whatever was asked. */
+  readonly quotas: readonly QuotaInForce[];
 }
 export const accessRulesSchema: JsonSchema<AccessRules> = schemaOf<AccessRules>()(
   Type.Object(
@@ -223,14 +223,12 @@ export const accessRulesSchema: JsonSchema<AccessRules> = schemaOf<AccessRules>(
           fingerprint: Type.String({ description: "Equal on nodes that hold the same key" }),
         }),
       ),
-      quotas: Type.Optional(
-        Type.Array(
-          Type.Object({
-            ...quotaFields,
-            used: Type.Object({ keys: Type.Integer(), bytes: Type.Integer() }),
-          }),
-          { description: "How much may be stored under each prefix" },
-        ),
+      quotas: Type.Array(
+        Type.Object({
+          ...quotaFields,
+          used: Type.Object({ keys: Type.Integer(), bytes: Type.Integer() }),
+        }),
+        { description: "How much may be stored under each prefix" },
       ),
     },
     { title: "AccessRules" },

@@ -1,13 +1,13 @@
 /**
  * The outer format of a backup file, for the node that writes it and for everything that reads it.
  *
- *   "KVSNAP" · u8 version · u32 length · JSON header · (u32 length · chunk)* · end
+ *   "KVBACKUP" · u8 version · u32 length · JSON header · (u32 length · chunk)* · end
  *   end: u32 0 · u64 bytes before the end · CRC-32 u32 of them
  *
  * A file without the right end is not a backup, whatever else is in it. Numbers are big-endian.
  */
-export const backupMagic = "KVSNAP";
-export const backupVersion = 2;
+export const backupMagic = "KVBACKUP";
+export const backupVersion = 1;
 export const backupEndBytes = 16;
 
 const BYTES_AT = 4;

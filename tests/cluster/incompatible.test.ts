@@ -71,9 +71,9 @@ test(
       await node.terminate();
       const file = join(node.dataFolder, "FORMAT");
       const known = readFileSync(file, "utf8");
-      writeFileSync(file, "kvcluster data folder, format 99\n");
+      writeFileSync(file, "KVCluster data directory, format 99\n");
       node.start();
-      await isIncompatible(cluster, node, /needs data folder format 99/);
+      await isIncompatible(cluster, node, /needs data directory format 99/);
       assert.deepEqual(await node.terminate(), STOPPED_IN_ORDER, node.logTail());
       writeFileSync(file, known);
       node.start();

@@ -38,7 +38,7 @@ test(
     first.start({ auth: { policiesFile } });
     await cluster.isReady(first);
     await eventually("it has counted again", async () => {
-      const { quotas = [] } = await client.admin.accessRules();
+      const { quotas } = await client.admin.accessRules();
       return quotas[0]?.used.keys === KEYS;
     });
     await assert.rejects(client.set("q/after the restart", "v"), full);
@@ -56,7 +56,7 @@ test(
       }
     };
     await Promise.all(Array.from({ length: WRITERS }, (_, writer) => write(writer)));
-    const { quotas = [] } = await client.admin.accessRules();
+    const { quotas } = await client.admin.accessRules();
     const used = quotas[0]?.used.keys ?? 0;
     // Others write through other nodes at the same time: one key each.
     assert.ok(used >= 2 * KEYS && used < 2 * KEYS + WRITERS, `${used} keys`);

@@ -1,6 +1,6 @@
 /**
  * Every format on disk and between nodes, byte by byte. A difference means that nodes of two
- * commits can't share a cluster or a data folder, unless the change waits for a feature version
+ * releases can't share a cluster or a data folder, unless the change waits for a feature version
  * (docs/adr/0006-formats.md). `UPDATE=1` records anew.
  */
 import assert from "node:assert/strict";
@@ -12,7 +12,6 @@ import {
   type Condition,
   encodeCommand,
   type Guard,
-  PACKED_HISTORY_FEATURE_VERSION,
   toRevision,
 } from "../../node/src/kv/index.ts";
 import { encodeConfiguration, toClusterId, toLogIndex, toTerm } from "../../node/src/raft/index.ts";
@@ -53,7 +52,7 @@ const guards: readonly Guard[] = [
 ];
 
 /** Of the entry that begins it. */
-const REENCRYPTION_INDEX = 27;
+const REENCRYPTION_INDEX = 26;
 
 const mark = { id: Buffer.from("id of a request."), fingerprint: Buffer.from("its fingerprint.") };
 
@@ -73,13 +72,13 @@ const commands: readonly Command[] = [
     settings: { featureVersion: 1, sealingKey: { id: "k1", fingerprint: "f1" } },
     configurationIndex: 1,
   },
-  { type: "grantLease", lease: 2n ** 64n - 1n, ttlMs: 2 ** 40, owner: "o" },
+  { type: "grantLease", lease: 2n ** 64n - 1n, ttlMs: 2 ** 40, owner: "o", leasesMax: 2 ** 32 - 1 },
   { ...put("c", 1), lease: 2n ** 64n - 1n },
   { type: "batch", operations: [{ ...put("c", 2), lease: "kept" }], guards: [] },
-  { type: "grantLease", lease: 1n, ttlMs: 1000, owner: "" },
+  { type: "grantLease", lease: 1n, ttlMs: 1000, owner: "", leasesMax: 2 },
   { type: "revokeLease", lease: 1n },
   { type: "grantLease", lease: 1n, ttlMs: 1000, owner: "o", leasesMax: 2 },
-  { type: "expireLease", lease: 1n, term: 2 ** 40, grantedAt: 0 },
+  { type: "expireLease", lease: 1n, term: 2 ** 40, grantedAt: 18 },
   { type: "expireLease", lease: 1n, term: 1, grantedAt: 2 ** 40 },
   { type: "once", mark, command: put("d", 1) },
   { type: "once", mark, command: put("d", 1) },
@@ -88,18 +87,10 @@ const commands: readonly Command[] = [
     mark: { ...mark, id: mark.fingerprint },
     command: { type: "refuse", code: "LEASE_NOT_FOUND" },
   },
-  {
-    type: "changeSettings",
-    settings: {
-      featureVersion: PACKED_HISTORY_FEATURE_VERSION,
-      sealingKey: { id: "k1", fingerprint: "f1" },
-    },
-    configurationIndex: 1,
-  },
   put("a", 3),
   {
     type: "changeSettings",
-    settings: { featureVersion: 7, sealingKey: { id: "k2", fingerprint: "f2" } },
+    settings: { featureVersion: 1, sealingKey: { id: "k2", fingerprint: "f2" } },
     configurationIndex: 1,
   },
   { type: "beginReencryption" },

@@ -54,7 +54,7 @@ test("a node that can't be started again for a while doesn't end the launcher", 
 test("a first start that was killed early is finished by the next", async () => {
   const folder = join(makeFolder(), "data");
   mkdirSync(folder);
-  for (const name of ["LOCK", "LOCK-journal", "LOCK.owner"]) writeFileSync(join(folder, name), "");
+  for (const name of ["LOCK", "LOCK.owner"]) writeFileSync(join(folder, name), "");
   const local = await start(folder);
   assert.equal(await local.interrupt(), 0, local.output);
 });

@@ -11,6 +11,7 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import { describeTree } from "../directory-tree.test-kit.ts";
 import {
   chooseClusterPorts,
   closeServer,
@@ -68,7 +69,7 @@ test("a folder with nodes but no record is half-written, and refused", async () 
 test("a damaged record, one of a newer version and a missing secret are each named", async () => {
   const folder = makeFolder();
   const record = {
-    format: "kvcluster local cluster",
+    format: "kvcluster.io/local-cluster",
     version: 1,
     createdAt: "2026-01-01T00:00:00Z",
     clusterId: null,
@@ -92,6 +93,25 @@ test("a damaged record, one of a newer version and a missing secret are each nam
   );
   assert.match(output, /jwt-secret is missing/);
   assert.equal(existsSync(join(folder, "secrets")), false, "no new secret is made in its place");
+});
+
+test("a directory of a development build is rejected, and nothing in it changes", async () => {
+  const directory = makeFolder();
+  const record = {
+    format: "kvcluster local cluster",
+    version: 1,
+    createdAt: "2026-01-01T00:00:00Z",
+    clusterId: "0".repeat(32),
+    nodes: 1,
+    peerPortBase: 5100,
+  };
+  writeFileSync(join(directory, "cluster.json"), JSON.stringify(record, null, 2));
+  mkdirSync(join(directory, "node-1/data"), { recursive: true });
+  writeFileSync(join(directory, "node-1/data/FORMAT"), "kvcluster data folder, format 3\n");
+  const before = describeTree(directory);
+  const output = await refusedWith({ KV_DATA: directory });
+  assert.match(output, /development build .*UNSUPPORTED_FORMAT.*\nMove or delete the directory/);
+  assert.deepEqual(describeTree(directory), before);
 });
 
 test("a data folder that is a file is told", async () => {

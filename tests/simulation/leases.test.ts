@@ -70,11 +70,13 @@ class Owner {
 test("a lease that is renewed outlives its leaders, and ends in time after that", async () => {
   const trio = await startTrio();
   const owner = new Owner(trio);
-  await trio.time.runUntil(
-    () => trio.living.every((at) => trio.replica(at).status().state.settings.featureVersion >= 3),
-    WITHIN_US,
-  );
-  const grant = { type: "grantLease", lease: LEASE, ttlMs: TTL_MS, owner: "" } as const;
+  const grant = {
+    type: "grantLease",
+    lease: LEASE,
+    ttlMs: TTL_MS,
+    owner: "",
+    leasesMax: 9,
+  } as const;
   assert.equal((await owner.propose(grant)).type, "granted");
   const condition = { type: "none" } as const;
   await owner.propose({ type: "put", key: KEY, value: KEY, lease: LEASE, condition });

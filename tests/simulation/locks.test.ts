@@ -7,7 +7,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { VirtualCluster } from "../../bench/scale/virtual-cluster.ts";
 import type { Replica } from "../../node/src/replica/replica.ts";
-import { startTrio, WITHIN_US } from "./calm-trio.test-kit.ts";
+import { startTrio } from "./calm-trio.test-kit.ts";
 
 const TTL_MS = 1000;
 const DEADLINE_MS = 300;
@@ -157,10 +157,6 @@ class Contest {
 
 test("a lock has one holder at a time while leaders die, and its tokens only grow", async (t) => {
   const trio = await startTrio();
-  await trio.time.runUntil(
-    () => trio.living.every((at) => trio.replica(at).status().state.settings.featureVersion >= 5),
-    WITHIN_US,
-  );
   const contest = new Contest(trio);
   const rivals = Array.from({ length: RIVALS }, (_, at) => contest.compete(at + 1));
   for (let death = 0; death < DEATHS; death += 1) {

@@ -302,8 +302,8 @@ export class Workload {
     const lease = random.pick(LEASES);
     if (random.chance(0.2)) return { type: "revokeLease", lease };
     const ttlMs = random.integer(100, 5000);
-    const limit = random.chance(0.5) ? { leasesMax: LEASES.length - 1 } : {};
-    return { type: "grantLease", lease, ttlMs, owner: "client", ...limit };
+    const leasesMax = random.chance(0.5) ? LEASES.length - 1 : LEASES.length;
+    return { type: "grantLease", lease, ttlMs, owner: "client", leasesMax };
   }
 
   #deleteRange(): Command {

@@ -22,7 +22,7 @@ function findFull({ prefix, used, ...quota }: QuotaInForce): Finding[] {
   });
 }
 
-export const findAccessProblems = ({ policies, quotas = [] }: AccessRules): readonly Finding[] => [
+export const findAccessProblems = ({ policies, quotas }: AccessRules): readonly Finding[] => [
   ...quotas.flatMap(findFull),
   ...policies.flatMap(({ name, warning }): Finding[] =>
     warning === undefined

@@ -37,7 +37,11 @@ test("a token learns what it may do, and by which grant", async () => {
 
 test("administrators learn which policy decides about somebody else", async () => {
   const match = { iss: "https://a.test", sub: "shop:*" };
-  const { env, asked } = await answering({ policies: [{ name: "shop", match, grants }], keys: [] });
+  const { env, asked } = await answering({
+    policies: [{ name: "shop", match, grants }],
+    keys: [],
+    quotas: [],
+  });
   const as = ["--for", "shop:web", "--for", "groups=a", "--for", "groups=b"];
   const yes = await kv(["can-i", "write", "app/x", ...as], { env });
   assert.equal(yes.out, "yes: policy shop grants read, write on keys that begin with app/\n");
@@ -47,19 +51,19 @@ test("administrators learn which policy decides about somebody else", async () =
 
 test("a policy that matches nobody allows nothing, and a trusted key is mentioned", async () => {
   const dead = { name: "old", match: { iss: "b" }, grants, warning: "no key verifies b" };
-  const first = await answering({ policies: [dead], keys: [] });
+  const first = await answering({ policies: [dead], keys: [], quotas: [] });
   const no = await kv(["can-i", "read", "app/x", "--for", "anna"], first);
   assert.deepEqual([no.code, no.out], [exitCodes.notAllowed, "no\n"]);
   assert.match(no.err, /policy old grants .* \(no key verifies b\)/);
   const key = { name: "k", algorithm: "HS256", issuer: "kvcluster", audiences: ["kvcluster"] };
   const trusted = { ...key, grants: "trusted", fingerprint: "0" } as const;
-  const second = await answering({ policies: [], keys: [trusted] });
+  const second = await answering({ policies: [], keys: [trusted], quotas: [] });
   const { err } = await kv(["can-i", "admin", "--for", "anna"], second);
   assert.match(err, /no policy grants admin. Tokens of kvcluster can carry grants of their own/);
 });
 
 test("what makes no sense isn't asked", async () => {
-  const { env, asked } = await answering({ policies: [], keys: [] });
+  const { env, asked } = await answering({ policies: [], keys: [], quotas: [] });
   for (const words of [["delete", "a"], ["read"], ["admin", "a"], ["read", "a", "--for", "sub="]]) {
     assert.equal((await kv(["can-i", ...words], { env })).code, exitCodes.usage, words.join(" "));
   }

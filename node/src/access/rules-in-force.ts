@@ -79,7 +79,10 @@ function withIssuer(claims: Claims, rules: AuthRules): Claims {
 }
 
 /** @throws ApiError INVALID_PARAMETER for claims that could be of several issuers */
-export function rulesInForce(rules: AuthRules, { deed, as }: AccessQuestion): AccessRules {
+export function rulesInForce(
+  rules: AuthRules,
+  { deed, as }: AccessQuestion,
+): Omit<AccessRules, "quotas"> {
   const claims = as === null ? null : withIssuer(as, rules);
   const issuer = claims?.["iss"];
   const issuers = issuer === undefined ? undefined : [issuer].flat();

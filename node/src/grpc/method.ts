@@ -1,5 +1,4 @@
 /** What a procedure of the API is: it reads messages, calls the service and sends messages. */
-import { setTimeout } from "node:timers/promises";
 import type { Message } from "@kvcluster/protocol/etcd";
 import type { Signature } from "@kvcluster/protocol/etcd-reflection";
 import type { LimitsConfig } from "../config/index.ts";
@@ -9,10 +8,9 @@ import {
   type Identity,
   type ReadTurns,
   type Service,
-  toApiError,
 } from "../service/index.ts";
 import type { Counts } from "./counts.ts";
-import { GrpcError, hasLeft, statusCodes } from "./status.ts";
+import { GrpcError, statusCodes } from "./status.ts";
 
 /** The stream of a call. */
 export interface Client {
@@ -100,26 +98,6 @@ function holdAnswer({ length }: Uint8Array, call: Call, mutates: boolean): void 
   }
 }
 
-const featureCheckMs = 50;
-
-/**
- * A new cluster is ready a moment before its members agree to use transactions and leases. Until
- * then it rejects them without any effect. etcd's clients don't retry writes, so this does.
- */
-async function awaitFeatures<T>(attempt: () => Promise<T> | T, call: Call): Promise<T> {
-  const endsAt = performance.now() + call.deadlineMs;
-  for (;;) {
-    try {
-      return await attempt();
-    } catch (error) {
-      const isPending = toApiError(error, true).code === "UPGRADE_PENDING";
-      if (!isPending || performance.now() + featureCheckMs >= endsAt) throw error;
-    }
-    await setTimeout(featureCheckMs);
-    if (call.client.destroyed) throw hasLeft();
-  }
-}
-
 interface UnaryOptions<Answer> extends Pick<Method, "mutates" | "isPublic" | "isStream"> {
   /** For answers that would take too long in one turn of the event loop. */
   readonly encode: (answer: Answer, call: Call) => Promise<Uint8Array>;
@@ -143,7 +121,7 @@ export const unary = <Request, Answer>(
       throw new GrpcError(statusCodes.invalidArgument, "kvcluster: the call has no message");
     }
     const request = decode(codecs[0], bytes);
-    const message = await awaitFeatures(() => answer(request, call), call);
+    const message = await answer(request, call);
     const encoded = encode ? await encode(message, call) : codecs[1].encode(message);
     holdAnswer(encoded, call, options.mutates === true);
     await messages.send(encoded);

@@ -20,12 +20,12 @@ test("a backup is the header, the store's chunks and an end with totals", async 
   const response = await api.send({ url });
   assert.equal(response.headers["x-kv-revision"], "50");
   const bytes = response.rawPayload;
-  assert.equal(bytes.toString("latin1", 0, 7), "KVSNAP\x02");
-  const headerLength = bytes.readUInt32BE(7);
-  const header = JSON.parse(bytes.toString("utf8", 11, 11 + headerLength));
+  assert.equal(bytes.toString("latin1", 0, 9), "KVBACKUP\x01");
+  const headerLength = bytes.readUInt32BE(9);
+  const header = JSON.parse(bytes.toString("utf8", 13, 13 + headerLength));
   assert.equal(header.revision, 50);
   assert.equal(header.members.length, 1);
-  let at = 11 + headerLength;
+  let at = 13 + headerLength;
   let chunks = 0;
   for (let length = bytes.readUInt32BE(at); length > 0; length = bytes.readUInt32BE(at)) {
     at += 4 + length;

@@ -42,7 +42,7 @@ test("the cluster shows node, leader and members with what the leader knows", as
       role: "voter",
       peerAddress: "127.0.0.1:5101",
       clientAddress: "http://127.0.0.1:5001",
-      matchIndex: 1,
+      matchIndex: 2,
       healthy: true,
     },
   ]);

@@ -3,7 +3,6 @@ import { test } from "node:test";
 import { headers } from "@kvcluster/protocol";
 import type { InjectOptions } from "fastify";
 import { makeApi, problemOf } from "../../testing/http/api.ts";
-import { FEATURE_VERSION } from "../kv/index.ts";
 
 const grant = (body: object): InjectOptions => ({
   method: "POST",
@@ -55,10 +54,6 @@ test("a write with a ttl makes a lease for its key", async () => {
 
 test("leases are limited, and a refused write with a ttl leaves none behind", async () => {
   await using api = await makeApi("--limits.leasesMax=2");
-  const { memory } = api.node;
-  const settings = { featureVersion: FEATURE_VERSION, sealingKey: null };
-  const { configurationIndex } = memory.store;
-  await memory.propose({ type: "changeSettings", settings, configurationIndex }, 1);
   await api.send(put("a?ttl=3000"));
   for (let attempt = 0; attempt < 3; attempt += 1) {
     const refused = await api.send({ ...put("a?ttl=3000"), headers: { "if-none-match": "*" } });
@@ -121,7 +116,10 @@ test("only its owner and administrators can use a lease", async () => {
   const url = "/v1/leases/18446744073709551615";
   const authorization = api.bearer([{ prefix: "app/", verbs: ["read", "write"] }]);
   // The tokens of the test have one subject, so the other owner is made by hand.
-  await api.node.memory.propose({ type: "grantLease", lease: 7n, ttlMs: 5000, owner: "x" }, 1);
+  await api.node.memory.propose(
+    { type: "grantLease", lease: 7n, ttlMs: 5000, owner: "x", leasesMax: 9 },
+    1,
+  );
   assert.equal((await api.send({ url, headers: { authorization } })).statusCode, 200);
   const leased = { type: "put", key: "app/a", value: "", lease: "7" };
   for (const request of [
@@ -155,7 +153,10 @@ test("a node that is behind doesn't take an ID's former owner for the present on
   memory.readBarrier = async (deadlineMs) => {
     memory.readBarrier = catchUp;
     await memory.propose({ type: "revokeLease", lease: 7n }, 1);
-    await memory.propose({ type: "grantLease", lease: 7n, ttlMs: 5000, owner: "x" }, 1);
+    await memory.propose(
+      { type: "grantLease", lease: 7n, ttlMs: 5000, owner: "x", leasesMax: 9 },
+      1,
+    );
     return await catchUp(deadlineMs);
   };
   const authorization = api.bearer([{ prefix: "app/", verbs: ["read", "write"] }]);

@@ -251,9 +251,8 @@ const applyGrant = (
   { lease, ttlMs, owner, leasesMax }: Grant,
 ): CommandResult => {
   if (view.lease(lease) !== undefined) return failed(view, "LEASE_EXISTS");
-  if (leasesMax !== undefined && view.leases >= leasesMax) return failed(view, "TOO_MANY_LEASES");
-  // Members that can read the limit can read the new row, too.
-  sink.grantLease(lease, { ttlMs, owner, grantedAt: leasesMax === undefined ? 0 : view.index });
+  if (view.leases >= leasesMax) return failed(view, "TOO_MANY_LEASES");
+  sink.grantLease(lease, { ttlMs, owner, grantedAt: view.index });
   return { type: "granted", revision: view.revision, lease };
 };
 

@@ -80,16 +80,13 @@ test("a change takes effect only for the members that the leader asked", () => {
 });
 
 test("an empty store has no values with another key, so there is nothing to encrypt again", () => {
-  const wanted = { featureVersion: 8, sealingKey };
+  const wanted = { featureVersion: 1, sealingKey };
   const empty = { ...viewOf({ featureVersion: 1, sealingKey: null }), revision: toRevision(1) };
   const done = { startedAt: 9, keysDone: 0, next: null, revision: 0, endedAtMs: 80 };
   assert.deepEqual(settingsAfter(empty, changeTo(wanted), 5)?.reencryption, done);
-  const late = { ...empty, settings: { featureVersion: 1, sealingKey } };
-  assert.deepEqual(settingsAfter(late, changeTo(wanted), 5)?.reencryption, done, "members joined");
   const others = [
     settingsAfter({ ...empty, revision: toRevision(2) }, changeTo(wanted), 5),
     settingsAfter({ ...empty, settings: { ...wanted, sealingKey: other } }, changeTo(wanted), 5),
-    settingsAfter(empty, changeTo({ ...wanted, featureVersion: 7 }), 5),
   ];
   for (const settings of others) assert.equal(settings?.reencryption, undefined);
 });
@@ -97,7 +94,7 @@ test("an empty store has no values with another key, so there is nothing to encr
 test("a re-encryption continues where it was, once, and ends with the next sealing key", () => {
   const from = Buffer.from("m");
   const part = { type: "reencrypt", startedAt: 9, from: new Uint8Array(0), keys: 3 } as const;
-  let settings: ClusterSettings = { featureVersion: 7, sealingKey };
+  let settings: ClusterSettings = { featureVersion: 1, sealingKey };
   const after = (command: Command): ClusterSettings | null => {
     const next = settingsAfter(viewOf(settings), command, 5);
     settings = next ?? settings;
@@ -113,8 +110,8 @@ test("a re-encryption continues where it was, once, and ends with the next seali
     ...{ startedAt: 9, keysDone: 6, next: null },
     ...{ revision: toRevision(70), endedAtMs: 80 },
   });
-  const upgraded = after(changeTo({ featureVersion: 8, sealingKey }));
+  const upgraded = after(changeTo({ featureVersion: 2, sealingKey }));
   assert.equal(upgraded?.reencryption?.keysDone, 6);
-  const rotated = after(changeTo({ featureVersion: 8, sealingKey: { ...sealingKey, id: "k2" } }));
+  const rotated = after(changeTo({ featureVersion: 2, sealingKey: { ...sealingKey, id: "k2" } }));
   assert.equal(rotated?.reencryption, undefined);
 });

@@ -19,10 +19,8 @@ import { nothingToReencrypt, type ReencryptionView, reencryptionAfter } from "./
 import type { ClusterSettings, Command, SealingKey } from "./types.ts";
 
 /** Highest feature version that this program supports. Never falls, never above 255. */
-export const FEATURE_VERSION = 8;
+export const FEATURE_VERSION = 1;
 
-/** From this one on, a new cluster knows that no value has another key than its first one. */
-const FIRST_KEY_FEATURE_VERSION = 8;
 /** Of a store that nobody has written to. */
 const FIRST_REVISION = 1;
 
@@ -76,10 +74,9 @@ const changedSettings = (
   const { reencryption, sealingKey } = view.settings;
   const isSame = isSameKey(sealingKey, settings.sealingKey);
   if (isSame && reencryption !== undefined) return { ...settings, reencryption };
-  // Members that join at once may delay the feature version, but not the first key.
-  const hasFirstKey = settings.sealingKey !== null && (isSame || sealingKey === null);
-  const isEmpty = view.revision <= FIRST_REVISION;
-  if (hasFirstKey && isEmpty && settings.featureVersion >= FIRST_KEY_FEATURE_VERSION) {
+  // An empty store that gets its first key has no value to encrypt again.
+  const isFirstKey = sealingKey === null && settings.sealingKey !== null;
+  if (isFirstKey && view.revision <= FIRST_REVISION) {
     return { ...settings, reencryption: nothingToReencrypt(view) };
   }
   // With another sealing key, all values have to be encrypted again.

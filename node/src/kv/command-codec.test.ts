@@ -42,7 +42,7 @@ test("the leader's time is stamped in place and changes nothing else", () => {
   assert.deepEqual(decodeCommand(view), { header: { ...header, timestampMs }, command });
 });
 
-test("the format on disk is what release 1 wrote", () => {
+test("the format on disk is the documented one", () => {
   const put: Command = {
     type: "put",
     key: Uint8Array.of(0x6b),

@@ -20,14 +20,9 @@ import {
 } from "./cluster-settings.ts";
 import {
   COMMAND_NUMBERS,
-  GUARDED_BATCH,
-  isLeased,
   isOnceCommand,
-  LEASED_PUT,
-  LIMITED_GRANT,
   neededFeatureVersion,
   numberOf,
-  PLACED_EXPIRY,
 } from "./command-numbers.ts";
 import { CONDITION_BYTES_MAX, readCondition, writeCondition } from "./condition-codec.ts";
 import { MARK_BYTES, readMark, writeMark } from "./idempotency-codec.ts";
@@ -186,7 +181,6 @@ const writeBody = (writer: ByteWriter, command: Command): void => {
     case "batch":
       writer.u32(command.operations.length);
       for (const operation of command.operations) writeOperation(writer, operation);
-      if (command.guards.length === 0) return;
       writer.u32(command.guards.length);
       for (const guard of command.guards) writeGuard(writer, guard);
       return;
@@ -230,7 +224,7 @@ const writeKey = (writer: ByteWriter, key: Uint8Array): void => {
 };
 
 const writeOperation = (writer: ByteWriter, operation: PutOperation | DeleteOperation): void => {
-  writer.u8(isLeased(operation) ? LEASED_PUT : COMMAND_NUMBERS[operation.type]);
+  writer.u8(numberOf(operation));
   writeKey(writer, operation.key);
   if (operation.type === "put") writeValue(writer, operation);
 };
@@ -258,7 +252,7 @@ const readBody = (reader: ByteReader, number: number): Command => {
       const condition = readCondition(reader);
       return { type: "put", key, condition, value: reader.bytes() };
     }
-    case LEASED_PUT: {
+    case COMMAND_NUMBERS.leasedPut: {
       const key = readKey(reader);
       const condition = readCondition(reader);
       return { type: "put", key, condition, lease: readLease(reader), value: reader.bytes() };
@@ -271,8 +265,6 @@ const readBody = (reader: ByteReader, number: number): Command => {
       return { type: "deleteRange", start, end, keysMax: reader.u32() };
     }
     case COMMAND_NUMBERS.batch:
-      return { type: "batch", operations: readOperations(reader), guards: [] };
-    case GUARDED_BATCH:
       return { type: "batch", operations: readOperations(reader), guards: readGuards(reader) };
     case COMMAND_NUMBERS.compact:
       return { type: "compact", revision: readRevision(reader) };
@@ -282,14 +274,10 @@ const readBody = (reader: ByteReader, number: number): Command => {
     }
     case COMMAND_NUMBERS.grantLease:
       return readGrant(reader);
-    case LIMITED_GRANT:
-      return { ...readGrant(reader), leasesMax: reader.u32() };
     case COMMAND_NUMBERS.revokeLease:
       return { type: "revokeLease", lease: reader.big64() };
     case COMMAND_NUMBERS.expireLease:
-      return { ...readExpiry(reader), grantedAt: 0 };
-    case PLACED_EXPIRY:
-      return { ...readExpiry(reader), grantedAt: reader.u64() };
+      return readExpiry(reader);
     case COMMAND_NUMBERS.once:
       return { type: "once", mark: readMark(reader), command: readOnceCommand(reader) };
     case COMMAND_NUMBERS.refuse:
@@ -369,7 +357,7 @@ const readOperation = (reader: ByteReader): PutOperation | DeleteOperation => {
   switch (number) {
     case COMMAND_NUMBERS.put:
       return { type: "put", key, value: reader.bytes() };
-    case LEASED_PUT:
+    case COMMAND_NUMBERS.leasedPut:
       return { type: "put", key, lease: readLease(reader), value: reader.bytes() };
     case COMMAND_NUMBERS.delete:
       return { type: "delete", key };

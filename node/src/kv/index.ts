@@ -77,7 +77,6 @@ export { decodeLease, encodeLease } from "./lease-codec.ts";
 export { DELETION_BYTES_MAX, leaseAfter, leasedKeyBytes, NO_LEASE } from "./leases.ts";
 export {
   findPackedRecord,
-  PACKED_HISTORY_FEATURE_VERSION,
   type PackedRecord,
   writePackedRecord,
 } from "./packed-history.ts";

@@ -24,9 +24,6 @@ const LENGTH_BYTES = 4;
 const KEY_LENGTH_AT = 8;
 const KEY_AT = 12;
 
-/** The first feature version whose members can read these rows. */
-export const PACKED_HISTORY_FEATURE_VERSION = 6;
-
 /** What `supersededBy` replaced. */
 export interface PackedRecord {
   readonly supersededBy: Revision;

@@ -20,9 +20,6 @@ import type {
 } from "./types.ts";
 import { toRevision } from "./types.ts";
 
-/** The first feature version whose members can take part. */
-export const REENCRYPTION_FEATURE_VERSION = 7;
-
 const FORMAT_VERSION = 1;
 /** A key's length, one byte of key, a revision and a value's length. */
 const VALUE_BYTES_MIN = 17;

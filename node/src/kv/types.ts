@@ -77,10 +77,7 @@ export type LeaseEnd = "expired" | "revoked";
 export interface StoredLease extends Lease {
   /** What deleting its keys takes at most, see leases.ts. */
   readonly keyBytes: number;
-  /**
-   * The log entry that granted it: tells it from an earlier lease with this ID. 0: unknown, because
-   * it was granted before feature version 5.
-   */
+  /** The log entry that granted it. Distinguishes it from an earlier lease with this ID. */
   readonly grantedAt: number;
 }
 
@@ -180,8 +177,8 @@ export type Command =
       readonly operations: readonly (PutOperation | DeleteOperation)[];
       readonly guards: readonly Guard[];
     }
-  /** Refused if there are `leasesMax` leases. Absent: no limit, as before feature version 5. */
-  | ({ readonly type: "grantLease"; readonly lease: bigint; readonly leasesMax?: number } & Lease)
+  /** Refused if there are `leasesMax` leases. */
+  | ({ readonly type: "grantLease"; readonly lease: bigint; readonly leasesMax: number } & Lease)
   /** Ends a lease: deletes all of its keys in one revision. */
   | { readonly type: "revokeLease"; readonly lease: bigint }
   /**

@@ -3,13 +3,7 @@ import { test } from "node:test";
 import { seededRandom } from "../../../tests/seeded-random.test-kit.ts";
 import { testMember } from "../../testing/raft/test-cluster.ts";
 import { DecodeError } from "../codec/index.ts";
-import {
-  type Configuration,
-  decodeConfiguration,
-  encodeConfiguration,
-  encodeFirstConfiguration,
-  isFirstConfiguration,
-} from "./index.ts";
+import { type Configuration, decodeConfiguration, encodeConfiguration } from "./index.ts";
 
 const configuration: Configuration = {
   members: [
@@ -24,19 +18,10 @@ test("a configuration survives its bytes, learners and demotions included", () =
   assert.deepEqual(decodeConfiguration(encodeConfiguration({ members: [] })), { members: [] });
 });
 
-test("the first configuration of a cluster is known by its bytes", () => {
-  const first = encodeFirstConfiguration(configuration);
-  assert.deepEqual(decodeConfiguration(first), configuration);
-  assert.deepEqual([first, encodeConfiguration(configuration)].map(isFirstConfiguration), [
-    true,
-    false,
-  ]);
-});
-
 test("an unknown version or role, members out of order and left-over bytes are refused", () => {
   const bytes = encodeConfiguration(configuration);
   const damaged = (at: number, value: number): Uint8Array => bytes.with(at, value);
-  assert.throws(() => decodeConfiguration(damaged(0, 1)), DecodeError);
+  assert.throws(() => decodeConfiguration(damaged(0, 2)), DecodeError);
   assert.throws(() => decodeConfiguration(damaged(11, 9)), DecodeError);
   assert.throws(() => decodeConfiguration(damaged(10, 9)), DecodeError);
   assert.throws(() => decodeConfiguration(damaged(10, 0)), DecodeError);

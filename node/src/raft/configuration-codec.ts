@@ -2,7 +2,7 @@
  * The one binary form of a Configuration: in log entries, in the state, in snapshots, in messages
  * and in a joining member's files. Begins with a version byte.
  *
- *   u8 version = 2, in the first entry of a cluster 3 · u16 members
+ *   u8 version = 1 · u16 members
  *   per member: u64 id, u8 role, text incarnation, name, peer address, client address
  */
 import { ByteReader, ByteWriter, DecodeError } from "../codec/index.ts";
@@ -14,9 +14,7 @@ import {
   toNodeId,
 } from "./types.ts";
 
-/** Version 1 had no incarnations; no release wrote it. */
-const VERSION = 2;
-const FIRST_VERSION = 3;
+const VERSION = 1;
 const ROLE_VOTER = 0;
 const ROLE_LEARNER = 1;
 const ROLE_DEMOTED = 2;
@@ -32,26 +30,13 @@ export function encodeConfiguration(configuration: Configuration): Uint8Array {
   return writer.finish();
 }
 
-/**
- * The same for the entry that a cluster begins with. It makes the empty store start at revision 1.
- * Clusters of earlier commits start at 0, so the log has to say which one this is
- * (docs/adr/0006-formats.md).
- */
-export function encodeFirstConfiguration(configuration: Configuration): Uint8Array {
-  const bytes = encodeConfiguration(configuration);
-  bytes[0] = FIRST_VERSION;
-  return bytes;
-}
-
-/** Whether `encodeFirstConfiguration` made these bytes. */
-export const isFirstConfiguration = (bytes: Uint8Array): boolean => bytes[0] === FIRST_VERSION;
-
 /** @throws DecodeError on an unknown version or role, members out of order, or bytes left over. */
 export function decodeConfiguration(bytes: Uint8Array): Configuration {
   const reader = new ByteReader(bytes);
   const version = reader.u8();
-  if (version !== VERSION && version !== FIRST_VERSION)
-    throw new DecodeError(`configuration version ${version}, know ${VERSION}`);
+  if (version !== VERSION) {
+    throw new DecodeError(`unsupported configuration version ${version} (expected ${VERSION})`);
+  }
   const count = reader.u16();
   const members: Member[] = [];
   for (let n = 0; n < count; n += 1) {

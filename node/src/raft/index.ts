@@ -5,8 +5,6 @@ export { InvariantViolation } from "./assertion.ts";
 export {
   decodeConfiguration,
   encodeConfiguration,
-  encodeFirstConfiguration,
-  isFirstConfiguration,
   readIncarnation,
 } from "./configuration-codec.ts";
 export { ClusterInvariants, checkInvariants, type RaftView } from "./invariants.ts";

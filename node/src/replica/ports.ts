@@ -217,11 +217,8 @@ export interface Announcement {
   readonly featureVersion: number;
   /** The key that the node's key ring names as active; null: it seals nothing. */
   readonly activeKey: SealingKey | null;
-  /**
-   * Ids of all keys that the node may need beside the active one. Programs before feature version 7
-   * leave it out.
-   */
-  readonly olderKeys?: readonly string[];
+  /** Ids of all keys that the node may need beside the active one. */
+  readonly olderKeys: readonly string[];
 }
 
 /** The administrative requests that only a leader can carry out. */
@@ -269,7 +266,6 @@ export type PeerMessage =
   | { readonly type: "hashRequest"; readonly index: LogIndex }
   | { readonly type: "hashReport"; readonly index: LogIndex; readonly report: HashReport }
   | { readonly type: "announcement"; readonly announcement: Announcement }
-  /** Only from feature version 3 on; so is the response. */
   | {
       readonly type: "leaseRequest";
       readonly requestId: number;

@@ -23,7 +23,7 @@ const stepWith = (
   limits = LIMITS,
 ): ReencryptionStep => {
   const { compactRevision = 3, ...facts } = changes;
-  const key = { featureVersion: 7, sealingKey: { id: "k2", fingerprint: "f" } };
+  const key = { featureVersion: 1, sealingKey: { id: "k2", fingerprint: "f" } };
   const settings: ClusterSettings = reencryption === undefined ? key : { ...key, reencryption };
   const state = { settings, compactRevision: toRevision(compactRevision) };
   const present = { isLeader: true, isReady: true, state, removedRevision: compactRevision };
@@ -89,7 +89,7 @@ test("a value that can't be decrypted is named until the leader has got past it"
   } as unknown as ReplicaSetup;
   const sealingKey = { id: "k2", fingerprint: "f" };
   const reencryption = { ...DONE, next: new Uint8Array(0) };
-  const settings = { featureVersion: 7, sealingKey, reencryption };
+  const settings = { featureVersion: 1, sealingKey, reencryption };
   let role: "leader" | "follower" = "leader";
   const retirement = new KeyRetirement(setup, {
     status: () => ({
@@ -127,7 +127,7 @@ test("after a failure that took long, the leader rests as after a slow success",
     runtime: { monotonicMs: () => nowMs, wallMs: () => 0 },
     storage: { excess: () => ({ removedRevision: 0 }) },
   } as unknown as ReplicaSetup;
-  const settings = { featureVersion: 7, sealingKey: { id: "k2", fingerprint: "f" } };
+  const settings = { featureVersion: 1, sealingKey: { id: "k2", fingerprint: "f" } };
   const raft = statusWith({ role: "leader" });
   const retirement = new KeyRetirement(setup, {
     status: () => ({ raft, state: { ...summaryAt(9), settings }, ready: true }),

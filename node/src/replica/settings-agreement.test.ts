@@ -5,6 +5,7 @@ import {
   type ClusterSettings,
   type Command,
   FEATURE_VERSION,
+  neededFeatureVersion,
   type SealingKey,
   toRevision,
 } from "../kv/index.ts";
@@ -106,16 +107,14 @@ test("a member that lags behind still needs the key of its own state", async () 
   assert.deepEqual(world.sent, [[2, { type: "announcement", announcement }]]);
 });
 
-test("a command that some member can't read yet is refused, transactions included", () => {
+test("a command is rejected until the cluster has the feature version that it needs", () => {
   const world = new World();
-  const lock = { type: "key", key: Uint8Array.of(1), modRevision: toRevision(0) } as const;
-  const batch = { type: "batch", operations: [] } as const;
-  world.settings = { ...world.settings, featureVersion: 1 };
-  assert.equal(world.agreement.refusal({ ...batch, guards: [] }), null);
-  const refusal = world.agreement.refusal({ ...batch, guards: [lock] });
-  assert.equal(refusal?.code, "UPGRADE_PENDING");
-  world.settings = { ...world.settings, featureVersion: 2 };
-  assert.equal(world.agreement.refusal({ ...batch, guards: [lock] }), null);
+  const command: Command = { type: "compact", revision: toRevision(1) };
+  const needed = neededFeatureVersion(command);
+  world.settings = { ...world.settings, featureVersion: needed - 1 };
+  assert.equal(world.agreement.refusal(command)?.code, "UPGRADE_PENDING");
+  world.settings = { ...world.settings, featureVersion: needed };
+  assert.equal(world.agreement.refusal(command), null);
 });
 
 test("a member that went away has to announce again", async () => {

@@ -17,7 +17,7 @@ const planOf = (
 ): SettingsPlan => {
   const announced = told.flatMap((one, at) => {
     if (one === null) return [];
-    const announcement: Announcement = { featureVersion: one[0], activeKey: one[1] };
+    const announcement: Announcement = { featureVersion: one[0], activeKey: one[1], olderKeys: [] };
     return [[node(at + 1), announcement] as const];
   });
   const members = told.map((_, at) => ({
@@ -28,7 +28,7 @@ const planOf = (
     clientAddress: "",
     incarnation: toIncarnation("0".repeat(32)),
   }));
-  const own = announced[0]?.[1] ?? { featureVersion: 1, activeKey: null };
+  const own = announced[0]?.[1] ?? { featureVersion: 1, activeKey: null, olderKeys: [] };
   return planSettings({ own, members, announced: new Map(announced), settings });
 };
 
@@ -37,11 +37,11 @@ test("a key can be deleted when every member has announced that it doesn't need 
     ...{ id: node(id), name: `n${id}`, role: "voter" as const, peerAddress: "", clientAddress: "" },
     incarnation: toIncarnation("0".repeat(32)),
   }));
-  const own: Announcement = { featureVersion: 7, activeKey: k2, olderKeys: [] };
+  const own: Announcement = { featureVersion: 1, activeKey: k2, olderKeys: [] };
   const needsWith = (second: Partial<Announcement>, ...third: readonly Announcement[]): object => {
     const announced = [own, { ...own, ...second }, ...third];
     const facts = {
-      ...{ own, members, settings: { featureVersion: 7, sealingKey: k2 } },
+      ...{ own, members, settings: { featureVersion: 1, sealingKey: k2 } },
       announced: new Map(announced.map((one, at) => [node(at + 1), one])),
     };
     const needs = needsOfKeys(facts, ["k1", "k2"]).map(({ id, neededBy }) => [id, neededBy.join()]);

@@ -45,8 +45,9 @@ export function needsOfKeys(
 ): readonly KeyNeed[] {
   const others = members.flatMap(({ id }) => announced.get(id)?.olderKeys ?? []);
   const isNeeded = (member: Member, id: string): boolean => {
-    const { activeKey = null, olderKeys } = announced.get(member.id) ?? {};
-    return olderKeys === undefined || activeKey?.id === id || olderKeys.includes(id);
+    const announcement = announced.get(member.id);
+    if (announcement === undefined) return true;
+    return announcement.activeKey?.id === id || announcement.olderKeys.includes(id);
   };
   return [...new Set([...ids, ...others])].sort().map((id) => {
     const isSealing = settings.sealingKey?.id === id;

@@ -101,7 +101,7 @@ export interface Authorizer<I extends Identity = Identity> {
    * For the eyes of administrators.
    * @throws ApiError INVALID_PARAMETER for claims that could be of several issuers
    */
-  rules(question: AccessQuestion): AccessRules;
+  rules(question: AccessQuestion): Omit<AccessRules, "quotas">;
   /** For the caller's own eyes. @throws ApiError FORBIDDEN for a token that grants nothing */
   accessOf(identity: I): Access;
 }

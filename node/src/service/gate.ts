@@ -157,7 +157,7 @@ export class Gate {
    * The rules in force that say who may do what, for an administrator.
    * @throws ApiError FORBIDDEN, INVALID_PARAMETER
    */
-  accessRules(caller: Caller, question: AccessQuestion): AccessRules {
+  accessRules(caller: Caller, question: AccessQuestion): Omit<AccessRules, "quotas"> {
     this.#authorize(caller, adminNeeds);
     return this.#authorizer.rules(question);
   }

@@ -4,7 +4,7 @@
  */
 import { randomBytes } from "node:crypto";
 import type { LimitsConfig } from "../config/index.ts";
-import { type Command, type Lease, NO_LEASE, neededFeatureVersion } from "../kv/index.ts";
+import { type Command, type Lease, NO_LEASE } from "../kv/index.ts";
 import type { LeaseRow, ReplicaService } from "../replica/index.ts";
 import { ApiError } from "./api-error.ts";
 import type { Clients } from "./clients.ts";
@@ -35,17 +35,6 @@ const ownerOf = ({ identity }: Caller): string =>
 const leaseIn = ({ reader }: ReplicaService, id: bigint): LeaseRow | undefined => {
   const [found] = reader.leases(id, 1);
   return found?.id === id ? found : undefined;
-};
-
-/** Until all members support the limit of a grant, there is none. */
-const grantOf = (
-  replica: ReplicaService,
-  lease: Lease & { readonly lease: bigint },
-  leasesMax: number,
-): Command => {
-  const grant = { type: "grantLease", ...lease, leasesMax } as const;
-  const { featureVersion } = replica.status().state.settings;
-  return neededFeatureVersion(grant) <= featureVersion ? grant : { type: "grantLease", ...lease };
 };
 
 export interface LeasesPorts {
@@ -91,7 +80,7 @@ export class Leases {
     const id = lease ?? newId();
     const owned: Lease = { ttlMs, owner: ownerOf(caller) };
     const { leasesMax } = this.#limits;
-    const command = grantOf(replica, { lease: id, ...owned }, leasesMax);
+    const command: Command = { type: "grantLease", lease: id, ...owned, leasesMax };
     const { result } = await this.#writer.propose(replica, caller, command);
     // A copy of the request gets the lease of the first one.
     if (result.type === "granted") return result.lease;

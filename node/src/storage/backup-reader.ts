@@ -8,6 +8,8 @@ import { CHUNK_BYTES_MAX } from "./state/index.ts";
 
 const HEADER_BYTES_MAX = 1024 * 1024;
 const LENGTH_BYTES = 4;
+/** Development builds numbered their formats from 1, too. Only this magic distinguishes them. */
+const DEVELOPMENT_MAGIC = "KVSNAP";
 
 /** The file is not a backup, or not a complete and undamaged one. */
 export class BackupError extends Error {
@@ -64,6 +66,13 @@ class ByteStream {
 
 const readHeader = async (stream: ByteStream): Promise<BackupPart> => {
   const start = await stream.take(backupMagic.length + 1);
+  if (start.toString("latin1").startsWith(DEVELOPMENT_MAGIC)) {
+    throw new BackupError(
+      "the backup was written by a development build whose format this version can't read " +
+        "(UNSUPPORTED_FORMAT). To keep its keys, restore it and run `kv export` with that " +
+        "build, and then `kv import`",
+    );
+  }
   if (start.toString("latin1", 0, backupMagic.length) !== backupMagic) {
     throw new BackupError("the file is not a backup of KVCluster");
   }

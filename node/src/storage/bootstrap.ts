@@ -2,7 +2,7 @@
 import {
   type ClusterId,
   type Configuration,
-  encodeFirstConfiguration,
+  encodeConfiguration,
   type Incarnation,
   type Member,
   toLogIndex,
@@ -60,7 +60,7 @@ export const bootstrapMember = (
         index: toLogIndex(1),
         term: FIRST_TERM,
         type: "configuration",
-        data: encodeFirstConfiguration(configuration),
+        data: encodeConfiguration(configuration),
       },
     ],
     log,

@@ -16,6 +16,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Readable } from "node:stream";
 import { describe, it } from "node:test";
+import { describeTree } from "../../../tests/directory-tree.test-kit.ts";
 import {
   type Incarnation,
   type Member,
@@ -150,29 +151,42 @@ describe("a data folder that cannot be served", () => {
     });
   });
 
-  it("refuses a layout that it does not know", async () => {
+  it("rejects a directory of a development build and changes nothing in it", async () => {
+    for (const format of [1, 2, 3]) {
+      await withPath((path) => {
+        bootstrapped(path);
+        writeFileSync(join(path, "FORMAT"), `kvcluster data folder, format ${format}\n`);
+        // Opening a directory would create the first and remove the second.
+        rmSync(join(path, "LOCK"));
+        mkdirSync(join(path, "member.new"));
+        const before = describeTree(path);
+        const message = /development build .* Nothing was changed\. .*empty directory.*kv export/;
+        assert.throws(() => open(path), { code: "UNSUPPORTED_FORMAT", message });
+        assert.deepEqual(describeTree(path), before);
+      });
+    }
+  });
+
+  it("rejects a directory of a later release and changes nothing in it", async () => {
     await withPath((path) => {
       bootstrapped(path);
-      for (const format of [1, 2]) {
-        writeFileSync(join(path, "FORMAT"), `kvcluster data folder, format ${format}\n`);
-        const message = new RegExp(`format ${format}, .* reads .*format 3.*another folder`);
-        assert.throws(() => open(path), { code: "UNSUPPORTED_FORMAT", message });
-      }
-      writeFileSync(join(path, "FORMAT"), "kvcluster data folder, format 4\n");
-      writeFileSync(join(path, "a-file-of-format-4"), "");
-      rmSync(join(path, "LOCK"), { force: true });
-      const message = /needs data folder format 4, this program supports 3: upgrade this node/;
+      writeFileSync(join(path, "FORMAT"), "KVCluster data directory, format 2\n");
+      writeFileSync(join(path, "a-file-of-format-2"), "");
+      rmSync(join(path, "LOCK"));
+      const before = describeTree(path);
+      const message = /needs data directory format 2, this program supports 1: upgrade this node/;
       assert.throws(() => open(path), { code: "NEWER_VERSION", message });
-      assert.equal(existsSync(join(path, "LOCK")), false, "nothing is written there");
+      assert.deepEqual(describeTree(path), before);
     });
   });
 
   it("refuses damage to its small files and names them", async () => {
     for (const [name, text] of [
       ["member/identity.json", "{"],
-      ["member/identity.json", '{"format":2,"clusterId":"x"}'],
+      ["member/identity.json", '{"format":1,"group":0,"clusterId":"x"}'],
       ["member/identity.json", null],
       ["FORMAT", null],
+      ["FORMAT", "KVCluster data directory, format 0\n"],
     ] as const) {
       await withPath((path) => {
         bootstrapped(path);

@@ -25,9 +25,11 @@ import { type Restored, type RestoreRequest, restoreMember } from "./restore-mem
 /** Which encryption keys data here may be sealed with; written by crypto/. */
 export const KEY_USE_FILE = "keys-in-use";
 const FORMAT_FILE = "FORMAT";
-/** Formats 1 and 2 were never released (docs/adr/0002-state-layout.md). */
-const FORMAT = 3;
-const FORMAT_TEXT = `kvcluster data folder, format ${FORMAT}\n`;
+const FORMAT = 1;
+const FORMAT_TEXT = `KVCluster data directory, format ${FORMAT}\n`;
+const FORMAT_PATTERN = /^KVCluster data directory, format ([1-9]\d{0,8})\n$/;
+/** Development builds numbered their formats from 1, too. Only this text distinguishes them. */
+const DEVELOPMENT_FORMAT_PATTERN = /^kvcluster data folder, format \d+\n$/;
 const OUR_NAMES: readonly string[] = [
   FORMAT_FILE,
   `${FORMAT_FILE}.tmp`,
@@ -221,12 +223,12 @@ export const openDataFolder = (path: string, options: DataFolderOptions): DataFo
   }
 };
 
-/** Before the lock, so that nothing is written into a folder that is not ours or too new. */
+/** Before the lock, so that nothing is written into a folder that is not ours or of another format. */
 const assertOurs = (path: string): void => {
   const ours = [...OUR_NAMES, ...IGNORED_NAMES];
   const names = readdirSync(path);
   // First, because a newer program may keep files here that this one doesn't know.
-  if (names.includes(FORMAT_FILE)) assertNotNewer(`${path}/${FORMAT_FILE}`);
+  if (names.includes(FORMAT_FILE)) assertSupported(path);
   const foreign = names.filter((name) => !ours.includes(name));
   if (foreign.length > 0) throw foreignError(path, foreign);
 };
@@ -247,22 +249,27 @@ const checkFormat = (path: string, hasFormat: boolean, isMember: boolean): void 
     writeAtomically(realFiles, file, new TextEncoder().encode(FORMAT_TEXT));
     return;
   }
-  const { text, found } = readFormat(file);
-  if (found === 0) throw corrupt(file, `it says ${JSON.stringify(text.slice(0, 80))}`);
-  if (found !== FORMAT) throw otherFormat(file, found);
+  const text = readFormat(path);
+  if (text !== FORMAT_TEXT) throw corrupt(file, `it says ${JSON.stringify(text.slice(0, 80))}`);
 };
 
-const assertNotNewer = (file: string): void => {
-  const { found } = readFormat(file);
-  if (found > FORMAT) throw otherFormat(file, found);
+/** Text that no build has written passes: `checkFormat` reports it as damage. */
+const assertSupported = (path: string): void => {
+  const text = readFormat(path);
+  if (DEVELOPMENT_FORMAT_PATTERN.test(text)) throw developmentFormatError(path);
+  const found = Number(FORMAT_PATTERN.exec(text)?.[1] ?? FORMAT);
+  if (found === FORMAT) return;
+  const file = `${path}/${FORMAT_FILE}`;
+  throw unknownFormat({ path: file, what: "data directory format", found, known: FORMAT });
 };
 
-/** `found` is 0 when no version of this program wrote the text. */
-const readFormat = (file: string): { readonly text: string; readonly found: number } => {
-  const text = new TextDecoder().decode(readWhole(realFiles, file));
-  const found = Number(/^kvcluster data folder, format (\d{1,9})\n$/.exec(text)?.[1] ?? 0);
-  return { text, found };
-};
+const readFormat = (path: string): string =>
+  new TextDecoder().decode(readWhole(realFiles, `${path}/${FORMAT_FILE}`));
 
-const otherFormat = (path: string, found: number): StorageError =>
-  unknownFormat({ path, what: "data folder format", found, known: FORMAT });
+const developmentFormatError = (path: string): StorageError =>
+  new StorageError(
+    "UNSUPPORTED_FORMAT",
+    `${path} was written by a development build whose format this version can't read ` +
+      "(UNSUPPORTED_FORMAT). Nothing was changed. Start a new cluster in an empty directory. To " +
+      "keep the keys, run `kv export` with the build that wrote them, and then `kv import`",
+  );

@@ -32,7 +32,7 @@ import { type LogOptions, SegmentedLog } from "./log/log.ts";
 
 export const MEMBER_FOLDER = "member";
 export const UNFINISHED_MEMBER_FOLDER = "member.new";
-const FORMAT = 2;
+const FORMAT = 1;
 
 /** Who this member is, and whom it was told of before its log could tell. */
 export interface MemberRecord {
@@ -100,9 +100,7 @@ export const finishMember = (files: Files, root: string, made: NewMember): void 
 /** @throws StorageError CORRUPT, UNSUPPORTED_FORMAT or NEWER_VERSION */
 export const readMember = (files: Files, member: string): MemberRecord =>
   readJson(files, `${member}/identity.json`, (fields) => {
-    // Earlier commits wrote no group.
-    if (fields["group"] !== undefined)
-      checkGroup(`${member}/identity.json`, count(fields, "group"));
+    checkGroup(`${member}/identity.json`, count(fields, "group"));
     return {
       identity: {
         clusterId: toClusterId(text(fields, "clusterId")),

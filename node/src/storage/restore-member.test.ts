@@ -38,7 +38,7 @@ const makeBackup = (...more: readonly Command[]): Buffer => {
   state.apply([putEntry(1), ...putEntries(2, ENTRIES, { valueBytes: 9_000 })], ORIGIN);
   state.apply(commandEntries(ENTRIES + 1, more), ORIGIN);
   const snapshot = state.exportSnapshot();
-  const out = new ByteWriter().raw(bytesOf("KVSNAP")).u8(2).text('{"clusterId":"c"}');
+  const out = new ByteWriter().raw(bytesOf("KVBACKUP")).u8(1).text('{"clusterId":"c"}');
   for (let chunk = snapshot.next(); chunk !== null; chunk = snapshot.next()) out.bytes(chunk);
   const body = out.finish();
   return Buffer.concat([body, encodeBackupEnd({ bytes: body.length, crc: crc32(body) })]);
@@ -148,7 +148,7 @@ test("a damaged, incomplete or foreign file leaves the node blank", async () => 
       ...[0, 3, 20, middle, backup.length - 16, backup.length - 1].map((at) =>
         backup.subarray(0, at),
       ),
-      ...[0, 6, 12, middle, backup.length - 1].map(flipped),
+      ...[0, 8, 14, middle, backup.length - 1].map(flipped),
       Buffer.concat([backup, Buffer.of(0)]),
       Buffer.alloc(100_000, "<html>"),
     ];
@@ -156,6 +156,20 @@ test("a damaged, incomplete or foreign file leaves the node blank", async () => 
       await assert.rejects(folder.restore(sourceOf(bytes)), BackupError, `file ${at}`);
       assert.equal(folder.identity, null);
       assert.equal(existsSync(join(path, "member.new")), false);
+    }
+    folder.close();
+  });
+});
+
+test("a backup of a development build is rejected, whatever its format number is", async () => {
+  await withFolder(async (path) => {
+    const folder = openDataFolder(path, { name: "node-1" });
+    const rest = makeBackup().subarray("KVBACKUP".length + 1);
+    for (const format of [1, 2]) {
+      const backup = Buffer.concat([bytesOf("KVSNAP"), Buffer.of(format), rest]);
+      const message = /development build .*UNSUPPORTED_FORMAT.*kv export/;
+      await assert.rejects(folder.restore(sourceOf(backup)), { name: "BackupError", message });
+      assert.equal(folder.identity, null);
     }
     folder.close();
   });

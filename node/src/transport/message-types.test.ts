@@ -18,7 +18,10 @@ const messages: Omit<OneOfEach, "raft"> = {
   leaderClock: { type: "leaderClock", term, leaderMs: 5 },
   hashRequest: { type: "hashRequest", index },
   hashReport: { type: "hashReport", index, report: { hash: 9, isCopy: false } },
-  announcement: { type: "announcement", announcement: { featureVersion: 1, activeKey: null } },
+  announcement: {
+    type: "announcement",
+    announcement: { featureVersion: 1, activeKey: null, olderKeys: [] },
+  },
   leaseRequest: { type: "leaseRequest", requestId: 1, asks: [{ lease: 7n, renews: true }] },
   leaseResponse: { type: "leaseResponse", requestId: 1, remainingMs: [5000] },
   adminRequest: {

@@ -86,13 +86,9 @@ const drawLeaseCommand = (draw: Draw, revision: number): Command => {
   const lease = drawLease(draw);
   const kind = draw(6);
   if (kind < 4) {
-    const grant = {
-      type: "grantLease",
-      lease,
-      ttlMs: draw(2 ** 40),
-      owner: `o${draw(9)}`,
-    } as const;
-    return draw(2) === 0 ? grant : { ...grant, leasesMax: draw(LEASES.length + 1) };
+    // Every other grant has room, however many leases there are.
+    const leasesMax = draw(2) === 0 ? LEASES.length : draw(LEASES.length + 1);
+    return { type: "grantLease", lease, ttlMs: draw(2 ** 40), owner: `o${draw(9)}`, leasesMax };
   }
   if (kind === 4) return { type: "revokeLease", lease };
   const term = 1 + Math.floor(revision / 100) + draw(2);

@@ -68,6 +68,8 @@ export class MemoryReplica implements ReplicaService {
     this.store = StateMachine.open(engine);
     this.reader = new EngineReader(engine);
     this.#configuration = { members: [member] };
+    // Unlike a real cluster's, this store starts at revision 0, so that write N has revision N.
+    this.#append("noop", new Uint8Array(0));
     this.#append("configuration", encodeConfiguration(this.#configuration));
   }
 

@@ -5,7 +5,7 @@ import { type Command, encodeCommand } from "../../src/kv/index.ts";
 import {
   type Configuration,
   type Entry,
-  encodeFirstConfiguration,
+  encodeConfiguration,
   type SnapshotMetadata,
   toClusterId,
   toIncarnation,
@@ -54,7 +54,7 @@ export interface EntryOptions {
 export const putEntry = (index: number, options: EntryOptions = {}): Entry => {
   const term = toTerm(options.term ?? 1);
   if (index === 1) {
-    const data = encodeFirstConfiguration(CONFIGURATION);
+    const data = encodeConfiguration(CONFIGURATION);
     return { index: toLogIndex(1), term: toTerm(1), type: "configuration", data };
   }
   const command: Command = {

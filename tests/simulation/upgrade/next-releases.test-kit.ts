@@ -65,7 +65,7 @@ const writesOwnFiles: readonly Edit[] = [
     find: "  if (version !== LOG_FORMAT_VERSION) {",
     replace: "  if (version > LOG_FORMAT_VERSION) {",
   },
-  { file: MEMBER, find: "const FORMAT = 2;", replace: "const FORMAT = 3;" },
+  { file: MEMBER, find: "const FORMAT = 1;", replace: "const FORMAT = 2;" },
   {
     file: MEMBER,
     find: '    if (value["format"] !== FORMAT) throw',
@@ -78,6 +78,13 @@ export const nextCommands: readonly Edit[] = [
   ...knowsNextCommands,
   writesCommands("this.#applier.summary.settings.featureVersion"),
 ];
+
+/** Stands for a command that the next release introduces. */
+export const nextDeleteRange: Edit = {
+  file: "kv/command-numbers.ts",
+  find: "  deleteRange: 1,",
+  replace: `  deleteRange: ${nextVersion},`,
+};
 
 export const nextRelease: readonly Edit[] = [...nextCommands, ...writesOwnFiles];
 

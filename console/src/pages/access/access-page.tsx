@@ -54,7 +54,7 @@ function Rules({ access }: { access: AccessAnswer }): JSX.Element {
       {value === null || isOther ? null : (
         <>
           <Policies policies={value.policies} />
-          {answered.includes("?") ? null : <Quotas quotas={value.quotas ?? []} />}
+          {answered.includes("?") ? null : <Quotas quotas={value.quotas} />}
           <Keys keys={value.keys} isAnswer={answered.includes("?")} />
           <NewToken keys={value.keys} />
         </>

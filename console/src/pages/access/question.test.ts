@@ -7,7 +7,7 @@ const policy: PolicyInForce = { name: "a", match: { iss: "b" }, grants: [] };
 const dead: PolicyInForce = { ...policy, warning: "no key" };
 
 const sentenceOf = (query: string, ...policies: readonly PolicyInForce[]): string =>
-  summarize({ policies, keys: [] }, questionOf(new URLSearchParams(query))).sentence;
+  summarize({ policies, keys: [], quotas: [] }, questionOf(new URLSearchParams(query))).sentence;
 
 test("only a complete question reaches the node", () => {
   for (const [query, path] of [

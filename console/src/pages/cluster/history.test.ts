@@ -118,8 +118,8 @@ test("the sentence says what is true, and a problem what it means", () => {
   assert.equal(lost.tone, "bad");
   assert.match(lost.sentence, /^No leader, so no writes: a majority is missing/);
   assert.match(judge([], null).sentence, /an election is under way/);
-  const older = judge(["b", "c"], status.leader, "it answered with status 404");
-  assert.deepEqual([older.tone, older.problems], ["ok", []], "an upgrade has just begun");
+  const erring = judge(["b", "c"], status.leader, "it answered with status 429");
+  assert.deepEqual([erring.tone, erring.problems], ["ok", []], "they did respond");
 });
 
 const rowsIn = (...phases: readonly string[]): readonly MemberRow[] => {

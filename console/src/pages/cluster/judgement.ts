@@ -42,8 +42,7 @@ function stateOf(row: Omit<MemberRow, "tone" | "state">, phase: string | null): 
 
 /**
  * Only the leader knows who is healthy. For a follower, who doesn't answer it is gone, unless it
- * did answer, but with a certificate that the follower has no reason to trust, or with an error:
- * members of an older release have no history.
+ * did answer, but with a certificate that the follower has no reason to trust, or with an error.
  */
 const isAnswering = (silence: string | undefined): boolean =>
   silence === undefined || /certificate|answered with/.test(silence);

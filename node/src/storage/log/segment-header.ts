@@ -93,7 +93,6 @@ const decodeFields = (reader: ByteReader, path: string): SegmentHeader => {
   const votedFor = reader.u64();
   const hardState = { currentTerm, votedFor: votedFor === 0 ? null : toNodeId(votedFor) };
   const salt = reader.u32();
-  // Earlier commits left zeros here.
   checkGroup(path, reader.u16());
   return { sequence, clusterId, firstIndex, previousTerm, previousEnd, isReset, hardState, salt };
 };

@@ -94,7 +94,9 @@ test("a compaction is done, or done again, after a crash at any point of it", ()
   assert.deepEqual([...outcomes].toSorted(), ["false 6", "true 20", "true 6"]);
 });
 
-const ERAS = { ...STATE_MACHINE_DEFAULTS, eraRevisions: 5 };
+/** Every superseded record has a row of its own, whose key shows its era. */
+const UNPACKED = { ...STATE_MACHINE_DEFAULTS, packedChangesMax: 0 };
+const ERAS = { ...UNPACKED, eraRevisions: 5 };
 
 test("a compaction takes the eras that hold nothing it leaves to be read", () => {
   const engine = new MemoryEngine();
@@ -193,7 +195,7 @@ test("events of a batch lie in one row, in order, and many of them in several", 
 
 test("an era ends by its bytes, goes on after a restart, and holds revisions whole", () => {
   const engine = new MemoryEngine();
-  const options = { ...STATE_MACHINE_DEFAULTS, eraBytes: 1_000 };
+  const options = { ...UNPACKED, eraBytes: 1_000 };
   const state = StateMachine.open(engine, options);
   const value = "x".repeat(300);
   const overwrite = (on: StateMachine, key: string): void => {

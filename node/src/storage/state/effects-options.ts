@@ -22,6 +22,8 @@ export interface EffectsOptions extends EraLimits {
   readonly eventBlockBytes: number;
   /** As `eventBlockBytes`, for superseded records: each step into the past reads such a row. */
   readonly packedHistoryBytes: number;
+  /** Changes of one revision whose old records are packed: a reader looks through all of them. */
+  readonly packedChangesMax: number;
   /** Rows that a range delete reads at a time. */
   readonly rangeRowsMax: number;
   readonly idempotency: IdempotencyLimits;

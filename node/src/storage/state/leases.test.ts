@@ -15,7 +15,7 @@ import type { Entry } from "../../raft/index.ts";
 import { StateMachine } from "./state-machine.ts";
 
 const LEASE = 2n ** 63n;
-const grant: Command = { type: "grantLease", lease: LEASE, ttlMs: 5000, owner: "me" };
+const grant: Command = { type: "grantLease", lease: LEASE, ttlMs: 5000, owner: "me", leasesMax: 9 };
 const revoke: Command = { type: "revokeLease", lease: LEASE };
 
 const withLease = (key: string, lease: bigint | "kept"): Command => {
@@ -63,28 +63,22 @@ test("an expiry does nothing in a later term than that of the leader which decid
   const { state } = open();
   applyAll(state, grant, withLease("a", LEASE));
   const { term } = next(state, revoke);
-  const late: Command = { type: "expireLease", lease: LEASE, term: term - 1, grantedAt: 0 };
+  const late: Command = { type: "expireLease", lease: LEASE, term: term - 1, grantedAt: 1 };
   assert.deepEqual(resultOf(state, late), { type: "deleted", revision: 1, count: 0 });
   assert.deepEqual(resultOf(state, { ...late, term }), { type: "deleted", revision: 2, count: 1 });
 });
 
 test("the end of a lease doesn't end a later one with the same ID", () => {
   const { engine, state } = open();
-  const placed: Command = { ...grant, leasesMax: 9 };
-  const first = next(state, placed);
-  applyAll(state, placed);
+  const first = next(state, grant);
+  applyAll(state, grant);
   // While the leader writes the end, a client revokes the lease and takes its ID again.
   const end = { type: "expireLease", lease: LEASE, term: first.term } as const;
   const { index } = first;
-  applyAll(state, revoke, placed, withLease("a", LEASE));
+  applyAll(state, revoke, grant, withLease("a", LEASE));
   const { revision } = state.summary;
-  for (const grantedAt of [index, 0]) {
-    assert.deepEqual(resultOf(state, { ...end, grantedAt }), {
-      type: "deleted",
-      revision,
-      count: 0,
-    });
-  }
+  const stale = { ...end, grantedAt: index };
+  assert.deepEqual(resultOf(state, stale), { type: "deleted", revision, count: 0 });
   const [lease] = readerOf(engine).leases(LEASE, 1);
   assert.deepEqual(lease, { id: LEASE, ttlMs: 5000, owner: "me", grantedAt: index + 2 });
   const due = { ...end, grantedAt: index + 2 };
@@ -98,7 +92,7 @@ test("each replica learns which leases begin and end", () => {
   const { leases, settled } = state.apply(entries, ORIGIN);
   assert.deepEqual(settled, []);
   assert.deepEqual(leases, [
-    { type: "granted", lease: LEASE, ttlMs: 5000, grantedAt: 0 },
+    { type: "granted", lease: LEASE, ttlMs: 5000, grantedAt: 1 },
     { type: "revoked", lease: LEASE },
   ]);
   assert.deepEqual(state.apply([next(state, put("a", "1"))], ORIGIN).leases, []);

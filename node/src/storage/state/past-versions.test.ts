@@ -7,7 +7,6 @@ import {
   EVERYTHING,
   put,
   readerOf,
-  usePackedHistory,
 } from "../../../testing/storage/state/state.ts";
 import { TAG_HISTORY, TAG_PACKED_HISTORY, tagRange, toRevision } from "../../kv/index.ts";
 import type { Engine } from "./engine.ts";
@@ -46,7 +45,7 @@ test("a read in the past takes few steps, however often the key was changed", as
   const engine = new MemoryEngine();
   const state = StateMachine.open(engine);
   const puts = Array.from({ length: VERSIONS }, (_, at) => put("key", `value ${at + 1}`));
-  applyAll(state, usePackedHistory, ...puts);
+  applyAll(state, ...puts);
   assert.equal(countRows(engine, TAG_HISTORY), Math.floor((VERSIONS - 1) / 8));
   const reader = readerOf(engine);
   const steps = countSteps(engine);
@@ -65,7 +64,6 @@ test("a read in the past takes few steps, however often the key was changed", as
 test("a page of the past lets other work run after as many steps as others do", async () => {
   const engine = new MemoryEngine();
   const state = StateMachine.open(engine);
-  applyAll(state, usePackedHistory);
   // So few versions that none has a row of its own: each is found from the current record.
   const keys = Array.from({ length: 500 }, (_, at) => `key ${at}`);
   for (let round = 0; round < 7; round += 1) applyAll(state, ...keys.map((key) => put(key, "v")));
@@ -87,13 +85,13 @@ test("a page of the past lets other work run after as many steps as others do", 
   );
 });
 
-test("records aren't packed before every member can read them", () => {
+test("each batch packs what it supersedes into a row", () => {
   const engine = new MemoryEngine();
   const state = StateMachine.open(engine);
   applyAll(state, put("key", "1"), put("key", "2"));
-  assert.equal(countRows(engine, TAG_PACKED_HISTORY), 0);
-  applyAll(state, usePackedHistory, put("key", "3"));
   assert.equal(countRows(engine, TAG_PACKED_HISTORY), 1);
+  applyAll(state, put("key", "3"));
+  assert.equal(countRows(engine, TAG_PACKED_HISTORY), 2);
   const reader = readerOf(engine);
   for (const revision of [1, 2, 3]) {
     const found = reader.getAt(bytes("key"), toRevision(revision));
@@ -104,7 +102,6 @@ test("records aren't packed before every member can read them", () => {
 test("the first 128 records that a batch supersedes share rows, and all are found", () => {
   const engine = new MemoryEngine();
   const state = StateMachine.open(engine);
-  applyAll(state, usePackedHistory);
   const keys = Array.from({ length: 150 }, (_, at) => bytes(`key ${at}`));
   for (const text of ["first", "second", "third"]) {
     const operations = keys.map((key) => ({ type: "put", key, value: bytes(text) }) as const);

@@ -45,7 +45,7 @@ import {
   writeHistoryKey,
   writeRecord,
 } from "../../kv/index.ts";
-import { isFirstConfiguration } from "../../raft/index.ts";
+import type { Entry } from "../../raft/index.ts";
 import type { LeaseChange } from "../../replica/index.ts";
 import { BatchRow } from "./batch-row.ts";
 import { currentRecords } from "./current-records.ts";
@@ -111,7 +111,7 @@ export class PendingEffects implements StateView, EffectSink {
     const batch = engine.createBatch();
     this.#batch = batch;
     const to = { batch, scratch: this.#scratch, era: this.#era };
-    this.#superseded = new SupersededRecords(to, options.packedHistoryBytes);
+    this.#superseded = new SupersededRecords(to, options);
     this.#leases = new PendingLeases(engine, this.#batch);
     this.#idempotency = new PendingIdempotency(engine, this.#batch, options.idempotency);
     this.figures = figures;
@@ -124,7 +124,6 @@ export class PendingEffects implements StateView, EffectSink {
   /** The state that was found has these settings. */
   follow(settings: ClusterSettings): void {
     this.#settings = settings;
-    this.#superseded.follow(settings);
     this.#era.follow(settings);
   }
 
@@ -280,11 +279,11 @@ export class PendingEffects implements StateView, EffectSink {
   }
 
   /**
-   * Counts a change of the members into the hash. The first one begins the cluster, whose empty
-   * store is at revision 1. @param data as in its log entry
+   * Counts a change of the members into the hash. The first entry of the log begins the cluster,
+   * whose empty store is at revision 1.
    */
-  changeMembers(data: Uint8Array): void {
-    if (isFirstConfiguration(data)) this.#begin();
+  changeMembers({ index, data }: Entry): void {
+    if (index === 1) this.#begin();
     this.#hashMarked(hashMarks.configuration, data);
   }
 

@@ -151,7 +151,7 @@ export class PendingLeases {
   }
 }
 
-/** No row has their number: earlier programs didn't keep one, and there are few enough to count. */
+/** No row has their number: there are few enough to count. */
 const countLeases = (engine: Engine): number => {
   const rows = engine.iterate({ ...tagRange(TAG_LEASE), values: false });
   try {

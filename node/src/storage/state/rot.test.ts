@@ -10,7 +10,6 @@ import {
   put,
   readerOf,
   remove,
-  usePackedHistory,
 } from "../../../testing/storage/state/state.ts";
 import { toRevision } from "../../kv/index.ts";
 import { StorageError } from "../errors.ts";
@@ -22,8 +21,7 @@ const KEYS = ["a", "b", "c"].map(bytes);
 const fill = (engine: MemoryEngine): void => {
   const state = StateMachine.open(engine);
   applyAll(state, put("a", "1"), put("b", "2"), put("a", "3"), put("c", "4"), remove("b"));
-  applyAll(state, usePackedHistory);
-  // Two rows of packed records, and one of a version by itself.
+  // Rows of packed records, and one of a version by itself.
   for (let n = 0; n < 5; n += 1) applyAll(state, put("a", `a${n}`), put("c", `c${n}`));
   applyAll(state, put("a", "8"), put("a", "9"));
 };

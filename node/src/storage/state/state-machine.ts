@@ -78,6 +78,7 @@ export const STATE_MACHINE_DEFAULTS: StateMachineOptions = {
   hashSecret: drawHashSecret(),
   eventBlockBytes: 64 * 1024,
   packedHistoryBytes: 16 * 1024,
+  packedChangesMax: 128,
   rangeRowsMax: 256,
   portionKeysMax: 4096,
   valuesPerStep: 1024,
@@ -292,7 +293,7 @@ export class StateMachine {
   #applyConfiguration(entry: Entry): void {
     const configuration = decodeFromLog(entry, decodeConfiguration);
     this.#configuration = { configuration, index: entry.index };
-    this.#effects.changeMembers(entry.data);
+    this.#effects.changeMembers(entry);
     this.#effects.putMeta(CONFIGURATION_KEY, encodeConfigurationRow(entry.index, entry.data));
   }
 

@@ -15,13 +15,12 @@ import {
   put,
   readerOf,
   remove,
-  usePackedHistory,
 } from "../../../testing/storage/state/state.ts";
 import { type Revision, toRevision } from "../../kv/index.ts";
 import type { GetResult, ScanRequest, ScanResult } from "../../replica/index.ts";
 import { StorageError } from "../errors.ts";
 import { READER_DEFAULTS } from "./range-scanner.ts";
-import { StateMachine } from "./state-machine.ts";
+import { STATE_MACHINE_DEFAULTS, StateMachine } from "./state-machine.ts";
 import { EngineReader } from "./state-reader.ts";
 
 /** An answer is right if it is what the model says, or the revision left the window meanwhile. */
@@ -45,7 +44,9 @@ test("reads are right whatever is applied and compacted between their steps", as
   for (let seed = 1; seed <= 60; seed += 1) {
     const draw = drawFrom(seededRandom(seed));
     const engine = new MemoryEngine();
-    const state = StateMachine.open(engine);
+    // In every other run, few or no records share a row.
+    const packedChangesMax = seed % 2 === 0 ? draw(2) : STATE_MACHINE_DEFAULTS.packedChangesMax;
+    const state = StateMachine.open(engine, { ...STATE_MACHINE_DEFAULTS, packedChangesMax });
     // The history of the model is kept whole: what a revision held never changes.
     const model = new ReferenceState();
     const work = (): void => {
@@ -57,10 +58,7 @@ test("reads are right whatever is applied and compacted between their steps", as
       if (draw(2) === 0) state.removeCompacted();
     };
     const reader = readerOf(new InterleavedEngine(engine, work));
-    // Every other run has rows of both formats, or packed ones only.
-    const packedFrom = seed % 2 === 0 ? draw(20) : null;
     for (let round = 0; round < 40; round += 1) {
-      if (round === packedFrom) applyAll(state, usePackedHistory);
       work();
       const revision = toRevision(Math.max(0, model.revision + 2 - draw(12)));
       const highest = model.revision;
@@ -154,7 +152,7 @@ test("a page ends at its bytes but has at least one row", async () => {
 
 test("a long history of one key costs seeks, not a walk over its versions", async () => {
   const engine = new MemoryEngine();
-  const state = StateMachine.open(engine);
+  const state = StateMachine.open(engine, { ...STATE_MACHINE_DEFAULTS, packedChangesMax: 0 });
   const versions = 5000;
   applyAll(state, put("a", "first"));
   applyAll(state, ...Array.from({ length: versions }, (_, n) => put("b", `${n}`)));

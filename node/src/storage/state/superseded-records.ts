@@ -4,8 +4,6 @@
  * share a row (kv/packed-history.ts), and `PastVersions` finds them.
  */
 import {
-  type ClusterSettings,
-  PACKED_HISTORY_FEATURE_VERSION,
   type PackedRecord,
   packedHistoryKey,
   type StoredRecord,
@@ -16,6 +14,7 @@ import {
   writeRecord,
 } from "../../kv/index.ts";
 import { BatchRow } from "./batch-row.ts";
+import type { EffectsOptions } from "./effects-options.ts";
 import type { EngineBatch } from "./engine.ts";
 import type { CurrentEra } from "./history-eras.ts";
 import type { ScratchBuffer } from "./scratch-buffer.ts";
@@ -31,35 +30,27 @@ const SLICES = { historyKey: 4, history: 5, packed: 6 } as const;
  * begins at the nearest and takes no more steps from there.
  */
 const VERSIONS_PER_ROW = 8;
-/** Changes of one revision whose old records are packed: a reader looks through all of them. */
-const PACKED_CHANGES_MAX = 128;
 
 export class SupersededRecords {
-  /** Every member can read packed records. */
-  #isPacking = false;
   readonly #batch: EngineBatch;
   readonly #scratch: ScratchBuffer;
   readonly #era: CurrentEra;
   readonly #packed: BatchRow;
+  readonly #packedChangesMax: number;
 
-  /** @param packedBytes at which a shared row is closed: each step into the past reads one */
   constructor(
     to: {
       readonly batch: EngineBatch;
       readonly scratch: ScratchBuffer;
       readonly era: CurrentEra;
     },
-    packedBytes: number,
+    options: Pick<EffectsOptions, "packedHistoryBytes" | "packedChangesMax">,
   ) {
     this.#batch = to.batch;
     this.#scratch = to.scratch;
     this.#era = to.era;
-    this.#packed = new BatchRow(packedHistoryKey, packedBytes);
-  }
-
-  /** Packs records once the cluster's settings allow it. */
-  follow({ featureVersion }: ClusterSettings): void {
-    this.#isPacking = featureVersion >= PACKED_HISTORY_FEATURE_VERSION;
+    this.#packed = new BatchRow(packedHistoryKey, options.packedHistoryBytes);
+    this.#packedChangesMax = options.packedChangesMax;
   }
 
   /** Bytes that wait for their row. */
@@ -75,7 +66,7 @@ export class SupersededRecords {
   replace(at: number, old: PackedRecord, sub: number): void {
     const { key, record } = old;
     // A detached value goes with the era of its record's own row.
-    const isPacked = this.#isPacking && sub < PACKED_CHANGES_MAX && record.value !== null;
+    const isPacked = sub < this.#packedChangesMax && record.value !== null;
     if (isPacked) this.#pack(at, old, sub);
     if (!isPacked || record.version % VERSIONS_PER_ROW === 0) this.add(at, key, record);
   }

@@ -58,12 +58,12 @@ test("every prefix of a message, and a message with a byte more, is refused", ()
 });
 
 test("what a newer program adds to its announcement is ignored", () => {
-  const announcement = { featureVersion: 9, activeKey: null };
+  const announcement = { featureVersion: 9, activeKey: null, olderKeys: ["k1"] };
   const bytes = encode({ type: "announcement", announcement });
-  const added = Buffer.concat([bytes.subarray(0, -4), Buffer.of(0, 0, 0, 6, 0, 0, 0, 0, 7, 7)]);
+  const added = Buffer.concat([bytes.subarray(0, -4), Buffer.of(0, 0, 0, 2, 7, 7)]);
   assert.deepEqual(readPeerMessage("announcement", added, direction), {
     type: "announcement",
-    announcement: { ...announcement, olderKeys: [] },
+    announcement,
   });
 });
 

@@ -2,7 +2,7 @@
  * Everything that peers say to each other (ports.ts, PeerMessage) as the body of one frame. The
  * type is the frame's type byte; a decoder reads its body to the last byte or refuses it.
  */
-import { ByteReader, ByteWriter } from "../../codec/index.ts";
+import { ByteReader, type ByteWriter } from "../../codec/index.ts";
 import { readSealingKey, writeSealingKey } from "../../kv/index.ts";
 import {
   type MembershipChange,
@@ -207,27 +207,24 @@ function readBody(
 
 /**
  * Programs of different versions exchange it before they know of each other: its fields never
- * change. What a newer program adds goes into the bytes at the end, which older ones ignore. So
- * far: the number of older keys u32, and their ids.
+ * change. What a newer program adds goes into the bytes at the end, which older ones ignore.
  */
 function writeAnnouncement(writer: ByteWriter, announcement: Announcement): void {
   writer.u32(announcement.featureVersion);
   writeSealingKey(writer, announcement.activeKey);
-  const additions = new ByteWriter();
-  if (announcement.olderKeys !== undefined) {
-    additions.u32(announcement.olderKeys.length);
-    for (const id of announcement.olderKeys) additions.text(id);
-  }
-  writer.bytes(additions.finish());
+  writer.u32(announcement.olderKeys.length);
+  for (const id of announcement.olderKeys) writer.text(id);
+  writer.bytes(new Uint8Array(0));
 }
 
 function readAnnouncement(reader: ByteReader): Announcement {
-  const announcement = { featureVersion: reader.u32(), activeKey: readSealingKey(reader) };
-  const additions = new ByteReader(reader.bytes());
-  if (additions.remaining === 0) return announcement;
+  const featureVersion = reader.u32();
+  const activeKey = readSealingKey(reader);
   const olderKeys: string[] = [];
-  for (let left = additions.u32(); left > 0; left -= 1) olderKeys.push(additions.text());
-  return { ...announcement, olderKeys };
+  for (let left = reader.u32(); left > 0; left -= 1) olderKeys.push(reader.text());
+  // Skips what a later release has added.
+  reader.bytes();
+  return { featureVersion, activeKey, olderKeys };
 }
 
 function readProposals(reader: ByteReader): ForwardedProposal[] {

@@ -28,6 +28,7 @@ const drawOptions = (draw: Draw): StateMachineOptions => ({
   eraBytes: pick(draw, 50, 500, 5000, 1_000_000),
   eventBlockBytes: pick(draw, 100, 1000, 65_536),
   packedHistoryBytes: pick(draw, 100, 1000, 16_384),
+  packedChangesMax: draw(4) === 0 ? draw(3) : 128,
   rangeRowsMax: pick(draw, 1, 3, 256),
   portionKeysMax: pick(draw, 1, 7, 4096),
   valuesPerStep: pick(draw, 1, 3, 1024),

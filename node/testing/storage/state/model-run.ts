@@ -11,11 +11,11 @@ import {
   decodeHistoryKey,
   decodeLease,
   decodeRecordBlock,
+  FEATURE_VERSION,
   keyWithLease,
   leaseAt,
   leasedKeyBytes,
   leasedRange,
-  PACKED_HISTORY_FEATURE_VERSION,
   type Revision,
   TAG_EVENT,
   TAG_HISTORY,
@@ -190,7 +190,9 @@ class ModelRun {
     const origin = draw(4) === 0 ? 1 : ORIGIN;
     const kind = draw(200);
     if (kind === 0) return noopEntry(index);
-    if (kind === 1) return configurationEntry(index, members(1, 2 + draw(3), 5 + draw(4)));
+    // As the first entry, it would begin a cluster, which the model knows nothing about.
+    if (kind === 1 && index > 1)
+      return configurationEntry(index, members(1, 2 + draw(3), 5 + draw(4)));
     if (kind < 5) {
       const revision = this.#drawCompaction();
       return commandEntry(index, { type: "compact", revision }, origin);
@@ -200,7 +202,7 @@ class ModelRun {
       return commandEntry(index, { type: "verifyHash", ...checkpoint }, origin);
     }
     if (kind === 6) {
-      const settings = { featureVersion: PACKED_HISTORY_FEATURE_VERSION, sealingKey: null };
+      const settings = { featureVersion: FEATURE_VERSION, sealingKey: null };
       const { configurationIndex } = this.#leader.state;
       return commandEntry(index, { type: "changeSettings", settings, configurationIndex }, origin);
     }

@@ -205,10 +205,9 @@ export class ReferenceState {
       if (isStale || featureVersion < this.#featureVersion) return;
       this.#featureVersion = featureVersion;
       const id = sealingKey?.id ?? null;
-      const isFirst = this.sealingKey === null || id === this.sealingKey;
+      const isFirstKey = this.sealingKey === null && id !== null;
       if (id !== this.sealingKey) this.reencryption = null;
-      const isNew = this.reencryption === null && id !== null && this.revision <= 1;
-      if (isFirst && isNew && featureVersion >= 8) {
+      if (isFirstKey && this.revision <= 1) {
         this.reencryption = { startedAt: index, next: null, revision: toRevision(0) };
       }
       this.sealingKey = id;
@@ -248,9 +247,8 @@ export class ReferenceState {
     index: number,
   ): CommandResult {
     if (this.leases.has(lease)) return this.#failed("LEASE_EXISTS");
-    const isFull = this.leases.size >= (leasesMax ?? Number.POSITIVE_INFINITY);
-    if (isFull) return this.#failed("TOO_MANY_LEASES");
-    this.leases.set(lease, leasesMax === undefined ? 0 : index);
+    if (this.leases.size >= leasesMax) return this.#failed("TOO_MANY_LEASES");
+    this.leases.set(lease, index);
     return { type: "granted", revision: this.revision, lease };
   }
 

@@ -1,12 +1,6 @@
 /** What the tests of the state share: entries, commands, comparison with the model. */
 import assert from "node:assert/strict";
-import {
-  type Command,
-  encodeCommand,
-  PACKED_HISTORY_FEATURE_VERSION,
-  type Revision,
-  toRevision,
-} from "../../../src/kv/index.ts";
+import { type Command, encodeCommand, type Revision, toRevision } from "../../../src/kv/index.ts";
 import {
   type Configuration,
   type Entry,
@@ -51,13 +45,6 @@ export const remove = (key: string): Command => ({
   condition: { type: "none" },
 });
 
-/** From here on, most superseded records share rows. */
-export const usePackedHistory: Command = {
-  type: "changeSettings",
-  settings: { featureVersion: PACKED_HISTORY_FEATURE_VERSION, sealingKey: null },
-  configurationIndex: 0,
-};
-
 /** Applies commands behind what the state has. */
 export const applyAll = (state: StateMachine, ...commands: readonly Command[]): void => {
   const first = state.summary.appliedIndex + 1;
@@ -96,7 +83,9 @@ export const noopEntry = (index: number): Entry => ({
 export const drawEntry = (draw: Draw, index: number, revision: number): Entry => {
   const kind = draw(30);
   if (kind === 0) return noopEntry(index);
-  if (kind === 1) return configurationEntry(index, members(1, 2 + draw(3), 5 + draw(4)));
+  // As the first entry, it would begin a cluster, which the model knows nothing about.
+  if (kind === 1 && index > 1)
+    return configurationEntry(index, members(1, 2 + draw(3), 5 + draw(4)));
   return commandEntry(index, drawCommand(draw, revision), draw(4) === 0 ? 1 : ORIGIN);
 };
 

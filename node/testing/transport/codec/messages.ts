@@ -161,14 +161,21 @@ export const messages: readonly PeerMessage[] = [
   { type: "leaseResponse", requestId: MAX, remainingMs: [0, MAX] },
   { type: "leaseResponse", requestId: 0, remainingMs: null },
   { type: "adminResponse", requestId: 4, outcome: { type: "done", index: index(6) } },
-  { type: "announcement", announcement: { featureVersion: 2 ** 32 - 1, activeKey: null } },
   {
     type: "announcement",
-    announcement: { featureVersion: 1, activeKey: { id: "k1", fingerprint: "0a".repeat(16) } },
+    announcement: { featureVersion: 2 ** 32 - 1, activeKey: null, olderKeys: [] },
   },
   {
     type: "announcement",
-    announcement: { featureVersion: 7, activeKey: null, olderKeys: ["k0", "k1"] },
+    announcement: {
+      featureVersion: 1,
+      activeKey: { id: "k1", fingerprint: "0a".repeat(16) },
+      olderKeys: [],
+    },
+  },
+  {
+    type: "announcement",
+    announcement: { featureVersion: 1, activeKey: null, olderKeys: ["k0", "k1"] },
   },
   {
     type: "adminResponse",

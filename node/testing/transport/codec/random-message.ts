@@ -166,7 +166,7 @@ const others: { readonly [Type in Rest]: () => PeerMessage } = {
     announcement: {
       featureVersion: random(2 ** 32),
       activeKey: pick(null, { id: text(), fingerprint: text() }),
-      ...pick({}, { olderKeys: [text(), text()] }),
+      olderKeys: pick([], [text(), text()]),
     },
   }),
   forward: () => ({
