@@ -4,7 +4,7 @@ kind: CustomResourceDefinition
 metadata:
   name: kvclusters.kvcluster.io
   annotations:
-    kvcluster.io/schema-version: "10"
+    kvcluster.io/crd-schema-version: "1"
 spec:
   group: kvcluster.io
   names:

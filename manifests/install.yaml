@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/install.yaml
-# chart 9a69945cc04dab299929eee0a5becdc6
+# chart 58ad66738b59ea1d021d709383c95575
 ---
 apiVersion: v1
 kind: Namespace
@@ -49,7 +49,7 @@ metadata:
     app.kubernetes.io/version: 0.1.0
     app.kubernetes.io/part-of: kvcluster
   annotations:
-    kvcluster.io/schema-version: "10"
+    kvcluster.io/crd-schema-version: "1"
 spec:
   group: kvcluster.io
   names:

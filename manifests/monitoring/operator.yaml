@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/monitoring/operator.yaml
-# chart 9a69945cc04dab299929eee0a5becdc6
+# chart 58ad66738b59ea1d021d709383c95575
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule

@@ -109,6 +109,6 @@ test("the sample is legal as it stands", async () => {
 test("the live CRD carries the version of the schema, and suits the operator", async () => {
   const path = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/kvclusters.kvcluster.io";
   const { metadata } = await server().kube.get(path);
-  assert.equal(metadata.annotations?.["kvcluster.io/schema-version"], String(schemaVersion));
+  assert.equal(metadata.annotations?.["kvcluster.io/crd-schema-version"], String(schemaVersion));
   assert.equal(judgeSchemaVersion(metadata.annotations), null);
 });

@@ -69,11 +69,6 @@ const situations: Readonly<Record<string, Situation>> = {
   "a program that crashes": { about: "CrashLoopBackOff", happens: image("broken:1") },
   "an image that doesn't respond": { about: "does not answer", happens: image("mute:1") },
   "a rolling update that stops": { about: "the roll stops", happens: image("huge:1") },
-  "a memory limit that is too small": {
-    about: "nodes need",
-    spec: { resources: { limits: { memory: "200Mi" } } },
-    happens: image("kv:2"),
-  },
   "a scale-up that finds no room": {
     about: "nodes are voters; pod",
     happens: (world) => {

@@ -21,12 +21,12 @@ test("data that is to be retained by now is never deleted with its KVCluster", a
   }
 });
 
-test("a paused KVCluster of an earlier operator can be deleted", async () => {
+test("a paused KVCluster can be deleted although its Secrets lack an annotation", async () => {
   const stage = new Stage();
   const { world } = stage;
   world.create({ storage: storage("Retain") });
   await stage.settle("install");
-  // Nothing owns them, and they lack an annotation that came later.
+  // Nothing owns them, and they lack an annotation, as after an upgrade of the operator.
   for (const [name, secret] of world.secrets) {
     world.secrets.set(name, { ...secret, lacks: [{ message: "", live: null }] });
   }

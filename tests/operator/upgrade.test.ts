@@ -1,4 +1,4 @@
-/** A cluster that an earlier operator made, or whose StatefulSet has to be made anew. */
+/** A simulated upgrade of the operator, and StatefulSets that have to be recreated. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Stage } from "./scenario.test-kit.ts";

@@ -5,7 +5,7 @@ kind: CustomResourceDefinition
 metadata:
   name: kvclusters.kvcluster.io
   annotations:
-    kvcluster.io/schema-version: "10"
+    kvcluster.io/crd-schema-version: "1"
     helm.sh/resource-policy: keep
   labels:
     {{- include "kvcluster-operator.labels" . | nindent 4 }}

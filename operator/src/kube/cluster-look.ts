@@ -161,7 +161,7 @@ async function readSecrets(connection: KubeConnection, cluster: KVCluster): Prom
     const target = { resource: resources.secret, key: { namespace, name } };
     const secret = await readObject(connection, target, { isConcealed: true });
     if (secret === null) return;
-    // One that an earlier operator adopted without a label goes with the KVCluster, too.
+    // One that we own goes with the KVCluster, even if somebody has removed its label.
     const isOurs =
       contents === null ||
       labelOf(secret, clusterLabel) === cluster.metadata.name ||

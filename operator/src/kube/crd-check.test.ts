@@ -30,14 +30,14 @@ test("a CRD of our schema version or a newer one is fine", async (t) => {
   assert.equal(await check(t, withVersion(`${schemaVersion + 1}`)), null);
 });
 
-test("an older, a foreign or an absent CRD is told apart, with what to do", async (t) => {
-  const older = await check(t, withVersion(`${schemaVersion - 1}`));
+test("an invalid, a foreign or an absent CRD is told apart, with what to do", async (t) => {
+  const invalid = await check(t, withVersion("0"));
   const foreign = await check(t, (request) => request.reply(200, { metadata: {} }));
   const absent = await check(t, (request) => request.refuse(404, "NotFound"));
   assert.equal(foreign?.code, "CRD_UNVERSIONED");
   assert.equal(absent?.code, "CRD_ABSENT");
-  assert.ok(older !== null);
-  for (const fault of [older, foreign, absent]) assert.match(fault.message, /crds\.create=true/);
+  assert.equal(invalid?.code, "CRD_UNVERSIONED");
+  for (const fault of [invalid, foreign, absent]) assert.match(fault.message, /crds\.create=true/);
 });
 
 test("an API server that does not tell is no absent CRD", async (t) => {

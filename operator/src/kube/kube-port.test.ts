@@ -336,7 +336,7 @@ test("a fresh look reads StatefulSet, pods and claims anew, and lists no Secret"
       request.reply(200, { metadata: { ...metadata, labels }, data });
     } else if (request.path.endsWith("/store-keyring")) {
       const { metadata } = Object(wireObject("store-keyring", "1"));
-      // Adopted by an earlier operator: it has to be disowned before the data can be retained.
+      // Owned, but its label was removed: it has to be disowned before the data can be retained.
       request.reply(200, { metadata: { ...metadata, ownerReferences: [controllerRef(cluster)] } });
     } else if (/(store-peer|data-store-2)$/.test(request.path)) {
       request.reply(200, wireObject(request.path.split("/").at(-1) ?? "", "1"));

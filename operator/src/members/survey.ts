@@ -27,7 +27,6 @@ export async function surveyNode(pod: string, client: KVStoreClient): Promise<No
     reasons,
     status: typeof status === "string" ? null : status,
     version: own?.version ?? null,
-    ...(own === null ? {} : { featureVersion: own.featureVersion }),
     ...(own?.encryption === undefined
       ? {}
       : { keys: { sealingKey: own.sealingKey, needs: own.encryption.keys } }),

@@ -173,8 +173,6 @@ export type NodeView =
       /** `GET /v1/cluster`; null when the node has no identity or did not tell. */
       readonly status: ClusterStatus | null;
       readonly version: string | null;
-      /** What all members of its cluster support. */
-      readonly featureVersion?: number;
       /** From the leader only. */
       readonly keys?: ToldKeys;
     };

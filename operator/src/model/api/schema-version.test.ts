@@ -27,6 +27,8 @@ test("a CRD without a version is refused", () => {
     assert.equal(judge(version), "CRD_UNVERSIONED", version);
   }
   assert.equal(judgeSchemaVersion(undefined)?.code, "CRD_UNVERSIONED");
+  const development = { "kvcluster.io/schema-version": "10" };
+  assert.equal(judgeSchemaVersion(development)?.code, "CRD_UNVERSIONED");
   assert.equal(judgeSchemaVersion({})?.code, "CRD_UNVERSIONED");
   assert.match(judgeSchemaVersion({})?.message ?? "", /has no annotation .* apply the CRD/);
 });
@@ -45,5 +47,5 @@ test("a changed schema has a new version", () => {
   const told =
     "The schema changed. If a release has had the former one, raise schemaVersion in " +
     "schema-version.ts; then put the new pair here, so that operators refuse the older CRD.";
-  assert.deepEqual([schemaVersion, digest], [10, "cd8bdc314cf7060d"], told);
+  assert.deepEqual([schemaVersion, digest], [1, "cd8bdc314cf7060d"], told);
 });

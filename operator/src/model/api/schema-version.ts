@@ -1,13 +1,16 @@
 /**
  * The version of the schema that this operator was made with, and whether the CRD that the API
- * server has is good enough for it. Raised with each change of the schema; a newer CRD is fine,
+ * server has is good enough for it. Raised with each release that changes it; a newer CRD is fine,
  * for within one API version fields are only added.
  */
 
-/** Annotation of the CRD. */
-export const schemaVersionAnnotation = "kvcluster.io/schema-version";
+/**
+ * Annotation of the CRD. Development builds had `kvcluster.io/schema-version`, whose higher numbers
+ * must not pass for later releases.
+ */
+export const schemaVersionAnnotation = "kvcluster.io/crd-schema-version";
 
-export const schemaVersion = 10;
+export const schemaVersion = 1;
 
 /** `code` is stable; `message` says what to do. */
 export interface SchemaFault {

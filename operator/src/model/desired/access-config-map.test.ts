@@ -6,8 +6,8 @@ import {
   settled,
   templateField,
 } from "../../../testing/model/desired/desired.ts";
-import type { IssuerView, NodeView } from "../observed.ts";
-import { issuerFaults, knownIssuer, quotaFaults, refusesQuotas } from "./access-config-map.ts";
+import type { IssuerView } from "../observed.ts";
+import { issuerFaults, knownIssuer } from "./access-config-map.ts";
 import { valueAt } from "./json.ts";
 
 const issuer: IssuerView = {
@@ -72,28 +72,8 @@ test("it is told when applications cannot be let in, and only then", () => {
   assert.deepEqual(issuerFaults(settled(off)), []);
 });
 
-test("nodes that may refuse quotas are given none, and others keep theirs", () => {
-  const spec = { auth: { quotas: [{ prefix: "q/", keys: 1 }] } };
-  const [all, none] = [inputsWith(spec), inputsWith(spec, { refusesQuotas: true })];
-  const policiesOf = (inputs: typeof all): string =>
-    String(valueAt(childOf(inputs, "ConfigMap/store-access"), "data", "policies.yaml"));
-  assert.match(policiesOf(all), /"quotas"/);
-  assert.doesNotMatch(policiesOf(none), /"quotas"/);
-  const node = (featureVersion: number): NodeView => ({
-    pod: "store-0",
-    type: "answered",
-    phase: "serving",
-    isReady: true,
-    reasons: [],
-    status: null,
-    version: "1.0.0",
-    featureVersion,
-  });
-  const cluster = { ...all.cluster, status: { clusterId: "c1" } };
-  const before = settled(none, { cluster, nodes: [node(7)] });
-  assert.match(quotaFaults(before).join(), /^quotas are left out until every node runs a version/);
-  assert.equal(refusesQuotas({ ...before, nodes: [] }), true, "nobody was asked yet");
-  assert.deepEqual(quotaFaults({ ...before, nodes: [node(8)] }), []);
-  assert.equal(refusesQuotas({ ...before, cluster: all.cluster }), false, "a new cluster");
-  assert.equal(refusesQuotas(settled(all, { cluster, nodes: [] })), false, "nodes have them");
+test("the policies file has the quotas of the spec", () => {
+  const inputs = inputsWith({ auth: { quotas: [{ prefix: "q/", keys: 1 }] } });
+  const file = valueAt(childOf(inputs, "ConfigMap/store-access"), "data", "policies.yaml");
+  assert.deepEqual(JSON.parse(String(file)).quotas, [{ prefix: "q/", keys: 1 }]);
 });

@@ -7,11 +7,8 @@ import { childNames, issuerAnnotation } from "../names.ts";
 import type { IssuerView, KubeObject, Observed } from "../observed.ts";
 import { childMetadata } from "./child-metadata.ts";
 import type { DesiredInputs } from "./inputs.ts";
-import { isJsonObject, valueAt } from "./json.ts";
+import { isJsonObject } from "./json.ts";
 import { policyFile } from "./policies.ts";
-
-/** The first feature version of a cluster whose nodes all know quotas. */
-const QUOTAS_FEATURE_VERSION = 8;
 
 export const buildAccessConfigMap = (inputs: DesiredInputs): KubeObject => {
   const { cluster, issuer } = inputs;
@@ -76,23 +73,3 @@ export function issuerFaults(observed: Observed): readonly string[] {
     `service-account tokens are refused, for the API server's keys are unknown: ${issuer.why}`,
   ];
 }
-
-/**
- * Whether nodes may be of a version that refuses a policies file with quotas. They would keep the
- * former policies, and not start again. Feature versions never fall, so what nodes have once been
- * given stays.
- */
-export function refusesQuotas({ cluster, children, nodes }: Observed): boolean {
-  if (cluster.status?.clusterId === undefined) return false;
-  const live = children.get(`ConfigMap/${childNames(cluster.metadata.name).accessConfigMap}`);
-  // As JSON.stringify indents a field of the file.
-  if (String(valueAt(live, "data", "policies.yaml")).includes('\n  "quotas": ')) return false;
-  return !nodes.some(
-    (node) => node.type === "answered" && (node.featureVersion ?? 0) >= QUOTAS_FEATURE_VERSION,
-  );
-}
-
-export const quotaFaults = (observed: Observed): readonly string[] =>
-  observed.cluster.spec.auth.quotas.length > 0 && refusesQuotas(observed)
-    ? ["quotas are left out until every node runs a version that knows them: set spec.image"]
-    : [];

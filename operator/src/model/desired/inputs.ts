@@ -14,8 +14,6 @@ export interface DesiredInputs {
   readonly issuer: IssuerView;
   /** That have signed the nodes' certificates, PEM. Left out or empty: not known. */
   readonly authorities?: string;
-  /** Some nodes may refuse a policies file with quotas. Left out: none does. */
-  readonly refusesQuotas?: boolean;
   /** How nodes talk to each other; left out or null: over plain TCP. */
   readonly peerTls?: PeerTls | null;
   readonly defaults: OperatorDefaults;

@@ -8,7 +8,7 @@ import type { DesiredInputs } from "./inputs.ts";
 import { hasUsablePrefix, policyFault } from "./policy-fault.ts";
 
 type Match = Policy["match"];
-type PolicyInputs = Pick<DesiredInputs, "cluster" | "issuer" | "refusesQuotas">;
+type PolicyInputs = Pick<DesiredInputs, "cluster" | "issuer">;
 
 /** A star at the end of a value matches any rest; in a name it must be a plain star. */
 const literal = (name: string): string => name.replace(/\*$/, "\\*");
@@ -53,11 +53,11 @@ function policiesOf(spec: PolicySpec, namespace: string, issuer: Match["iss"] | 
 }
 
 /** Policies for service accounts are left out while the API server's issuer is unknown. */
-export function policyFile({ cluster, issuer, refusesQuotas }: PolicyInputs): PolicyFile {
+export function policyFile({ cluster, issuer }: PolicyInputs): PolicyFile {
   const { metadata, spec } = cluster;
   const issuers = issuer.type === "known" ? issuer.issuers : [];
   const own = issuers.length > 1 ? issuers : (issuers[0] ?? null);
-  const quotas = refusesQuotas === true ? [] : spec.auth.quotas.filter(hasUsablePrefix);
+  const quotas = spec.auth.quotas.filter(hasUsablePrefix);
   return {
     ...(quotas.length === 0 ? {} : { quotas }),
     policies: spec.auth.policies

@@ -75,17 +75,3 @@ test("a scale-up that finds no room holds up neither a repair nor a rolling upda
   run(life, 80);
   assert.equal(condition(life, "Progressing"), "False AsSpecified");
 });
-
-test("a node with less memory than a new version needs isn't restarted", () => {
-  const limited = (memory: string) => ({ resources: { limits: { memory } } });
-  // The rule for the limit came after this KVCluster.
-  const life = begin({ replicas: 1, ...limited("200Mi") });
-  life.world.editSpec({ image: "kv:2" });
-  run(life, 80);
-  assert.equal(life.world.restartsByUs, 0);
-  assert.equal(condition(life, "Available"), "True QuorumHealthy");
-  assert.equal(condition(life, "Degraded"), "True RollFailing");
-  life.world.editSpec(limited("256Mi"));
-  run(life, 80);
-  assert.equal(condition(life, "Progressing"), "False AsSpecified");
-});

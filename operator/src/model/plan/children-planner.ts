@@ -1,10 +1,5 @@
 /** The children of a KVCluster, put right: what the planner asks of `desired/` and `children`. */
-import {
-  issuerFaults,
-  knownIssuer,
-  quotaFaults,
-  refusesQuotas,
-} from "../desired/access-config-map.ts";
+import { issuerFaults, knownIssuer } from "../desired/access-config-map.ts";
 import { authoritiesToPublish } from "../desired/authority-config-map.ts";
 import { desiredChildren } from "../desired/children.ts";
 import { mountFaults } from "../desired/mount-fault.ts";
@@ -59,7 +54,7 @@ export const planOwnChildren: ChildrenPlanner = (observed, defaults, wants) => {
   const replicas = conflicts.length > 0 ? Math.min(wants.replicas, live) : wants.replicas;
   const authorities = authoritiesToPublish(observed);
   const known = { cluster, capabilities, issuer: knownIssuer(observed), authorities, defaults };
-  const asked = { peerTls: peerTlsOf(observed), refusesQuotas: refusesQuotas(observed) };
+  const asked = { peerTls: peerTlsOf(observed) };
   const inputs = { ...known, ...wants, ...asked, replicas };
   // The nodes start when the first one has the backup's data.
   const isHeldBack = wants.restore !== null || (replicas === 0 && wants.replicas > 0);
@@ -83,7 +78,6 @@ export const planOwnChildren: ChildrenPlanner = (observed, defaults, wants) => {
       ...configMapFaults(observed),
       ...issuerFaults(observed),
       ...policyFaults(cluster),
-      ...quotaFaults(observed),
       ...mountFaults(cluster),
       ...sizeFaults(observed),
       ...foreign,

@@ -21,7 +21,6 @@ import type {
 import { tlsStatusOf } from "./certificates.ts";
 import { encryptionStatusOf } from "./key-rotation.ts";
 import { type MemberFact, membersOf } from "./member-facts.ts";
-import { memoryFaults } from "./memory-limit.ts";
 import { appliedRetention } from "./ownership.ts";
 import { type Place, placesOf } from "./places.ts";
 import { replicasOf, wantedReplicas } from "./replicas.ts";
@@ -96,7 +95,7 @@ export function factsOf(observed: Observed): Facts {
     rejectedPods: observed.rejectedPods,
     updateRevision: revisionOf(statefulSet),
     formerKeys: observed.certificates?.formerKeys ?? null,
-    startFaults: [...startFaults(observed), ...memoryFaults(cluster)],
+    startFaults: startFaults(observed),
     replicas: replicasOf(observed, store, wanted),
     whenDeleted: appliedRetention(observed),
     tls: tlsStatusOf(observed),
