@@ -11,10 +11,11 @@
  *           itself what chooses between them; else this machine's
  */
 import { spawnSync } from "node:child_process";
-import { existsSync, mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { type ImageName, makeContext } from "./images/context.ts";
+import { requireLab } from "./lab.ts";
 
 const root = join(import.meta.dirname, "..");
 const { env } = process;
@@ -35,12 +36,6 @@ function findTool(): string {
   if (env["TOOL"] !== undefined && env["TOOL"] !== "") return env["TOOL"];
   const found = engines.find(works);
   return found ?? fail("needs docker, podman or buildah; none of them answers here. Or TOOL=lab");
-}
-
-function findLab(): string {
-  const places = [env["LAB"], join(root, "../shared/lab/lab"), "/work/shared/lab/lab"];
-  const found = places.find((path) => path !== undefined && existsSync(path));
-  return found ?? fail("TOOL=lab: the lab is not here; LAB names it");
 }
 
 function run(program: string, given: readonly string[]): void {
@@ -65,7 +60,7 @@ function build(tool: string, image: { tag: string; context: string; platform: st
     context,
   ];
   const [program, given] =
-    tool === "lab" ? [findLab(), ["image", tag, context, file]] : [tool, engineArguments];
+    tool === "lab" ? [requireLab(), ["image", tag, context, file]] : [tool, engineArguments];
   run(program, given);
 }
 

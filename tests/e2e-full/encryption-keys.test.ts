@@ -140,10 +140,7 @@ test("a million values get another key under load, and the former one is deleted
   stage().measure(t, figures);
   assert.equal(failed, 0);
   // Only what starts anew has read nothing but the new key.
-  const pods = await store.uids();
-  await store.change({ podTemplate: { annotations: { "e2e/restarted": "once" } } });
-  await store.areMadeAnew(pods);
-  await store.settles();
+  await store.roll();
   const { hashes } = await areReadable(program);
   assert.equal(new Set(hashes).size, 1, hashes.join("\n"));
   await store.delete();

@@ -4,6 +4,7 @@ import { spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, readdirSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { labHome } from "../e2e/kubernetes/lab.test-kit.ts";
 
 /** Always the same place: a run takes down what one before it has left. */
 const home = join(tmpdir(), "kvcluster-lab");
@@ -19,10 +20,10 @@ export interface EtcdFlags {
 
 /** From now on, the lab of this process is one whose API server asks this store. */
 export function useLabOn(lab: string, etcd: EtcdFlags): void {
-  const installed = process.env["LAB_HOME"] ?? "/var/lib/kvlab";
+  const installed = labHome();
   assert.ok(existsSync(join(installed, "bin")), `no lab in ${installed}: run "lab install"`);
   assert.ok(!existsSync("/sys/class/net/kvlab0"), 'the lab is up: run "lab down"');
-  Object.assign(process.env, { LAB: lab, LAB_HOME: home });
+  Object.assign(process.env, { LAB: lab, LAB_HOME: home, E2E_PROVIDER: "lab", E2E_KUBECONFIG: "" });
   takeLabDown(lab);
   rmSync(home, { recursive: true, force: true });
   mkdirSync(join(home, "bin"), { recursive: true });
@@ -36,10 +37,6 @@ export function useLabOn(lab: string, etcd: EtcdFlags): void {
   // The lab ends what names its folder.
   replace("etcd", `exec tail -f ${home}/run/nodes`);
   replace("etcdctl", "exit 0");
-  // The nodes would race for one NRI socket. The second argument is the configuration file.
-  const withoutNri = `printf '[plugins."io.containerd.nri.v1.nri"]\\ndisable = true\\n' >>"$2"`;
-  const containerd = `exec ${installed}/bin/containerd "$@"`;
-  replace("containerd", `grep -q nri.v1 "$2" || ${withoutNri}\n${containerd}`);
   const flags = [
     `--etcd-servers ${etcd.servers.join()}`,
     `--etcd-cafile ${etcd.caFile}`,

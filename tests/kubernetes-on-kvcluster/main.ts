@@ -8,9 +8,10 @@ import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { join } from "node:path";
+import { requireLab } from "../../scripts/lab.ts";
 import { TestCluster } from "../cluster/cluster.test-kit.ts";
 import { eventually, forEachAtMost } from "../cluster/polling.test-kit.ts";
-import { bringUpLab, findLab } from "../e2e/kubernetes/lab.test-kit.ts";
+import { bringUpLab } from "../e2e/kubernetes/lab.test-kit.ts";
 import { Stage } from "../e2e/kubernetes/stage.test-kit.ts";
 import { timed } from "../e2e/kubernetes/waiting.test-kit.ts";
 import { CertificateFolder } from "../security/certificates.test-kit.ts";
@@ -154,7 +155,7 @@ async function runTests(names: readonly string[]): Promise<void> {
   assert.deepEqual(await once(run, "exit"), [0, null], "end-to-end tests");
 }
 
-const lab = findLab();
+const lab = requireLab();
 try {
   await store.form();
   useLabOn(lab, {

@@ -3,7 +3,8 @@
  * for, not before its time, and nothing fires on a healthy KVCluster or a rolling update.
  */
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { spawnSync } from "node:child_process";
+import { chmodSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
@@ -14,7 +15,8 @@ import {
   operatorRuleGroups,
 } from "../../operator/src/model/index.ts";
 import { inputsWith } from "../../operator/testing/model/desired/desired.ts";
-import { mustRun, run } from "../e2e/kubernetes/kube.test-kit.ts";
+import { findEngine } from "../e2e/kubernetes/kind.test-kit.ts";
+import { mustRun, type Ran, run } from "../e2e/kubernetes/kube.test-kit.ts";
 import {
   fourOfFive,
   healthy,
@@ -44,8 +46,21 @@ const operatorRules = write("operator.json", { groups: operatorRuleGroups });
 const namesIn = (value: unknown): string[] =>
   [...JSON.stringify(value).matchAll(/"alert":"(\w+)"/g)].map(([, name = ""]) => name);
 
-/** Needs promtool: package `prometheus` of Debian, which `lab install` brings. */
-const promtool = (...args: readonly string[]): Promise<string> => mustRun("promtool", args);
+const PROMTOOL_IMAGE = "quay.io/prometheus/prometheus:v2.42.0";
+
+/** The promtool in PATH (`lab install` installs Debian's), or else the same in a container. */
+function findPromtool(): readonly [string, ...string[]] {
+  if (spawnSync("promtool", ["--version"]).status === 0) return ["promtool"];
+  // The container runs as another user.
+  chmodSync(folder, 0o755);
+  const flags = ["--rm", "--volume", `${folder}:${folder}:ro,z`, "--entrypoint", "promtool"];
+  return [findEngine(), "run", ...flags, PROMTOOL_IMAGE];
+}
+
+const [program, ...prefix] = findPromtool();
+const promtool = (...args: readonly string[]): Promise<string> =>
+  mustRun(program, [...prefix, ...args]);
+const testRules = (file: string): Promise<Ran> => run(program, [...prefix, "test", "rules", file]);
 
 interface Expectation {
   readonly minute: number;
@@ -83,7 +98,7 @@ async function assertFires(ruleFile: string, well: SeriesMap, scenario: Scenario
     `${alert}.json`,
     testFile(ruleFile, [unitTest(illSeries(well, scenario), expected)]),
   );
-  const { code, stdout, stderr } = await run("promtool", ["test", "rules", file]);
+  const { code, stdout, stderr } = await testRules(file);
   assert.equal(code, 0, `${alert}:\n${stdout}${stderr}`);
 }
 
@@ -128,5 +143,5 @@ test("nothing fires on a healthy store, a single node, a roll, or one of five aw
 test("a failed expectation fails: promtool is really asked", async () => {
   const wrong = unitTest(healthy, [{ minute: 5, firing: ["KVClusterNoLeader"] }]);
   const file = write("wrong.json", testFile(rules, [wrong]));
-  assert.equal((await run("promtool", ["test", "rules", file])).code, 1);
+  assert.equal((await testRules(file)).code, 1);
 });

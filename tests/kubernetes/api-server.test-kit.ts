@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { after, before } from "node:test";
 import type { Json, JsonObject } from "../../operator/src/model/index.ts";
 import { Kube } from "../e2e/kubernetes/kube.test-kit.ts";
-import { reachKubernetes } from "../e2e/kubernetes/lab.test-kit.ts";
+import { reachKubernetes } from "../e2e/kubernetes/provider.test-kit.ts";
 import { isEstablished } from "../e2e/kubernetes/waiting.test-kit.ts";
 
 const root = join(import.meta.dirname, "../..");

@@ -5,7 +5,7 @@
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { mustRun, run } from "../e2e/kubernetes/kube.test-kit.ts";
-import { reachKubernetes } from "../e2e/kubernetes/lab.test-kit.ts";
+import { reachKubernetes } from "../e2e/kubernetes/provider.test-kit.ts";
 import { becomes, NotYet } from "../e2e/kubernetes/waiting.test-kit.ts";
 import {
   exists,

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { readValues, valuesOf } from "../../scripts/charts/values-reference.ts";
 import { mustRun } from "../e2e/kubernetes/kube.test-kit.ts";
-import { reachKubernetes } from "../e2e/kubernetes/lab.test-kit.ts";
+import { reachKubernetes } from "../e2e/kubernetes/provider.test-kit.ts";
 import {
   clusterChart,
   exists,

@@ -56,13 +56,13 @@ const familyOf = (inputs: DesiredInputs): Family => ({ inputs, children: desired
 
 const inputsFor = (cluster: KVCluster): DesiredInputs => ({
   cluster,
-  image: "kvcluster/node:none",
+  image: "localhost/kvcluster/node:none",
   // No pods: there is no image and nobody to bootstrap them.
   replicas: 0,
   voters: 3,
   issuer: { type: "known", issuers: ["https://api.example"], jwks: '{"keys":[]}' },
   defaults: {
-    image: "kvcluster/node:none",
+    image: "localhost/kvcluster/node:none",
     operatorNamespace: "kvcluster-system",
     operatorLabels: { "app.kubernetes.io/name": "kvcluster-operator" },
   },

@@ -4,12 +4,13 @@ import { globSync, lstatSync, mkdtempSync, readFileSync, rmSync, statSync } from
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
-import { mustRun } from "../e2e/kubernetes/kube.test-kit.ts";
-import { isLab, reachKubernetes } from "../e2e/kubernetes/lab.test-kit.ts";
+import { buildImages, type Images, provideImages } from "../e2e/kubernetes/images.test-kit.ts";
+import { findEngine } from "../e2e/kubernetes/kind.test-kit.ts";
+import { Kube, mustRun } from "../e2e/kubernetes/kube.test-kit.ts";
+import { labHome } from "../e2e/kubernetes/lab.test-kit.ts";
+import { chooseProvider, reachKubernetes } from "../e2e/kubernetes/provider.test-kit.ts";
 
 const root = join(import.meta.dirname, "../..");
-const TAG = "images-test";
-const BUILD_MS = 10 * 60_000;
 /** What an image may add to its base; the binary of RocksDB is 13 MiB of the node's. */
 const mebibytesMax = { node: 30, operator: 40 } as const;
 const images = ["node", "operator"] as const;
@@ -28,11 +29,29 @@ const contextOf = (image: string): string => join(contexts, image);
 const readJson = (path: string): Record<string, Record<string, string> | string> =>
   JSON.parse(readFileSync(join(root, path), "utf8"));
 
+let built: Images;
+
 before(async () => {
   await reachKubernetes();
-  const env = { ...process.env, TOOL: isLab() ? "lab" : "none", TAG, CONTEXTS: contexts };
-  await mustRun("make", ["images"], { cwd: root, env, timeoutMs: BUILD_MS });
+  const kube = await Kube.connect();
+  built = await provideImages(kube).finally(() => kube.close());
+  await buildImages("none", contexts);
 });
+
+interface ImageConfig {
+  readonly User: string;
+  readonly Entrypoint: readonly string[];
+  readonly Labels: Readonly<Record<string, string>>;
+}
+
+async function inspect(name: string): Promise<ImageConfig> {
+  if (chooseProvider() === "kind") {
+    return JSON.parse(await mustRun(findEngine(), ["image", "inspect", name]))[0].Config;
+  }
+  const store = ["--root", `${labHome()}/buildah`, "--runroot", `${labHome()}/buildah-run`];
+  const given = [...store, "--storage-driver", "overlay", "inspect", "--type", "image", name];
+  return JSON.parse(await mustRun("buildah", given)).OCIv1.config;
+}
 
 after(() => rmSync(contexts, { recursive: true, force: true }));
 
@@ -68,12 +87,8 @@ for (const image of images) {
   });
 
   test(`the ${image} image tells what it is and runs as an ordinary user`, async (t) => {
-    if (!isLab()) return t.skip("not the lab");
-    const home = process.env["LAB_HOME"] ?? "/var/lib/kvlab";
-    const store = ["--root", `${home}/buildah`, "--runroot", `${home}/buildah-run`];
-    const name = `localhost/kvcluster/${image}:${TAG}`;
-    const given = [...store, "--storage-driver", "overlay", "inspect", "--type", "image", name];
-    const { config } = JSON.parse(await mustRun("buildah", given)).OCIv1;
+    if (chooseProvider() === "external") return t.skip("the images weren't built here");
+    const config = await inspect(built[image]);
     assert.equal(config.User, "10001:10001");
     assert.deepEqual(config.Entrypoint, ["node", `/app/${image}/dist/main.js`]);
     const labels = Object.entries(config.Labels).map(([label, value]) => [

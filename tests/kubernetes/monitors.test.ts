@@ -40,7 +40,7 @@ async function create(name: string, spec: Json): Promise<KVCluster> {
 
 const inputsFor = (cluster: KVCluster, areOffered: boolean): DesiredInputs => ({
   cluster,
-  image: "kvcluster/node:none",
+  image: "localhost/kvcluster/node:none",
   replicas: 0,
   voters: 3,
   issuer: { type: "unknown", why: "nobody asked" },

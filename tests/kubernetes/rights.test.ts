@@ -26,7 +26,7 @@ import {
   reconcile,
 } from "../../operator/src/reconcile/index.ts";
 import { run } from "../e2e/kubernetes/kube.test-kit.ts";
-import { reachKubernetes } from "../e2e/kubernetes/lab.test-kit.ts";
+import { reachKubernetes } from "../e2e/kubernetes/provider.test-kit.ts";
 import { becomes, NotYet } from "../e2e/kubernetes/waiting.test-kit.ts";
 import { exists, getsRight, isServed, kubectl, renderRights, root } from "./helm.test-kit.ts";
 import { RecordedRights, type Right } from "./recorded-rights.test-kit.ts";
@@ -146,7 +146,11 @@ async function applyCluster(spec: object): Promise<void> {
 
 /** Passes until one has nothing more to do to Kubernetes' objects. */
 async function settle(): Promise<void> {
-  const defaults = { image: "kvcluster/none:0", operatorNamespace: namespace, operatorLabels: {} };
+  const defaults = {
+    image: "localhost/kvcluster/none:0",
+    operatorNamespace: namespace,
+    operatorLabels: {},
+  };
   const parts: ReconcileParts = {
     ...{ kube: port, members: silent, plan, defaults, operatorClass: "test" },
     clock: { now: Date.now },
@@ -288,7 +292,7 @@ test("so does the start of a restore", { timeout: 60_000 }, async () => {
   const labels = { "kvcluster.io/cluster": key.name };
   const size = { requests: { storage: "1Gi" } };
   const claim = { accessModes: ["ReadWriteOnce"], resources: size };
-  const containers = [{ name: "restore", image: "kvcluster/none:0" }];
+  const containers = [{ name: "restore", image: "localhost/kvcluster/none:0" }];
   const parts = [
     { kind: "PersistentVolumeClaim", spec: claim },
     { kind: "Pod", spec: { containers } },

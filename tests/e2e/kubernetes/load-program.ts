@@ -2,10 +2,11 @@
  * Runs the checked workload and the ordinary clients in a pod beside the store, with nothing but
  * DNS names and the pod's own token. `Load` (load.test-kit.ts) starts it and queries it.
  *
- *   GET /         the number of acknowledged writes and of ordinary requests so far
- *   GET /window   what happened to the writes since the last call
- *   GET /verify   stops all clients, reads everything back and checks it
- *   GET /history  after that, everything that was checked
+ *   GET /               the number of acknowledged writes and of ordinary requests so far
+ *   GET /window         what happened to the writes since the last call
+ *   GET /stop-ordinary  stops the ordinary clients; their requests and failures
+ *   GET /verify         stops all clients, reads everything back and checks it
+ *   GET /history        after that, everything that was checked
  */
 import { readFileSync } from "node:fs";
 import { KVStoreClient } from "@kvcluster/client";
@@ -145,8 +146,13 @@ function closeWindow(): LoadWindow {
   };
 }
 
+async function stopOrdinaryClients(): Promise<LoadReport["ordinary"]> {
+  await Promise.all(ordinary.map((client) => client.stop()));
+  return { requests: ordinaryRequests(), failures: ordinary.flatMap((one) => one.failures) };
+}
+
 async function verify(): Promise<LoadReport> {
-  await Promise.all([workload.stop(), ...ordinary.map((client) => client.stop())]);
+  const [ordinaryReport] = await Promise.all([stopOrdinaryClients(), workload.stop()]);
   await using client = connect([service]);
   const readers = nodes.length > 0 ? nodes : [new ProductClient(client)];
   const checked = await checkWorkload(workload, { nodes: readers, others: client });
@@ -162,13 +168,14 @@ async function verify(): Promise<LoadReport> {
     revisions: revisions.length,
     violationCount: checked.violations.length,
     violations: checked.violations.slice(0, VIOLATIONS_REPORTED_MAX),
-    ordinary: { requests: ordinaryRequests(), failures: ordinary.flatMap((one) => one.failures) },
+    ordinary: ordinaryReport,
   };
 }
 
 serveProgram(async (path) => {
   workload.throwIfFailed();
   if (path === "/window") return closeWindow();
+  if (path === "/stop-ordinary") return await stopOrdinaryClients();
   if (path === "/verify") return await verify();
   if (path === "/history") return history ?? {};
   return { written: workload.written, requests: ordinaryRequests() };

@@ -32,8 +32,6 @@ export interface LoadPlace {
    * keys. Without them, `WRITERS` clients insert keys through the Service.
    */
   readonly pods?: readonly string[];
-  /** The service account `load` must be allowed to read and write it. The default is `load/`. */
-  readonly prefix?: string;
 }
 
 export class Load {
@@ -45,12 +43,12 @@ export class Load {
 
   /** Starts the pod and waits until its clients are served. */
   static async start(store: Store, place: LoadPlace): Promise<Load> {
-    const { image, awayFrom = [], isPlanned = false, pods = [], prefix = "load/" } = place;
+    const { image, awayFrom = [], isPlanned = false, pods = [] } = place;
     const name = `load-${randomUUID().slice(0, 6)}`;
     const settings: LoadSettings = {
       service: store.url,
       tokenFile: tokenPath,
-      prefix: `${prefix}${name}/`,
+      prefix: `load/${name}/`,
       seed,
       writers: WRITERS,
       nodes: pods.map((pod) => store.podUrl(pod)),
@@ -100,6 +98,18 @@ export class Load {
   }
 
   /**
+   * Stops the clients that never retry, before something breaks on purpose. The writers go on.
+   * @returns the number of their requests
+   * @throws AssertionError if one of them has failed
+   */
+  async endPlanned(): Promise<number> {
+    const signal = AbortSignal.timeout(VERIFY_MS);
+    const ordinary = await this.#ask<LoadReport["ordinary"]>("/stop-ordinary", signal);
+    assertNoFailure(ordinary);
+    return ordinary.requests;
+  }
+
+  /**
    * Stops the clients, checks the history and removes the pod.
    * @throws AssertionError if the history isn't linearizable or an ordinary client saw an error
    */
@@ -109,13 +119,7 @@ export class Load {
     await this.#pod.remove();
     const violations = report.violations.map(({ rule, message }) => `${rule}: ${message}`);
     assert.equal(report.violationCount, 0, violations.join("\n"));
-    const { requests, failures } = report.ordinary;
-    const shown = failures.slice(0, FAILURES_SHOWN_MAX).join("\n");
-    assert.equal(
-      failures.length,
-      0,
-      `${failures.length} of ${requests} requests failed:\n${shown}`,
-    );
+    assertNoFailure(report.ordinary);
     return { ...report, acknowledged: report.writes };
   }
 
@@ -129,6 +133,11 @@ export class Load {
   async #ask<T>(path: string, signal?: AbortSignal): Promise<T> {
     return JSON.parse(await this.#pod.ask(path, signal));
   }
+}
+
+function assertNoFailure({ requests, failures }: LoadReport["ordinary"]): void {
+  const shown = failures.slice(0, FAILURES_SHOWN_MAX).join("\n");
+  assert.equal(failures.length, 0, `${failures.length} of ${requests} requests failed:\n${shown}`);
 }
 
 /** A file and everything that it imports by a relative path. */

@@ -57,17 +57,21 @@ export class Operator {
     await this.isReady();
   }
 
-  async #helm(verb: "install" | "upgrade", more: readonly string[]): Promise<void> {
+  /** Helm's flags that select the images under test. */
+  get imageFlags(): readonly string[] {
     const [repository, tag] = splitImage(this.images.operator);
     const [nodeRepository, nodeTag] = splitImage(this.images.node);
-    const ours = [
+    return [
       `image.repository=${repository}`,
       `image.tag=${tag}`,
       `nodeImage.repository=${nodeRepository}`,
       `nodeImage.tag=${nodeTag}`,
-    ];
-    const set = ours.flatMap((value) => ["--set", value]);
-    await mustRun("helm", [verb, RELEASE, chart, "-n", this.namespace, ...set, ...more]);
+    ].flatMap((value) => ["--set", value]);
+  }
+
+  async #helm(verb: "install" | "upgrade", more: readonly string[]): Promise<void> {
+    const flags = ["-n", this.namespace, ...this.imageFlags, ...more];
+    await mustRun("helm", [verb, RELEASE, chart, ...flags]);
   }
 
   async uninstall(): Promise<void> {

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { parse, stringify } from "yaml";
 import { mustRun } from "./kube.test-kit.ts";
 
 const root = join(import.meta.dirname, "../../..");
@@ -25,14 +26,19 @@ export function shellBlocks(document: string, title: string): readonly (readonly
 export class Reader {
   readonly #folder: string = mkdtempSync(join(tmpdir(), "kvcluster-readme-"));
   readonly #namespace: string;
+  readonly #spec: object | undefined;
 
-  private constructor(namespace: string) {
+  private constructor(namespace: string, spec: object | undefined) {
     this.#namespace = namespace;
+    this.#spec = spec;
   }
 
-  /** kubectl's namespace is set as a person would, in a configuration of his own. */
-  static async sitDown(namespace: string): Promise<Reader> {
-    const reader = new Reader(namespace);
+  /**
+   * Sets kubectl's namespace, in a copy of the kubeconfig.
+   * @param spec replaces fields in the spec of the sample KVCluster
+   */
+  static async sitDown(namespace: string, spec?: object): Promise<Reader> {
+    const reader = new Reader(namespace, spec);
     const own = join(reader.#folder, "kubeconfig");
     const flat = ["config", "view", "--raw", "--flatten"];
     writeFileSync(own, await mustRun("kubectl", flat), { mode: 0o600 });
@@ -63,11 +69,17 @@ export class Reader {
     if (sample !== undefined) {
       const copy = join(this.#folder, "sample.yaml");
       const text = readFileSync(join(root, sample), "utf8").replaceAll("default/store", ours);
-      writeFileSync(copy, text);
+      writeFileSync(copy, sample.endsWith("/kvcluster.yaml") ? this.#withSpec(text) : text);
       return line.replace(sample, copy);
     }
     const followed = line.includes("--follow") ? `timeout 20 ${line} || true` : line;
     return followed.replaceAll("default/store", ours);
+  }
+
+  #withSpec(manifest: string): string {
+    if (this.#spec === undefined) return manifest;
+    const { spec, ...rest } = parse(manifest);
+    return stringify({ ...rest, spec: { ...spec, ...this.#spec } });
   }
 
   leave(): void {

@@ -2,17 +2,19 @@
  * Where a file of scenarios plays: Kubernetes, the images, the operator and a namespace of its own.
  * Whatever happens, the stage is cleared: faults undone, namespaces deleted, the release removed.
  */
+import { isIPv6 } from "node:net";
 import { after, afterEach, before, type TestContext } from "node:test";
 import { type Images, provideImages } from "./images.test-kit.ts";
 import { Kube, type KubeItem } from "./kube.test-kit.ts";
-import { reachKubernetes, undoAll } from "./lab.test-kit.ts";
+import { undoAll } from "./lab.test-kit.ts";
 import { Operator } from "./operator.test-kit.ts";
 import { Shell, type ShellPlace } from "./pods.test-kit.ts";
+import { reachKubernetes } from "./provider.test-kit.ts";
 import { keepLogs, type Measure, measure, type Teller } from "./report.test-kit.ts";
-import { API, Store } from "./store.test-kit.ts";
+import { API, METRICS_PORT, Store } from "./store.test-kit.ts";
 import { becomes, NotYet } from "./waiting.test-kit.ts";
 
-/** Paid by a file that is run alone: `make e2e` has brought up the lab and built the images. */
+/** Paid by a file that is run alone: `make e2e` has started Kubernetes and built the images. */
 const OPEN_MS = 20 * 60_000;
 const CLOSE_MS = 5 * 60_000;
 
@@ -53,7 +55,10 @@ export class Stage {
     await removeNamespace(this.kube, name);
     this.#namespaces.push(name);
     const labels = { "pod-security.kubernetes.io/enforce": "restricted" };
-    await this.kube.apply({ apiVersion: "v1", kind: "Namespace", metadata: { name, labels } });
+    await this.kube.apply(
+      { apiVersion: "v1", kind: "Namespace", metadata: { name, labels } },
+      await metricsPolicy(this.kube, name),
+    );
   }
 
   store(name: string): Store {
@@ -63,7 +68,7 @@ export class Stage {
   /** A pod of an application, with a token for the store. */
   async startShell(store: Store, name: string, more: Partial<ShellPlace> = {}): Promise<Shell> {
     const { namespace, audience, url } = store;
-    const image = this.images.node;
+    const image = this.images.client;
     const place = { namespace, name, serviceAccount: "load", audience, image, url, ...more };
     return await Shell.start(this.kube, place);
   }
@@ -97,6 +102,28 @@ export class Stage {
     await remove(this.kube, namespace);
     await this.operator.forgetRights();
   }
+}
+
+/**
+ * The tests read metrics through the API server's proxy. It isn't a pod, so the operator's
+ * NetworkPolicy blocks it where policies are enforced, as in kind.
+ */
+async function metricsPolicy(kube: Kube, namespace: string): Promise<object> {
+  const { endpoints } = await kube.get<{ endpoints: readonly { addresses: readonly string[] }[] }>(
+    "/apis/discovery.k8s.io/v1/namespaces/default/endpointslices/kubernetes",
+  );
+  const from = endpoints
+    .flatMap(({ addresses }) => addresses)
+    .map((address) => ({ ipBlock: { cidr: `${address}/${isIPv6(address) ? 128 : 32}` } }));
+  return {
+    apiVersion: "networking.k8s.io/v1",
+    kind: "NetworkPolicy",
+    metadata: { name: "metrics-for-api-server", namespace },
+    spec: {
+      podSelector: { matchLabels: { "app.kubernetes.io/name": "kvcluster" } },
+      ingress: [{ from, ports: [{ port: METRICS_PORT }] }],
+    },
+  };
 }
 
 async function removeNamespace(kube: Kube, name: string): Promise<void> {

@@ -17,11 +17,28 @@ export interface StoreEvent extends KubeItem {
 }
 
 export const API = "/apis/kvcluster.io/v1alpha1";
-const METRICS_PORT = 8_000;
+export const METRICS_PORT = 8_000;
 /** Three pods start, form a cluster and catch up, on a small machine that is busy. */
 export const SETTLE_MS = 180_000;
 /** Pods that are made anew, at most, until all stand on machines of their own. */
 const SPREAD_TRIES_MAX = 3;
+
+/** What the tests' stores have in common. */
+export const TEST_SPEC = {
+  replicas: 3,
+  storage: { size: "512Mi" },
+  // The tests count elections, so a busy machine must not cause any.
+  raft: { electionTimeoutMs: 3_000 },
+  auth: {
+    policies: [
+      {
+        name: "load",
+        serviceAccounts: [{ name: "load" }],
+        grants: [{ prefix: "load/", verbs: ["read", "write"] }],
+      },
+    ],
+  },
+} as const;
 
 export class Store {
   readonly kube: Kube;
@@ -57,28 +74,18 @@ export class Store {
   /** Makes it, with the service account `load` allowed to read and write `load/`. */
   async create(spec: Readonly<Record<string, unknown>> = {}): Promise<void> {
     const { namespace, name } = this;
-    await this.kube.apply(
-      { apiVersion: "v1", kind: "ServiceAccount", metadata: { name: "load", namespace } },
-      {
-        apiVersion: "kvcluster.io/v1alpha1",
-        kind: "KVCluster",
-        metadata: { name, namespace },
-        spec: {
-          replicas: 3,
-          storage: { size: "512Mi" },
-          auth: {
-            policies: [
-              {
-                name: "load",
-                serviceAccounts: [{ name: "load" }],
-                grants: [{ prefix: "load/", verbs: ["read", "write"] }],
-              },
-            ],
-          },
-          ...spec,
-        },
-      },
-    );
+    await this.createAccount("load");
+    await this.kube.apply({
+      apiVersion: "kvcluster.io/v1alpha1",
+      kind: "KVCluster",
+      metadata: { name, namespace },
+      spec: { ...TEST_SPEC, ...spec },
+    });
+  }
+
+  async createAccount(name: string, namespace: string = this.namespace): Promise<void> {
+    const metadata = { name, namespace };
+    await this.kube.apply({ apiVersion: "v1", kind: "ServiceAccount", metadata });
   }
 
   async delete(): Promise<void> {
@@ -94,6 +101,31 @@ export class Store {
   async scale(replicas: number): Promise<void> {
     const { namespace, name } = this;
     await this.kube.kubectl(["-n", namespace, "scale", "kvc", name, `--replicas=${replicas}`]);
+  }
+
+  /** Scales it and waits until it has settled. */
+  async resize(replicas: number): Promise<void> {
+    await this.scale(replicas);
+    await this.settles();
+  }
+
+  /** Changes the pod template, and waits until all pods are replaced and it has settled. */
+  async roll(): Promise<void> {
+    const pods = await this.uids();
+    const { generation } = (await this.resource()).metadata;
+    await this.change({ podTemplate: { annotations: { "e2e/rolled": `${generation}` } } });
+    await this.areMadeAnew(pods);
+    await this.settles();
+  }
+
+  /** Force-deletes the leader's pod, and waits until it's back and the store has settled. */
+  async killLeader(): Promise<void> {
+    const { pod } = await this.leader();
+    const { uid } = (await this.pod(pod)).metadata;
+    const force = ["--grace-period=0", "--force", "--wait=false"];
+    await this.kube.kubectl(["-n", this.namespace, "delete", "pod", pod, ...force]);
+    await this.isMadeAnew(pod, uid);
+    await this.settles();
   }
 
   resource(): Promise<KVClusterItem> {
@@ -193,6 +225,10 @@ export class Store {
   async claims(): Promise<readonly KubeItem[]> {
     const all = await this.kube.list(`/api/v1/namespaces/${this.namespace}/persistentvolumeclaims`);
     return all.filter(({ metadata }) => metadata.name.startsWith(`data-${this.name}-`));
+  }
+
+  async claimNames(): Promise<readonly string[]> {
+    return (await this.claims()).map(({ metadata }) => metadata.name).sort();
   }
 
   async events(): Promise<readonly StoreEvent[]> {

@@ -28,35 +28,48 @@ export const assertShortLoss = ({ elections, failed }: UnderLoad): void => {
   assert.ok(failed <= WRITERS, `${failed} writes failed, of ${WRITERS} under way`);
 };
 
+/** Makes a change while the load runs, and reports what its writers saw. */
+export async function observeChange(
+  store: Store,
+  load: Load,
+  change: () => Promise<void>,
+): Promise<UnderLoad> {
+  // What happened earlier, such as the start of the load's own pod, doesn't count.
+  await load.progresses();
+  await load.window();
+  const termBefore = await store.term();
+  const { seconds } = await timed(change);
+  await load.progresses();
+  const window = await load.window();
+  const elections = (await store.term()) - termBefore;
+  return {
+    failed: window.refused + window.unknown,
+    elections,
+    figures: {
+      "took s": seconds,
+      "unknown outcomes": window.unknown,
+      "refused writes": window.refused,
+      "longest write gap ms": window.longestGapMs,
+      "write unavailability ms": window.unavailableMs,
+      elections,
+    },
+  };
+}
+
 /** @throws AssertionError when an acknowledged write is lost, or a plain client sees an error */
 export async function underLoad(
   stage: Stage,
   store: Store,
   { awayFrom = [], isPlanned = false, act }: Scenario,
 ): Promise<UnderLoad> {
-  const load = await Load.start(store, { image: stage.images.node, awayFrom, isPlanned });
-  // Starting the load's own pod may starve a node: what that costs is none of the scenario's.
-  await load.progresses();
-  await load.window();
-  const termBefore = await store.term();
-  const { seconds } = await timed(() => act(load));
-  await load.progresses();
-  const window = await load.window();
-  const elections = (await store.term()) - termBefore;
-  const { acknowledged, unknown, ordinary } = await load.verify();
-  return {
-    failed: window.refused + window.unknown,
-    elections,
-    figures: {
-      "took s": seconds,
-      "writes acknowledged and verified": acknowledged,
-      "lost writes": 0,
-      "unknown outcomes": unknown,
-      "refused writes": window.refused,
-      "longest write gap ms": window.longestGapMs,
-      "write unavailability ms": window.unavailableMs,
-      elections,
-      ...(isPlanned ? { "requests without retries": ordinary.requests } : {}),
-    },
+  const load = await Load.start(store, { image: stage.images.client, awayFrom, isPlanned });
+  const observed = await observeChange(store, load, () => act(load));
+  const { acknowledged, ordinary } = await load.verify();
+  const figures = {
+    ...observed.figures,
+    "writes acknowledged and verified": acknowledged,
+    "lost writes": 0,
+    ...(isPlanned ? { "requests without retries": ordinary.requests } : {}),
   };
+  return { ...observed, figures };
 }

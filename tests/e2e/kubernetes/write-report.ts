@@ -1,6 +1,6 @@
 /**
- * `make e2e-report`: puts what the last run measured into docs/e2e-report.md. Figures of a scenario
- * that ran more than once are those of its last run.
+ * Writes the measurements of earlier runs to docs/e2e-report.md. If a scenario ran more than once,
+ * its last run counts.
  */
 import { execFileSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
@@ -37,8 +37,8 @@ const machine = `${availableParallelism()} cores, ${Math.round(totalmem() / GIB)
 const report = [
   "# End-to-end report",
   "",
-  "Written by `make e2e-report` from the figures of its run; what each scenario does stands in the",
-  "test of the same name under `tests/e2e/kubernetes/` and `tests/e2e-full/`.",
+  "Written by `tests/e2e/kubernetes/write-report.ts`. What each scenario does is in the",
+  "test of the same name under `tests/e2e/` and `tests/e2e-full/`.",
   "",
   `Commit ${commit.trim()}, ${new Date().toISOString().slice(0, 10)}, ${machine}; Kubernetes, its`,
   "nodes, the stores and their clients share this machine.",

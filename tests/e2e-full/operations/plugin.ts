@@ -1,34 +1,28 @@
 /** `kubectl kv` as a platform engineer uses it, on a real store. */
+
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { mkdtempSync, rmSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
-import { mustRun, type Ran, run } from "./kube.test-kit.ts";
-import { setStage } from "./stage.test-kit.ts";
-import type { Store } from "./store.test-kit.ts";
+import { mustRun, type Ran, run } from "../../e2e/kubernetes/kube.test-kit.ts";
+import { stage, store } from "./fixture.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "kvcluster-plugin-"));
 after(() => rmSync(folder, { recursive: true }));
 // In a clone, a link makes it a plugin.
 symlinkSync(join(import.meta.dirname, "../../../client/bin/kv.js"), join(folder, "kubectl-kv"));
 
-let store: Store;
-const stage = setStage("plugin", {
-  prepare: async (it) => {
-    store = it.store("kv");
-    await store.create();
-    await store.settles();
-  },
-});
-
 const withPlugin = (): { env: NodeJS.ProcessEnv } => ({
   env: { ...process.env, PATH: `${folder}:${process.env["PATH"]}` },
 });
 
 const tryKv = (...words: readonly string[]): Promise<Ran> =>
-  run("kubectl", ["kv", ...words, "-n", store.namespace], { ...withPlugin(), timeoutMs: 600_000 });
+  run("kubectl", ["kv", ...words, "-n", store().namespace], {
+    ...withPlugin(),
+    timeoutMs: 600_000,
+  });
 
 async function kubectlKv(...words: readonly string[]): Promise<string> {
   const { code, stdout, stderr } = await tryKv(...words);
@@ -68,7 +62,7 @@ test("a KVCluster that doesn't exist and a person without rights get a useful an
 
 test("a restart replaces every pod, and the store serves on", async () => {
   const uids = async (): Promise<string[]> =>
-    (await stage().kube.pods(store.namespace, "app.kubernetes.io/instance=kv")).map(
+    (await stage().kube.pods(store().namespace, "app.kubernetes.io/instance=kv")).map(
       ({ metadata }) => metadata.uid,
     );
   const before = await uids();
@@ -86,7 +80,7 @@ test("a support bundle has none of the store's secrets", async () => {
   assert.match(all, /kvcluster_raft_term|kvcluster_/);
   assert.match(execFileSync("tar", ["-tzf", file]).toString(), /kv-2\.status\.yaml/);
   for (const name of ["kv-auth", "kv-keyring", "kv-peer"]) {
-    const flags = ["-n", store.namespace, "get", "secret", name, "-o", "json"];
+    const flags = ["-n", store().namespace, "get", "secret", name, "-o", "json"];
     const data: Record<string, string> = JSON.parse(await mustRun("kubectl", flags)).data;
     for (const encoded of Object.values(data)) {
       const text = Buffer.from(encoded, "base64").toString().trim();

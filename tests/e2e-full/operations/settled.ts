@@ -1,23 +1,13 @@
 /** A settled cluster costs the API server nothing; a deleted one keeps what its retention says. */
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { isLong } from "../../budget.test-kit.ts";
 import { pause } from "../../cluster/polling.test-kit.ts";
-import { setStage } from "./stage.test-kit.ts";
-import type { Store } from "./store.test-kit.ts";
-import { becomes, NotYet, timed } from "./waiting.test-kit.ts";
-
-let store: Store;
-const stage = setStage("settled", {
-  prepare: async (it) => {
-    store = it.store("kv");
-    await store.create();
-    await store.settles();
-  },
-});
+import { becomes, NotYet, timed } from "../../e2e/kubernetes/waiting.test-kit.ts";
+import { stage, store } from "./fixture.ts";
 
 /** The operator checks the cluster every ten seconds. */
-const QUIET_SECONDS = isLong ? 60 : 25;
+const QUIET_SECONDS = 60;
 const WRITES = /^(POST|PUT|PATCH|APPLY|DELETE|DELETECOLLECTION)$/i;
 
 /** Writes that the operator asked of the API server, but its lease; by its own count. */
@@ -49,7 +39,7 @@ async function versions(): Promise<ReadonlyMap<string, string>> {
   const found = new Map<string, string>();
   for (const [group, ...resources] of KINDS.map((line) => line.split(" "))) {
     for (const resource of resources) {
-      const path = `${group}/namespaces/${store.namespace}/${resource}`;
+      const path = `${group}/namespaces/${store().namespace}/${resource}`;
       for (const { metadata } of await stage().kube.list(path)) {
         found.set(`${resource}/${metadata.name}`, metadata.resourceVersion);
       }
@@ -59,7 +49,7 @@ async function versions(): Promise<ReadonlyMap<string, string>> {
 }
 
 test(`for ${QUIET_SECONDS} seconds nothing is written`, { timeout: 300_000 }, async (t) => {
-  await store.settles();
+  await store().settles();
   // What the kubelet and the StatefulSet's controller still had to say has been said.
   await becomes(
     "nothing changes any more",
@@ -92,45 +82,44 @@ function differences(
 }
 
 test("deleted under Retain and made again, it serves its data", { timeout: 360_000 }, async (t) => {
-  const { clusterId } = await store.status();
-  const shell = await stage().startShell(store, "asks");
-  assert.equal((await shell.curl("-X PUT -d kept", "/v1/kv/load/kept")).status, 201);
-  await store.delete();
+  const { clusterId } = await store().status();
+  const shell = await stage().startShell(store(), "after-deletion");
+  assert.equal((await shell.curl("-X PUT -d kept", "/v1/kv/load/retained")).status, 201);
+  await store().delete();
   await everythingGoes();
-  const claims = (await store.claims()).map(({ metadata }) => metadata.name);
-  assert.deepEqual(claims.sort(), ["data-kv-0", "data-kv-1", "data-kv-2"]);
+  assert.deepEqual(await store().claimNames(), ["data-kv-0", "data-kv-1", "data-kv-2"]);
   assert.deepEqual(await secretsLeft(), ["kv-auth", "kv-keyring", "kv-peer"]);
-  await store.create();
-  const { seconds } = await timed(() => store.settles());
+  await store().create();
+  const { seconds } = await timed(() => store().settles());
   stage().measure(t, { "time to ready again s": seconds });
-  assert.equal((await store.status()).clusterId, clusterId);
-  const answer = await shell.curlAnswered("/v1/kv/load/kept");
+  assert.equal((await store().status()).clusterId, clusterId);
+  const answer = await shell.curlAnswered("/v1/kv/load/retained");
   assert.deepEqual([answer.status, answer.body], [200, "kept"]);
 });
 
 test("deleted under Delete, nothing of it is left", { timeout: 360_000 }, async () => {
   const retention = { whenDeleted: "Delete", whenScaled: "Delete" };
-  await store.change({ storage: { size: "512Mi", retention } });
+  await store().change({ storage: { size: "512Mi", retention } });
   await becomes(
     "claims and Secrets are owned by the KVCluster",
     async () => {
-      const secrets = `/api/v1/namespaces/${store.namespace}/secrets`;
+      const secrets = `/api/v1/namespaces/${store().namespace}/secrets`;
       const ours = (await stage().kube.list(secrets)).filter(({ metadata }) =>
         metadata.name.startsWith("kv-"),
       );
-      const loose = [...(await store.claims()), ...ours].filter(
+      const loose = [...(await store().claims()), ...ours].filter(
         ({ metadata }) => (metadata.ownerReferences ?? []).length === 0,
       );
       return loose.length === 0 || new NotYet(loose.map(({ metadata }) => metadata.name).join());
     },
     { withinMs: 60_000 },
   );
-  await store.delete();
+  await store().delete();
   await everythingGoes();
   await becomes(
     "no claim and no Secret is left",
     async () => {
-      const left = [...(await store.claims()).map(({ metadata }) => metadata.name)];
+      const left = [...(await store().claims()).map(({ metadata }) => metadata.name)];
       left.push(...(await secretsLeft()));
       return left.length === 0 || new NotYet(left.join(", "));
     },
@@ -139,7 +128,7 @@ test("deleted under Delete, nothing of it is left", { timeout: 360_000 }, async 
 });
 
 async function secretsLeft(): Promise<readonly string[]> {
-  const all = await stage().kube.list(`/api/v1/namespaces/${store.namespace}/secrets`);
+  const all = await stage().kube.list(`/api/v1/namespaces/${store().namespace}/secrets`);
   return all
     .map(({ metadata }) => metadata.name)
     .filter((name) => name.startsWith("kv-"))

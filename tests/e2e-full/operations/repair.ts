@@ -1,24 +1,15 @@
 /** Children that a hand changed or deleted are put right; a settled cluster is left alone. */
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { KubeItem } from "./kube.test-kit.ts";
-import { setStage } from "./stage.test-kit.ts";
-import type { Store } from "./store.test-kit.ts";
-import { underLoad } from "./under-load.test-kit.ts";
-import { becomes, NotYet, timed } from "./waiting.test-kit.ts";
-
-let store: Store;
-const stage = setStage("repair", {
-  prepare: async (it) => {
-    store = it.store("kv");
-    await store.create();
-    await store.settles();
-  },
-});
+import type { KubeItem } from "../../e2e/kubernetes/kube.test-kit.ts";
+import { underLoad } from "../../e2e/kubernetes/under-load.test-kit.ts";
+import { becomes, NotYet, timed } from "../../e2e/kubernetes/waiting.test-kit.ts";
+import { stage, store } from "./fixture.ts";
 
 const REPAIR_MS = 60_000;
 const at = (group: string, resource: string, name: string): string =>
-  `${group}/namespaces/${store.namespace}/${resource}/${name}`;
+  `${group}/namespaces/${store().namespace}/${resource}/${name}`;
 
 /** Path of each kind of child and what a careless hand changes in it. */
 function children(): readonly { readonly path: string; readonly edit: object }[] {
@@ -74,7 +65,7 @@ async function comesBack(path: string, wanted: string, uid: string | null): Prom
 }
 
 test("hand-edited children are put right", { timeout: 300_000 }, async (t) => {
-  const uids = await store.uids();
+  const uids = await store().uids();
   const seconds: number[] = [];
   for (const { path, edit } of children()) {
     const wanted = essence(await stage().kube.get(path));
@@ -82,14 +73,14 @@ test("hand-edited children are put right", { timeout: 300_000 }, async (t) => {
     seconds.push((await timed(() => comesBack(path, wanted, null))).seconds);
   }
   stage().measure(t, { children: seconds.length, "slowest repair s": Math.max(...seconds) });
-  await store.settles();
-  assert.deepEqual(await store.uids(), uids, "no pod was restarted");
+  await store().settles();
+  assert.deepEqual(await store().uids(), uids, "no pod was restarted");
 });
 
 test("deleted children are made again while clients write", { timeout: 300_000 }, async (t) => {
-  const uids = await store.uids();
+  const uids = await store().uids();
   const seconds: number[] = [];
-  const { elections, figures } = await underLoad(stage(), store, {
+  const { elections, figures } = await underLoad(stage(), store(), {
     act: async () => {
       for (const { path } of children()) {
         // Whoever deletes the client Service cuts the clients off, by his own hand.
@@ -99,29 +90,29 @@ test("deleted children are made again while clients write", { timeout: 300_000 }
         const back = comesBack(path, essence(item), item.metadata.uid);
         seconds.push((await timed(() => back)).seconds);
       }
-      await store.settles();
+      await store().settles();
     },
   });
   stage().measure(t, { ...figures, "slowest repair s": Math.max(...seconds) });
   assert.equal(elections, 0);
-  assert.deepEqual(await store.uids(), uids, "no pod was restarted");
+  assert.deepEqual(await store().uids(), uids, "no pod was restarted");
 });
 
 test("the StatefulSet deleted without its pods is adopted again", {
   timeout: 180_000,
 }, async (t) => {
-  const uids = await store.uids();
-  const { elections, failed, figures } = await underLoad(stage(), store, {
+  const uids = await store().uids();
+  const { elections, failed, figures } = await underLoad(stage(), store(), {
     act: async () => {
-      const orphan = ["delete", "statefulset", store.name, "--cascade=orphan"];
-      await stage().kube.kubectl(["-n", store.namespace, ...orphan]);
-      const path = at("/apis/apps/v1", "statefulsets", store.name);
+      const orphan = ["delete", "statefulset", store().name, "--cascade=orphan"];
+      await stage().kube.kubectl(["-n", store().namespace, ...orphan]);
+      const path = at("/apis/apps/v1", "statefulsets", store().name);
       await becomes(
         "a StatefulSet owns the pods",
         async () => {
           const set = await stage().kube.find(path);
           if (set === null) return new NotYet("no StatefulSet");
-          const owners = (await store.pods()).map(
+          const owners = (await store().pods()).map(
             ({ metadata }) => metadata.ownerReferences?.[0]?.uid ?? "nobody",
           );
           const areOurs = owners.every((uid) => uid === set.metadata.uid);
@@ -129,11 +120,11 @@ test("the StatefulSet deleted without its pods is adopted again", {
         },
         { withinMs: REPAIR_MS },
       );
-      await store.settles();
+      await store().settles();
     },
   });
   stage().measure(t, figures);
-  assert.deepEqual(await store.uids(), uids, "no pod was restarted");
+  assert.deepEqual(await store().uids(), uids, "no pod was restarted");
   assert.deepEqual({ elections, failed }, { elections: 0, failed: 0 });
 });
 
@@ -154,13 +145,13 @@ test("a deleted admin secret is made again", { timeout: 300_000 }, async () => {
 test("a deleted peer secret is reported, and restored from a pod", {
   timeout: 300_000,
 }, async () => {
-  const uids = await store.uids();
+  const uids = await store().uids();
   await stage().kube.text(at("/api/v1", "secrets", "kv-peer"), { method: "DELETE" });
   const isDegraded = (wanted: string, text: string): Promise<true> =>
     becomes(
       `Degraded is ${wanted}: ${text}`,
       async () => {
-        const { status, message = "" } = (await store.condition("Degraded")) ?? {};
+        const { status, message = "" } = (await store().condition("Degraded")) ?? {};
         const isTold = status === wanted && message.includes(text);
         return isTold || new NotYet(`${status}: ${message}`);
       },
@@ -169,12 +160,12 @@ test("a deleted peer secret is reported, and restored from a pod", {
   await isDegraded("True", "Secret kv-peer");
   // As docs/operations/conditions.md says.
   const kubectl = (...args: readonly string[]): Promise<string> =>
-    stage().kube.kubectl(["-n", store.namespace, ...args]);
+    stage().kube.kubectl(["-n", store().namespace, ...args]);
   const file = "/etc/kvcluster/secrets/peer/peer-secret";
   const secret = await kubectl("exec", "kv-0", "-c", "node", "--", "cat", file);
   await kubectl("create", "secret", "generic", "kv-peer", `--from-literal=peer-secret=${secret}`);
   await kubectl("label", "secret", "kv-peer", "kvcluster.io/cluster=kv");
   await isDegraded("False", "nothing is wrong");
-  await store.settles();
-  assert.deepEqual(await store.uids(), uids, "no pod was restarted");
+  await store().settles();
+  assert.deepEqual(await store().uids(), uids, "no pod was restarted");
 });
