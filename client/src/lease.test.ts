@@ -47,6 +47,15 @@ test("a lease is renewed until it's revoked", async () => {
   await client.close();
 });
 
+test("a lease is renewed after a quarter of its time", { timeout: 30_000 }, async (t) => {
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  const { node, client } = await open(600_000);
+  t.mock.timers.tick(150_000);
+  await node.gotRequests(2);
+  assert.equal(node.received[1], "POST /v1/leases/7/renew");
+  client.abort();
+});
+
 test("the owner learns at once that the lease has ended", async () => {
   const { node, client, lease } = await open();
   node.behaviour = refuse("LEASE_NOT_FOUND", { status: 404, retryable: false });

@@ -26,9 +26,6 @@ process.on("exit", () => {
 /** A busy machine can stall a process for longer than the default of 700 ms. */
 const ELECTION_TIMEOUT_MS = 1_500;
 
-/** No election timeout passes during a test, so only a hand-over can change the leader. */
-export const withoutElections: Settings = { raft: { electionTimeoutMs: 60_000 } };
-
 export interface ClusterOptions {
   readonly nodes?: number;
   readonly settings?: Settings;
@@ -109,10 +106,25 @@ export class TestCluster {
 
   async #settings(): Promise<Settings> {
     const { settings: given = {}, servesEtcd } = this.#options;
-    const raft = { electionTimeoutMs: ELECTION_TIMEOUT_MS, ...given["raft"] };
+    // A single node can't lose its leadership, and would only wait longer for its first election.
+    const patient = this.#options.nodes === 1 ? {} : { electionTimeoutMs: ELECTION_TIMEOUT_MS };
+    const raft = { ...patient, ...given["raft"] };
     const settings = { ...given, raft };
     if (servesEtcd !== true) return settings;
     return { ...settings, listen: { etcd: `127.0.0.1:${await choosePort()}` } };
+  }
+
+  /**
+   * Restarts the nodes in turn with timeouts that outlast a test. Afterwards only a hand-over can
+   * change the leader, and a shutdown that waits for its grace period hangs. A cluster can't be
+   * formed this way, because its first leader is elected after a timeout.
+   */
+  async disableTimeouts(): Promise<void> {
+    for (const node of this.nodes) {
+      await node.terminate();
+      node.start({ raft: { electionTimeoutMs: 60_000 }, timeouts: { shutdownGraceMs: 3_600_000 } });
+      await this.isReady(node);
+    }
   }
 
   /** Makes a blank node a learner; it becomes a voter by itself. @returns its id */

@@ -15,7 +15,7 @@ const exists = async (client: KVStoreClient, key: string): Promise<boolean> =>
 test(
   "a renewed lease outlives its leaders, and its keys go once nobody renews it",
   DEADLINE,
-  onShared(async (cluster, t) => {
+  onShared(async (cluster) => {
     const owner = cluster.client();
     const lease = await eventually("the cluster has leases", () => owner.lease({ ttlMs: TTL_MS }));
     for (const key of ["here/a", "here/b"]) await owner.set(key, "", { lease: lease.id });
@@ -33,14 +33,10 @@ test(
     assert.equal(lease.signal.aborted, false, `lost: ${lease.signal.reason}`);
     const other = cluster.client();
     assert.ok(await exists(other, "here/a"));
-    const leftMs = lease.remainingMs();
-    const failedAtMs = performance.now();
+    // tests/simulation/leases.test.ts checks when it ends, on the simulated clock.
     owner.abort();
     await eventually("the lease ends", async () => !(await exists(other, "here/a")));
-    const tookMs = performance.now() - failedAtMs;
     assert.equal(await exists(other, "here/b"), false, "all keys go at once");
-    t.diagnostic(`ended ${tookMs.toFixed(0)} ms after its owner, which had ${leftMs.toFixed(0)}`);
-    assert.ok(tookMs >= leftMs, `ended after ${tookMs} ms, too early by ${leftMs - tookMs}`);
   }),
 );
 

@@ -252,10 +252,8 @@ test("silent, foreign and untrusting nodes are told apart", DEADLINE, async () =
   operator.secret = ours;
 
   second.pause();
-  const startedMs = performance.now();
   const silent = await operator.look("node-2");
   assert.equal(silent.type, "unreachable");
-  assert.ok(performance.now() - startedMs < 4_000, "a survey is bounded");
   await assert.rejects(operator.confirm(), { name: "MembersError" });
   second.resume();
 

@@ -7,13 +7,7 @@ import { createServer } from "node:net";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { programOf } from "../program.test-kit.ts";
-import {
-  DEADLINE,
-  onCluster,
-  shareCluster,
-  type TestCluster,
-  withoutElections,
-} from "./cluster.test-kit.ts";
+import { DEADLINE, onCluster, shareCluster, type TestCluster } from "./cluster.test-kit.ts";
 import { failures, startLoad, verify } from "./load.test-kit.ts";
 import type { TestNode } from "./node.test-kit.ts";
 import { eventually } from "./polling.test-kit.ts";
@@ -60,25 +54,23 @@ async function endPod(cluster: TestCluster, node: TestNode, t: TestContext): Pro
 test(
   "the hook moves leadership away before SIGTERM, and no write fails",
   DEADLINE,
-  onCluster(
-    async (cluster, t) => {
-      const leader = await cluster.leader();
-      // Writers use the other nodes, as clients do once a Service has dropped this one.
-      const client = cluster.client(cluster.others(leader));
-      const load = await startLoad(cluster, { client, timeoutMs: 30_000 });
-      await load.progresses();
-      const { node: before } = await cluster.at(leader).cluster();
-      await endPod(cluster, leader, t);
-      await load.progresses();
-      const heir = await cluster.leader(cluster.others(leader));
-      const { node: after } = await cluster.at(heir).cluster();
-      assert.equal(after.term, before.term + 1, "one election, asked for by the old leader");
-      leader.start();
-      t.diagnostic(await verify(cluster, load));
-      assert.deepEqual(failures(load), []);
-    },
-    { settings: withoutElections },
-  ),
+  onCluster(async (cluster, t) => {
+    await cluster.disableTimeouts();
+    const leader = await cluster.leader();
+    // Writers use the other nodes, as clients do once a Service has dropped this one.
+    const client = cluster.client(cluster.others(leader));
+    const load = await startLoad(cluster, { client, timeoutMs: 30_000 });
+    await load.progresses();
+    const { node: before } = await cluster.at(leader).cluster();
+    await endPod(cluster, leader, t);
+    await load.progresses();
+    const heir = await cluster.leader(cluster.others(leader));
+    const { node: after } = await cluster.at(heir).cluster();
+    assert.equal(after.term, before.term + 1, "one election, asked for by the old leader");
+    leader.start();
+    t.diagnostic(await verify(cluster, load));
+    assert.deepEqual(failures(load), []);
+  }),
 );
 
 test(

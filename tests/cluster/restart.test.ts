@@ -1,7 +1,7 @@
 /** SIGTERM: leadership is handed over, what is in flight is finished, everything is found again. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { DEADLINE, onCluster, withoutElections } from "./cluster.test-kit.ts";
+import { DEADLINE, onCluster } from "./cluster.test-kit.ts";
 import { failures, startLoad, verify } from "./load.test-kit.ts";
 import { hashesAgree } from "./verify.test-kit.ts";
 
@@ -10,23 +10,21 @@ const STOPPED_IN_ORDER = { code: 0, signal: null };
 test(
   "SIGTERM of the leader hands over without an election timeout",
   DEADLINE,
-  onCluster(
-    async (cluster, t) => {
-      const load = await startLoad(cluster, { timeoutMs: 30_000 });
-      await load.progresses();
-      const leader = await cluster.leader();
-      const { node: before } = await cluster.at(leader).cluster();
-      assert.deepEqual(await leader.terminate(), STOPPED_IN_ORDER);
-      await load.progresses();
-      const heir = await cluster.leader(cluster.others(leader));
-      const { node: after } = await cluster.at(heir).cluster();
-      assert.equal(after.term, before.term + 1, "one election, asked for by the old leader");
-      leader.start();
-      t.diagnostic(await verify(cluster, load));
-      assert.deepEqual(failures(load, "failed"), []);
-    },
-    { settings: withoutElections },
-  ),
+  onCluster(async (cluster, t) => {
+    await cluster.disableTimeouts();
+    const load = await startLoad(cluster, { timeoutMs: 30_000 });
+    await load.progresses();
+    const leader = await cluster.leader();
+    const { node: before } = await cluster.at(leader).cluster();
+    assert.deepEqual(await leader.terminate(), STOPPED_IN_ORDER);
+    await load.progresses();
+    const heir = await cluster.leader(cluster.others(leader));
+    const { node: after } = await cluster.at(heir).cluster();
+    assert.equal(after.term, before.term + 1, "one election, asked for by the old leader");
+    leader.start();
+    t.diagnostic(await verify(cluster, load));
+    assert.deepEqual(failures(load, "failed"), []);
+  }),
 );
 
 test(

@@ -12,7 +12,6 @@ import { DEADLINE, onCluster } from "./cluster.test-kit.ts";
 
 /** 100 KB/s in each direction. */
 const MEGABITS_PER_SECOND = 0.8;
-const VALUE_MS = (defaultLimits.valueBytesMax * 8) / (MEGABITS_PER_SECOND * 1000);
 
 interface Lines {
   readonly up: Line;
@@ -58,13 +57,12 @@ test("the largest values pass a line of 100 KB/s in both directions", DEADLINE, 
       // With a choice, the client also checks its endpoints over the busy line.
       const endpoints = [await lay(t, target, lines), await lay(t, target, lines)];
       const far = cluster.connect({ endpoints, limits: { timeoutMs: 60_000 } });
-      const fromMs = performance.now();
       const [entry] = await Promise.all([far.get("read"), far.set("written", toWrite)]);
-      const tookMs = performance.now() - fromMs;
-      assert.ok(tookMs >= VALUE_MS, `the line is not slow: ${tookMs} ms`);
+      for (const { takenBytes } of [lines.up, lines.down]) {
+        assert.ok(takenBytes >= defaultLimits.valueBytesMax, "a value bypassed the slow line");
+      }
       assert.ok(toRead.equals(entry?.value ?? Buffer.of()));
       assert.ok(toWrite.equals((await near.get("written"))?.value ?? Buffer.of()));
-      t.diagnostic(`both after ${Math.round(tookMs)} ms`);
     },
     { nodes: 1 },
   );

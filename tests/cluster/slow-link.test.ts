@@ -36,10 +36,8 @@ test("the largest batches over 10 Mbit/s cost no leader", DEADLINE, async (t) =>
       const { node: before } = await cluster.at(leader).cluster();
       slowDown(network, cluster);
       for (const via of [leader, ...cluster.others(leader)]) {
-        const fromMs = performance.now();
         await writeLargestBatch(cluster, via);
         const { node: after } = await cluster.at(leader).cluster();
-        t.diagnostic(`${via.name}: ${Math.round(performance.now() - fromMs)} ms`);
         assert.deepEqual([after.role, after.term], ["leader", before.term], `via ${via.name}`);
       }
       network.heal();

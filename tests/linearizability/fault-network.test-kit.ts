@@ -23,6 +23,7 @@ export type LinkState =
 export class Line {
   readonly #bitsPerMs: number;
   #freeAtMs = 0;
+  takenBytes = 0;
 
   constructor(megabitsPerSecond: number) {
     this.#bitsPerMs = megabitsPerSecond * 1000;
@@ -35,6 +36,7 @@ export class Line {
 
   /** @returns when the last of these bytes leaves */
   take(bytes: number): number {
+    this.takenBytes += bytes;
     this.#freeAtMs = Math.max(this.#freeAtMs, performance.now()) + (bytes * 8) / this.#bitsPerMs;
     return this.#freeAtMs;
   }

@@ -1,8 +1,8 @@
 /** What a run did, in figures; and whether it did enough to say anything. */
 import type { History, Operation } from "./operation.test-kit.ts";
 
-/** Answered operations a second, below which a run proves too little. */
-export const OPERATIONS_PER_SECOND_MIN = 40;
+/** Successful operations per fault, below which a run proves too little. */
+export const OPERATIONS_PER_FAULT_MIN = 50;
 
 export type Counts = Record<string, { ok: number; failed: number; unknown: number }>;
 
@@ -76,9 +76,9 @@ export class Figures {
 
   /** Why the run says too little; empty when it does not. */
   shortcomings(): readonly string[] {
-    const perSecond = this.total("ok") / (this.loadMs / 1_000);
-    const few = perSecond < OPERATIONS_PER_SECOND_MIN;
-    const rate = `${perSecond.toFixed(0)} operations a second, wanted ${OPERATIONS_PER_SECOND_MIN}`;
+    const perFault = this.total("ok") / this.faultsPlayed;
+    const few = perFault < OPERATIONS_PER_FAULT_MIN;
+    const rate = `${perFault.toFixed(0)} operations per fault, wanted ${OPERATIONS_PER_FAULT_MIN}`;
     const missing = Object.entries(this.faults).flatMap(([name, count]) =>
       count === 0 ? [`no fault of kind "${name}"`] : [],
     );

@@ -1,7 +1,7 @@
 /** The page of a long run: docs/robustness-report.md or docs/power-cuts-report.md. */
 import { execFileSync } from "node:child_process";
 import { cpus, release } from "node:os";
-import { type Figures, OPERATIONS_PER_SECOND_MIN } from "./robustness-figures.test-kit.ts";
+import { type Figures, OPERATIONS_PER_FAULT_MIN } from "./robustness-figures.test-kit.ts";
 
 export interface Reported {
   readonly figures: Figures;
@@ -53,7 +53,7 @@ processes](../tests/linearizability/README.md). The same faults in the same orde
 | Time of the checker | ${(checkerMs / 1_000).toFixed(1)} s |
 | File systems that lost their power | ${powerLoss} |
 
-A run with fewer than ${OPERATIONS_PER_SECOND_MIN} answered operations a second, or without a fault
+A run with fewer than ${OPERATIONS_PER_FAULT_MIN} answered operations per fault, or without a fault
 of each kind, fails. Of the revisions, those of locks aren't watched.
 The longest pause includes power loss and kill -9 of all three nodes at once.
 
