@@ -1,5 +1,5 @@
-# The one entry to everything. Targets install what they need first and then run the Node that
-# package.json pins (node_modules/.bin/node), whatever Node this machine came with.
+# The entry point for everything. Targets install what they need first, including a newer Node if
+# the machine's is too old (scripts/node-runtime.js), and then run node_modules/.bin/node.
 
 SHELL := bash
 .SHELLFLAGS := -eu -o pipefail -c
@@ -7,7 +7,7 @@ SHELL := bash
 MAKEFLAGS += --no-print-directory
 
 BIN := $(CURDIR)/node_modules/.bin
-# npm must keep running on the machine's own Node: `npm ci` replaces node_modules and ours with it.
+# The installer runs on the machine's own Node, to find out whether that one is new enough.
 SYSTEM_PATH := $(subst $(BIN):,,$(PATH))
 export PATH := $(BIN):$(SYSTEM_PATH)
 
@@ -67,9 +67,9 @@ bench: build ## Measure against etcd on this machine (ONLY=peak,pages QUICK=1 WR
 images: install ## Build the container images (TOOL=docker, podman, buildah, lab; ARCH, TAG, REGISTRY)
 	@node scripts/images.ts
 
-release: install ## Write all files of a release (REGISTRY, RELEASE_URL, RELEASE_KEY; DRY_RUN=1)
-	@$(if $(DRY_RUN),,$(MAKE) images ARCH="x64 arm64")
+release: install ## Write all files of a release (NODE_DIST, REGISTRY, RELEASE_URL, RELEASE_KEY; DRY_RUN=1)
 	@node scripts/release.ts
+	@$(if $(filter 1,$(DRY_RUN)),,$(MAKE) images ARCH="x64 arm64")
 
 # The packages of the site are its own, so that nothing else waits for them.
 docs: ## Build the documentation site, docs/site/dist (SERVE=1 shows it on port 4173)
@@ -83,4 +83,4 @@ docs: ## Build the documentation site, docs/site/dist (SERVE=1 shows it on port 
 
 clean: ## Remove what was built and installed (local data in .data stays)
 	rm -rf node_modules dist coverage protocol/dist node/dist client/dist local/dist console/dist operator/dist
-	rm -rf docs/site/node_modules docs/site/dist
+	rm -rf .node docs/site/node_modules docs/site/dist

@@ -1,6 +1,6 @@
 /** A release without images, for this machine only. */
 import assert from "node:assert/strict";
-import { execFileSync } from "node:child_process";
+import { execFileSync, spawnSync } from "node:child_process";
 import { generateKeyPairSync, verify } from "node:crypto";
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -13,7 +13,13 @@ test("a release is the same each time, signed, and names its registry", async (t
   t.after(() => rmSync(folder, { recursive: true }));
   const { privateKey, publicKey } = generateKeyPairSync("ed25519");
   const pem = privateKey.export({ type: "pkcs8", format: "pem" }).toString();
-  const options = { registry: "registry.test/shop", url: null, executables: [], privateKey: pem };
+  const options = {
+    registry: "registry.test/shop",
+    url: null,
+    executables: [],
+    node: null,
+    privateKey: pem,
+  };
   const [first, second] = [join(folder, "1"), join(folder, "2")];
   await makeRelease({ ...options, target: first });
   // The compiler keeps the declarations of sources that were deleted.
@@ -41,6 +47,15 @@ test("a release is the same each time, signed, and names its registry", async (t
   const values = execFileSync("tar", inside, { encoding: "utf8" });
   assert.match(values, /^ {2}repository: registry\.test\/shop\/kvcluster\/operator$/m);
   assert.match(values, /^ {2}repository: registry\.test\/shop\/kvcluster\/node$/m);
+});
+
+test("a real or signed release requires the Node project's builds", () => {
+  for (const env of [{}, { DRY_RUN: "1", RELEASE_KEY: "key.pem" }]) {
+    const options = { cwd: import.meta.dirname, env, encoding: "utf8" } as const;
+    const { status, stderr } = spawnSync(process.execPath, ["release.ts"], options);
+    assert.equal(status, 1);
+    assert.match(stderr, /^Set NODE_DIST/);
+  }
 });
 
 test("images have the time of the commit, not of the build", () => {

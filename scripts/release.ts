@@ -2,6 +2,8 @@
  * `make release`: all files of a release, into dist/release/. Two runs at the same commit write the
  * same bytes, so anybody can check where they come from.
  *
+ * NODE_DIST    directory with the Node project's builds, which are verified and embedded in the
+ *              executables (docs/releasing.md). Only an unsigned dry run works without it
  * REGISTRY     `host/project` of the images: the charts and the manifest name it then
  * RELEASE_URL  address that the files will be downloaded from: the manifest for krew names it
  * RELEASE_KEY  a file with an Ed25519 private key (PEM), which signs the checksums
@@ -22,6 +24,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { packFolder } from "./archives.ts";
 import { krewManifest, type PluginArchive, packPlugin } from "./krew.ts";
+import { HOST_PLATFORM } from "./node-runtime.js";
+import type { NodeDistribution } from "./official-node.ts";
 import { makeExecutable, packClient } from "./packages.ts";
 import { billOfMaterials } from "./sbom.ts";
 
@@ -37,6 +41,8 @@ export interface ReleaseOptions {
   /** Where the files will be downloaded from; null: nowhere. */
   readonly url: string | null;
   readonly executables: readonly string[];
+  /** The Node that the executables embed; null: an unverified one, for a dry run. */
+  readonly node: NodeDistribution | null;
   /** PEM; null: nothing is signed. */
   readonly privateKey: string | null;
 }
@@ -95,7 +101,7 @@ function checksums(folder: string): string {
 
 /** `make images` is a command of its own. */
 export async function makeRelease(options: ReleaseOptions): Promise<void> {
-  const { target, registry, url, executables, privateKey } = options;
+  const { target, registry, url, executables, node, privateKey } = options;
   const { version }: { readonly version: string } = JSON.parse(read("package.json"));
   rmSync(target, { recursive: true, force: true });
   mkdirSync(target, { recursive: true });
@@ -104,7 +110,7 @@ export async function makeRelease(options: ReleaseOptions): Promise<void> {
   await packClient(target);
   const plugins: PluginArchive[] = [];
   for (const platform of executables) {
-    plugins.push(packPlugin(await makeExecutable(platform, target), platform));
+    plugins.push(packPlugin(await makeExecutable(platform, target, node), platform));
   }
   if (plugins.length > 0) write("kv.yaml", krewManifest(plugins, { version, url }));
   for (const chart of ["kvcluster", "kvcluster-operator"]) packChart(chart, version, options);
@@ -123,13 +129,18 @@ if (import.meta.main) {
   const isDry = env["DRY_RUN"] === "1";
   const target = join(root, "dist/release");
   const keyFile = env["RELEASE_KEY"] || null;
+  const directory = env["NODE_DIST"] || null;
+  if (directory === null && (!isDry || keyFile !== null)) {
+    console.error("Set NODE_DIST to a directory with the Node project's builds: docs/releasing.md");
+    console.error("Only DRY_RUN=1 without RELEASE_KEY may embed an unverified Node.");
+    process.exit(1);
+  }
   await makeRelease({
     target,
     registry: env["REGISTRY"] || null,
     url: env["RELEASE_URL"] || null,
-    executables: isDry
-      ? [`${process.platform}-${process.arch}`]
-      : ["linux-x64", "linux-arm64", "darwin-arm64"],
+    executables: isDry ? [HOST_PLATFORM] : ["linux-x64", "linux-arm64", "darwin-arm64"],
+    node: directory === null ? null : { directory },
     privateKey: keyFile === null ? null : readFileSync(keyFile, "utf8"),
   });
   process.stdout.write(readFileSync(join(target, checksumFile), "utf8"));

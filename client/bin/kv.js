@@ -1,7 +1,7 @@
 #!/usr/bin/env node
 // Starts the `kv` command on whatever Node the shell found. An installed package has a bundle, and
 // so does a clone after `make build` or `make run`. Where the sources of a clone are newer, they run
-// instead. They are TypeScript, so an older Node hands over to the one that the repository pins.
+// instead. They are TypeScript, so an older Node hands over to the one that make has chosen.
 import * as nodeModule from "node:module";
 
 // To import one of Node's modules loads all that it exports, which takes longer than the rest here.
@@ -16,7 +16,7 @@ const NODE_MAJOR_MIN_OF_SOURCES = 24;
 const pathOf = (relative) => fileURLToPath(new URL(relative, import.meta.url));
 const source = pathOf("../src/cli/kv.ts");
 const built = pathOf("../dist/kv.js");
-const pinnedNode = pathOf("../../node_modules/.bin/node");
+const projectNode = pathOf("../../node_modules/.bin/node");
 const isClone = existsSync(source);
 
 const changedMs = (path) => statSync(path, { throwIfNoEntry: false })?.mtimeMs ?? 0;
@@ -53,11 +53,11 @@ if (major >= (isBuilt ? NODE_MAJOR_MIN : NODE_MAJOR_MIN_OF_SOURCES)) {
   // Newer versions do that in less time than it takes to set the flag.
   if (major < 22) require("node:v8").setFlagsFromString("--liftoff-only");
   await import(main);
-} else if (existsSync(pinnedNode)) {
+} else if (existsSync(projectNode)) {
   // Its name says whether it's a plugin of kubectl.
   const options = { stdio: "inherit", argv0: process.argv[1] };
   const child = require("node:child_process").spawn(
-    pinnedNode,
+    projectNode,
     [main, ...process.argv.slice(2)],
     options,
   );

@@ -122,7 +122,8 @@ function compileBinding({ folder, source }: Workshop): readonly string[] {
   const include = [
     join(source, "include"),
     join(modules, "napi-macros"),
-    join(modules, `node-linux-${process.arch}/include/node`),
+    // The headers of the Node that runs this script.
+    join(process.execPath, "../../include/node"),
   ].flatMap((path) => ["-I", path]);
   const binding = join(modules, "rocksdb/binding.cc");
   const options = [...FLAGS, "-fvisibility=hidden", "-std=c++20", "-Wno-deprecated", ...include];

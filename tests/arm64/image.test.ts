@@ -13,9 +13,9 @@ const REQUEST = { timeoutMs: SLOW.withinMs };
 
 let machine: ArmMachine | undefined;
 let image = "";
-before(() => {
+before(async () => {
   machine = ArmMachine.make();
-  image = machine.buildNodeImage();
+  image = await machine.buildNodeImage();
 });
 after(() => machine?.destroy());
 

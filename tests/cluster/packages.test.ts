@@ -7,7 +7,7 @@ import { delimiter, join } from "node:path";
 import { after, before, test } from "node:test";
 import { promisify } from "node:util";
 import { mintToken } from "@kvcluster/client";
-import { makeExecutable, packClient } from "../../scripts/packages.ts";
+import { packClient } from "../../scripts/packages.ts";
 import { DEADLINE, onCluster, type TestCluster } from "./cluster.test-kit.ts";
 
 const NODE_MAJOR_MIN = 20;
@@ -52,7 +52,7 @@ function environmentOf(cluster: TestCluster): NodeJS.ProcessEnv {
 }
 
 test(
-  "the packed client and the executable work in an empty folder",
+  "the packed client works in an empty folder",
   DEADLINE,
   onCluster(
     async (cluster) => {
@@ -76,8 +76,6 @@ test(
         const traced = await run(node, ["--trace-wasm-compilation-times", ...kv], { env });
         assert.doesNotMatch(traced.stdout, /function .* using TurboFan/, "it doubles the time");
       }
-      const executable = await makeExecutable(`${process.platform}-${process.arch}`, folder);
-      assert.equal((await run(executable, ["get", "app/colour"], { env })).stdout, "green");
     },
     { nodes: 1 },
   ),
@@ -98,10 +96,4 @@ test("the types of the packed client are complete", async () => {
     "--noEmit --strict --module nodenext --target es2024 --skipLibCheck false --types node";
   const args = [...flags.split(" "), "--typeRoots", join(modules, "@types"), "types.ts"];
   await run(join(modules, ".bin/tsc"), args, { cwd: folder });
-});
-
-test("the executable is the same each time", async () => {
-  const build = async (name: string): Promise<Buffer> =>
-    readFileSync(await makeExecutable(`${process.platform}-${process.arch}`, join(folder, name)));
-  assert.ok((await build("first")).equals(await build("second")));
 });

@@ -16,8 +16,9 @@ const START_MS = 300_000;
 const NODES = 3;
 
 /** The machine's own environment, without what this test run has put into it. */
-function environment(): NodeJS.ProcessEnv {
-  const ours = /^(NODE_TEST_CONTEXT|NODE_OPTIONS|MAKE.*|MFLAGS|KV_.*|KVCLUSTER_.*|npm_.*)$/;
+export function environment(): NodeJS.ProcessEnv {
+  const ours =
+    /^(NODE_TEST_CONTEXT|NODE_OPTIONS|NODE_FROM|MAKE.*|MFLAGS|KV_.*|KVCLUSTER_.*|npm_.*)$/;
   const own = Object.entries(process.env).filter(([name]) => !ours.test(name));
   const path = (process.env["PATH"] ?? "").split(":").filter((part) => !part.startsWith(root));
   return { ...Object.fromEntries(own), PATH: path.join(":") };
@@ -40,7 +41,8 @@ export interface Curled {
 
 export class Newcomer {
   readonly folder: string = mkdtempSync(join(tmpdir(), "kvcluster-e2e-"));
-  readonly clone: string = join(this.folder, "kvcluster");
+  /** The space checks that paths are quoted. */
+  readonly clone: string = join(this.folder, "my kvcluster");
   readonly #env: NodeJS.ProcessEnv;
   #make: ChildProcess | null = null;
   #ended: Promise<number | null> = Promise.resolve(null);
@@ -51,9 +53,10 @@ export class Newcomer {
   }
 
   /** Clones what is committed here. */
-  static async arrive(): Promise<Newcomer> {
+  static async arrive(overrides: NodeJS.ProcessEnv = {}): Promise<Newcomer> {
     const newcomer = new Newcomer({
       ...environment(),
+      ...overrides,
       BALANCER_PORT: String(await choosePort()),
       HTTP_PORT_BASE: String(await choosePortBase()),
       PEER_PORT_BASE: String(await choosePortBase()),
