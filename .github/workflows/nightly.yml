@@ -1,0 +1,59 @@
+# The long tier, one job for each suite. A job prints the seed that repeats it.
+name: Nightly
+
+on:
+  schedule:
+    - cron: "17 2 * * *"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  test-long:
+    name: ${{ matrix.suite }}
+    runs-on: ubuntu-24.04
+    timeout-minutes: 180
+    strategy:
+      fail-fast: false
+      matrix:
+        # Every suite of scripts/suites.ts, except for what needs the lab (tests/e2e/README.md):
+        # e2e-full, and the whole Kubernetes of kubernetes-on-kvcluster.
+        suite:
+          - unit paper golden auth-matrix smoke
+          - simulation
+          - operator
+          - operator-process
+          - fuzz
+          - linearizability
+          - power-cuts
+          - cluster
+          - local console etcd
+          - security
+          - e2e kubernetes
+          - kubernetes-on-kvcluster/api-server
+          - ordinary-clients
+          - slow-links
+          - conformance
+          - newcomer release
+          - arm64
+    env:
+      SUITE: ${{ matrix.suite }}
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: ./.github/actions/setup
+        with:
+          test-tools: "true"
+      - if: matrix.suite == 'conformance' || matrix.suite == 'ordinary-clients'
+        uses: actions/setup-go@v6
+        with:
+          go-version: stable
+          cache: false
+      - if: matrix.suite == 'arm64' || matrix.suite == 'slow-links'
+        run: |
+          sudo apt-get update
+          sudo apt-get install --yes buildah qemu-user-static g++-aarch64-linux-gnu ethtool
+      # Mounts, network namespaces and buildah need root.
+      - run: sudo --preserve-env env "PATH=$PATH" make test-long SUITE="$SUITE"

@@ -1,0 +1,17 @@
+/** The nightly workflow lists the suites by name, so a new suite could be forgotten there. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { parse } from "yaml";
+import { suites } from "../../scripts/suites.ts";
+import { readText } from "./source-files.test-kit.ts";
+
+/** GitHub's runners don't have the lab. */
+const NEEDS_LAB = "e2e-full";
+
+test("the nightly workflow runs every suite", () => {
+  const { jobs } = parse(readText(".github/workflows/nightly.yml"));
+  const matrix: readonly string[] = jobs["test-long"].strategy.matrix.suite;
+  const listed = matrix.flatMap((words) => words.split(" ")).map((word) => word.split("/")[0]);
+  const expected = suites.filter(({ name, tier }) => tier !== "check" && name !== NEEDS_LAB);
+  assert.deepEqual(listed.sort(), expected.map(({ name }) => name).sort());
+});
