@@ -46,12 +46,14 @@ export const validForDays = (days: number): Validity => ({
 const newKeys = (): Promise<webcrypto.CryptoKeyPair> =>
   webcrypto.subtle.generateKey(keyAlgorithm, true, ["sign", "verify"]);
 
-/** The pair of a private key. */
-function keysOf(pem: string): webcrypto.CryptoKeyPair {
-  const key = createPrivateKey(pem);
+/** The pair of a private key. Avoids `toCryptoKey`, which Node 20 lacks: `kv` runs there. */
+async function keysOf(pem: string): Promise<webcrypto.CryptoKeyPair> {
+  const { subtle } = webcrypto;
+  const pkcs8 = createPrivateKey(pem).export({ type: "pkcs8", format: "der" });
+  const spki = createPublicKey(pem).export({ type: "spki", format: "der" });
   return {
-    privateKey: key.toCryptoKey(keyAlgorithm, true, ["sign"]),
-    publicKey: createPublicKey(key).toCryptoKey(keyAlgorithm, true, ["verify"]),
+    privateKey: await subtle.importKey("pkcs8", pkcs8, keyAlgorithm, true, ["sign"]),
+    publicKey: await subtle.importKey("spki", spki, keyAlgorithm, true, ["verify"]),
   };
 }
 
@@ -88,13 +90,13 @@ export async function issueCertificate(
   { key, ...validity }: Issue,
 ): Promise<CertificatePair> {
   const issuer = new X509Certificate(authority.cert);
-  const keys = key === undefined ? await newKeys() : keysOf(key);
+  const keys = key === undefined ? await newKeys() : await keysOf(key);
   const certificate = await X509CertificateGenerator.create({
     ...validity,
     subject: `CN=${hosts[0]}`,
     issuer: issuer.subject,
     publicKey: keys.publicKey,
-    signingKey: createPrivateKey(authority.key).toCryptoKey(keyAlgorithm, false, ["sign"]),
+    signingKey: (await keysOf(authority.key)).privateKey,
     signingAlgorithm,
     extensions: [
       new BasicConstraintsExtension(false, undefined, true),

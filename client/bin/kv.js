@@ -40,7 +40,7 @@ function compiledFolder() {
   return owner === process.getuid?.() ? join(home, ".cache/kvcluster/compiled") : null;
 }
 
-const sources = ["../src", "../../protocol/src"].map(pathOf);
+const sources = ["../src", "../../certificates/src", "../../protocol/src"].map(pathOf);
 const builtMs = changedMs(built);
 const isBuilt = !isClone || (builtMs > 0 && !sources.some((folder) => isNewer(folder, builtMs)));
 const main = isBuilt ? built : source;

@@ -53,7 +53,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     ...["node/storage", "node/transport", "node/crypto", "node/config"],
     ...["node/service", "node/access", "node/audit", "node/http", "node/grpc", "node/metrics"],
   ],
-  client: ["protocol"],
+  client: ["certificates", "protocol"],
   certificates: [],
   local: ["certificates", "client", "protocol"],
   console: ["client", "protocol"],

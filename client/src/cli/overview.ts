@@ -37,6 +37,7 @@ export const overview: Readonly<Record<string, Readonly<Record<string, string>>>
     hash: "compare the data of the nodes",
     keys: "show encryption keys and their use",
     snapshot: "save and check backups",
+    "peer-certs": "issue certificates for nodes",
     "wrap-keys": "encrypt a key ring with a key service",
     "copy-etcd": "move the data of an etcd here",
     audit: "check the log of what clients did",

@@ -20,6 +20,7 @@ import { addLeaseCommands } from "./lease-commands.ts";
 import { addLockCommands, assertSeparated } from "./lock-command.ts";
 import { addLoginCommands } from "./login/login-command.ts";
 import { groupCommands } from "./overview.ts";
+import { addPeerCertsCommand } from "./peer-certs-command.ts";
 import { outputFormats } from "./session.ts";
 import { defaultEndpoints, settingsHelp } from "./settings.ts";
 import { addShellCommand } from "./shell-command.ts";
@@ -84,6 +85,7 @@ export function createProgram(streams: CliStreams, isJson = false): Command {
   withOutput(program, streams, isJson);
   addStoreCommands(program, streams);
   addTokenCommand(program, streams);
+  addPeerCertsCommand(program, streams);
   addLoginCommands(program, streams);
   addSnapshotCommands(program, streams);
   addCopyEtcdCommand(program, streams);

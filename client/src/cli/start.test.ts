@@ -91,7 +91,8 @@ test("kv fails if a file takes only a part of its last output", () => {
 test("a clone runs the bundle of kv unless a source is newer", () => {
   const folder = makeFolder();
   const [bin, source, built] = ["client/bin/kv.js", "client/src/cli/kv.ts", "client/dist/kv.js"];
-  for (const path of ["client/bin", "client/src/cli", "client/dist", "protocol/src"]) {
+  const sources = ["client/src/cli", "certificates/src", "protocol/src"];
+  for (const path of ["client/bin", "client/dist", ...sources]) {
     mkdirSync(join(folder, path), { recursive: true });
   }
   copyFileSync(join(import.meta.dirname, "../../bin/kv.js"), join(folder, bin));
