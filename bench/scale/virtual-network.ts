@@ -13,12 +13,11 @@ import type {
 } from "../../node/src/replica/index.ts";
 import { writePeerMessage } from "../../node/src/transport/codec/peer-message.ts";
 import { encodeFrame, route } from "../../node/src/transport/frame.ts";
-import { SessionTags } from "../../node/src/transport/frame-check.ts";
 import type { EventQueue } from "./event-queue.ts";
 import { BYTES_PER_US, JITTER } from "./model.ts";
 
-/** Only its size counts here. */
-const CHECK = new SessionTags(new Uint8Array(32));
+/** The authentication tag of a TLS record, assuming one record for each frame. */
+const TAG_BYTES = 16;
 
 /** A snapshot has four of them at least. */
 const CHUNK_US = 250_000;
@@ -104,8 +103,9 @@ export class VirtualNetwork {
     const { time, clusterId } = this.#ways;
     const receiver = this.#stations.get(to);
     if (!from.station.isUp || receiver === undefined) return;
-    const lane = { route: route(clusterId, from.id, to), check: CHECK };
-    const { bytes } = encodeFrame(message.type, lane, (out) => writePeerMessage(out, message));
+    const way = route(clusterId, from.id, to);
+    const frame = encodeFrame(message.type, way, (out) => writePeerMessage(out, message));
+    const bytes = frame.bytes + TAG_BYTES;
     if (!isBackground(message)) {
       this.traffic.messages += 1;
       this.traffic.bytes += bytes;

@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/monitoring/operator.yaml
-# chart 58ad66738b59ea1d021d709383c95575
+# chart e727b5c52c32e16e6299608675eb7f38
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule

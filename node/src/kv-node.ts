@@ -58,8 +58,7 @@ export interface KvNodeSetup {
   readonly config: Config;
   readonly folder: DataFolder;
   readonly peerSecrets: () => readonly Uint8Array[];
-  /** null: connections between nodes are plain TCP. */
-  readonly peerCertificate: CertificateSource | null;
+  readonly peerCertificate: CertificateSource;
   readonly keys: SealingKeys;
   readonly usage: NodeUsage;
   readonly runtime: Runtime;
@@ -319,16 +318,13 @@ export class KvNode implements NodeService {
   #createTransport({ clusterId, nodeId, incarnation }: Identity): TcpTransport {
     const { config, runtime, log, peerSecrets, peerCertificate } = this.#setup;
     const { peers } = config;
-    if (peerCertificate === null) {
-      log.warn("connections between nodes aren't encrypted: peers.tls.certificateFile is empty");
-    }
     return new TcpTransport({
       clusterId,
       self: nodeId,
       incarnation,
       listen: listenAddress(config.listen.peer),
       secrets: peerSecrets,
-      tls: peerCertificate && { mode: peers.tls.mode, certificate: peerCertificate },
+      certificate: peerCertificate,
       runtime,
       log,
       limits: {

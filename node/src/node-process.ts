@@ -5,7 +5,7 @@
  */
 import { join } from "node:path";
 import type { Logger } from "pino";
-import { type Auth, openAuth } from "./access/index.ts";
+import { type Auth, AuthConfigurationError, openAuth } from "./access/index.ts";
 import { type AuditLog, openAuditLog } from "./audit/index.ts";
 import type { Config } from "./config/index.ts";
 import { type Encryption, KmsPlugin, openEncryption, WrappedKeys } from "./crypto/index.ts";
@@ -30,6 +30,7 @@ import {
   openDataFolder,
   type StorageTiming,
 } from "./storage/index.ts";
+import type { CertificateSource } from "./transport/index.ts";
 import { version } from "./version.ts";
 
 export interface NodeProcessSetup {
@@ -59,6 +60,20 @@ const KEY_RING_POLL_MS = 1000;
 const HISTORY_TICK_MS = 1000;
 
 /**
+ * The configuration's schema doesn't require the files, because tools that read the same settings,
+ * such as the one that restores a backup, connect to no peers.
+ */
+function requirePeerCertificate({ peerCertificate }: Auth, { name }: Config): CertificateSource {
+  if (peerCertificate !== null) return peerCertificate;
+  throw new AuthConfigurationError(
+    "nodes connect to each other with mutual TLS, and this node has no certificate. Run " +
+      `\`kv peer-certs --dir DIR ${name}\`, with the same DIR for all nodes. Then set ` +
+      `peers.tls.certificateFile to DIR/${name}.crt, peers.tls.keyFile to DIR/${name}.key and ` +
+      "peers.tls.caFile to DIR/ca.crt",
+  );
+}
+
+/**
  * @throws StorageError, CryptoError, AuthConfigurationError, or the system's error for a port that
  * cannot be listened on
  */
@@ -73,6 +88,7 @@ export const startNodeProcess = async (wanted: NodeProcessSetup): Promise<NodePr
     log,
     nowMs: Date.now,
   });
+  const peerCertificate = requirePeerCertificate(auth, config);
   const folder = openFolder(setup);
   // Only now: no other process of this node writes there.
   const audit = await openAuditLog(config.audit, {
@@ -88,7 +104,7 @@ export const startNodeProcess = async (wanted: NodeProcessSetup): Promise<NodePr
     ...setup,
     folder,
     peerSecrets: auth.peerSecrets,
-    peerCertificate: auth.peerCertificate,
+    peerCertificate,
     keys: encryption,
     usage,
     onTiming: (timing) => observe(metrics, timing),

@@ -17,9 +17,6 @@ const LOG_LINE_CHARS = 600;
 /** Settings of a node by section, as in its configuration file. */
 export type Settings = Readonly<Record<string, Readonly<Record<string, unknown>>>>;
 
-/** Connections between nodes without TLS, as earlier releases make them. */
-export const plainPeers: Settings = { peers: { tls: undefined } };
-
 export interface Secrets {
   readonly tokenSecret: string;
   readonly peerSecret: string;

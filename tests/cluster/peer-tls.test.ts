@@ -1,68 +1,51 @@
-/** An existing cluster begins to use TLS between its nodes, renews certificates, and goes back. */
+/** Peer certificates of real nodes: issued by `kv peer-certs`, missing, and replaced under load. */
 import assert from "node:assert/strict";
+import { join } from "node:path";
 import { test } from "node:test";
+import { kv } from "../../client/testing/cli/cli.ts";
 import { createAuthority, issueCertificate, validForDays } from "../../local/src/index.ts";
-import type { Workload } from "../linearizability/workload.test-kit.ts";
-import { DEADLINE, onCluster, type TestCluster } from "./cluster.test-kit.ts";
-import { failures, startLoad, verify } from "./load.test-kit.ts";
+import { DEADLINE, onCluster } from "./cluster.test-kit.ts";
+import { startLoad, verify } from "./load.test-kit.ts";
 import { metric } from "./metric.test-kit.ts";
-import { plainPeers, type Settings, type TestNode } from "./node.test-kit.ts";
+import type { TestNode } from "./node.test-kit.ts";
 import { peerUri } from "./peer-certificates.test-kit.ts";
 import { eventually } from "./polling.test-kit.ts";
 
-type Way = "plain" | "accepted" | "required";
-
-async function settingsFor({ peers }: TestCluster, name: string, way: Way): Promise<Settings> {
-  if (way === "plain") return plainPeers;
-  return { peers: { tls: { ...(await peers.issue(name)), mode: way } } };
-}
-
-/** To the other nodes. */
-async function encryptedLinks(cluster: TestCluster, node: TestNode): Promise<number> {
-  const others = cluster.others(node).map(({ name }) => name);
-  const figures = await Promise.all(
-    others.map((peer) => metric(node, `kvcluster_peer_encrypted{peer="${peer}"}`)),
-  );
-  return figures.reduce((sum, figure) => sum + figure, 0);
-}
-
-/** Restarts the nodes one after the other for each way. */
-async function roll(cluster: TestCluster, load: Workload, ways: readonly Way[]): Promise<void> {
-  for (const way of ways) {
-    for (const node of cluster.nodes) {
-      await node.terminate();
-      node.start(await settingsFor(cluster, node.name, way));
-      await cluster.isReady(node);
-      await load.progresses();
-    }
-    const wanted = way === "plain" ? 0 : cluster.nodes.length - 1;
-    for (const node of cluster.nodes) {
-      const isSwitched = async () => (await encryptedLinks(cluster, node)) === wanted;
-      await eventually(`${node.name} has switched to ${way}`, isSwitched);
-    }
-  }
-}
-
-const switches = {
-  "to TLS": { from: "plain", ways: ["accepted", "required"] },
-  "back to plain connections": { from: "required", ways: ["accepted", "plain"] },
-} as const;
-
-for (const [where, { from, ways }] of Object.entries(switches)) {
-  test(
-    `nodes switch ${where} one by one, and no write is lost or refused`,
-    DEADLINE,
-    onCluster(
-      async (cluster, t) => {
-        const load = await startLoad(cluster, { timeoutMs: 60_000 });
-        await roll(cluster, load, ways);
-        t.diagnostic(await verify(cluster, load));
-        assert.deepEqual(failures(load, "failed"), []);
-      },
-      { settings: from === "plain" ? plainPeers : {} },
-    ),
-  );
-}
+test(
+  "a node without a certificate doesn't start, and connects with one from kv peer-certs",
+  DEADLINE,
+  onCluster(async (cluster) => {
+    const dir = join(cluster.folder, "by-hand");
+    const issueAndStart = async (...nodes: readonly TestNode[]): Promise<void> => {
+      const { code, err } = await kv([
+        "peer-certs",
+        "--dir",
+        dir,
+        ...nodes.map(({ name }) => name),
+      ]);
+      assert.equal(code, 0, err);
+      for (const node of nodes) {
+        const certificateFile = join(dir, `${node.name}.crt`);
+        const keyFile = join(dir, `${node.name}.key`);
+        node.start({ peers: { tls: { certificateFile, keyFile, caFile: join(dir, "ca.crt") } } });
+      }
+      for (const node of nodes) await cluster.isReady(node);
+    };
+    const [last, ...others] = cluster.nodes;
+    assert.ok(last !== undefined);
+    for (const node of cluster.nodes) await node.terminate();
+    await issueAndStart(...others);
+    await cluster.client().put("written", "by two nodes");
+    last.start({ peers: { tls: undefined } });
+    assert.deepEqual(await last.ends(), { code: 2, signal: null });
+    assert.match(
+      last.log(),
+      new RegExp(`no certificate. Run .kv peer-certs --dir DIR ${last.name}`),
+    );
+    await issueAndStart(last);
+    assert.equal((await cluster.at(last).get("written"))?.text(), "by two nodes");
+  }),
+);
 
 const reloads = 'kvcluster_auth_reloads_total{source="peerCertificate"}';
 

@@ -182,6 +182,7 @@ test("what nodes send to each other", () => {
       self: direction.from,
       incarnation,
       secrets: [],
+      binding: () => new Uint8Array(0),
       nonce: () => new Uint8Array(32).fill(1),
     },
     { peer: direction.to, incarnation, purpose: "messages" },

@@ -27,7 +27,6 @@ const status = {
   image: "kvcluster/node:0.1.0",
   tls: {
     mode: "Operator",
-    betweenNodes: true,
     notAfter: "2026-12-01T00:00:00Z",
     authorityNotAfter: "2036-12-01T00:00:00Z",
   },

@@ -250,8 +250,8 @@ test("values that look odd and are legal are taken", async () => {
     assert.equal(answer.type, "accepted", `${shownPath(path)} ${JSON.stringify(answer)}`);
   }
   const withTokens = put(fullSpec, ["etcd", "clientAuthorities"], undefined);
-  const onlyBetweenNodes = put(withTokens, ["tls"], { mode: "Disabled", betweenNodes: true });
-  const answer = await server().tryCreate(onlyBetweenNodes);
+  const plainHttp = put(withTokens, ["tls"], { mode: "Disabled" });
+  const answer = await server().tryCreate(plainHttp);
   assert.equal(answer.type, "accepted", JSON.stringify(answer));
 });
 

@@ -81,7 +81,6 @@ export const fullSpec: JsonObject = {
     acceptPlainHttp: false,
     hosts: ["store.example.com", "*.stores.example.com", "10.0.0.1"],
     certificateLifetime: "720h",
-    betweenNodes: false,
   },
   service: {
     type: "LoadBalancer",

@@ -1,17 +1,12 @@
 /**
  * Random frames of a node that has proved itself: messages of every type, near the place where the
- * cluster is, and damaged before or after they get their tag.
+ * cluster is, and damaged in the body or anywhere in the frame.
  */
 import { type NodeId, toLogIndex } from "../../node/src/raft/index.ts";
 import type { PeerMessage } from "../../node/src/replica/index.ts";
 import { writePeerMessage } from "../../node/src/transport/codec/peer-message.ts";
 import { SegmentWriter } from "../../node/src/transport/codec/segment-writer.ts";
-import {
-  completeFrame,
-  encodeFrame,
-  type FrameType,
-  type Lane,
-} from "../../node/src/transport/frame.ts";
+import { encodeFrame, type FrameType, type Route } from "../../node/src/transport/frame.ts";
 import type { Purpose } from "../../node/src/transport/handshake.ts";
 import { writeCount, writeSnapshotBegin } from "../../node/src/transport/snapshot-frames.ts";
 import {
@@ -100,7 +95,7 @@ export interface RandomFrame {
 
 export function randomFrame(
   at: Place,
-  { from, purpose, lane }: { from: NodeId; purpose: Purpose; lane: Lane },
+  { from, purpose, way }: { from: NodeId; purpose: Purpose; way: Route },
 ): RandomFrame {
   const { random } = at;
   const isSnapshot = purpose === "snapshot" && random.chance(0.9);
@@ -110,8 +105,7 @@ export function randomFrame(
   const body = Buffer.concat(out.finish());
   const isDamaged = random.chance(0.2);
   const sent = isDamaged ? damageBytes(body, random) : body;
-  const frame = encodeFrame(type, lane, (writer) => writer.rest(sent));
-  completeFrame(frame, lane.check);
+  const frame = encodeFrame(type, way, (writer) => writer.rest(sent));
   const bytes = Buffer.concat(frame.segments);
   return { name, bytes: random.chance(0.05) ? damageBytes(bytes, random) : bytes };
 }

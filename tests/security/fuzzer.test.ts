@@ -9,7 +9,6 @@ import type { ClusterStatus } from "@kvcluster/protocol";
 import type { NodeId } from "../../node/src/raft/index.ts";
 import { isLong, minutes, seed } from "../budget.test-kit.ts";
 import { environmentWith, peakMiB } from "../cluster/memory-limit.test-kit.ts";
-import { plainPeers } from "../cluster/node.test-kit.ts";
 import { eventually, pause } from "../cluster/polling.test-kit.ts";
 import { Random } from "../simulation/random.test-kit.ts";
 import { randomFrame } from "./damaged-frame.test-kit.ts";
@@ -25,7 +24,7 @@ const CLIENTS = 4;
 const FRAMES_MAX = 50;
 const ANSWER_MS_MAX = 100;
 /** The member that attacks stays a learner: a voter stops the cluster by not answering. */
-const settings = { raft: { promotionMs: 0 }, ...plainPeers };
+const settings = { raft: { promotionMs: 0 } };
 
 interface Sent {
   readonly atMs: number;
@@ -69,7 +68,7 @@ async function attackAsPeer(
     if (peer === null) continue;
     const { socket } = peer.connection;
     for (let n = 0; n < FRAMES_MAX && !socket.destroyed; n += 1) {
-      const { name, bytes } = randomFrame(at, { from: self, purpose, lane: peer.lane });
+      const { name, bytes } = randomFrame(at, { from: self, purpose, way: peer.way });
       sent.push({ atMs: Date.now(), what: `node ${self}, ${purpose}: ${name}` });
       await new Promise<void>((resolve) => socket.write(bytes, () => resolve()));
     }
@@ -116,6 +115,8 @@ test("no damaged request or frame ends, blocks or fills a node", {
   const attack: Attack = { t, target, untilMs: startMs + seconds * 1_000, sent: [] };
   t.diagnostic(`seed ${seed}`);
   await carryOut(attack, member);
+  const hasFrames = attack.sent.some(({ what }) => what.startsWith(`node ${member},`));
+  assert.ok(hasFrames, "the attacking member never connected");
   const peak = Math.round(peakMiB(target.node));
   t.diagnostic(`${attack.sent.length} requests and frames, peak ${peak} MiB`);
   // A member can always start an election. Writes go on when it's over.

@@ -1,6 +1,6 @@
 /**
- * Whoever holds the peer secret can connect as a node of his own invention, and so can a node that
- * was removed. What he may say then.
+ * An attacker with the peer secret and a certificate of the cluster's CA can connect, and so can a
+ * node that was removed. These tests check what they can do then.
  */
 import assert from "node:assert/strict";
 import { before, type TestContext, test } from "node:test";
@@ -8,7 +8,6 @@ import type { ClusterStatus } from "@kvcluster/protocol";
 import { type Command, encodeCommand } from "../../node/src/kv/index.ts";
 import { type Message, type NodeId, toLogIndex, toTerm } from "../../node/src/raft/index.ts";
 import type { PeerMessage } from "../../node/src/replica/index.ts";
-import { plainPeers } from "../cluster/node.test-kit.ts";
 import { PeerPort, SELF, STRANGER } from "./peer-port.test-kit.ts";
 import { DEADLINE, startTarget, type Target } from "./target.test-kit.ts";
 
@@ -20,7 +19,7 @@ let member: NodeId;
 
 before(async () => {
   // No test here is about slow clients.
-  target = await startTarget(plainPeers);
+  target = await startTarget({});
   port = await PeerPort.of(target);
   member = await port.admit("attacker");
 });

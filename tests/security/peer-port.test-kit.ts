@@ -1,13 +1,15 @@
 /**
- * The other side of a node's peer port without TLS, byte by byte: connections that prove the
- * cluster's secret, or fail to, as any node that a test makes up, and then say what the test
- * wants.
+ * The other side of a node's peer port, byte by byte: TLS connections with valid certificates that
+ * prove the cluster's secret, or fail to, as any node that a test makes up, and then send what the
+ * test wants.
  */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { connect, type Socket } from "node:net";
 import type { TestContext } from "node:test";
+import { connect as connectTls, type TLSSocket } from "node:tls";
 import type { AddMemberAnswer, ClusterStatus } from "@kvcluster/protocol";
+import { type CertificatePair, issueCertificate, validForDays } from "../../local/src/index.ts";
 import { FEATURE_VERSION } from "../../node/src/kv/index.ts";
 import {
   type ClusterId,
@@ -19,22 +21,16 @@ import {
 } from "../../node/src/raft/index.ts";
 import type { PeerMessage } from "../../node/src/replica/index.ts";
 import { readPeerMessage, writePeerMessage } from "../../node/src/transport/codec/peer-message.ts";
+import { encodeFrame, FrameReader, type Route, route } from "../../node/src/transport/frame.ts";
 import {
-  completeFrame,
-  type EncodedFrame,
-  encodeFrame,
-  FrameReader,
-  type Lane,
-  route,
-} from "../../node/src/transport/frame.ts";
-import { frameChecks } from "../../node/src/transport/frame-check.ts";
-import {
+  type Credentials,
   DialHandshake,
   type DialTarget,
-  type HandshakeOptions,
   type Purpose,
 } from "../../node/src/transport/handshake.ts";
 import { defaultTransportLimits } from "../../node/src/transport/index.ts";
+import { bindingOf } from "../../node/src/transport/secure-sockets.ts";
+import { peerUri } from "../cluster/peer-certificates.test-kit.ts";
 import type { Target } from "./target.test-kit.ts";
 
 /** The target, which bootstrapped its cluster. */
@@ -46,14 +42,13 @@ export const PROOF_BYTES = 32;
 /** Of every node that a test makes up. */
 const INCARNATION = toIncarnation("9".repeat(32));
 
-export class PeerConnection {
-  readonly socket: Socket;
+export class PeerConnection<S extends Socket = TLSSocket> {
+  readonly socket: S;
   received: Buffer = Buffer.alloc(0);
   readonly #closed: Promise<void>;
 
-  constructor(t: TestContext, target: Target) {
-    const [host, port] = target.node.peerAddress.split(":");
-    this.socket = connect(Number(port), host);
+  constructor(t: TestContext, socket: S) {
+    this.socket = socket;
     t.after(() => this.socket.destroy());
     this.socket.on("data", (chunk: Buffer) => {
       this.received = Buffer.concat([this.received, chunk]);
@@ -88,12 +83,21 @@ export interface Caller {
   readonly purpose?: Purpose;
 }
 
+interface ProvingConnection {
+  readonly connection: PeerConnection;
+  readonly handshake: DialHandshake;
+  /** The hello and the proof. */
+  readonly sent: Buffer;
+}
+
 /** A connection that has proved itself, and how to write frames as the node takes them. */
 export interface ProvedConnection {
   readonly connection: PeerConnection;
-  readonly lane: Lane;
+  readonly way: Route;
   /** Why the node refused what was forwarded to it. */
   readonly refusals: readonly string[];
+  /** How many pings the node has responded to. */
+  pongs(): number;
   say(message: PeerMessage): void;
   /** Waits until the node has taken everything that was said before. */
   isHeard(): Promise<void>;
@@ -105,6 +109,7 @@ export class PeerPort {
   readonly #target: Target;
   readonly #incarnation: Incarnation;
   readonly #secret: Uint8Array;
+  readonly #certificates = new Map<NodeId, CertificatePair & { readonly ca: string }>();
 
   private constructor(target: Target, { clusterId, node, members }: ClusterStatus) {
     this.#target = target;
@@ -116,19 +121,31 @@ export class PeerPort {
   }
 
   static async of(target: Target): Promise<PeerPort> {
-    return new PeerPort(target, (await (await target.send("/v1/cluster")).json()) as ClusterStatus);
+    const status = (await (await target.send("/v1/cluster")).json()) as ClusterStatus;
+    const port = new PeerPort(target, status);
+    await port.#certify(STRANGER, "stranger");
+    for (const { id, name } of status.members) await port.#certify(toNodeId(id), name);
+    return port;
   }
 
-  connect(t: TestContext): PeerConnection {
-    return new PeerConnection(t, this.#target);
+  /** Connects with the certificate of the stranger, or of a member. */
+  connect(t: TestContext, self: NodeId = STRANGER): PeerConnection {
+    const options = { ...this.#address, ...this.#certificates.get(self) };
+    return new PeerConnection(t, connectTls({ ...options, checkServerIdentity: () => undefined }));
   }
 
-  handshake(caller: Caller = {}): DialHandshake {
-    return new DialHandshake(this.proofOf(caller), this.aimOf(caller));
+  /** Connects without TLS. */
+  connectPlain(t: TestContext): PeerConnection<Socket> {
+    return new PeerConnection(t, connect(this.#address));
+  }
+
+  hello(caller: Caller = {}): Uint8Array {
+    const binding = (): never => assert.fail("a hello doesn't depend on the connection");
+    return new DialHandshake({ ...this.proofOf(caller), binding }, this.aimOf(caller)).hello;
   }
 
   /** What a caller knows. */
-  proofOf(caller: Caller): HandshakeOptions {
+  proofOf(caller: Caller): Credentials {
     return {
       clusterId: caller.clusterId ?? this.clusterId,
       self: caller.self ?? STRANGER,
@@ -146,34 +163,31 @@ export class PeerPort {
     };
   }
 
-  /** This side of a handshake. @returns the connection, and what this side sent */
-  async prove(
-    t: TestContext,
-    handshake: DialHandshake = this.handshake(),
-  ): Promise<{ readonly connection: PeerConnection; readonly sent: Buffer }> {
-    const connection = this.connect(t);
+  /** This side of a handshake. */
+  async prove(t: TestContext, caller: Caller = {}): Promise<ProvingConnection> {
+    const connection = this.connect(t, caller.self);
+    const binding = (): Uint8Array => bindingOf(connection.socket);
+    const handshake = new DialHandshake({ ...this.proofOf(caller), binding }, this.aimOf(caller));
     connection.socket.write(handshake.hello);
     const step = handshake.push(await connection.gets(NONCE_BYTES));
     assert.ok(step.type === "send");
     connection.socket.write(step.bytes);
-    return { connection, sent: Buffer.concat([handshake.hello, step.bytes]) };
+    return { connection, handshake, sent: Buffer.concat([handshake.hello, step.bytes]) };
   }
 
   /** The whole handshake. */
   async proved(t: TestContext, caller: Caller = {}): Promise<ProvedConnection> {
     const self = caller.self ?? STRANGER;
-    const handshake = this.handshake(caller);
-    const { connection } = await this.prove(t, handshake);
+    const { connection, handshake } = await this.prove(t, caller);
     await connection.gets(NONCE_BYTES + PROOF_BYTES);
     const step = handshake.push(connection.received.subarray(NONCE_BYTES));
-    assert.ok(step.type === "proved" && step.session !== null);
-    const { outgoing, incoming } = frameChecks(step.session);
-    const lane = { route: route(this.clusterId, self, SELF), check: outgoing };
+    assert.ok(step.type === "proved");
+    const way = route(this.clusterId, self, SELF);
     const refusals: string[] = [];
     let pongs = 0;
     const reader = new FrameReader({
       frameBytesMax: defaultTransportLimits.frameBytesMax,
-      expected: { route: route(this.clusterId, SELF, self), check: incoming },
+      expected: route(this.clusterId, SELF, self),
       onFrame: (type, body) => {
         if (type === "pong") pongs += 1;
         if (type !== "forwardRejected") return;
@@ -185,15 +199,16 @@ export class PeerPort {
     connection.socket.on("data", (chunk: Buffer) => reader.push(chunk));
     return {
       connection,
-      lane,
+      way,
       refusals,
+      pongs: () => pongs,
       say: (message) => {
-        const frame = encodeFrame(message.type, lane, (out) => writePeerMessage(out, message));
-        connection.socket.write(bytesOf(frame, lane));
+        const frame = encodeFrame(message.type, way, (out) => writePeerMessage(out, message));
+        connection.socket.write(Buffer.concat(frame.segments));
       },
       isHeard: async () => {
         const before = pongs;
-        connection.socket.write(pingOf(lane));
+        connection.socket.write(pingOf(way));
         while (pongs === before) await connection.gets(connection.received.length + 1);
       },
     };
@@ -213,17 +228,22 @@ export class PeerPort {
       }),
     });
     assert.ok(answer.ok, `admit ${name}: ${answer.status}`);
-    return toNodeId(((await answer.json()) as AddMemberAnswer).nodeId);
+    const id = toNodeId(((await answer.json()) as AddMemberAnswer).nodeId);
+    await this.#certify(id, name);
+    return id;
+  }
+
+  get #address(): { readonly host: string; readonly port: number } {
+    const [host = "", port] = this.#target.node.peerAddress.split(":");
+    return { host, port: Number(port) };
+  }
+
+  async #certify(id: NodeId, name: string): Promise<void> {
+    const ca = await this.#target.cluster.peers.authority();
+    const pair = await issueCertificate(ca, [name, peerUri(name)], validForDays(1));
+    this.#certificates.set(id, { ...pair, ca: ca.cert });
   }
 }
 
-function bytesOf(frame: EncodedFrame, { check }: Lane): Buffer {
-  completeFrame(frame, check);
-  return Buffer.concat(frame.segments);
-}
-
-export const pingOf = (lane: Lane): Buffer =>
-  bytesOf(
-    encodeFrame("ping", lane, (out) => out.fields.u64(1)),
-    lane,
-  );
+export const pingOf = (way: Route): Buffer =>
+  Buffer.concat(encodeFrame("ping", way, (out) => out.fields.u64(1)).segments);

@@ -1,17 +1,16 @@
 /**
- * The port for other nodes, as a stranger finds it, as somebody who recorded traffic, and as a peer
- * that knows the secret and sends what it must not.
+ * Attacks on the peer port by callers that have a valid certificate: one without the peer secret,
+ * one who recorded a handshake, and one who knows the secret and breaks the protocol.
  */
 import assert from "node:assert/strict";
 import { before, test } from "node:test";
 import { encodeCommand, FEATURE_VERSION } from "../../node/src/kv/index.ts";
 import { toClusterId, toNodeId, toTerm } from "../../node/src/raft/index.ts";
-import { frameHeaderBytes, type Lane, route } from "../../node/src/transport/frame.ts";
-import { checksum } from "../../node/src/transport/frame-check.ts";
+import { encodeFrame, type Route, route } from "../../node/src/transport/frame.ts";
 import { HELLO_BYTES } from "../../node/src/transport/handshake.ts";
 import { defaultTransportLimits } from "../../node/src/transport/index.ts";
 import { readRing } from "../cluster/key-ring.test-kit.ts";
-import { plainPeers } from "../cluster/node.test-kit.ts";
+import { metric } from "../cluster/metric.test-kit.ts";
 import { eventually } from "../cluster/polling.test-kit.ts";
 import {
   NONCE_BYTES,
@@ -23,6 +22,8 @@ import {
 } from "./peer-port.test-kit.ts";
 import { DEADLINE, quick, startTarget, type Target } from "./target.test-kit.ts";
 
+const PROTOCOL_ERRORS = "kvcluster_transport_protocol_errors_total";
+
 let target: Target;
 let port: PeerPort;
 
@@ -30,28 +31,30 @@ before(async () => {
   target = await startTarget({
     // No test here is about HTTP, and a busy machine may take a second to read a request.
     timeouts: { ...quick.timeouts, headersMs: 10_000, bodyMs: 10_000 },
-    peers: { connectTimeoutMs: 500, ...plainPeers["peers"] },
+    peers: { connectTimeoutMs: 3_000 },
   });
   port = await PeerPort.of(target);
 });
 
 test("who does not know the secret gets nothing made with it", DEADLINE, async (t) => {
-  const ping = pingOf({ route: route(port.clusterId, STRANGER, SELF), check: checksum });
+  const ping = pingOf(route(port.clusterId, STRANGER, SELF));
   const openings: Readonly<Record<string, Uint8Array>> = {
     HTTP: Buffer.from(`GET / HTTP/1.1\r\nHost: x\r\n\r\n${" ".repeat(HELLO_BYTES)}`),
     zeros: Buffer.alloc(HELLO_BYTES),
     "a frame instead of a handshake": Buffer.concat([ping, Buffer.alloc(HELLO_BYTES)]),
-    "a hello with a frame behind it": Buffer.concat([port.handshake().hello, ping]),
-    "another cluster": port.handshake({ clusterId: toClusterId(`${"0".repeat(31)}1`) }).hello,
-    "another node": port.handshake({ peer: toNodeId(2) }).hello,
-    "the node's own id": port.handshake({ self: SELF }).hello,
+    "a hello with a frame behind it": Buffer.concat([port.hello(), ping]),
+    "another cluster": port.hello({ clusterId: toClusterId(`${"0".repeat(31)}1`) }),
+    "another version": port.hello().with(4, 2),
+    "another node": port.hello({ peer: toNodeId(2) }),
+    "the node's own id": port.hello({ self: SELF }),
   };
   for (const [what, bytes] of Object.entries(openings)) {
-    const connection = port.connect(t);
-    connection.socket.write(bytes);
-    assert.equal((await connection.closed()).length, 0, what);
+    for (const connection of [port.connect(t), port.connectPlain(t)]) {
+      connection.socket.write(bytes);
+      assert.equal((await connection.closed()).length, 0, what);
+    }
   }
-  const { connection } = await port.prove(t, port.handshake({ secret: Buffer.alloc(64, "guess") }));
+  const { connection } = await port.prove(t, { secret: Buffer.alloc(64, "guess") });
   assert.equal((await connection.closed()).length, NONCE_BYTES, "a nonce, and no proof");
   await target.isUnharmed();
 });
@@ -67,7 +70,7 @@ test("a recorded handshake and a reflected one prove nothing", DEADLINE, async (
   assert.equal((await replayed.closed()).length, NONCE_BYTES, "replayed");
   for (const reflection of ["nonce", "proof"] as const) {
     const reflected = port.connect(t);
-    reflected.socket.write(port.handshake().hello);
+    reflected.socket.write(port.hello());
     const nonce = await reflected.gets(NONCE_BYTES);
     assert.notDeepEqual(nonce, answers.subarray(0, NONCE_BYTES), "nonces are fresh");
     reflected.socket.write(reflection === "nonce" ? nonce : answers.subarray(NONCE_BYTES, 64));
@@ -79,9 +82,12 @@ test(
   "slow and idle handshakes end at their deadline, and keep no member out",
   DEADLINE,
   async (t) => {
-    const idle = Array.from({ length: 300 }, () => port.connect(t));
+    // Every tenth one is idle after its TLS handshake, the others before it.
+    const idle = Array.from({ length: 300 }, (_, n) =>
+      n % 10 === 0 ? port.connect(t) : port.connectPlain(t),
+    );
     const slow = port.connect(t);
-    slow.socket.write(port.handshake().hello.subarray(0, 10));
+    slow.socket.write(port.hello().subarray(0, 10));
     const { connection: member } = await port.proved(t);
     assert.ok(!member.socket.destroyed);
     for (const connection of [...idle, slow]) assert.equal((await connection.closed()).length, 0);
@@ -93,8 +99,8 @@ test(
   "a proved peer that breaks the protocol is cut off, and nothing of it is taken",
   DEADLINE,
   async (t) => {
-    const changed = (lane: Lane, at: number): Buffer => {
-      const bytes = pingOf(lane);
+    const changed = (way: Route, at: number): Buffer => {
+      const bytes = pingOf(way);
       bytes[at] = (bytes[at] ?? 0) ^ 1;
       return bytes;
     };
@@ -103,25 +109,28 @@ test(
       bytes.writeUInt32BE(value);
       return bytes;
     };
-    const violations: Readonly<Record<string, (lane: Lane) => Buffer>> = {
+    const violations: Readonly<Record<string, (way: Route) => Buffer>> = {
       garbage: () => Buffer.alloc(64, 0x5a),
       "a frame of 4 GiB": () => length(0xffff_ffff),
       "a frame above the maximum": () => length(defaultTransportLimits.frameBytesMax),
       "a frame shorter than its header": () => length(3),
-      "a wrong check": (lane) => changed(lane, 4),
-      "another version": (lane) => changed(lane, 20),
-      "another sender": (lane) => changed(lane, 45),
-      "a changed body": (lane) => changed(lane, frameHeaderBytes(lane.check)),
-      "no session key": ({ route: way }) => pingOf({ route: way, check: checksum }),
-      "its own frames reflected": ({ check }) =>
-        pingOf({ route: route(port.clusterId, SELF, STRANGER), check }),
+      "another version": (way) => changed(way, 4),
+      "an unknown type": (way) => changed(way, 5),
+      "another cluster": (way) => changed(way, 6),
+      "another sender": (way) => changed(way, 29),
+      "another receiver": (way) => changed(way, 37),
+      "a body that doesn't decode": (way) =>
+        Buffer.concat(encodeFrame("raft", way, (out) => out.fields.u8(0xff)).segments),
+      "its own frames reflected": () => pingOf(route(port.clusterId, SELF, STRANGER)),
       HTTP: () => Buffer.from("GET / HTTP/1.1\r\nHost: x\r\n\r\n"),
     };
     for (const [what, bytesOf] of Object.entries(violations)) {
-      const { connection, lane } = await port.proved(t);
-      connection.socket.write(bytesOf(lane));
-      const answered = await connection.closed();
-      assert.equal(answered.length, NONCE_BYTES + PROOF_BYTES, what);
+      const { connection, way, pongs } = await port.proved(t);
+      const before = await metric(target.node, PROTOCOL_ERRORS);
+      connection.socket.write(Buffer.concat([bytesOf(way), pingOf(way)]));
+      await connection.closed();
+      assert.equal(pongs(), 0, what);
+      assert.equal(await metric(target.node, PROTOCOL_ERRORS), before + 1, what);
     }
     await target.isUnharmed();
   },

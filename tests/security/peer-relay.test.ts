@@ -1,6 +1,7 @@
 /**
  * A token with nothing but `admin` points a member's peer address to a relay. The relay passes the
- * handshake on, so both nodes have proved themselves, and then adds frames of its own.
+ * handshake on, so both nodes have proved themselves, and then adds frames of its own or repeats
+ * TLS records.
  */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
@@ -11,34 +12,49 @@ import { encodeCommand } from "../../node/src/kv/index.ts";
 import { type ClusterId, toClusterId, toNodeId, toTerm } from "../../node/src/raft/index.ts";
 import type { PeerMessage } from "../../node/src/replica/index.ts";
 import { writePeerMessage } from "../../node/src/transport/codec/peer-message.ts";
-import { completeFrame, encodeFrame, route } from "../../node/src/transport/frame.ts";
-import { checksum } from "../../node/src/transport/frame-check.ts";
+import { encodeFrame, route } from "../../node/src/transport/frame.ts";
 import { boundPort, parseAddress } from "../../node/src/transport/options.ts";
 import { DEADLINE, onCluster, type TestCluster } from "../cluster/cluster.test-kit.ts";
-import { plainPeers } from "../cluster/node.test-kit.ts";
 import { eventually } from "../cluster/polling.test-kit.ts";
 
-/** What the acceptor sends in a handshake: its nonce and its proof. */
-const ANSWERS_BYTES = 64;
-const PURPOSE_AT = 5;
-const MESSAGES = 1;
+const RECORD_HEADER_BYTES = 5;
+/** More TLS records than a dialler sends for both handshakes. */
+const HANDSHAKE_RECORDS_MAX = 10;
 const ATTACK_TERM = toTerm(Number.MAX_SAFE_INTEGER);
 
 interface Relay {
   readonly address: string;
-  /** Connections that the dialler closed after a forged frame. */
+  /** Connections that the dialler closed after an injection. */
   readonly refused: number;
 }
 
-/** Adds one of the frames to each connection for messages until all are used. */
+/** Returns what the relay adds after bytes that it has passed on to the dialler. */
+type Injection = (passed: Buffer) => Uint8Array;
+
+function countRecords(stream: Buffer): number {
+  let count = 0;
+  for (let at = 0; at + RECORD_HEADER_BYTES <= stream.length; count += 1) {
+    at += RECORD_HEADER_BYTES + stream.readUInt16BE(at + 3);
+  }
+  return count;
+}
+
+/** As application data of TLS. */
+function asRecord(frame: Uint8Array): Uint8Array {
+  const header = Buffer.from([0x17, 3, 3, 0, 0]);
+  header.writeUInt16BE(frame.length, 3);
+  return Buffer.concat([header, frame]);
+}
+
+/** Makes one injection into each established connection until all are used. */
 async function startRelay(
   t: TestContext,
   member: string,
-  forged: readonly Uint8Array[],
+  injections: readonly Injection[],
 ): Promise<Relay> {
   const target = parseAddress(member);
   assert.ok(target !== null);
-  const waiting = [...forged];
+  const waiting = [...injections];
   const sockets = new Set<Socket>();
   let refused = 0;
   const server = createServer((near) => {
@@ -51,19 +67,19 @@ async function startRelay(
       one.on("error", () => undefined);
       one.on("close", () => other.destroy());
     }
-    let purpose = 0;
-    let answered = 0;
-    near.once("data", (hello: Buffer) => {
-      purpose = hello[PURPOSE_AT] ?? 0;
+    let sent = Buffer.alloc(0);
+    let isAttacked = false;
+    near.on("data", (chunk: Buffer) => {
+      sent = Buffer.concat([sent, chunk]);
     });
     near.pipe(far);
     far.on("data", (chunk: Buffer) => {
       near.write(chunk);
-      const isProved = answered < ANSWERS_BYTES && answered + chunk.length >= ANSWERS_BYTES;
-      answered += chunk.length;
-      const frame = isProved && purpose === MESSAGES ? waiting.shift() : undefined;
-      if (frame === undefined) return;
-      near.write(frame);
+      if (isAttacked || countRecords(sent) <= HANDSHAKE_RECORDS_MAX) return;
+      isAttacked = true;
+      const inject = waiting.shift();
+      if (inject === undefined) return;
+      near.write(inject(chunk));
       near.once("close", () => {
         refused += 1;
       });
@@ -89,9 +105,8 @@ interface Way {
 }
 
 function forge({ clusterId, from, to }: Way, message: PeerMessage): Uint8Array {
-  const lane = { route: route(clusterId, toNodeId(from), toNodeId(to)), check: checksum };
-  const frame = encodeFrame(message.type, lane, (out) => writePeerMessage(out, message));
-  completeFrame(frame, lane.check);
+  const addresses = route(clusterId, toNodeId(from), toNodeId(to));
+  const frame = encodeFrame(message.type, addresses, (out) => writePeerMessage(out, message));
   return Buffer.concat(frame.segments);
 }
 
@@ -137,17 +152,21 @@ test(
       const clusterId = toClusterId(status.clusterId);
       const way = { clusterId, from: victim.id, to: status.node.id };
       const frames = forgeries(way, status.node.term);
-      const relay = await startRelay(t, victim.peerAddress, frames);
+      const injections: readonly Injection[] = [
+        ...frames.flatMap((frame) => [() => frame, () => asRecord(frame)]),
+        (passed) => passed,
+      ];
+      const relay = await startRelay(t, victim.peerAddress, injections);
       await redirect(cluster, victim.id, relay.address);
-      await eventually("each forged frame ends its connection", () => {
+      await eventually("each injection ends its connection", () => {
         cluster.assertNoUnexpectedEnd();
-        return relay.refused === frames.length;
+        return relay.refused === injections.length;
       });
       await client.put("after", "yes");
       assert.equal((await client.get("kept"))?.text(), "yes");
       const after = await cluster.at(await cluster.leader()).cluster();
       assert.ok(after.node.term < 1_000, `term ${after.node.term}`);
     },
-    { nodes: 2, settings: plainPeers },
+    { nodes: 2 },
   ),
 );

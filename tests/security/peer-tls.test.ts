@@ -1,5 +1,5 @@
 /**
- * Who can connect to a node whose peers use TLS, and as whom. The attackers know the peer secret
+ * Who can connect to a node's peer port, and as whom. The attackers know the peer secret
  * unless a test says otherwise, and run the node's own code with certificates of their choice.
  */
 import assert from "node:assert/strict";
@@ -57,23 +57,20 @@ const addressOf = (hostPort: string): HostPort => {
 };
 
 interface Attack extends Caller {
-  /** null: without TLS. */
-  readonly shows: CertificatePair | null;
+  readonly shows: CertificatePair;
   readonly at?: HostPort;
 }
 
 /** Connects as the member, or as somebody else. */
 function attack(t: TestContext, { shows, at, ...caller }: Attack): Promise<HandshakeOutcome> {
-  const certificate = shows && {
+  const certificate = {
     cert: shows.cert,
     key: Buffer.from(shows.key),
     ca: authority.cert,
     notAfter: new Date(),
     name: { cluster: "tests", member: MEMBER },
   };
-  const secure =
-    certificate &&
-    new SecureSockets({ mode: "required", certificate: { current: () => certificate } }, undefined);
+  const secure = new SecureSockets({ current: () => certificate }, undefined);
   const as = { self: member, ...caller };
   const address = at ?? addressOf(target.node.peerAddress);
   return new Promise((resolve) => {
@@ -82,7 +79,6 @@ function attack(t: TestContext, { shows, at, ...caller }: Attack): Promise<Hands
       {
         handshake: port.proofOf(as),
         secure,
-        mayBePlain: false,
         track: (socket) => t.after(() => socket.destroy()),
         runtime: { after: () => () => undefined },
         connectMsMax: 0,
@@ -128,7 +124,11 @@ test("certificates that prove nothing are refused, and the log says why", DEADLI
 });
 
 test("TLS can't be left out, weakened or used without a certificate", DEADLINE, async (t) => {
-  await isRefused(t, { shows: null }, /"unencrypted"/);
+  await eventually("the log has a connection without TLS", async () => {
+    const plain = port.connectPlain(t);
+    plain.socket.write(port.hello({ self: member }));
+    return (await plain.closed()).length === 0 && /"unencrypted"/.test(target.node.log());
+  });
   const address = addressOf(target.node.peerAddress);
   const attempts: readonly (readonly [object, RegExp])[] = [
     [{ maxVersion: "TLSv1.2" }, /"tlsFailed"/],
@@ -204,7 +204,7 @@ test("who cuts TLS off gets no plain connection instead", async (t) => {
   t.after(() => server.close());
   const at = { host: "127.0.0.1", port: boundPort(server) };
   const outcome = await attack(t, { shows: await issue(MEMBER), at });
-  assert.ok(outcome.type === "refused" && outcome.reason === "unencrypted");
+  assert.ok(outcome.type === "refused" && outcome.reason === "tlsFailed");
   assert.equal(connections, 1);
 });
 

@@ -694,7 +694,7 @@ spec:
                   default: {}
                 tls:
                   type: object
-                  description: Encryption between clients and nodes, and among nodes.
+                  description: Encryption between clients and nodes. Nodes always use mutual TLS among themselves, with certificates that the operator issues.
                   x-kubernetes-validations:
                     - rule: (has(self.mode) && self.mode == 'Secret') == has(self.secretName)
                       message: "secretName belongs to the mode Secret: give both or neither"
@@ -704,7 +704,7 @@ spec:
                       message: cert-manager needs a certificateLifetime of 1h or more
                   properties:
                     mode:
-                      description: "`Operator`: the operator issues and renews certificates. `CertManager`: cert-manager does. `Secret`: you do. `Disabled`: plain HTTP. Left out: `status.tls.mode`, what the cluster was made with. A change rolls the pods."
+                      description: "`Operator`: the operator issues and renews certificates. `CertManager`: cert-manager does. `Secret`: you do. `Disabled`: plain HTTP. Left out: `Operator`. A change rolls the pods."
                       type: string
                       enum:
                         - Operator
@@ -772,9 +772,6 @@ spec:
                       x-kubernetes-validations:
                         - rule: self.matches('^[1-9][0-9]{0,5}[mh]$') && duration(self) >= duration('5m') && duration(self) <= duration('8760h')
                           message: must be a number of minutes or hours such as 2160h, from 5m to 8760h
-                    betweenNodes:
-                      type: boolean
-                      description: "Nodes use TLS among themselves, too, with a certificate each, which the operator issues in every mode. Left out: true for a new cluster, and others keep what they have (`status.tls.betweenNodes`). A change rolls the pods up to two times."
                   default:
                     acceptPlainHttp: false
                     hosts: []
@@ -1612,19 +1609,16 @@ spec:
                   maxLength: 512
                 tls:
                   type: object
-                  description: Encryption between clients and nodes, and among nodes.
+                  description: Encryption between clients and nodes.
                   properties:
                     mode:
-                      description: Without `spec.tls.mode`, the cluster keeps it.
+                      description: Who issues the certificate that nodes show to clients.
                       type: string
                       enum:
                         - Operator
                         - CertManager
                         - Secret
                         - Disabled
-                    betweenNodes:
-                      type: boolean
-                      description: Nodes use TLS among themselves, or some still do. Without `spec.tls.betweenNodes`, the cluster keeps it.
                     notAfter:
                       type: string
                       description: When the nodes' certificate expires.

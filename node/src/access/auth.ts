@@ -39,7 +39,7 @@ import {
 interface PeerAuthOptions {
   readonly secretFile: string;
   readonly ownName: string;
-  /** Left out: connections between nodes are plain TCP. */
+  /** Left out: no peer certificate is loaded. */
   readonly tls?: PeerTlsConfig;
 }
 
@@ -83,7 +83,7 @@ export interface AuthStats extends VerifierCounters {
   };
   /** null: the client port speaks plain HTTP. */
   readonly certificate: CertificateStats | null;
-  /** null: connections between nodes are plain TCP. */
+  /** null: none is configured. */
   readonly peerCertificate: CertificateStats | null;
 }
 
@@ -95,7 +95,7 @@ export interface Auth {
   peerSecrets(): readonly Uint8Array[];
   /** Of the client port; null: it speaks plain HTTP. Watched once its user calls `start`. */
   readonly certificate: WatchedFiles<ServerCertificate> | null;
-  /** For connections between nodes; null: they are plain TCP. */
+  /** For connections between nodes; null: none is configured, so a node can't start. */
   readonly peerCertificate: WatchedFiles<PeerCertificate> | null;
   /** Tells which quotas are in force, now and after each change of the policies. */
   followQuotas(follow: (quotas: readonly Quota[]) => void): void;

@@ -1,15 +1,5 @@
 /** The settings of consensus, its driver, its log and its connections. */
-import {
-  bytes,
-  gibibyte,
-  mebibyte,
-  milliseconds,
-  number,
-  oneOf,
-  section,
-  text,
-  tlsModes,
-} from "./fields.ts";
+import { bytes, gibibyte, mebibyte, milliseconds, number, section, text } from "./fields.ts";
 
 /** Consensus: times and flow control. */
 export const raftSchema = section({
@@ -172,14 +162,10 @@ export const logSchema = section({
 });
 
 const peerTlsSchema = section({
-  mode: oneOf(
-    "Whether nodes must use TLS when there is a certificate. `accepted` is for switching " +
-      "over: a node uses TLS with those that can, and plain TCP with the others.",
-    { values: tlsModes, default: "required" },
-  ),
   certificateFile: text(
     "Certificate that proves to other nodes who this one is, PEM. It names the URI " +
-      "`kvcluster://CLUSTER/MEMBER`, with this node's name at the end. Empty: plain TCP.",
+      "`kvcluster://CLUSTER/MEMBER`, with this node's name at the end. A node doesn't start " +
+      "without one. `kv peer-certs` issues it.",
     { default: "", reloads: true },
   ),
   keyFile: text("Private key of that certificate, PEM (mode 0600).", {

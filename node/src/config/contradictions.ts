@@ -142,15 +142,8 @@ function peerTlsProblems({ peers: { tls } }: Config): Contradiction[] {
   const names = ["certificateFile", "keyFile", "caFile"] as const;
   const paths = names.map((name) => `peers.tls.${name}`);
   const given = names.filter((name) => tls[name] !== "").length;
-  const problems: Contradiction[] = [];
-  if (given > 0 && given < names.length) {
-    problems.push({ paths, why: `${paths.join(", ")}: set all or none` });
-  }
-  if (given === 0 && tls.mode === "accepted") {
-    const why = `peers.tls.mode: accepted needs ${paths[0]}, or no node can use TLS`;
-    problems.push({ paths: ["peers.tls.mode", ...paths], why });
-  }
-  return problems;
+  if (given === 0 || given === names.length) return [];
+  return [{ paths, why: `${paths.join(", ")}: set all three. \`kv peer-certs\` issues the files` }];
 }
 
 /** What is wrong with the way a key is named: one key with its algorithm, or a set of keys. */

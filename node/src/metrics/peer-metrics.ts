@@ -77,11 +77,6 @@ const linkMetrics: readonly PulledMetric[] = [
     pullPeers((peer) => (peer.connected ? 1 : 0)),
   ),
   boolean(
-    "kvcluster_peer_encrypted",
-    "1 while that connection uses TLS.",
-    pullPeers((peer) => (peer.encrypted ? 1 : 0)),
-  ),
-  boolean(
     "kvcluster_peer_urgent_connected",
     "1 while heartbeats to a member have a connection of their own.",
     pullPeers((peer) => (peer.urgentConnected ? 1 : 0)),

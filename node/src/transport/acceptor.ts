@@ -4,7 +4,7 @@
  * idle sockets of a stranger cannot keep members out.
  */
 import { createServer, type Server, type Socket } from "node:net";
-import type { HandshakeOptions, RefusalReason } from "./handshake.ts";
+import type { Credentials, RefusalReason } from "./handshake.ts";
 import { accept, type ProvedSocket, type RefusedSocket } from "./handshake-socket.ts";
 import {
   boundPort,
@@ -15,10 +15,9 @@ import {
 import type { SecureSockets } from "./secure-sockets.ts";
 
 export interface AcceptorOptions {
-  /** null: plain TCP. */
-  readonly secure: SecureSockets | null;
+  readonly secure: SecureSockets;
   /** Asked for each connection: secrets change. */
-  readonly handshake: () => HandshakeOptions;
+  readonly handshake: () => Credentials;
   readonly limits: TransportLimits;
   readonly runtime: Pick<TransportRuntime, "after">;
   /** Whether a proved peer may come in; null: yes. Asked before it gets our own proof. */
@@ -111,8 +110,7 @@ export class Acceptor {
     const reason = this.#options.admit(proved);
     if (reason !== null) {
       proved.socket.destroy();
-      const { secured } = proved;
-      const detail = secured === null ? "" : `its certificate is that of ${secured.member}`;
+      const detail = `its certificate is that of ${proved.secured.member}`;
       this.#options.refused({ type: "refused", reason, detail }, remoteAddress);
       return;
     }

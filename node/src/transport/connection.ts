@@ -7,15 +7,14 @@ import { ByteReader, DecodeError } from "../codec/index.ts";
 import type { NodeId } from "../raft/index.ts";
 import type { SegmentWriter } from "./codec/segment-writer.ts";
 import {
-  completeFrame,
   type EncodedFrame,
   encodeFrame,
   FrameReader,
   type FrameType,
-  type Lane,
+  type Route,
 } from "./frame.ts";
 import type { TransportLimits, TransportRuntime } from "./options.ts";
-import { type Output, outputOf } from "./output.ts";
+import { Output } from "./output.ts";
 import type { PeerCounters } from "./stats.ts";
 
 export interface ConnectionHandlers {
@@ -30,10 +29,10 @@ export interface ConnectionHandlers {
 export interface ConnectionOptions {
   readonly peer: NodeId;
   readonly socket: Socket;
-  /** Whom the peer's certificate names; null: the connection is plain. */
-  readonly certifiedName: string | null;
-  readonly outgoing: Lane;
-  readonly incoming: Lane;
+  /** Whom the peer's certificate names. */
+  readonly certifiedName: string;
+  readonly outgoing: Route;
+  readonly incoming: Route;
   readonly limits: TransportLimits;
   readonly runtime: Pick<TransportRuntime, "monotonicMs" | "after" | "defer">;
   readonly counters: PeerCounters;
@@ -67,7 +66,7 @@ export class Connection {
     this.peer = options.peer;
     this.#options = options;
     this.#socket = options.socket;
-    this.#output = outputOf(options.socket, this.#onWritten);
+    this.#output = new Output(options.socket, this.#onWritten);
     this.#lastReceivedMs = options.runtime.monotonicMs();
     this.#lastBeatMs = this.#lastReceivedMs;
     this.#frames = new FrameReader({
@@ -99,7 +98,6 @@ export class Connection {
   /** Writes a frame; everything written in one turn of the loop leaves together. */
   write(frame: EncodedFrame): void {
     if (this.#closing) return;
-    completeFrame(frame, this.#options.outgoing.check);
     this.#output.write(frame.segments);
     if (!this.room) this.#full = true;
     this.#options.counters.bytesSent += frame.bytes;
@@ -151,7 +149,7 @@ export class Connection {
 
   /** Closes it if the peer's certificate names another member. */
   expect(name: string): void {
-    const found = this.#options.certifiedName ?? name;
+    const found = this.#options.certifiedName;
     if (found !== name) this.close(`the certificate of ${name} names ${found}`);
   }
 

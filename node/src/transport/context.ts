@@ -11,8 +11,7 @@ import type { PeerMessage, TransportHandlers } from "../replica/index.ts";
 import { readPeerMessage } from "./codec/peer-message.ts";
 import { Connection, type ConnectionHandlers } from "./connection.ts";
 import { type FrameType, route } from "./frame.ts";
-import { frameChecks } from "./frame-check.ts";
-import { type HandshakeOptions, type RefusalReason, SECRET_BYTES_MIN } from "./handshake.ts";
+import { type Credentials, type RefusalReason, SECRET_BYTES_MIN } from "./handshake.ts";
 import {
   type DialRequest,
   dial,
@@ -29,10 +28,7 @@ const REFUSALS_LOGGED_PER_BEAT = 8;
 
 export class TransportContext {
   readonly options: TransportOptions;
-  /** null: plain TCP. */
-  readonly secure: SecureSockets | null;
-  /** Peers that have connected with TLS: it works in the other direction, too. */
-  readonly encrypting: Set<NodeId> = new Set();
+  readonly secure: SecureSockets;
   readonly refusals: Map<RefusalReason, number> = new Map();
   protocolErrors = 0;
   handlers: TransportHandlers | null = null;
@@ -51,11 +47,11 @@ export class TransportContext {
       );
     }
     this.options = options;
-    this.secure = options.tls == null ? null : new SecureSockets(options.tls, options.lookup);
+    this.secure = new SecureSockets(options.certificate, options.lookup);
   }
 
   /** With the secrets of now. */
-  handshake(): HandshakeOptions {
+  handshake(): Credentials {
     const { secrets, clusterId, self, incarnation } = this.options;
     return { clusterId, self, incarnation, secrets: secrets() };
   }
@@ -79,7 +75,7 @@ export class TransportContext {
    * secret is tried: during a rotation the peer may not have loaded the new one yet.
    */
   dial(request: DialRequest, done: (outcome: HandshakeOutcome) => void): () => void {
-    const { runtime, limits, lookup } = this.options;
+    const { runtime, limits } = this.options;
     const { peer } = request;
     const { secure } = this;
     const refusals = this.#refusedDials.get(peer) ?? 0;
@@ -90,8 +86,6 @@ export class TransportContext {
       {
         handshake: { ...handshake, secrets: secrets.slice(at, at + 1) },
         secure,
-        mayBePlain: secure?.takesPlain === true && !this.encrypting.has(peer),
-        ...(lookup === undefined ? {} : { lookup }),
         track: (socket) => this.track(socket),
         runtime,
         connectMsMax: limits.connectMsMax,
@@ -107,13 +101,12 @@ export class TransportContext {
     const { clusterId, self, limits, runtime, log } = this.options;
     const { peer, socket } = proved;
     this.track(socket);
-    const checks = frameChecks(proved.session, proved.secured !== null);
     return new Connection({
       peer,
       socket,
-      certifiedName: proved.secured?.member ?? null,
-      outgoing: { route: route(clusterId, self, peer), check: checks.outgoing },
-      incoming: { route: route(clusterId, peer, self), check: checks.incoming },
+      certifiedName: proved.secured.member,
+      outgoing: route(clusterId, self, peer),
+      incoming: route(clusterId, peer, self),
       limits,
       runtime,
       counters: this.counters(peer),

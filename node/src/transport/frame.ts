@@ -1,22 +1,19 @@
 /**
- * The unit of the peer protocol: a length, a check (frame-check.ts), version, type, cluster id,
- * sender, receiver, body. Written as segments for one writev; read without a copy where a frame
- * lies whole in a received chunk. Nothing is buffered before the length was checked against the
- * limit, and nothing is decoded before the check and the addresses were.
+ * The unit of the peer protocol: length, version, type, cluster ID, sender, receiver, body. A frame
+ * has no checksum, because TLS detects every change. It's read without a copy if it lies whole in a
+ * received chunk. Nothing is buffered before the length was checked against the limit, and nothing
+ * is decoded before the addresses were checked.
  */
-import { timingSafeEqual } from "node:crypto";
 import { ByteWriter, DecodeError } from "../codec/index.ts";
 import type { ClusterId, NodeId } from "../raft/index.ts";
 import { codeTable } from "./codec/code-table.ts";
 import { SegmentWriter } from "./codec/segment-writer.ts";
-import { CHECK_BYTES_MAX, type FrameCheck } from "./frame-check.ts";
 
 /**
  * Nodes of different protocol versions can't connect, so no rolling upgrade may change it. Messages
- * are added and changed under the cluster's feature version (kv/cluster-settings.ts). Version 1 had
- * no incarnations and was never released.
+ * are added and changed under the cluster's feature version (kv/cluster-settings.ts).
  */
-export const PROTOCOL_VERSION = 2;
+export const PROTOCOL_VERSION = 1;
 
 /** What a frame carries: a message of ports.ts, or the transport's own traffic. */
 export type FrameType =
@@ -60,16 +57,16 @@ const types = codeTable<FrameType>("frame type", {
   snapshotResult: 20,
 });
 
-/** u32 length of all that follows it, the check of all that follows that. */
+/** u32 length of all that follows it. */
 const LENGTH_BYTES = 4;
 const VERSION_BYTES = 1;
 const TYPE_BYTES = 1;
 const ROUTE_BYTES = 32;
-const COVERED_HEADER_BYTES = VERSION_BYTES + TYPE_BYTES + ROUTE_BYTES;
+/** The header's fields after the length. */
+const FIELDS_BYTES = VERSION_BYTES + TYPE_BYTES + ROUTE_BYTES;
 
 /** Bytes of a frame without its body. */
-export const frameHeaderBytes = (check: FrameCheck): number =>
-  LENGTH_BYTES + check.bytes + COVERED_HEADER_BYTES;
+export const FRAME_HEADER_BYTES: number = LENGTH_BYTES + FIELDS_BYTES;
 
 /**
  * Cluster id, sender and receiver as they stand in every frame of one direction. An id has 48 bits;
@@ -82,61 +79,40 @@ export function route(clusterId: ClusterId, from: NodeId, to: NodeId): Route {
   return writer.raw(Buffer.from(clusterId, "hex")).u64(from).u64(to).finish();
 }
 
-/** A frame that lacks only its check, and how long it is. */
+/** A frame that is ready to be written, and its length. */
 export interface EncodedFrame {
   readonly segments: readonly Uint8Array[];
   readonly bytes: number;
 }
 
-/** One direction of a connection. */
-export interface Lane {
-  readonly route: Route;
-  readonly check: FrameCheck;
-}
-
-const EMPTY_HEADER = new Uint8Array(LENGTH_BYTES + CHECK_BYTES_MAX + COVERED_HEADER_BYTES);
+const EMPTY_HEADER = new Uint8Array(FRAME_HEADER_BYTES);
 
 /** @param body appends the body; large data in it is not copied. */
 export function encodeFrame(
   type: FrameType,
-  { route: way, check }: Lane,
+  way: Route,
   body: (out: SegmentWriter) => void,
 ): EncodedFrame {
   const out = new SegmentWriter();
-  out.fields.raw(EMPTY_HEADER.subarray(0, frameHeaderBytes(check)));
+  out.fields.raw(EMPTY_HEADER);
   body(out);
   const segments = out.finish();
-  const first = firstOf(segments);
+  const [first] = segments;
+  if (first === undefined) throw new RangeError("a frame has at least one segment");
   let bytes = 0;
   for (const segment of segments) bytes += segment.length;
   new DataView(first.buffer, first.byteOffset).setUint32(0, bytes - LENGTH_BYTES);
-  const versionAt = LENGTH_BYTES + check.bytes;
-  first[versionAt] = PROTOCOL_VERSION;
-  first[versionAt + VERSION_BYTES] = types.encode(type);
-  first.set(way, versionAt + VERSION_BYTES + TYPE_BYTES);
+  first[LENGTH_BYTES] = PROTOCOL_VERSION;
+  first[LENGTH_BYTES + VERSION_BYTES] = types.encode(type);
+  first.set(way, LENGTH_BYTES + VERSION_BYTES + TYPE_BYTES);
   return { segments, bytes };
-}
-
-/**
- * Adds the check. Only for a frame that is written next: the check counts, and a frame that was too
- * large to be sent must not leave a gap.
- */
-export function completeFrame({ segments }: EncodedFrame, check: FrameCheck): void {
-  const first = firstOf(segments);
-  const covered = [first.subarray(LENGTH_BYTES + check.bytes), ...segments.slice(1)];
-  first.set(check.next(covered), LENGTH_BYTES);
-}
-
-function firstOf([first]: readonly Uint8Array[]): Uint8Array {
-  if (first === undefined) throw new RangeError("a frame has at least one segment");
-  return first;
 }
 
 export interface FrameReaderOptions {
   /** Frames above it are refused by their length alone. */
   readonly frameBytesMax: number;
-  /** The only addresses that frames of this connection may carry, and how they are checked. */
-  readonly expected: Lane;
+  /** The only addresses that frames of this connection may carry. */
+  readonly expected: Route;
   /** `body` is a view on the receive buffer. May throw DecodeError; may call `stop`. */
   readonly onFrame: (type: FrameType, body: Uint8Array) => void;
 }
@@ -144,8 +120,6 @@ export interface FrameReaderOptions {
 /** Cuts a byte stream into verified frames. */
 export class FrameReader {
   readonly #options: FrameReaderOptions;
-  /** The least that can follow the length. */
-  readonly #followingBytesMin: number;
   readonly #length = new Uint8Array(LENGTH_BYTES);
   #lengthFilled = 0;
   /** All that follows the length of a frame whose end is not here yet. */
@@ -155,7 +129,6 @@ export class FrameReader {
 
   constructor(options: FrameReaderOptions) {
     this.#options = options;
-    this.#followingBytesMin = frameHeaderBytes(options.expected.check) - LENGTH_BYTES;
   }
 
   /** Nothing more is handed out, not even what is already here. */
@@ -198,9 +171,8 @@ export class FrameReader {
   #checkedLength(): number {
     const following = new DataView(this.#length.buffer).getUint32(0);
     const max = this.#options.frameBytesMax - LENGTH_BYTES;
-    const min = this.#followingBytesMin;
-    if (following < min || following > max) {
-      throw new DecodeError(`frame length ${following} is not within ${min} and ${max}`);
+    if (following < FIELDS_BYTES || following > max) {
+      throw new DecodeError(`frame length ${following} is not within ${FIELDS_BYTES} and ${max}`);
     }
     return following;
   }
@@ -220,19 +192,16 @@ export class FrameReader {
 
   /** @param bytes all that follows the length. */
   #deliver(bytes: Uint8Array): void {
-    const { check, route: way } = this.#options.expected;
-    const covered = bytes.subarray(check.bytes);
-    if (!timingSafeEqual(check.next([covered]), bytes.subarray(0, check.bytes))) {
-      throw new DecodeError("frame check does not match: it is damaged, forged or out of order");
-    }
-    const reader = new DataView(covered.buffer, covered.byteOffset);
+    const reader = new DataView(bytes.buffer, bytes.byteOffset);
     const version = reader.getUint8(0);
     if (version !== PROTOCOL_VERSION) throw new DecodeError(`frame version ${version}`);
     const type = types.decode(reader.getUint8(VERSION_BYTES));
-    if (!isEqual(covered.subarray(VERSION_BYTES + TYPE_BYTES, COVERED_HEADER_BYTES), way)) {
+    if (
+      !isEqual(bytes.subarray(VERSION_BYTES + TYPE_BYTES, FIELDS_BYTES), this.#options.expected)
+    ) {
       throw new DecodeError("frame is of another cluster, sender or receiver");
     }
-    this.#options.onFrame(type, covered.subarray(COVERED_HEADER_BYTES));
+    this.#options.onFrame(type, bytes.subarray(FIELDS_BYTES));
   }
 }
 

@@ -1,20 +1,20 @@
 /**
- * Runs one side of the handshake on a socket, within a deadline. Hands the socket over proved, or
+ * Runs one side of the handshake on a TLS socket, within a deadline. Hands the socket over proved, or
  * destroyed; it never touches it again afterwards.
  */
-import { connect, type Socket } from "node:net";
+import type { Socket } from "node:net";
+import type { TLSSocket } from "node:tls";
 import type { Incarnation, NodeId } from "../raft/index.ts";
 import {
   AcceptHandshake,
+  type Credentials,
   DialHandshake,
   type DialTarget,
   type Handshake,
-  type HandshakeOptions,
   type Purpose,
   type RefusalReason,
-  type SessionKeys,
 } from "./handshake.ts";
-import type { HostPort, TransportOptions, TransportRuntime } from "./options.ts";
+import type { HostPort, TransportRuntime } from "./options.ts";
 import {
   bindingOf,
   type Secured,
@@ -25,13 +25,11 @@ import {
 
 export interface ProvedSocket {
   readonly type: "proved";
-  readonly socket: Socket;
+  readonly socket: TLSSocket;
   readonly peer: NodeId;
   readonly incarnation: Incarnation;
   readonly purpose: Purpose;
-  readonly session: SessionKeys | null;
-  /** null: the connection is plain. */
-  readonly secured: Secured | null;
+  readonly secured: Secured;
   /** The acceptor's proof, to be sent first; null on the dialling side. */
   readonly bytes: Uint8Array | null;
   /** Frames that came with the last message of the handshake. */
@@ -48,7 +46,7 @@ export interface RefusedSocket {
 export type HandshakeOutcome = ProvedSocket | RefusedSocket;
 
 interface Run {
-  readonly socket: Socket;
+  readonly socket: TLSSocket;
   readonly handshake: Handshake;
   readonly runtime: Pick<TransportRuntime, "after">;
   readonly deadlineMs: number;
@@ -57,7 +55,7 @@ interface Run {
 }
 
 /** Starts to listen for the other side. Returns how to give up with a reason. */
-export function runHandshake(run: Run): (reason: RefusalReason) => void {
+function runHandshake(run: Run): (reason: RefusalReason) => void {
   const { socket } = run;
   let detail = "";
   let over = false;
@@ -74,7 +72,10 @@ export function runHandshake(run: Run): (reason: RefusalReason) => void {
     const step = run.handshake.push(chunk);
     if (step.type === "send") socket.write(step.bytes);
     if (step.type === "refused") refuse(step.reason);
-    if (step.type === "proved") finish({ ...step, socket, secured: securedBy(socket) });
+    if (step.type !== "proved") return;
+    const secured = securedBy(socket);
+    if (secured === null) refuse("closed");
+    else finish({ ...step, socket, secured });
   };
   const onClose = (): void => refuse("closed");
   // `close` settles it. Node leaves a TLS socket open after a damaged record. The listener stays,
@@ -89,21 +90,19 @@ export function runHandshake(run: Run): (reason: RefusalReason) => void {
 }
 
 interface AcceptOptions extends Pick<Run, "runtime" | "deadlineMs" | "done"> {
-  readonly handshake: HandshakeOptions;
-  /** null: without TLS. */
-  readonly secure: SecureSockets | null;
+  readonly handshake: Credentials;
+  readonly secure: SecureSockets;
 }
 
 type Refuse = (reason: RefusalReason) => void;
 
-/** Has a connection prove itself, after TLS if there is any. Returns how to give up. */
+/** Runs the TLS handshake on an accepted connection, then ours. Returns how to give up. */
 export function accept(raw: Socket, { secure, handshake, ...run }: AcceptOptions): Refuse {
-  const prove = (socket: Socket): Refuse => {
+  const prove = (socket: TLSSocket): Refuse => {
     const binding = (): Uint8Array => bindingOf(socket);
     const machine = new AcceptHandshake({ ...handshake, binding });
     return runHandshake({ ...run, socket, handshake: machine });
   };
-  if (secure === null) return prove(raw);
   let proving: Refuse | null = null;
   let isRefused = false;
   const refuse = (reason: RefusalReason, detail: string = ""): void => {
@@ -115,11 +114,14 @@ export function accept(raw: Socket, { secure, handshake, ...run }: AcceptOptions
   };
   const cancelDeadline = run.runtime.after(run.deadlineMs, () => refuse("deadline"));
   raw.on("error", () => undefined).once("close", () => refuse("closed"));
-  secure.accept(raw, (refusal, socket) => {
-    if (refusal !== null) refuse(refusal.reason, refusal.detail);
+  secure.accept(raw, (outcome) => {
+    if ("reason" in outcome) {
+      refuse(outcome.reason, outcome.detail);
+      return;
+    }
     if (isRefused) return;
     cancelDeadline();
-    proving = prove(socket);
+    proving = prove(outcome.socket);
   });
   return (reason) => (proving ?? refuse)(reason);
 }
@@ -130,67 +132,38 @@ export interface DialRequest extends DialTarget {
   readonly name: string;
 }
 
-export interface DialOptions extends Pick<TransportOptions, "lookup"> {
-  readonly handshake: HandshakeOptions;
+export interface DialOptions {
+  readonly handshake: Credentials;
   readonly runtime: Pick<TransportRuntime, "after">;
   readonly connectMsMax: number;
-  /** null: without TLS. */
-  readonly secure: SecureSockets | null;
-  /** Whether the peer may be one that can't use TLS yet. */
-  readonly mayBePlain: boolean;
+  readonly secure: SecureSockets;
   /** Told of each socket. */
   readonly track: (socket: Socket) => void;
 }
 
 /** Connects and proves. Returns how to give up; `done` is called in any case. */
 export function dial(
-  request: DialRequest,
+  { address, name, ...target }: DialRequest,
   options: DialOptions,
   done: (outcome: HandshakeOutcome) => void,
 ): () => void {
-  let isGivenUp = false;
-  let refuse = attempt(request, options, (outcome) => {
-    const isPlain = outcome.type === "refused" && outcome.reason === "unencrypted";
-    if (!isPlain || !options.mayBePlain || isGivenUp) done(outcome);
-    else refuse = attempt(request, { ...options, secure: null }, done);
-  });
-  return () => {
-    isGivenUp = true;
-    refuse("closed");
-  };
-}
-
-const targetOf = ({ peer, incarnation, purpose }: DialRequest): DialTarget => ({
-  peer,
-  incarnation,
-  purpose,
-});
-
-function attempt(
-  request: DialRequest,
-  { secure, lookup, ...options }: DialOptions,
-  done: (outcome: HandshakeOutcome) => void,
-): Refuse {
-  const socket =
-    secure === null
-      ? connectPlain(request.address, lookup)
-      : secure.connect(request.address, request.name);
+  const socket = options.secure.connect(address, name);
   options.track(socket);
   const binding = (): Uint8Array => bindingOf(socket);
-  const handshake = new DialHandshake({ ...options.handshake, binding }, targetOf(request));
+  const handshake = new DialHandshake({ ...options.handshake, binding }, target);
   let fault: Error | null = null;
   let isShakingHands = false;
   socket.on("error", (error) => {
     fault = error;
   });
   socket.once("connect", () => {
-    isShakingHands = secure !== null;
+    isShakingHands = true;
   });
-  socket.once(secure === null ? "connect" : "secureConnect", () => {
+  socket.once("secureConnect", () => {
     isShakingHands = false;
     socket.write(handshake.hello);
   });
-  return runHandshake({
+  const refuse = runHandshake({
     socket,
     handshake,
     runtime: options.runtime,
@@ -200,12 +173,5 @@ function attempt(
       done(isTls ? { type: "refused", ...tlsRefusal(fault) } : outcome);
     },
   });
+  return () => refuse("closed");
 }
-
-const connectPlain = (address: HostPort, lookup: TransportOptions["lookup"]): Socket =>
-  connect({
-    ...address,
-    noDelay: true,
-    keepAlive: true,
-    ...(lookup === undefined ? {} : { lookup }),
-  });

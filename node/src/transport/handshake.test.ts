@@ -1,9 +1,11 @@
 import assert from "node:assert/strict";
-import { randomBytes } from "node:crypto";
+import { once } from "node:events";
 import { connect, type Socket } from "node:net";
-import { test } from "node:test";
+import { type TestContext, test } from "node:test";
+import { secureSocketsOf } from "../../testing/transport/rogue-peer.ts";
 import {
   CLUSTER,
+  certificateOf,
   incarnationOf,
   ManualRuntime,
   memberAt,
@@ -29,6 +31,7 @@ const options = (self: number, secret: Uint8Array = SECRET) => ({
   self: toNodeId(self),
   incarnation: incarnationOf(self),
   secrets: [secret],
+  binding: () => new Uint8Array(32).fill(1),
 });
 
 const target = (peer: number, purpose: Purpose): DialTarget => ({
@@ -61,42 +64,11 @@ test("both sides prove the secret and learn who the other is", () => {
   assert.equal(dialled.peer, 2);
 });
 
-test("both sides derive the same keys, others for each direction, purpose and connection", () => {
-  const seen = new Set<string>();
-  for (const purpose of ["messages", "messages", "urgent", "snapshot"] as const) {
-    const dialler = new DialHandshake(options(1), target(2, purpose));
-    const { accepted, dialled } = converse(dialler, new AcceptHandshake(options(2)));
-    assert.ok(accepted.type === "proved" && dialled?.type === "proved");
-    assert.ok(accepted.session !== null && dialled.session !== null);
-    const { sending, receiving } = dialled.session;
-    assert.deepEqual(accepted.session, { sending: receiving, receiving: sending });
-    for (const key of [sending, receiving]) seen.add(Buffer.from(key).toString("hex"));
-  }
-  assert.equal(seen.size, 8);
-});
-
-test("an earlier node is served without session keys, and nobody can pretend that one is", () => {
-  const earlier = { nonce: () => randomBytes(32) };
-  for (const [dials, accepts] of [
-    [earlier, {}],
-    [{}, earlier],
-  ]) {
-    const { accepted, dialled } = converse(
-      new DialHandshake({ ...options(1), ...dials }, target(2, "messages")),
-      new AcceptHandshake({ ...options(2), ...accepts }),
-    );
-    assert.ok(accepted.type === "proved" && dialled?.type === "proved");
-    assert.deepEqual([accepted.session, dialled.session], [null, null]);
-  }
-  const unmarked = (bytes: Uint8Array) => Buffer.concat([bytes.subarray(0, -8), randomBytes(8)]);
-  for (const changed of ["hello", "nonce"]) {
-    const dialler = new DialHandshake(options(1), target(2, "messages"));
-    const acceptor = new AcceptHandshake(options(2));
-    const hello = changed === "hello" ? unmarked(dialler.hello) : dialler.hello;
-    const nonce = sent(acceptor.push(hello));
-    const proof = sent(dialler.push(changed === "nonce" ? unmarked(nonce) : nonce));
-    assert.deepEqual(acceptor.push(proof), { type: "refused", reason: "wrongProof" }, changed);
-  }
+test("a proof made on one TLS connection proves nothing on another", () => {
+  const elsewhere = { ...options(1), binding: () => new Uint8Array(32).fill(2) };
+  const dialler = new DialHandshake(elsewhere, target(2, "messages"));
+  const { accepted } = converse(dialler, new AcceptHandshake(options(2)));
+  assert.deepEqual(accepted, { type: "refused", reason: "wrongProof" });
 });
 
 test("the secret is never on the wire, nor anything equal in two handshakes", () => {
@@ -230,7 +202,7 @@ test("wrong secret, cluster, node and own id: refused, counted and told", async 
     if (reason === "ownId") {
       // A copy of node 1's data folder, told to talk to node 1.
       const hello = new DialHandshake(options(1), target(1, "messages")).hello;
-      await exchange(t, a, (socket) => socket.write(hello));
+      await untilClosed(t, (await connectTls(a)).end(hello));
     } else {
       peer.transport.setPeers([member]);
     }
@@ -244,40 +216,61 @@ test("wrong secret, cluster, node and own id: refused, counted and told", async 
   assert.equal(a.received.length, 0);
 });
 
-/** Connects raw, does something, and waits until the other side has closed. */
-async function exchange(
-  t: { after(task: () => void): void },
-  peer: TestPeer,
-  act: (socket: Socket) => void,
-): Promise<Buffer> {
-  const socket = connect(peer.port, "127.0.0.1");
+const connectPlain = async ({ port }: TestPeer): Promise<Socket> => connect(port, "127.0.0.1");
+
+/** Connects with the certificate of member 2. */
+const connectTls = async (peer: TestPeer): Promise<Socket> =>
+  (await secureSocketsOf(2)).connect({ host: "127.0.0.1", port: peer.port }, peer.member().name);
+
+/** Waits until the other side has closed. @returns all that it sent */
+async function untilClosed(t: TestContext, socket: Socket): Promise<Buffer> {
   t.after(() => socket.destroy());
   const chunks: Buffer[] = [];
   socket.on("data", (chunk: Buffer) => chunks.push(chunk));
   socket.on("error", () => undefined);
-  socket.on("connect", () => act(socket));
   await new Promise<void>((resolve) => socket.on("close", () => resolve()));
   return Buffer.concat(chunks);
 }
 
-test("garbage, and more of it than a hello, is closed without an answer", async (t) => {
-  const a = await startPeer(t, 1);
-  const answer = await exchange(t, a, (socket) => socket.write(Buffer.alloc(100_000, "GET / ")));
-  assert.equal(answer.length, 0);
-  assert.equal(a.transport.stats().pendingHandshakes, 0);
-});
+const idle = async (t: TestContext, peer: TestPeer): Promise<Buffer> =>
+  untilClosed(t, await connectPlain(peer));
 
-test("a connection that proves itself too slowly is closed at its deadline", async (t) => {
-  const a = await startPeer(t, 1);
-  const { hello } = new DialHandshake(options(2), target(1, "messages"));
-  const closed = exchange(t, a, (socket) => socket.write(hello.subarray(0, 10)));
-  await until(() => a.transport.stats().pendingHandshakes === 1, "it is pending");
-  a.runtime.advance(defaultTransportLimits.handshakeMsMax - 1);
-  assert.equal(a.transport.stats().pendingHandshakes, 1);
-  a.runtime.advance(1);
-  await closed;
-  assert.ok(refusedFor(a, "deadline"));
-});
+const { hello: HELLO } = new DialHandshake(options(2), target(1, "messages"));
+const GARBAGE = Buffer.alloc(100_000, "GET / ");
+
+const openings = [
+  { what: "garbage", open: connectPlain, bytes: GARBAGE, reason: "unencrypted" },
+  { what: "garbage in TLS", open: connectTls, bytes: GARBAGE, reason: "unexpectedBytes" },
+  { what: "a hello without TLS", open: connectPlain, bytes: HELLO, reason: "unencrypted" },
+  { what: "a hello of version 2", open: connectTls, bytes: HELLO.with(4, 2), reason: "badHello" },
+];
+
+for (const { what, open, bytes, reason } of openings) {
+  test(`${what} is rejected without a response`, async (t) => {
+    const a = await startPeer(t, 1);
+    const socket = await open(a);
+    socket.write(bytes);
+    assert.equal((await untilClosed(t, socket)).length, 0);
+    assert.deepEqual([...a.transport.stats().refused], [[reason, 1]]);
+    assert.equal(a.transport.stats().pendingHandshakes, 0);
+  });
+}
+
+for (const step of ["TLS handshake", "proof"]) {
+  test(`a connection whose ${step} is too slow is closed at its deadline`, async (t) => {
+    const a = await startPeer(t, 1);
+    const socket = step === "proof" ? await connectTls(a) : await connectPlain(a);
+    const closed = untilClosed(t, socket);
+    socket.write(step === "proof" ? HELLO : Uint8Array.of(0x16, 3));
+    if (step === "proof") await once(socket, "data");
+    await until(() => a.transport.stats().pendingHandshakes === 1, "it is pending");
+    a.runtime.advance(defaultTransportLimits.handshakeMsMax - 1);
+    assert.equal(a.transport.stats().pendingHandshakes, 1);
+    a.runtime.advance(1);
+    await closed;
+    assert.ok(refusedFor(a, "deadline"));
+  });
+}
 
 test("a dialled peer that never answers is given up at the deadline", async (t) => {
   const silent = await startPeer(t, 2);
@@ -297,7 +290,7 @@ test("a dialled peer that never answers is given up at the deadline", async (t) 
 
 test("unproved connections are limited and the oldest gives way to a member", async (t) => {
   const a = await startPeer(t, 1, { limits: { pendingHandshakesMax: 5 } });
-  const idlers = Array.from({ length: 12 }, () => exchange(t, a, () => undefined));
+  const idlers = Array.from({ length: 12 }, () => idle(t, a));
   await until(() => (a.transport.stats().refused.get("crowded") ?? 0) === 7, "the oldest go");
   assert.equal(a.transport.stats().pendingHandshakes, 5);
   const b = await startPeer(t, 2);
@@ -310,7 +303,7 @@ test("unproved connections are limited and the oldest gives way to a member", as
 test("connections that proved nothing give way, and then no more are taken", async (t) => {
   const a = await startPeer(t, 1, { limits: { connectionsMax: 3 } });
   const [b, c] = [await startPeer(t, 2), await startPeer(t, 3)];
-  const idlers = Array.from({ length: 5 }, () => exchange(t, a, () => undefined));
+  const idlers = Array.from({ length: 5 }, () => idle(t, a));
   const crowded = (): number => a.transport.stats().refused.get("crowded") ?? 0;
   await until(() => crowded() === 2, "no more than three");
   for (const peer of [b, c]) peer.transport.setPeers([a.member()]);
@@ -331,7 +324,9 @@ test("connections that proved nothing give way, and then no more are taken", asy
 
 test("nothing is let in before the driver has started", async (t) => {
   const runtime = new ManualRuntime();
+  const certificate = await certificateOf(1);
   const early = new TcpTransport({
+    certificate: { current: () => certificate },
     ...options(1),
     secrets: () => [SECRET],
     listen: { host: "127.0.0.1", port: 0 },
@@ -346,13 +341,15 @@ test("nothing is let in before the driver has started", async (t) => {
   await until(() => early.stats().refused.get("notReady") === 1, "refused");
 });
 
-test("a secret that could be guessed is refused at start", () => {
+test("a secret that could be guessed is refused at start", async () => {
+  const certificate = await certificateOf(1);
   const secrets = () => [new Uint8Array(31)];
   const short = { ...options(1), secrets, listen: { host: "127.0.0.1", port: 0 } };
   assert.throws(
     () =>
       new TcpTransport({
         ...short,
+        certificate: { current: () => certificate },
         limits: defaultTransportLimits,
         runtime: new ManualRuntime(),
         log: { info: () => undefined, warn: () => undefined },

@@ -10,16 +10,9 @@
  * Fresh nonces of both sides defeat a replay, the two labels a reflection. The dialler proves
  * itself first, so that whoever can merely reach the port never gets anything made with the secret.
  * Every message has a fixed length: a byte too many refuses the connection. The binding is known
- * to the two ends of a TLS connection only, so a proof can't be passed on to another one. It's
- * empty without TLS.
- *
- * Without TLS, secret, hello and nonces also give the keys that authenticate the frames that
- * follow. Nodes of earlier commits have none. A node that has them says so at the end of its
- * nonce, as TLS 1.3 does (RFC 8446 §4.1.3): earlier nodes see chance there, and since both proofs
- * cover both nonces, nobody on the path can make two nodes believe that the other is an earlier
- * one.
+ * to the two ends of a TLS connection only, so a proof can't be passed on to another one.
  */
-import { createHmac, hkdfSync, randomBytes, timingSafeEqual } from "node:crypto";
+import { createHmac, randomBytes, timingSafeEqual } from "node:crypto";
 import { ByteReader, ByteWriter } from "../codec/index.ts";
 import {
   type ClusterId,
@@ -37,8 +30,7 @@ export const SECRET_BYTES_MIN = 32;
 
 /**
  * What a connection is for: messages of all kinds, one snapshot, or the messages that must not wait
- * behind large ones. Earlier releases refuse that one as a bad hello. A trial only shows that a
- * connection could be made; peers that use TLS know it.
+ * behind large ones. A trial only shows that a connection could be made.
  */
 export type Purpose = "messages" | "snapshot" | "urgent" | "trial";
 
@@ -54,7 +46,7 @@ export type RefusalReason =
   /** Claims to be this very node: a copy of its data folder, or a loop. */
   | "ownId"
   | "wrongProof"
-  /** A plain connection, where TLS is required. */
+  /** The other side didn't begin with a TLS handshake. */
   | "unencrypted"
   /** TLS didn't come about. */
   | "tlsFailed"
@@ -82,17 +74,14 @@ export interface HandshakeOptions {
   readonly incarnation: Incarnation;
   /** Each at least 32 bytes. The dialler proves the first one; the acceptor takes any. */
   readonly secrets: readonly Uint8Array[];
-  /** Of the connection, asked for when the other side has answered. Left out: there is no TLS. */
-  readonly binding?: () => Uint8Array;
-  /** Draws nonces; only tests give another, and are taken for an earlier node by it. */
+  /** Returns the TLS connection's keying material. Called once the other side has responded. */
+  readonly binding: () => Uint8Array;
+  /** Generates nonces. Only tests set it. */
   readonly nonce?: () => Uint8Array;
 }
 
-/** Keys of one connection, one for each direction. */
-export interface SessionKeys {
-  readonly sending: Uint8Array;
-  readonly receiving: Uint8Array;
-}
+/** What a node knows before it has a connection. */
+export type Credentials = Omit<HandshakeOptions, "binding">;
 
 /** What to do after some bytes came in. */
 export type HandshakeStep =
@@ -105,8 +94,6 @@ export type HandshakeStep =
       /** As the peer claims; the acceptor still has to compare it with the configuration. */
       readonly incarnation: Incarnation;
       readonly purpose: Purpose;
-      /** null when the peer is of an earlier commit. */
-      readonly session: SessionKeys | null;
       /** Still to be sent by the acceptor. */
       readonly bytes: Uint8Array | null;
       /** Received after the last message of the handshake: frames already. */
@@ -133,10 +120,6 @@ const NODE_BYTES = 8 + 16;
 export const HELLO_BYTES: number = 4 + 1 + 1 + CLUSTER_BYTES + 2 * NODE_BYTES + NONCE_BYTES;
 const DIALLER_LABEL = "kvcluster peer handshake v1: the dialler knows the secret";
 const ACCEPTOR_LABEL = "kvcluster peer handshake v1: the acceptor knows the secret";
-const SESSION_LABEL = "kvcluster peer session v1: keys of the dialler and the acceptor";
-const SESSION_KEY_BYTES = 32;
-/** Ends the nonces of nodes that have session keys. A random nonce ends so once in 2^64 times. */
-const SESSION_MARK: Uint8Array = Buffer.from("sessions");
 
 const purposes = codeTable<Purpose>("purpose", {
   messages: 1,
@@ -163,28 +146,6 @@ function proof(
   return hmac.update(hello).update(nonce).update(binding).digest();
 }
 
-const hasMark = (nonce: Uint8Array): boolean =>
-  Buffer.compare(nonce.subarray(-SESSION_MARK.length), SESSION_MARK) === 0;
-
-const bindingOf = ({ binding }: HandshakeOptions): Uint8Array => binding?.() ?? NOTHING;
-
-/** The keys of dialler and acceptor, each for what it sends; null unless both sides have them. */
-function deriveKeys(
-  secret: Uint8Array,
-  { hello, nonce }: Challenge,
-): { readonly dialler: Uint8Array; readonly acceptor: Uint8Array } | null {
-  const helloNonce = hello.subarray(-NONCE_BYTES);
-  if (!hasMark(helloNonce) || !hasMark(nonce)) return null;
-  const salt = Buffer.concat([helloNonce, nonce]);
-  // The hello binds the keys to both nodes and to the purpose of the connection.
-  const info = Buffer.concat([Buffer.from(SESSION_LABEL), hello]);
-  const keys = new Uint8Array(hkdfSync("sha256", secret, salt, info, 2 * SESSION_KEY_BYTES));
-  return {
-    dialler: keys.subarray(0, SESSION_KEY_BYTES),
-    acceptor: keys.subarray(SESSION_KEY_BYTES),
-  };
-}
-
 function firstOf({ secrets }: HandshakeOptions): Uint8Array {
   const [first] = secrets;
   if (first === undefined) throw new Error("a node without a peer secret dials");
@@ -192,8 +153,7 @@ function firstOf({ secrets }: HandshakeOptions): Uint8Array {
 }
 
 const drawNonce = (options: HandshakeOptions): Uint8Array =>
-  options.nonce?.() ??
-  Buffer.concat([randomBytes(NONCE_BYTES - SESSION_MARK.length), SESSION_MARK]);
+  options.nonce?.() ?? randomBytes(NONCE_BYTES);
 
 const refused = (reason: RefusalReason): HandshakeStep => ({ type: "refused", reason });
 
@@ -250,19 +210,16 @@ export class DialHandshake implements Handshake {
 
   #answer(nonce: Uint8Array, rest: Uint8Array): HandshakeStep {
     if (rest.length > 0) return refused("unexpectedBytes");
-    this.#challenge = { hello: this.hello, nonce, binding: bindingOf(this.#options) };
+    this.#challenge = { hello: this.hello, nonce, binding: this.#options.binding() };
     this.#awaited = new FixedBytes(PROOF_BYTES);
     const bytes = proof(firstOf(this.#options), DIALLER_LABEL, this.#challenge);
     return { type: "send", bytes };
   }
 
   #verify(challenge: Challenge, answer: Uint8Array, rest: Uint8Array): HandshakeStep {
-    const secret = firstOf(this.#options);
-    const wanted = proof(secret, ACCEPTOR_LABEL, challenge);
+    const wanted = proof(firstOf(this.#options), ACCEPTOR_LABEL, challenge);
     if (!timingSafeEqual(wanted, answer)) return refused("wrongProof");
-    const keys = deriveKeys(secret, challenge);
-    const session = keys && { sending: keys.dialler, receiving: keys.acceptor };
-    return { type: "proved", ...this.#target, session, bytes: null, rest };
+    return { type: "proved", ...this.#target, bytes: null, rest };
   }
 }
 
@@ -309,7 +266,7 @@ export class AcceptHandshake implements Handshake {
       purpose: purposes.decode(purpose),
     };
     const nonce = drawNonce(this.#options);
-    this.#challenge = { hello, nonce, binding: bindingOf(this.#options) };
+    this.#challenge = { hello, nonce, binding: this.#options.binding() };
     this.#awaited = new FixedBytes(PROOF_BYTES);
     return { type: "send", bytes: nonce };
   }
@@ -320,9 +277,7 @@ export class AcceptHandshake implements Handshake {
     );
     if (secret === undefined) return refused("wrongProof");
     const bytes = proof(secret, ACCEPTOR_LABEL, this.#challenge);
-    const keys = deriveKeys(secret, this.#challenge);
-    const session = keys && { sending: keys.acceptor, receiving: keys.dialler };
-    return { type: "proved", ...claim, session, bytes, rest: NOTHING };
+    return { type: "proved", ...claim, bytes, rest: NOTHING };
   }
 }
 

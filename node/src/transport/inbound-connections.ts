@@ -63,7 +63,6 @@ export class InboundConnections {
     outbox.attach(connection);
     this.close(peer, "the peer connected again");
     this.#byPeer.set(peer, { connection, outbox, urgent: null });
-    if (proved.secured !== null) context.encrypting.add(peer);
     connection.start(proved.rest);
     this.#options.heardFrom(peer);
   }
@@ -102,7 +101,7 @@ export class InboundConnections {
   close(peer: NodeId, reason: string): void {
     const inbound = this.#byPeer.get(peer);
     if (inbound === undefined) return;
-    this.#forget(peer);
+    this.#byPeer.delete(peer);
     inbound.outbox.detach();
     inbound.connection.close(reason);
     inbound.urgent?.close(reason);
@@ -120,12 +119,7 @@ export class InboundConnections {
     if (inbound?.connection !== connection) return;
     inbound.outbox.detach();
     inbound.urgent?.close("the connection that it accompanied is closed");
-    this.#forget(peer);
-    if (!this.#options.isMember(peer)) this.#options.context.forget(peer);
-  }
-
-  #forget(peer: NodeId): void {
     this.#byPeer.delete(peer);
-    this.#options.context.encrypting.delete(peer);
+    if (!this.#options.isMember(peer)) this.#options.context.forget(peer);
   }
 }

@@ -5,7 +5,6 @@ export {
   type CertificateSource,
   defaultTransportLimits,
   type HostPort,
-  type PeerTls,
   parseAddress,
 } from "./options.ts";
 export type { PeerStats, TransportStats } from "./stats.ts";

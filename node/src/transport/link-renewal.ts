@@ -1,15 +1,15 @@
 /**
- * Decides when a connection gives way to a newer one: before its certificates expire, and a plain
- * one as soon as the peer uses TLS. A trial shows first that a connection can be made, and that it
- * would use another certificate. So whatever is wrong with new files, the connection in use stays.
+ * Decides when to replace a connection whose certificates will expire. A trial first shows that a
+ * new connection can be made, and that it would use another certificate. So whatever is wrong with
+ * new files, the connection in use stays.
  */
 import type { HandshakeOutcome, RefusedSocket } from "./handshake-socket.ts";
 import type { TransportLimits, TransportRuntime } from "./options.ts";
 import type { Secured } from "./secure-sockets.ts";
 
 export interface LinkRenewalOptions {
-  /** Of the connection; null: it's plain. */
-  readonly secured: Secured | null;
+  /** The certificates of the connection. */
+  readonly secured: Secured;
   readonly limits: TransportLimits;
   readonly runtime: Pick<TransportRuntime, "wallMs">;
   /** Starts one attempt; the returned function gives it up (its outcome still comes). */
@@ -19,9 +19,6 @@ export interface LinkRenewalOptions {
   /** `repeated`: it's not the first time. */
   refused(refusal: RefusedSocket, repeated: boolean): void;
 }
-
-/** When a plain connection expires. */
-const NEVER = Number.POSITIVE_INFINITY;
 
 export class LinkRenewal {
   readonly #options: LinkRenewalOptions;
@@ -33,12 +30,7 @@ export class LinkRenewal {
 
   constructor(options: LinkRenewalOptions) {
     this.#options = options;
-    this.#dueMs = this.#halfLife(options.secured?.expiresMs ?? NEVER);
-  }
-
-  /** The peer uses TLS. */
-  encrypt(): void {
-    if (this.#options.secured === null) this.#dueMs = 0;
+    this.#dueMs = this.#halfLife(options.secured.expiresMs);
   }
 
   beat(): void {
@@ -57,15 +49,14 @@ export class LinkRenewal {
     if (outcome.type === "proved") outcome.socket.destroy();
     if (this.#isClosed) return;
     if (outcome.type === "refused") {
-      // A plain connection is late already: the peer uses TLS.
-      this.#dueMs = this.#halfLife(secured?.expiresMs ?? 0);
+      this.#dueMs = this.#halfLife(secured.expiresMs);
       refused(outcome, this.#isFailing);
       this.#isFailing = true;
       return;
     }
-    this.#dueMs = this.#halfLife(outcome.secured?.expiresMs ?? NEVER);
+    this.#dueMs = this.#halfLife(outcome.secured.expiresMs);
     this.#isFailing = false;
-    if (outcome.secured?.fingerprints !== secured?.fingerprints) renew();
+    if (outcome.secured.fingerprints !== secured.fingerprints) renew();
   }
 
   /** When half of the time is over that certificates have left, so ever more often. */

@@ -120,12 +120,6 @@ export interface CertificateSource {
   current(): PeerCertificate;
 }
 
-export interface PeerTls {
-  /** `accepted`: plain connections, too, with peers that can't use TLS yet. */
-  readonly mode: "required" | "accepted";
-  readonly certificate: CertificateSource;
-}
-
 export interface TransportOptions {
   readonly clusterId: ClusterId;
   readonly self: NodeId;
@@ -140,8 +134,8 @@ export interface TransportOptions {
   readonly limits: TransportLimits;
   readonly runtime: TransportRuntime;
   readonly log: TransportLog;
-  /** null or left out: plain TCP. */
-  readonly tls?: PeerTls | null;
+  /** Proves to peers which member this node is. */
+  readonly certificate: CertificateSource;
   /** Resolves the names of peers, anew at each connect: pod addresses change. */
   readonly lookup?: LookupFunction;
 }

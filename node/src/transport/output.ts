@@ -1,62 +1,11 @@
 /** How frames leave over a socket: in as few writes as possible, and without much memory. */
 import type { Socket } from "node:net";
-import { TLSSocket } from "node:tls";
-
-export interface Output {
-  /** Bytes that the system has not taken yet. */
-  readonly waitingBytes: number;
-  write(segments: readonly Uint8Array[]): void;
-  /** Sends what was written, then ends this side of the connection. */
-  end(): void;
-}
-
-/** @param onWritten called whenever bytes have left */
-export const outputOf = (socket: Socket, onWritten: () => void): Output =>
-  socket instanceof TLSSocket
-    ? new SecureOutput(socket, onWritten)
-    : new PlainOutput(socket, onWritten);
-
-/** What's written in one turn of the loop leaves in one writev, without a copy. */
-class PlainOutput implements Output {
-  readonly #socket: Socket;
-  readonly #onWritten: () => void;
-  #isCorked = false;
-
-  constructor(socket: Socket, onWritten: () => void) {
-    this.#socket = socket;
-    this.#onWritten = onWritten;
-  }
-
-  get waitingBytes(): number {
-    return this.#socket.writableLength;
-  }
-
-  write(segments: readonly Uint8Array[]): void {
-    if (!this.#isCorked) {
-      this.#isCorked = true;
-      this.#socket.cork();
-      queueMicrotask(() => this.#uncork());
-    }
-    for (const segment of segments) this.#socket.write(segment, this.#onWritten);
-  }
-
-  end(): void {
-    this.#uncork();
-    this.#socket.end();
-  }
-
-  #uncork(): void {
-    if (!this.#isCorked) return;
-    this.#isCorked = false;
-    this.#socket.uncork();
-  }
-}
 
 /** A write is encrypted as a whole before its first byte leaves, and so held once more. */
 const PIECE_BYTES_MAX = 256 * 1024;
 
 /** What's written in one turn leaves together, but large frames in pieces, one after the other. */
-class SecureOutput implements Output {
+export class Output {
   readonly #socket: Socket;
   readonly #onWritten: () => void;
   #segments: Uint8Array[] = [];
@@ -66,11 +15,13 @@ class SecureOutput implements Output {
   #isBusy = false;
   #isEnding = false;
 
+  /** @param onWritten called whenever bytes have left */
   constructor(socket: Socket, onWritten: () => void) {
     this.#socket = socket;
     this.#onWritten = onWritten;
   }
 
+  /** Bytes that the system has not taken yet. */
   get waitingBytes(): number {
     return this.#bytes + this.#socket.writableLength;
   }
@@ -85,6 +36,7 @@ class SecureOutput implements Output {
     queueMicrotask(() => this.#writePiece());
   }
 
+  /** Sends what was written, then ends this side of the connection. */
   end(): void {
     this.#isEnding = true;
     if (!this.#isBusy) this.#socket.end();

@@ -53,7 +53,6 @@ type State =
       readonly connection: Connection;
       readonly urgent: UrgentLink;
       readonly renewal: LinkRenewal;
-      readonly isEncrypted: boolean;
       readonly sinceMs: number;
     }
   | { readonly type: "idle" };
@@ -104,10 +103,6 @@ export class PeerLink {
     return this.#state.type === "connected" && this.#state.urgent.connected;
   }
 
-  get encrypted(): boolean {
-    return this.connected && this.#state.type === "connected" && this.#state.isEncrypted;
-  }
-
   get outbox(): Pick<Outbox, "queueMessages" | "queueBytes" | "hasRoom"> {
     return this.#outbox;
   }
@@ -131,11 +126,6 @@ export class PeerLink {
     }
     if (this.#state.type === "waiting") this.#state.cancel();
     this.#dial();
-  }
-
-  /** The peer uses TLS: a plain connection to it gives way to another one. */
-  encrypt(): void {
-    if (this.#state.type === "connected") this.#state.renewal.encrypt();
   }
 
   /** The peer moved: leave the old address, dial the new one. */
@@ -228,14 +218,12 @@ export class PeerLink {
       connection,
       urgent: this.#urgentLink({ ...target, purpose: "urgent" }),
       renewal: this.#renewal({ ...target, purpose: "trial" }, outcome),
-      isEncrypted: outcome.secured !== null,
       sinceMs: this.#options.runtime.monotonicMs(),
     };
     this.#reported = false;
     this.#lastRefusal = null;
     const { peer, log } = this.#options;
-    const encrypted = outcome.secured !== null;
-    log.info({ peer, address: this.#address, encrypted }, "connected to a peer");
+    log.info({ peer, address: this.#address }, "connected to a peer");
     this.#outbox.attach(connection);
     connection.start(outcome.rest);
   }

@@ -1,91 +1,41 @@
-/** Nodes that use TLS with each other, or begin to. */
+/** TLS between nodes: large frames, renewed certificates, impostors and damaged records. */
 import assert from "node:assert/strict";
-import { connect, createServer, type Server, type Socket } from "node:net";
+import { connect, createServer, type Socket } from "node:net";
 import { type TestContext, test } from "node:test";
 import { connect as connectTls } from "node:tls";
-import {
-  type CertificatePair,
-  createAuthority,
-  issueCertificate,
-  type Validity,
-  validForDays,
-} from "../../../local/src/index.ts";
-import { plainDial } from "../../testing/transport/rogue-peer.ts";
+import { createAuthority, validForDays } from "../../../certificates/src/index.ts";
+import { dialAs } from "../../testing/transport/rogue-peer.ts";
 import {
   append,
-  CLUSTER,
+  CA,
+  certificateOf,
   connectAll,
   entrySizes,
   heartbeat,
-  incarnationOf,
   isConnected,
-  SECRET,
   startPeer,
   type TestPeer,
-  type TestPeerOptions,
   turns,
   until,
 } from "../../testing/transport/transport.ts";
 import { toNodeId } from "../raft/index.ts";
 import type { Purpose } from "./handshake.ts";
-import { dial, type HandshakeOutcome } from "./handshake-socket.ts";
-import type { PeerCertificate, PeerTls } from "./options.ts";
 import { boundPort, defaultTransportLimits } from "./options.ts";
-import { SecureSockets } from "./secure-sockets.ts";
-
-const authority = await createAuthority("Peers", validForDays(1));
-
-interface Issued {
-  readonly validity?: Validity;
-  readonly by?: CertificatePair;
-}
-
-async function certificateOf(id: number, issued: Issued = {}): Promise<PeerCertificate> {
-  const { validity = validForDays(1), by = authority } = issued;
-  const member = `n${id}`;
-  const names = [member, `kvcluster://tests/${member}`];
-  const { cert, key } = await issueCertificate(by, names, validity);
-  const name = { cluster: "tests", member };
-  return { cert, key: Buffer.from(key), ca: authority.cert, notAfter: validity.notAfter, name };
-}
-
-interface SecurePeer extends TestPeer {
-  /** As files that are replaced. */
-  replace(certificate: PeerCertificate): void;
-}
-
-async function startSecure(
-  t: TestContext,
-  id: number,
-  { mode = "required", ...options }: TestPeerOptions & Partial<Pick<PeerTls, "mode">> = {},
-): Promise<SecurePeer> {
-  let current = await certificateOf(id);
-  const tls: PeerTls = { mode, certificate: { current: () => current } };
-  const peer = await startPeer(t, id, { ...options, tls });
-  const replace = (certificate: PeerCertificate): void => {
-    current = certificate;
-  };
-  return { ...peer, replace };
-}
-
-const isEncrypted = ({ transport }: TestPeer, to: number): boolean =>
-  transport.stats().peers.some(({ peer, encrypted }) => peer === to && encrypted);
 
 const mebibyte = 1_048_576;
 const DAY_MS = 86_400_000;
 
 test("messages of all sizes arrive whole and in order", async (t) => {
-  const [a, b] = [await startSecure(t, 1), await startSecure(t, 2)];
+  const [a, b] = [await startPeer(t, 1), await startPeer(t, 2)];
   await connectAll(a, b);
-  assert.ok(isEncrypted(a, 2) && isEncrypted(b, 1));
   const sizes = [[1], [3 * mebibyte], [10, 300_000, 0, 262_144], [5]];
   for (const some of sizes) a.transport.send(b.id, append(1, 2, some));
   await until(() => b.received.length === sizes.length, "all arrive");
   assert.deepEqual(b.received.map(entrySizes), sizes);
 });
 
-test("both connections of a link and snapshots use TLS", async (t) => {
-  const [a, b] = [await startSecure(t, 1), await startSecure(t, 2)];
+test("a link gets a second connection, which carries heartbeats", async (t) => {
+  const [a, b] = [await startPeer(t, 1), await startPeer(t, 2)];
   await connectAll(a, b);
   a.runtime.advance(defaultTransportLimits.pingMs);
   await until(() => a.transport.stats().peers[0]?.urgentConnected === true, "the second one is up");
@@ -93,78 +43,8 @@ test("both connections of a link and snapshots use TLS", async (t) => {
   await until(() => b.received.length === 1, "a heartbeat arrives");
 });
 
-test("a plain peer and one that requires TLS don't connect, and both say why", async (t) => {
-  const [a, b] = [await startSecure(t, 1), await startPeer(t, 2)];
-  a.transport.setPeers([b.member()]);
-  b.transport.setPeers([a.member()]);
-  await until(() => /"unencrypted".*doesn't use TLS/.test(a.logs.join("\n")), "the dialler");
-  await until(() => /"unencrypted".*only takes/.test(a.logs.join("\n")), "the acceptor");
-  assert.equal(isConnected(a, 2) || isConnected(b, 1), false);
-});
-
-test("a peer that accepts both connects with plain ones, and with TLS where it can", async (t) => {
-  const a = await startSecure(t, 1, { mode: "accepted" });
-  const [plain, secure] = [await startPeer(t, 2), await startSecure(t, 3)];
-  const members = [a.member(), plain.member(), secure.member()];
-  a.transport.setPeers(members);
-  plain.transport.setPeers(members.slice(0, 2));
-  secure.transport.setPeers([a.member(), secure.member()]);
-  await until(() => isConnected(a, 2) && isConnected(plain, 1), "the plain one");
-  await until(() => isConnected(a, 3) && isConnected(secure, 1), "the other one");
-  assert.deepEqual([isEncrypted(a, 2), isEncrypted(a, 3)], [false, true]);
-  assert.deepEqual([isEncrypted(plain, 1), isEncrypted(secure, 1)], [false, true]);
-});
-
-/** Passes connections on, and cuts the first ones as a node without TLS does. */
-async function startDoor(t: TestContext, port: number): Promise<{ port: number; closes: boolean }> {
-  const sockets: Socket[] = [];
-  const server: Server = createServer((near) => {
-    near.on("error", () => undefined);
-    sockets.push(near);
-    near.once("data", (hello: Buffer) => {
-      if (door.closes && hello[0] === 0x16) {
-        near.destroy();
-        return;
-      }
-      const far = connect(port, "127.0.0.1");
-      sockets.push(far);
-      far.on("error", () => undefined).on("close", () => near.destroy());
-      near.on("close", () => far.destroy());
-      far.write(hello);
-      near.pipe(far).pipe(near);
-    });
-  });
-  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
-  t.after(() => {
-    server.close();
-    for (const socket of sockets) socket.destroy();
-  });
-  const door = { port: boundPort(server), closes: true };
-  return door;
-}
-
-test("a plain connection gives way once the peer has shown that it uses TLS", async (t) => {
-  const a = await startSecure(t, 1, { mode: "accepted" });
-  const b = await startSecure(t, 2, { mode: "accepted" });
-  const door = await startDoor(t, b.port);
-  a.transport.setPeers([{ ...b.member(), peerAddress: `127.0.0.1:${door.port}` }]);
-  await until(() => isConnected(a, 2), "connected");
-  assert.equal(isEncrypted(a, 2), false);
-  b.transport.setPeers([a.member()]);
-  await until(() => isEncrypted(b, 1), "the peer connects with TLS");
-  // It answers whether the connection to it is still good.
-  await turns();
-  a.runtime.advance(defaultTransportLimits.pingMs);
-  await until(() => /can't be replaced/.test(a.logs.join("\n")), "this node fails to");
-  door.closes = false;
-  a.runtime.wallAheadMs = defaultTransportLimits.renewalMsMin;
-  a.runtime.advance(defaultTransportLimits.pingMs);
-  await until(() => isEncrypted(a, 2), "it tries again");
-  assert.deepEqual(a.unreachable, []);
-});
-
 test("a new certificate is in use before the old one expires; no message is lost", async (t) => {
-  const [a, b] = [await startSecure(t, 1), await startSecure(t, 2)];
+  const [a, b] = [await startPeer(t, 1), await startPeer(t, 2)];
   await connectAll(a, b);
   const isRenewed = ({ logs }: TestPeer): boolean => /replaces the conn/.test(logs.join("\n"));
   // Both replace their connections at the same moment.
@@ -177,7 +57,7 @@ test("a new certificate is in use before the old one expires; no message is lost
   pass(0.51);
   await turns(200);
   assert.equal(isRenewed(a) || isRenewed(b), false, "there is no newer one");
-  b.replace(await certificateOf(2, { validity: validForDays(3) }));
+  b.replaceCertificate(await certificateOf(2, { validity: validForDays(3) }));
   const sent: number[][] = [];
   const send = (): void => {
     sent.push([sent.length + 1]);
@@ -200,10 +80,10 @@ test("a new certificate is in use before the old one expires; no message is lost
 });
 
 test("a connection outlives new files that are wrong, and the log says so once", async (t) => {
-  const [a, b] = [await startSecure(t, 1), await startSecure(t, 2)];
+  const [a, b] = [await startPeer(t, 1), await startPeer(t, 2)];
   await connectAll(a, b);
   const by = await createAuthority("Others", validForDays(1));
-  b.replace(await certificateOf(2, { by }));
+  b.replaceCertificate(await certificateOf(2, { by }));
   const warnings = (): number => a.logs.filter((line) => /can't be replaced/.test(line)).length;
   a.runtime.wallAheadMs = DAY_MS * 0.51;
   a.runtime.advance(defaultTransportLimits.pingMs);
@@ -218,12 +98,9 @@ test("a connection outlives new files that are wrong, and the log says so once",
 });
 
 test("who is let in as a stranger must be whom the members' list says", async (t) => {
-  const [a, c] = [await startSecure(t, 1), await startSecure(t, 3)];
+  const [a, c] = [await startPeer(t, 1), await startPeer(t, 3)];
   // Peer 3 has a certificate, and claims to be peer 2.
-  const liar = await startPeer(t, 2, {
-    tls: { mode: "required", certificate: { current: () => certificate } },
-  });
-  const certificate = await certificateOf(3);
+  const liar = await startPeer(t, 2, { certificate: await certificateOf(3) });
   liar.transport.setPeers([a.member()]);
   await until(() => isConnected(liar, 1), "a node without members lets it in");
   a.transport.setPeers([liar.member(), c.member()]);
@@ -233,33 +110,13 @@ test("who is let in as a stranger must be whom the members' list says", async (t
 
 /** Peer 2 shows its own certificate, and claims to be peer 3. */
 async function lie(t: TestContext, to: TestPeer, purpose: Purpose): Promise<Socket> {
-  const certificate = await certificateOf(2);
-  const tls: PeerTls = { mode: "required", certificate: { current: () => certificate } };
-  const [peer, self] = [to.id, toNodeId(3)];
-  const address = { host: "127.0.0.1", port: to.port };
-  const outcome = await new Promise<HandshakeOutcome>((resolve) => {
-    dial(
-      { address, peer, incarnation: incarnationOf(peer), name: `n${peer}`, purpose },
-      {
-        ...plainDial,
-        secure: new SecureSockets(tls, undefined),
-        handshake: {
-          clusterId: CLUSTER,
-          self,
-          incarnation: incarnationOf(self),
-          secrets: [SECRET],
-        },
-      },
-      resolve,
-    );
-  });
+  const outcome = await dialAs(t, to, { purpose, self: toNodeId(3), certified: 2 });
   assert.ok(outcome.type === "proved");
-  t.after(() => outcome.socket.destroy());
-  return outcome.socket.resume();
+  return outcome.socket;
 }
 
 test("a stranger's second connection and snapshots must come from him, too", async (t) => {
-  const [a, c] = [await startSecure(t, 1), await startSecure(t, 3)];
+  const [a, c] = [await startPeer(t, 1), await startPeer(t, 3)];
   c.transport.setPeers([a.member()]);
   await until(() => isConnected(c, 1), "a node without members lets it in");
   const lies = [await lie(t, a, "urgent"), await lie(t, a, "snapshot")];
@@ -301,14 +158,14 @@ const sequels: Readonly<Record<string, (far: Socket, last: Buffer) => void>> = {
 
 for (const [what, finish] of Object.entries(sequels)) {
   test(`a stranger without a certificate can't end a node with ${what}`, async (t) => {
-    const [a, b] = [await startSecure(t, 1), await startSecure(t, 2)];
+    const [a, b] = [await startPeer(t, 1), await startPeer(t, 2)];
     // The first record is the client's hello, and the last ones come together.
     const port = await startRelay(t, a, (far, bytes) => {
       if (bytes[0] === 0x16) far.write(bytes);
       else finish(far, bytes);
     });
     const checkServerIdentity = (): undefined => undefined;
-    const server = { host: "127.0.0.1", port, ca: authority.cert, checkServerIdentity };
+    const server = { host: "127.0.0.1", port, ca: CA.cert, checkServerIdentity };
     const stranger = connectTls(server).on("error", () => undefined);
     t.after(() => stranger.destroy());
     await until(() => a.transport.stats().refused.size > 0, "it's refused");
@@ -317,7 +174,7 @@ for (const [what, finish] of Object.entries(sequels)) {
 }
 
 test("a damaged record ends a connection at once", async (t) => {
-  const [a, b] = [await startSecure(t, 1), await startSecure(t, 2)];
+  const [a, b] = [await startPeer(t, 1), await startPeer(t, 2)];
   let isDamaging = false;
   const port = await startRelay(t, b, (far, bytes) => {
     far.write(isDamaging ? Buffer.concat([damagedRecord, bytes]) : bytes);
@@ -332,7 +189,7 @@ test("a damaged record ends a connection at once", async (t) => {
 
 /** Ends a connection in the middle of a TLS record, as a broken link does. */
 test("a connection that is cut in a record is made again", async (t) => {
-  const [a, b] = [await startSecure(t, 1), await startSecure(t, 2)];
+  const [a, b] = [await startPeer(t, 1), await startPeer(t, 2)];
   const halves: (() => void)[] = [];
   const server = createServer({ allowHalfOpen: true }, (near) => {
     const far = connect({ port: b.port, host: "127.0.0.1", allowHalfOpen: true });

@@ -10,7 +10,7 @@ import {
   type SecureContext,
   type SecureContextOptions,
   type Server,
-  TLSSocket,
+  type TLSSocket,
 } from "node:tls";
 import {
   awaitFirstByte,
@@ -21,11 +21,10 @@ import {
   withRules,
 } from "../tls/index.ts";
 import type { RefusalReason } from "./handshake.ts";
-import type { HostPort, PeerCertificate, PeerTls, TransportOptions } from "./options.ts";
+import type { CertificateSource, HostPort, PeerCertificate, TransportOptions } from "./options.ts";
 
 const BINDING_LABEL = "EXPORTER-kvcluster-peer-handshake";
 const BINDING_BYTES = 32;
-const NO_BINDING = new Uint8Array(0);
 
 /** What two certificates say of a connection. */
 export interface Secured {
@@ -37,9 +36,8 @@ export interface Secured {
   readonly expiresMs: number;
 }
 
-/** null for a plain connection. */
-export function securedBy(socket: Socket): Secured | null {
-  if (!(socket instanceof TLSSocket)) return null;
+/** Returns null if the socket is already destroyed. */
+export function securedBy(socket: TLSSocket): Secured | null {
   const certificates = [socket.getX509Certificate(), socket.getPeerX509Certificate()];
   const [own, peer] = certificates;
   if (own === undefined || peer === undefined) return null;
@@ -50,11 +48,9 @@ export function securedBy(socket: Socket): Secured | null {
   };
 }
 
-/** The same at both ends of a TLS connection, and known to nobody else. Empty without TLS. */
-export const bindingOf = (socket: Socket): Uint8Array =>
-  socket instanceof TLSSocket
-    ? socket.exportKeyingMaterial(BINDING_BYTES, BINDING_LABEL, Buffer.alloc(0))
-    : NO_BINDING;
+/** The same at both ends of a TLS connection, and known to nobody else. */
+export const bindingOf = (socket: TLSSocket): Uint8Array =>
+  socket.exportKeyingMaterial(BINDING_BYTES, BINDING_LABEL, Buffer.alloc(0));
 
 const rulesOf = ({ cert, key, ca }: PeerCertificate): SecureContextOptions => ({
   ...withRules({ cert, key, ca }),
@@ -76,7 +72,10 @@ interface Refusal {
 export function tlsRefusal(error: Error | null): Refusal {
   const code = String(Reflect.get(error ?? {}, "code") ?? "");
   if (error === null || code === "ECONNRESET" || code === "EPIPE") {
-    return { reason: "unencrypted", detail: "the peer doesn't use TLS, or closed for a reason" };
+    return {
+      reason: "tlsFailed",
+      detail: "the peer closed the connection during the TLS handshake",
+    };
   }
   // The network's, such as ETIMEDOUT.
   if ("syscall" in error) return { reason: "closed", detail: error.message };
@@ -85,19 +84,19 @@ export function tlsRefusal(error: Error | null): Refusal {
   return { reason: "badCertificate", detail };
 }
 
-/** Tells of a connection whether it may go on to the handshake. */
-type Entered = (refusal: Refusal | null, socket: Socket) => void;
+/** Receives the socket of an accepted connection, or the reason why it was rejected. */
+type Entered = (outcome: { readonly socket: TLSSocket } | Refusal) => void;
 
 export class SecureSockets {
-  readonly #tls: PeerTls;
+  readonly #certificate: CertificateSource;
   readonly #lookup: TransportOptions["lookup"];
   readonly #server: Server;
   /** By where they come from. */
   readonly #entering = new Map<string, Entered>();
   #inUse: { readonly certificate: PeerCertificate; readonly context: SecureContext } | null = null;
 
-  constructor(tls: PeerTls, lookup: TransportOptions["lookup"]) {
-    this.#tls = tls;
+  constructor(certificate: CertificateSource, lookup: TransportOptions["lookup"]) {
+    this.#certificate = certificate;
     this.#lookup = lookup;
     // It doesn't listen: connections are handed to it once they have shown that they use TLS.
     this.#server = createServer({
@@ -109,22 +108,15 @@ export class SecureSockets {
       // Without a listener, an error on a connection that is refused would end this process.
       socket.on("error", () => undefined);
       const fault = this.#findFault(socket);
-      const refusal: Refusal | null =
-        fault === null ? null : { reason: "badCertificate", detail: fault };
       const entered = this.#entering.get(placeOf(socket));
       // The system doesn't know the address any more if the other side has reset the connection.
       if (entered === undefined) socket.destroy();
-      else entered(refusal, socket);
+      else entered(fault === null ? { socket } : { reason: "badCertificate", detail: fault });
     });
     this.#server.on("tlsClientError", ({ message }, socket) => {
-      this.#entering.get(placeOf(socket))?.({ reason: "tlsFailed", detail: message }, socket);
+      this.#entering.get(placeOf(socket))?.({ reason: "tlsFailed", detail: message });
       socket.destroy();
     });
-  }
-
-  /** Whether peers without TLS are let in, and connected to. */
-  get takesPlain(): boolean {
-    return this.#tls.mode === "accepted";
   }
 
   /** Emits `secureConnect` once the peer has proved to be this member of the cluster. */
@@ -148,8 +140,7 @@ export class SecureSockets {
   accept(raw: Socket, done: Entered): void {
     awaitFirstByte(raw, (isEncrypted) => {
       if (!isEncrypted) {
-        const detail = "this node only takes connections with TLS";
-        done(this.takesPlain ? null : { reason: "unencrypted", detail }, raw);
+        done({ reason: "unencrypted", detail: "this node only accepts connections with TLS" });
         return;
       }
       const place = placeOf(raw);
@@ -157,9 +148,9 @@ export class SecureSockets {
         // Another connection may come from the same place before this one is closed.
         if (this.#entering.get(place) === entered) this.#entering.delete(place);
       };
-      const entered: Entered = (...outcome) => {
+      const entered: Entered = (outcome) => {
         leave();
-        done(...outcome);
+        done(outcome);
       };
       this.#entering.set(place, entered);
       raw.once("close", leave);
@@ -170,7 +161,7 @@ export class SecureSockets {
 
   #findFault(socket: TLSSocket): string | null {
     if (!socket.authorized) return describeFault(String(socket.authorizationError));
-    const { cluster } = this.#tls.certificate.current().name;
+    const { cluster } = this.#certificate.current().name;
     const names = socket.getPeerX509Certificate()?.subjectAltName;
     const member = readPeerName(names)?.member ?? "MEMBER";
     return findNameFault(names, { cluster, member });
@@ -178,7 +169,7 @@ export class SecureSockets {
 
   /** With the certificate of now. */
   #current(): { readonly certificate: PeerCertificate; readonly context: SecureContext } {
-    const certificate = this.#tls.certificate.current();
+    const certificate = this.#certificate.current();
     if (this.#inUse?.certificate === certificate) return this.#inUse;
     const rules = rulesOf(certificate);
     this.#server.setSecureContext(rules);

@@ -12,8 +12,6 @@ export interface PeerStats {
   readonly connected: boolean;
   /** So is the second one, for messages that must not wait behind large ones. */
   readonly urgentConnected: boolean;
-  /** The first one uses TLS. */
-  readonly encrypted: boolean;
   readonly bytesSent: number;
   readonly bytesReceived: number;
   readonly messagesSent: number;

@@ -1,7 +1,7 @@
 /**
- * The Transport port over TCP: a listener, one dialled link per member, and snapshots beside them.
- * Sending never blocks the caller and never fails; what cannot be sent is dropped and counted.
- * Everything it starts ends with `close`.
+ * The Transport port over TCP with mutual TLS: a listener, one dialled link per member, and
+ * snapshots beside them. Sending never blocks the caller and never fails; what cannot be sent is
+ * dropped and counted. Everything it starts ends with `close`.
  */
 import type { Member, NodeId } from "../raft/index.ts";
 import type { PeerMessage, Transport, TransportHandlers } from "../replica/index.ts";
@@ -197,9 +197,7 @@ export class TcpTransport implements Transport {
     if (this.#closed || this.#context.handlers === null) return "notReady";
     const member = this.#links.get(peer) ?? this.#leaving.get(peer)?.link;
     if (member !== undefined && member.incarnation !== incarnation) return "wrongIncarnation";
-    if (member !== undefined && secured !== null && member.name !== secured.member) {
-      return "badCertificate";
-    }
+    if (member !== undefined && member.name !== secured.member) return "badCertificate";
     switch (purpose) {
       case "messages":
         return this.#inbound.admit(peer);
@@ -216,7 +214,6 @@ export class TcpTransport implements Transport {
     switch (proved.purpose) {
       case "messages":
         this.#inbound.adopt(proved);
-        if (proved.secured !== null) this.#links.get(proved.peer)?.encrypt();
         return;
       case "urgent":
         this.#inbound.adoptUrgent(proved);
@@ -248,7 +245,6 @@ function peerStats(peer: NodeId, link: PeerLink): PeerStats {
   return {
     peer,
     connected: link.connected,
-    encrypted: link.encrypted,
     urgentConnected: link.urgentConnected,
     queueMessages: link.outbox.queueMessages,
     queueBytes: link.outbox.queueBytes,

@@ -1,30 +1,22 @@
 import assert from "node:assert/strict";
 import { connect, createServer, type Socket } from "node:net";
 import { type TestContext, test } from "node:test";
-import { plainDial } from "../../testing/transport/rogue-peer.ts";
+import { dialAs } from "../../testing/transport/rogue-peer.ts";
 import {
   append,
-  CLUSTER,
   entrySizes,
   heartbeat,
-  incarnationOf,
   isConnected,
   memberAt,
-  SECRET,
   startPeer,
   type TestPeer,
   turns,
   until,
 } from "../../testing/transport/transport.ts";
-import { dial, type HandshakeOutcome } from "./handshake-socket.ts";
 import { boundPort } from "./options.ts";
 
-/** In a hello: magic, version, then the purpose. */
-const PURPOSE_AT = 5;
-const URGENT = 3;
-
 interface Passing {
-  readonly purpose: number;
+  readonly purpose: "messages" | "urgent";
   readonly near: Socket;
 }
 
@@ -50,13 +42,13 @@ class Way {
     return way;
   }
 
-  get purposes(): number[] {
+  get purposes(): string[] {
     return [...this.open].map(({ purpose }) => purpose);
   }
 
   /** Nothing more passes on connections that aren't for urgent messages. */
   hold(): void {
-    for (const { purpose, near } of this.open) if (purpose !== URGENT) near.pause();
+    for (const { purpose, near } of this.open) if (purpose !== "urgent") near.pause();
   }
 
   release(): void {
@@ -64,8 +56,9 @@ class Way {
   }
 
   #pass(near: Socket, hello: Buffer, port: number): void {
-    const purpose = hello[PURPOSE_AT] ?? 0;
-    if (purpose === URGENT && this.refusesUrgent) {
+    // TLS hides the purpose. A peer only dials the second connection while it has the first.
+    const purpose: Passing["purpose"] = this.purposes.includes("messages") ? "urgent" : "messages";
+    if (purpose === "urgent" && this.refusesUrgent) {
       this.urgentRefused += 1;
       near.destroy();
       return;
@@ -96,8 +89,8 @@ async function connected(t: TestContext): Promise<{ a: TestPeer; b: TestPeer; wa
 
 async function becomesUrgent(a: TestPeer, way: Way): Promise<void> {
   a.runtime.advance(1_000);
-  await until(() => way.purposes.includes(URGENT), "a second connection");
-  await turns(100);
+  await until(() => a.transport.stats().peers[0]?.urgentConnected === true, "a second connection");
+  assert.ok(way.purposes.includes("urgent"));
 }
 
 test("a heartbeat doesn't wait behind entries that are on their way", async (t) => {
@@ -134,7 +127,7 @@ test("a peer that refuses the second connection gets everything on the first", a
 test("the second connection ends with the first, and comes back with it", async (t) => {
   const { a, b, way } = await connected(t);
   await becomesUrgent(a, way);
-  for (const { purpose, near } of way.open) if (purpose !== URGENT) near.destroy();
+  for (const { purpose, near } of way.open) if (purpose !== "urgent") near.destroy();
   await until(() => a.unreachable.length === 1 && way.open.size === 0, "both are closed");
   await until(() => {
     a.runtime.advance(100);
@@ -148,7 +141,7 @@ test("the second connection ends with the first, and comes back with it", async 
 test("when the second connection breaks, the first takes over until it is back", async (t) => {
   const { a, b, way } = await connected(t);
   await becomesUrgent(a, way);
-  for (const { purpose, near } of way.open) if (purpose === URGENT) near.destroy();
+  for (const { purpose, near } of way.open) if (purpose === "urgent") near.destroy();
   await until(() => way.open.size === 1, "it is closed");
   await turns(100);
   a.transport.send(b.id, heartbeat(1, 2, 1));
@@ -164,7 +157,7 @@ test("a second connection that keeps breaking is made less and less often", asyn
     a.runtime.advance(1_000);
     await turns(100);
     for (const { purpose, near } of way.open) {
-      if (purpose !== URGENT) continue;
+      if (purpose !== "urgent") continue;
       made += 1;
       near.destroy();
     }
@@ -206,20 +199,7 @@ test("a connection isn't taken for dead while its answer has arrived but isn't r
 
 test("a connection for urgent messages alone is refused", async (t) => {
   const a = await startPeer(t, 1);
-  const outcomes: HandshakeOutcome[] = [];
-  const handshake = { clusterId: CLUSTER, self: memberAt(2, 1).id, secrets: [SECRET] };
-  dial(
-    {
-      address: { host: "127.0.0.1", port: a.port },
-      peer: a.id,
-      incarnation: incarnationOf(1),
-      name: "n1",
-      purpose: "urgent",
-    },
-    { ...plainDial, handshake: { ...handshake, incarnation: incarnationOf(2) } },
-    (outcome) => outcomes.push(outcome),
-  );
-  await until(() => outcomes.length === 1, "answered");
-  assert.equal(outcomes[0]?.type, "refused");
+  const outcome = await dialAs(t, a, { purpose: "urgent", self: memberAt(2, 1).id });
+  assert.equal(outcome.type, "refused");
   assert.equal(a.transport.stats().refused.get("unaccompanied"), 1);
 });

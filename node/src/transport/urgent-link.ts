@@ -1,8 +1,8 @@
 /**
  * The second connection to a peer, for messages that must not wait behind large ones. On a slow
  * link, a follower would hear no heartbeat while entries are on their way, and depose a leader that
- * is well. It accompanies the connection for all other messages and ends with it. While there is
- * none (an earlier release refuses it), everything takes the first one.
+ * is well. It accompanies the connection for all other messages and ends with it. While it's
+ * being established, urgent messages use the first connection.
  */
 import type { PeerMessage } from "../replica/index.ts";
 import type { Connection } from "./connection.ts";
@@ -67,8 +67,7 @@ export class UrgentLink {
       this.#connection.beat(nowMs);
       if (waitedMs >= urgentRetryMsMax) this.#attempts = 0;
     } else if (this.#cancelDial === null) {
-      // Doubles with each attempt. A peer of an earlier release refuses all of them, and heartbeats
-      // are lost while a connection that was made carries nothing.
+      // Doubles with each attempt: heartbeats are lost whenever a connection breaks unnoticed.
       const pauseMs = Math.min(urgentRetryMsMax, pingMs * 2 ** Math.min(this.#attempts - 1, 30));
       if (waitedMs >= pauseMs) this.#dial(nowMs);
     }

@@ -103,7 +103,6 @@ const transportStats: TransportStats = {
     connected: id === 2,
     urgentConnected: id === 2,
     bytesSent: 1000,
-    encrypted: true,
     bytesReceived: 2000,
     messagesSent: 10,
     messagesReceived: 20,

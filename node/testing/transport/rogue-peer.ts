@@ -7,47 +7,73 @@ import { createServer, type Socket } from "node:net";
 import type { TestContext } from "node:test";
 import { type Member, type NodeId, toNodeId } from "../../src/raft/index.ts";
 import type { SegmentWriter } from "../../src/transport/codec/segment-writer.ts";
-import { completeFrame, encodeFrame, type FrameType, route } from "../../src/transport/frame.ts";
-import { frameChecks } from "../../src/transport/frame-check.ts";
+import { encodeFrame, type FrameType, route } from "../../src/transport/frame.ts";
+import type { Credentials, Purpose } from "../../src/transport/handshake.ts";
 import {
-  AcceptHandshake,
-  type HandshakeOptions,
-  type Purpose,
-} from "../../src/transport/handshake.ts";
-import {
-  type DialOptions,
+  accept,
   dial,
   type HandshakeOutcome,
   type ProvedSocket,
-  runHandshake,
 } from "../../src/transport/handshake-socket.ts";
 import { boundPort } from "../../src/transport/options.ts";
+import { SecureSockets } from "../../src/transport/secure-sockets.ts";
 import {
   CLUSTER,
+  certificateOf,
   incarnationOf,
   ManualRuntime,
   memberAt,
   SECRET,
   type TestPeer,
-  until,
 } from "./transport.ts";
 
 export const ROGUE: NodeId = toNodeId(9);
-const proof = (self: NodeId): HandshakeOptions => ({
+const proof = (self: NodeId): Credentials => ({
   clusterId: CLUSTER,
   self,
   incarnation: incarnationOf(self),
   secrets: [SECRET],
 });
 
-/** How tests dial by themselves. */
-export const plainDial: Omit<DialOptions, "handshake"> = {
-  secure: null,
-  mayBePlain: true,
-  track: () => undefined,
-  runtime: new ManualRuntime(),
-  connectMsMax: 1_000,
-};
+/** TLS with the certificate of the member with this ID. */
+export async function secureSocketsOf(id: number): Promise<SecureSockets> {
+  const certificate = await certificateOf(id);
+  return new SecureSockets({ current: () => certificate }, undefined);
+}
+
+interface Caller {
+  readonly purpose: Purpose;
+  /** The member that it claims to be. */
+  readonly self: NodeId;
+  /** The member whose certificate it shows. Default: `self`. */
+  readonly certified?: number;
+}
+
+/** Dials a peer without a transport. The socket is destroyed when the test ends. */
+export async function dialAs(
+  t: TestContext,
+  to: TestPeer,
+  { purpose, self, certified = self }: Caller,
+): Promise<HandshakeOutcome> {
+  const secure = await secureSocketsOf(certified);
+  const { id: peer, incarnation, name } = to.member();
+  const address = { host: "127.0.0.1", port: to.port };
+  const outcome = await new Promise<HandshakeOutcome>((resolve) => {
+    dial(
+      { address, peer, incarnation, name, purpose },
+      {
+        secure,
+        handshake: proof(self),
+        track: (socket) => t.after(() => socket.destroy()),
+        runtime: new ManualRuntime(),
+        connectMsMax: 1_000,
+      },
+      resolve,
+    );
+  });
+  if (outcome.type === "proved") outcome.socket.resume();
+  return outcome;
+}
 
 /** A proved connection to a peer on which the test may write anything. */
 export async function rogueSender(
@@ -55,40 +81,17 @@ export async function rogueSender(
   peer: TestPeer,
   purpose: Purpose = "snapshot",
 ): Promise<Write> {
-  const outcomes: HandshakeOutcome[] = [];
-  dial(
-    {
-      address: { host: "127.0.0.1", port: peer.port },
-      peer: peer.id,
-      incarnation: incarnationOf(peer.id),
-      name: `n${peer.id}`,
-      purpose,
-    },
-    {
-      ...plainDial,
-      handshake: proof(ROGUE),
-    },
-    (outcome) => {
-      outcomes.push(outcome);
-      if (outcome.type === "proved") outcome.socket.resume();
-    },
-  );
-  await until(() => outcomes.length === 1, "proved");
-  const [outcome] = outcomes;
-  assert.ok(outcome?.type === "proved");
-  const { socket } = outcome;
-  t.after(() => socket.destroy());
+  const outcome = await dialAs(t, peer, { purpose, self: ROGUE });
+  assert.ok(outcome.type === "proved");
   return writerOf(outcome, ROGUE, peer.id);
 }
 
 export type Write = (type: FrameType, body: (out: SegmentWriter) => void) => void;
 
-function writerOf({ socket, session }: ProvedSocket, from: NodeId, to: NodeId): Write {
-  const lane = { route: route(CLUSTER, from, to), check: frameChecks(session).outgoing };
+function writerOf({ socket }: ProvedSocket, from: NodeId, to: NodeId): Write {
   return (type, body) => {
-    const frame = encodeFrame(type, lane, body);
-    completeFrame(frame, lane.check);
-    for (const segment of frame.segments) socket.write(segment);
+    const frame = encodeFrame(type, route(CLUSTER, from, to), body);
+    socket.write(Buffer.concat(frame.segments));
   };
 }
 
@@ -98,18 +101,19 @@ export async function rogueReceiver(
   to: NodeId,
   say: (write: Write) => void,
 ): Promise<Member> {
+  const secure = await secureSocketsOf(ROGUE);
   const sockets = new Set<Socket>();
   const server = createServer((socket) => {
     sockets.add(socket);
-    runHandshake({
-      socket,
-      handshake: new AcceptHandshake(proof(ROGUE)),
+    accept(socket, {
+      secure,
+      handshake: proof(ROGUE),
       runtime: new ManualRuntime(),
       deadlineMs: 1_000,
       done: (outcome) => {
         if (outcome.type !== "proved" || outcome.bytes === null) return;
-        socket.write(outcome.bytes);
-        socket.resume();
+        outcome.socket.write(outcome.bytes);
+        outcome.socket.resume();
         if (outcome.purpose === "snapshot") say(writerOf(outcome, ROGUE, to));
       },
     });

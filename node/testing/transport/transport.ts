@@ -4,6 +4,13 @@
  */
 import type { TestContext } from "node:test";
 import {
+  type CertificatePair,
+  createAuthority,
+  issueCertificate,
+  type Validity,
+  validForDays,
+} from "../../../certificates/src/index.ts";
+import {
   type ClusterId,
   type Incarnation,
   type Member,
@@ -17,6 +24,7 @@ import {
 import type { IncomingSnapshot, PeerMessage } from "../../src/replica/index.ts";
 import {
   defaultTransportLimits,
+  type PeerCertificate,
   type TransportLimits,
   type TransportOptions,
   type TransportRuntime,
@@ -25,6 +33,23 @@ import { TcpTransport } from "../../src/transport/tcp-transport.ts";
 
 export const CLUSTER: ClusterId = toClusterId("00112233445566778899aabbccddeeff");
 export const SECRET: Uint8Array = new Uint8Array(32).fill(7);
+
+export const CA: CertificatePair = await createAuthority("Peers", validForDays(1));
+
+interface Issued {
+  readonly validity?: Validity;
+  readonly by?: CertificatePair;
+}
+
+/** Issues a certificate for the member with this ID. */
+export async function certificateOf(id: number, issued: Issued = {}): Promise<PeerCertificate> {
+  const { validity = validForDays(1), by = CA } = issued;
+  const member = `n${id}`;
+  const names = [member, `kvcluster://tests/${member}`];
+  const { cert, key } = await issueCertificate(by, names, validity);
+  const name = { cluster: "tests", member };
+  return { cert, key: Buffer.from(key), ca: CA.cert, notAfter: validity.notAfter, name };
+}
 
 interface Timer {
   dueMs: number;
@@ -116,13 +141,16 @@ export interface TestPeer {
   readonly logs: string[];
   readonly port: number;
   member(): Member;
+  /** Has the effect of new certificate files. */
+  replaceCertificate(certificate: PeerCertificate): void;
 }
 
-type Passed = "incarnation" | "secrets" | "clusterId" | "tls" | "lookup";
+type Passed = "incarnation" | "secrets" | "clusterId" | "lookup";
 
 export interface TestPeerOptions extends Partial<Pick<TransportOptions, Passed>> {
   readonly limits?: Partial<TransportLimits>;
   readonly port?: number;
+  readonly certificate?: PeerCertificate;
 }
 
 /** A started transport that listens; closed when the test ends. */
@@ -131,6 +159,7 @@ export async function startPeer(
   id: number,
   options: TestPeerOptions = {},
 ): Promise<TestPeer> {
+  let certificate = options.certificate ?? (await certificateOf(id));
   const runtime = new ManualRuntime();
   const logs: string[] = [];
   const log = (fields: object, message: string): void => {
@@ -145,7 +174,7 @@ export async function startPeer(
     limits: { ...defaultTransportLimits, ...options.limits },
     runtime,
     log: { info: log, warn: log },
-    tls: options.tls ?? null,
+    certificate: { current: () => certificate },
     ...(options.lookup === undefined ? {} : { lookup: options.lookup }),
   });
   t.after(() => transport.close());
@@ -169,6 +198,9 @@ export async function startPeer(
     logs,
     port,
     member,
+    replaceCertificate: (next) => {
+      certificate = next;
+    },
   };
 }
 

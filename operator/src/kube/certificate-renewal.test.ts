@@ -16,7 +16,7 @@ import { resources } from "./resources.ts";
 
 const DAY = 86_400_000;
 const hosts = ["store.example.com", "*.internal"];
-const cluster = clusterWith({ tls: { mode: "Operator", hosts, betweenNodes: false } });
+const cluster = clusterWith({ tls: { mode: "Operator", hosts } });
 
 interface Secret {
   metadata: Record<string, unknown>;
@@ -43,7 +43,7 @@ class Secrets {
 
   async observe(): Promise<ObservedCertificates> {
     const { certificates } = await readCertificates(this.connection, cluster);
-    return certificates ?? assert.fail("TLS is on");
+    return certificates;
   }
 }
 
@@ -79,18 +79,17 @@ test("every client of a store trusts its certificate, and that of no other store
   const { "tls.key": key, ...rest } = secrets.all.get("store-certificate")?.data ?? {};
   assert.deepEqual(Object.keys(rest).sort(), ["ca.crt", "tls.crt"]);
   assert.ok(key !== undefined && !secrets.text("store-authority", "ca.key").includes(key));
-  assert.deepEqual([...secrets.all.keys()], ["store-authority", "store-certificate"]);
+  assert.deepEqual(
+    [...secrets.all.keys()],
+    ["store-authority", "store-certificate", "store-peer-certificates"],
+  );
 });
 
 test("each member has a certificate of its own, which names it and its cluster", async (t) => {
   const secrets = await Secrets.start(t);
   await renewCertificates(secrets.connection, cluster, Date.now());
   const authority = secrets.text("store-authority", "ca.crt");
-  const clients = secrets.text("store-certificate", "tls.crt");
-  const between = clusterWith({ tls: { mode: "Operator", hosts, betweenNodes: true } });
-  await renewCertificates(secrets.connection, between, Date.now());
   assert.equal(secrets.text("store-peer-certificates", "ca.crt"), authority);
-  assert.equal(secrets.text("store-certificate", "tls.crt"), clients);
   const ca = new X509Certificate(secrets.text("store-peer-certificates", "ca.crt"));
   const names = Array.from({ length: 9 }, (_, ordinal) => `store-${ordinal}`);
   for (const name of names) {
@@ -102,16 +101,16 @@ test("each member has a certificate of its own, which names it and its cluster",
     const key = secrets.text("store-peer-certificates", `${name}.key`);
     assert.ok(certificate.checkPrivateKey(createPrivateKey(key)));
   }
-  const { certificates } = await readCertificates(secrets.connection, between);
+  const { certificates } = await readCertificates(secrets.connection, cluster);
   assert.deepEqual(
-    certificates?.certificates.map(({ name, lacks }) => [name, ...lacks]),
+    certificates.certificates.map(({ name, lacks }) => [name, ...lacks]),
     [["clients"], ...names.map((name) => [name])],
   );
 });
 
 test("a member keeps its key when its certificate is renewed, unless it is lost", async (t) => {
   const secrets = await Secrets.start(t);
-  const users = clusterWith({ tls: { mode: "Disabled", betweenNodes: true } });
+  const users = clusterWith({ tls: { mode: "Disabled" } });
   const read = (file: string): string => secrets.text("store-peer-certificates", file);
   await renewCertificates(secrets.connection, users, Date.now());
   assert.deepEqual([...secrets.all.keys()], ["store-authority", "store-peer-certificates"]);
@@ -129,16 +128,15 @@ test("a member keeps its key when its certificate is renewed, unless it is lost"
 
 test("nodes that started before their keys were deleted are known", async (t) => {
   const secrets = await Secrets.start(t);
-  const between = clusterWith({ tls: { betweenNodes: true } });
-  await renewCertificates(secrets.connection, between, Date.now());
+  await renewCertificates(secrets.connection, cluster, Date.now());
   const madeAt = (name: string, seconds: number): void => {
     const { metadata } = secrets.all.get(name) ?? assert.fail(name);
     metadata["creationTimestamp"] = new Date(seconds * 1_000).toISOString();
   };
   madeAt("store-authority", 100);
   madeAt("store-peer-certificates", 200);
-  const { certificates } = await readCertificates(secrets.connection, between);
-  assert.deepEqual(certificates?.formerKeys, { from: 90_000, until: 190_000 });
+  const { certificates } = await readCertificates(secrets.connection, cluster);
+  assert.deepEqual(certificates.formerKeys, { from: 90_000, until: 190_000 });
 });
 
 test("nothing is renewed before it is due, and then only that", async (t) => {
@@ -216,7 +214,7 @@ test("while nodes change to the user's certificate, the operator's is renewed", 
   assert.notEqual(secrets.text("store-certificate", "tls.crt"), before);
   const { certificates } = await readCertificates(secrets.connection, changing);
   const authority = secrets.text("store-authority", "ca.crt");
-  assert.equal(certificates?.authoritiesText, String(new X509Certificate(cert)) + authority);
+  assert.equal(certificates.authoritiesText, String(new X509Certificate(cert)) + authority);
 });
 
 test("a private key beside the user's authorities isn't published", async (t) => {
@@ -226,7 +224,7 @@ test("a private key beside the user's authorities isn't published", async (t) =>
   secrets.all.set("mine", { metadata, data: { "ca.crt": base64(`${key}${cert}`) } });
   const users = clusterWith({ tls: { mode: "Secret", secretName: "mine" } });
   const { certificates } = await readCertificates(secrets.connection, users);
-  assert.equal(certificates?.authoritiesText, String(new X509Certificate(cert)));
+  assert.equal(certificates.authoritiesText, String(new X509Certificate(cert)));
 });
 
 test("a Secret of others stays as it is", async (t) => {

@@ -16,7 +16,6 @@ import {
   type Lifetime,
   memberHosts,
   needsClientsCertificate,
-  needsPeerCertificates,
   planRenewal,
   type Renewal,
   renewalWants,
@@ -78,7 +77,6 @@ export async function renewCertificates(
       data: { ...published, ...clients },
     });
   }
-  if (!needsPeerCertificates(cluster)) return;
   await write(connection, cluster, {
     name: names.peerCertificatesSecret,
     live: secrets.peers,

@@ -7,7 +7,6 @@ import { isIP } from "node:net";
 import {
   certificateHosts,
   certificateSecretName,
-  certifiedMembers,
   childNames,
   clientsCertificate,
   clusterLabel,
@@ -16,13 +15,12 @@ import {
   type KVCluster,
   type Lifetime,
   memberHosts,
+  memberNames,
   needsClientsCertificate,
-  needsPeerCertificates,
   type ObservedAuthority,
   type ObservedCertificate,
   type ObservedCertificates,
   serviceHosts,
-  tlsModeOf,
 } from "../model/index.ts";
 import type { KubeConnection } from "./connection.ts";
 import {
@@ -183,7 +181,7 @@ export function factsOf(cluster: KVCluster, secrets: OwnSecrets): ObservedCertif
     authoritiesText: authorities.map(({ cert }) => cert).join(""),
     certificates: [
       ...observe(secrets.certificate, clients, authorities),
-      ...certifiedMembers(cluster).flatMap((name) => {
+      ...memberNames(cluster).flatMap((name) => {
         const place = { name, file: name, hosts: memberHosts(cluster, name) };
         return observe(secrets.peers, place, authorities);
       }),
@@ -194,8 +192,7 @@ export function factsOf(cluster: KVCluster, secrets: OwnSecrets): ObservedCertif
 }
 
 export interface FoundCertificates {
-  /** Left out without TLS. */
-  readonly certificates?: ObservedCertificates;
+  readonly certificates: ObservedCertificates;
   /** Secrets of others that have the names of ours: `KIND/NAME`. */
   readonly strangers: readonly string[];
 }
@@ -205,9 +202,6 @@ export async function readCertificates(
   cluster: KVCluster,
 ): Promise<FoundCertificates> {
   const isOperators = needsClientsCertificate(cluster);
-  if (tlsModeOf(cluster) === "Disabled" && !isOperators && !needsPeerCertificates(cluster)) {
-    return { strangers: [] };
-  }
   const secrets = await readOwnSecrets(connection, cluster);
   const strangers = strangersAmong(cluster, secrets);
   const own = factsOf(cluster, secrets);
@@ -236,14 +230,11 @@ export async function readOwnSecrets(
   cluster: KVCluster,
 ): Promise<OwnSecrets> {
   const names = childNames(cluster.metadata.name);
-  const isOperators = needsClientsCertificate(cluster);
-  const hasPeers = needsPeerCertificates(cluster);
-  const read = (name: string, isUsed: boolean): Promise<LiveObject | null> | null =>
-    isUsed ? readSecret(connection, cluster, name) : null;
+  const read = (name: string): Promise<LiveObject | null> => readSecret(connection, cluster, name);
   const [authority, certificate, peers] = await Promise.all([
-    read(names.authoritySecret, isOperators || hasPeers),
-    read(names.certificateSecret, isOperators),
-    read(names.peerCertificatesSecret, hasPeers),
+    read(names.authoritySecret),
+    needsClientsCertificate(cluster) ? read(names.certificateSecret) : null,
+    read(names.peerCertificatesSecret),
   ]);
   return { authority, certificate, peers };
 }

@@ -84,7 +84,7 @@ export async function lookAt(
     restorePod: observeRestorePod(cluster, raw.pods),
     issuer: parts.issuer.view,
     capabilities: { ...parts.caches.capabilities, certificate: certManager.certificate },
-    ...(certificates === undefined ? {} : { certificates }),
+    certificates,
   };
 }
 

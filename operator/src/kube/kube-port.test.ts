@@ -316,7 +316,7 @@ test("a fresh look reads StatefulSet, pods and claims anew, and lists no Secret"
   const bench = await start(t);
   const looking = bench.port.look(cluster, "fresh");
   const paths: string[] = [];
-  for (let i = 0; i < 8; i++) {
+  for (let i = 0; i < 10; i++) {
     const request = await bench.server.next();
     paths.push(request.path);
     const selector = request.query("labelSelector");
@@ -345,8 +345,10 @@ test("a fresh look reads StatefulSet, pods and claims anew, and lists no Secret"
   const view = await looking;
   assert.deepEqual(paths.filter((path) => path.includes("/secrets")).sort(), [
     `/api/v1/${SHOP}/secrets/store-auth`,
+    `/api/v1/${SHOP}/secrets/store-authority`,
     `/api/v1/${SHOP}/secrets/store-keyring`,
     `/api/v1/${SHOP}/secrets/store-peer`,
+    `/api/v1/${SHOP}/secrets/store-peer-certificates`,
   ]);
   assert.equal(view.statefulSet?.replicas, 2);
   assert.deepEqual([...view.children.keys()], ["StatefulSet/store"]);
@@ -374,7 +376,7 @@ test("of ConfigMaps that the spec names the keys are read, by list: there is no 
   const issuer = { name: "dex", issuer: "https://dex", audiences: ["kv"], jwks };
   const issuers = [issuer, { ...issuer, name: "other", issuer: "https://other" }];
   const looking = bench.port.look(clusterWith({ auth: { issuers } }));
-  for (let i = 0; i < 4; i++) {
+  for (let i = 0; i < 6; i++) {
     const request = await bench.server.next();
     if (request.path.includes("/secrets/")) request.refuse(404, "NotFound");
     else {

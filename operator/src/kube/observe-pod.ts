@@ -3,8 +3,6 @@ import {
   nodeContainer,
   type ObservedPod,
   ordinalOf,
-  type PeerTls,
-  peerTlsAnnotation,
   schemeAnnotation,
   tlsVolume,
 } from "../model/index.ts";
@@ -25,7 +23,6 @@ const CRASH_LOOP = "CrashLoopBackOff";
 /** After a longer run, a kubelet restarts a container without waiting. */
 const SHORT_RUN_MS = 600_000;
 const MESSAGE_CHARACTERS_MAX = 300;
-const PEER_TLS: readonly PeerTls[] = ["accepted", "required"];
 const PHASES: readonly ObservedPod["phase"][] = ["Pending", "Running", "Succeeded", "Failed"];
 
 /** Null for a pod that carries the labels but is none of the StatefulSet's. */
@@ -36,7 +33,6 @@ export function observePod(cluster: string, pod: LiveObject): ObservedPod | null
   const status = pod["status"];
   const ready = conditionOf(status, "Ready");
   const container = named(at(status, "containerStatuses"));
-  const peerTls = PEER_TLS.find((one) => one === pod.metadata.annotations?.[peerTlsAnnotation]);
   const certificates = recordsOf(at(pod, "spec", "volumes")).find(({ name }) => name === tlsVolume);
   const certificateSecret = textOf(at(certificates, "secret", "secretName"));
   return {
@@ -61,7 +57,6 @@ export function observePod(cluster: string, pod: LiveObject): ObservedPod | null
     image: textOf(named(at(pod, "spec", "containers"))?.["image"]) ?? "",
     ...(pod.metadata.annotations?.[schemeAnnotation] === "https" ? { scheme: "https" } : {}),
     ...(certificateSecret === null ? {} : { certificateSecret }),
-    ...(peerTls === undefined ? {} : { peerTls }),
     createdAt: timeOf(creationTimestamp) ?? 0,
   };
 }

@@ -32,13 +32,12 @@ export { canonicalJson } from "./desired/stable-hash.ts";
 export {
   certificateHosts,
   certificateSecretName,
-  certifiedMembers,
   clientsCertificate,
   foreignCertificate,
   hasForeignCertificate,
   memberHosts,
+  memberNames,
   needsClientsCertificate,
-  needsPeerCertificates,
   serviceHosts,
   tlsModeOf,
 } from "./desired/tls.ts";
@@ -58,7 +57,6 @@ export {
   nodeContainer,
   ordinalOf,
   paths,
-  peerTlsAnnotation,
   podHost,
   podName,
   podSelector,
@@ -87,7 +85,6 @@ export type {
   ObservedStatefulSet,
   OperatorDefaults,
   OwnerReference,
-  PeerTls,
   RejectedPod,
   RestoreOutcome,
 } from "./observed.ts";

@@ -16,8 +16,6 @@ export const configAnnotation = "kvcluster.io/config";
 export const issuerAnnotation = "kvcluster.io/issuer";
 /** On pods whose client port takes nothing but TLS. */
 export const schemeAnnotation = "kvcluster.io/scheme";
-/** On pods whose nodes use TLS among themselves: `accepted` or `required`. */
-export const peerTlsAnnotation = "kvcluster.io/peer-tls";
 /** On the claim that a backup is restored to: uid of the KVCluster. */
 export const restoreAnnotation = "kvcluster.io/restore-for";
 /**

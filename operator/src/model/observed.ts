@@ -49,12 +49,6 @@ export interface ObservedStatefulSet {
   readonly isDeleting: boolean;
 }
 
-/**
- * `accepted`: a node uses TLS with those that can, and plain TCP with the others. `required`: with
- * all.
- */
-export type PeerTls = "accepted" | "required";
-
 export interface ObservedPod {
   readonly name: string;
   readonly ordinal: number;
@@ -87,8 +81,6 @@ export interface ObservedPod {
   readonly scheme?: Scheme;
   /** Secret with the certificate that its node shows to clients. Left out: none. */
   readonly certificateSecret?: string;
-  /** Left out: its node speaks plain TCP with the others. */
-  readonly peerTls?: PeerTls;
   /** ms since the epoch. */
   readonly createdAt?: number;
 }
@@ -307,7 +299,7 @@ export interface Observed {
   readonly nodes: readonly NodeView[];
   readonly issuer: IssuerView;
   readonly capabilities: Capabilities;
-  /** Left out without TLS. */
+  /** Left out by simulations that have no certificates. */
   readonly certificates?: ObservedCertificates;
 }
 

@@ -15,7 +15,7 @@ export const wireCluster = (version = "100", spec: object = {}): object => ({
     generation: 1,
     creationTimestamp: "2026-01-01T00:00:00Z",
   },
-  spec: { storage: { size: "1Gi" }, tls: { mode: "Disabled", betweenNodes: false }, ...spec },
+  spec: { storage: { size: "1Gi" }, tls: { mode: "Disabled" }, ...spec },
 });
 
 export function clusterWith(spec: object = {}): KVCluster {

@@ -62,18 +62,11 @@ const refusal = Type.Object({
 
 const tls = Type.Object(
   {
-    mode: oneOf("Without `spec.tls.mode`, the cluster keeps it.", { values: tlsModes }),
-    betweenNodes: Type.Optional(
-      Type.Boolean({
-        description:
-          "Nodes use TLS among themselves, or some still do. Without " +
-          "`spec.tls.betweenNodes`, the cluster keeps it.",
-      }),
-    ),
+    mode: oneOf("Who issues the certificate that nodes show to clients.", { values: tlsModes }),
     notAfter: Type.Optional(time("When the nodes' certificate expires.")),
     authorityNotAfter: Type.Optional(time("When the authority that has signed it expires.")),
   },
-  { description: "Encryption between clients and nodes, and among nodes." },
+  { description: "Encryption between clients and nodes." },
 );
 
 const encryption = Type.Object(

@@ -11,8 +11,8 @@ export const tlsSchema = Type.Object(
     mode: Type.Optional(
       oneOf(
         "`Operator`: the operator issues and renews certificates. `CertManager`: cert-manager " +
-          "does. `Secret`: you do. `Disabled`: plain HTTP. Left out: `status.tls.mode`, what " +
-          "the cluster was made with. A change rolls the pods.",
+          "does. `Secret`: you do. `Disabled`: plain HTTP. Left out: `Operator`. " +
+          "A change rolls the pods.",
         { values: tlsModes },
       ),
     ),
@@ -74,17 +74,11 @@ export const tlsSchema = Type.Object(
         ],
       },
     ),
-    betweenNodes: Type.Optional(
-      Type.Boolean({
-        description:
-          "Nodes use TLS among themselves, too, with a certificate each, which the operator " +
-          "issues in every mode. Left out: true for a new cluster, and others keep what they " +
-          "have (`status.tls.betweenNodes`). A change rolls the pods up to two times.",
-      }),
-    ),
   },
   {
-    description: "Encryption between clients and nodes, and among nodes.",
+    description:
+      "Encryption between clients and nodes. Nodes always use mutual TLS among themselves, with " +
+      "certificates that the operator issues.",
     ...checked([
       {
         rule: "(has(self.mode) && self.mode == 'Secret') == has(self.secretName)",

@@ -1,6 +1,6 @@
 /** What decides the children of a KVCluster: nothing else does, least of all our own version. */
 import type { KVCluster } from "../api/types.ts";
-import type { Capabilities, IssuerView, OperatorDefaults, PeerTls } from "../observed.ts";
+import type { Capabilities, IssuerView, OperatorDefaults } from "../observed.ts";
 
 export interface DesiredInputs {
   readonly cluster: KVCluster;
@@ -14,8 +14,6 @@ export interface DesiredInputs {
   readonly issuer: IssuerView;
   /** That have signed the nodes' certificates, PEM. Left out or empty: not known. */
   readonly authorities?: string;
-  /** How nodes talk to each other; left out or null: over plain TCP. */
-  readonly peerTls?: PeerTls | null;
   readonly defaults: OperatorDefaults;
   readonly capabilities: Capabilities;
 }

@@ -90,7 +90,7 @@ export const baseContainer = (
 
 export const buildNodeContainer = (inputs: DesiredInputs): JsonObject => ({
   name: nodeContainer,
-  ...baseContainer(inputs, [ownName, ...tlsEnvironment(inputs)]),
+  ...baseContainer(inputs, [ownName, ...tlsEnvironment(inputs.cluster)]),
   ports: [
     { name: "http", containerPort: ports.http, protocol: "TCP" },
     { name: "peer", containerPort: ports.peer, protocol: "TCP" },

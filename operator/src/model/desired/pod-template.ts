@@ -3,13 +3,7 @@
  * the operator's own version, and what only tidies up is not worth a change.
  */
 import type { KVCluster } from "../api/types.ts";
-import {
-  childLabels,
-  childNames,
-  configAnnotation,
-  peerTlsAnnotation,
-  schemeAnnotation,
-} from "../names.ts";
+import { childLabels, childNames, configAnnotation, schemeAnnotation } from "../names.ts";
 import type { DesiredInputs } from "./inputs.ts";
 import type { JsonObject } from "./json.ts";
 import { nodeConfig } from "./node-config.ts";
@@ -66,7 +60,6 @@ export function buildPodTemplate(inputs: DesiredInputs): JsonObject {
         ...annotations,
         [configAnnotation]: stableHash(nodeConfig(cluster, issuer)),
         ...(schemeOf(cluster) === "https" ? { [schemeAnnotation]: "https" } : {}),
-        ...(inputs.peerTls == null ? {} : { [peerTlsAnnotation]: inputs.peerTls }),
       },
     },
     spec: {

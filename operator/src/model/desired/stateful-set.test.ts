@@ -31,7 +31,7 @@ test("a new operator restarts no pods of clusters that are as they were", () => 
     "The pods' template or settings changed, so a new operator restarts all pods of existing " +
     "clusters. If it has to, put the new digests here.";
   const now = { operator: digest({ mode: "Operator" }), disabled: digest({ mode: "Disabled" }) };
-  assert.deepEqual(now, { operator: "4e8e4998aefbe290", disabled: "48c7b13aae4c55ae" }, told);
+  assert.deepEqual(now, { operator: "b53cbaf8cb085e15", disabled: "c7f4b062159e0c83" }, told);
 });
 
 test("pods start in parallel, are restarted by the planner alone, and claims stay", () => {
@@ -69,6 +69,9 @@ test("a node learns its name and addresses from its pod", () => {
     KVCLUSTER_CONFIG: "/etc/kvcluster/config/node.yaml",
     KVCLUSTER_ADVERTISE_PEER_ADDRESS: "$(KVCLUSTER_NAME).store-peers.shop.svc:5100",
     KVCLUSTER_ADVERTISE_CLIENT_ADDRESS: "http://$(KVCLUSTER_NAME).store-peers.shop.svc:5000",
+    KVCLUSTER_PEERS_TLS_CERTIFICATE_FILE: "/etc/kvcluster/peer-tls/$(KVCLUSTER_NAME).crt",
+    KVCLUSTER_PEERS_TLS_KEY_FILE: "/etc/kvcluster/peer-key/tls.key",
+    KVCLUSTER_PEERS_TLS_CA_FILE: "/etc/kvcluster/peer-tls/ca.crt",
   });
   const [first] = container(inputsWith())["env"] as unknown[];
   assert.equal(valueAt(first, "valueFrom", "fieldRef", "fieldPath"), "metadata.name");
@@ -166,10 +169,12 @@ test("no volume of the operator has a name that the schema leaves to users", () 
   for (const name of names(volumes)) assert.ok(ownVolumes.includes(String(name)), String(name));
 });
 
-test("secrets are mounted one key each, readable by the node alone", () => {
+test("secrets are mounted key by key, readable by the node alone", () => {
   const inputs = inputsWith({ tls: { mode: "Disabled" } });
   const volumes = templateField(inputs, "spec", "volumes") as unknown[];
   const secrets = volumes.flatMap((volume) => valueAt(volume, "secret") ?? []);
+  const ofMembers = (end: string): string[] =>
+    Array.from({ length: 9 }, (_, n) => `store-${n}${end}`);
   assert.deepEqual(secrets, [
     {
       secretName: "store-auth",
@@ -186,6 +191,11 @@ test("secrets are mounted one key each, readable by the node alone", () => {
       defaultMode: 0o400,
       items: [{ key: "peer-secret", path: "peer-secret" }],
     },
+    ...[["ca.crt", ...ofMembers(".crt")], ofMembers(".key")].map((keys) => ({
+      secretName: "store-peer-certificates",
+      defaultMode: 0o400,
+      items: keys.map((key) => ({ key, path: key })),
+    })),
   ]);
   const own = inputsWith({ encryption: { secretName: "mine" } });
   const ring = (templateField(own, "spec", "volumes") as { name: string }[]).find(

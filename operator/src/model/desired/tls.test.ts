@@ -9,8 +9,7 @@ import {
   templateField,
 } from "../../../testing/model/desired/desired.ts";
 import { observe } from "../../../testing/model/plan/scene.ts";
-import type { KVCluster } from "../api/types.ts";
-import type { Observed, PeerTls } from "../observed.ts";
+import type { Observed } from "../observed.ts";
 import {
   certificateFaults,
   planCertificates,
@@ -20,7 +19,7 @@ import {
 import { authoritiesToPublish, trustedAuthorities } from "./authority-config-map.ts";
 import type { DesiredInputs } from "./inputs.ts";
 import { valueAt } from "./json.ts";
-import { certifiedMembers, hasPeerTls, peerTlsOf, tlsModeOf } from "./tls.ts";
+import { memberNames, tlsModeOf } from "./tls.ts";
 
 const authorities = "-----BEGIN CERTIFICATE-----\n";
 const withTls = (tls: object): DesiredInputs => inputsWith({ tls }, { authorities });
@@ -33,12 +32,11 @@ function environment(inputs: DesiredInputs): Readonly<Record<string, string>> {
 const annotation = (inputs: DesiredInputs): unknown =>
   templateField(inputs, "metadata", "annotations", "kvcluster.io/scheme");
 
-test("a cluster keeps the mode that it was made with, and one before TLS has none", () => {
+test("without a mode in the spec, the operator issues the certificate", () => {
   const mode = (spec: object, status?: object): string => tlsModeOf(clusterWith(spec, status));
   assert.equal(mode({}), "Operator");
-  assert.equal(mode({}, { clusterId: "a" }), "Disabled");
-  assert.equal(mode({}, { clusterId: "a", tls: { mode: "Operator" } }), "Operator");
   assert.equal(mode({}, { clusterId: "a", tls: { mode: "Secret" } }), "Operator");
+  assert.equal(mode({}, { clusterId: "a", tls: { mode: "Disabled" } }), "Operator");
   const disabled = { tls: { mode: "Disabled" } };
   assert.equal(mode(disabled, { clusterId: "a", tls: { mode: "Operator" } }), "Disabled");
 });
@@ -80,80 +78,10 @@ test("while a cluster is switched over, plain HTTP is what everybody understands
   assert.equal(annotation(inputs), undefined);
 });
 
-type Modes = readonly (PeerTls | undefined)[];
-
-/** How the next pod to start talks to the others, of which these are there. */
-function nextPeerTls(tls: object, present: Modes): PeerTls | undefined {
-  const pods = observe({ pods: present.length }).pods.map((pod, i) => {
-    const peerTls = present[i];
-    return peerTls === undefined ? pod : { ...pod, peerTls };
-  });
-  return peerTlsOf({ cluster: clusterWith({ tls }), pods }) ?? undefined;
-}
-
-/**
- * Restarts pods one by one until each has the latest template.
- * @param isSeen the operator notices that a pod is gone before the next one starts
- * @returns which pods there were at a time
- */
-function roll(tls: object, before: Modes, isSeen: boolean): readonly Modes[] {
-  const steps = [before];
-  for (let pods = before; steps.length <= 2 * before.length + 1; steps.push(pods)) {
-    const next = nextPeerTls(tls, pods);
-    const outdated = pods.findLastIndex((mode) => mode !== next);
-    if (outdated < 0) return steps;
-    const others = pods.filter((_, i) => i !== outdated);
-    pods = pods.with(outdated, isSeen ? nextPeerTls(tls, others) : next);
-  }
-  return assert.fail(`too many restarts: ${JSON.stringify(steps)}`);
-}
-
-test("nodes switch to TLS among themselves, and back, without losing one another", () => {
-  const on = { betweenNodes: true };
-  const off = { betweenNodes: false };
-  assert.equal(nextPeerTls(on, []), "required");
-  assert.equal(nextPeerTls(off, []), undefined);
-  const sizes = [1, 2, 3, 5];
-  const cases = [true, false].flatMap((isSeen) => sizes.map((size) => ({ size, isSeen })));
-  for (const { size, isSeen } of cases) {
-    const all = (mode?: PeerTls): Modes => Array.from({ length: size }, () => mode);
-    const there = roll(on, all(), isSeen);
-    const back = roll(off, all("required"), isSeen);
-    assert.deepEqual(there.at(-1), all("required"));
-    assert.deepEqual(back.at(-1), all());
-    // Also if somebody changes their mind at any time.
-    const reverted = [
-      ...there.map((pods) => roll(off, pods, isSeen)),
-      ...back.map((pods) => roll(on, pods, isSeen)),
-    ];
-    for (const pods of [there, back, ...reverted].flat()) {
-      assert.ok(!pods.includes(undefined) || !pods.includes("required"), JSON.stringify(pods));
-    }
-  }
-});
-
-test("a cluster keeps TLS between its nodes, or their plain connections", () => {
-  const has = (tls: object, status?: object): boolean => hasPeerTls(clusterWith({ tls }, status));
-  assert.equal(has({}), true, "a new one");
-  assert.equal(has({}, { clusterId: "a" }), false);
-  assert.equal(has({}, { clusterId: "a", tls: { mode: "Operator", betweenNodes: true } }), true);
-  assert.equal(has({}, { clusterId: "a", tls: { mode: "Operator", betweenNodes: false } }), false);
-  assert.equal(has({ mode: "Disabled", betweenNodes: true }, { clusterId: "a" }), true);
-});
-
-test("certificates of members are renewed until the last node has given up TLS", () => {
-  const { cluster } = withTls({ betweenNodes: false });
-  const pods = (...modes: Modes): Observed["pods"] =>
-    observe({ pods: modes.length }).pods.map((pod, i) => {
-      const peerTls = modes[i];
-      return peerTls === undefined ? pod : { ...pod, peerTls };
-    });
-  const seen = (...modes: Modes): KVCluster => {
-    const tls = tlsStatusOf(settled({ ...inputsWith(), cluster }, { pods: pods(...modes) }));
-    return { ...cluster, status: { tls } };
-  };
-  assert.equal(certifiedMembers(seen("accepted", undefined)).length, 9);
-  assert.deepEqual(certifiedMembers(seen(undefined, undefined)), []);
+test("members have certificates even if clients use plain HTTP", () => {
+  const { cluster } = withTls({ mode: "Disabled" });
+  const members = Array.from({ length: 9 }, (_, ordinal) => `store-${ordinal}`);
+  assert.deepEqual(renewalWants(cluster, 0).names, members);
 });
 
 test("the operator's certificate is renewed until the last node has given it up", () => {
@@ -177,16 +105,21 @@ test("the operator's certificate is renewed until the last node has given it up"
   }
   // What is in it is the user's now.
   assert.equal(isRenewed({ mode: "Secret", secretName: own }, own), false);
-  const before = { tls: { mode: "Operator", betweenNodes: false } };
+  const before = { tls: { mode: "Operator" } };
   const taken = clusterWith({ tls: { mode: "Secret", secretName: own } }, before);
-  assert.deepEqual(renewalWants(taken, 0).names, []);
+  assert.deepEqual(renewalWants(taken, 0).names, memberNames(taken));
 });
 
 test("no node is restarted for a certificate that isn't valid now", () => {
-  const { cluster } = withTls({ mode: "Secret", secretName: "mine", betweenNodes: false });
+  const { cluster } = withTls({ mode: "Secret", secretName: "mine" });
   const lifetime = { notBefore: 1_000, notAfter: 3_000 };
   const foreign = { name: "foreign", ...lifetime, issuer: null, lacks: [] };
-  const certificates = { authorities: [], authoritiesText: "", certificates: [foreign] };
+  const members = memberNames(cluster).map((name) => ({ ...foreign, name }));
+  const certificates = {
+    authorities: [],
+    authoritiesText: "",
+    certificates: [foreign, ...members],
+  };
   const seen = settled({ ...inputsWith(), cluster }, { certificates });
   assert.deepEqual(certificateFaults({ ...seen, now: 2_000 }), []);
   for (const now of [0, 3_000]) {
@@ -197,9 +130,8 @@ test("no node is restarted for a certificate that isn't valid now", () => {
 });
 
 test("a node sees the certificates of all members, and no key but its own", () => {
-  const inputs = { ...withTls({ betweenNodes: true }), peerTls: "accepted" } as const;
+  const inputs = withTls({ mode: "Disabled" });
   const env = environment(inputs);
-  assert.equal(env["KVCLUSTER_PEERS_TLS_MODE"], "accepted");
   const file = env["KVCLUSTER_PEERS_TLS_CERTIFICATE_FILE"];
   assert.equal(file, "/etc/kvcluster/peer-tls/$(KVCLUSTER_NAME).crt");
   const mounts = container(inputs)["volumeMounts"] as Record<string, string>[];
@@ -244,13 +176,13 @@ test("between two Secrets, the authorities of both are trusted until all nodes c
 });
 
 test("certificates are renewed when they are due, and the status says when they expire", () => {
-  const inputs = withTls({ mode: "Operator", betweenNodes: true });
+  const inputs = withTls({ mode: "Operator" });
   const lifetime = { notBefore: 0, notAfter: 2_160 * 3_600_000 };
   const authority = { id: "a", notBefore: 0, notAfter: 40 * lifetime.notAfter, hasKey: true };
   const certificates = {
     authorities: [authority],
     authoritiesText: authorities,
-    certificates: ["clients", ...certifiedMembers(inputs.cluster)].map((name) => ({
+    certificates: ["clients", ...memberNames(inputs.cluster)].map((name) => ({
       ...{ name, ...lifetime, issuer: "a", lacks: [] },
     })),
   };
@@ -258,7 +190,6 @@ test("certificates are renewed when they are due, and the status says when they 
   assert.deepEqual(planCertificates(observed), []);
   assert.deepEqual(tlsStatusOf(observed), {
     mode: "Operator",
-    betweenNodes: true,
     notAfter: "1970-04-01T00:00:00Z",
     authorityNotAfter: "1979-11-10T00:00:00Z",
   });

@@ -1,8 +1,7 @@
 /** How connections of a KVCluster's nodes are encrypted, and what their certificates name. */
 import type { KVCluster, TlsMode } from "../api/types.ts";
 import { childNames, nameVariable, paths, podHost, podName, type Scheme } from "../names.ts";
-import type { Observed, PeerTls } from "../observed.ts";
-import type { DesiredInputs } from "./inputs.ts";
+import type { Observed } from "../observed.ts";
 import type { JsonObject } from "./json.ts";
 import { stableHash } from "./stable-hash.ts";
 
@@ -11,20 +10,7 @@ export const clientsCertificate = "clients";
 /** Name of the one that they show instead if somebody else issues it. */
 export const foreignCertificate = "foreign";
 
-/** What clusters get that are made without `spec.tls.mode`. */
-const newClusterMode: TlsMode = "Operator";
-
-/**
- * Without a mode in the spec, a cluster keeps what it was made with: clients that use plain HTTP
- * must not be cut off by an operator's upgrade. Those of operators before this field have a store
- * and no mode in their status. If the spec names neither the user's Secret nor an issuer any more,
- * the operator issues the certificate.
- */
-export function tlsModeOf({ spec, status }: KVCluster): TlsMode {
-  const isNew = status?.clusterId === undefined;
-  const kept = status?.tls?.mode ?? (isNew ? newClusterMode : "Disabled");
-  return spec.tls.mode ?? (kept === "Disabled" ? kept : "Operator");
-}
+export const tlsModeOf = ({ spec }: KVCluster): TlsMode => spec.tls.mode ?? "Operator";
 
 export const hasTls = (cluster: KVCluster): boolean => tlsModeOf(cluster) !== "Disabled";
 
@@ -99,24 +85,9 @@ export function certificateHosts(cluster: KVCluster): readonly string[] {
 /** The schema's limit for `replicas`, so that no new node waits for a certificate. */
 const membersMax = 9;
 
-/**
- * Whether nodes are to use TLS among themselves. As with the mode, a cluster keeps what it has if
- * the spec doesn't say. A new one uses TLS.
- */
-export const hasPeerTls = ({ spec, status }: KVCluster): boolean =>
-  spec.tls.betweenNodes ?? status?.tls?.betweenNodes ?? status?.clusterId === undefined;
-
-/** Whether nodes use TLS among themselves, or still do while it's being switched off. */
-export const needsPeerCertificates = (cluster: KVCluster): boolean =>
-  hasPeerTls(cluster) || cluster.status?.tls?.betweenNodes === true;
-
-/** All that there can be. */
+/** Names of all possible members. Each has a certificate for connections to its peers. */
 export const memberNames = ({ metadata }: KVCluster): readonly string[] =>
   Array.from({ length: membersMax }, (_, ordinal) => podName(metadata.name, ordinal));
-
-/** Members that have a certificate for connections among each other. */
-export const certifiedMembers = (cluster: KVCluster): readonly string[] =>
-  needsPeerCertificates(cluster) ? memberNames(cluster) : [];
 
 /** What a member's certificate names. Nodes read the URI. */
 export const memberHosts = ({ metadata }: KVCluster, member: string): readonly string[] => [
@@ -124,36 +95,22 @@ export const memberHosts = ({ metadata }: KVCluster, member: string): readonly s
   `kvcluster://${metadata.namespace}/${metadata.name}/${member}`,
 ];
 
-/**
- * How pods that start now talk to the others. While one of those speaks plain TCP only, both are
- * accepted. The way back is the same, so TLS is switched on or off in up to two rolls.
- */
-export function peerTlsOf({ cluster, pods }: Pick<Observed, "cluster" | "pods">): PeerTls | null {
-  const present = pods.map(({ peerTls }) => peerTls);
-  if (hasPeerTls(cluster)) return present.includes(undefined) ? "accepted" : "required";
-  return present.includes("required") ? "accepted" : null;
-}
-
-const peerEnvironment = (peerTls: PeerTls): readonly JsonObject[] => [
+const peerEnvironment: readonly JsonObject[] = [
   {
     name: "KVCLUSTER_PEERS_TLS_CERTIFICATE_FILE",
     value: `${paths.peerTls}/$(${nameVariable}).crt`,
   },
   { name: "KVCLUSTER_PEERS_TLS_KEY_FILE", value: paths.peerKey },
   { name: "KVCLUSTER_PEERS_TLS_CA_FILE", value: `${paths.peerTls}/ca.crt` },
-  { name: "KVCLUSTER_PEERS_TLS_MODE", value: peerTls },
 ];
 
 /**
  * The node's `tls` settings. In its environment, because the file with the others changes under a
  * node that runs: its preStop program would take a port for encrypted that isn't yet.
  */
-export const tlsEnvironment = ({
-  cluster,
-  peerTls = null,
-}: DesiredInputs): readonly JsonObject[] => [
+export const tlsEnvironment = (cluster: KVCluster): readonly JsonObject[] => [
   ...clientEnvironment(cluster),
-  ...(peerTls === null ? [] : peerEnvironment(peerTls)),
+  ...peerEnvironment,
 ];
 
 function clientEnvironment(cluster: KVCluster): readonly JsonObject[] {

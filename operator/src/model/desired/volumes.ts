@@ -60,7 +60,7 @@ function issuerVolumes({ spec }: KVCluster): readonly JsonObject[] {
 export const keyRingSecretName = ({ metadata, spec }: KVCluster): string =>
   spec.encryption.secretName ?? childNames(metadata.name).keyRingSecret;
 
-export function volumes({ cluster, peerTls = null }: DesiredInputs): readonly JsonObject[] {
+export function volumes({ cluster }: DesiredInputs): readonly JsonObject[] {
   const names = childNames(cluster.metadata.name);
   return [
     configMap("config", names.configMap),
@@ -69,7 +69,7 @@ export function volumes({ cluster, peerTls = null }: DesiredInputs): readonly Js
     secret("keyring", keyRingSecretName(cluster), paths.keyRing),
     secret("peer", names.peerSecret, paths.peerSecret),
     ...(hasTls(cluster) ? [secret(tlsVolume, certificateSecretName(cluster), ...tlsFiles)] : []),
-    ...(peerTls === null ? [] : peerTlsVolumes(cluster)),
+    ...peerTlsVolumes(cluster),
     ...issuerVolumes(cluster),
     ...(cluster.spec.podTemplate.volumes ?? []),
   ];
@@ -87,7 +87,7 @@ const peerKeyMount: JsonObject = {
 };
 
 /** Whole folders but for one key, no `subPath`: only so do changes reach a running pod. */
-export function volumeMounts({ cluster, peerTls = null }: DesiredInputs): readonly JsonObject[] {
+export function volumeMounts({ cluster }: DesiredInputs): readonly JsonObject[] {
   const readOnly = (name: string, mountPath: string): JsonObject => ({
     name,
     mountPath,
@@ -101,7 +101,8 @@ export function volumeMounts({ cluster, peerTls = null }: DesiredInputs): readon
     readOnly("keyring", folderOf(paths.keyRing)),
     readOnly("peer", folderOf(paths.peerSecret)),
     ...(hasTls(cluster) ? [readOnly(tlsVolume, paths.tls)] : []),
-    ...(peerTls === null ? [] : [readOnly(peerTlsName, paths.peerTls), peerKeyMount]),
+    readOnly(peerTlsName, paths.peerTls),
+    peerKeyMount,
     ...(issuerVolumes(cluster).length > 0 ? [readOnly("issuers", paths.issuers)] : []),
     ...(cluster.spec.podTemplate.volumeMounts ?? []).filter((mount) => !hidesOwn(mount)),
   ];

@@ -3,10 +3,9 @@ import type { KVCluster, TlsStatus } from "../api/types.ts";
 import { valueAt } from "../desired/json.ts";
 import {
   certificateSecretName,
-  certifiedMembers,
   clientsCertificate,
   foreignCertificate,
-  hasPeerTls,
+  memberNames,
   needsClientsCertificate,
   tlsModeOf,
   usedModeOf,
@@ -23,14 +22,14 @@ export const renewalWants = (cluster: KVCluster, now: number): RenewalWants => (
   lifetimeMs: durationMs(cluster.spec.tls.certificateLifetime),
   names: [
     ...(needsClientsCertificate(cluster) ? [clientsCertificate] : []),
-    ...certifiedMembers(cluster),
+    ...memberNames(cluster),
   ],
 });
 
 export function planCertificates(observed: Observed): readonly KubeAction[] {
   const { cluster, certificates, now, strangers } = observed;
   const wants = renewalWants(cluster, now);
-  if (wants.names.length === 0 || certificates === undefined) return [];
+  if (certificates === undefined) return [];
   const own = childNames(cluster.metadata.name);
   const names = [own.authoritySecret, own.certificateSecret, own.peerCertificatesSecret];
   if (names.some((name) => strangers.has(`Secret/${name}`))) return [];
@@ -87,13 +86,12 @@ export function certManagerFaults({
 
 export function tlsStatusOf({ cluster, certificates, pods }: Observed): TlsStatus {
   const mode = usedModeOf({ cluster, pods });
-  const betweenNodes = hasPeerTls(cluster) || pods.some(({ peerTls }) => peerTls !== undefined);
   const wanted = mode === "Operator" ? clientsCertificate : foreignCertificate;
   const shown = certificates?.certificates.find(({ name }) => name === wanted);
-  if (mode === "Disabled" || shown === undefined) return { mode, betweenNodes };
+  if (mode === "Disabled" || shown === undefined) return { mode };
   const signer = certificates?.authorities.find(({ id }) => id === shown.issuer);
   return {
-    ...{ mode, betweenNodes },
+    mode,
     notAfter: formatTime(shown.notAfter),
     ...(signer === undefined ? {} : { authorityNotAfter: formatTime(signer.notAfter) }),
   };

@@ -4,7 +4,6 @@ import { authoritiesToPublish } from "../desired/authority-config-map.ts";
 import { desiredChildren } from "../desired/children.ts";
 import { mountFaults } from "../desired/mount-fault.ts";
 import { policyFaults } from "../desired/policy-fault.ts";
-import { peerTlsOf } from "../desired/tls.ts";
 import type { KubeObject, Observed, OperatorDefaults } from "../observed.ts";
 import type { KubeAction } from "./action.ts";
 import { certManagerFaults } from "./certificates.ts";
@@ -54,8 +53,7 @@ export const planOwnChildren: ChildrenPlanner = (observed, defaults, wants) => {
   const replicas = conflicts.length > 0 ? Math.min(wants.replicas, live) : wants.replicas;
   const authorities = authoritiesToPublish(observed);
   const known = { cluster, capabilities, issuer: knownIssuer(observed), authorities, defaults };
-  const asked = { peerTls: peerTlsOf(observed) };
-  const inputs = { ...known, ...wants, ...asked, replicas };
+  const inputs = { ...known, ...wants, replicas };
   // The nodes start when the first one has the backup's data.
   const isHeldBack = wants.restore !== null || (replicas === 0 && wants.replicas > 0);
   const isWanted = ({ kind }: KubeObject): boolean => !isHeldBack || kind !== "StatefulSet";

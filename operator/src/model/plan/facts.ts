@@ -136,8 +136,8 @@ export const isOutdated = (facts: Facts, { pod }: Place): boolean =>
   pod !== null &&
   (pod.revision !== facts.updateRevision || hasFormerKey(facts, pod));
 
-function hasFormerKey({ formerKeys }: Facts, { peerTls, createdAt = 0 }: ObservedPod): boolean {
-  if (formerKeys == null || peerTls === undefined) return false;
+function hasFormerKey({ formerKeys }: Facts, { createdAt = 0 }: ObservedPod): boolean {
+  if (formerKeys == null) return false;
   return formerKeys.from <= createdAt && createdAt < formerKeys.until;
 }
 

@@ -22,15 +22,16 @@ test("followers are restarted one at a time, by falling ordinal, the leader last
 
 test("a node whose key was deleted is restarted, or its certificate would run out", () => {
   const formerKeys = { from: 1_000, until: 2_000 };
-  const certificates = { authorities: [], authoritiesText: "", certificates: [], formerKeys };
+  const valid = { notBefore: 0, notAfter: Number.MAX_SAFE_INTEGER, issuer: null, lacks: [] };
+  const members = Array.from({ length: 9 }, (_, n) => ({ name: `demo-${n}`, ...valid }));
+  const certificates = { authorities: [], authoritiesText: "", certificates: members, formerKeys };
   const restarts = (pod: Partial<ObservedPod>): unknown =>
     rollingUpdate(factsOf({ ...observe({ podChanges: { 1: pod } }), certificates }));
-  const step = restarts({ peerTls: "required", createdAt: 1_000 });
+  const step = restarts({ createdAt: 1_000 });
   assert.match(JSON.stringify(step), /1 of 3 pods have the key of a Secret that was deleted; rest/);
-  assert.equal(restarts({ createdAt: 1_000 }), null);
-  assert.equal(restarts({ peerTls: "required", createdAt: 2_000 }), null);
+  assert.equal(restarts({ createdAt: 2_000 }), null);
   // It wouldn't trust the others after a restart, nor they it.
-  assert.equal(restarts({ peerTls: "required", createdAt: 999 }), null);
+  assert.equal(restarts({ createdAt: 999 }), null);
 });
 
 test("leadership goes to a voter that is updated and caught up", () => {

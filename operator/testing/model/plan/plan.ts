@@ -24,7 +24,6 @@ export function makeSpec(changes: Partial<KVClusterSpec> = {}): KVClusterSpec {
       acceptPlainHttp: false,
       hosts: [],
       certificateLifetime: "2160h",
-      betweenNodes: false,
     },
     service: { type: "ClusterIP", allowPlainHttp: false, annotations: {}, labels: {} },
     serviceAccount: { annotations: {} },
