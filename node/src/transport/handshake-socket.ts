@@ -1,6 +1,6 @@
 /**
- * Runs one side of the handshake on a TLS socket, within a deadline. Hands the socket over proved, or
- * destroyed; it never touches it again afterwards.
+ * Runs one side of the handshake on a TLS socket, within a deadline. Hands the socket over proved,
+ * or destroyed; it never touches it again afterwards.
  */
 import type { Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
