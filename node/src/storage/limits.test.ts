@@ -125,7 +125,8 @@ describe("limits of the store", () => {
   it("removes compacted history in the background while it goes on serving", () => {
     const test = openOn(newDisk(1));
     append(test, putEntries(2, 400));
-    apply(test, 400);
+    // In small batches: the old records of one batch share a row, which is removed as a whole.
+    for (let index = 20; index <= 400; index += 20) apply(test, index);
     const rowsBefore = stateBytes(test);
     const header = { origin: ORIGIN, sequence: 401, timestampMs: 1 };
     const command = { type: "compact", revision: toRevision(390) } as const;
