@@ -136,22 +136,22 @@ const situations: Readonly<Record<string, Situation>> = {
   },
 };
 
-/** What the conditions said in the minutes after it happened. */
-async function messagesOf({ spec, before, happens }: Situation): Promise<readonly string[]> {
+/** Collects the conditions' messages until `isFound` accepts them, for some minutes at most. */
+async function messagesOf(
+  { spec, before, happens }: Situation,
+  isFound: (messages: readonly string[]) => boolean,
+): Promise<readonly string[]> {
   const stage = new Stage();
   const { world } = stage;
   const messages = new Set<string>();
-  const watch = async (passes: number): Promise<void> => {
-    for (let pass = 0; pass < passes; pass += 1) {
-      await stage.pass();
-      for (const { message } of world.cluster.status?.conditions ?? []) messages.add(message);
-    }
-  };
   before?.(world);
   world.create(spec);
-  await watch(40);
+  if (happens !== undefined) await stage.settle("install");
   happens?.(world);
-  await watch(80);
+  for (let pass = 0; pass < 80 && !isFound([...messages]); pass += 1) {
+    await stage.pass();
+    for (const { message } of world.cluster.status?.conditions ?? []) messages.add(message);
+  }
   return [...messages];
 }
 
@@ -159,11 +159,10 @@ for (const [name, situation] of Object.entries(situations)) {
   test(`the documentation quotes the message about ${name}`, async () => {
     const meant = quotes.filter((quote) => quote.includes(situation.about));
     assert.ok(meant.length > 0, `docs/operations quotes nothing about "${situation.about}"`);
-    const messages = await messagesOf(situation);
-    assert.ok(
-      meant.some((quote) => isQuoted(quote, messages)),
-      `documented: ${meant.join("\n")}\nseen: ${messages.join("\n")}`,
-    );
+    const isFound = (seen: readonly string[]): boolean =>
+      meant.some((quote) => isQuoted(quote, seen));
+    const messages = await messagesOf(situation, isFound);
+    assert.ok(isFound(messages), `documented: ${meant.join("\n")}\nseen: ${messages.join("\n")}`);
   });
 }
 
