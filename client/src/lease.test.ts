@@ -67,8 +67,8 @@ test("a lease that nobody answers for is lost when its time is over, and not bef
   const { node, client, lease } = await open();
   // Every renewal from now on stays without an answer.
   node.behaviour = () => undefined;
-  const leftMs = lease.remainingMs();
   const sinceMs = performance.now();
+  const leftMs = lease.remainingMs();
   assert.match(await lost(lease), /in time/);
   assert.ok(performance.now() - sinceMs >= leftMs);
   await client.close();

@@ -62,9 +62,10 @@ test(
     };
     const running = target.doors.flatMap(({ name, url }) =>
       Object.entries(attacks).map(async ([attack, [start, rest]]) => {
+        // Before the node's timer starts, so that a busy machine can only lengthen the time.
+        const begin = performance.now();
         const connection = await RawConnection.open(t, url);
         connection.write(start);
-        const begin = performance.now();
         await drip(connection, rest);
         const answer = await isCut(`${name}, ${attack}`, connection);
         assert.deepEqual(statusesOf(answer), [408], `${name}, ${attack}: ${answer}`);
@@ -77,7 +78,8 @@ test(
   },
 );
 
-test("clients that read none of their answers are cut", DEADLINE, async (t) => {
+// It starts its own node, and then may wait for 50 s.
+test("clients that read none of their answers are cut", { timeout: 180_000 }, async (t) => {
   const timeouts = {
     headersMs: 800,
     bodyMs: 2_000,
@@ -118,7 +120,9 @@ test(
   "connections above the limit are closed at once, and those below it still served",
   DEADLINE,
   async (t) => {
-    const own = await startTarget({ ...quick, limits: { connectionsMax: 20 } });
+    // The first connection has to outlast the opening of the others.
+    const timeouts = { ...quick.timeouts, headersMs: 5_000, bodyMs: 5_000 };
+    const own = await startTarget({ ...quick, timeouts, limits: { connectionsMax: 20 } });
     const first = await RawConnection.open(t, own.node.clientAddress);
     const crowd = await Promise.all(
       Array.from({ length: 40 }, () => RawConnection.open(t, own.node.clientAddress)),

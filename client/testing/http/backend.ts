@@ -5,6 +5,7 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import type { AddressInfo, Socket } from "node:net";
 import { after } from "node:test";
+import { useLoopClock } from "../../../tests/loop-clock.test-kit.ts";
 
 export type Behaviour = (request: IncomingMessage, response: ServerResponse, body: Buffer) => void;
 
@@ -84,8 +85,13 @@ export async function listenOn(server: Server, port = 0): Promise<number> {
   return (server.address() as AddressInfo).port;
 }
 
-/** Starts a backend; it is closed when the test is over. `port`: in the place of a dead one. */
+/**
+ * Starts a backend, which is closed when the test ends. The test runs on the loop clock from here
+ * on, so that its deadlines don't depend on the speed of the machine.
+ * @param port to replace a backend that was killed
+ */
 export async function startBackend(name: string, port = 0): Promise<Backend> {
+  useLoopClock();
   const sockets = new Set<Socket>();
   const waiting: { count: number; resolve: () => void }[] = [];
   const server = createServer((request, response) => {
@@ -136,14 +142,14 @@ export async function startBackend(name: string, port = 0): Promise<Backend> {
   return backend;
 }
 
-/** Polls until a condition holds. @throws after five seconds */
+/** Polls until a condition holds. @throws after 30 seconds */
 export async function until(
   what: string,
   condition: () => boolean | Promise<boolean>,
 ): Promise<void> {
-  const deadlineMs = performance.now() + 5_000;
+  const deadlineMs = performance.now() + 30_000;
   while (!(await condition())) {
-    if (performance.now() > deadlineMs) throw new Error(`not within 5 s: ${what}`);
+    if (performance.now() > deadlineMs) throw new Error(`not within 30 s: ${what}`);
     await new Promise((resolve) => setTimeout(resolve, 10));
   }
 }

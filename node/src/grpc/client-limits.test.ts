@@ -12,6 +12,7 @@ import {
   WatchResponse,
 } from "@kvcluster/protocol/etcd";
 import { LockRequest, LockResponse } from "@kvcluster/protocol/etcd-locks";
+import { useLoopClock } from "../../../tests/loop-clock.test-kit.ts";
 import { issuer, makeFolder } from "../../testing/access/auth.ts";
 import { makeEtcd } from "../../testing/grpc/etcd.ts";
 import { bytes, rangeOf, watchOf } from "../../testing/grpc/requests.ts";
@@ -19,6 +20,7 @@ import { refusalsPerSecond } from "../service/clients.ts";
 
 /** An API with a policy that limits the subject of all test tokens. */
 async function makeLimited(limits: ClientLimits) {
+  useLoopClock();
   const folder = makeFolder();
   const policies = [{ name: "p", match: { iss: issuer, sub: "test" }, limits, grants: [] }];
   const path = folder.write("policies.json", JSON.stringify({ policies }));

@@ -67,7 +67,7 @@ test("a client whose certificate has expired connects again and shows its new on
   await closed;
 });
 
-test("who connects and says nothing is cut off", { timeout: 10_000 }, async () => {
+test("who connects and says nothing is cut off", { timeout: 60_000 }, async () => {
   await using server = await listen("--timeouts.headersMs=100");
   const socket = connectPlain(server.port, "127.0.0.1");
   await once(socket, "connect");

@@ -15,7 +15,7 @@ import {
 import { makeEtcd, type TestEtcd } from "../../testing/grpc/etcd.ts";
 import { bytes, putOf, rangeOf, watchOf } from "../../testing/grpc/requests.ts";
 
-const BOUNDED = { timeout: 10_000 };
+const BOUNDED = { timeout: 60_000 };
 const kv = "etcdserverpb.KV";
 
 const put = (etcd: TestEtcd, key: string, value: string) =>

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { ClientLimits } from "@kvcluster/protocol";
+import { useLoopClock } from "../../../tests/loop-clock.test-kit.ts";
 import { issuer, makeFolder } from "../../testing/access/auth.ts";
 import { makeApi, type TestApi, until } from "../../testing/http/api.ts";
 
@@ -11,6 +12,7 @@ interface Limited extends AsyncDisposable {
 
 /** An API with a policy that limits the subject of all test tokens. */
 async function makeLimited(limits: ClientLimits): Promise<Limited> {
+  useLoopClock();
   const folder = makeFolder();
   const policies = [{ name: "p", match: { iss: issuer, sub: "test" }, limits, grants: [] }];
   const path = folder.write("policies.json", JSON.stringify({ policies }));

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { setImmediate, setTimeout } from "node:timers/promises";
+import { setImmediate } from "node:timers/promises";
+import { useLoopClock } from "../../../tests/loop-clock.test-kit.ts";
 import { until } from "../../testing/http/api.ts";
 import { host, listen, Wire } from "../../testing/http/wire.ts";
 
@@ -177,6 +178,7 @@ test("a draining node serves, and moves its clients to other connections", async
 });
 
 test("closing serves the connections that are open, and takes no new ones", async () => {
+  useLoopClock();
   await using on = await listen();
   const { promise, resolve } = Promise.withResolvers<void>();
   on.api.node.memory.gate = promise;
@@ -213,13 +215,16 @@ test("closing tells a client that its connection ends before it ends", async () 
   await closed;
 });
 
-test("closing serves a client that pauses between its requests", async () => {
+test("closing serves a client that pauses between its requests", async (t) => {
+  t.mock.timers.enable({ apis: ["setInterval"] });
   await using on = await listen();
   await using wire = await on.open();
   wire.send("GET /livez HTTP/1.1", host);
   await wire.until(1);
   const closed = on.api.server.close();
-  await setTimeout(500);
+  await until(() => !on.api.server.app.server.listening);
+  t.mock.timers.tick(500);
+  await setImmediate();
   wire.send("PUT /v1/kv/a HTTP/1.1", host, on.auth, "Content-Length: 0");
   await wire.untilClosed();
   assert.deepEqual(wire.statuses, [200, 201]);
@@ -227,7 +232,8 @@ test("closing serves a client that pauses between its requests", async () => {
   await closed;
 });
 
-test("closing serves a request that arrived while the process was held up", async () => {
+test("closing serves a request that arrived while the process was held up", async (t) => {
+  t.mock.timers.enable({ apis: ["setInterval"] });
   await using on = await listen();
   await using wire = await on.open();
   wire.send("GET /livez HTTP/1.1", host);
@@ -235,10 +241,8 @@ test("closing serves a request that arrived while the process was held up", asyn
   const closed = on.api.server.close();
   await setImmediate();
   wire.send("PUT /v1/kv/a HTTP/1.1", host, on.auth, "Content-Length: 0");
-  const begin = performance.now();
-  while (performance.now() - begin < 500) {
-    // The timer that ends idle connections is overdue when the event loop turns again.
-  }
+  // The timer that closes idle connections fires before the request is read.
+  t.mock.timers.tick(1_000);
   await wire.untilClosed();
   assert.deepEqual(wire.statuses, [200, 201]);
   await closed;
@@ -259,6 +263,7 @@ test("closing serves connections that wait to be accepted", async () => {
 });
 
 test("closing serves clients that connect until they have noticed", async () => {
+  useLoopClock();
   await using on = await listen();
   const closed = on.api.server.close();
   const noticedMs = performance.now() + 300;
@@ -289,6 +294,7 @@ test("closing cuts what is still busy after the grace period", async () => {
 });
 
 test("closing does not wait for a connection that has not sent a whole request", async () => {
+  useLoopClock();
   await using on = await listen("--timeouts.shutdownGraceMs=60000");
   await using silent = await on.open();
   await using half = await on.open();
@@ -304,6 +310,7 @@ test("closing does not wait for a connection that has not sent a whole request",
 });
 
 test("closing lets a large answer reach its slow reader", async () => {
+  useLoopClock();
   await using on = await listen(
     "--limits.valueBytesMax=30000000",
     "--limits.bodyBytesMax=60000000",

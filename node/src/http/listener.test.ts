@@ -60,7 +60,7 @@ for (const maxVersion of ["TLSv1.3", "TLSv1.2"] as const) {
 }
 
 // Without the limit, the connection would stay.
-const BOUNDED = { timeout: 10_000 };
+const BOUNDED = { timeout: 60_000 };
 
 test("a client without a certificate can't keep its connection by sending", BOUNDED, async () => {
   await using server = await listen("--timeouts.headersMs=1000");

@@ -37,7 +37,7 @@ test("nothing is done for a request that follows a refused upload", async () => 
 });
 
 test("a refused upload that never ends is cut", async () => {
-  await using on = await listen("--timeouts.bodyMs=100", "--timeouts.headersMs=100");
+  await using on = await listen();
   await using wire = await on.open();
   // Such a client doesn't close its side when the server has closed its own.
   wire.socket.allowHalfOpen = true;
@@ -45,6 +45,9 @@ test("a refused upload that never ends is cut", async () => {
   await wire.until(1);
   assert.deepEqual(wire.statuses, [401]);
   const { server } = on.api.server.app;
+  // Shortened only now, so that the headers can't be late on a busy machine.
+  server.headersTimeout = 100;
+  server.requestTimeout = 100;
   const countConnections = promisify(server.getConnections.bind(server));
   while ((await countConnections()) > 0) await setImmediate();
 });

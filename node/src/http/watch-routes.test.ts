@@ -3,6 +3,7 @@ import { once } from "node:events";
 import { connect } from "node:net";
 import { test } from "node:test";
 import { setImmediate } from "node:timers/promises";
+import { useLoopClock } from "../../../tests/loop-clock.test-kit.ts";
 import { makeApi } from "../../testing/http/api.ts";
 
 const KEYS = 20;
@@ -132,6 +133,7 @@ test("what was there before a range delete doesn't stay in memory", async () => 
 });
 
 test("a node that ends tells all who watch, and doesn't wait for them", async () => {
+  useLoopClock();
   await using api = await makeApi("--timeouts.shutdownGraceMs=60000");
   const address = await api.server.listen("127.0.0.1:0");
   const options = { headers: { authorization: api.bearer() } };

@@ -1,6 +1,7 @@
 /**
- * An HTTP server that plays the API server as a test scripts it. A request waits until the test takes
- * it with `next`, unless a handler from `serve` wants it. Also a clock that only the test advances.
+ * An HTTP server that plays the API server as a test scripts it. A request waits until the test
+ * takes it with `next`, unless a handler from `serve` wants it. The file also has a clock that only
+ * the test advances.
  */
 
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { setTimeout as pause } from "node:timers/promises";
 import { answersFor, fakeKubectl, secret } from "../../../testing/cli/kubectl/kubectl.ts";
 import { startBackend } from "../../../testing/http/backend.ts";
+import { pause } from "../../pause.ts";
 
 test("kubectl kv console signs in once with its link, and passes the rest on", async () => {
   const node = await startBackend("store-1");
@@ -40,7 +40,7 @@ test("kubectl kv console signs in once with its link, and passes the rest on", a
   assert.deepEqual(running(), []);
 });
 
-test("a pod that is away doesn't hold up each request of the console", async () => {
+test("a pod that is away doesn't hold up each request of the console", async (t) => {
   const node = await startBackend("store-0");
   const { plugin, calls } = fakeKubectl({
     "port-forward pod/store-1": { err: "error: error upgrading connection: dial timeout" },
@@ -55,7 +55,7 @@ test("a pod that is away doesn't hold up each request of the console", async () 
   const link = await shown.promise;
   for (let i = 0; i < 2; i += 1) {
     // Until then, nobody tries it again.
-    await pause(1_100);
+    await pause(1_100, t.signal);
     assert.equal((await fetch(new URL("/console", link))).status, 200);
   }
   process.emit("SIGTERM");

@@ -56,10 +56,11 @@ test("kubectl kv doesn't wait until the browser ends that somebody signed in wit
   const { plugin, running } = fakeKubectl({
     "get kvclusters": { opensBrowser: true, out: { ...store, status: {} } },
   });
-  const startedMs = performance.now();
-  assert.match((await plugin(["restart", "store"])).err, /not expected: .*get statefulset/);
-  assert.ok(performance.now() - startedMs < 30_000);
-  for (const browser of running()) process.kill(Number(browser));
+  const { err } = await plugin(["restart", "store"]);
+  const browsers = running();
+  for (const browser of browsers) process.kill(Number(browser));
+  assert.notDeepEqual(browsers, [], "the browser is still open");
+  assert.match(err, /not expected: .*get statefulset/);
 });
 
 test("kubectl kv stays in its context and namespace if somebody chooses others", async () => {

@@ -68,11 +68,12 @@ test("what looks like a secret is removed, and what explains a problem isn't", (
 });
 
 test("no text takes long to redact", () => {
-  const startedMs = performance.now();
+  const before = process.threadCpuUsage();
   for (const part of ["a://a:", "token:", 'password="', "eyJ-", "-----BEGIN PRIVATE KEY-----"]) {
     redactText(part.repeat(20_000), []);
   }
-  assert.ok(performance.now() - startedMs < 5_000);
+  const { user, system } = process.threadCpuUsage(before);
+  assert.ok(user + system < 5_000_000, `${user + system} µs of CPU time`);
 });
 
 test("a support bundle has no secret, and says what it lacks", async () => {

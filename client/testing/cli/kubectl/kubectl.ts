@@ -10,7 +10,7 @@ export interface Answer {
   readonly err?: string;
   /** The first time, it ends with this error. */
   readonly firstErr?: string;
-  /** It starts a browser, which runs for a minute and could write errors. */
+  /** It starts a browser, which outlives the test and could write errors. */
   readonly opensBrowser?: boolean;
   /** It runs until it's ended. */
   readonly stays?: boolean;
@@ -32,7 +32,7 @@ const staying = `(trap 'rm "helper-$$"; exit' TERM; : > "helper-$$"; sleep 1000 
 const failOnce = (i: number, err: string): string =>
   `mkdir ${i}.seen 2>/dev/null && echo "${err}" >&2 && exit 1;`;
 
-const browser = `sleep 60 > /dev/null & echo "$! browser" >> calls`;
+const browser = `sleep 3600 > /dev/null & echo "$! browser" >> calls`;
 
 const linesFor = (
   i: number,

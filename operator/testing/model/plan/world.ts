@@ -1,7 +1,8 @@
 /**
- * A simulated world: the API server with one KVCluster and its objects, the controllers and kubelets
- * behind it (`world-kubernetes.ts`), and the store's nodes (`world-nodes.ts`). Tests of the planner
- * and of the whole operator share it. Time passes only in `tick`, and `execute` checks the rules.
+ * A simulated world: the API server with one KVCluster and its objects, the controllers and
+ * kubelets behind it (`world-kubernetes.ts`), and the store's nodes (`world-nodes.ts`). Tests of
+ * the planner and of the whole operator share it. Time passes only in `tick`, and `execute` checks
+ * the rules.
  */
 import { createHash } from "node:crypto";
 import { at, listOf } from "../../../src/kube/decode-json.ts";
