@@ -1,6 +1,6 @@
 /**
  * `make generate` writes what can be derived from the code (references, OpenAPI, manifests);
- * `make verify` makes it again and fails with the first difference from the files on disk.
+ * `make check` makes it again and fails with the first difference from the files on disk.
  */
 
 import { existsSync, globSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";

@@ -6,7 +6,8 @@ import { fileURLToPath } from "node:url";
 const DOCUMENT = fileURLToPath(new URL("../../docs/benchmarks.md", import.meta.url));
 
 /** The part that is simulated has a command of its own. */
-const commandOf = (name: string): string => (name === "cost" ? "make bench-scale" : "make bench");
+const commandOf = (name: string): string =>
+  name === "cost" ? "node bench/scale/main.ts" : "make bench";
 const begin = (name: string): string => `<!-- begin ${name}: written by ${commandOf(name)} -->`;
 const end = (name: string): string => `<!-- end ${name} -->`;
 

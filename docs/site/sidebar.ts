@@ -33,7 +33,10 @@ const groups: readonly Group[] = [
   },
   { text: "Runbooks", isCollapsed: true, pages: ["operations/runbooks/*.md"] },
   { text: "Reference", isCollapsed: true, pages: ["reference/*.md"] },
-  { text: "How it works", pages: ["architecture.md", "correctness.md", "benchmarks.md"] },
+  {
+    text: "How it works",
+    pages: ["architecture.md", "style.md", "correctness.md", "benchmarks.md"],
+  },
   { text: "Test reports", isCollapsed: true, pages: ["*-report.md"] },
   { text: "Decisions", isCollapsed: true, pages: ["adr/README.md", "adr/*.md"] },
   { text: "More", pages: ["*.md", "*/*.md"] },

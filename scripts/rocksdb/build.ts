@@ -1,5 +1,5 @@
 /**
- * `make rocksdb`: builds the binary that the RocksDB package lacks, for linux-arm64. The binding is
+ * Builds the binary that the RocksDB package lacks, for linux-arm64. The binding is
  * the package's own; RocksDB and what it needs are Debian 13's static libraries, so few files are
  * compiled. Needed after an update of the package. Runs on Debian 12, whose C library is old enough
  * for most systems, with `crossbuild-essential-arm64` (docs/adr/0005-rocksdb-on-arm64.md).

@@ -1,5 +1,5 @@
 /**
- * Ordinary clients see no error while nodes restart gracefully. `make ordinary-clients` tries the
+ * Ordinary clients see no error while nodes restart gracefully. tests/ordinary-clients tries the
  * same with curl, Go and Python.
  */
 import assert from "node:assert/strict";

@@ -1,5 +1,5 @@
 /**
- * `make screenshots`: the pages that the README shows, of three real nodes under a light load, into
+ * Captures the pages that the README shows, of three real nodes under a light load, into
  * docs/images/.
  */
 import { test } from "node:test";

@@ -1,5 +1,5 @@
 /**
- * `make kubernetes-on-kvcluster`: a whole Kubernetes keeps its objects in three nodes of KVCluster
+ * A whole Kubernetes keeps its objects in three nodes of KVCluster
  * instead of etcd. Our own operator makes a KVCluster on it and restarts its pods, while thousands
  * of objects are made and the leader of the store is killed twice. Needs the lab, which must be
  * down. With names of end-to-end tests as arguments, those run there afterwards.

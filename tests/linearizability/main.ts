@@ -1,11 +1,10 @@
 /**
- * `make robustness MINUTES=… [SEED=…]`: every fault against real nodes for so long, each round's
- * history checked, and the figures into docs/robustness-report.md.
+ * Injects every kind of fault into real nodes, in rounds, and checks each round's history.
  *
  *   node tests/linearizability/main.ts --minutes 30 [--seed 7] [--report docs/robustness-report.md]
  *
- * `make power-cuts CUTS=… [SEED=…]` plays only the faults whose names begin with "power loss",
- * until so many file systems have lost their power.
+ * `--only "power loss" --cuts 100` injects only the faults whose names begin with "power loss",
+ * until 100 file systems have lost their power.
  */
 import { writeFileSync } from "node:fs";
 import { parseArgs } from "node:util";
@@ -68,8 +67,8 @@ for (const line of shortcomings) console.log(`✖ ${line}`);
 if (shortcomings.length === 0 && values.report !== undefined) {
   const command =
     values.cuts === undefined
-      ? `make robustness MINUTES=${minutes}`
-      : `make power-cuts CUTS=${cuts}`;
+      ? `make test-long SUITE=robustness WRITE=1 MINUTES=${minutes}`
+      : `make test-long SUITE=power-cuts WRITE=1 CUTS=${cuts}`;
   writeFileSync(values.report, writeReport({ figures, seed, command, noPowerLoss }));
   console.log(`${values.report} is written`);
 }

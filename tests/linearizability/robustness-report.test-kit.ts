@@ -28,7 +28,7 @@ export function writeReport(reported: Reported): string {
   const seconds = loadMs / 1_000;
   const perSecond = number(figures.total("ok") / seconds);
   const effective = `${number(resolved)} of ${number(figures.total("unknown"))}`;
-  const target = command.split(" ", 2).join(" ");
+  const target = command.split(" ", 4).join(" ");
   const powerLoss = noPowerLoss === null ? `${figures.powerCuts}` : `NOT PLAYED: ${noPowerLoss}`;
   return `# Robustness report
 

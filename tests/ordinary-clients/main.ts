@@ -1,5 +1,5 @@
 /**
- * `make ordinary-clients`: curl, Go, Python and fetch write without retries while nodes restart
+ * curl, Go, Python and fetch write without retries while nodes restart
  * gracefully. Clients that aren't installed are left out.
  */
 import { spawnSync } from "node:child_process";

@@ -1,7 +1,7 @@
 /**
  * Real nodes whose disks lose their power while clients write: one node, the leader, all at the
  * same moment. No acknowledged write may be missing, and the state hashes must agree. A node whose
- * state has a gap refuses to start, which fails the run. `make power-cuts` is the long form.
+ * state has a gap refuses to start, which fails the run. See also the long test.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";

@@ -1,5 +1,5 @@
 /**
- * `make simulate SECONDS=… [SEED=…]`: plays seeds for so long, or exactly one seed.
+ * Simulates clusters from a range of seeds, or replays one seed.
  *
  *   node tests/simulation/main.ts --seconds 60       new seeds for a minute
  *   node tests/simulation/main.ts --seed 7           one seed, with its trace when it fails

@@ -1,7 +1,4 @@
-/**
- * The same seeds each time, then every seed that ever failed. `make simulate SECONDS=…` plays new
- * ones.
- */
+/** The same seeds each time, then every seed that ever failed. See also new-seeds.long.test.ts. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, test } from "node:test";

@@ -1,7 +1,6 @@
 /**
- * `make model COMMANDS=… [SEED=…]`: applies so many random commands to the state storage and
- * compares its answers with the reference model. The first difference ends it with its seed, which
- * shows the same again.
+ * Applies `--commands` random commands to the state storage and compares its responses with the
+ * reference model. It stops at the first difference and prints the seed that repeats it.
  */
 import { parseArgs } from "node:util";
 import {

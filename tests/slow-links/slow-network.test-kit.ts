@@ -1,7 +1,7 @@
 /**
  * Hosts that reach each other over slow lines: one network namespace each, with real TCP between
  * them. The tests reach each host directly. Everything is inside of the namespaces in which
- * `make slow-links` runs the tests, and ends with them.
+ * `make test-long SUITE=slow-links` runs the tests, and ends with them.
  */
 import assert from "node:assert/strict";
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
@@ -47,7 +47,7 @@ export class SlowNetwork {
 
   static async lay(names: readonly string[], speed: Speed): Promise<SlowNetwork> {
     const others = Object.keys(networkInterfaces()).filter((name) => name !== "lo");
-    assert.deepEqual(others, [], "needs a network namespace of its own: run `make slow-links`");
+    assert.deepEqual(others, [], "needs its own network namespace: see slow-links.test.ts");
     const hosts: Record<string, Host> = {};
     const keepers: ChildProcess[] = [];
     for (const [i, name] of names.entries()) {

@@ -113,6 +113,23 @@ function judgePurity(node: Node): string | undefined {
 const pureLayersArePure: Rule = (file) =>
   PURE.test(file.path) && !isTestCode(file.path) ? findNodes(file, judgePurity) : [];
 
+/** The same commit must run the same tests. Passing `Math.random` to the product is fine. */
+function judgeRandomness(node: Node): string | undefined {
+  if (node.type !== "CallExpression") return undefined;
+  const { callee } = node;
+  const isMathRandom =
+    callee.type === "MemberExpression" &&
+    callee.object.type === "Identifier" &&
+    callee.object.name === "Math" &&
+    callee.property.type === "Identifier" &&
+    callee.property.name === "random";
+  const isRandomInt = callee.type === "Identifier" && callee.name === "randomInt";
+  return isMathRandom || isRandomInt ? "unseeded choice: use tests/budget.test-kit.ts" : undefined;
+}
+
+const testsAreSeeded: Rule = (file) =>
+  isTestCode(file.path) ? findNodes(file, judgeRandomness) : [];
+
 const repository = parseRepository();
 
 function count(rule: Rule, text: string, path = "node/src/raft/election.ts"): number {
@@ -176,4 +193,10 @@ test("pure layers see neither clock nor randomness", () => {
     assert.equal(count(pureLayersArePure, bad, "node/src/http/route.ts"), 0, bad);
   }
   assert.equal(count(pureLayersArePure, "Math.max(1, 2);"), 0);
+});
+
+test("tests take their random choices from a seed", () => {
+  assertNone(repository.flatMap(testsAreSeeded));
+  assert.equal(count(testsAreSeeded, "Math.random(); randomInt(9);", "tests/a.test.ts"), 2);
+  assert.equal(count(testsAreSeeded, "f({ random: Math.random });", "tests/a.test.ts"), 0);
 });

@@ -51,10 +51,12 @@ export function parse(path: string, text: string): SourceFile {
   return { path, text, program, comments, lineAt };
 }
 
-export function parseRepository(): SourceFile[] {
-  const files = listFiles("*.ts", "*.tsx").map((path) => parse(path, readText(path)));
-  if (files.length === 0) throw new Error("no TypeScript file found: the tidy rules see nothing");
-  return files;
+let parsed: readonly SourceFile[] | undefined;
+
+export function parseRepository(): readonly SourceFile[] {
+  parsed ??= listFiles("*.ts", "*.tsx").map((path) => parse(path, readText(path)));
+  if (parsed.length === 0) throw new Error("no TypeScript file found: the tidy rules see nothing");
+  return parsed;
 }
 
 /** The node and all below it, parents first. */

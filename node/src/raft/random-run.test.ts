@@ -7,7 +7,7 @@ import {
   runRandomly,
 } from "../../testing/raft/random-run.ts";
 
-/** About a million steps; `make consensus` runs more. */
+/** About a million steps; `make test-long SUITE=consensus` runs more. */
 const SEEDS = 350;
 
 test("random runs keep every safety property, and every healthy majority makes progress", () => {
@@ -38,6 +38,6 @@ function run(seed: number): RunFigures {
   try {
     return runRandomly(seed);
   } catch (cause) {
-    throw new Error(`make consensus SEED=${seed} shows the fault`, { cause });
+    throw new Error(`to replay: node tests/simulation/consensus/main.ts --seed ${seed}`, { cause });
   }
 }

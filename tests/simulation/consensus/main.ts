@@ -1,6 +1,6 @@
 /**
- * `make consensus STEPS=… [SEED=…]`: random runs of the consensus core until so many steps are
- * done, or exactly one run with the end of its trace.
+ * Runs the Raft core under random faults for a number of steps, or replays one seed with the end
+ * of its trace.
  *
  *   node tests/simulation/consensus/main.ts --steps 100000000 --from 1
  *   node tests/simulation/consensus/main.ts --seed 7 --lines 200
@@ -50,7 +50,9 @@ const runMany = (first: number, steps: number): void => {
       total = addFigures(total, runRandomly(seed));
     } catch (cause) {
       console.log(describe(seed - first, total));
-      throw new Error(`make consensus SEED=${seed} shows the fault`, { cause });
+      throw new Error(`to replay: node tests/simulation/consensus/main.ts --seed ${seed}`, {
+        cause,
+      });
     }
     if (performance.now() < reportAtMs) continue;
     reportAtMs += REPORT_EVERY_S * 1000;

@@ -1,5 +1,5 @@
 /**
- * `make correctness`: plays every mutant and some seeds, and writes what came of it into
+ * Runs every mutant and some seeds, and writes what came of it into
  * docs/correctness.md. Minutes.
  *
  *   node tests/simulation/correctness/main.ts [mutants] [simulation]

@@ -7,5 +7,5 @@ import { readSection } from "./report-section.test-kit.ts";
 
 test("the table lists every mutant, where it happened and which suite catches it", () => {
   const rows = readKnownColumns(readSection("mutants"));
-  assert.deepEqual(rows, mutants.map(knownColumns), "make correctness writes it anew");
+  assert.deepEqual(rows, mutants.map(knownColumns), "run tests/simulation/correctness/main.ts");
 });

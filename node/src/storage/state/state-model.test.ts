@@ -1,4 +1,4 @@
-/** The short version of the model test. `make model COMMANDS=…` runs it for longer. */
+/** The short version of the model test. `make test-long SUITE=state-model` runs for longer. */
 import { test } from "node:test";
 import { runModel } from "../../../testing/storage/state/model-run.ts";
 
