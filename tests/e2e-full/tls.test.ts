@@ -4,19 +4,26 @@
  * A pod has no peer key but its own.
  */
 import assert from "node:assert/strict";
-import { test } from "node:test";
+import { type TestContext, test } from "node:test";
 import { setStage } from "../e2e/kubernetes/stage.test-kit.ts";
 import type { Store } from "../e2e/kubernetes/store.test-kit.ts";
 import { underLoad } from "../e2e/kubernetes/under-load.test-kit.ts";
 import { areRenewed } from "./renewals.test-kit.ts";
 
-const stage = setStage("tls");
+// Both stores use the account, and would race to create it.
+const stage = setStage("tls", { prepare: (it) => it.store("secure").createAccount("load") });
 
 const RENEWALS = 3;
 
-test("certificates of minutes are renewed and nodes restart without a failed request", {
-  timeout: 1_600_000,
-}, async (t) => {
+// The first mostly waits for its certificates to age, so the second runs at the same time.
+test("no request fails", { concurrency: true, timeout: 1_800_000 }, async (t) => {
+  await Promise.all([
+    t.test("while certificates of minutes are renewed and nodes restart", renewAndRestart),
+    t.test("while a cluster with clients is switched to TLS and back", switchOnAndOff),
+  ]);
+});
+
+async function renewAndRestart(t: TestContext): Promise<void> {
   const store = stage().store("secure");
   await store.create({ tls: { certificateLifetime: "5m" } });
   await store.settles();
@@ -25,21 +32,16 @@ test("certificates of minutes are renewed and nodes restart without a failed req
     isPlanned: true,
     act: async () => {
       for (let renewal = 0; renewal < RENEWALS; renewal += 1) await areRenewed(store);
-      const pods = await store.uids();
-      await store.change({ podTemplate: { annotations: { "e2e/restarted": "once" } } });
-      await store.areMadeAnew(pods);
-      await store.settles();
+      await store.roll();
     },
   });
   stage().measure(t, { renewals: RENEWALS, ...figures });
   const { tls } = await store.status();
   assert.equal(tls?.mode, "Operator");
   await store.delete();
-});
+}
 
-test("a cluster with clients is switched to TLS and back without a failed request", {
-  timeout: 1_600_000,
-}, async (t) => {
+async function switchOnAndOff(t: TestContext): Promise<void> {
   const store = stage().store("switched");
   await store.create({ tls: { mode: "Disabled" } });
   await store.settles();
@@ -68,7 +70,7 @@ test("a cluster with clients is switched to TLS and back without a failed reques
   await change("https", { acceptPlainHttp: true });
   await change("http", { mode: "Disabled", acceptPlainHttp: false });
   await store.delete();
-});
+}
 
 /** The folders below `/etc/kvcluster` with private keys, as the first node sees them. */
 async function foldersWithKeys({ kube, namespace, name }: Store): Promise<readonly string[]> {
