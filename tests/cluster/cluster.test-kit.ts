@@ -12,7 +12,7 @@ import { KVStoreClient, type KVStoreClientOptions } from "@kvcluster/client";
 import type { AddMemberAnswer, KvClaim, Readiness } from "@kvcluster/protocol";
 import { type Host, type Secrets, type Settings, TestNode } from "./node.test-kit.ts";
 import { PeerCertificates } from "./peer-certificates.test-kit.ts";
-import { eventually, type WaitOptions } from "./polling.test-kit.ts";
+import { eventually, WAIT_MS, type WaitOptions } from "./polling.test-kit.ts";
 import { choosePort } from "./ports.test-kit.ts";
 
 const everything: KvClaim = [{ prefix: "", verbs: ["read", "write", "admin"] }];
@@ -76,7 +76,7 @@ export class TestCluster {
     const [first, ...others] = this.nodes;
     assert.ok(first !== undefined);
     await this.answers(first);
-    await this.at(first).admin.bootstrap();
+    await this.at(first).admin.bootstrap({ timeoutMs: WAIT_MS });
     for (const node of others) await this.admit(node);
     await this.isComplete();
   }
@@ -137,7 +137,7 @@ export class TestCluster {
       admin.addMember(body),
     );
     const { clusterId, nodeId, members } = added;
-    await this.at(node).admin.join({ clusterId, nodeId, members });
+    await this.at(node).admin.join({ clusterId, nodeId, members }, { timeoutMs: WAIT_MS });
     return nodeId;
   }
 
