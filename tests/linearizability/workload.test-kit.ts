@@ -152,6 +152,8 @@ export class Workload {
       const operation = { client, request, calledAt, returnedAt, outcome, isTransaction };
       this.#record(operation, seen);
       if (draw === drawRead && outcome.type === "ok") this.readsServed += 1;
+      // A test that fails closes its clients without stopping the workload.
+      if (outcome.type === "failed" && outcome.code === "CLOSED") return;
       const nextMs = this.#waiters > 0 ? awaitedPauseMs : pauseMs;
       if (outcome.type === "failed") await pause(REJECTED_PAUSE_MS);
       else if (nextMs > 0) await pause(nextMs);

@@ -1,4 +1,4 @@
-/** How long writes wait when the leader changes, with the default timeouts on the simulated clock. */
+/** How long writes wait when the leader changes: default timeouts on the simulated clock. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { DEFAULT_TIMEOUTS, optionsWith } from "../../bench/scale/timeouts.ts";
