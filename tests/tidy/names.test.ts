@@ -12,7 +12,7 @@ import {
 } from "./source-files.test-kit.ts";
 
 const KEBAB_CASE = /^[a-z0-9]+(-[a-z0-9]+)*$/;
-const SUFFIX = /(\.test|\.test-kit|\.d)?\.tsx?$/;
+const SUFFIX = /((\.long)?\.test|\.test-kit|\.d)?\.tsx?$/;
 const MEANINGLESS = /^(utils?|commons?|helpers?|misc|managers?|shared|stuff)$/;
 
 function checkName(path: string): string[] {
