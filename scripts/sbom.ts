@@ -1,4 +1,4 @@
-/** `make sbom`: the software bill of materials (CycloneDX). npm makes it without a network. */
+/** Writes the software bill of materials (CycloneDX). npm makes it without a network. */
 import { execFileSync } from "node:child_process";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

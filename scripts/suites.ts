@@ -2,8 +2,8 @@
  * Assigns each test file to a suite and a tier, and decides which files may run at the same time.
  *
  * A suite is a directory under tests/. Tests beside the code are the suite `unit`, unless their
- * name says otherwise (`paper`, `fuzz`). A file is in its suite's tier, except that `*.long.test.ts`
- * is always in the long tier.
+ * name says otherwise (`paper`, `fuzz`). A file is in its suite's tier, except that
+ * `*.long.test.ts` is always in the long tier.
  */
 import { existsSync } from "node:fs";
 import { delimiter, join } from "node:path";

@@ -4,7 +4,7 @@
  *
  *   node scripts/test.ts                              the tier of `make test`
  *   node scripts/test.ts --tier test-integration      another tier (suites.ts lists them)
- *   node scripts/test.ts paper storage/log            suites by name, or files by a part of the path
+ *   node scripts/test.ts paper storage/log            suites by name, or files by part of a path
  *   node scripts/test.ts --watch raft                 reruns the files that a change affects
  *
  * In a subdirectory, such as a workspace, it only runs the files below that directory.

@@ -19,7 +19,7 @@ export function draw<T>(items: readonly T[], every: number): readonly T[] {
   return items.filter((_, at) => at % every === first);
 }
 
-/** How long each open-ended search of `make test-long` runs, such as fuzzing. `MINUTES=n` sets it. */
+/** Length of each open-ended search of `make test-long`, such as fuzzing. `MINUTES=n` sets it. */
 export const minutes: number = Number(process.env["MINUTES"] || 2);
 if (!(minutes > 0)) throw new Error("MINUTES must be a positive number");
 

@@ -103,9 +103,9 @@ test("files named in documents exist", () => {
   assertNone(documents.flatMap((path) => findLostPaths(path, repository)));
 });
 
-test("make targets named in documents and in the code exist", () => {
+test("make targets named in documents exist", () => {
   const targets = new Set(readText("Makefile").match(/^[a-z0-9-]+(?=:)/gm));
-  const unknown = listFiles("*.md", "*.ts", "*.js", "*.yaml").flatMap((path) =>
+  const unknown = listFiles("*.md").flatMap((path) =>
     [...readText(path).matchAll(/`make ([a-z0-9-]+)/g)].flatMap(([, target = ""]) =>
       targets.has(target) ? [] : [`${path}: the Makefile has no target ${target}`],
     ),

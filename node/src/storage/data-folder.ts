@@ -223,7 +223,7 @@ export const openDataFolder = (path: string, options: DataFolderOptions): DataFo
   }
 };
 
-/** Before the lock, so that nothing is written into a folder that is not ours or of another format. */
+/** Runs before the lock is taken, so that nothing is written into a foreign or old directory. */
 const assertOurs = (path: string): void => {
   const ours = [...OUR_NAMES, ...IGNORED_NAMES];
   const names = readdirSync(path);
