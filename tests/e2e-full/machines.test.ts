@@ -12,7 +12,9 @@ let store: Store;
 const stage = setStage("machines", {
   prepare: async (it) => {
     store = it.store("kv");
-    await store.create();
+    // A disconnected leader is noticed only by this timeout, randomized up to twice as long. That
+    // must fit into the deadline of a write (3 s), or a writer loses more than the one in flight.
+    await store.create({ raft: { electionTimeoutMs: 1_500 } });
   },
 });
 beforeEach(async () => {
