@@ -4,7 +4,7 @@ import { test } from "node:test";
 import type { EncryptionStatus } from "@kvcluster/protocol";
 import { DEADLINE, onCluster, type TestCluster } from "./cluster.test-kit.ts";
 import { readRing, rotate, sealWith, writeSecretly } from "./key-ring.test-kit.ts";
-import { startLoad, stopLoad, verify } from "./load.test-kit.ts";
+import { startLoad, stopLoad, verify, verifyFinalState } from "./load.test-kit.ts";
 import { eventually } from "./polling.test-kit.ts";
 
 const ENTRIES = 16_000;
@@ -55,7 +55,7 @@ test(
     async (cluster, t) => {
       await fill(cluster);
       const before = await cluster.client().get("old/7");
-      // The rotation compacts the history, so only inserts can be checked afterwards.
+      // The rotation compacts the history, so only inserts get the whole check.
       const load = await startLoad(cluster, { mix: "inserts" });
       // These overwrite and delete keys while they're encrypted again.
       const overwriting = await startLoad(cluster, { prefix: "contended/", writers: 2 });
@@ -98,6 +98,7 @@ test(
         [before?.modRevision, before?.version],
       );
       t.diagnostic(await verify(cluster, load));
+      await verifyFinalState(cluster, overwriting);
     },
     { settings },
   ),

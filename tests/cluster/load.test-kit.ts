@@ -5,11 +5,13 @@
 import assert from "node:assert/strict";
 import type { KVStoreClient } from "@kvcluster/client";
 import { seed } from "../budget.test-kit.ts";
+import { findLostWrites } from "../linearizability/final-state.test-kit.ts";
 import { describeOperation } from "../linearizability/operation.test-kit.ts";
 import { ProductClient } from "../linearizability/product-client.test-kit.ts";
 import { checkWorkload } from "../linearizability/read-back.test-kit.ts";
 import {
   failedWrites,
+  readState,
   Workload,
   type WorkloadOptions,
 } from "../linearizability/workload.test-kit.ts";
@@ -78,4 +80,17 @@ export async function verify(cluster: TestCluster, load: Workload): Promise<stri
     `checked ${load.operations.length} operations on ${running.length} nodes: ${load.written} ` +
     `writes acknowledged, ${failures(load).length} failed; hash ${hash} at index ${appliedIndex}`
   );
+}
+
+/** Like `verify`, for a load whose history was compacted. Checks each node's final state. */
+export async function verifyFinalState(cluster: TestCluster, load: Workload): Promise<void> {
+  await stopLoad(load);
+  assert.ok(load.written > 0, "the load did nothing");
+  for (const node of cluster.runningMembers()) {
+    const { state } = await readState(
+      new ProductClient(cluster.client([node])),
+      load.options.prefix,
+    );
+    assert.deepEqual(findLostWrites(load.operations, state.records), [], `lost on ${node.name}`);
+  }
 }

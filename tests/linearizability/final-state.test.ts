@@ -1,0 +1,45 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { findLostWrites } from "./final-state.test-kit.ts";
+import type { NamedRecord, Operation, Request } from "./operation.test-kit.ts";
+
+const put = (value: string): Request => ({
+  type: "put",
+  key: "a",
+  value,
+  condition: { type: "none" },
+});
+
+/** Without a revision, the outcome is unknown. */
+function operation(request: Request, revision?: number): Operation {
+  const outcome: Operation["outcome"] =
+    revision === undefined
+      ? { type: "unknown" }
+      : { type: "ok", answer: { type: "written", revision } };
+  return { client: 0, request, calledAt: 0, returnedAt: 1, outcome };
+}
+
+const stateWith = (value: string, modRevision: number): NamedRecord[] => [
+  { key: "a", value, modRevision, createRevision: 2, version: 1 },
+];
+
+const overwritten = [operation(put("new"), 4), operation(put("old"), 2)];
+
+test("a key must hold its last acknowledged write", () => {
+  assert.deepEqual(findLostWrites(overwritten, stateWith("new", 4)), []);
+  for (const wrong of [stateWith("old", 2), stateWith("new", 5), []]) {
+    assert.deepEqual(findLostWrites(overwritten, wrong), ["a"]);
+  }
+});
+
+test("a deleted key must not come back", () => {
+  const deleted = [...overwritten, operation({ type: "deletePrefix", prefix: "a" }, 5)];
+  assert.deepEqual(findLostWrites(deleted, []), []);
+  assert.deepEqual(findLostWrites(deleted, stateWith("new", 4)), ["a"]);
+});
+
+test("a write of unknown outcome may be the last one, but can't hide a later one", () => {
+  const uncertain = [...overwritten, operation(put("maybe"))];
+  assert.deepEqual(findLostWrites(uncertain, stateWith("maybe", 5)), []);
+  assert.deepEqual(findLostWrites(uncertain, stateWith("maybe", 3)), ["a"]);
+});
