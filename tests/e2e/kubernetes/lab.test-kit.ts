@@ -41,7 +41,9 @@ async function isLabWhole(): Promise<boolean> {
 
 export async function bringUpLab(command: string): Promise<void> {
   await mustRun(command, ["down"], { timeoutMs: FAULT_MS });
-  await mustRun(command, ["up", "--nodes", `${NODES}`], { timeoutMs: UP_MS });
+  // The lab's csi-provisioner prefers KUBECONFIG to its own flag, and would serve that cluster.
+  const up = ["-u", "KUBECONFIG", command, "up", "--nodes", `${NODES}`];
+  await mustRun("env", up, { timeoutMs: UP_MS });
 }
 
 /**
