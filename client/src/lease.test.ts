@@ -47,11 +47,13 @@ test("a lease is renewed until it's revoked", async () => {
   await client.close();
 });
 
-test("a lease is renewed after a quarter of its time", { timeout: 30_000 }, async (t) => {
-  t.mock.timers.enable({ apis: ["setTimeout"] });
-  const { node, client } = await open(600_000);
-  t.mock.timers.tick(150_000);
+test("a lease is renewed after a quarter of its time", async () => {
+  const { node, client } = await open(4_000);
+  // The backend has installed the loop clock, so this doesn't depend on the machine's speed.
+  const grantedMs = performance.now();
   await node.gotRequests(2);
+  const afterMs = performance.now() - grantedMs;
+  assert.ok(afterMs > 4_000 / 5 && afterMs < 4_000 / 3, `renewed after ${afterMs} ms`);
   assert.equal(node.received[1], "POST /v1/leases/7/renew");
   client.abort();
 });

@@ -157,6 +157,7 @@ const localCommands: Readonly<Record<string, readonly (readonly unknown[])[]>> =
   "audit verify": [[file]],
   "snapshot verify": [[backup, "--key-ring", ring]],
   "wrap-keys": [[ring, "--key-service", slot("name", join(folder, "socket"))]],
+  "peer-certs": [["--dir", slot("name", join(folder, "config/peers")), "--ttl", count, member]],
   "snapshot restore": [
     [backup, "--config", slot("name", configFile), "--bump-revision", count],
     [backup, "--config", configFile, "--result-file", slot("name", join(folder, "result"))],
