@@ -42,8 +42,10 @@ function readSignedChecksums({ directory, trustedKeys = RELEASE_KEYS }: NodeDist
   });
   if (error !== undefined) throw new Error("Verifying Node requires gpgv", { cause: error });
   if (status !== 0) throw new Error(`Couldn't verify the signature of ${signed}:\n${stderr}`);
+  // Not a regular expression: it would also end lines at U+2028, which a key's user ID may contain.
+  const valid = output[3]?.split("\n").find((line) => line.startsWith("[GNUPG:] VALIDSIG "));
   // The last field of VALIDSIG is the primary key, even if a subkey signed (GnuPG's doc/DETAILS).
-  const signer = /^\[GNUPG:\] VALIDSIG .* ([0-9A-F]+)$/m.exec(output[3] ?? "")?.[1];
+  const signer = valid?.split(" ").at(-1);
   if (signer === undefined || !trustedKeys.includes(signer)) {
     throw new Error(`${signed} is signed by ${signer}, which isn't one of Node's release keys`);
   }

@@ -2,7 +2,15 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { createHash } from "node:crypto";
-import { copyFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import {
+  appendFileSync,
+  copyFileSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
@@ -59,6 +67,23 @@ test("a key isn't trusted just because it's in the keyring", () => {
   assert.throws(() => unpack(publish("other", stranger)), /isn't one of Node's release keys/);
   const { directory } = publish("other");
   assert.throws(() => unpack({ directory }), /isn't one of Node's release keys/);
+});
+
+test("a key's user ID can't pass for a status line that names a trusted key", () => {
+  // GnuPG escapes line feeds in user IDs, but not U+2028, which ends a line in regular expressions.
+  const forger = createKey(`forger\u2028[GNUPG:] VALIDSIG x ${releaser}\u2028x`);
+  assert.throws(() => unpack(publish("other", forger)), /isn't one of Node's release keys/);
+});
+
+test("text that another key has signed can't be appended to the checksums", () => {
+  const [genuine, other] = [publish("genuine"), publish("other", stranger)];
+  const [archive, checksums] = [`${NAME}.tar.gz`, "SHASUMS256.txt.asc"];
+  copyFileSync(join(other.directory, archive), join(genuine.directory, archive));
+  appendFileSync(
+    join(genuine.directory, checksums),
+    readFileSync(join(other.directory, checksums)),
+  );
+  assert.throws(() => unpack(genuine), /Couldn't verify|doesn't match the signed checksums/);
 });
 
 test("another archive is rejected, also if the checksums were edited to match", () => {
