@@ -10,7 +10,7 @@ async function runFiles(contents: readonly string[]): Promise<{ totals: Report; 
   const folder = mkdtempSync(join(tmpdir(), "kvcluster-report-"));
   const files = contents.map((content, i) => {
     const path = join(folder, `case-${i}.test.mjs`);
-    writeFileSync(path, `import { describe, test } from "node:test";\n${content}\n`);
+    writeFileSync(path, `import { after, describe, test } from "node:test";\n${content}\n`);
     return path;
   });
   let text = "";
@@ -52,6 +52,28 @@ test("a file without tests and a file that crashes are failures", async () => {
   assert.match(failures.join(""), /at case-1\.test\.mjs/);
   assert.match(text, /case-0\.test\.mjs contains no test/);
   assert.match(text, /at the top/);
+});
+
+test("a file that exits with code 0 before its last test is a failure", async () => {
+  const { totals, text } = await runFiles([
+    `test("good", () => {});
+    test("exits", () => new Promise(() => setTimeout(() => process.exit(0), 100)));
+    test("never runs", () => {});`,
+  ]);
+  assert.equal(totals.fail, 1);
+  assert.match(text, /case-0\.test\.mjs (exited before its tests had ended|contains no test)/);
+});
+
+test("a top-level after hook that throws is a failure", async () => {
+  const { totals, text } = await runFiles([
+    `after(() => { throw new Error("left behind"); }); test("good", () => {});`,
+  ]);
+  assert.equal(totalsLine(totals), "tests 2 pass 1 fail 1 skipped 0");
+  assert.match(text, /case-0\.test\.mjs failed in a top-level hook\n.*left behind/);
+});
+
+test("a run that starts no file is a failure", async () => {
+  assert.equal((await runFiles([])).totals.fail, 1);
 });
 
 test("failures are repeated by their beginnings, and what is left out is counted", () => {

@@ -1,7 +1,8 @@
 /**
  * Turns the events of node:test into one line per file, every failure in full, whatever the tests
- * printed themselves, and totals. A file that runs no test at all counts as a failure. What failed
- * is handed back too: whoever keeps only the end of a long output must find it there.
+ * printed themselves, and totals. A file that runs no test, or exits before its last one has ended,
+ * counts as a failure. What failed is handed back too: whoever keeps only the end of a long output
+ * must find it there.
  */
 
 import { dirname, relative } from "node:path";
@@ -98,24 +99,42 @@ export async function report(
     files.set(path, known);
     return known;
   };
+  // A process sends its summary after its last test. `process.exit(0)` skips both.
+  const summarized = new Set<string | undefined>();
+  const passed: EventData.TestComplete[] = [];
+  const resultsOf = ({ file }: EventData.TestComplete): readonly FileResult[] =>
+    (imported.length > 0 ? imported : [file]).map(resultOf);
+  run.on("test:summary", (data) => summarized.add(data.file));
   run.on("test:stdout", (data) => out.write(data.message));
   run.on("test:stderr", (data) => out.write(data.message));
   // Unlike test:pass and test:fail, this event comes as tests end, not in the order of the files.
   run.on("test:complete", (data) => {
     if (isWholeFile(data)) {
-      const results = (imported.length > 0 ? imported : [data.file]).map(resultOf);
-      settleFiles(data, results, told);
+      settleFiles(data, resultsOf(data), told);
+      if (sumTotals(resultsOf(data)).fail === 0) passed.push(data);
       return;
     }
     const result = resultOf(data.file);
     if (data.nesting === 0) result.durationMs += data.details.duration_ms;
     if (data.details.type !== "suite" || !hasFailedInside(data)) tally(data, result, told);
   });
+  // Only this event reports a top-level `after` hook. It's named after the file that has the hook.
+  run.on("test:fail", (data) => {
+    const { error } = data.details;
+    if (!isWholeFile(data) || failureTypeOf(error) !== "hookFailed") return;
+    const what = indent(inspect(error.cause, { depth: 6 }));
+    failFile(resultOf(data.file), `failed in a top-level hook\n${what}`, told);
+  });
   await new Promise<void>((resolve, reject) => {
     run.on("end", resolve);
     run.on("error", reject);
     run.resume();
   });
+  for (const data of passed.filter(({ file }) => !summarized.has(file))) {
+    const last = resultsOf(data).at(-1) ?? resultOf(data.file);
+    failFile(last, "exited before its tests had ended", told);
+  }
+  if (files.size === 0) failFile(resultOf(imported[0]), "wasn't started by node:test", told);
   return { ...sumTotals(files.values()), failures, files: [...files.values()] };
 }
 
@@ -141,17 +160,19 @@ function settleFiles(
   if (!data.details.passed && !hasFailedInside(data)) tally(data, first, told);
   if (others.length === 0) first.durationMs = data.details.duration_ms;
   for (const result of results) {
-    if (result.tests === 0) {
-      result.tests += 1;
-      result.fail += 1;
-      tellFailure(`✖ ${result.path} contains no test\n`, told);
-    }
+    if (result.tests === 0) failFile(result, "contains no test", told);
   }
   const totals = sumTotals(results);
   const mark = totals.fail > 0 ? "✖" : "✔";
   const what = others.length === 0 ? first.path : `${dirname(first.path)}/*`;
   const tests = `${totals.tests} ${totals.tests === 1 ? "test" : "tests"}`;
   told.out.write(`${mark} ${what} (${tests}, ${Math.round(data.details.duration_ms)} ms)\n`);
+}
+
+function failFile(result: FileResult, reason: string, told: Telling): void {
+  result.tests += 1;
+  result.fail += 1;
+  tellFailure(`✖ ${result.path} ${reason}\n`, told);
 }
 
 function tally(data: EventData.TestComplete, result: FileResult, told: Telling): void {
@@ -171,8 +192,11 @@ function tally(data: EventData.TestComplete, result: FileResult, told: Telling):
 
 /** A suite or a file fails when a test in it fails; that test has been counted already. */
 function hasFailedInside(data: EventData.TestComplete): boolean {
-  const { error } = data.details;
-  return error !== undefined && "failureType" in error && error.failureType === "subtestsFailed";
+  return failureTypeOf(data.details.error) === "subtestsFailed";
+}
+
+function failureTypeOf(error: Error | undefined): unknown {
+  return error !== undefined && "failureType" in error ? error.failureType : undefined;
 }
 
 function tellFailure(failure: string, { out, failures }: Telling): void {
