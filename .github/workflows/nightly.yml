@@ -39,6 +39,7 @@ jobs:
           - arm64
     env:
       SUITE: ${{ matrix.suite }}
+      MINUTES: 20
     steps:
       - uses: actions/checkout@v5
         with:

@@ -17,11 +17,6 @@ async function restartLeader(cluster: TestCluster): Promise<void> {
   await cluster.isReady(leader);
 }
 
-async function hasLeases(client: KVStoreClient): Promise<void> {
-  const lease = await eventually("the cluster has leases", () => client.lease({ ttlMs: TTL_MS }));
-  await lease.revoke();
-}
-
 async function listAll(client: KVStoreClient, prefix: string): Promise<readonly Entry[]> {
   const entries: Entry[] = [];
   for await (const entry of client.list({ prefix })) entries.push(entry);
@@ -33,7 +28,6 @@ test(
   DEADLINE,
   onShared(async (cluster) => {
     const [first, second, observer] = [cluster.client(), cluster.client(), cluster.client()];
-    await hasLeases(observer);
     const seen: (Entry | null)[] = [];
     const observe = async (): Promise<void> => {
       for await (const leader of observer.leaders("scheduler")) {
@@ -71,7 +65,6 @@ test(
   DEADLINE,
   onShared(async (cluster) => {
     const clients = [cluster.client(), cluster.client(), cluster.client()];
-    await hasLeases(cluster.client());
     const rounds = 6;
     const reached = clients.map(() => 0);
     const run = async (client: KVStoreClient, index: number): Promise<void> => {

@@ -17,7 +17,7 @@ test(
   DEADLINE,
   onShared(async (cluster) => {
     const owner = cluster.client();
-    const lease = await eventually("the cluster has leases", () => owner.lease({ ttlMs: TTL_MS }));
+    const lease = await owner.lease({ ttlMs: TTL_MS });
     for (const key of ["here/a", "here/b"]) await owner.set(key, "", { lease: lease.id });
     const dead = await cluster.leader();
     await dead.kill();
@@ -33,9 +33,11 @@ test(
     assert.equal(lease.signal.aborted, false, `lost: ${lease.signal.reason}`);
     const other = cluster.client();
     assert.ok(await exists(other, "here/a"));
-    // tests/simulation/leases.test.ts checks when it ends, on the simulated clock.
+    const safeUntilMs = performance.now() + lease.remainingMs();
     owner.abort();
     await eventually("the lease ends", async () => !(await exists(other, "here/a")));
+    // Only a lower bound, which a busy machine can't break.
+    assert.ok(performance.now() >= safeUntilMs, "it ended while its owner relied on it");
     assert.equal(await exists(other, "here/b"), false, "all keys go at once");
   }),
 );
@@ -45,9 +47,7 @@ test(
   DEADLINE,
   onShared(async (cluster) => {
     const [first, second, third] = [cluster.client(), cluster.client(), cluster.client()];
-    const one = await eventually("the cluster has leases", () =>
-      first.lock("job", { ttlMs: TTL_MS }),
-    );
+    const one = await first.lock("job", { ttlMs: TTL_MS });
     const order: string[] = [];
     const take = async (name: string, client: KVStoreClient): Promise<number> => {
       const lock = await client.lock("job", { ttlMs: TTL_MS });

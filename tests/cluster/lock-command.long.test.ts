@@ -56,8 +56,6 @@ test(
   DEADLINE,
   onCluster(async (cluster) => {
     const client = cluster.client();
-    const probe = await eventually("the cluster has leases", () => client.lease({ ttlMs: 1_000 }));
-    await probe.revoke();
     const node = await cluster.leader();
     const holders = [new Holder(cluster, [node])];
     try {

@@ -47,5 +47,5 @@ test("a changed schema has a new version", () => {
   const told =
     "The schema changed. If a release has had the former one, raise schemaVersion in " +
     "schema-version.ts; then put the new pair here, so that operators refuse the older CRD.";
-  assert.deepEqual([schemaVersion, digest], [1, "cd8bdc314cf7060d"], told);
+  assert.deepEqual([schemaVersion, digest], [1, "931bd5d8572cdf95"], told);
 });
