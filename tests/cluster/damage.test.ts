@@ -177,6 +177,7 @@ test(
       name: first.name,
       folder: join(cluster.folder, "second"),
       secrets: cluster.secrets,
+      peerTls: await cluster.peers.issue(first.name),
       settings: {},
       dataFolder: first.dataFolder,
     });

@@ -40,7 +40,7 @@ export interface NodeSetup {
   readonly secrets: Secrets;
   readonly settings: Settings;
   /** Settings in `peers.tls`. */
-  readonly peerTls?: PeerTlsFiles;
+  readonly peerTls: PeerTlsFiles;
   readonly dataFolder?: string;
   /** Beside the tests unless told otherwise. */
   readonly host?: Host;

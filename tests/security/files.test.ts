@@ -86,6 +86,7 @@ test("a node with such a file does not start, and says which", DEADLINE, async (
       name,
       folder: join(cluster.folder, name),
       secrets: given,
+      peerTls: await cluster.peers.issue(name),
       settings,
     });
     node.start();
