@@ -100,8 +100,15 @@ function chooseFiles({ tier, words, scope }: Request): string[] {
   return inTier;
 }
 
-/** Runs as many processes at a time as there are cores. */
-async function runAll(runs: readonly Run[]): Promise<readonly Outcome[]> {
+/**
+ * One process per core. The first tier gets two per core, because many of its tests wait for timers
+ * and none of them depends on the machine's speed.
+ */
+function concurrencyOf(tier: Tier): number {
+  return availableParallelism() * (tier === "test" ? 2 : 1);
+}
+
+async function runAll(runs: readonly Run[], concurrency: number): Promise<readonly Outcome[]> {
   const waiting = [...runs];
   const outcomes: Outcome[] = [];
   const running = new Map<Run, Promise<void>>();
@@ -111,7 +118,7 @@ async function runAll(runs: readonly Run[]): Promise<readonly Outcome[]> {
   };
   while (waiting.length + running.size > 0) {
     const next = nextRun(waiting, [...running.keys()]);
-    if (next === undefined || running.size >= availableParallelism()) {
+    if (next === undefined || running.size >= concurrency) {
       await Promise.race(running.values());
       continue;
     }
@@ -216,7 +223,7 @@ async function main(request: Request): Promise<number> {
   shareCompiledCode();
   if (request.tier !== "check") await bundlePrograms();
   if (files.some((path) => suiteOf(path).lane === "kubernetes")) prepareKubernetes();
-  const outcomes = await runAll(planRuns(files));
+  const outcomes = await runAll(planRuns(files), concurrencyOf(request.tier));
   const totals = sumTotals(outcomes);
   printSuites(outcomes);
   console.log(`\n${slowestFiles(outcomes.flatMap((outcome) => outcome.files))}`);

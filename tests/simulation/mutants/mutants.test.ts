@@ -6,7 +6,7 @@ import { assertCaught, readResults, titleOf } from "./hunt.test-kit.ts";
 import { mutants } from "./mutants.test-kit.ts";
 import { withMutatedCopy } from "./mutated-copy.test-kit.ts";
 
-const drawn = draw(mutants, 8);
+const drawn = draw(mutants, 16);
 
 for (const mutant of drawn) {
   test(titleOf(mutant), (t) => assertCaught(t, mutant));

@@ -6,7 +6,9 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "n
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { makeRelease } from "./release.ts";
+import { makeRelease } from "../../scripts/release.ts";
+
+const scripts = join(import.meta.dirname, "../../scripts");
 
 test("a release is the same each time, signed, and names its registry", async (t) => {
   const folder = mkdtempSync(join(tmpdir(), "kvcluster-release-"));
@@ -23,7 +25,7 @@ test("a release is the same each time, signed, and names its registry", async (t
   const [first, second] = [join(folder, "1"), join(folder, "2")];
   await makeRelease({ ...options, target: first });
   // The compiler keeps the declarations of sources that were deleted.
-  const stale = join(import.meta.dirname, "../client/dist/deleted-source.d.ts");
+  const stale = join(import.meta.dirname, "../../client/dist/deleted-source.d.ts");
   writeFileSync(stale, "export {};");
   t.after(() => rmSync(stale));
   await makeRelease({ ...options, target: second });
@@ -51,7 +53,7 @@ test("a release is the same each time, signed, and names its registry", async (t
 
 test("a real or signed release requires the Node project's builds", () => {
   for (const env of [{}, { DRY_RUN: "1", RELEASE_KEY: "key.pem" }]) {
-    const options = { cwd: import.meta.dirname, env, encoding: "utf8" } as const;
+    const options = { cwd: scripts, env, encoding: "utf8" } as const;
     const { status, stderr } = spawnSync(process.execPath, ["release.ts"], options);
     assert.equal(status, 1);
     assert.match(stderr, /^Set NODE_DIST/);
@@ -60,7 +62,7 @@ test("a real or signed release requires the Node project's builds", () => {
 
 test("images have the time of the commit, not of the build", () => {
   const env = { ...process.env, TOOL: "echo", IMAGES: "operator" };
-  const options = { cwd: import.meta.dirname, env, encoding: "utf8" } as const;
+  const options = { cwd: scripts, env, encoding: "utf8" } as const;
   const seconds = execFileSync("git", ["log", "-1", "--format=%ct"], options).trim();
   const output = execFileSync(process.execPath, ["images.ts"], options);
   assert.match(output, new RegExp(`^build .*--timestamp=${seconds} `, "m"));
