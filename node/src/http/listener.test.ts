@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { connect as connectPlain, type Socket } from "node:net";
+import { type AddressInfo, connect as connectPlain, type Socket } from "node:net";
 import { test } from "node:test";
 import { type ConnectionOptions, connect, type TLSSocket } from "node:tls";
 import {
@@ -10,6 +10,7 @@ import {
   validForDays,
 } from "../../../local/src/index.ts";
 import { makeApiWith } from "../../testing/http/api.ts";
+import { createListener } from "./listener.ts";
 
 const day = validForDays(1);
 const authority = await createAuthority("Servers", day);
@@ -97,4 +98,32 @@ test("a connection without a first byte is cut, a broken one harms nobody", BOUN
   leaving.end();
   broken.resetAndDestroy();
   await Promise.all([silent, leaving].map((socket) => once(socket.resume(), "close")));
+});
+
+test("a large request behind an undrained response doesn't reset TLS", BOUNDED, async (t) => {
+  const certificate = await issue(authority);
+  await using api = await makeApiWith([], { current: () => certificate, start: () => undefined });
+  const upload = "x".repeat(300_000);
+  const server = createListener(api.server.setup, (request, response) => {
+    // More than the kernel buffers, so it can't drain until the client reads.
+    if (request.method === "GET") response.end(Buffer.alloc(32 * 1_048_576));
+    else request.resume().once("end", () => response.end("uploaded"));
+  });
+  const errors: Error[] = [];
+  server.on("clientError", (error, socket) => {
+    errors.push(error);
+    socket.destroy();
+  });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  t.after(() => server.close());
+  const { port } = server.address() as AddressInfo;
+  const socket = connect({ host: "127.0.0.1", port, ca: authority.cert });
+  socket.write("GET / HTTP/1.1\r\nHost: x\r\n\r\n");
+  await once(server, "request");
+  const head = `PUT / HTTP/1.1\r\nHost: x\r\nConnection: close\r\nContent-Length: ${upload.length}`;
+  socket.write(`${head}\r\n\r\n${upload}`);
+  await once(server, "request");
+  let last = "";
+  for await (const chunk of socket) last = `${last}${chunk.subarray(-8)}`.slice(-8);
+  assert.deepEqual([errors, last], [[], "uploaded"]);
 });

@@ -34,6 +34,20 @@ const httpOptions = ({ limits, timeouts }: ListenerSetup): ServerOptions => ({
   connectionsCheckingInterval: Math.min(1000, timeouts.headersMs),
 });
 
+/**
+ * If a request arrives before the previous response has drained, node:http stops reading and pauses
+ * its parser. TLS still delivers the records that it has already read, and the paused parser then
+ * fails the connection with HPE_PAUSED (findings/node-https-paused-parser.sh). So the parser keeps
+ * running. The socket still stops reading, which limits the extra input to one read.
+ */
+function keepParserRunning(socket: Socket): void {
+  const parser: unknown = Reflect.get(socket, "parser");
+  if (typeof parser !== "object" || parser === null || Object.hasOwn(parser, "pause")) return;
+  Reflect.set(parser, "pause", () => undefined);
+  // Node reuses parsers for other connections.
+  socket.once("close", () => Reflect.deleteProperty(parser, "pause"));
+}
+
 /** Open connections keep the certificate that they began with. */
 function createTlsServer(
   setup: ListenerSetup,
@@ -51,6 +65,7 @@ function createTlsServer(
     rejectUnauthorized: false,
   };
   const server = createSecureServer(options, handler);
+  server.on("request", ({ socket }) => keepParserRunning(socket));
   if (setup.tlsMode === "accepted") takePlainToo(server, setup.timeouts.headersMs);
   return server;
 }
