@@ -9,8 +9,8 @@ import {
   issueCertificate,
   validForDays,
 } from "../../../local/src/index.ts";
-import { makeApiWith } from "../../testing/http/api.ts";
-import { createListener } from "./listener.ts";
+import { makeApiWith, until } from "../../testing/http/api.ts";
+import { createListener, readyEvent } from "./listener.ts";
 
 const day = validForDays(1);
 const authority = await createAuthority("Servers", day);
@@ -127,3 +127,94 @@ test("a large request behind an undrained response doesn't reset TLS", BOUNDED, 
   for await (const chunk of socket) last = `${last}${chunk.subarray(-8)}`.slice(-8);
   assert.deepEqual([errors, last], [[], "uploaded"]);
 });
+
+interface Undrained extends AsyncDisposable {
+  /** It doesn't read until it is resumed. */
+  readonly client: Socket;
+  /** Requests that node:http has parsed. */
+  readonly parsed: () => number;
+  readonly errors: readonly unknown[];
+  /** Resolves when the server has had the chance to read `text`. */
+  send(text: string): Promise<void>;
+}
+
+const livez = "GET /livez HTTP/1.1\r\nHost: x\r\n\r\n";
+
+/** A connection that node:http takes over with the next request, because its output is stuck. */
+async function connectUndrained(scheme: "http" | "https"): Promise<Undrained> {
+  const certificate = await issue(authority);
+  const source = { current: () => certificate, start: () => undefined };
+  const api = await makeApiWith([], scheme === "https" ? source : null);
+  const port = Number((await api.server.listen("127.0.0.1:0")).split(":")[1]);
+  const { server } = api.server.app;
+  const open = (): Socket =>
+    scheme === "https"
+      ? connect({ host: "127.0.0.1", port, ca: authority.cert })
+      : connectPlain(port, "127.0.0.1");
+  const client = open().on("error", () => undefined);
+  const [socket] = (await once(server, readyEvent(server))) as [Socket];
+  // Stands for earlier responses. It is more than the kernel buffers.
+  socket.write(Buffer.alloc(32 * 1_048_576));
+  const errors: unknown[] = [];
+  let parsed = 0;
+  server.on("clientError", (error) => errors.push(Reflect.get(error, "code")));
+  for (const event of ["request", "checkExpectation"]) {
+    server.on(event, (request) => {
+      if (request.socket === socket) parsed += 1;
+    });
+  }
+  return {
+    client,
+    parsed: () => parsed,
+    errors,
+    send: async (text) => {
+      await new Promise((resolve) => client.write(text, resolve));
+      const other = open();
+      other.write(livez);
+      await once(other, "data");
+      other.destroy();
+    },
+    [Symbol.asyncDispose]: async () => {
+      client.destroy();
+      socket.destroy();
+      await api[Symbol.asyncDispose]();
+    },
+  };
+}
+
+for (const scheme of ["http", "https"] as const) {
+  test(`requests wait while their client reads no responses, ${scheme}`, BOUNDED, async () => {
+    await using connection = await connectUndrained(scheme);
+    const { client, parsed, errors } = connection;
+    // They fit into one TLS record, and their responses exceed the socket's high-water mark.
+    const count = 400;
+    await connection.send(livez.repeat(count));
+    await until(() => parsed() === count || errors.length > 0);
+    await connection.send(livez);
+    assert.deepEqual([errors, parsed()], [[], count]);
+    client.resume();
+    await until(() => parsed() > count || client.destroyed);
+    assert.deepEqual([errors, parsed()], [[], count + 1]);
+  });
+
+  for (const [expect, status] of [
+    ["100-continue", 401],
+    ["unknown", 417],
+  ] as const) {
+    const name = `an upload behind an undrained response gets its ${status}, ${scheme}`;
+    test(name, BOUNDED, async () => {
+      await using connection = await connectUndrained(scheme);
+      const { client, parsed, errors } = connection;
+      const upload = "x".repeat(300_000);
+      const head = `PUT /v1/kv/a HTTP/1.1\r\nHost: x\r\nExpect: ${expect}`;
+      client.write(`${head}\r\nContent-Length: ${upload.length}\r\n\r\n${upload}`);
+      await until(() => parsed() === 1);
+      let last = "";
+      for await (const chunk of client) {
+        last = `${last}${chunk}`.slice(-4096);
+        if (last.includes(`HTTP/1.1 ${status} `)) break;
+      }
+      assert.deepEqual([errors, last.includes(`HTTP/1.1 ${status} `)], [[], true]);
+    });
+  }
+}

@@ -42,10 +42,13 @@ const httpOptions = ({ limits, timeouts }: ListenerSetup): ServerOptions => ({
  */
 function keepParserRunning(socket: Socket): void {
   const parser: unknown = Reflect.get(socket, "parser");
-  if (typeof parser !== "object" || parser === null || Object.hasOwn(parser, "pause")) return;
-  Reflect.set(parser, "pause", () => undefined);
-  // Node reuses parsers for other connections.
-  socket.once("close", () => Reflect.deleteProperty(parser, "pause"));
+  if (typeof parser !== "object" || parser === null) return;
+  const pause = (): void => undefined;
+  Reflect.set(parser, "pause", pause);
+  // Node reuses parsers for other connections, after a CONNECT even before this one has closed.
+  socket.once("close", () => {
+    if (Reflect.get(parser, "pause") === pause) Reflect.deleteProperty(parser, "pause");
+  });
 }
 
 /** Open connections keep the certificate that they began with. */
@@ -65,7 +68,8 @@ function createTlsServer(
     rejectUnauthorized: false,
   };
   const server = createSecureServer(options, handler);
-  server.on("request", ({ socket }) => keepParserRunning(socket));
+  // It follows node:http's listener, which creates the parser. Not every request emits `request`.
+  server.on("secureConnection", keepParserRunning);
   if (setup.tlsMode === "accepted") takePlainToo(server, setup.timeouts.headersMs);
   return server;
 }

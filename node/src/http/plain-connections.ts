@@ -73,6 +73,10 @@ export class PlainConnections {
 
   /** Lets node:http serve a connection, which begins with `bytes`. */
   handOver(socket: Socket, bytes: Buffer, heldMs: number): void {
+    // A stream that has just emitted data starts its next read on the next tick, even if it is
+    // paused. That would undo node:http's pause for a client that doesn't read its responses. So
+    // start that read now. It stays pending, because the parser takes all further input.
+    socket.read(0);
     for (const listener of this.#listeners) {
       if (typeof listener === "function") listener.call(this.server, socket);
     }
