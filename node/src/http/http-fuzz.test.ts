@@ -1,6 +1,7 @@
 /**
  * Random and mangled requests: whatever arrives, the answer is a success or a clean refusal of
- * class 4xx with a problem document. Never a 5xx, never a crash, never a hang.
+ * class 4xx with a problem document. Never a crash or a hang, and no 5xx unless the request misses
+ * a deadline that it has set itself.
  */
 import assert from "node:assert/strict";
 import { once } from "node:events";
@@ -9,6 +10,7 @@ import { connect } from "node:net";
 import { test } from "node:test";
 import { errorInfo, isErrorCode } from "@kvcluster/protocol";
 import { seed } from "../../../tests/budget.test-kit.ts";
+import { useLoopClock } from "../../../tests/loop-clock.test-kit.ts";
 import { seededRandom } from "../../../tests/seeded-random.test-kit.ts";
 import { makeApi, type TestApi } from "../../testing/http/api.ts";
 import { toRevision } from "../kv/index.ts";
@@ -240,6 +242,17 @@ function randomBody(dice: Dice): Buffer {
   }
 }
 
+/** Whether a request meets a deadline of 1 ms depends on the machine, so it may get a 504. */
+function hasMissedOwnDeadline(
+  path: string,
+  headers: Record<string, string>,
+  reply: Reply,
+): boolean {
+  const hasShortDeadline = /[?&]timeout=1(&|$)/.test(path) || headers["x-kv-timeout-ms"] === "1";
+  if (!hasShortDeadline || reply.statusCode !== 504) return false;
+  return reply.body === "" || JSON.parse(reply.body).code === "DEADLINE_EXCEEDED";
+}
+
 /** The one member must stay, and the node must go on serving: the test is of decoding. */
 function keepAlive(api: TestApi): void {
   api.node.drain = async () => {};
@@ -285,6 +298,7 @@ function makeClient(port: number, authorization: string) {
 }
 
 test("random paths, queries, headers and bodies are served or refused cleanly", async () => {
+  useLoopClock();
   await using api = await makeApi("--limits.keyBytesMax=64", "--limits.valueBytesMax=128");
   keepAlive(api);
   const address = await api.server.listen("127.0.0.1:0");
@@ -298,7 +312,7 @@ test("random paths, queries, headers and bodies are served or refused cleanly", 
     const headers = randomHeaders(dice);
     const what = `round ${round} ${method} ${path} ${JSON.stringify(headers)}`;
     const reply = await client.send({ method, path, headers, payload: randomBody(dice) });
-    assertClean(reply, what);
+    if (!hasMissedOwnDeadline(path, headers, reply)) assertClean(reply, what);
     const hundreds = Math.floor(reply.statusCode / 100);
     counts.set(hundreds, (counts.get(hundreds) ?? 0) + 1);
   }

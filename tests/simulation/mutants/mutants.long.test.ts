@@ -1,19 +1,16 @@
 /** Historic bugs, put back: each must be noticed, and a copy without a bug must pass. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { draw } from "../../budget.test-kit.ts";
 import { assertCaught, readResults, titleOf } from "./hunt.test-kit.ts";
 import { mutants } from "./mutants.test-kit.ts";
 import { withMutatedCopy } from "./mutated-copy.test-kit.ts";
 
-const drawn = draw(mutants, 16);
-
-for (const mutant of drawn) {
+for (const mutant of mutants) {
   test(titleOf(mutant), (t) => assertCaught(t, mutant));
 }
 
 test("the tests that catch them pass on a copy without edits", async () => {
-  const byTests = drawn.flatMap(({ caughtBy }) =>
+  const byTests = mutants.flatMap(({ caughtBy }) =>
     caughtBy.suite === "simulation" ? [] : [caughtBy],
   );
   const files = [...new Set(byTests.flatMap((one) => one.files))];
