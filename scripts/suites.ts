@@ -51,6 +51,11 @@ function whyNoNetworkNamespaces(): string | null {
   return needs("unshare", "ip", "tc", "ethtool")();
 }
 
+function whyNoArm64Emulation(): string | null {
+  if (existsSync("/usr/aarch64-linux-gnu/lib")) return needs("buildah", "qemu-aarch64-static")();
+  return "there are no libraries for arm64: install g++-aarch64-linux-gnu";
+}
+
 /** In the order in which they start: slow suites first, so that none is left for the end. */
 export const suites: readonly Suite[] = [
   { name: "e2e", tier: "e2e", lane: "kubernetes", fileMinutesMax: 30 },
@@ -85,8 +90,10 @@ export const suites: readonly Suite[] = [
 
   { name: "newcomer", tier: "test-long" },
   { name: "release", tier: "test-long" },
-  { name: "ordinary-clients", tier: "test-long" },
-  { name: "arm64", tier: "test-long", fileMinutesMax: 60 },
+  { name: "arm64", tier: "test-long", fileMinutesMax: 60, findObstacle: whyNoArm64Emulation },
+  // A stopping node closes connections that are idle for a second. A client that waits that long
+  // for a core can't avoid the race between its next request and the close.
+  { name: "ordinary-clients", tier: "test-long", isExclusive: true },
   {
     name: "conformance",
     tier: "test-long",

@@ -10,7 +10,7 @@ import { kv, makeFolder } from "./cli.ts";
 /** What Node makes of bytes that aren't UTF-8. */
 const notUtf8 = "a\ufffd";
 
-export const unusable = {
+export const unusable: Readonly<Record<Kind, readonly string[]>> = {
   key: ["", notUtf8],
   value: [notUtf8],
   count: ["", "0", "-1", "1.5", "x", "99999999999999999999", notUtf8],
@@ -19,9 +19,9 @@ export const unusable = {
   verb: ["", "Put", "remove"],
   lease: ["", "x", "-1", "1.5", "123456789012345678901", notUtf8],
   ttl: ["", "0", "999", "x", "99999999999999999999", notUtf8],
-} as const;
+};
 
-type Kind = keyof typeof unusable;
+type Kind = "key" | "value" | "count" | "member" | "name" | "verb" | "lease" | "ttl";
 const slot = (kind: Kind, usable: string): Slot<Kind> => new Slot(kind, usable);
 
 const key = slot("key", "k");
