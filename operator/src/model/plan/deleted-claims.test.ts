@@ -86,6 +86,16 @@ test("a single node can't be replaced: it is kept, and the message says what to 
   assert.equal(condition(life, "Progressing"), "False AsSpecified");
 });
 
+test("once more nodes are wanted, a single node waits for them and asks for nothing", () => {
+  const life = begin({ replicas: 1 });
+  deleteClaims(life);
+  life.world.kubernetes.podsMax = 1;
+  life.world.editSpec({ replicas: 3 });
+  run(life, 20);
+  assert.equal(condition(life, "Progressing"), "True Replacing");
+  assert.doesNotMatch(JSON.stringify(life.world.cluster.status), /Set spec.replicas/);
+});
+
 test("a pod that crashes stays while it is all that keeps the data of a member", () => {
   const crashing = { revision: "old", isReady: false, problem: "CrashLoopBackOff" } as const;
   const doomed = { isDeleting: true };

@@ -68,7 +68,11 @@ function brake(facts: Facts, { member, loss, why }: LostMember): StepResult | nu
     return waiting(`it is replaced if that lasts until ${formatTime(due)}`);
   }
   const rest = countQuorum(facts.members.filter(({ nodeId }) => nodeId !== member.nodeId));
-  if (rest.voters === 0) return blocked("it is the only voter. Set spec.replicas to 3 for a while");
+  if (rest.voters === 0) {
+    return facts.spec.replicas > 1
+      ? waiting("it is the only voter: first another node has to become one")
+      : blocked("it is the only voter. Set spec.replicas to 3 for a while");
+  }
   if (!isSafeWithout(facts, member)) return blocked(`without it ${describeQuorum(rest)}`);
   if (!member.isVoter) return null;
   const needed = othersNeeded(facts);
