@@ -72,7 +72,7 @@ export class SimNodes {
     this.#world.restartsByUs += 1;
     const others = this.#world.store.voters().length - 1;
     const { replicas } = this.#world.cluster.spec;
-    if (others < Math.max(this.#world.store.othersNeeded(), Math.min(replicas, 3) - 1)) {
+    if (others < Math.max(this.#world.store.othersNeeded(replicas), Math.min(replicas, 3) - 1)) {
       throw new Violation(`${pod.name} is restarted, and only ${others} other voters exist`);
     }
     for (const other of this.#world.store.voters()) {
@@ -159,7 +159,7 @@ export class SimNodes {
     }
     if (store.leader === id) throw new Violation(`the leader ${member.name} is removed`);
     const pod = kubernetes.pods.find(({ name }) => name === member.name);
-    if (isReplacement) checkReplacement(this.#world, member);
+    if (isReplacement) checkReplacement(this.#world, member, this.#world.cluster.spec.replicas);
     else checkScaleDown(this.#world, member);
     // A wrong clock can cost clients a few errors, but never data.
     const isInService = pod?.isInService === true && this.#world.clockErrorMs === 0;

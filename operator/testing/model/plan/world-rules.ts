@@ -52,7 +52,7 @@ export function checkScaleDown(scene: Scene, member: SimMember): void {
 }
 
 /** @throws Violation unless the member's volume or machine is lost, corrupt or unreachable */
-export function checkReplacement(scene: Scene, member: SimMember): void {
+export function checkReplacement(scene: Scene, member: SimMember, replicas: number): void {
   const { kubernetes, store } = scene;
   if (!isIntact(scene, member)) return;
   const claim = kubernetes.claims.find(({ disk }) => disk?.nodeId === member.id);
@@ -62,7 +62,7 @@ export function checkReplacement(scene: Scene, member: SimMember): void {
   }
   if (member.role === "learner") return;
   const rest = store.voters().filter((one) => one.id !== member.id && isIntact(scene, one));
-  if (rest.length >= store.othersNeeded()) return;
+  if (rest.length >= store.othersNeeded(replicas)) return;
   throw new Violation(`${member.name} has data, and only ${rest.length} others would have it`);
 }
 

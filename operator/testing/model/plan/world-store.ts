@@ -83,9 +83,12 @@ export class SimStore {
     this.#size = Math.min(this.#size, replicas);
   }
 
-  /** Voters that have to stay when one of them restarts or is given up: a majority of the store. */
-  othersNeeded(): number {
-    const size = Math.max(this.#size, this.voters().length);
+  /**
+   * Voters that have to stay when one of them restarts or is given up: a majority of the store.
+   * @param replicas From the current spec. Replaced members above it don't count.
+   */
+  othersNeeded(replicas: number): number {
+    const size = Math.max(Math.min(this.#size, replicas), this.voters().length);
     return size < 3 ? size - 1 : quorumOf(size);
   }
 
