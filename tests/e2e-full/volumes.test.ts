@@ -53,8 +53,18 @@ test("volumes grow while they are written to", { timeout: 420_000 }, async (t) =
   );
 });
 
-test("a smaller volume is refused by the API server with what to do", async () => {
-  await assert.rejects(store.change({ storage: { size: "256Mi" } }), /shrink|grow|smaller/i);
+test("a size below that of the volumes is reported with what to do", async () => {
+  await store.change({ storage: { size: "256Mi" } });
+  await becomes(
+    "the status names the least size",
+    async () => {
+      const message = (await store.condition("Degraded"))?.message ?? "";
+      return message.includes("can't shrink: set 768Mi or more") || new NotYet(message);
+    },
+    { withinMs: 60_000 },
+  );
+  await store.change({ storage: { size: "768Mi" } });
+  await store.settles();
 });
 
 test("a member whose volume was lost is replaced", { timeout: 480_000 }, async (t) => {

@@ -2,7 +2,7 @@
  * Runs the checked workload and the ordinary clients in a pod beside the store, with nothing but
  * DNS names and the pod's own token. `Load` (load.test-kit.ts) starts it and queries it.
  *
- *   GET /               the number of acknowledged writes and of ordinary requests so far
+ *   GET /               counts of acknowledged writes and ordinary requests; the last failed write
  *   GET /window         what happened to the writes since the last call
  *   GET /stop-ordinary  stops the ordinary clients; their requests and failures
  *   GET /verify         stops all clients, reads everything back and checks it
@@ -178,5 +178,6 @@ serveProgram(async (path) => {
   if (path === "/stop-ordinary") return await stopOrdinaryClients();
   if (path === "/verify") return await verify();
   if (path === "/history") return history ?? {};
-  return { written: workload.written, requests: ordinaryRequests() };
+  const lastFailure = failedWrites(workload.operations).at(-1)?.outcome;
+  return { written: workload.written, requests: ordinaryRequests(), lastFailure };
 });
