@@ -60,8 +60,11 @@ function settle({ world, operator }: Life, plan: Planner): void {
     quiet = isQuiet ? quiet + 1 : 0;
     if (quiet > 5 && isAsSpecified(world)) return;
     operator.pass();
-    const isBraked = next.status.conditions?.some(({ message }) => message.includes("within 24 h"));
-    world.tick(isBraked === true ? 4 * 3_600_000 : 10_000);
+    const says = (text: string): boolean =>
+      next.status.conditions?.some(({ message }) => message.includes(text)) === true;
+    // The user follows the advice: a single node whose claim was deleted can't be replaced.
+    if (says("Set spec.replicas to 3")) world.editSpec({ replicas: 3 });
+    world.tick(says("within 24 h") ? 4 * 3_600_000 : 10_000);
   }
   assert.fail(`not settled: ${describe(world)}`);
 }

@@ -82,7 +82,10 @@ export function deleteClaims(world: World): void {
   const isOfAll = random.chance(0.3);
   for (const claim of isOfAll ? kubernetes.claims : [random.pick(kubernetes.claims)]) {
     const pod = kubernetes.podAt(claim?.ordinal ?? -1);
-    const isProtected = pod?.deletingUntil === null && kubernetes.isNodeUp(pod.nodeName);
+    // No operator can keep a pod that the StatefulSet controller is about to delete.
+    const isSurplus = (claim?.ordinal ?? 0) >= (kubernetes.statefulSet?.replicas ?? Infinity);
+    const isProtected =
+      !isSurplus && pod?.deletingUntil === null && kubernetes.isNodeUp(pod.nodeName);
     if (claim !== undefined && (isProtected || canLoseData(world))) claim.isDeleting = true;
   }
 }
