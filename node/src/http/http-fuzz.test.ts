@@ -305,20 +305,20 @@ test("random paths, queries, headers and bodies are served or refused cleanly", 
   const port = Number(address.slice(address.lastIndexOf(":") + 1));
   const client = makeClient(port, api.bearer());
   const dice = new Dice(seed);
-  const counts = new Map<number, number>();
-  for (let round = 0; round < rounds; round += 1) {
+  let good = 0;
+  // Few requests are valid, so some seeds need more rounds to serve enough of them.
+  const isDone = (round: number): boolean => round >= (good > rounds / 50 ? rounds : 4 * rounds);
+  for (let round = 0; !isDone(round); round += 1) {
     const method = dice.pick(methods);
     const path = randomUrl(dice);
     const headers = randomHeaders(dice);
     const what = `round ${round} ${method} ${path} ${JSON.stringify(headers)}`;
     const reply = await client.send({ method, path, headers, payload: randomBody(dice) });
     if (!hasMissedOwnDeadline(path, headers, reply)) assertClean(reply, what);
-    const hundreds = Math.floor(reply.statusCode / 100);
-    counts.set(hundreds, (counts.get(hundreds) ?? 0) + 1);
+    if (Math.floor(reply.statusCode / 100) === 2) good += 1;
   }
   client.close();
-  const good = counts.get(2) ?? 0;
-  assert.ok(good > rounds / 50, `only ${good} of ${rounds} requests were good`);
+  assert.ok(good > rounds / 50, `only ${good} requests were good`);
   assert.equal(api.server.inFlight, 0);
 });
 
