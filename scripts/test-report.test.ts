@@ -18,7 +18,8 @@ async function runFiles(contents: readonly string[]): Promise<{ totals: Report; 
   try {
     // Each test file is a child of the runner; run() refuses to nest while this is set.
     delete process.env["NODE_TEST_CONTEXT"];
-    const totals = await report(run({ files }), { root: folder, out });
+    const only = files.length === 1 ? files[0] : undefined;
+    const totals = await report(run({ files }), { root: folder, out, only });
     return { totals, text };
   } finally {
     rmSync(folder, { recursive: true });
@@ -52,6 +53,16 @@ test("a file without tests and a file that crashes are failures", async () => {
   assert.match(failures.join(""), /at case-1\.test\.mjs/);
   assert.match(text, /case-0\.test\.mjs contains no test/);
   assert.match(text, /at the top/);
+});
+
+test("tests that a file declares through another module are its own", async () => {
+  const { totals } = await runFiles([
+    `import { writeFileSync } from "node:fs";
+    const part = new URL("part.mjs", import.meta.url);
+    writeFileSync(part, 'import { test } from "node:test"; test("good", () => {});');
+    await import(part);`,
+  ]);
+  assert.equal(totalsLine(totals), "tests 1 pass 1 fail 0 skipped 0");
 });
 
 test("a file that exits with code 0 before its last test is a failure", async () => {

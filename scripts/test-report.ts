@@ -83,18 +83,20 @@ export interface ReportOptions {
   readonly out: Sink;
   /** Test files that the run's only file imports, instead of having tests itself. */
   readonly imported?: readonly string[];
+  /** The run's only test file. Tests that other modules declare count as its own. */
+  readonly only?: string | undefined;
 }
 
 /** Consumes one run to its end and returns its totals. */
 export async function report(
   run: TestsStream,
-  { root, out, imported = [] }: ReportOptions,
+  { root, out, imported = [], only }: ReportOptions,
 ): Promise<Report> {
   const failures: string[] = [];
-  const told: Telling = { out, failures };
+  const told: Telling = { root, out, failures };
   const files = new Map<string, FileResult>();
   const resultOf = (file: string | undefined): FileResult => {
-    const path = relative(root, file ?? "unknown file");
+    const path = relative(root, only ?? file ?? "unknown file");
     const known = files.get(path) ?? { path, durationMs: 0, ...emptyTotals() };
     files.set(path, known);
     return known;
@@ -140,6 +142,7 @@ export async function report(
 
 /** Where results go: to the output at once, failures to the end of it once more. */
 interface Telling {
+  readonly root: string;
   readonly out: Sink;
   readonly failures: string[];
 }
@@ -181,7 +184,7 @@ function tally(data: EventData.TestComplete, result: FileResult, told: Telling):
   result.tests += 1;
   if (!data.details.passed) {
     result.fail += 1;
-    tellFailure(describeFailure(data, result), told);
+    tellFailure(describeFailure(data, told.root), told);
   } else if (reason === undefined) {
     result.pass += 1;
   } else {
@@ -204,9 +207,10 @@ function tellFailure(failure: string, { out, failures }: Telling): void {
   out.write(failure);
 }
 
-function describeFailure(data: EventData.TestComplete, result: FileResult): string {
+function describeFailure(data: EventData.TestComplete, root: string): string {
   const cause = data.details.error?.cause;
-  const place = data.line === undefined ? result.path : `${result.path}:${data.line}`;
+  const path = relative(root, data.file ?? "unknown file");
+  const place = data.line === undefined ? path : `${path}:${data.line}`;
   const what = typeof cause === "string" ? cause : inspect(cause, { depth: 6 });
   return `\n✖ ${data.name}\n  at ${place}\n${indent(what)}\n\n`;
 }

@@ -136,8 +136,8 @@ async function runFiles({ paths, suite }: Run): Promise<Outcome> {
   const isAlone = files.length === 1;
   const together = { files: [join(root, "scripts/test-together.ts")], argv: files };
   const stream = run({ cwd: root, ...(isAlone ? { files } : together), concurrency: 1, timeout });
-  const imported = isAlone ? [] : files;
-  const results = await report(stream, { root, out: process.stdout, imported });
+  const owners = isAlone ? { only: files[0] } : { imported: files };
+  const results = await report(stream, { root, out: process.stdout, ...owners });
   return { suite, durationMs: performance.now() - startedMs, ...results };
 }
 
