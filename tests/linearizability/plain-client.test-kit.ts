@@ -89,6 +89,18 @@ export class PlainClient implements Performer {
     this.#agent.destroy();
   }
 
+  /** Resolves when all connections that are open now have closed. */
+  async disconnected(): Promise<void> {
+    const { sockets, freeSockets } = this.#agent;
+    const all = [sockets, freeSockets].flatMap((pool) =>
+      Object.values(pool).flatMap((of) => of ?? []),
+    );
+    const open = all.filter((socket) => !socket.closed);
+    await Promise.all(
+      open.map((socket) => new Promise((resolve) => socket.once("close", resolve))),
+    );
+  }
+
   async #write(request: WriteRequest, timeoutMs: number): Promise<Outcome> {
     const exchanged = await this.#exchange(callOf(request), timeoutMs);
     if (exchanged.type === "broken") return exchanged.wasSent ? UNKNOWN : FAILED;

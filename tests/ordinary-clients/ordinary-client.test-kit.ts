@@ -13,6 +13,7 @@ import { PlainClient } from "../linearizability/plain-client.test-kit.ts";
 /** Longer than the store's own deadline, so that the client sees the store's response. */
 const TIMEOUT_MS = 15_000;
 const CURL_REQUESTS_PER_SECOND = 8;
+const RECONNECT_PAUSE_MS = 150;
 
 export interface Target {
   /** The URL of a node, a balancer or a Service. */
@@ -61,28 +62,43 @@ export class OrdinaryClient {
   /** Puts a new value and gets it back, again and again. No other client may write the key. */
   static start(key: string, send: Sender, pace: Pace = {}): OrdinaryClient {
     const { valueBytes = 0, pairs = 1, pauseMs = 20 } = pace;
-    const path = `/v1/kv/${key}`;
-    return OrdinaryClient.#repeat(send, pauseMs, (round) =>
-      Array.from({ length: pairs }, (_, i): Call[] => {
-        const value = `v${round}.${i}`.padEnd(valueBytes, "x");
-        return [
-          { method: "PUT", path, value },
-          { method: "GET", path, value },
-        ];
-      }).flat(),
-    );
+    const callsOf = (round: number): readonly Call[] =>
+      Array.from({ length: pairs }, (_, i) => `v${round}.${i}`.padEnd(valueBytes, "x")).flatMap(
+        (value) => putAndGet(key, value),
+      );
+    return OrdinaryClient.#repeat(send, () => pause(pauseMs), callsOf);
+  }
+
+  /**
+   * Puts and gets a value, then leaves its connection idle until the node closes it, and repeats.
+   * After a fixed pause instead, a request could cross the close, which no server can prevent
+   * (RFC 9112, section 9.5).
+   */
+  static idle(key: string, { base, token }: Target): OrdinaryClient {
+    const client = new PlainClient(base, token, { maxSockets: 1 });
+    const wait = async (stopping: AbortSignal): Promise<void> => {
+      const close = (): void => client.close();
+      if (stopping.aborted) return close();
+      stopping.addEventListener("abort", close);
+      // The pause limits the rate while a draining node closes after every response.
+      await Promise.all([client.disconnected(), pause(RECONNECT_PAUSE_MS)]);
+      stopping.removeEventListener("abort", close);
+    };
+    return OrdinaryClient.#repeat(senderOf(client), wait, (round) => putAndGet(key, `v${round}`));
   }
 
   /** Gets a key that must hold this value, again and again. A query may follow the key. */
   static poll(key: string, value: string, send: Sender): OrdinaryClient {
-    return OrdinaryClient.#repeat(send, 10, () => [
-      { method: "GET", path: `/v1/kv/${key}`, value },
-    ]);
+    return OrdinaryClient.#repeat(
+      send,
+      () => pause(10),
+      () => [{ method: "GET", path: `/v1/kv/${key}`, value }],
+    );
   }
 
   static #repeat(
     send: Sender,
-    pauseMs: number,
+    wait: (stopping: AbortSignal) => Promise<unknown>,
     callsOf: (round: number) => readonly Call[],
   ): OrdinaryClient {
     return new OrdinaryClient(async function* (stopping) {
@@ -94,7 +110,7 @@ export class OrdinaryClient {
           if (call !== undefined) yield failureOf(call, reply);
         }
         for (const call of pending) yield failureOf(call, { status: 0, text: "no reply" });
-        await pause(pauseMs);
+        await wait(stopping);
       }
     });
   }
@@ -130,6 +146,9 @@ export class OrdinaryClient {
   }
 }
 
+const putAndGet = (key: string, value: string): readonly Call[] =>
+  (["PUT", "GET"] as const).map((method) => ({ method, path: `/v1/kv/${key}`, value }));
+
 function failureOf({ method, path, value }: Call, { status, text }: Reply): string | null {
   if (status >= 200 && status < 300 && (method === "PUT" || text === value)) return null;
   return `${method} ${path} ${value.slice(0, 10)}: ${status} ${text.slice(0, 300)}`;
@@ -143,7 +162,10 @@ export interface AgentSenderOptions extends AgentOptions {
 /** Uses one connection, which stays open unless `keepAlive` is false. */
 export function viaAgent({ base, token }: Target, options: AgentSenderOptions = {}): Sender {
   const { timeoutMs, ...agent } = options;
-  const client = new PlainClient(base, token, { maxSockets: 1, ...agent });
+  return senderOf(new PlainClient(base, token, { maxSockets: 1, ...agent }), timeoutMs);
+}
+
+function senderOf(client: PlainClient, timeoutMs?: number): Sender {
   const headers = timeoutMs === undefined ? {} : { "x-kv-timeout-ms": `${timeoutMs}` };
   return async function* (calls) {
     for (const { method, path, value } of calls) {

@@ -105,8 +105,7 @@ function startOrdinaryClients(): readonly OrdinaryClient[] {
     OrdinaryClient.start(`${prefix}curl-2`, viaCurlEach(target), { pauseMs }),
     OrdinaryClient.start(`${prefix}curl-kept`, viaCurl(target), { pauseMs, pairs: 20 }),
     OrdinaryClient.start(`${prefix}agent`, viaAgent(target), { pauseMs }),
-    // Idle for long enough that a draining node closes the connection.
-    OrdinaryClient.start(`${prefix}agent-idle`, viaAgent(target), { pauseMs: 3_000 }),
+    OrdinaryClient.idle(`${prefix}agent-idle`, target),
   ];
 }
 

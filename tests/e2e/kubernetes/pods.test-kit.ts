@@ -27,6 +27,8 @@ export function clientContainer({
     imagePullPolicy: "IfNotPresent",
     command,
     env: Object.entries({ ...trust, ...env }).map(([name, value]) => ({ name, value })),
+    // Without a request, a busy machine leaves the client waiting for a core for seconds.
+    resources: { requests: { cpu: "200m" } },
     securityContext: {
       allowPrivilegeEscalation: false,
       capabilities: { drop: ["ALL"] },
