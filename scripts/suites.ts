@@ -59,7 +59,6 @@ function whyNoArm64Emulation(): string | null {
 /** In the order in which they start: slow suites first, so that none is left for the end. */
 export const suites: readonly Suite[] = [
   { name: "e2e", tier: "e2e", lane: "kubernetes", fileMinutesMax: 30 },
-  { name: "e2e-full", tier: "test-long", lane: "kubernetes", fileMinutesMax: 70 },
   // After e2e, which installs prometheus-operator's CRDs: this suite validates against them.
   { name: "kubernetes", tier: "e2e", lane: "kubernetes" },
 
@@ -94,6 +93,14 @@ export const suites: readonly Suite[] = [
   // A stopping node closes connections that are idle for a second. A client that waits that long
   // for a core can't avoid the race between its next request and the close.
   { name: "ordinary-clients", tier: "test-long", isExclusive: true },
+  // Beside other tests, the operator waits so long for a core that it loses its Lease.
+  {
+    name: "e2e-full",
+    tier: "test-long",
+    lane: "kubernetes",
+    isExclusive: true,
+    fileMinutesMax: 70,
+  },
   {
     name: "conformance",
     tier: "test-long",
