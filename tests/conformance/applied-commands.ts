@@ -4,12 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { loadKeyRing, ValueCipher } from "../../node/src/crypto/index.ts";
-import {
-  type Command,
-  type DeleteOperation,
-  decodeCommand,
-  type PutOperation,
-} from "../../node/src/kv/index.ts";
+import { type DeleteOperation, decodeCommand, type PutOperation } from "../../node/src/kv/index.ts";
 import type { Entry } from "../../node/src/raft/index.ts";
 import { realFiles } from "../../node/src/storage/files.ts";
 import { entriesIn } from "../../node/src/storage/log/entry-block.ts";
@@ -48,9 +43,10 @@ class Translator {
   }
 
   /** null: it has changed nothing that a client can see. */
-  translate(command: Command, entry: Entry): object | null {
+  translate(entry: Entry): object | null {
+    const { header, command } = decodeCommand(entry.data);
     const { revision } = this.#model;
-    const { type } = this.#model.apply(command, entry);
+    const { type } = this.#model.apply(command, entry, header.timestampMs);
     if (type === "failed" || type === "repeated") return null;
     const applied = command.type === "once" ? command.command : command;
     switch (applied.type) {
@@ -93,6 +89,6 @@ export function readAppliedCommands(node: TestNode): readonly object[] {
   const translator = new Translator(node.keyRing);
   return readLog(node).flatMap((entry) => {
     if (entry.type !== "command") return [];
-    return translator.translate(decodeCommand(entry.data).command, entry) ?? [];
+    return translator.translate(entry) ?? [];
   });
 }

@@ -168,7 +168,7 @@ export class CommittedLog {
         return `${command.type} ${proposal} is committed at ${first} and at ${entry.index}`;
       });
       this.#proposals.set(proposal, entry.index);
-      result = this.model.apply(command, entry);
+      result = this.model.apply(command, entry, header.timestampMs);
       this.#coverage.count(`committed ${command.type}`);
       if (command.type === "changeSettings") {
         this.#coverage.count(`committed feature version ${command.settings.featureVersion}`);

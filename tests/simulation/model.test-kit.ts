@@ -65,10 +65,18 @@ export class Model {
     });
   }
 
-  /** Carries out the command of an entry. @returns what its proposer must be told */
-  apply(command: Command, entry: Pick<Entry, "index" | "term">): CommandResult {
+  /**
+   * Carries out the command of an entry.
+   * @param timestampMs The leader's wall clock, by which idempotency records expire.
+   * @returns what its proposer must be told
+   */
+  apply(
+    command: Command,
+    entry: Pick<Entry, "index" | "term">,
+    timestampMs: number,
+  ): CommandResult {
     const before = this.revision;
-    const result = this.#state.apply(command, entry);
+    const result = this.#state.apply(command, entry, timestampMs);
     if (this.revision !== before) this.#commands[this.revision] = command;
     if (command.type === "batch" && result.type === "batch") this.#checkReads(command.guards);
     return result;

@@ -63,6 +63,10 @@ const toKey = (number: number): Uint8Array => {
 const codeOf = (error: unknown): string =>
   error instanceof Error && "code" in error ? String(error.code) : "";
 
+/** A read can continue after its simulated process has died. A real one would be gone with it. */
+const hasOutlived = (life: Life, error: unknown): boolean =>
+  !life.isAlive && codeOf(error) === "CLOSED";
+
 export class Workload {
   readonly #setup: WorkloadSetup;
   readonly #repeated: RepeatedWrites;
@@ -144,7 +148,8 @@ export class Workload {
           end(life.isAlive);
         })
         .catch((error: unknown) => {
-          if (codeOf(error) !== "CORRUPT" || !hasRot(life)) failed(error);
+          const isRot = codeOf(error) === "CORRUPT" && hasRot(life);
+          if (!isRot && !hasOutlived(life, error)) failed(error);
           end(false);
         });
     });
@@ -214,6 +219,7 @@ export class Workload {
       answer
         .then(() => end(true))
         .catch((error: unknown) => {
+          if (hasOutlived(life, error)) return end(false);
           if (!isRot(error)) failed(error);
           coverage.count("reads refused for rot");
           end(false);
