@@ -29,8 +29,8 @@ const value = slot("value", "v");
 const count = slot("count", "3");
 const lease = slot("lease", "7");
 const member = slot("member", "node-1");
-const folder = makeFolder();
-const file = slot("name", join(folder, "backup"));
+const directory = makeFolder();
+const file = slot("name", join(directory, "backup"));
 
 /** Usable arguments of each command, after its name. */
 export const commands: Readonly<Record<string, readonly (readonly unknown[])[]>> = {
@@ -108,23 +108,23 @@ export const commands: Readonly<Record<string, readonly (readonly unknown[])[]>>
   "snapshot save": [[file]],
 };
 
-const secretFile = join(folder, "secret");
+const secretFile = join(directory, "secret");
 writeFileSync(secretFile, "s".repeat(32), { mode: 0o600 });
-const ring = slot("name", join(folder, "ring"));
-const configFile = join(folder, "node.json");
+const ring = slot("name", join(directory, "ring"));
+const configFile = join(directory, "node.json");
 const signer = { name: "k", algorithm: "HS256", file: secretFile, issuer: "i", audiences: ["a"] };
 const settings = {
   name: "node-1",
-  dataFolder: join(folder, "data"),
+  dataFolder: join(directory, "data"),
   keyRingFile: ring.usable,
   auth: { keys: [{ ...signer, grants: "trusted" }] },
   peers: { secretFile },
 };
 writeFileSync(configFile, JSON.stringify(settings));
-const backup = join(folder, "backup");
+const backup = join(directory, "backup");
 
-mkdirSync(join(folder, "config"));
-const configEnv = { KV_CONFIG: join(folder, "config/contexts.json") };
+mkdirSync(join(directory, "config"));
+const configEnv = { KV_CONFIG: join(directory, "config/contexts.json") };
 
 /** The same for commands that work on files and talk to no node. */
 export const localCommands: Readonly<Record<string, readonly (readonly unknown[])[]>> = {
@@ -151,17 +151,17 @@ export const localCommands: Readonly<Record<string, readonly (readonly unknown[]
   "context remove": [[slot("name", "prod")]],
   "copy-etcd": [[slot("name", "http://127.0.0.1:1"), slot("name", "http://127.0.0.1:2")]],
   "audit verify": [[file]],
-  "peer-certs": [["--dir", slot("name", join(folder, "config/peers")), "--ttl", count, member]],
+  "peer-certs": [["--dir", slot("name", join(directory, "config/peers")), "--ttl", count, member]],
 };
 
 /** Local commands that run the node's snapshot tool in a child process. */
 export const toolCommands: Readonly<Record<string, readonly (readonly unknown[])[]>> = {
   "snapshot inspect": [[file]],
   "snapshot verify": [[backup, "--key-ring", ring]],
-  "wrap-keys": [[ring, "--key-service", slot("name", join(folder, "socket"))]],
+  "wrap-keys": [[ring, "--key-service", slot("name", join(directory, "socket"))]],
   "snapshot restore": [
     [backup, "--config", slot("name", configFile), "--bump-revision", count],
-    [backup, "--config", configFile, "--result-file", slot("name", join(folder, "result"))],
+    [backup, "--config", configFile, "--result-file", slot("name", join(directory, "result"))],
     [backup, "--config", configFile, "--authorization-file", slot("name", secretFile)],
   ],
 };
@@ -170,7 +170,7 @@ export const toolCommands: Readonly<Record<string, readonly (readonly unknown[])
 export function testLocalCommands(table: typeof localCommands): void {
   for (const [name, calls] of Object.entries(table)) {
     test(`kv ${name} makes nothing when an argument is unusable`, async () => {
-      const before = readdirSync(folder);
+      const before = readdirSync(directory);
       for (const args of calls) {
         const words = [...name.split(" "), ...usableArguments(args).map(String)];
         const { code } = await kv(words, { env: configEnv });
@@ -186,7 +186,7 @@ export function testLocalCommands(table: typeof localCommands): void {
         const what = `kv ${name} ${JSON.stringify(variation)}: ${err}`;
         assert.deepEqual([code, out], [exitCodes.usage, ""], what);
       }
-      assert.deepEqual(readdirSync(folder), before);
+      assert.deepEqual(readdirSync(directory), before);
     });
   }
 }
