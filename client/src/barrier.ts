@@ -6,7 +6,7 @@
 import { type Checks, callOptionsOf, check, countRule } from "./argument-checks.ts";
 import type { KVStoreClient } from "./client.ts";
 import { type LeaseOptions, leaseChecks } from "./lease.ts";
-import { leave, lineRange, placesOf, queue } from "./line.ts";
+import { leave, queue, queueRange } from "./queue.ts";
 import { followRange } from "./range-follower.ts";
 
 export interface BarrierOptions extends LeaseOptions {
@@ -49,11 +49,11 @@ async function waitUntilOpen(
 ): Promise<void> {
   // No lease has the ID 0, so this key is nobody's place.
   const key = `${name}/0`;
-  for await (const { entries } of followRange(client, lineRange(name), { signal })) {
+  for await (const { entries } of followRange(client, queueRange(name), { signal })) {
     const all = [...entries.values()];
     const openedAt = all.find((entry) => entry.keyText() === key)?.modRevision ?? null;
     if (openedAt !== null && openedAt > token) return;
-    const waiting = placesOf(name, all).filter((place) => place.createRevision > (openedAt ?? 0));
+    const waiting = all.filter(({ createRevision }) => createRevision > (openedAt ?? 0));
     // Only one opening can follow the last one, however many participants write it.
     if (waiting.length >= count) await client.compareAndSet(key, openedAt, { value: "", signal });
   }

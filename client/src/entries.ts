@@ -41,13 +41,16 @@ export class Entry {
   readonly createRevision: number;
   /** Changes since it came into being, from 1. */
   readonly version: number;
+  /** ID of the lease with which the key is deleted; null if it has none. */
+  readonly lease: string | null;
 
-  constructor(fields: Pick<Entry, "key" | "value" | "modRevision" | "createRevision" | "version">) {
+  constructor(fields: Omit<Entry, "keyText" | "text" | "json">) {
     this.key = fields.key;
     this.value = fields.value;
     this.modRevision = fields.modRevision;
     this.createRevision = fields.createRevision;
     this.version = fields.version;
+    this.lease = fields.lease;
   }
 
   /** The key as text; bytes that are not UTF-8 are shown as U+FFFD. */

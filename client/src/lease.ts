@@ -134,7 +134,8 @@ export async function revokeLease(
 /** The client chooses the ID, so it can ask again, and revoke a lease that it wasn't told of. */
 function newLeaseId(): string {
   const [id = 0n] = crypto.getRandomValues(new BigUint64Array(1));
-  return String(id | 1n);
+  // Positive for etcd's clients too, whose IDs are signed.
+  return String((id >> 1n) | 1n);
 }
 
 export interface GrantedLease {

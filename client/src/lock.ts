@@ -6,11 +6,12 @@
  */
 import { bytesRule, type Checks, callOptionsOf, check } from "./argument-checks.ts";
 import type { KVStoreClient } from "./client.ts";
-import type { Bytes, Entry } from "./entries.ts";
+import { type Bytes, type Entry, toKey } from "./entries.ts";
 import { type LeaseOptions, leaseChecks } from "./lease.ts";
-import { leave, lineRange, nameRule, placesOf, queue } from "./line.ts";
 import type { CallOptions } from "./options.ts";
-import { followRange } from "./range-follower.ts";
+import { inQueueOrder, leave, nameRule, type Place, queue, queueRange } from "./queue.ts";
+import { followRange, idOf, listRange } from "./range-follower.ts";
+import { resumeAfter } from "./watch.ts";
 
 export interface LockOptions extends LeaseOptions {
   /** Ends the wait for the lock. */
@@ -25,7 +26,7 @@ export interface ElectionOptions extends LockOptions {
 export interface Lock extends AsyncDisposable {
   /** Larger than that of every holder before. */
   readonly token: number;
-  /** Fires when the lock is lost. */
+  /** Fires when the lock is lost: its lease has ended, or its key was deleted. */
   readonly signal: AbortSignal;
   /** Gives the lock to the next one. At the end of `await using`, a failure isn't thrown. */
   release(): Promise<void>;
@@ -40,47 +41,44 @@ export async function takeLock(
   name: string,
   options: ElectionOptions,
 ): Promise<Lock> {
-  const { token, lease } = await queue(client, {
+  const { token, lease, signal } = await queue(client, {
     ...options,
     name,
-    wait: (place, signal) => waitForTurn(client, name, { token: place.token, signal }),
+    wait: (place, signal) => waitForTurn(client, name, { ...place, signal }),
   });
   return {
     token,
-    signal: lease.signal,
+    signal,
     release: () => lease.revoke(),
     [Symbol.asyncDispose]: () => leave(lease),
   };
 }
 
-interface Turn {
-  readonly token: number;
-  readonly signal: AbortSignal;
-}
-
-async function waitForTurn(
-  client: KVStoreClient,
-  name: string,
-  { token, signal }: Turn,
-): Promise<void> {
-  /** When the place before this one was given back. Nodes list what they have had for free. */
+async function waitForTurn(client: KVStoreClient, name: string, place: Place): Promise<void> {
+  const { token, signal } = place;
+  const ownId = idOf(toKey(place.key));
+  /** When the key before this one was deleted. A node lists that revision without a quorum. */
   let leftAt: number | null = null;
   while (!signal.aborted) {
-    const entries: Entry[] = [];
-    let revision = 0;
     const at = leftAt === null ? {} : { revision: leftAt };
-    for await (const page of client.pages({ ...lineRange(name), ...at, keysOnly: true, signal })) {
-      revision = page.revision;
-      entries.push(...page.entries);
-    }
-    const earlier = placesOf(name, entries).filter(({ createRevision }) => createRevision < token);
+    const listed = await listRange(client, queueRange(name), { ...at, keysOnly: true, signal });
+    if (listed.entries.get(ownId)?.createRevision !== token) return place.lose();
+    const earlier = inQueueOrder(listed.entries.values()).filter(
+      (one) => one.createRevision < token,
+    );
     const before = earlier.at(-1);
     if (before === undefined) return;
-    const watch = { key: before.key, revision: revision + 1, only: "delete", signal } as const;
-    for await (const told of client.watch(watch)) {
-      // It was the only one, and new places are behind this one.
-      if (earlier.length === 1) return;
-      leftAt = told.revision;
+    // The next in the queue watches all keys. It then sees its own deletion in the right order, and
+    // can take the lock without another request.
+    const isNext = earlier.length === 1;
+    const watched = isNext ? queueRange(name) : { key: before.key };
+    const watch = { ...watched, ...resumeAfter(listed), only: "delete", signal } as const;
+    for await (const { revision, changes } of client.watch(watch)) {
+      const deleted = changes.map(({ key }) => idOf(key));
+      if (deleted.includes(ownId)) return place.lose();
+      if (!deleted.includes(idOf(before.key))) continue;
+      if (isNext) return;
+      leftAt = revision;
       break;
     }
   }
@@ -95,9 +93,10 @@ export async function* followLeader(
   check("the name", name, nameRule);
   callOptionsOf(options, {});
   let last: Entry | null | undefined;
-  for await (const { entries } of followRange(client, lineRange(name), options)) {
-    const [leader = null] = placesOf(name, entries.values());
-    if (last !== undefined && leader?.modRevision === last?.modRevision) continue;
+  for await (const { entries } of followRange(client, queueRange(name), options)) {
+    const [leader = null] = inQueueOrder(entries.values());
+    // An unchanged key keeps its entry.
+    if (leader === last) continue;
     last = leader;
     yield leader;
   }

@@ -31,19 +31,29 @@ const cacheChecks: Checks<CacheOptions> = {
 
 type OnChange = NonNullable<CacheOptions["onChange"]>;
 
+interface Status {
+  interruption: KVClientError | null;
+}
+
 export class RangeCache implements AsyncDisposable {
   readonly #closing: AbortController;
   readonly #ended = new AbortController();
   readonly #entries: Entries;
   readonly #following: Promise<void>;
+  readonly #status: Status;
   #revision: number;
 
   constructor(
     first: RangeView,
-    next: { readonly views: AsyncIterable<RangeView>; readonly onChange: OnChange },
+    next: {
+      readonly views: AsyncIterable<RangeView>;
+      readonly onChange: OnChange;
+      readonly status: Status;
+    },
     closing: AbortController,
   ) {
     this.#closing = closing;
+    this.#status = next.status;
     this.#entries = first.entries;
     this.#revision = first.revision;
     this.#following = this.#follow(next.views, next.onChange);
@@ -52,6 +62,14 @@ export class RangeCache implements AsyncDisposable {
   /** Fires when the cache is closed or can't be kept up to date any more. */
   get signal(): AbortSignal {
     return this.#ended.signal;
+  }
+
+  /**
+   * Why the cache gets no updates at the moment; null while it does. It keeps its data through an
+   * outage and catches up afterwards.
+   */
+  get interruption(): KVClientError | null {
+    return this.#status.interruption;
   }
 
   /** The last change that the cache has. */
@@ -102,10 +120,14 @@ export async function openCache(client: KVStoreClient, options: CacheOptions): P
   const signals = callerSignal === undefined ? [] : [callerSignal];
   const signal = AbortSignal.any([closing.signal, ...signals]);
   const call = { signal, ...(timeoutMs === undefined ? {} : { timeoutMs }) };
-  const views = followRange(client, range, call);
+  const status: Status = { interruption: null };
+  const onStatus = (interruption: KVClientError | null): void => {
+    status.interruption = interruption;
+  };
+  const views = followRange(client, range, { ...call, onStatus });
   const first = await views.next();
   if (first.done === true) throw signal.reason;
   const { revision, changes } = first.value;
   if (changes.length > 0) onChange({ revision, changes });
-  return new RangeCache(first.value, { views, onChange }, closing);
+  return new RangeCache(first.value, { views, onChange, status }, closing);
 }

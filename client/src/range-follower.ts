@@ -1,16 +1,17 @@
 /**
  * A copy of a range that stays what the store has: it's listed once, and a watch goes on from that
- * revision. When the watch has missed what the store has forgotten, the range is listed again, and
- * the differences count as changes.
+ * revision. When the watch has missed what the store has forgotten, or the cluster was replaced, the
+ * range is listed again, and the differences count as changes.
  */
 import type { KVStoreClient } from "./client.ts";
 import { toBase64 } from "./encoding.ts";
 import type { Entry } from "./entries.ts";
 import { KVClientError } from "./errors.ts";
+import type { EntryPage } from "./http/decode-documents.ts";
 import type { CallOptions } from "./options.ts";
 import { pause } from "./pause.ts";
-import type { KeyRange } from "./requests.ts";
-import type { KeyChange, RevisionChanges } from "./watch.ts";
+import type { KeyRange, ListOptions } from "./requests.ts";
+import { type KeyChange, type RevisionChanges, resumeAfter, type WatchOptions } from "./watch.ts";
 
 /** By key, see `idOf`. */
 export type Entries = ReadonlyMap<string, Entry>;
@@ -34,18 +35,23 @@ export const idOf = (key: Uint8Array): string => toBase64(key);
 export async function* followRange(
   client: KVStoreClient,
   range: KeyRange,
-  options: CallOptions,
+  { onStatus = () => undefined, ...options }: CallOptions & Pick<WatchOptions, "onStatus">,
 ): AsyncGenerator<RangeView, void, void> {
   const { signal = new AbortController().signal } = options;
   const entries = new Map<string, Entry>();
-  let listed = await list(client, range, options);
+  let listed = await listRange(client, range, options);
   while (!signal.aborted) {
     let { revision } = listed;
     const changes = differences(entries, listed.entries);
     for (const change of changes) apply(entries, change);
     yield { revision, changes, entries };
     try {
-      for await (const told of client.watch({ ...range, revision: revision + 1, signal })) {
+      for await (const told of client.watch({
+        ...range,
+        ...resumeAfter(listed),
+        onStatus,
+        signal,
+      })) {
         revision = told.revision;
         yield { revision, changes: told.changes.map((one) => apply(entries, one)), entries };
       }
@@ -59,19 +65,23 @@ export async function* followRange(
 const isCompacted = (error: unknown): boolean =>
   error instanceof KVClientError && error.code === "REVISION_COMPACTED";
 
-interface Listed {
-  readonly revision: number;
+export interface Listed extends Pick<EntryPage, "revision" | "clusterId"> {
   readonly entries: Entries;
 }
 
-async function list(client: KVStoreClient, range: KeyRange, options: CallOptions): Promise<Listed> {
+/** All pages of a range, at one revision. */
+export async function listRange(
+  client: KVStoreClient,
+  range: KeyRange,
+  options: ListOptions,
+): Promise<Listed> {
   const entries = new Map<string, Entry>();
-  let revision = 0;
+  let listed: Listed = { revision: 0, clusterId: null, entries };
   for await (const page of client.pages({ ...range, ...options })) {
-    revision = page.revision;
+    listed = { revision: page.revision, clusterId: page.clusterId, entries };
     for (const entry of page.entries) entries.set(idOf(entry.key), entry);
   }
-  return { revision, entries };
+  return listed;
 }
 
 /** As a watch does, this waits for as long as the cluster is away. */
@@ -82,7 +92,7 @@ async function listAgain(
 ): Promise<Listed> {
   for (;;) {
     try {
-      return await list(client, range, { signal });
+      return await listRange(client, range, { signal });
     } catch (error) {
       const mayGoOn = error instanceof KVClientError && error.retryable;
       if (signal.aborted || !(mayGoOn || isCompacted(error))) throw error;
@@ -109,9 +119,13 @@ export function differences(from: Entries, to: Entries): readonly KeyChange[] {
   }
   for (const [id, entry] of to) {
     const previous = from.get(id) ?? null;
-    if (previous?.modRevision === entry.modRevision) continue;
+    if (previous !== null && isSame(previous, entry)) continue;
     const created = previous?.createRevision !== entry.createRevision;
     changes.push({ type: "put", key: entry.key, entry, created, previous });
   }
   return changes;
 }
+
+/** In a cluster that has replaced another, the same revision can have another value. */
+const isSame = (one: Entry, other: Entry): boolean =>
+  one.modRevision === other.modRevision && toBase64(one.value) === toBase64(other.value);

@@ -5,6 +5,7 @@
 import {
   concernsNode,
   encodeKeyQuery,
+  headers,
   type Problem,
   type WatchedRevision,
 } from "@kvcluster/protocol";
@@ -15,8 +16,10 @@ import {
   type Checks,
   callOptionsOf,
   flagRule,
+  functionRule,
   invalidArgument,
   revisionRule,
+  textRule,
 } from "./argument-checks.ts";
 import { describeError } from "./attempt.ts";
 import type { TokenSource } from "./credentials.ts";
@@ -24,7 +27,7 @@ import { fromBase64 } from "./encoding.ts";
 import { type Bytes, type Entry, toBytes, toKey } from "./entries.ts";
 import { KVClientError } from "./errors.ts";
 import { AnswerTooLargeError } from "./http/answer-too-large.ts";
-import { decodeWatchedRevision, entryOf } from "./http/decode-documents.ts";
+import { decodeWatchedRevision, type EntryPage, entryOf } from "./http/decode-documents.ts";
 import { refusalOf } from "./http/refusal.ts";
 import { readServerEvents, type ServerEvent } from "./http/server-events.ts";
 import type { ClientLimits } from "./options.ts";
@@ -38,6 +41,10 @@ export interface WatchOptions extends KeyRange {
   readonly key?: Bytes;
   /** The first revision to tell of; by default the next one. */
   readonly revision?: number;
+  /** The cluster that `revision` belongs to, as a page names it; by default the first to respond. */
+  readonly clusterId?: string;
+  /** Called with the error when a connection fails, and with null when the watch has resumed. */
+  readonly onStatus?: (interruption: KVClientError | null) => void;
   readonly only?: "put" | "delete";
   /** Also what was there before each change. */
   readonly previous?: boolean;
@@ -53,9 +60,20 @@ const watchChecks: Checks<WatchOptions> = {
   start: bytesRule,
   end: bytesRule,
   revision: revisionRule,
+  clusterId: textRule,
+  onStatus: functionRule,
   only: onlyRule,
   previous: flagRule,
 };
+
+/** The options for a watch that continues where a list ends. */
+export const resumeAfter = ({
+  revision,
+  clusterId,
+}: Pick<EntryPage, "revision" | "clusterId">): Pick<WatchOptions, "revision" | "clusterId"> => ({
+  revision: revision + 1,
+  ...(clusterId === null ? {} : { clusterId }),
+});
 
 export interface KeyChange {
   readonly type: "put" | "delete";
@@ -106,16 +124,23 @@ export async function* watchChanges(
   options: WatchOptions,
 ): AsyncGenerator<RevisionChanges, void, void> {
   callOptionsOf(options, watchChecks);
-  const { revision, signal: callerSignal, ...rest } = options;
+  const {
+    revision,
+    clusterId = null,
+    onStatus = () => undefined,
+    signal: callerSignal,
+    ...rest
+  } = options;
   const path = pathOf(rest);
   const signals = [parts.closing, ...(callerSignal === undefined ? [] : [callerSignal])];
   const signal = AbortSignal.any(signals);
-  const position: Position = { from: revision ?? null, failures: 0 };
+  const position: Position = { from: revision ?? null, clusterId, failures: 0 };
   while (!signal.aborted) {
     try {
-      yield* follow({ ...parts, signal }, path, position);
+      yield* follow({ ...parts, signal, onStatus }, path, position);
     } catch (error) {
       if (signal.aborted) break;
+      if (error instanceof KVClientError) onStatus(error);
       if (!mayGoOn(error, parts.tokens)) throw error;
     }
     const pauseMs = backoffMs(
@@ -133,6 +158,8 @@ export async function* watchChanges(
 interface Position {
   /** The first revision that wasn't told yet; null before a node has said where it begins. */
   from: number | null;
+  /** Whose revision that is; null before the first response. */
+  clusterId: string | null;
   /** Connections in a row that told nothing. */
   failures: number;
 }
@@ -147,18 +174,27 @@ const mayGoOn = (error: unknown, tokens: TokenSource): boolean => {
 
 /** One connection, until it ends. @throws KVClientError */
 async function* follow(
-  parts: WatchParts & { readonly signal: AbortSignal },
+  parts: WatchParts & Required<Pick<WatchOptions, "signal" | "onStatus">>,
   path: string,
   position: Position,
 ): AsyncGenerator<RevisionChanges, void, void> {
   const from = position.from === null ? "" : `&revision=${position.from}`;
-  const { url, body } = await connect(parts, `${path}${from}`);
+  const { url, body, clusterId } = await connect(parts, `${path}${from}`);
+  position.clusterId ??= clusterId;
+  if (clusterId !== null && clusterId !== position.clusterId) {
+    body.on("error", () => undefined).destroy();
+    // The remedy is the same as after a compaction: list again.
+    const why = `cluster ${clusterId} has replaced ${position.clusterId}, and its history is another`;
+    const message = `GET /v1/watch at ${url}: ${why}`;
+    throw new KVClientError("REVISION_COMPACTED", { message, endpoint: url });
+  }
   let isFirst = true;
   try {
     for await (const event of readServerEvents(body, parts.limits.answerBytesMax)) {
       const told = toRevision(event, url);
       // The first event only says where the watch begins: a node that then fails told nothing.
       if (!isFirst || told.changes.length > 0) position.failures = 0;
+      if (isFirst) parts.onStatus(null);
       isFirst = false;
       position.from = told.revision + 1;
       if (told.changes.length > 0) yield told;
@@ -170,6 +206,7 @@ async function* follow(
 
 interface Connection {
   readonly url: string;
+  readonly clusterId: string | null;
   readonly body: Dispatcher.ResponseData["body"];
 }
 
@@ -189,12 +226,15 @@ async function connect(
       headers: token === null ? {} : { authorization: `Bearer ${token}` },
       headersTimeout: limits.timeoutMs,
       bodyTimeout: SILENCE_MS,
+      // Behind a Service, only a new connection can reach another node.
+      reset: true,
       signal,
     });
     const isStream = String(answer.headers["content-type"]).startsWith("text/event-stream");
     if (!isStream) throw await refusalOf(url, "GET /v1/watch", answer);
     settle({ type: "answered", latencyMs: performance.now() - startedMs });
-    return { url, body: answer.body };
+    const clusterId = answer.headers[headers.clusterId];
+    return { url, body: answer.body, clusterId: typeof clusterId === "string" ? clusterId : null };
   } catch (cause) {
     const error = toClientError(cause, url);
     const isOfNode = error.problem === null || concernsNode(error.problem.code);

@@ -21,8 +21,8 @@ test("on a disk that fills up puts are rejected first, then deletes, never a com
   const remove = { type: "delete", key } as const;
   const commands: readonly [Command, number][] = [
     [{ ...put, condition }, 100],
-    [{ type: "batch", guards: [], operations: [remove, put] }, 100],
-    [{ type: "batch", guards: [], operations: [remove] }, 25],
+    [{ type: "batch", operations: [remove, put] }, 100],
+    [{ type: "batch", operations: [remove] }, 25],
     [{ ...remove, condition }, 25],
     [{ type: "deleteRange", start: key, end: key, keysMax: 1 }, 25],
     [{ type: "compact", revision: toRevision(1) }, 0],

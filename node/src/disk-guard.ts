@@ -6,7 +6,7 @@
  */
 import { statfs } from "node:fs/promises";
 import { rationOf } from "./disk-rations.ts";
-import type { Command, CommandResult } from "./kv/index.ts";
+import { allPuts, type Command, type CommandResult } from "./kv/index.ts";
 import type { LogIndex } from "./raft/index.ts";
 import {
   type AdminRequest,
@@ -47,6 +47,8 @@ export const freeBytesFor = (command: Command, reserve: number): number => {
       return command.operations.some(({ type }) => type === "put")
         ? reserve
         : reserve / DELETE_DIVISOR;
+    case "transaction":
+      return allPuts(command).length > 0 ? reserve : reserve / DELETE_DIVISOR;
     case "once":
       return freeBytesFor(command.command, reserve);
     case "delete":

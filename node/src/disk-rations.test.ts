@@ -22,13 +22,12 @@ test("who has stored their ration can still delete, and others can write", () =>
   assert.deepEqual(take(rations, "greedy", put, put, put), [true, true, false]);
   const batch: Command = {
     type: "batch",
-    guards: [],
     operations: [{ type: "put", key, value: key }],
   };
   const lease: Command = { type: "grantLease", lease: 1n, ttlMs: 1, owner: "o", leasesMax: 9 };
   assert.deepEqual(take(rations, "greedy", batch, lease), [false, false]);
   const remove: Command = { type: "delete", key, condition };
-  const clear: Command = { type: "batch", guards: [], operations: [{ type: "delete", key }] };
+  const clear: Command = { type: "batch", operations: [{ type: "delete", key }] };
   const mark = { id: new Uint8Array(16), fingerprint: new Uint8Array(16) };
   const repeatable: Command = { type: "once", mark, command: { type: "delete", key, condition } };
   assert.deepEqual(take(rations, "greedy", remove, clear, repeatable), [true, true, true]);

@@ -5,7 +5,7 @@
  *
  * Each node counts what its own clients store, and forgets it when it restarts.
  */
-import type { Command, DeleteOperation, PutOperation } from "./kv/index.ts";
+import { allPuts, type Command, type DeleteOperation, type PutOperation } from "./kv/index.ts";
 import { type ClientIdentity, ReplicaError, type Runtime } from "./replica/index.ts";
 
 /** Through all of three nodes, with what history and RocksDB add, a writer takes a quarter. */
@@ -29,6 +29,8 @@ export function bytesStoredBy(command: Command): number {
       return bytesOfOne(command);
     case "batch":
       return command.operations.reduce((sum, operation) => sum + bytesOfOne(operation), 0);
+    case "transaction":
+      return allPuts(command).reduce((sum, put) => sum + bytesOfOne(put), 0);
     case "grantLease":
       return ROW_BYTES + command.owner.length;
     case "once":

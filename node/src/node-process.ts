@@ -326,6 +326,7 @@ const stopAll = async (
     log.warn({ err: error }, "leadership was not handed over");
   }
   await Promise.all([servers.api.close(), servers.etcd?.close()]);
+  await servers.api.setup.service.locks.idle();
   await node.close();
   await servers.metrics.close();
   encryption.close();

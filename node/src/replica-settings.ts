@@ -34,6 +34,7 @@ export const replicaOptions = (config: Config): ReplicaOptions => ({
   snapshotsSentMax: config.log.snapshotsSentMax,
   historyKeptRevisions: config.compaction.revisionsKept,
   historyCheckMs: config.compaction.intervalMs,
+  historyGraceMs: config.compaction.graceMs,
   requestMaxMs: config.timeouts.requestMaxMs,
   olderKeysKeptMs: config.compaction.olderKeysKeptMs,
 });

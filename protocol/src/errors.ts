@@ -89,6 +89,7 @@ const nodeCodes: ReadonlySet<string> = new Set<ErrorCode>([
   "CORRUPT",
   "NEWER_VERSION",
   "SEALING_KEY_MISSING",
+  "STALENESS_EXCEEDED",
 ]);
 
 /** True when the code speaks of the node and not of the request: the next one belongs elsewhere. */

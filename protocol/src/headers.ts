@@ -7,7 +7,7 @@ export const headers = {
   createRevision: "x-kv-create-revision",
   /** Response: changes of the key since it came into being, from 1. */
   version: "x-kv-version",
-  /** Response: ID of the lease that a write with `?ttl=` made for its key. */
+  /** Response: the lease of a key that was read, or that a write with `?ttl=` made for its key. */
   lease: "x-kv-lease",
   /** Response: name of the node that answered. */
   node: "x-kv-node",
@@ -22,6 +22,7 @@ export const headers = {
   /** Response to a snapshot: log index, term, revision and cluster it was taken at. */
   snapshotIndex: "x-kv-snapshot-index",
   snapshotTerm: "x-kv-snapshot-term",
+  /** Also in responses to lists and watches: revisions of different clusters are unrelated. */
   clusterId: "x-kv-cluster-id",
 } as const;
 

@@ -128,6 +128,7 @@ export {
   leaseTtlMsMin,
 } from "./leases.ts";
 export { defaultLimits, memberNamePattern } from "./limits.ts";
+export { lockKeySuffix } from "./locks.ts";
 export {
   type EncryptionKey,
   type EncryptionStatus,

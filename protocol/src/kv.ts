@@ -52,6 +52,8 @@ export interface ListItem extends JsonKey {
   readonly createRevision: number;
   /** Changes since it came into being, from 1. */
   readonly version: number;
+  /** ID of its lease; absent if it has none. */
+  readonly lease?: string;
 }
 export const listItemSchema: JsonSchema<ListItem> = schemaOf<ListItem>()(
   Type.Object(
@@ -61,6 +63,7 @@ export const listItemSchema: JsonSchema<ListItem> = schemaOf<ListItem>()(
       modRevision: Type.Integer({ description: "Revision of the last change" }),
       createRevision: Type.Integer({ description: "Revision at which it came into being" }),
       version: Type.Integer({ description: "Changes since it came into being, from 1" }),
+      lease: Type.Optional(Type.String({ description: "ID of its lease, if it has one" })),
     },
     { title: "ListItem" },
   ),

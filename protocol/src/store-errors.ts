@@ -226,8 +226,10 @@ export const serverErrors = {
     status: 503,
     title: "Replica too stale",
     retryable: true,
-    meaning: "This node's data is older than maxStaleness and could not be refreshed in time.",
-    action: "Raise maxStaleness, read linearizably or use another node.",
+    meaning:
+      "This node hasn't caught up with its cluster. Its data is older than maxStaleness, too " +
+      "old for a watch, or, after a restart, possibly older than what it served before.",
+    action: "Use another node, or raise maxStaleness.",
   },
   DEADLINE_EXCEEDED: {
     status: 504,

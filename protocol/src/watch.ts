@@ -31,6 +31,7 @@ export const watchedRevisionSchema: JsonSchema<WatchedRevision> = schemaOf<Watch
           modRevision: Type.Optional(Type.Integer()),
           createRevision: Type.Optional(Type.Integer()),
           version: Type.Optional(Type.Integer()),
+          lease: Type.Optional(Type.String()),
           created: Type.Optional(Type.Boolean({ description: "The key didn't exist before" })),
           previous: Type.Optional(listItemSchema),
         }),

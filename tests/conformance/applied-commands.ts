@@ -4,7 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { loadKeyRing, ValueCipher } from "../../node/src/crypto/index.ts";
-import { type DeleteOperation, decodeCommand, type PutOperation } from "../../node/src/kv/index.ts";
+import { decodeCommand, type KvRecord } from "../../node/src/kv/index.ts";
 import type { Entry } from "../../node/src/raft/index.ts";
 import { realFiles } from "../../node/src/storage/files.ts";
 import { entriesIn } from "../../node/src/storage/log/entry-block.ts";
@@ -52,9 +52,9 @@ class Translator {
     switch (applied.type) {
       case "put":
       case "delete":
-        return this.#model.revision === revision ? null : this.#transaction([applied]);
       case "batch":
-        return this.#model.revision === revision ? null : this.#transaction(applied.operations);
+      case "transaction":
+        return this.#model.revision === revision ? null : this.#transaction();
       case "grantLease":
         return { Type: "leaseGrant", LeaseGrant: { LeaseID: Number(applied.lease) } };
       case "revokeLease":
@@ -67,20 +67,20 @@ class Translator {
     }
   }
 
-  #transaction(operations: readonly (PutOperation | DeleteOperation)[]): object {
-    const success = operations.map((one) =>
-      one.type === "put"
-        ? { Type: "put-operation", Put: this.#put(one) }
-        : { Type: "delete-operation", Delete: { Key: nameOf(one.key) } },
+  /** The changes of the latest revision. */
+  #transaction(): object {
+    const success = this.#model.latestChanges.map(({ key, record }) =>
+      record === undefined
+        ? { Type: "delete-operation", Delete: { Key: nameOf(key) } }
+        : { Type: "put-operation", Put: this.#put(key, record) },
     );
     return { Type: "txn", Txn: { OperationsOnSuccess: success } };
   }
 
-  #put({ key, value, lease }: PutOperation): object {
-    assert.notEqual(lease, "kept");
+  #put(key: Uint8Array, { value, lease }: KvRecord): object {
     const text = nameOf(this.#cipher.open(key, value));
     assert.ok(text.length <= VALUE_LENGTH_MAX, `the value ${text} is too long`);
-    return { Key: nameOf(key), Value: { Value: text }, LeaseID: Number(lease ?? 0) };
+    return { Key: nameOf(key), Value: { Value: text }, LeaseID: Number(lease) };
   }
 }
 

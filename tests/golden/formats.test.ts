@@ -11,7 +11,6 @@ import {
   type Command,
   type Condition,
   encodeCommand,
-  type Guard,
   toRevision,
 } from "../../node/src/kv/index.ts";
 import { encodeConfiguration, toClusterId, toLogIndex, toTerm } from "../../node/src/raft/index.ts";
@@ -46,10 +45,38 @@ const put = (
   return { type: "put", key: Buffer.from(key), value, condition };
 };
 
-const guards: readonly Guard[] = [
-  { type: "key", key: KEY, modRevision: toRevision(0) },
-  { type: "range", start: KEY, end: KEY, keys: 0, revision: toRevision(0) },
-];
+const one = (start: Uint8Array) => ({ start, end: null });
+const none = { comparisons: [], success: [], failure: [] };
+const putKey = { type: "put", key: KEY, value: KEY, returnsPrevious: true } as const;
+
+/** Has every kind of comparison and operation. Its nested transaction puts `b`. */
+const transaction: Command = {
+  type: "transaction",
+  keysMax: 2 ** 32 - 1,
+  bytesMax: 2 ** 31,
+  comparisons: [
+    { range: one(KEY), target: "version", operator: "=", operand: 0 },
+    { range: one(KEY), target: "createRevision", operator: ">", operand: -1 },
+    { range: one(KEY), target: "modRevision", operator: "<", operand: 2 ** 53 },
+    { range: { start: KEY, end: LARGE }, target: "lease", operator: "!=", operand: 2n ** 64n - 1n },
+    { range: one(KEY), target: "value", holds: true, keys: 0, revision: toRevision(2 ** 40) },
+  ],
+  success: [
+    { type: "transaction", ...none, success: [{ ...put("b", 1), returnsPrevious: false }] },
+  ],
+  failure: [
+    { ...putKey, lease: 7n, mustExist: true },
+    { ...putKey, lease: "kept", keepsValue: true, valueRevision: toRevision(2 ** 40) },
+    { type: "delete", range: one(KEY), returnsPrevious: true },
+    {
+      type: "range",
+      range: { start: KEY, end: new Uint8Array(0) },
+      limit: 2 ** 40,
+      keysOnly: true,
+    },
+    { type: "reject", code: "KEY_NOT_FOUND" },
+  ],
+};
 
 /** Of the entry that begins it. */
 const REENCRYPTION_INDEX = 26;
@@ -62,8 +89,8 @@ const commands: readonly Command[] = [
   put("key", 4, { type: "modRevision", revision: toRevision(2) }),
   put("large", 1),
   { type: "delete", key: KEY, condition: { type: "exists" } },
-  { type: "batch", operations: [put("a", 1), { type: "delete", key: LARGE }], guards: [] },
-  { type: "batch", operations: [put("b", 1)], guards },
+  { type: "batch", operations: [put("a", 1), { type: "delete", key: LARGE }] },
+  transaction,
   { type: "deleteRange", start: KEY, end: new Uint8Array(0), keysMax: 9 },
   { type: "compact", revision: toRevision(3) },
   { type: "verifyHash", index: 1024, hash: 5 },
@@ -74,7 +101,7 @@ const commands: readonly Command[] = [
   },
   { type: "grantLease", lease: 2n ** 64n - 1n, ttlMs: 2 ** 40, owner: "o", leasesMax: 2 ** 32 - 1 },
   { ...put("c", 1), lease: 2n ** 64n - 1n },
-  { type: "batch", operations: [{ ...put("c", 2), lease: "kept" }], guards: [] },
+  { type: "batch", operations: [{ ...put("c", 2), lease: "kept" }] },
   { type: "grantLease", lease: 1n, ttlMs: 1000, owner: "", leasesMax: 2 },
   { type: "revokeLease", lease: 1n },
   { type: "grantLease", lease: 1n, ttlMs: 1000, owner: "o", leasesMax: 2 },
@@ -100,6 +127,18 @@ const commands: readonly Command[] = [
     values: [
       { key: Buffer.from("a"), modRevision: toRevision(12), value: Buffer.from("\x01\x02k2") },
     ],
+  },
+  {
+    type: "once",
+    mark: { ...mark, id: Buffer.from("id of one more..") },
+    command: { type: "readOnlyTransaction", revision: toRevision(3), succeeded: true },
+  },
+  {
+    ...{ type: "checkpointLeases", term: 1, clockMs: 2 ** 40 },
+    ...{
+      idle: [{ lease: 1n, grantedAt: 18 }],
+      renewed: [{ lease: 2n ** 64n - 1n, grantedAt: 13 }],
+    },
   },
 ];
 

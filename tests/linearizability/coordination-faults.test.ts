@@ -26,7 +26,7 @@ const account: readonly RevisionChanges[] = [
 const putAt = (revision: number): KeyChange => {
   const record = recordAt(revision);
   const key = encode("r/a");
-  const entry = new Entry({ ...record, key, value: encode(packValue(record.value)) });
+  const entry = new Entry({ ...record, key, lease: null, value: encode(packValue(record.value)) });
   return { type: "put", key, entry, created: revision === 1, previous: null };
 };
 

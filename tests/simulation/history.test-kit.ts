@@ -4,7 +4,12 @@
  * was asked, and the answer is what the history says at a revision between then and now.
  */
 import { isDeepStrictEqual } from "node:util";
-import type { Command, CommandResult, KvRecord } from "../../node/src/kv/index.ts";
+import {
+  allPuts,
+  type Command,
+  type CommandResult,
+  type KvRecord,
+} from "../../node/src/kv/index.ts";
 import type { GetResult, ScanRequest, ScanResult } from "../../node/src/replica/index.ts";
 import type { CommittedLog } from "./committed-log.test-kit.ts";
 import type { Coverage } from "./coverage.test-kit.ts";
@@ -17,7 +22,7 @@ export interface Asked {
   readonly floor: number;
 }
 
-type CommandWithValue = Extract<Command, { type: "put" | "batch" }>;
+type CommandWithValue = Extract<Command, { type: "put" | "batch" | "transaction" }>;
 
 export class History {
   readonly #log: CommittedLog;
@@ -68,15 +73,15 @@ export class History {
       promise(!this.#claimed.has(revision), "one revision per command", what);
       this.#claimed.add(revision);
     }
-    const kind =
-      command.type === "batch" && command.guards.length > 0 ? "transaction" : command.type;
+    const kind = command.type;
     this.#coverage.count(`answered ${kind}${result.type === "failed" ? " refused" : ""}`);
     this.#raise(revision);
   }
 
   /** A command was refused as never proposed: it must never take effect. */
   refused(command: Command): void {
-    if (command.type === "put" || command.type === "batch") this.#refused.push(command);
+    const { type } = command;
+    if (type === "put" || type === "batch" || type === "transaction") this.#refused.push(command);
   }
 
   /** A linearizable read of the current record of a key. */
@@ -227,6 +232,8 @@ const isEffective = (result: CommandResult): boolean => {
       return result.count > 0;
     case "batch":
       return result.puts + result.deletes > 0;
+    case "transaction":
+      return result.changes > 0;
     default:
       return false;
   }
@@ -235,6 +242,7 @@ const isEffective = (result: CommandResult): boolean => {
 const valuesOf = (command: Command | undefined): string[] => {
   if (command?.type === "once") return valuesOf(command.command);
   if (command?.type === "put") return [keyText(command.value)];
+  if (command?.type === "transaction") return allPuts(command).map(({ value }) => keyText(value));
   if (command?.type !== "batch") return [];
   return command.operations.flatMap((operation) =>
     operation.type === "put" ? [keyText(operation.value)] : [],

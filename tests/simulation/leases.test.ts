@@ -67,7 +67,7 @@ class Owner {
   }
 }
 
-test("a lease that is renewed outlives its leaders, and ends in time after that", async () => {
+async function startWithLease(): Promise<{ readonly trio: VirtualCluster; readonly owner: Owner }> {
   const trio = await startTrio();
   const owner = new Owner(trio);
   const grant = {
@@ -80,6 +80,11 @@ test("a lease that is renewed outlives its leaders, and ends in time after that"
   assert.equal((await owner.propose(grant)).type, "granted");
   const condition = { type: "none" } as const;
   await owner.propose({ type: "put", key: KEY, value: KEY, lease: LEASE, condition });
+  return { trio, owner };
+}
+
+test("a lease that is renewed outlives its leaders, and ends in time after that", async () => {
+  const { trio, owner } = await startWithLease();
   for (let death = 0; death < 5; death += 1) {
     await owner.renew(3 * TTL_MS);
     const leader = await trio.elect();
@@ -95,4 +100,53 @@ test("a lease that is renewed outlives its leaders, and ends in time after that"
   const lastedMs = owner.nowMs - owner.renewedAtMs;
   assert.ok(lastedMs >= TTL_MS, `it ended after ${lastedMs} ms`);
   assert.ok(lastedMs < 2 * TTL_MS, `it lasted for ${lastedMs} ms`);
+});
+
+const changes: Readonly<Record<string, (trio: VirtualCluster, owner: Owner) => Promise<void>>> = {
+  "hand over": async (trio, owner) => {
+    const leader = trio.replica(await trio.elect());
+    await owner.wait(leader.admin({ type: "transferLeadership", target: null }, DEADLINE_MS));
+  },
+  "are killed": async (trio) => {
+    const leader = await trio.elect();
+    trio.kill(leader, true);
+    await trio.elect();
+    trio.restart(leader);
+  },
+  "lose all their memory": async (trio) => {
+    for (const at of [0, 1, 2]) trio.kill(at, true);
+    for (const at of [0, 1, 2]) trio.restart(at);
+    await trio.elect();
+  },
+};
+
+for (const [what, change] of Object.entries(changes)) {
+  test(`while leaders ${what} several times per TTL, a lease ends only when it's abandoned`, async () => {
+    const { trio, owner } = await startWithLease();
+    const TERM_MS = TTL_MS / 5;
+    for (let term = 0; term < 20; term += 1) {
+      await change(trio, owner);
+      // Some leaders never hear of the lease.
+      if (term % 3 === 1) await owner.renew(TERM_MS);
+      else await trio.time.pass(1000 * TERM_MS);
+    }
+    let ledMs = 0;
+    for (; ledMs === 0 || owner.hasKey(); ledMs += TERM_MS) {
+      assert.ok(ledMs <= 2 * TTL_MS, `it still exists after ${ledMs} ms with a leader`);
+      await change(trio, owner);
+      await trio.time.pass(1000 * TERM_MS);
+    }
+    assert.ok(owner.nowMs - owner.renewedAtMs >= TTL_MS);
+  });
+}
+
+test("a lease never ends early, wherever between two ticks it's renewed", async () => {
+  for (let offsetMs = 0; offsetMs < 100; offsetMs += 7) {
+    const { trio, owner } = await startWithLease();
+    await trio.time.pass(1000 * offsetMs);
+    await owner.renew(1);
+    await trio.time.runUntil(() => !owner.hasKey(), WITHIN_US);
+    const lastedMs = owner.nowMs - owner.renewedAtMs;
+    assert.ok(lastedMs >= TTL_MS, `it ended after ${lastedMs} ms`);
+  }
 });

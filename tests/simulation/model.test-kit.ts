@@ -5,7 +5,6 @@
 import {
   type Command,
   type CommandResult,
-  type Guard,
   type KvRecord,
   toRevision,
 } from "../../node/src/kv/index.ts";
@@ -43,6 +42,18 @@ export class Model {
     return this.#commands[revision];
   }
 
+  /** What the latest revision has put and deleted, in order. */
+  get latestChanges(): readonly {
+    readonly key: Uint8Array;
+    readonly record: KvRecord | undefined;
+  }[] {
+    const { events } = this.#state;
+    const first = events.findLastIndex(({ revision }) => revision < this.revision) + 1;
+    return events
+      .slice(first)
+      .map(({ key }) => ({ key, record: this.at(keyText(key), this.revision) }));
+  }
+
   /** Every key that was ever written. */
   keysEver(): readonly string[] {
     return [...this.#state.versions.keys()];
@@ -78,18 +89,7 @@ export class Model {
     const before = this.revision;
     const result = this.#state.apply(command, entry, timestampMs);
     if (this.revision !== before) this.#commands[this.revision] = command;
-    if (command.type === "batch" && result.type === "batch") this.#checkReads(command.guards);
     return result;
-  }
-
-  /** Nothing else looks at the ranges that nodes read for transactions. */
-  #checkReads(guards: readonly Guard[]): void {
-    for (const guard of guards) {
-      if (guard.type === "key") continue;
-      const { length } = this.range(guard, guard.revision);
-      if (length === guard.keys) continue;
-      throw new Error(`a transaction has read ${guard.keys} keys where there were ${length}`);
-    }
   }
 }
 

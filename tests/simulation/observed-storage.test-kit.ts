@@ -32,6 +32,7 @@ export const observeStorage = (storage: Storage, observers: StorageObservers): S
       coverage.count("log reads for followers");
       storage.readEntries(...request);
     },
+    retainHistory: (revision) => storage.retainHistory(revision),
     hashAt: (index, done) => storage.hashAt(index, done),
     compactLog: (index, done) => {
       storage.compactLog(index, (compacted) => {

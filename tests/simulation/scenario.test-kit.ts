@@ -117,6 +117,7 @@ const drawOptions = (random: Random): Omit<ReplicaOptions, "origin"> => {
     diskStallMs: random.pick([300, 2000]),
     historyKeptRevisions: random.pick([0, 20, 200]),
     historyCheckMs: 500,
+    historyGraceMs: 100,
     requestMaxMs: 2000,
     olderKeysKeptMs: 1000,
   };

@@ -7,12 +7,12 @@ import type { EventQueue } from "../../bench/scale/event-queue.ts";
 import {
   type Command,
   type Condition,
-  type Guard,
   isOnceCommand,
   type PutOperation,
   type Revision,
 } from "../../node/src/kv/index.ts";
 import type { ScanRequest } from "../../node/src/replica/index.ts";
+import { drawTransaction } from "../../node/testing/kv/random-command.ts";
 import type { Coverage } from "./coverage.test-kit.ts";
 import type { Asked, History } from "./history.test-kit.ts";
 import type { Life } from "./life.test-kit.ts";
@@ -128,44 +128,7 @@ export class Workload {
     const command = this.#command();
     if (isOnceCommand(command) && this.#setup.random.chance(0.25)) {
       this.#repeated.send(command, next);
-    } else if (command.type === "batch" && this.#setup.random.chance(0.5)) {
-      this.#transact(life, command, next);
     } else this.#propose(life, command, next);
-  }
-
-  /** Reads what this node has, however old it is, and changes something if it is still so. */
-  #transact(life: Life, batch: Batch, done: (acknowledged: boolean) => void): void {
-    const { failed, hasRot } = this.#setup;
-    let guards: readonly Guard[] = [];
-    const propose = (hasRead: boolean): void => {
-      if (hasRead) this.#propose(life, { ...batch, guards }, done);
-      else done(false);
-    };
-    this.#watch(life, propose, (end) => {
-      this.#readGuards(life)
-        .then((read) => {
-          guards = read;
-          end(life.isAlive);
-        })
-        .catch((error: unknown) => {
-          const isRot = codeOf(error) === "CORRUPT" && hasRot(life);
-          if (!isRot && !hasOutlived(life, error)) failed(error);
-          end(false);
-        });
-    });
-  }
-
-  async #readGuards({ replica }: Life): Promise<readonly Guard[]> {
-    if (replica === null) return [];
-    const key = this.#key();
-    const modRevision = replica.reader.getMany([key])[0]?.modRevision ?? (0 as Revision);
-    const one = { type: "key", key, modRevision } as const;
-    if (this.#setup.random.chance(0.5)) return [one];
-    const request = { ...this.#scanRequest(0), revision: null, limit: 1000, keysOnly: true };
-    const page = await replica.reader.scan(request);
-    if (page.type === "failed") throw new Error(`a scan of the present ended ${page.code}`);
-    const { start, end } = request;
-    return [one, { type: "range", start, end, keys: page.rows.length, revision: page.revision }];
   }
 
   #propose(life: Life, command: Command, done: (acknowledged: boolean) => void): void {
@@ -275,11 +238,23 @@ export class Workload {
       return { type: "put", key: this.#key(), value: this.#value(), ...this.#lease(), condition };
     }
     if (kind < 0.7) return { type: "delete", key: this.#key(), condition: this.#condition() };
-    if (kind < 0.85) return { type: "batch", guards: [], operations: this.#operations() };
+    if (kind < 0.76) return { type: "batch", operations: this.#operations() };
+    if (kind < 0.85) return this.#transaction();
     if (kind < 0.91) return this.#deleteRange();
     if (kind < 0.94) return this.#leaseCommand();
     const behind = random.integer(-2, 30);
     return { type: "compact", revision: Math.max(0, revision() - behind) as Revision };
+  }
+
+  /** All clients use the same few keys, so transactions contend. */
+  #transaction(): Command {
+    const { random, revision } = this.#setup;
+    return drawTransaction({
+      draw: (below) => random.integer(0, below - 1),
+      revision: revision(),
+      key: () => this.#key(),
+      put: () => ({ type: "put", key: this.#key(), value: this.#value(), ...this.#lease() }),
+    });
   }
 
   #operations(): Batch["operations"] {

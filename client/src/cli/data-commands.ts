@@ -22,6 +22,7 @@ interface ExportFlags {
   readonly end?: string;
   readonly revision?: string;
   readonly fromLine?: string;
+  readonly includeLeased?: boolean;
 }
 
 /** As `kv batch` and `kv import` take it. */
@@ -42,19 +43,24 @@ async function exportKeys(
   const first = flags.fromLine === undefined ? 1 : parseCount(flags.fromLine, "--from-line");
   if (first > 1 && revision === undefined) throw new UsageError("--from-line needs --revision");
   const progress = new Progress(session, "exported");
+  let leased = 0;
   await session.withClient(async (client) => {
     // Only a person at a terminal wants to know how much is left.
     const counted = progress.isDrawn ? await countOnce(client, { ...range, ...at }) : null;
     const total = counted?.keys ?? null;
-    let read = 0;
+    let [read, lineCount] = [0, 0];
     let resume: string | null = null;
     try {
       for await (const page of client.pages({ ...range, ...at })) {
-        const entries = page.entries.slice(Math.max(0, first - 1 - read));
+        // An import can't bring a lease along, so a held lock would become a permanent one.
+        const wanted = page.entries.filter(({ lease }) => lease === null || flags.includeLeased);
+        leased += page.entries.length - wanted.length;
+        const entries = wanted.slice(Math.max(0, first - 1 - lineCount));
         const lines = entries.map((entry) => `${JSON.stringify(toItem(entry))}\n`);
         await write(session.streams.stdout, lines.join(""));
         read += page.entries.length;
-        resume = `--revision ${page.revision} --from-line ${Math.max(first, read + 1)}`;
+        lineCount += wanted.length;
+        resume = `--revision ${page.revision} --from-line ${Math.max(first, lineCount + 1)}`;
         await progress.add(entries.length, total === null ? null : read / Math.max(total, 1));
       }
     } catch (error) {
@@ -65,6 +71,9 @@ async function exportKeys(
     }
   });
   await progress.end();
+  if (leased === 0) return;
+  const keys = leased === 1 ? "1 key that has" : `${leased} keys that have`;
+  await session.note(`left out ${keys} a lease; --include-leased exports them without it`);
 }
 
 interface ImportFlags {
@@ -168,6 +177,7 @@ export function addDataCommands(program: Command, streams: CliStreams): void {
     .option("--start <key>", "first key of a range")
     .option("--end <key>", "end of a range; not exported itself")
     .option("--revision <n>", "as of this revision")
+    .option("--include-leased", "also keys that have a lease; an import makes them permanent")
     .option("--from-line <n>", "with --revision: continue an export that failed")
     .action(actionOf(streams, exportKeys));
   program

@@ -1,11 +1,10 @@
 /** `kv lock` and `kv elect`: run a command that must not run twice at a time. */
-import { spawn } from "node:child_process";
-import { once } from "node:events";
 import { hostname } from "node:os";
 import type { Command } from "commander";
 import type { KVStoreClient } from "../client.ts";
 import type { ElectionOptions, Lock } from "../lock.ts";
 import { CommandFailedError, UsageError } from "./exit-codes.ts";
+import { Job } from "./job.ts";
 import { actionOf, jsonBytes, type Session, show } from "./session.ts";
 import { parseMs } from "./settings.ts";
 import type { CliStreams } from "./streams.ts";
@@ -18,6 +17,9 @@ interface ElectFlags extends LockFlags {
   readonly value: string;
   readonly observe?: boolean;
 }
+
+/** After a signal has ended the command, the processes that it started have this long to end. */
+const CLEANUP_MS = 10_000;
 
 const STOP_SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 
@@ -49,19 +51,24 @@ export interface Stops {
 /** @throws CommandFailedError with the command's own exit code */
 async function runWith(
   lock: Lock,
-  [program = "", ...args]: readonly string[],
+  command: readonly string[],
   { env, stops }: { readonly env: Readonly<NodeJS.ProcessEnv>; readonly stops: Stops },
 ): Promise<void> {
-  const environment = { ...env, KV_LOCK_TOKEN: String(lock.token) };
-  const child = spawn(program, args, { stdio: "inherit", env: environment });
-  stops.pass = (signal) => void child.kill(signal);
+  const [program] = command;
+  lock.signal.throwIfAborted();
+  using job = new Job(command, { ...env, KV_LOCK_TOKEN: String(lock.token) });
+  stops.pass = (signal) => job.forward(signal);
   // The next holder may begin at any moment, so the command gets no time to end by itself.
-  const kill = (): void => void child.kill("SIGKILL");
+  const kill = (): void => job.kill();
   lock.signal.addEventListener("abort", kill, { once: true });
-  const [code, signal] = await once(child, "exit");
-  if (lock.signal.aborted) throw new Error(`the lock was lost, and ${program} was stopped`);
-  lock.signal.removeEventListener("abort", kill);
-  if (code !== 0) throw new CommandFailedError(`${program} ended with ${code ?? signal}`, code);
+  try {
+    const [code, signal] = await job.exit;
+    if (lock.signal.aborted || stops.isAsked.signal.aborted) await job.drain(CLEANUP_MS);
+    if (lock.signal.aborted) throw new Error(`the lock was lost, and ${program} was stopped`);
+    if (code !== 0) throw new CommandFailedError(`${program} ended with ${code ?? signal}`, code);
+  } finally {
+    lock.signal.removeEventListener("abort", kill);
+  }
 }
 
 type Take = (client: KVStoreClient, options: ElectionOptions) => Promise<Lock>;

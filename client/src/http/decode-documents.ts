@@ -60,6 +60,8 @@ export interface EntryPage {
   /** With `delimiter`: what other keys begin with, up to the next delimiter. */
   readonly prefixes: readonly Uint8Array[];
   readonly revision: number;
+  /** The cluster that the revision belongs to. */
+  readonly clusterId: string | null;
   /** null on the last page. */
   readonly continue: string | null;
   /** null unless it was asked for. */
@@ -159,7 +161,13 @@ export function decodeEntry(key: Uint8Array, answer: HttpAnswer): Entry | null {
   if (modRevision === undefined || createRevision === null || version === null) {
     throw badAnswer(answer, "without the headers of a key");
   }
-  return new Entry({ key, value: answer.body, modRevision, createRevision, version });
+  const lease = textHeader(answer, headers.lease);
+  return new Entry({ key, value: answer.body, modRevision, createRevision, version, lease });
+}
+
+function textHeader(answer: HttpAnswer, name: string): string | null {
+  const value = answer.headers[name];
+  return typeof value === "string" ? value : null;
 }
 
 function assertKeyNotFound(answer: HttpAnswer): void {
@@ -178,6 +186,7 @@ export function decodePage(answer: HttpAnswer): EntryPage {
     entries: page.items.map((item) => toEntry(answer, item)),
     prefixes: (page.prefixes ?? []).map((prefix) => entryOf(prefix).key),
     revision: page.revision,
+    clusterId: textHeader(answer, headers.clusterId),
     continue: page.continue ?? null,
     count: page.count ?? null,
     countTruncated: page.countTruncated ?? false,
@@ -214,5 +223,6 @@ export function entryOf(item: Partial<ListItem>): Entry {
     modRevision,
     createRevision,
     version,
+    lease: item.lease ?? null,
   });
 }

@@ -231,6 +231,11 @@ const compactionSchema = section({
     max: 86_400_000,
     default: 60_000,
   }),
+  graceMs: milliseconds(
+    "How long open watches and committed transactions can still read compacted history. It is " +
+      "removed at once if the disk is almost full or the history is too large.",
+    { min: 0, max: 3_600_000, default: 5000 },
+  ),
   olderKeysKeptMs: milliseconds(
     "How long history that needs an older encryption key is kept after a rotation. Then " +
       "the leader compacts it, unless `revisionsKept` is 0.",

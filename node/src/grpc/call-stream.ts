@@ -90,6 +90,7 @@ export class CallStream implements StreamListener, Messages, Client {
   end(status: number, text: string): void {
     if (this.#isEnded) return;
     this.#isEnded = true;
+    this.#leaving?.resolve();
     if (status === statusCodes.ok && this.#hasResponded) {
       this.#stream.end(okTrailers);
       return;
@@ -104,7 +105,7 @@ export class CallStream implements StreamListener, Messages, Client {
 
   whenClosed(): Promise<void> {
     this.#leaving ??= Promise.withResolvers();
-    if (this.destroyed) this.#leaving.resolve();
+    if (this.destroyed || this.#isEnded) this.#leaving.resolve();
     return this.#leaving.promise;
   }
 

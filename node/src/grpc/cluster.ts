@@ -60,7 +60,8 @@ function etcdUrlsOf(clientAddress: string, portDistance: number): string[] {
   return [`${url.protocol}//${url.hostname}:${Number(url.port) + portDistance}`];
 }
 
-function listMembers(_: MemberListRequest, call: Call): MemberListResponse {
+async function listMembers(request: MemberListRequest, call: Call): Promise<MemberListResponse> {
+  if (request.linearizable) await call.service.gate.newestPositionFor(callerOf(call));
   const { members } = call.service.cluster.status(callerOf(call));
   return {
     header: headerOf(call),

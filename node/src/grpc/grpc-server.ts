@@ -18,7 +18,7 @@ import { Listener, type ListenerSetup, type Origin } from "./listener.ts";
 import type { Call, Messages, Method } from "./method.ts";
 import { headerNames, NodeCall, type Shared } from "./node-call.ts";
 import { OpenStreams, streamBytes } from "./open-streams.ts";
-import { GrpcError, statusCodes, toGrpcError } from "./status.ts";
+import { etcdError, etcdErrors, GrpcError, statusCodes, toGrpcError } from "./status.ts";
 
 /** Counts finished calls. Implemented by metrics/. */
 interface RequestMetrics {
@@ -122,6 +122,7 @@ interface Request extends Identified {
   readonly path: string;
   readonly method: Method | undefined;
   readonly origin: Origin;
+  readonly needsLeader: boolean;
 }
 
 export class GrpcServer {
@@ -134,7 +135,8 @@ export class GrpcServer {
   readonly #strangersIntake: Intake;
   readonly #open: OpenStreams;
   /** Calls that take as long as their clients like. */
-  readonly #streams = new Set<CallStream>();
+  readonly #streams = new Map<CallStream, Request>();
+  readonly #stopMonitor: () => void;
   /** This node has been ready since it started. It may have no leader by now, and says so. */
   #hasBegun = false;
 
@@ -156,6 +158,9 @@ export class GrpcServer {
       budget: new UploadBudget(strangersBytesMax),
     };
     this.#open = new OpenStreams(limits.answerBytesMax + 2 * streamBytes * limits.watchesMax);
+    this.#stopMonitor = service.freshness.monitor((problem) => {
+      for (const [messages, request] of this.#streams) this.#refuse(problem, messages, request);
+    });
     this.#listener = new Listener(setup, {
       headerNames,
       // As with etcd: clients send a share of their calls to any node that accepts connections.
@@ -175,7 +180,10 @@ export class GrpcServer {
   /** Takes no more calls, and cuts those that take longer than the grace period. */
   close(): Promise<void> {
     // Their clients continue at another node.
-    for (const one of this.#streams) one.end(statusCodes.unavailable, "etcdserver: server stopped");
+    this.#stopMonitor();
+    for (const one of this.#streams.keys()) {
+      one.end(statusCodes.unavailable, "etcdserver: server stopped");
+    }
     return this.#listener.close();
   }
 
@@ -200,7 +208,7 @@ export class GrpcServer {
       return messages;
     }
     if (isStream) stream.idleMsMax = Number.POSITIVE_INFINITY;
-    const request = { path, method, origin, identity, refusal };
+    const request = { path, method, origin, identity, refusal, needsLeader: call.needsLeader };
     this.#answer(messages, call, request).catch((error: unknown) => {
       this.#setup.log.error({ err: error }, "a call of the etcd API ended in an unexpected way");
       messages.end(statusCodes.internal, "kvcluster: INTERNAL: see the node's log");
@@ -221,7 +229,8 @@ export class GrpcServer {
     try {
       if (method === undefined) throw unknownMethod(path);
       if (refusal !== null) throw refusal;
-      if (isStream) this.#streams.add(messages);
+      if (this.#lacksLeader(request)) throw etcdError(etcdErrors.noLeader);
+      if (isStream) this.#streams.set(messages, request);
       if (identity === null) await method.serve(messages, call);
       else await serveWithinLimits(method, messages, { call, identity });
       messages.end(statusCodes.ok, "");
@@ -242,9 +251,19 @@ export class GrpcServer {
     }
   }
 
+  /** Whether the client sent `hasleader` to a node that knows no leader. */
+  #lacksLeader({ needsLeader }: Request): boolean {
+    return needsLeader && this.#setup.service.freshness.isLeaderless;
+  }
+
   /** Ends a call that has failed. Returns the code for the metrics. */
-  #refuse(error: unknown, messages: CallStream, { path, method, origin }: Request): string {
-    const { status, message } = toGrpcError(error, method?.mutates === true);
+  #refuse(error: unknown, messages: CallStream, request: Request): string {
+    const { path, method, origin } = request;
+    const isStale = error instanceof ApiError && error.code === "STALENESS_EXCEEDED";
+    const { status, message } =
+      isStale && this.#lacksLeader(request)
+        ? etcdError(etcdErrors.noLeader)
+        : toGrpcError(error, method?.mutates === true);
     const code = error instanceof ApiError ? error.code : `GRPC_${status}`;
     if (status === statusCodes.internal) this.#setup.log.error({ err: error }, `${path} failed`);
     // Clients look for another node only when their connection ends.

@@ -2,7 +2,7 @@
 import { clusterMethods } from "./cluster.ts";
 import { GrpcServer, type GrpcServerSetup } from "./grpc-server.ts";
 import { leaseMethods } from "./leases.ts";
-import { lineMethods } from "./lines.ts";
+import { lockMethods } from "./locks.ts";
 import type { Method } from "./method.ts";
 import { rangeMethods } from "./ranges.ts";
 import { withReflection } from "./reflection.ts";
@@ -18,7 +18,7 @@ export const etcdMethods: ReadonlyMap<string, Method> = new Map(
       ...rangeMethods,
       ...transactionMethods,
       ...leaseMethods,
-      ...lineMethods,
+      ...lockMethods,
       ...watchMethods,
       ...clusterMethods,
     }),

@@ -13,6 +13,7 @@ import {
   LeaseTimeToLiveResponse,
 } from "@kvcluster/protocol/etcd";
 import { ApiError, type Position } from "../service/index.ts";
+import { inBatches } from "./batches.ts";
 import { fromInt64, toHeader, toInt64 } from "./keys.ts";
 import { type Call, callerOf, type Method, streaming, unary } from "./method.ts";
 import { GrpcError, statusCodes } from "./status.ts";
@@ -21,6 +22,8 @@ import { GrpcError, statusCodes } from "./status.ts";
 const secondsMin = 2n;
 const secondsMax = 9_000_000_000n;
 const leasesPerPage = 1000;
+/** Takes some 10 ms of the event loop. */
+const renewalsPerBatchMax = 2048;
 
 const positionOf = (call: Call): Position => call.service.gate.positionFor(callerOf(call));
 
@@ -46,27 +49,24 @@ const isMissing = (error: unknown): boolean =>
   error instanceof ApiError && error.code === "LEASE_NOT_FOUND";
 
 /**
- * One of another owner is as good as missing. An error would end the stream, and with it the
- * client's own leases: it would begin anew twice a second.
+ * A client renews all its leases on one stream. Whatever arrives while one batch is under way forms
+ * the next one, so the rate doesn't depend on the latency between the nodes. Responses keep the
+ * order of the requests. A lease of another owner counts as missing: an error would end the stream,
+ * and with it the renewals of the client's own leases.
  */
-const isLost = (error: unknown): boolean =>
-  isMissing(error) || (error instanceof ApiError && error.code === "FORBIDDEN");
-
 async function keepAlive(
   requests: AsyncIterable<LeaseKeepAliveRequest>,
   send: (answer: LeaseKeepAliveResponse) => Promise<void>,
   call: Call,
 ): Promise<void> {
-  for await (const { ID } of requests) {
-    // From before the renewal: at a later revision, the lease may have ended again.
-    const header = toHeader(positionOf(call));
-    let remainingMs = 0;
-    try {
-      remainingMs = await call.service.leases.renew(callerOf(call), fromInt64(ID));
-    } catch (error) {
-      if (!isLost(error)) throw error;
+  for await (const batch of inBatches(requests, renewalsPerBatchMax)) {
+    const caller = callerOf(call);
+    const ids = batch.map(({ ID }) => fromInt64(ID));
+    const { remainingMs, revision } = await call.service.leases.renewAll(caller, ids);
+    const header = toHeader({ ...call.service.gate.positionFor(caller), revision });
+    for (const [at, { ID }] of batch.entries()) {
+      await send({ header, ID, TTL: toSeconds(remainingMs[at] ?? 0) });
     }
-    await send({ header, ID, TTL: toSeconds(remainingMs) });
   }
 }
 
@@ -97,7 +97,7 @@ async function timeToLive(
 async function list(_: LeaseLeasesRequest, call: Call): Promise<LeaseLeasesResponse> {
   const leases: { readonly ID: bigint }[] = [];
   let from = 1n;
-  for (;;) {
+  while (!call.client.destroyed) {
     const page = await call.service.leases.list(callerOf(call), from, leasesPerPage);
     for (const { id } of page) leases.push({ ID: toInt64(id) });
     const last = page.at(-1);

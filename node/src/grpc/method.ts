@@ -17,6 +17,7 @@ export interface Client {
   /** The client has left, or was cut off. */
   readonly destroyed: boolean;
   destroy(): unknown;
+  /** Resolves when the client has left, or when this node has ended the call. */
   whenClosed(): Promise<void>;
   /** Begins an answer whose bytes follow in any number of writes. */
   beginMessage(bytes: number): void;

@@ -126,19 +126,6 @@ async function readOne(request: RangeRequest, call: Call): Promise<Page> {
   throw noPage();
 }
 
-/** All keys of a range with their values. @throws GrpcError when they're too many */
-export async function readAll(
-  range: Reading["range"],
-  call: Call,
-): Promise<{ readonly kvs: readonly KeyValue[]; readonly revision: number }> {
-  const newest = RangeRequest.decode(new Uint8Array(0));
-  const reading = { range, keysOnly: false, limit: null, counts: false };
-  const { kvs, revision } = await collect(newest, reading, call);
-  // It's small, and whoever waits in a line reads it again and again.
-  call.release(bytesOf(kvs));
-  return { kvs, revision };
-}
-
 const noPage = (): Error => new Error("a range has at least one page");
 
 /** All pages as of the revision of the first one. */
@@ -232,11 +219,17 @@ async function begin({ revision, serializable }: RangeRequest, call: Call): Prom
   return await gate.newestPositionFor(callerOf(call));
 }
 
+/** The header for a range that can hold no key. Its revision is checked like any other. */
+async function readNothing(request: RangeRequest, call: Call): Promise<ResponseHeader> {
+  const consistency = consistencyOf(request);
+  return toHeader(await call.service.gate.positionAt(callerOf(call), consistency));
+}
+
 export async function answerRange(request: RangeRequest, call: Call): Promise<RangeResponse> {
   const range = toRange(request.key, request.rangeEnd);
   checkOrder(request);
+  if (isEmpty(range)) return { header: await readNothing(request, call), ...nothing };
   const before = await begin(request, call);
-  if (isEmpty(range)) return { header: toHeader(before), ...nothing };
   const { start, end } = range;
   if (end === null) {
     const { kvs, revision } = await readOne(request, call);

@@ -111,6 +111,12 @@ const rows: Partial<Record<ErrorCode, Row>> = {
   VALUE_UNREADABLE: corrupt,
 };
 
+/** For errors that keep their own text. After UNAVAILABLE, clients resume watches elsewhere. */
+const ownStatuses: Partial<Record<ErrorCode, number>> = {
+  INTERNAL: statusCodes.internal,
+  STALENESS_EXCEEDED: unavailable,
+};
+
 /** Nobody hears of it, but it ends the work for that client. */
 export const hasLeft = (): GrpcError => new GrpcError(statusCodes.canceled, "the client has left");
 
@@ -119,8 +125,7 @@ export const etcdError = ([status, text]: Row): GrpcError => new GrpcError(statu
 const fromApi = ({ code, message }: ApiError): GrpcError => {
   const row = rows[code];
   if (row !== undefined) return etcdError(row);
-  const status = code === "INTERNAL" ? statusCodes.internal : failedPrecondition;
-  return new GrpcError(status, `kvcluster: ${code}: ${message}`);
+  return new GrpcError(ownStatuses[code] ?? failedPrecondition, `kvcluster: ${code}: ${message}`);
 };
 
 /** @param mutates the call changes something: an unexpected failure leaves its outcome unknown */

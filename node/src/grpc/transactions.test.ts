@@ -73,17 +73,19 @@ test("a put in a transaction keeps the value or the lease of a key that exists",
   assert.deepEqual(await readAll(etcd), before);
 });
 
-test("a node that is behind catches up before it misses a key", async () => {
+test("a put keeps a value that its node had not seen when it proposed", async () => {
   await using etcd = await makeEtcd();
   const { memory } = etcd.node;
-  const catchUp = memory.readBarrier.bind(memory);
-  memory.readBarrier = async (deadlineMs) => {
-    memory.readBarrier = catchUp;
-    await transact(etcd, { success: [put("a", "1")] });
-    return await catchUp(deadlineMs);
+  const large = "x".repeat(5000);
+  const propose = memory.propose.bind(memory);
+  memory.propose = async (...proposal) => {
+    memory.propose = propose;
+    await transact(etcd, { success: [put("a", large)] });
+    return await propose(...proposal);
   };
   await transact(etcd, { success: [put("a", "", { ignoreValue: true })] });
-  assert.deepEqual(await readAll(etcd), ["a=1, lease 0"]);
+  assert.deepEqual(await readAll(etcd), [`a=${large}, lease 0`]);
+  assert.equal(memory.proposals, 2);
 });
 
 test("a transaction needs only the leases of the branch that is carried out", async () => {
@@ -106,4 +108,18 @@ test("an earlier revision isn't mistaken for the present one in any branch", asy
     transact(etcd, { compare: [changedAt("a", 0n)], failure }),
     /^Error: 12: .* only if it does nothing else$/,
   );
+});
+
+test("only serializable reads go without the leader, also those that can find nothing", async () => {
+  await using etcd = await makeEtcd();
+  const { memory } = etcd.node;
+  memory.refuse("DEADLINE_EXCEEDED");
+  const nothing = { rangeEnd: bytes("0") };
+  for (const more of [{}, nothing]) {
+    await transact(etcd, { success: [read("a", { ...more, serializable: true })] });
+    await assert.rejects(transact(etcd, { success: [read("a", more)] }), /timed out/);
+  }
+  const mixed = { success: [read("a", { serializable: true })], failure: [read("a")] };
+  await assert.rejects(transact(etcd, mixed), /timed out/);
+  await assert.rejects(transact(etcd, {}), /timed out/);
 });

@@ -8,21 +8,23 @@ import {
   DeleteRangeResponse,
   PutRequest,
   PutResponse,
+  type RangeRequest,
   type RequestOp,
   type ResponseHeader,
   type ResponseOp,
   Compare_CompareResult as Result,
+  RangeRequest_SortTarget as SortTarget,
   Compare_CompareTarget as Target,
   TxnRequest,
   TxnResponse,
 } from "@kvcluster/protocol/etcd";
+import type { OperationResult } from "../kv/index.ts";
 import {
   ApiError,
-  type Comparison,
+  type ClientComparison,
+  type ClientOperation,
+  type ClientTransaction,
   type KeyOfRange,
-  type OperationResult,
-  type Transaction,
-  type TransactionOperation,
   type TransactionResult,
 } from "../service/index.ts";
 import { fromInt64, fromRevision, isEmpty, toHeader, toKeyValue, toRange } from "./keys.ts";
@@ -30,7 +32,7 @@ import { type Call, callerOf, type Method, unary } from "./method.ts";
 import { answerRange, arrange, checkOrder, skipsValues } from "./ranges.ts";
 import { etcdError, etcdErrors, GrpcError, statusCodes } from "./status.ts";
 
-const operators: Readonly<Record<Result, Comparison["operator"]>> = {
+const operators: Readonly<Record<Result, ClientComparison["operator"]>> = {
   [Result.EQUAL]: "=",
   [Result.GREATER]: ">",
   [Result.LESS]: "<",
@@ -44,7 +46,7 @@ const numbers = {
   [Target.LEASE]: ["lease", "lease"],
 } as const;
 
-function toComparison({ key, rangeEnd, result, target, targetUnion }: Compare): Comparison {
+function toComparison({ key, rangeEnd, result, target, targetUnion }: Compare): ClientComparison {
   // Enumerations are open: clients may send any number.
   if (!(result in operators && (target === Target.VALUE || target in numbers))) {
     const detail = `kvcluster: unknown comparison ${result} of ${target}`;
@@ -62,7 +64,7 @@ function toComparison({ key, rangeEnd, result, target, targetUnion }: Compare): 
   return { ...about, target: name, operand };
 }
 
-function toPut(request: PutRequest): Extract<TransactionOperation, { readonly type: "put" }> {
+function toPut(request: PutRequest): Extract<ClientOperation, { readonly type: "put" }> {
   const { key, value, lease, prevKv, ignoreLease, ignoreValue } = request;
   if (key.length === 0) throw etcdError(etcdErrors.emptyKey);
   if (ignoreValue && value.length > 0) throw etcdError(etcdErrors.valueProvided);
@@ -76,11 +78,11 @@ const leaseOf = ({ lease, ignoreLease }: PutRequest): { readonly lease?: bigint 
   return lease === 0n ? {} : { lease: fromInt64(lease) };
 };
 
-const blank: Transaction = { comparisons: [], success: [], failure: [] };
+const blank: ClientTransaction = { comparisons: [], success: [], failure: [] };
 /** Stands for the operation on an empty range, which the service calls a mistake. */
-const nothing: TransactionOperation = { type: "transaction", ...blank };
+const nothing: ClientOperation = { type: "transaction", ...blank };
 
-function toOperation({ request }: RequestOp): TransactionOperation {
+function toOperation({ request }: RequestOp): ClientOperation {
   switch (request?.$case) {
     case "requestPut":
       return toPut(request.value);
@@ -108,7 +110,7 @@ function toOperation({ request }: RequestOp): TransactionOperation {
   }
 }
 
-const toTransaction = ({ compare, success, failure }: TxnRequest): Transaction => ({
+const toTransaction = ({ compare, success, failure }: TxnRequest): ClientTransaction => ({
   comparisons: compare.map(toComparison),
   success: success.map(toOperation),
   failure: failure.map(toOperation),
@@ -136,6 +138,16 @@ interface Headers {
   readonly after: ResponseHeader;
 }
 
+/** Decrypts only the values that the response has: a lock's contender asks for one of hundreds. */
+function arrangeLazily(keys: readonly KeyOfRange[], request: RangeRequest) {
+  const needsAll = request.sortTarget === SortTarget.VALUE;
+  const byKeyValue = new Map(keys.map((key) => [toKeyValue(key, !needsAll), key]));
+  const arranged = arrange([...byKeyValue.keys()], request);
+  if (needsAll || skipsValues(request)) return arranged;
+  const kvs = arranged.kvs.map((kv) => ({ ...kv, value: byKeyValue.get(kv)?.value() ?? kv.value }));
+  return { ...arranged, kvs };
+}
+
 function toResponse(
   { request }: RequestOp,
   result: OperationResult<KeyOfRange>,
@@ -154,8 +166,7 @@ function toResponse(
     }
     case "range": {
       if (request?.$case !== "requestRange") throw new Error("a range answers another request");
-      const all = result.keys.map((key) => toKeyValue(key, skipsValues(request.value)));
-      const value = { header, ...arrange(all, request.value) };
+      const value = { header, ...arrangeLazily(result.keys, request.value) };
       return { response: { $case: "responseRange", value } };
     }
     case "transaction": {
@@ -191,11 +202,11 @@ const missing = (): never => {
 };
 
 /** A transaction that names no key has nothing to do, and etcd lets it succeed. */
-const isBlank = ({ comparisons, success, failure }: Transaction): boolean =>
+const isBlank = ({ comparisons, success, failure }: ClientTransaction): boolean =>
   comparisons.length === 0 &&
   [...success, ...failure].every((one) => one.type === "transaction" && isBlank(one));
 
-const blankResult = (one: TransactionOperation): OperationResult<KeyOfRange> => ({
+const blankResult = (one: ClientOperation): OperationResult<KeyOfRange> => ({
   type: "transaction",
   succeeded: true,
   results: one.type === "transaction" ? one.success.map(blankResult) : [],
@@ -223,18 +234,26 @@ async function readPast({ compare, success }: TxnRequest, call: Call): Promise<T
   return { header, succeeded: true, responses };
 }
 
+/** As etcd's IsTxnSerializable, except that comparisons alone are linearizable. */
+function isSerializable({ success, failure }: TxnRequest): boolean {
+  const isStaleRead = ({ request }: RequestOp): boolean =>
+    request?.$case === "requestRange" && request.value.serializable;
+  return success.length + failure.length > 0 && [...success, ...failure].every(isStaleRead);
+}
+
 async function transact(request: TxnRequest, call: Call): Promise<TxnResponse> {
   const past = await readPast(request, call);
   if (past !== null) return past;
   const caller = callerOf(call);
   const position = call.service.gate.positionFor(caller);
   const transaction = toTransaction(request);
+  const stale = isSerializable(request) ? { maxAgeMs: null } : null;
   if (isBlank(transaction)) {
     const results = transaction.success.map(blankResult);
-    const header = toHeader(position);
+    const header = toHeader(await call.service.gate.positionAt(caller, { revision: null, stale }));
     return toTxnResponse(request, { succeeded: true, results }, { before: header, after: header });
   }
-  return await call.service.keys.transact(caller, transaction, async (result) => {
+  return await call.service.transactions.run(caller, { ...transaction, stale }, async (result) => {
     const { revision, results } = result;
     const after = toHeader({ ...position, revision });
     const before = results.some(hasChanged)
@@ -266,7 +285,10 @@ async function deleteRange(request: DeleteRangeRequest, call: Call): Promise<Del
   const range = toRange(request.key, request.rangeEnd);
   const caller = callerOf(call);
   const position = call.service.gate.positionFor(caller);
-  if (isEmpty(range)) return { header: toHeader(position), deleted: 0n, prevKvs: [] };
+  if (isEmpty(range)) {
+    const header = toHeader(await call.service.gate.newestPositionFor(caller));
+    return { header, deleted: 0n, prevKvs: [] };
+  }
   if (!request.prevKv) {
     const { start, end } = range;
     const keysMax = call.limits.rangeDeleteKeysMax;

@@ -13,7 +13,7 @@ import { addEvent } from "./events.ts";
 import { fromRevision, isEmpty, toHeader, toRange } from "./keys.ts";
 import { sendLongRevision } from "./long-revision.ts";
 import { type Call, callerOf, type Method, streaming } from "./method.ts";
-import { etcdError, etcdErrors, toGrpcError } from "./status.ts";
+import { toGrpcError } from "./status.ts";
 
 /** A quiet watch that wants to know how far it is learns it so often. */
 const progressMs = 5_000;
@@ -41,6 +41,9 @@ const endsWatch: ReadonlySet<string> = new Set([
   "KEY_TOO_LARGE",
   "RANGE_TOO_LARGE",
 ]);
+
+/** Another node can open the watch. Clients only try there if the whole stream ends. */
+const endsStream: ReadonlySet<string> = new Set(["SHUTTING_DOWN", "STALENESS_EXCEEDED"]);
 
 type Send = (response: WatchResponse) => Promise<void>;
 
@@ -163,7 +166,7 @@ class WatchStream {
         .finally(() => this.#running.delete(running));
       this.#running.add(running);
     } catch (error) {
-      if (!(error instanceof ApiError && error.code !== "SHUTTING_DOWN")) throw error;
+      if (!(error instanceof ApiError && !endsStream.has(error.code))) throw error;
       await this.#refuse(toGrpcError(error, false).message);
     }
   }
@@ -218,9 +221,7 @@ class WatchStream {
 
   /** Nothing has happened for a while. */
   async #tellQuiet(id: bigint, upTo: number, request: Wishes): Promise<void> {
-    const { leaderId, revision } = this.#call.service.gate.positionFor(callerOf(this.#call));
-    // Its client goes to a node that hears what happens.
-    if (this.#call.needsLeader && leaderId === 0) throw etcdError(etcdErrors.noLeader);
+    const { revision } = this.#call.service.gate.positionFor(callerOf(this.#call));
     // A watch may begin later than what there is: other watches would take that for their own.
     if (!request.progressNotify || upTo < this.#headed || upTo > revision) return;
     if (!this.#isInRevision) await this.#tell(id, upTo, {});

@@ -40,7 +40,7 @@ async function answerBatch(call: Call): Promise<Answer> {
   // Megabytes at once would hold up everything else.
   const operations = await service.jsonTurns.map(request.operations, decodeOperation);
   const deadlineMs = Math.max(1, endsAt - performance.now());
-  const write = { type: "batch", operations, guards: [] } as const;
+  const write = { type: "batch", operations } as const;
   const { revision, puts, deletes } = await service.keys.write({ ...caller, deadlineMs }, write);
   return jsonAnswer({ revision, puts, deletes }, 200, [headers.revision, String(revision)]);
 }

@@ -36,15 +36,21 @@ const valueHeaders = (
   String(metadata.createRevision),
   headers.version,
   String(metadata.version),
+  ...(metadata.lease === 0n ? [] : [headers.lease, String(metadata.lease)]),
   ...ageHeaders(age),
 ];
 
-const notFound = (revision: number | null, conditions: ReadConditions | null): ApiError =>
+const notFound = (
+  revision: number | null,
+  conditions: ReadConditions | null,
+  { age }: GetResult,
+): ApiError =>
   conditions?.ifMatch != null
-    ? new ApiError("CONDITION_FAILED", "If-Match: the key does not exist", { revision: 0 })
+    ? new ApiError("CONDITION_FAILED", "If-Match: the key does not exist", { revision: 0, age })
     : new ApiError(
         "KEY_NOT_FOUND",
         `the key does not exist${revision === null ? "" : ` at revision ${revision}`}`,
+        { age },
       );
 
 async function answerGet(call: Call): Promise<PlainAnswer> {
@@ -54,7 +60,7 @@ async function answerGet(call: Call): Promise<PlainAnswer> {
   const revision = readRevision(query);
   const result = await service.keys.get(caller, { key: keyFromPath(call.key), revision, stale });
   const { found } = result;
-  if (found === null) throw notFound(revision, conditions);
+  if (found === null) throw notFound(revision, conditions, result);
   const clusterId = service.facts.clusterId();
   const answerHeaders = valueHeaders(found, result, clusterId);
   const { modRevision } = found.metadata;

@@ -9,6 +9,7 @@ import {
 } from "@kvcluster/protocol";
 import { ApiError, codeOf, toApiError } from "../service/index.ts";
 import { challengeFor } from "./challenge.ts";
+import { ageHeaders } from "./consistency.ts";
 import type { PlainAnswer, Route } from "./route.ts";
 
 /** Errors of fastify and of connections that aren't faults of this server. */
@@ -50,7 +51,7 @@ function problemHeaders({ code, extras }: ApiError, clusterId: string | null): s
   if (code === "CONDITION_FAILED" && extras.revision !== undefined && extras.revision > 0) {
     list.push("etag", formatEtag(clusterId, extras.revision));
   }
-  return list;
+  return [...list, ...ageHeaders(extras.age ?? null)];
 }
 
 /** The answer to an error. @param clusterId of this node, null while it has none */

@@ -47,8 +47,9 @@ export function readRange(query: Query): ListRange {
 
 /** A key for an answer. @throws ApiError VALUE_UNREADABLE */
 export function toItem({ key, metadata, value }: KeyOfRange, keysOnly: boolean): ListItem {
-  const { modRevision, createRevision, version } = metadata;
-  const place = { ...keyToJson(key), modRevision, createRevision, version };
+  const { modRevision, createRevision, version, lease } = metadata;
+  const leased = lease === 0n ? null : { lease: String(lease) };
+  const place = { ...keyToJson(key), modRevision, createRevision, version, ...leased };
   if (keysOnly) return place;
   const bytes = value();
   return {
@@ -140,6 +141,7 @@ async function answerList({ caller, service, query }: Call): Promise<Answer> {
       ...(count?.isTruncated === true ? { countTruncated: true } : {}),
     };
     const about = [...jsonHeaders, headers.revision, String(revision), ...ageHeaders(age)];
+    about.push(headers.clusterId, clusterId ?? "");
     const pieces = await jsonPieces(page, service.jsonTurns);
     return { type: "pieces", headers: about, pieces };
   });

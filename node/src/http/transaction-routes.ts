@@ -11,15 +11,15 @@ import {
   transactionAnswerSchema,
   transactionRequestSchema,
 } from "@kvcluster/protocol";
+import type { OperationResult } from "../kv/index.ts";
 import {
   ApiError,
   batchTooLarge,
-  type Comparison,
+  type ClientComparison,
+  type ClientOperation,
+  type ClientTransaction,
   type KeyOfRange,
   type KeyRange,
-  type OperationResult,
-  type Transaction,
-  type TransactionOperation,
 } from "../service/index.ts";
 import { jsonReader } from "./json-body.ts";
 import { jsonPieces, type Lazy } from "./json-pieces.ts";
@@ -57,7 +57,7 @@ function toBytes(base64: string, where: string): Uint8Array {
   return bytes;
 }
 
-function toComparison(json: TransactionComparison, where: string): Comparison {
+function toComparison(json: TransactionComparison, where: string): ClientComparison {
   const range = toRange(json, where);
   switch (json.target) {
     case "exists": {
@@ -75,7 +75,7 @@ function toComparison(json: TransactionComparison, where: string): Comparison {
   }
 }
 
-function toOperation(json: TransactionStep, where: string): TransactionOperation {
+function toOperation(json: TransactionStep, where: string): ClientOperation {
   switch (json.type) {
     case "put": {
       const { returnPrevious: returnsPrevious = false } = json;
@@ -105,7 +105,7 @@ function toOperation(json: TransactionStep, where: string): TransactionOperation
 }
 
 /** @param where with a full stop, or empty */
-const toTransaction = (json: TransactionRequest, where: string): Transaction => ({
+const toTransaction = (json: TransactionRequest, where: string): ClientTransaction => ({
   comparisons: (json.compare ?? []).map((one, at) => toComparison(one, `${where}compare[${at}]`)),
   success: (json.success ?? []).map((one, at) => toOperation(one, `${where}success[${at}]`)),
   failure: (json.failure ?? []).map((one, at) => toOperation(one, `${where}failure[${at}]`)),
@@ -113,7 +113,7 @@ const toTransaction = (json: TransactionRequest, where: string): Transaction => 
 
 function toResult(
   result: OperationResult<KeyOfRange>,
-  operation: TransactionOperation | undefined,
+  operation: ClientOperation | undefined,
 ): Lazy<TransactionStepResult> {
   const items = (keys: readonly KeyOfRange[], keysOnly = false): readonly (() => ListItem)[] =>
     keys.map((key) => () => toItem(key, keysOnly));
@@ -157,7 +157,7 @@ async function answerTransaction(call: Call): Promise<Answer> {
   });
   const transaction = toTransaction(json, "");
   const { caller, service } = call;
-  return await service.keys.transact(caller, transaction, async ({ revision, ...outcome }) => {
+  return await service.transactions.run(caller, transaction, async ({ revision, ...outcome }) => {
     const whole = { type: "transaction", ...transaction } as const;
     const { type: _, ...answer } = toResult({ type: "transaction", ...outcome }, whole);
     const pieces = await jsonPieces({ revision, ...answer }, service.jsonTurns);

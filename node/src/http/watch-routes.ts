@@ -1,6 +1,11 @@
 /** `GET /v1/watch`: changes as they happen, as Server-Sent Events. */
 import type { IncomingHttpHeaders, ServerResponse } from "node:http";
-import { type ListItem, type WatchedChange, watchedRevisionSchema } from "@kvcluster/protocol";
+import {
+  headers,
+  type ListItem,
+  type WatchedChange,
+  watchedRevisionSchema,
+} from "@kvcluster/protocol";
 import {
   ApiError,
   type Change,
@@ -51,11 +56,12 @@ function readWatched(query: Query): KeyRange {
 }
 
 /** Clients that connect again send the id of the last event that they got. */
-function readFrom(query: Query, headers: IncomingHttpHeaders): number | null {
+function readFrom(query: Query, given: IncomingHttpHeaders): number | null {
   const from = readRevision(query);
-  const last = headers["last-event-id"];
+  const last = given["last-event-id"];
   if (last === undefined || last === "") return from;
-  if (/^\d{1,15}$/.test(String(last))) return Number(last) + 1;
+  const next = /^\d+$/.test(String(last)) ? Number(last) + 1 : Number.NaN;
+  if (Number.isSafeInteger(next)) return next;
   throw new ApiError("INVALID_HEADER", "Last-Event-ID must be a revision");
 }
 
@@ -230,7 +236,14 @@ async function answerWatch(call: Call): Promise<Answer> {
   const watch = await service.watches.open(caller, request);
   return {
     type: "stream",
-    headers: ["content-type", "text/event-stream", "cache-control", "no-store"],
+    headers: [
+      "content-type",
+      "text/event-stream",
+      "cache-control",
+      "no-store",
+      headers.clusterId,
+      service.facts.clusterId() ?? "",
+    ],
     write: async (response) => {
       // Else a watch whose client has left would take the place of another until it is next told.
       response.once("close", () => watch.close());

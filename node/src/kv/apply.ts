@@ -11,6 +11,7 @@ import {
   leaseAfter,
   leaseRefusal,
 } from "./leases.ts";
+import type { OwnWrite, Row, Rows } from "./own-writes.ts";
 import { recordBytes } from "./record-codec.ts";
 import {
   isSealedForNow,
@@ -18,16 +19,17 @@ import {
   type ReencryptionView,
   valuesInForce,
 } from "./reencryption.ts";
+import { evaluate, type Read } from "./transaction.ts";
 import type {
   Command,
   CommandFailure,
   CommandResult,
   Condition,
   DeleteOperation,
-  Guard,
   IdempotencyMark,
   KvRecord,
   LeaseEnd,
+  LeaseRef,
   PutOperation,
   RecordMetadata,
   Revision,
@@ -42,6 +44,8 @@ export interface StateView extends LeaseView, ReencryptionView {
   readonly term: number;
   readonly compactRevision: Revision;
   get(key: Uint8Array): StoredRecord | undefined;
+  /** The value of a current record that has it in a row of its own. */
+  detachedValue(key: Uint8Array, modRevision: Revision): Uint8Array;
   /** Keys that exist in [start, end), in order, as they were when the iteration began. */
   range(
     start: Uint8Array,
@@ -61,6 +65,10 @@ export interface EffectSink {
   put(key: Uint8Array, record: KvRecord, previous: StoredRecord | undefined): void;
   delete(key: Uint8Array, revision: Revision, previous: StoredRecord): void;
   grantLease(id: bigint, lease: Omit<StoredLease, "keyBytes">): void;
+  /** Sets `idleSinceMs` of a lease that exists. */
+  markLease(id: bigint, idleSinceMs: number | null): void;
+  /** Does nothing if the clock is already further. */
+  advanceLeaseClock(clockMs: number): void;
   /** After its last key was deleted. */
   endLease(id: bigint, why: LeaseEnd): void;
   remember(mark: IdempotencyMark, result: CommandResult): void;
@@ -83,7 +91,13 @@ export const applyCommand = (
     case "deleteRange":
       return applyDeleteRange(view, sink, command);
     case "batch":
-      return applyBatch(view, sink, command);
+      return applyBatch(view, sink, command.operations);
+    case "transaction":
+      return applyTransaction(view, sink, command);
+    case "readOnlyTransaction":
+      return { ...command, type: "transaction", changes: 0 };
+    case "checkpointLeases":
+      return applyCheckpoint(view, sink, command);
     case "grantLease":
       return applyGrant(view, sink, command);
     case "revokeLease":
@@ -120,7 +134,12 @@ const failed = (
   view: StateView,
   code: CommandFailure,
   current: Revision = NO_REVISION,
-): CommandResult => ({ type: "failed", code, revision: view.revision, current });
+): Extract<CommandResult, { readonly type: "failed" }> => ({
+  type: "failed",
+  code,
+  revision: view.revision,
+  current,
+});
 
 const nextRevision = (view: StateView): Revision => toRevision(view.revision + 1);
 
@@ -202,24 +221,12 @@ const applyDeleteRange = (
   return { type: "deleted", revision, count };
 };
 
-const holds = (view: StateView, guard: Guard): boolean => {
-  if (guard.type === "key") return (view.get(guard.key)?.modRevision ?? 0) === guard.modRevision;
-  let keys = 0;
-  for (const { record } of view.range(guard.start, guard.end)) {
-    keys += 1;
-    // A key that was deleted and created again has a new revision, so the number is enough.
-    if (keys > guard.keys || record.modRevision > guard.revision) return false;
-  }
-  return keys === guard.keys;
-};
-
 const applyBatch = (
   view: StateView,
   sink: EffectSink,
-  { operations, guards }: Extract<Command, { readonly type: "batch" }>,
-): CommandResult => {
+  operations: readonly (PutOperation | DeleteOperation)[],
+): Extract<CommandResult, { readonly type: "batch" | "failed" }> => {
   if (hasDuplicateKey(operations)) return failed(view, "DUPLICATE_KEY");
-  if (!guards.every((guard) => holds(view, guard))) return failed(view, "CONFLICT");
   const isSealed = operations.every(
     (operation) => operation.type === "delete" || isSealedForNow(view.settings, operation.value),
   );
@@ -243,6 +250,71 @@ const applyBatch = (
   return { type: "batch", revision: isEffective ? revision : view.revision, puts, deletes };
 };
 
+const applyTransaction = (
+  view: StateView,
+  sink: EffectSink,
+  command: Extract<Command, { readonly type: "transaction" }>,
+): CommandResult => {
+  const read = transactionReader(view);
+  const evaluation = evaluate<StoredRecord>(command, command);
+  let step = evaluation.next();
+  while (!step.done) step = evaluation.next(read(step.value));
+  if (step.value.type === "failed") return failed(view, step.value.code);
+  const { succeeded, writes } = step.value;
+  const result = applyBatch(
+    view,
+    sink,
+    writes.map((write) => toOperation(view, write)),
+  );
+  if (result.type === "failed") return result;
+  return { type: "transaction", revision: result.revision, succeeded, changes: writes.length };
+};
+
+/** Heap that the objects of a row take, however short it is. */
+const ROW_BYTES_MIN = 256;
+
+/** Serves the reads of one transaction. Its rows stay in memory, so they share a delete's budget. */
+const transactionReader = (view: StateView): ((read: Read) => Rows<StoredRecord>) => {
+  let heldBytes = 0;
+  return ({ range: { start, end }, limit }) => {
+    if (end === null) {
+      const record = view.get(start);
+      return { rows: record === undefined ? [] : [{ key: start, record }], more: false };
+    }
+    const rows: Row<StoredRecord>[] = [];
+    for (const row of view.range(start, end)) {
+      heldBytes += Math.max(ROW_BYTES_MIN, deletionBytes(row.key, row.record));
+      if (rows.length === limit || heldBytes > DELETION_BYTES_MAX) return { rows, more: true };
+      rows.push(row);
+    }
+    return { rows, more: false };
+  };
+};
+
+const toOperation = (
+  view: StateView,
+  { key, put, previous }: OwnWrite<StoredRecord>,
+): PutOperation | DeleteOperation => {
+  if (put === null) return { type: "delete", key };
+  if (!(put.keepsValue && previous) || previous.modRevision === put.valueRevision) return put;
+  return { ...put, value: previous.value ?? view.detachedValue(key, previous.modRevision) };
+};
+
+const applyCheckpoint = (
+  view: StateView,
+  sink: EffectSink,
+  { term, clockMs, idle, renewed }: Extract<Command, { readonly type: "checkpointLeases" }>,
+): CommandResult => {
+  const result = { type: "checkpointed", revision: view.revision } as const;
+  if (term !== view.term) return result;
+  const exists = ({ lease, grantedAt }: LeaseRef): boolean =>
+    view.lease(lease)?.grantedAt === grantedAt;
+  sink.advanceLeaseClock(clockMs);
+  for (const { lease } of idle.filter(exists)) sink.markLease(lease, clockMs);
+  for (const { lease } of renewed.filter(exists)) sink.markLease(lease, null);
+  return result;
+};
+
 type Grant = Extract<Command, { readonly type: "grantLease" }>;
 
 const applyGrant = (
@@ -252,7 +324,7 @@ const applyGrant = (
 ): CommandResult => {
   if (view.lease(lease) !== undefined) return failed(view, "LEASE_EXISTS");
   if (view.leases >= leasesMax) return failed(view, "TOO_MANY_LEASES");
-  sink.grantLease(lease, { ttlMs, owner, grantedAt: view.index });
+  sink.grantLease(lease, { ttlMs, owner, grantedAt: view.index, idleSinceMs: null });
   return { type: "granted", revision: view.revision, lease };
 };
 

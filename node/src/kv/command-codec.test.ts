@@ -64,7 +64,7 @@ test("numbers outside of their field and empty keys are refused when encoding", 
   for (const command of [
     { type: "delete", key: empty, condition: none },
     { type: "put", key: empty, value: empty, condition: none },
-    { type: "batch", guards: [], operations: [{ type: "delete", key: empty }] },
+    { type: "batch", operations: [{ type: "delete", key: empty }] },
     { type: "verifyHash", index: -1, hash: 0 },
     { type: "verifyHash", index: 1, hash: 2 ** 32 },
     { type: "deleteRange", start: empty, end: empty, keysMax: 2 ** 32 },
@@ -91,7 +91,7 @@ test("a version, a type or a byte too many that this release does not know is re
 });
 
 test("a batch that claims more operations than its bytes can hold is refused at once", () => {
-  const encoded = encodeCommand(header, { type: "batch", guards: [], operations: [] });
+  const encoded = encodeCommand(header, { type: "batch", operations: [] });
   const bytes = Uint8Array.from(encoded);
   new DataView(bytes.buffer).setUint32(26, 0xffff_ffff);
   assert.throws(() => decodeCommand(bytes), /4294967295 operations do not fit/);

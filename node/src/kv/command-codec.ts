@@ -26,14 +26,26 @@ import {
 } from "./command-numbers.ts";
 import { CONDITION_BYTES_MAX, readCondition, writeCondition } from "./condition-codec.ts";
 import { MARK_BYTES, readMark, writeMark } from "./idempotency-codec.ts";
-import { readExpiry, readGrant, writeLeaseCommand } from "./lease-codec.ts";
+import {
+  checkpointBytes,
+  readCheckpoint,
+  readExpiry,
+  readGrant,
+  writeCheckpoint,
+  writeLeaseCommand,
+} from "./lease-codec.ts";
 import { readReencrypt, reencryptBytes, writeReencrypt } from "./reencryption.ts";
 import { failureOf, numberOfFailure } from "./result-numbers.ts";
+import {
+  readFlag,
+  readTransaction,
+  transactionBytes,
+  writeTransaction,
+} from "./transaction-codec.ts";
 import type {
   Command,
   CommandHeader,
   DeleteOperation,
-  Guard,
   OnceCommand,
   PutOperation,
   Revision,
@@ -44,12 +56,10 @@ const TIMESTAMP_OFFSET = 18;
 const HEADER_BYTES = 26;
 const ORIGIN_MAX = 2 ** 48 - 1;
 const U32_MAX = 2 ** 32 - 1;
-/** The least that an operation or a guard takes: its type, a key's length and one byte of key. */
+/** The least that an operation takes: its type, a key's length and one byte of key. */
 const ITEM_BYTES_MIN = 6;
 /** No lease has this ID. */
 const KEPT_LEASE = 0n;
-
-const GUARD_NUMBERS = { key: 1, range: 2 } as const satisfies Record<Guard["type"], number>;
 
 const assertWithin = (value: number, max: number, what: string): void => {
   if (!Number.isSafeInteger(value) || value < 0 || value > max) {
@@ -125,9 +135,6 @@ const SETTINGS_BYTES = 128;
 const operationBytes = (operation: PutOperation | DeleteOperation): number =>
   5 + operation.key.length + (operation.type === "put" ? 12 + operation.value.length : 0);
 
-const guardBytes = (guard: Guard): number =>
-  guard.type === "key" ? 13 + guard.key.length : 21 + guard.start.length + guard.end.length;
-
 const bodyBytes = (command: Command): number => {
   switch (command.type) {
     case "put":
@@ -136,10 +143,13 @@ const bodyBytes = (command: Command): number => {
     case "deleteRange":
       return 12 + command.start.length + command.end.length;
     case "batch":
-      return (
-        command.operations.reduce((sum, operation) => sum + operationBytes(operation), 4) +
-        command.guards.reduce((sum, guard) => sum + guardBytes(guard), 4)
-      );
+      return command.operations.reduce((sum, operation) => sum + operationBytes(operation), 4);
+    case "transaction":
+      return 8 + transactionBytes(command);
+    case "readOnlyTransaction":
+      return 9;
+    case "checkpointLeases":
+      return checkpointBytes(command);
     case "compact":
       return 8;
     case "verifyHash":
@@ -181,8 +191,17 @@ const writeBody = (writer: ByteWriter, command: Command): void => {
     case "batch":
       writer.u32(command.operations.length);
       for (const operation of command.operations) writeOperation(writer, operation);
-      writer.u32(command.guards.length);
-      for (const guard of command.guards) writeGuard(writer, guard);
+      return;
+    case "transaction":
+      assertWithin(command.keysMax, U32_MAX, "keysMax");
+      assertWithin(command.bytesMax, U32_MAX, "bytesMax");
+      writeTransaction(writer.u32(command.keysMax).u32(command.bytesMax), command);
+      return;
+    case "readOnlyTransaction":
+      writer.u64(command.revision).u8(Number(command.succeeded));
+      return;
+    case "checkpointLeases":
+      writeCheckpoint(writer, command);
       return;
     case "compact":
       writer.u64(command.revision);
@@ -234,17 +253,6 @@ const writeValue = (writer: ByteWriter, { lease, value }: PutOperation): void =>
   writer.bytes(value);
 };
 
-const writeGuard = (writer: ByteWriter, guard: Guard): void => {
-  writer.u8(GUARD_NUMBERS[guard.type]);
-  if (guard.type === "key") {
-    writeKey(writer, guard.key);
-    writer.u64(guard.modRevision);
-    return;
-  }
-  assertWithin(guard.keys, U32_MAX, "keys");
-  writer.bytes(guard.start).bytes(guard.end).u32(guard.keys).u64(guard.revision);
-};
-
 const readBody = (reader: ByteReader, number: number): Command => {
   switch (number) {
     case COMMAND_NUMBERS.put: {
@@ -265,7 +273,17 @@ const readBody = (reader: ByteReader, number: number): Command => {
       return { type: "deleteRange", start, end, keysMax: reader.u32() };
     }
     case COMMAND_NUMBERS.batch:
-      return { type: "batch", operations: readOperations(reader), guards: readGuards(reader) };
+      return { type: "batch", operations: readOperations(reader) };
+    case COMMAND_NUMBERS.transaction: {
+      const limits = { keysMax: reader.u32(), bytesMax: reader.u32() };
+      return { type: "transaction", ...limits, ...readTransaction(reader) };
+    }
+    case COMMAND_NUMBERS.readOnlyTransaction: {
+      const revision = readRevision(reader);
+      return { type: "readOnlyTransaction", revision, succeeded: readFlag(reader) };
+    }
+    case COMMAND_NUMBERS.checkpointLeases:
+      return readCheckpoint(reader);
     case COMMAND_NUMBERS.compact:
       return { type: "compact", revision: readRevision(reader) };
     case COMMAND_NUMBERS.verifyHash: {
@@ -316,39 +334,13 @@ const readLease = (reader: ByteReader): bigint | "kept" => {
   return lease === KEPT_LEASE ? "kept" : lease;
 };
 
-const readOperations = (reader: ByteReader): readonly (PutOperation | DeleteOperation)[] =>
-  readList(reader, "operations", readOperation);
-
-const readGuards = (reader: ByteReader): readonly Guard[] => readList(reader, "guards", readGuard);
-
-const readList = <T>(
-  reader: ByteReader,
-  what: string,
-  readOne: (reader: ByteReader) => T,
-): readonly T[] => {
+const readOperations = (reader: ByteReader): readonly (PutOperation | DeleteOperation)[] => {
   const count = reader.u32();
   // Checked before anything is allocated: a damaged count must not ask for gigabytes.
   if (count * ITEM_BYTES_MIN > reader.remaining) {
-    throw new DecodeError(`${count} ${what} do not fit in ${reader.remaining} bytes`);
+    throw new DecodeError(`${count} operations do not fit in ${reader.remaining} bytes`);
   }
-  const list: T[] = [];
-  for (let at = 0; at < count; at += 1) list.push(readOne(reader));
-  return list;
-};
-
-const readGuard = (reader: ByteReader): Guard => {
-  const number = reader.u8();
-  switch (number) {
-    case GUARD_NUMBERS.key:
-      return { type: "key", key: readKey(reader), modRevision: readRevision(reader) };
-    case GUARD_NUMBERS.range: {
-      const start = reader.bytes();
-      const end = reader.bytes();
-      return { type: "range", start, end, keys: reader.u32(), revision: readRevision(reader) };
-    }
-    default:
-      throw new DecodeError(`unknown guard ${number}`);
-  }
+  return Array.from({ length: count }, () => readOperation(reader));
 };
 
 const readOperation = (reader: ByteReader): PutOperation | DeleteOperation => {

@@ -22,6 +22,9 @@ export const COMMAND_NUMBERS = {
   refuse: 13,
   beginReencryption: 14,
   reencrypt: 15,
+  transaction: 16,
+  readOnlyTransaction: 17,
+  checkpointLeases: 18,
 } as const;
 
 const ONCE_TYPES: ReadonlySet<Command["type"]> = new Set<OnceCommand["type"]>([
@@ -29,6 +32,8 @@ const ONCE_TYPES: ReadonlySet<Command["type"]> = new Set<OnceCommand["type"]>([
   "delete",
   "deleteRange",
   "batch",
+  "transaction",
+  "readOnlyTransaction",
   "grantLease",
   "refuse",
 ]);
@@ -58,6 +63,9 @@ const FEATURE_VERSIONS = {
   refuse: 1,
   beginReencryption: 1,
   reencrypt: 1,
+  transaction: 1,
+  readOnlyTransaction: 1,
+  checkpointLeases: 1,
 } as const satisfies Record<Command["type"], number>;
 
 /** A command may be proposed once the cluster's feature version is at least this. */

@@ -1,5 +1,14 @@
 /** What a command looks at before it changes anything, so that it can be read ahead. Pure. */
-import type { Command } from "./types.ts";
+import { allComparisons, allOperations } from "./transaction.ts";
+import type { Command, KeySpan, Transaction } from "./types.ts";
+
+const spansOf = (transaction: Transaction): readonly KeySpan[] => [
+  ...allComparisons(transaction).map(({ range }) => range),
+  ...allOperations(transaction).flatMap((one) => {
+    if (one.type === "put") return { start: one.key, end: null };
+    return "range" in one ? one.range : [];
+  }),
+];
 
 const noKeys: readonly Uint8Array[] = [];
 
@@ -10,10 +19,9 @@ export const keysRead = (command: Command): readonly Uint8Array[] => {
     case "delete":
       return [command.key];
     case "batch":
-      return [
-        ...command.operations.map((operation) => operation.key),
-        ...command.guards.flatMap((guard) => (guard.type === "key" ? [guard.key] : [])),
-      ];
+      return command.operations.map((operation) => operation.key);
+    case "transaction":
+      return spansOf(command).flatMap(({ start, end }) => (end === null ? [start] : []));
     case "once":
       return keysRead(command.command);
     case "reencrypt":
@@ -27,14 +35,18 @@ export const keysRead = (command: Command): readonly Uint8Array[] => {
     case "changeSettings":
     case "beginReencryption":
     case "refuse":
+    case "readOnlyTransaction":
+    case "checkpointLeases":
       return noKeys;
   }
 };
 
-/** Whether the command looks at keys that it doesn't name. */
+/** Whether the command reads rows that aren't read ahead: of ranges, or of large values. */
 export const readsRange = (command: Command): boolean =>
   (command.type === "once" && readsRange(command.command)) ||
   command.type === "deleteRange" ||
   command.type === "revokeLease" ||
   command.type === "expireLease" ||
-  (command.type === "batch" && command.guards.some(({ type }) => type === "range"));
+  (command.type === "transaction" &&
+    (spansOf(command).some(({ end }) => end !== null) ||
+      allOperations(command).some((one) => one.type === "put" && one.keepsValue)));

@@ -74,7 +74,14 @@ export {
   writeHistoryKey,
 } from "./key-space.ts";
 export { decodeLease, encodeLease } from "./lease-codec.ts";
-export { DELETION_BYTES_MAX, leaseAfter, leasedKeyBytes, NO_LEASE } from "./leases.ts";
+export {
+  DELETION_BYTES_MAX,
+  LEASE_ID_MAX,
+  leaseAfter,
+  leasedKeyBytes,
+  NO_LEASE,
+} from "./leases.ts";
+export type { Row, Rows, SeenKey } from "./own-writes.ts";
 export {
   findPackedRecord,
   type PackedRecord,
@@ -95,19 +102,37 @@ export {
 } from "./record-codec.ts";
 export { readReencryption, withValue, writeReencryption } from "./reencryption.ts";
 export { fromNumbers, isFailure, toNumbers } from "./result-numbers.ts";
+export {
+  allComparisons,
+  allOperations,
+  allPuts,
+  type Evaluated,
+  evaluate,
+  type OperationResult,
+  type Outcome,
+  type Read,
+  rewrite,
+  satisfies,
+  TRANSACTION_DEPTH_MAX,
+} from "./transaction.ts";
+export { transactionBytes } from "./transaction-codec.ts";
 export type {
   ClusterSettings,
   Command,
   CommandFailure,
   CommandResult,
+  Comparison,
+  ComparisonOperator,
   Condition,
   DeleteOperation,
-  Guard,
   IdempotencyMark,
   IdempotencyRecord,
+  KeySpan,
   KvRecord,
   Lease,
   LeaseEnd,
+  LeaseRef,
+  MetadataComparison,
   OnceCommand,
   PutOperation,
   RecordMetadata,
@@ -116,5 +141,9 @@ export type {
   SealingKey,
   StoredLease,
   StoredRecord,
+  Transaction,
+  TransactionLimits,
+  TransactionOperation,
+  TransactionPut,
 } from "./types.ts";
 export { toRevision } from "./types.ts";

@@ -12,6 +12,7 @@ import type {
 } from "./types.ts";
 
 export const NO_LEASE = 0n;
+export const LEASE_ID_MAX: bigint = 2n ** 64n - 1n;
 
 /** Budget for deleting many keys at once: every replica needs them in memory. */
 export const DELETION_BYTES_MAX: number = 16 * 1024 * 1024;

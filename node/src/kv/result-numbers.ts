@@ -17,6 +17,8 @@ const TYPES: readonly CommandResult["type"][] = [
   "failed",
   "granted",
   "repeated",
+  "transaction",
+  "checkpointed",
 ];
 /** As for types. */
 const FAILURES: readonly CommandFailure[] = [
@@ -32,6 +34,7 @@ const FAILURES: readonly CommandFailure[] = [
   "TOO_MANY_LEASES",
   "SEALING_KEY_REPLACED",
   "QUOTA_EXCEEDED",
+  "KEY_NOT_FOUND",
 ];
 
 export const isFailure = (code: string): code is CommandFailure =>
@@ -73,12 +76,15 @@ const detailsOf = (result: CommandResult): readonly [number, number] => {
       return [result.count, 0];
     case "batch":
       return [result.puts, result.deletes];
+    case "transaction":
+      return [Number(result.succeeded), result.changes];
     case "compacted":
       return [result.compactRevision, 0];
     case "granted":
       return [highOf(result.lease), lowOf(result.lease)];
     case "verified":
     case "settings":
+    case "checkpointed":
       return [0, 0];
     case "repeated":
       return [result.record, 0];
@@ -114,12 +120,15 @@ export const fromNumbers = ([number, at, first, second]: ResultNumbers): Command
       return { type, revision, count: first };
     case "batch":
       return { type, revision, puts: first, deletes: second };
+    case "transaction":
+      return { type, revision, succeeded: first === 1, changes: second };
     case "compacted":
       return { type, revision, compactRevision: toRevision(first) };
     case "granted":
       return { type, revision, lease: toLease(first, second) };
     case "verified":
     case "settings":
+    case "checkpointed":
       return { type, revision };
     case "repeated":
       return { type, revision, record: first };

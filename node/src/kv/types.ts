@@ -79,23 +79,87 @@ export interface StoredLease extends Lease {
   readonly keyBytes: number;
   /** The log entry that granted it. Distinguishes it from an earlier lease with this ID. */
   readonly grantedAt: number;
+  /** The lease hasn't been renewed since this time of the lease clock, in ms. null: it may have. */
+  readonly idleSinceMs: number | null;
 }
 
-/** Something that a transaction has read: it takes effect only while that is still so. */
-export type Guard =
-  /** The key's modRevision; 0: it doesn't exist. */
-  | { readonly type: "key"; readonly key: Uint8Array; readonly modRevision: Revision }
+/** Identifies a lease, although its ID can be granted again. */
+export interface LeaseRef {
+  readonly lease: bigint;
+  readonly grantedAt: number;
+}
+
+/** One key if `end` is null, else the range [start, end). An empty end means to the last key. */
+export interface KeySpan {
+  readonly start: Uint8Array;
+  readonly end: Uint8Array | null;
+}
+
+export type ComparisonOperator = "=" | "!=" | "<" | ">";
+
+/** Compares a field of a key, or of every key in a range. It is 0 if there is no key. */
+export interface MetadataComparison {
+  readonly range: KeySpan;
+  readonly target: keyof RecordMetadata;
+  readonly operator: ComparisonOperator;
+  readonly operand: number | bigint;
+}
+
+/**
+ * The result of a comparison of values. The state machine can't decrypt, so the proposer compares.
+ * The transaction fails with CONFLICT if the range has changed since then.
+ */
+export interface ComparedValues {
+  readonly range: KeySpan;
+  readonly target: "value";
+  readonly holds: boolean;
+  /** The range had this many keys at `revision`. */
+  readonly keys: number;
+  readonly revision: Revision;
+}
+
+export type Comparison = MetadataComparison | ComparedValues;
+
+/** If all comparisons hold, runs `success`, else `failure` (etcd's TxnRequest). */
+export interface Transaction<C = Comparison> {
+  readonly comparisons: readonly C[];
+  readonly success: readonly TransactionOperation<C>[];
+  readonly failure: readonly TransactionOperation<C>[];
+}
+
+export interface TransactionPut extends PutOperation {
+  readonly returnsPrevious: boolean;
+  /** The transaction fails with KEY_NOT_FOUND if the key doesn't exist. */
+  readonly mustExist?: boolean;
+  /** The key, which must exist, keeps its value (etcd's `ignore_value`). */
+  readonly keepsValue?: boolean;
   /**
-   * The range [start, end) has so many keys, and none was changed after `revision`. An empty end
-   * means to the last key.
+   * With `keepsValue`: `value` is the value of this modRevision, encrypted with the current key.
+   * The stored one may have a key that is being retired. It is used only if it's a later version.
    */
+  readonly valueRevision?: Revision;
+}
+
+export type TransactionOperation<C = Comparison> =
+  | TransactionPut
+  | { readonly type: "delete"; readonly range: KeySpan; readonly returnsPrevious: boolean }
   | {
       readonly type: "range";
-      readonly start: Uint8Array;
-      readonly end: Uint8Array;
-      readonly keys: number;
-      readonly revision: Revision;
-    };
+      readonly range: KeySpan;
+      /** At least 1. null: all keys. */
+      readonly limit: number | null;
+      readonly keysOnly: boolean;
+    }
+  | ({ readonly type: "transaction" } & Transaction<C>)
+  /** Fails the transaction if its branch runs. Replaces a put that the proposer doesn't allow. */
+  | { readonly type: "reject"; readonly code: CommandFailure };
+
+/** Limits on everything that a transaction compares, deletes and returns. */
+export interface TransactionLimits {
+  readonly keysMax: number;
+  /** Of keys and encrypted values. */
+  readonly bytesMax: number;
+}
 
 /** A key of the key ring that seals values. Exposes no key material. */
 export interface SealingKey {
@@ -154,7 +218,17 @@ export interface IdempotencyRecord extends IdempotencyMark {
 /** What can take effect once: whatever clients write, and that a write was refused. */
 export type OnceCommand = Extract<
   Command,
-  { readonly type: "put" | "delete" | "deleteRange" | "batch" | "grantLease" | "refuse" }
+  {
+    readonly type:
+      | "put"
+      | "delete"
+      | "deleteRange"
+      | "batch"
+      | "transaction"
+      | "readOnlyTransaction"
+      | "grantLease"
+      | "refuse";
+  }
 >;
 
 /**
@@ -171,11 +245,18 @@ export type Command =
       readonly end: Uint8Array;
       readonly keysMax: number;
     }
-  /** All or nothing, one revision; the same key twice is refused, and so is any broken guard. */
+  /** All or nothing, in one revision. Rejected if it names a key twice. */
+  | { readonly type: "batch"; readonly operations: readonly (PutOperation | DeleteOperation)[] }
+  /** All or nothing, in one revision. Its reads are only checked against the limits. */
+  | ({ readonly type: "transaction" } & Transaction & TransactionLimits)
+  /**
+   * Reports a transaction that its proposer evaluated at `revision`, and that changed nothing.
+   * Inside of `once`, it keeps later copies of the request from taking effect.
+   */
   | {
-      readonly type: "batch";
-      readonly operations: readonly (PutOperation | DeleteOperation)[];
-      readonly guards: readonly Guard[];
+      readonly type: "readOnlyTransaction";
+      readonly revision: Revision;
+      readonly succeeded: boolean;
     }
   /** Refused if there are `leasesMax` leases. */
   | ({ readonly type: "grantLease"; readonly lease: bigint; readonly leasesMax: number } & Lease)
@@ -191,6 +272,17 @@ export type Command =
       readonly lease: bigint;
       readonly term: number;
       readonly grantedAt: number;
+    }
+  /**
+   * Advances the lease clock to `clockMs`, marks some leases as idle since then, and removes that
+   * mark from others (replica/lease-keeper.ts). Does nothing in an entry of another term.
+   */
+  | {
+      readonly type: "checkpointLeases";
+      readonly term: number;
+      readonly clockMs: number;
+      readonly idle: readonly LeaseRef[];
+      readonly renewed: readonly LeaseRef[];
     }
   /** Does nothing if a command with the same mark is remembered; its record has the result. */
   | { readonly type: "once"; readonly mark: IdempotencyMark; readonly command: OnceCommand }
@@ -254,6 +346,15 @@ export type CommandResult =
       readonly puts: number;
       readonly deletes: number;
     }
+  | {
+      readonly type: "transaction";
+      readonly revision: Revision;
+      /** Whether the outermost comparisons held. */
+      readonly succeeded: boolean;
+      /** Number of keys that changed. 0: the revision didn't move. */
+      readonly changes: number;
+    }
+  | { readonly type: "checkpointed"; readonly revision: Revision }
   | { readonly type: "granted"; readonly revision: Revision; readonly lease: bigint }
   /** Nothing changed: the record with this number has what an earlier copy came to. */
   | { readonly type: "repeated"; readonly revision: Revision; readonly record: number }
@@ -273,8 +374,9 @@ export type CommandResult =
 /** Refusals decided by the state machine, the same on every replica. Codes of the error table. */
 export type CommandFailure =
   | "CONDITION_FAILED"
-  /** What a transaction has read is no longer so. Its proposer reads again; no client sees this. */
+  /** Values that a transaction compared have changed. Its proposer retries; no client sees this. */
   | "CONFLICT"
+  | "KEY_NOT_FOUND"
   | "RANGE_TOO_LARGE"
   | "LEASE_EXISTS"
   | "LEASE_NOT_FOUND"

@@ -98,7 +98,10 @@ function checkForwarded(
  * if it leads again.
  */
 const isInternal = (type: Command["type"]): boolean =>
-  type === "verifyHash" || type === "changeSettings" || type === "expireLease";
+  type === "verifyHash" ||
+  type === "changeSettings" ||
+  type === "expireLease" ||
+  type === "checkpointLeases";
 
 export class Forwarding implements PendingRequests {
   readonly #table: ProposalTable;

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { at, node, summaryAt, term } from "../../testing/replica/replica.ts";
-import type { Command } from "../kv/index.ts";
+import { type Command, toRevision } from "../kv/index.ts";
 import type { RaftStatus } from "../raft/index.ts";
 import { Housekeeping, type HousekeepingPorts } from "./housekeeping.ts";
 import type { StateSummary } from "./ports.ts";
@@ -14,6 +14,7 @@ const limits = {
   diskStallMs: 50,
   historyKeptRevisions: 5,
   historyCheckMs: 100,
+  historyGraceMs: 1000,
 };
 
 const configuration = { members: [{ id: node(1), name: "n1", role: "voter" }] };
@@ -24,6 +25,8 @@ const createBench = () => {
     role: "leader",
     oldestWriteMs: 0,
     handOvers: 0,
+    hasRoom: true,
+    retained: [] as number[],
     excess: { logIndex: 0, historyRevision: 0, removedRevision: 0 },
     state: summaryAt(0) as StateSummary,
     proposed: [] as Command[],
@@ -38,9 +41,11 @@ const createBench = () => {
         world.endTrim = () => done({ index, term: term(1) });
       },
       excess: () => world.excess,
+      retainHistory: (revision) => void world.retained.push(revision),
       hashAt: (_index, done) => done({ hash: 9, isCopy: false }),
     },
     self: node(1),
+    hasRoom: () => world.hasRoom,
     send: () => {},
     differ: () => {},
     monotonicMs: () => world.nowMs,
@@ -144,4 +149,22 @@ test("a leader with a stalled disk hands over; a follower does nothing", () => {
   other.housekeeping.tick();
   assert.equal(other.world.handOvers, 0);
   assert.deepEqual(other.world.proposed, []);
+});
+
+test("compacted history stays for its grace period, unless space is short", () => {
+  const { world, housekeeping } = createBench();
+  world.role = "follower";
+  const retainedAt = (nowMs: number, compacted: number): number | undefined => {
+    world.nowMs = nowMs;
+    world.state = { ...summaryAt(0), compactRevision: toRevision(compacted) };
+    housekeeping.tick();
+    return world.retained.at(-1);
+  };
+  assert.equal(retainedAt(0, 3), 3, "nobody reads what was compacted before the start");
+  assert.deepEqual([retainedAt(100, 10), retainedAt(1099, 20), retainedAt(1100, 20)], [3, 3, 10]);
+  assert.deepEqual([retainedAt(1150, 20), retainedAt(2150, 20)], [10, 20]);
+  world.excess = { ...world.excess, historyRevision: 25 };
+  assert.equal(retainedAt(2200, 30), 25);
+  world.hasRoom = false;
+  assert.equal(retainedAt(2250, 30), 30);
 });

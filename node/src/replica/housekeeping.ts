@@ -14,10 +14,13 @@ export interface HousekeepingLimits extends TrimLimits {
   readonly diskStallMs: number;
   readonly historyKeptRevisions: number;
   readonly historyCheckMs: number;
+  readonly historyGraceMs: number;
 }
 
 export interface HousekeepingPorts extends HashCheckPorts {
-  readonly storage: Pick<Storage, "compactLog" | "excess" | "hashAt">;
+  readonly storage: Pick<Storage, "compactLog" | "excess" | "hashAt" | "retainHistory">;
+  /** False while the disk is almost full. */
+  hasRoom(): boolean;
   state(): StateSummary;
   /** Age of the oldest write that is not durable yet, ms. */
   oldestWriteMs(): number;
@@ -72,6 +75,10 @@ export class Housekeeping {
   readonly #handOver: Chore;
   readonly #catchingUp: CatchingUp;
   #trimming = false;
+  /** Storage keeps the history from this revision on. null before the first tick. */
+  #retainedRevision: number | null = null;
+  /** A compaction in its grace period. */
+  #compaction: { readonly revision: number; readonly dueMs: number } | null = null;
 
   constructor(limits: HousekeepingLimits, ports: HousekeepingPorts) {
     this.#limits = limits;
@@ -103,6 +110,7 @@ export class Housekeeping {
 
   tick(): void {
     this.#trim();
+    this.#releaseHistory();
     this.hashCheck.tick();
     if (this.#ports.status().role !== "leader") return;
     const nowMs = this.#ports.monotonicMs();
@@ -128,6 +136,24 @@ export class Housekeeping {
       this.#trimming = false;
       this.#ports.compacted(at);
     });
+  }
+
+  /** Lets storage remove compacted history, after a grace period unless space is short. */
+  #releaseHistory(): void {
+    const { compactRevision } = this.#ports.state();
+    if (compactRevision === this.#retainedRevision) return;
+    const { storage } = this.#ports;
+    const nowMs = this.#ports.monotonicMs();
+    this.#compaction ??= { revision: compactRevision, dueMs: nowMs + this.#limits.historyGraceMs };
+    const isUrgent = this.#retainedRevision === null || !this.#ports.hasRoom();
+    const revision = Math.max(
+      this.#retainedRevision ?? 0,
+      nowMs >= this.#compaction.dueMs ? this.#compaction.revision : 0,
+      isUrgent ? compactRevision : Math.min(compactRevision, storage.excess().historyRevision),
+    );
+    if (revision >= this.#compaction.revision) this.#compaction = null;
+    if (revision !== this.#retainedRevision) storage.retainHistory(revision);
+    this.#retainedRevision = revision;
   }
 
   #checkHash(nowMs: number): void {

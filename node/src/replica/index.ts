@@ -47,6 +47,7 @@ export type { PendingChange } from "./settings-plan.ts";
 export type {
   EventsResult,
   GetResult,
+  HistoryWindow,
   KeyGrouping,
   KeyValue,
   LeaseRow,

@@ -28,9 +28,10 @@ class Leader {
   confirm: () => void = () => undefined;
   readonly keeper = new LeaseKeeper({
     reader: {
+      lease: () => undefined,
       leases: (from, max) =>
         [...this.leases]
-          .map(([id, ttlMs]) => ({ id, ttlMs, owner: "", grantedAt: 3 }))
+          .map(([id, ttlMs]) => ({ id, ttlMs, owner: "", grantedAt: 3, idleSinceMs: null }))
           .filter(({ id }) => id >= from)
           .toSorted((one, other) => Number(one.id - other.id))
           .slice(0, max),

@@ -1,17 +1,19 @@
 /**
  * What a leader does about leases: it alone decides that one has expired, and it alone renews them,
- * in its memory. It begins when it has applied an entry of its own term, and every lease has its
- * whole time to live then. So nothing that an earlier leader renewed can end early.
+ * in its memory. It begins when it has applied an entry of its own term. A lease that an earlier
+ * leader may have renewed has its whole time to live again, so it can't end early. One that is
+ * known to be idle continues its countdown (lease-checkpoints.ts), so it does end.
  */
 import type { Command } from "../kv/index.ts";
 import type { RaftStatus } from "../raft/index.ts";
+import { LeaseCheckpoints } from "./lease-checkpoints.ts";
 import { LeaseTimers } from "./lease-timers.ts";
-import type { Applied, LeaseAsk } from "./ports.ts";
+import type { Applied, LeaseAsk, StateSummary } from "./ports.ts";
 import type { LeaseCounts } from "./service.ts";
-import type { StateReader } from "./state-reader.ts";
+import type { LeaseRow, StateReader } from "./state-reader.ts";
 
 export interface LeaseKeeperPorts {
-  readonly reader: Pick<StateReader, "leases">;
+  readonly reader: Pick<StateReader, "lease" | "leases">;
   /** A node that takes longer between two ticks was stopped, ms. */
   readonly pauseMs: number;
   monotonicMs(): number;
@@ -31,6 +33,9 @@ const ENDING_MAX = 256;
 interface Tenure {
   readonly term: number;
   readonly timers: LeaseTimers;
+  readonly checkpoints: LeaseCheckpoints;
+  /** The state when this leader began. */
+  readonly start: Pick<StateSummary, "appliedIndex" | "leaseClockMs">;
   /** Where reading the state goes on; null: all leases are known. */
   loadFrom: bigint | null;
   ending: number;
@@ -58,13 +63,14 @@ export class LeaseKeeper {
     for (const { type } of leases) this.#counts[type] += 1;
     const { role, term } = this.#ports.status();
     if (role !== "leader" || summary.appliedTerm !== term) return;
-    if (this.#tenure?.term !== term) {
-      const timers = new LeaseTimers(this.#ports.monotonicMs(), this.#ports.pauseMs);
-      this.#tenure = { term, timers, loadFrom: 0n, ending: 0 };
-    }
+    if (this.#tenure?.term !== term) this.#tenure = this.#beginTenure(summary);
+    if (leases.length === 0) return;
+    const { timers, checkpoints } = this.#tenure;
+    timers.advance(this.#ports.monotonicMs());
     for (const change of leases) {
-      if (change.type === "granted") this.#tenure.timers.begin(change.lease, change);
-      else this.#tenure.timers.end(change.lease);
+      checkpoints.forget(change.lease);
+      if (change.type === "granted") timers.begin(change.lease, change);
+      else timers.end(change.lease);
     }
   }
 
@@ -74,10 +80,12 @@ export class LeaseKeeper {
       this.#tenure = null;
       return;
     }
+    const nowMs = this.#ports.monotonicMs();
+    tenure.timers.advance(nowMs);
     this.#load(tenure);
     const endingMax = this.#ports.takesExpiry() ? ENDING_MAX - tenure.ending : 0;
-    const expired = tenure.timers.pass(this.#ports.monotonicMs(), endingMax);
-    for (const lease of expired) this.#end(tenure, lease);
+    for (const lease of tenure.timers.pass(nowMs, endingMax)) this.#end(tenure, lease);
+    tenure.checkpoints.tick();
   }
 
   /**
@@ -90,13 +98,32 @@ export class LeaseKeeper {
     // A process that was stopped may still take itself for the leader.
     await this.#ports.confirm();
     if (this.#present() !== tenure) return null;
-    return asks.map(({ lease, renews }) => {
-      if (!tenure.timers.has(lease)) this.#loadOne(tenure, lease);
-      if (!renews) return tenure.timers.remainingMs(lease);
-      const remainingMs = tenure.timers.renew(lease);
-      if (remainingMs > 0) this.#counts.renewed += 1;
+    const { timers, checkpoints } = tenure;
+    timers.advance(this.#ports.monotonicMs());
+    const renewed: bigint[] = [];
+    const remaining = asks.map(({ lease, renews }) => {
+      if (!timers.has(lease)) this.#loadOne(tenure, lease);
+      if (!renews) return timers.remainingMs(lease);
+      const remainingMs = timers.renew(lease);
+      if (remainingMs > 0) renewed.push(lease);
       return remainingMs;
     });
+    await checkpoints.unmark(renewed);
+    if (this.#present() !== tenure) return null;
+    this.#counts.renewed += renewed.length;
+    return remaining;
+  }
+
+  #beginTenure(start: StateSummary): Tenure {
+    const { appliedTerm: term, leaseClockMs: clockStartMs } = start;
+    const timers = new LeaseTimers(this.#ports.monotonicMs(), this.#ports.pauseMs);
+    const checkpoints = new LeaseCheckpoints({
+      term,
+      clockStartMs,
+      elapsedMs: () => timers.elapsedMs,
+      propose: (command) => this.#ports.propose(command),
+    });
+    return { term, timers, checkpoints, start, loadFrom: 0n, ending: 0 };
   }
 
   #present(): Tenure | null {
@@ -108,17 +135,25 @@ export class LeaseKeeper {
     if (tenure.loadFrom === null) return;
     const leases = this.#ports.reader.leases(tenure.loadFrom, LOADED_PER_TICK);
     for (const row of leases) {
-      if (!tenure.timers.has(row.id)) tenure.timers.begin(row.id, row);
+      if (!tenure.timers.has(row.id)) this.#adopt(tenure, row);
     }
     const last = leases.at(-1);
     tenure.loadFrom = last === undefined || leases.length < LOADED_PER_TICK ? null : last.id + 1n;
   }
 
   /** The state is read at least up to what was applied, so a lease that has ended isn't there. */
-  #loadOne({ timers, loadFrom }: Tenure, lease: bigint): void {
-    if (loadFrom === null) return;
-    const [found] = this.#ports.reader.leases(lease, 1);
-    if (found?.id === lease) timers.begin(lease, found);
+  #loadOne(tenure: Tenure, lease: bigint): void {
+    const found = tenure.loadFrom === null ? undefined : this.#ports.reader.lease(lease);
+    if (found !== undefined) this.#adopt(tenure, found);
+  }
+
+  #adopt({ timers, checkpoints, start }: Tenure, row: LeaseRow): void {
+    const { id: lease, grantedAt, idleSinceMs } = row;
+    if (idleSinceMs === null) timers.begin(lease, row);
+    else timers.begin(lease, row, idleSinceMs - start.leaseClockMs);
+    // The reader can be ahead of `applied`, and show a lease of this leader.
+    if (grantedAt > start.appliedIndex) return;
+    checkpoints.inherit({ lease, grantedAt }, { isMarked: idleSinceMs !== null });
   }
 
   #end(tenure: Tenure, lease: bigint): void {

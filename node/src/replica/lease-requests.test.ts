@@ -12,7 +12,7 @@ const requestsOf = (
 ): { readonly requests: LeaseRequests; readonly sent: PeerMessage[] } => {
   const sent: PeerMessage[] = [];
   const keeper = new LeaseKeeper({
-    reader: { leases: () => [] },
+    reader: { lease: () => undefined, leases: () => [] },
     pauseMs: 1000,
     monotonicMs: () => 0,
     status: () => ({ role: own, term: term(1) }),

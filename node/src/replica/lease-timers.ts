@@ -27,7 +27,7 @@ export class LeaseTimers {
   #elapsedMs = 0;
   #lastMs: number;
 
-  /** @param pauseMs what passes between two calls of `pass` beyond this doesn't count */
+  /** @param pauseMs what passes between two readings of the clock beyond this doesn't count */
   constructor(nowMs: number, pauseMs: number) {
     this.#lastMs = nowMs;
     this.#pauseMs = pauseMs;
@@ -48,10 +48,25 @@ export class LeaseTimers {
     return timer.grantedAt;
   }
 
-  /** The lease has its whole time to live from now on. */
-  begin(lease: bigint, { ttlMs, grantedAt }: Pick<Timer, "ttlMs" | "grantedAt">): void {
+  /** Time that has passed since these timers were made, without pauses. */
+  get elapsedMs(): number {
+    return this.#elapsedMs;
+  }
+
+  /** Sets the time. Call it before `begin` and `renew`, or a lease would end early. */
+  advance(nowMs: number): void {
+    this.#elapsedMs += Math.min(Math.max(0, nowMs - this.#lastMs), this.#pauseMs);
+    this.#lastMs = nowMs;
+  }
+
+  /** @param fromMs when its time to live began, as `elapsedMs` counts; by default now */
+  begin(
+    lease: bigint,
+    { ttlMs, grantedAt }: Pick<Timer, "ttlMs" | "grantedAt">,
+    fromMs: number = this.#elapsedMs,
+  ): void {
     this.end(lease);
-    const endsAtMs = this.#elapsedMs + ttlMs;
+    const endsAtMs = fromMs + ttlMs;
     const timer = { ttlMs, grantedAt, endsAtMs, hasExpired: false, slot: null };
     this.#timers.set(lease, timer);
     this.#place(lease, timer);
@@ -84,8 +99,7 @@ export class LeaseTimers {
 
   /** Lets time pass. @returns leases that expire now; above `max`, others may still be renewed */
   pass(nowMs: number, max: number): readonly bigint[] {
-    this.#elapsedMs += Math.min(Math.max(0, nowMs - this.#lastMs), this.#pauseMs);
-    this.#lastMs = nowMs;
+    this.advance(nowMs);
     const expired: bigint[] = [];
     for (
       const last = Math.floor(this.#elapsedMs / SLOT_MS);

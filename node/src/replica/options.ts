@@ -37,6 +37,8 @@ export interface ReplicaOptions {
   readonly historyKeptRevisions: number;
   /** The leader compacts the history at most so often, ms. */
   readonly historyCheckMs: number;
+  /** Compacted history stays this long for open watches and committed transactions, ms. */
+  readonly historyGraceMs: number;
   /** A request takes no longer than this, ms. */
   readonly requestMaxMs: number;
   /** After all values have a new encryption key, the older ones are needed for so long, ms. */

@@ -54,6 +54,8 @@ export interface StateSummary {
   /** Keys that exist. */
   readonly keys: number;
   readonly leases: number;
+  /** Time that leaders have counted for idle leases, in ms (lease-keeper.ts). */
+  readonly leaseClockMs: number;
   /** Rolling CRC-32 of every effect since bootstrap; equal on equal states. */
   readonly hash: number;
   /** The latest index whose hash every replica remembers, for `verifyHash`; null: none yet. */
@@ -168,6 +170,8 @@ export interface Storage {
     index: LogIndex,
     done: (compacted: { readonly index: LogIndex; readonly term: Term }) => void,
   ): void;
+  /** Keeps the history from this revision on, even if it's compacted, until the next call. */
+  retainHistory(revision: number): void;
   openSnapshot(done: (source: SnapshotSource) => void): void;
   beginInstall(metadata: SnapshotMetadata, done: (sink: SnapshotSink) => void): void;
   /** Figures for metrics; cheap. */

@@ -213,6 +213,8 @@ export class Replica implements ReplicaService {
       counters: countersOf(this.#parts(), this.#leaderChanges),
       ready: notReadyReason === "",
       notReadyReason,
+      isRecovering:
+        facts.appliedIndex < this.#setup.recovered.restore.lastIndex && this.stalenessMs() === null,
       corrupt: this.#standing.corrupt,
       removed: this.#standing.removed,
       pendingChanges: this.#agreement.pending,
@@ -277,6 +279,7 @@ export class Replica implements ReplicaService {
     return new Housekeeping(options, {
       self: this.#self,
       storage,
+      hasRoom: () => this.#setup.takesValues(),
       monotonicMs: () => runtime.monotonicMs(),
       status: () => this.#loop.status,
       state: () => this.#applier.summary,

@@ -97,6 +97,11 @@ export interface ReplicaStatus {
   readonly ready: boolean;
   /** Why not, in words; empty when ready. */
   readonly notReadyReason: string;
+  /**
+   * The state may be older than one that this node served before it restarted: the state isn't
+   * synced, and the log doesn't say which of its entries were applied.
+   */
+  readonly isRecovering: boolean;
   readonly corrupt: boolean;
   readonly removed: boolean;
   /** Changes of the cluster's settings that wait for members; known to the leader only. */

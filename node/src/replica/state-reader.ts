@@ -22,6 +22,12 @@ export interface KeyGrouping {
   readonly prefixBytes: number;
 }
 
+/**
+ * How far back a read can go. `visible`: to the compact revision, as clients see it. `retained`: as
+ * far as this node still has the history, for work that began before a compaction.
+ */
+export type HistoryWindow = "visible" | "retained";
+
 export interface ScanRequest {
   /** Inclusive. */
   readonly start: Uint8Array;
@@ -37,6 +43,8 @@ export interface ScanRequest {
   readonly countMax: number;
   /** The keys of a group take one place of the page. Then `countMax` must be 0. */
   readonly grouping?: KeyGrouping;
+  /** Default: `visible`. */
+  readonly window?: HistoryWindow;
 }
 
 export type ReadFailure = "REVISION_COMPACTED" | "REVISION_IN_FUTURE";
@@ -73,14 +81,16 @@ export interface StateReader {
    */
   getMany(keys: readonly Uint8Array[]): readonly (KvRecord | undefined)[];
   /** @param revision null: the current one, which comes with the answer. */
-  getAt(key: Uint8Array, revision: Revision | null): GetResult;
+  getAt(key: Uint8Array, revision: Revision | null, window?: HistoryWindow): GetResult;
   scan(request: ScanRequest): Promise<ScanResult>;
   /**
    * Changes from a revision on, in order: whole revisions, until they take `bytesMax` or more.
    * Synchronous.
    */
-  events(from: Revision, bytesMax: number): EventsResult;
-  /** The first `max` leases from an ID on, by ID. Synchronous. */
+  events(from: Revision, bytesMax: number, window?: HistoryWindow): EventsResult;
+  /** The lease with this ID. Synchronous. */
+  lease(id: bigint): LeaseRow | undefined;
+  /** The first `max` leases from an ID on, by ID; none beyond the highest ID. Synchronous. */
   leases(from: bigint, max: number): readonly LeaseRow[];
   /** All keys of a lease. Synchronous: there are at most so many as can be deleted at once. */
   leasedKeys(lease: bigint): readonly Uint8Array[];

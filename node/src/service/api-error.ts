@@ -14,6 +14,8 @@ export interface ApiErrorExtras {
   readonly waitMs?: number;
   /** LIMIT_REACHED: the API answers when this resolves, with the milliseconds that it took. */
   readonly delay?: Promise<number>;
+  /** Of a stale read that found no key: the age of what it read, in ms. */
+  readonly age?: number | "unknown" | null;
   /** METHOD_NOT_ALLOWED: the methods that the path has. */
   readonly allow?: string;
 }

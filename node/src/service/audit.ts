@@ -4,7 +4,7 @@
  */
 import { isUtf8 } from "node:buffer";
 import type { AuditInUse } from "@kvcluster/protocol";
-import type { Command, CommandResult } from "../kv/index.ts";
+import { allOperations, type Command, type CommandResult, type Transaction } from "../kv/index.ts";
 import type { AdminRequest, NodeService, ReplicaService, StateReader } from "../replica/index.ts";
 import { ApiError } from "./api-error.ts";
 import type { Identity, KeyRange, Need } from "./authorization.ts";
@@ -121,7 +121,10 @@ export const readsRecorded = ({ readRanges }: Audit, needs: readonly Need[]): bo
   needs.some(({ ranges }) => ranges.some((one) => readRanges.some((two) => touches(one, two))));
 
 /** null: a command that no client asks for, or that only remembers a refusal. */
-function describeCommand(command: Command): Omit<AuditEntry, "outcome"> | null {
+function describeCommand(
+  command: Command,
+  result: CommandResult | null,
+): Omit<AuditEntry, "outcome"> | null {
   const { type: action } = command;
   switch (command.type) {
     case "put": {
@@ -139,16 +142,41 @@ function describeCommand(command: Command): Omit<AuditEntry, "outcome"> | null {
       const deletes = namesOf(shown.filter(({ type }) => type === "delete"));
       return { action, about: { puts, deletes, ...rest } };
     }
+    case "transaction":
+      return { action, about: describeWrites(command, result) };
     case "grantLease":
     case "revokeLease":
       return { action, about: { lease: `${command.lease}` } };
     case "compact":
       return { action, about: { before: command.revision } };
     case "once":
-      return describeCommand(command.command);
+      return describeCommand(command.command, result);
     default:
       return null;
   }
+}
+
+/** The writes of the branch that ran, or of both if that isn't known. Nested ones count in full. */
+function describeWrites({ success, failure }: Transaction, result: CommandResult | null): object {
+  const succeeded = result?.type === "transaction" ? result.succeeded : null;
+  const branches = {
+    success: succeeded === false ? [] : success,
+    failure: succeeded ? [] : failure,
+  };
+  const writes = allOperations({ comparisons: [], ...branches }).flatMap((one) => {
+    if (one.type === "put") return { type: "put", start: one.key, end: null };
+    return one.type === "delete" ? { type: "delete", ...one.range } : [];
+  });
+  const { shown, rest } = nameFirst(writes, ({ start, end }) => start.length + (end?.length ?? 0));
+  const keys = (type: string): readonly Name[] =>
+    shown.flatMap((one) => (one.type === type && one.end === null ? [nameOf(one.start)] : []));
+  const ranges = shown.filter(({ end }) => end !== null).map(rangeNames);
+  return {
+    puts: keys("put"),
+    deletes: keys("delete"),
+    ...(ranges.length > 0 && { ranges }),
+    ...rest,
+  };
 }
 
 function describeResult(result: CommandResult): { outcome: string; about: object } {
@@ -179,7 +207,7 @@ export class AuditedReplica implements ReplicaService {
   }
 
   async propose(command: Command, deadlineMs: number): Promise<CommandResult> {
-    const entry = describeCommand(command);
+    const entry = describeCommand(command, null);
     if (entry === null) return await this.#replica.propose(command, deadlineMs);
     const { action } = entry;
     return await recorded(this.#audit, this.#actor, {
@@ -189,7 +217,8 @@ export class AuditedReplica implements ReplicaService {
         const { outcome, about } = describeResult(result);
         // The transaction is tried again, and its client never hears of it.
         if (outcome === "CONFLICT") return null;
-        return { action, outcome, about: { ...entry.about, ...about } };
+        if (result.type === "transaction" && result.changes === 0) return null;
+        return { action, outcome, about: { ...describeCommand(command, result)?.about, ...about } };
       },
     });
   }

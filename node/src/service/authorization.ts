@@ -4,13 +4,10 @@
  */
 import type { AccessRules, Claims, ClientLimits, Grant, Verb } from "@kvcluster/protocol";
 
+import type { KeySpan } from "../kv/index.ts";
+
 /** Keys that a request touches. */
-export interface KeyRange {
-  /** Inclusive. */
-  readonly start: Uint8Array;
-  /** Exclusive; empty: to the last key; null: the one key `start`. */
-  readonly end: Uint8Array | null;
-}
+export type KeyRange = KeySpan;
 
 /** A verb needed on every key of every range. `admin` needs no range: it is not bound to keys. */
 export interface Need {

@@ -44,7 +44,10 @@ async function boundAge(
   deadlineMs: number,
 ): Promise<StateAge> {
   const before = replica.stalenessMs();
-  const isMet = maxAgeMs === null || (before !== null && before <= maxAgeMs);
+  const isMet =
+    before === null
+      ? maxAgeMs === null && !replica.status().isRecovering
+      : maxAgeMs === null || before <= maxAgeMs;
   if (!isMet) await refresh(replica, maxAgeMs, deadlineMs);
   const ageMs = replica.stalenessMs();
   return ageMs === null ? "unknown" : Math.ceil(ageMs);
@@ -52,7 +55,7 @@ async function boundAge(
 
 async function refresh(
   replica: ReplicaService,
-  maxAgeMs: number,
+  maxAgeMs: number | null,
   deadlineMs: number,
 ): Promise<void> {
   try {
@@ -61,7 +64,11 @@ async function refresh(
     if (!(cause instanceof ReplicaError) || !isTemporary(cause)) throw cause;
     const ageMs = replica.stalenessMs();
     const age = ageMs === null ? "unknown" : `${Math.ceil(ageMs)} ms`;
-    const detail = `age ${age}, limit ${maxAgeMs} ms; not refreshed: ${cause.message}`;
+    const problem =
+      maxAgeMs === null
+        ? "this node has restarted, and its data may be older than what it served before"
+        : `age ${age}, limit ${maxAgeMs} ms`;
+    const detail = `${problem}; not refreshed: ${cause.message}`;
     throw new ApiError("STALENESS_EXCEEDED", detail, { cause });
   }
 }

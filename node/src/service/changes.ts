@@ -55,7 +55,7 @@ export class Change {
     const found = await this.#at(this.revision);
     if (found !== "compacted") return found;
     const { reader, turns } = this.#ports;
-    const rest = await turns.run(() => reader.events(this.revision, 0));
+    const rest = await turns.run(() => reader.events(this.revision, 0, "retained"));
     if (rest.type === "compacted") throw compacted(rest.revision);
     throw new Error(`revision ${this.revision} of a change is compacted, and its events aren't`);
   }
@@ -70,7 +70,7 @@ export class Change {
   async #at(revision: Revision): Promise<KeyOfRange | "compacted" | null> {
     const { reader, turns, sealer } = this.#ports;
     const { key } = this;
-    const result = await turns.run(() => reader.getAt(key, revision));
+    const result = await turns.run(() => reader.getAt(key, revision, "retained"));
     if (result.type === "failed") return "compacted";
     if (result.type === "absent") return null;
     const { record } = result;

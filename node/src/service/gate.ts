@@ -26,8 +26,10 @@ import type {
   MemberQuestion,
   Need,
 } from "./authorization.ts";
+import { type Consistency, catchUp } from "./catch-up.ts";
 import { identityOf } from "./membership.ts";
 import type { IdempotentRequest } from "./once.ts";
+import { refusalOf } from "./writes.ts";
 
 /** Who asks, and how long they wait. */
 export interface Caller {
@@ -150,6 +152,22 @@ export class Gate {
   async newestPositionFor(caller: Caller): Promise<Position> {
     this.positionFor(caller);
     await servingReplica(this.#node, null).readBarrier(caller.deadlineMs);
+    return this.positionFor(caller);
+  }
+
+  /**
+   * The same for a read that names no key.
+   * @throws ApiError REVISION_COMPACTED, REVISION_IN_FUTURE, or as `catchUp`
+   */
+  async positionAt(caller: Caller, { revision, stale }: Consistency): Promise<Position> {
+    this.positionFor(caller);
+    const replica = servingReplica(this.#node, null);
+    await catchUp(replica, { revision: stale && revision, stale }, caller.deadlineMs);
+    const { state } = replica.status();
+    if (revision !== null && (revision > state.revision || revision < state.compactRevision)) {
+      const code = revision > state.revision ? "REVISION_IN_FUTURE" : "REVISION_COMPACTED";
+      throw refusalOf(code, state.revision);
+    }
     return this.positionFor(caller);
   }
 

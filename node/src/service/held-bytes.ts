@@ -1,7 +1,4 @@
-/**
- * Limits what all transactions together have read and hold in memory while they wait for the
- * cluster. Without a leader, they would otherwise pile up until the node runs out of memory.
- */
+/** Limits what all transactions together have read and hold in memory. */
 import { ApiError } from "./api-error.ts";
 
 export class HeldBytes {
@@ -16,7 +13,7 @@ export class HeldBytes {
     return this.#bytes;
   }
 
-  /** The first to hold anything always may. @throws ApiError OVERLOADED */
+  /** The first read is always allowed. @throws ApiError OVERLOADED */
   add(bytes: number): void {
     if (this.#bytes > 0 && this.#bytes + bytes > this.#bytesMax) {
       const why = `transactions under way have read ${this.#bytes} bytes`;

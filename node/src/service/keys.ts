@@ -5,27 +5,22 @@
 import type { LimitsConfig } from "../config/index.ts";
 import {
   type KvRecord,
-  leaseAfter,
+  NO_LEASE,
   type RecordMetadata,
   type Revision,
   toRevision,
 } from "../kv/index.ts";
-import type { KeyValue, ReplicaService } from "../replica/index.ts";
+import type { HistoryWindow, KeyValue, ReplicaService } from "../replica/index.ts";
 import { ApiError } from "./api-error.ts";
 import { type Consistency, catchUp, type StateAge } from "./catch-up.ts";
 import type { Caller, Gate } from "./gate.ts";
-import { HeldBytes } from "./held-bytes.ts";
 import type { Leases } from "./leases.ts";
 import type { OnceWriter, Proposed } from "./once.ts";
-import type { SeenKey } from "./own-writes.ts";
-import { PageSlots, pageSlotsFor } from "./page-slots.ts";
+import type { PageSlots } from "./page-slots.ts";
 import { ReadBatcher, readCurrent } from "./read-batcher.ts";
 import type { ReadTurns } from "./read-turns.ts";
 import { openValue, type Sealer } from "./sealer.ts";
 import { checkKey, checkKeyLength } from "./sizes.ts";
-import { mapKeys, type Outcome, type Transaction } from "./transaction.ts";
-import { checkTransaction, leasesOfTransaction, needsOfTransaction } from "./transaction-shape.ts";
-import { carryOut } from "./transactions.ts";
 import {
   checkSizes,
   isResultOf,
@@ -74,14 +69,12 @@ export interface RangeRequest extends Consistency {
   readonly counts: boolean | "all";
   /** Shows keys that have it behind `start`, their common prefix, as groups. null: no groups. */
   readonly delimiter: Uint8Array | null;
+  /** Default: `visible`. */
+  readonly window?: HistoryWindow;
 }
 
 export interface KeyOfRange extends StoredKey {
   readonly key: Uint8Array;
-}
-
-export interface TransactionResult extends Outcome<KeyOfRange> {
-  readonly revision: Revision;
 }
 
 export interface RangePage {
@@ -96,9 +89,6 @@ export interface RangePage {
   readonly age: StateAge | null;
 }
 
-/** A lease that has ended, and one of that ID that somebody else was granted later. */
-const lostLease: readonly string[] = ["LEASE_NOT_FOUND", "FORBIDDEN"];
-
 /** Keys read in one crossing into the store. */
 const batchKeysMax = 512;
 
@@ -108,6 +98,7 @@ export interface KeysPorts {
   readonly turns: ReadTurns;
   readonly limits: LimitsConfig;
   readonly leases: Leases;
+  readonly pages: PageSlots;
 }
 
 export class Keys {
@@ -119,10 +110,8 @@ export class Keys {
   readonly #turns: ReadTurns;
   readonly #batcher: ReadBatcher;
   readonly #pages: PageSlots;
-  /** What transactions have read. */
-  readonly #held: HeldBytes;
 
-  constructor(gate: Gate, { sealer, writer, turns, limits, leases }: KeysPorts) {
+  constructor(gate: Gate, { sealer, writer, turns, limits, leases, pages }: KeysPorts) {
     this.#gate = gate;
     this.#leases = leases;
     this.#sealer = sealer;
@@ -130,9 +119,7 @@ export class Keys {
     this.#turns = turns;
     this.#batcher = new ReadBatcher(turns, batchKeysMax);
     this.#limits = limits;
-    this.#pages = new PageSlots(pageSlotsFor(limits));
-    const { answerBytesMax, pageBytesMax, valueBytesMax } = limits;
-    this.#held = new HeldBytes(Math.max(answerBytesMax / 2, pageBytesMax + valueBytesMax));
+    this.#pages = pages;
   }
 
   /** @throws ApiError or ReplicaError; nothing has changed unless it says so */
@@ -156,7 +143,14 @@ export class Keys {
     checkSizes(put, this.#limits);
     const replica = this.#gate.replicaFor(caller, needsOf(put));
     const { identity, peer, deadlineMs } = caller;
-    const lease = await this.#leases.grant({ identity, peer, deadlineMs }, null, ttlMs);
+    let lease: bigint;
+    try {
+      lease = await this.#leases.grant({ identity, peer, deadlineMs }, null, ttlMs);
+    } catch (error) {
+      const result = await this.#leases.findEarlierCopy(caller, error);
+      const earlier = this.#toResult(put, { result, isRepeated: true });
+      return { ...earlier, lease: earlier.lease ?? NO_LEASE };
+    }
     // After a refusal, or an earlier copy of the request, it gets no key. Clients that try again
     // and again must not use up all leases.
     const discard = (): Promise<void> => this.#leases.discard(caller, replica, lease);
@@ -170,53 +164,6 @@ export class Keys {
     if (proposed.isRepeated || proposed.result.type === "failed") await discard();
     const result = this.#toResult(put, proposed);
     return { ...result, lease: result.lease ?? lease };
-  }
-
-  /**
-   * Results are as of the revision that comes with them. What they hold counts until they are
-   * formatted.
-   * @throws ApiError or ReplicaError; nothing has changed unless it says so
-   */
-  async transact<T>(
-    sender: Caller,
-    transaction: Transaction,
-    format: (result: TransactionResult) => Promise<T>,
-  ): Promise<T> {
-    checkTransaction(transaction, this.#limits);
-    const needs = needsOfTransaction(transaction);
-    if (needs.length === 0) throw new ApiError("INVALID_BODY", "the transaction names no key");
-    const replica = this.#gate.replicaFor(sender, needs);
-    const { identity, peer, deadlineMs } = sender;
-    // Who only reads must not write records of it.
-    const writes = needs.some(({ verb }) => verb === "write");
-    const caller = writes ? sender : { identity, peer, deadlineMs };
-    const lostLeases = new Map<bigint, ApiError>();
-    for (const lease of leasesOfTransaction(transaction)) {
-      const error = await this.#lossOf(caller, lease);
-      if (error !== null) lostLeases.set(lease, error);
-    }
-    const { pageBytesMax, valueBytesMax, rangeDeleteKeysMax, bodyBytesMax } = this.#limits;
-    const limits = {
-      keysMax: rangeDeleteKeysMax,
-      bytesMax: pageBytesMax + valueBytesMax,
-      commandBytesMax: bodyBytesMax,
-    };
-    const ports = {
-      replica,
-      writer: this.#writer,
-      sealer: this.#sealer,
-      turns: this.#turns,
-      pages: this.#pages,
-      held: this.#held,
-      limits,
-      lostLeases,
-    };
-    const { evaluated, revision, view } = await carryOut(transaction, ports, caller);
-    try {
-      return await format({ revision, ...mapKeys(evaluated, (key) => this.#seen(key, revision)) });
-    } finally {
-      view.release();
-    }
   }
 
   /** @throws ApiError or ReplicaError */
@@ -267,6 +214,7 @@ export class Keys {
         limit: Math.min(request.limit ?? pageItemsDefault, pageItemsMax),
         bytesMax: pageBytesMax,
         keysOnly,
+        window: request.window ?? "visible",
         countMax: counts ? countMax : 0,
         ...(delimiter === null ? {} : { grouping: { delimiter, prefixBytes: start.length } }),
       });
@@ -303,46 +251,13 @@ export class Keys {
   async #checkLeases(
     caller: Caller,
     replica: ReplicaService,
-    leases: Iterable<bigint>,
+    leases: readonly bigint[],
   ): Promise<Proposed | null> {
-    for (const lease of leases) {
-      const error = await this.#lossOf(caller, lease);
-      if (error === null) continue;
-      const result = await this.#writer.refuse(replica, caller, "LEASE_NOT_FOUND");
-      if (result === null) throw error;
-      return { result, isRepeated: true };
-    }
-    return null;
-  }
-
-  /**
-   * Why a lease takes no keys of the caller; null: it does.
-   * @throws ReplicaError
-   */
-  async #lossOf(caller: Caller, lease: bigint): Promise<ApiError | null> {
-    try {
-      await this.#leases.checkOwner(caller, lease);
-      return null;
-    } catch (error) {
-      if (error instanceof ApiError && lostLease.includes(error.code)) return error;
-      throw error;
-    }
-  }
-
-  #seen(seen: SeenKey, revision: Revision): KeyOfRange {
-    if ("record" in seen) {
-      const { key, record } = seen;
-      return { key, metadata: record, value: () => record.value };
-    }
-    const { key, value, previous } = seen;
-    const lease = leaseAfter(seen, previous ?? undefined);
-    const metadata = {
-      modRevision: revision,
-      createRevision: previous?.createRevision ?? revision,
-      version: (previous?.version ?? 0) + 1,
-      lease,
-    };
-    return { key, metadata, value: () => value };
+    const [error] = (await this.#leases.findDenied(caller, leases)).values();
+    if (error === undefined) return null;
+    const result = await this.#writer.refuse(replica, caller, "LEASE_NOT_FOUND");
+    if (result === null) throw error;
+    return { result, isRepeated: true };
   }
 
   #row({ key, record }: KeyValue): KeyOfRange {

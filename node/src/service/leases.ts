@@ -4,7 +4,7 @@
  */
 import { randomBytes } from "node:crypto";
 import type { LimitsConfig } from "../config/index.ts";
-import { type Command, type Lease, NO_LEASE } from "../kv/index.ts";
+import { type Command, type CommandResult, type Lease, NO_LEASE } from "../kv/index.ts";
 import type { LeaseRow, ReplicaService } from "../replica/index.ts";
 import { ApiError } from "./api-error.ts";
 import type { Clients } from "./clients.ts";
@@ -32,10 +32,7 @@ const newId = (): bigint => {
 const ownerOf = ({ identity }: Caller): string =>
   JSON.stringify([identity?.issuer, identity?.subject]);
 
-const leaseIn = ({ reader }: ReplicaService, id: bigint): LeaseRow | undefined => {
-  const [found] = reader.leases(id, 1);
-  return found?.id === id ? found : undefined;
-};
+const DENIALS: readonly string[] = ["LEASE_NOT_FOUND", "FORBIDDEN"];
 
 export interface LeasesPorts {
   readonly writer: OnceWriter;
@@ -65,11 +62,30 @@ export class Leases {
     const { identity } = caller;
     const grant = () => this.#grant(replica, caller, { lease, ttlMs });
     if (identity === null) return await grant();
-    return await this.#clients.grantLease(
-      identity,
-      grant,
-      (id) => leaseIn(replica, id) !== undefined,
-    );
+    try {
+      return await this.#clients.grantLease(identity, grant, (id) => !!replica.reader.lease(id));
+    } catch (error) {
+      if (!(error instanceof ApiError && error.code === "LIMIT_REACHED")) throw error;
+      const earlier = await this.findEarlierCopy(caller, error);
+      if (earlier.type === "granted") return earlier.lease;
+      throw earlier.type === "failed" ? refusalOf(earlier.code, earlier.revision) : error;
+    }
+  }
+
+  /**
+   * After a grant has failed: an earlier copy of the same request may have taken the last lease.
+   * @returns the result of that copy
+   * @throws `error` if there was none, or if it isn't about a limit on leases
+   */
+  async findEarlierCopy(caller: Caller, error: unknown): Promise<CommandResult> {
+    const code = error instanceof ApiError ? error.code : null;
+    if (code !== "TOO_MANY_LEASES" && code !== "LIMIT_REACHED") throw error;
+    // Clients retry after LIMIT_REACHED. CONFLICT isn't remembered, so a retry can succeed.
+    const remembered = code === "TOO_MANY_LEASES" ? code : "CONFLICT";
+    const replica = this.#gate.replicaForWriter(caller);
+    const earlier = await this.#writer.refuse(replica, caller, remembered);
+    if (earlier === null) throw error;
+    return earlier;
   }
 
   async #grant(
@@ -113,6 +129,24 @@ export class Leases {
     return await this.#ask(replica, { lease: id, renews: true }, caller);
   }
 
+  /**
+   * Renews many leases with one round of each kind for all.
+   * @returns what each has left, ms, or 0 if it's missing or has another owner; and a revision from
+   * before the renewals that includes every write acknowledged before the call
+   * @throws ApiError FORBIDDEN, or ReplicaError
+   */
+  async renewAll(
+    caller: Caller,
+    ids: readonly bigint[],
+  ): Promise<{ readonly remainingMs: readonly number[]; readonly revision: number }> {
+    const denied = await this.findDenied(caller, ids);
+    const replica = this.#gate.replicaForWriter(caller);
+    const { revision } = replica.status().state;
+    const renew = async (lease: bigint): Promise<number> =>
+      denied.has(lease) ? 0 : await replica.lease({ lease, renews: true }, caller.deadlineMs);
+    return { remainingMs: await Promise.all(ids.map(renew)), revision };
+  }
+
   /** @throws ApiError LEASE_NOT_FOUND, FORBIDDEN, or ReplicaError */
   async get(caller: Caller, id: bigint): Promise<LeaseDetails> {
     const { replica, ttlMs } = await this.#find(caller, id);
@@ -154,22 +188,48 @@ export class Leases {
     return replica.reader.leases(from, max);
   }
 
-  /** Before a key gets the lease. @throws ApiError LEASE_NOT_FOUND, FORBIDDEN, or ReplicaError */
-  async checkOwner(caller: Caller, id: bigint): Promise<void> {
-    await this.#find(caller, id);
+  /**
+   * The leases to which the caller can't attach keys, each with the reason: LEASE_NOT_FOUND, or
+   * FORBIDDEN if it has another owner.
+   * @throws ReplicaError
+   */
+  async findDenied(caller: Caller, ids: readonly bigint[]): Promise<ReadonlyMap<bigint, ApiError>> {
+    const denied = new Map<bigint, ApiError>();
+    if (ids.length === 0) return denied;
+    const replica = await this.#currentReplica(caller);
+    for (const id of new Set(ids)) {
+      try {
+        this.#owned(caller, replica, id);
+      } catch (error) {
+        const isDenied = error instanceof ApiError && DENIALS.includes(error.code);
+        if (!isDenied) throw error;
+        denied.set(id, error);
+      }
+    }
+    return denied;
   }
 
-  /** A node that is behind may still know an earlier lease with this ID, of another owner. */
   async #find(
     caller: Caller,
     id: bigint,
   ): Promise<{ readonly replica: ReplicaService; readonly ttlMs: number }> {
+    const replica = await this.#currentReplica(caller);
+    return { replica, ttlMs: this.#owned(caller, replica, id).ttlMs };
+  }
+
+  /** A node that is behind may still know an earlier lease with the same ID, of another owner. */
+  async #currentReplica(caller: Caller): Promise<ReplicaService> {
     const replica = this.#gate.replicaForWriter(caller);
     await replica.readBarrier(caller.deadlineMs);
-    const lease = leaseIn(replica, id);
+    return replica;
+  }
+
+  /** @throws ApiError LEASE_NOT_FOUND, FORBIDDEN */
+  #owned(caller: Caller, { reader }: ReplicaService, id: bigint): LeaseRow {
+    const lease = reader.lease(id);
     if (lease === undefined) throw refusalOf("LEASE_NOT_FOUND", 0);
     if (lease.owner !== ownerOf(caller)) this.#gate.replicaForAdmin(caller);
-    return { replica, ttlMs: lease.ttlMs };
+    return lease;
   }
 
   async #ask(

@@ -14,7 +14,7 @@ import type { ReplicaService } from "../replica/index.ts";
 import { ApiError } from "./api-error.ts";
 import type { Identity } from "./authorization.ts";
 import type { Caller } from "./gate.ts";
-import type { Quotas } from "./quotas.ts";
+import type { Proposal, Quotas } from "./quotas.ts";
 import type { ReadTurns } from "./read-turns.ts";
 import type { Sealer } from "./sealer.ts";
 
@@ -52,7 +52,7 @@ export class OnceWriter {
   }
 
   /** @throws ApiError IDEMPOTENCY_KEY_REUSED, QUOTA_EXCEEDED, or ReplicaError */
-  async propose(replica: ReplicaService, caller: Caller, command: Command): Promise<Proposed> {
+  async propose(replica: ReplicaService, caller: Caller, command: Proposal): Promise<Proposed> {
     if (this.#quotas.isEmpty) return await this.#propose(replica, caller, command);
     let release = (): void => undefined;
     try {

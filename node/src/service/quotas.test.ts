@@ -42,7 +42,6 @@ test("a write that needs more room than there is gets the figures", async () => 
   const batch = {
     type: "batch",
     operations: [put("a/2", ""), put("a/3", "")],
-    guards: [],
   } as const;
   await assert.rejects(hold(batch), exceeded(/has 1 of 2 keys, and this write adds 2$/));
 });
@@ -58,7 +57,7 @@ test("whatever makes room or needs none is let through, above the quota, too", a
     exceeded(/has 9 of 3 bytes, and this write adds 1$/),
   );
   const remove = { type: "delete", key: bytes("a/2") } as const;
-  const swap = { type: "batch", operations: [remove, put("a/3", "4")], guards: [] } as const;
+  const swap = { type: "batch", operations: [remove, put("a/3", "4")] } as const;
   await hold(swap);
 });
 
@@ -75,7 +74,7 @@ test("what a write deletes makes no room before it's applied", async () => {
   const { quotas, hold } = quotasOver({ "a/1": "", "a/2": "" }, [{ keys: 2, bytes: 6 }]);
   quotas.follow([{ prefix: "a/", keys: 2 }]);
   const deletes = ["a/1", "a/2"].map((key) => ({ type: "delete", key: bytes(key) }) as const);
-  await hold({ type: "batch", operations: [...deletes, put("a/3", "")], guards: [] });
+  await hold({ type: "batch", operations: [...deletes, put("a/3", "")] });
   await assert.rejects(hold(lone("a/4", "")), exceeded(/has 2 of 2 keys/));
 });
 

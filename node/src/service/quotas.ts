@@ -8,7 +8,13 @@
  * what they have in flight.
  */
 import type { Quota, QuotaInForce } from "@kvcluster/protocol";
-import { type Command, type DeleteOperation, type PutOperation, valueBytes } from "../kv/index.ts";
+import {
+  allPuts,
+  type Command,
+  type DeleteOperation,
+  type PutOperation,
+  valueBytes,
+} from "../kv/index.ts";
 import type { PrefixUsage, StateReader, UsageMeter } from "../replica/index.ts";
 import { ApiError } from "./api-error.ts";
 import type { ReadTurns } from "./read-turns.ts";
@@ -31,9 +37,14 @@ const none: Amount = { keys: 0, bytes: 0 };
 const noOperations: readonly Operation[] = [];
 const released = (): void => undefined;
 
-function operationsOf(command: Command): readonly Operation[] {
+/** A command. A transaction can name the keys that it's expected to delete, which make room. */
+export type Proposal = Command & { readonly expectedDeletes?: readonly DeleteOperation[] };
+
+function operationsOf(command: Proposal): readonly Operation[] {
   if (command.type === "once") return operationsOf(command.command);
   if (command.type === "batch") return command.operations;
+  if (command.type === "transaction")
+    return [...allPuts(command), ...(command.expectedDeletes ?? [])];
   return command.type === "put" ? [command] : noOperations;
 }
 
@@ -81,12 +92,28 @@ export class Quotas {
     return this.#rules.map(({ quota }, at) => ({ ...quota, used: this.#usageAt(at) }));
   }
 
+  /** Whether a command fits even if all its puts take effect and replace nothing. */
+  hasRoomFor(command: Command): boolean {
+    if (this.isEmpty) return true;
+    const operations = operationsOf(command);
+    return this.#rules.every((rule, at) => {
+      const own = operations.filter(({ key }) => isUnder(rule.prefix, key));
+      return this.#hasRoom(sum(own.map(storedBy)), { rule, at });
+    });
+  }
+
+  #hasRoom(growth: Amount, { rule, at }: { readonly rule: Rule; readonly at: number }): boolean {
+    const { quota, held } = rule;
+    const used = sum([this.#usageAt(at), held]);
+    return fits(growth.keys, used.keys, quota.keys) && fits(growth.bytes, used.bytes, quota.bytes);
+  }
+
   /**
    * Makes room for what a command stores.
    * @returns what to call once it was applied, or has failed
    * @throws ApiError QUOTA_EXCEEDED
    */
-  async hold(reader: StateReader, command: Command): Promise<() => void> {
+  async hold(reader: StateReader, command: Proposal): Promise<() => void> {
     const operations = operationsOf(command);
     if (operations.every(({ type }) => type === "delete")) return released;
     const holds: (() => void)[] = [];
@@ -111,11 +138,7 @@ export class Quotas {
     { rule, at }: { readonly rule: Rule; readonly at: number },
   ): Promise<() => void> {
     const { quota, held } = rule;
-    const hasRoom = (growth: Amount): boolean => {
-      const used = sum([this.#usageAt(at), held]);
-      const areFew = fits(growth.keys, used.keys, quota.keys);
-      return areFew && fits(growth.bytes, used.bytes, quota.bytes);
-    };
+    const hasRoom = (growth: Amount): boolean => this.#hasRoom(growth, { rule, at });
     let growth = sum(operations.map(storedBy));
     if (!hasRoom(growth)) {
       // Most of it may replace what is there.

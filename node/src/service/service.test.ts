@@ -31,8 +31,8 @@ const calls: Readonly<Record<string, (service: Service, caller: Caller) => unkno
     keys.write(caller, { type: "delete", key, condition: always }),
   "keys.putWithTtl": ({ keys }, caller) =>
     keys.putWithTtl(caller, { type: "put", key, value: key, condition: always }, 5000),
-  "keys.transact": ({ keys }, caller) =>
-    keys.transact(
+  "transactions.run": ({ transactions }, caller) =>
+    transactions.run(
       caller,
       {
         comparisons: [
@@ -69,7 +69,7 @@ const calls: Readonly<Record<string, (service: Service, caller: Caller) => unkno
 };
 
 function methodsOf(service: Service): string[] {
-  return (["keys", "cluster", "security", "maintenance"] as const).flatMap((part) =>
+  return (["keys", "transactions", "cluster", "security", "maintenance"] as const).flatMap((part) =>
     Object.getOwnPropertyNames(Object.getPrototypeOf(service[part]))
       .filter((name) => name !== "constructor")
       .map((name) => `${part}.${name}`),
@@ -124,7 +124,8 @@ test("leases are for callers who may write something", async () => {
       () => leases.renew(caller, 7n),
       () => leases.get(caller, 7n),
       () => leases.revoke(caller, 7n),
-      () => leases.checkOwner(caller, 7n),
+      () => leases.findDenied(caller, [7n]),
+      () => leases.renewAll(caller, [7n]),
       () => leases.list(caller, 1n, 9),
     ]) {
       await assert.rejects(call, { code });
@@ -141,7 +142,6 @@ test("every write encrypts its values, and every read decrypts them", async () =
   const other = bytes("a/2");
   await service.keys.write(caller, {
     type: "batch",
-    guards: [],
     operations: [{ type: "put", key: other, value }],
   });
   for (const one of [key, other]) {

@@ -10,16 +10,20 @@ import type { Audit } from "./audit.ts";
 import type { Authorizer } from "./authorization.ts";
 import { Clients, type ClientsPorts } from "./clients.ts";
 import { Cluster, type OwnHistory } from "./cluster.ts";
+import { Freshness } from "./freshness.ts";
 import { Gate } from "./gate.ts";
 import { Health } from "./health.ts";
 import { Keys } from "./keys.ts";
 import { Leases } from "./leases.ts";
+import { Locks } from "./locks.ts";
 import { Maintenance } from "./maintenance.ts";
 import { OnceWriter } from "./once.ts";
+import { PageSlots, pageSlotsFor } from "./page-slots.ts";
 import { Quotas } from "./quotas.ts";
 import { ReadTurns } from "./read-turns.ts";
 import type { Sealer } from "./sealer.ts";
 import { type PortCertificates, Security } from "./security.ts";
+import { Transactions } from "./transactions.ts";
 import { UploadBudget } from "./upload-budget.ts";
 import { WatchRoom } from "./watch-room.ts";
 import { Watches } from "./watches.ts";
@@ -68,12 +72,16 @@ export class Service {
     | "accessRules"
     | "positionFor"
     | "newestPositionFor"
+    | "positionAt"
   >;
   /** Each request of an API has to enter here, once its token is verified. */
   readonly clients: Clients;
   readonly quotas: Quotas;
   readonly keys: Keys;
+  readonly transactions: Transactions;
   readonly leases: Leases;
+  readonly locks: Locks;
+  readonly freshness: Freshness;
   readonly watches: Watches;
   readonly cluster: Cluster;
   readonly maintenance: Maintenance;
@@ -100,8 +108,14 @@ export class Service {
     this.quotas = new Quotas(ports.usage ?? noUsage, turns);
     const writer = new OnceWriter(sealer, turns, this.quotas);
     this.leases = new Leases(gate, { writer, limits, clients: this.clients });
-    this.keys = new Keys(gate, { sealer, writer, turns, limits, leases: this.leases });
-    this.watches = new Watches({ node, gate, turns, sealer, limits, clients: this.clients });
+    const pages = new PageSlots(pageSlotsFor(limits));
+    const shared = { sealer, writer, turns, limits, pages, leases: this.leases };
+    this.keys = new Keys(gate, shared);
+    this.transactions = new Transactions(gate, { ...shared, quotas: this.quotas });
+    this.freshness = new Freshness(node, config);
+    const { clients, freshness, keys, transactions } = this;
+    this.watches = new Watches({ node, gate, turns, sealer, limits, clients, freshness });
+    this.locks = new Locks(gate, { keys, transactions, writer, watches: this.watches });
     this.uploads = new UploadBudget(limits.uploadBytesMax);
     this.watchRoom = new WatchRoom(limits.answerBytesMax);
     this.cluster = new Cluster(gate, ports.history, this.watches);

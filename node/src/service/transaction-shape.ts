@@ -3,14 +3,30 @@
  * any of them may run. Pure.
  */
 import type { LimitsConfig } from "../config/index.ts";
+import {
+  type ComparisonOperator,
+  type MetadataComparison,
+  TRANSACTION_DEPTH_MAX,
+  type Transaction,
+  type TransactionOperation,
+} from "../kv/index.ts";
 import { ApiError } from "./api-error.ts";
 import type { KeyRange, Need } from "./authorization.ts";
 import { checkKey, checkKeyLength, checkValue } from "./sizes.ts";
-import type { Transaction, TransactionOperation } from "./transaction.ts";
-import { batchTooLarge, leasesOfOne } from "./writes.ts";
+import { batchTooLarge } from "./writes.ts";
 
-/** How deep transactions can be nested, the outermost included. */
-const depthMax = 4;
+/** Compares the value of a key, or of every key in a range. It's false if there is no key. */
+export interface ValueComparison {
+  readonly range: KeyRange;
+  readonly target: "value";
+  readonly operator: ComparisonOperator;
+  readonly operand: Uint8Array;
+}
+
+export type ClientComparison = MetadataComparison | ValueComparison;
+/** A transaction as a client sent it: nothing is encrypted or compared yet. */
+export type ClientTransaction = Transaction<ClientComparison>;
+export type ClientOperation = TransactionOperation<ClientComparison>;
 
 /** What a transaction reads and writes. */
 export interface Footprint {
@@ -18,7 +34,7 @@ export interface Footprint {
   readonly writes: readonly KeyRange[];
 }
 
-export const needsOfTransaction = (transaction: Transaction): readonly Need[] => {
+export const needsOfTransaction = (transaction: ClientTransaction): readonly Need[] => {
   const { reads, writes } = footprintOf(transaction);
   return [
     ...(reads.length === 0 ? [] : [{ verb: "read", ranges: reads } as const]),
@@ -26,7 +42,7 @@ export const needsOfTransaction = (transaction: Transaction): readonly Need[] =>
   ];
 };
 
-const footprintOf = ({ comparisons, success, failure }: Transaction): Footprint => {
+const footprintOf = ({ comparisons, success, failure }: ClientTransaction): Footprint => {
   const parts = [...success, ...failure].map(footprintOfOperation);
   return {
     reads: [...comparisons.map(({ range }) => range), ...parts.flatMap(({ reads }) => reads)],
@@ -34,7 +50,7 @@ const footprintOf = ({ comparisons, success, failure }: Transaction): Footprint 
   };
 };
 
-const footprintOfOperation = (operation: TransactionOperation): Footprint => {
+const footprintOfOperation = (operation: ClientOperation): Footprint => {
   switch (operation.type) {
     case "put": {
       const range = { start: operation.key, end: null };
@@ -49,24 +65,17 @@ const footprintOfOperation = (operation: TransactionOperation): Footprint => {
       return { reads: [operation.range], writes: [] };
     case "transaction":
       return footprintOf(operation);
+    case "reject":
+      return { reads: [], writes: [] };
   }
 };
-
-/** Those that any branch gives keys to. */
-export const leasesOfTransaction = ({ success, failure }: Transaction): ReadonlySet<bigint> =>
-  new Set(
-    [...success, ...failure].flatMap((operation) => {
-      if (operation.type === "transaction") return [...leasesOfTransaction(operation)];
-      return operation.type === "put" ? leasesOfOne(operation) : [];
-    }),
-  );
 
 /**
  * Checks sizes and numbers, and that no key can be changed twice.
  * @throws ApiError INVALID_KEY, KEY_TOO_LARGE, VALUE_TOO_LARGE, BATCH_TOO_LARGE, DUPLICATE_KEY
  */
-export function checkTransaction(transaction: Transaction, limits: LimitsConfig): void {
-  const partsMax = depthMax * limits.batchOperationsMax;
+export function checkTransaction(transaction: ClientTransaction, limits: LimitsConfig): void {
+  const partsMax = TRANSACTION_DEPTH_MAX * limits.batchOperationsMax;
   const parts = countParts(transaction, 1);
   if (parts > partsMax) {
     const counted = `${parts} comparisons and operations at all levels`;
@@ -76,9 +85,12 @@ export function checkTransaction(transaction: Transaction, limits: LimitsConfig)
 }
 
 /** @throws ApiError BATCH_TOO_LARGE */
-function countParts({ comparisons, success, failure }: Transaction, depth: number): number {
-  if (depth > depthMax) {
-    throw new ApiError("BATCH_TOO_LARGE", `transactions are nested more than ${depthMax} deep`);
+function countParts({ comparisons, success, failure }: ClientTransaction, depth: number): number {
+  if (depth > TRANSACTION_DEPTH_MAX) {
+    throw new ApiError(
+      "BATCH_TOO_LARGE",
+      `transactions are nested more than ${TRANSACTION_DEPTH_MAX} deep`,
+    );
   }
   const operations = [...success, ...failure];
   return operations.reduce(
@@ -87,7 +99,7 @@ function countParts({ comparisons, success, failure }: Transaction, depth: numbe
   );
 }
 
-function checkLevel(transaction: Transaction, limits: LimitsConfig): void {
+function checkLevel(transaction: ClientTransaction, limits: LimitsConfig): void {
   for (const { range } of transaction.comparisons) checkRange(range, limits);
   for (const part of [transaction.comparisons, transaction.success, transaction.failure]) {
     if (part.length > limits.batchOperationsMax) throw batchTooLarge(limits.batchOperationsMax);
@@ -98,7 +110,7 @@ function checkLevel(transaction: Transaction, limits: LimitsConfig): void {
   }
 }
 
-function checkOperation(operation: TransactionOperation, limits: LimitsConfig): void {
+function checkOperation(operation: ClientOperation, limits: LimitsConfig): void {
   switch (operation.type) {
     case "put":
       checkKey(operation.key, limits);
@@ -110,6 +122,8 @@ function checkOperation(operation: TransactionOperation, limits: LimitsConfig): 
       break;
     case "transaction":
       checkLevel(operation, limits);
+      break;
+    case "reject":
       break;
   }
 }
@@ -132,13 +146,14 @@ interface Changes {
 }
 
 /** Only one branch of a nested transaction runs, so its branches may change the same key. */
-const changesOf = (operation: TransactionOperation): Changes => {
+const changesOf = (operation: ClientOperation): Changes => {
   switch (operation.type) {
     case "put":
       return { puts: [{ start: operation.key, end: null }], deletes: [] };
     case "delete":
       return { puts: [], deletes: [operation.range] };
     case "range":
+    case "reject":
       return { puts: [], deletes: [] };
     case "transaction": {
       const parts = [...operation.success, ...operation.failure].map(changesOf);
@@ -157,7 +172,7 @@ interface PlacedPut {
 }
 
 /** @throws ApiError DUPLICATE_KEY when two operations of a branch can change the same key */
-function checkDistinct(branch: readonly TransactionOperation[]): void {
+function checkDistinct(branch: readonly ClientOperation[]): void {
   const changes = branch.map(changesOf);
   const puts: PlacedPut[] = changes
     .flatMap(({ puts }, place) => puts.map(({ start }) => ({ key: start, place })))

@@ -1,325 +1,383 @@
 /**
- * Carries out transactions: reads and compares on this node, then proposes the changes for as long
- * as nothing that was read has changed. When it has, everything is done again.
+ * Runs transactions for every API.
+ *
+ * A transaction that can write is one log entry: the state machine compares and picks the branch.
+ * This node then builds the response from the history, at the revision before the commit.
+ *
+ * Only comparisons of values are optimistic, because the state machine can't decrypt. This node
+ * compares, and the entry fails with CONFLICT if the values have changed by then. Such transactions
+ * queue per key and back off between attempts.
  */
-import { setImmediate as nextTurn } from "node:timers/promises";
+import { setTimeout as sleep } from "node:timers/promises";
+import type { LimitsConfig } from "../config/index.ts";
 import {
+  allComparisons,
+  allPuts,
   type CommandFailure,
   type CommandResult,
-  isFailure,
   isTriedAgain,
   type KvRecord,
+  leaseAfter,
+  type OperationResult,
+  type Outcome,
   type Revision,
+  rewrite,
+  type SeenKey,
+  type Transaction,
+  type TransactionLimits,
+  type TransactionPut,
   toRevision,
+  transactionBytes,
 } from "../kv/index.ts";
-import type { KeyValue, ReplicaService } from "../replica/index.ts";
+import type { ReplicaService } from "../replica/index.ts";
 import { ApiError } from "./api-error.ts";
-import type { Caller } from "./gate.ts";
-import type { HeldBytes } from "./held-bytes.ts";
-import type { OnceWriter } from "./once.ts";
-import type { PageSlots } from "./page-slots.ts";
+import { catchUp, type StaleLimit } from "./catch-up.ts";
+import { toOrder } from "./changes.ts";
+import type { Caller, Gate } from "./gate.ts";
+import { HeldBytes } from "./held-bytes.ts";
+import { KeyQueues } from "./key-queues.ts";
+import type { KeyOfRange } from "./keys.ts";
+import type { Leases } from "./leases.ts";
+import type { OnceWriter, Proposed } from "./once.ts";
+import { PageSlots } from "./page-slots.ts";
+import type { Proposal, Quotas } from "./quotas.ts";
 import type { ReadTurns } from "./read-turns.ts";
 import { openValue, type Sealer } from "./sealer.ts";
-import { type Evaluated, evaluate, type Transaction, type TransactionView } from "./transaction.ts";
-import { leasesOfOne, refusalOf, sealBatch } from "./writes.ts";
+import {
+  type ClientTransaction,
+  checkTransaction,
+  needsOfTransaction,
+} from "./transaction-shape.ts";
+import { TransactionView, tooLarge } from "./transaction-view.ts";
+import { leasesOfOne, refusalOf } from "./writes.ts";
 
-export interface TransactionLimits {
-  /** Of what it changes, with the guards. */
-  readonly commandBytesMax: number;
-  /** Keys that one transaction can read. */
-  readonly keysMax: number;
-  /** Bytes of keys and values that it can read in ranges. */
-  readonly bytesMax: number;
+export interface TransactionRequest extends ClientTransaction {
+  /** Only for a transaction without writes: reads this node's state as it is. */
+  readonly stale?: StaleLimit | null;
 }
 
-export interface TransactionPorts {
-  readonly replica: ReplicaService;
-  readonly writer: OnceWriter;
-  readonly sealer: Sealer;
-  readonly turns: ReadTurns;
-  /** Ranges are read like pages, but none is held while the cluster decides. */
-  readonly pages: PageSlots;
-  readonly held: HeldBytes;
-  readonly limits: TransactionLimits;
-  /** Why keys can't get these leases: only puts that are carried out need theirs. */
-  readonly lostLeases: ReadonlyMap<bigint, ApiError>;
-}
-
-/** What a transaction came to, at the revision that its results have. */
-export interface Committed {
-  readonly evaluated: Evaluated;
+export interface TransactionResult extends Outcome<KeyOfRange> {
+  /** Of all effects and all results. */
   readonly revision: Revision;
-  /** Has what it read. To be released when the answer is made. */
-  readonly view: PinnedView;
 }
 
-/** @throws ApiError or ReplicaError; nothing has changed unless it says so */
-export async function carryOut(
-  transaction: Transaction,
-  ports: TransactionPorts,
-  caller: Caller,
-): Promise<Committed> {
-  const endsAt = performance.now() + caller.deadlineMs;
-  /** Whether this node's state has everything that was acknowledged before the request came. */
-  let isCurrent = false;
-  for (let attempts = 1; ; attempts += 1) {
-    const view = new PinnedView(ports, endsAt);
-    let committed: Committed | null = null;
-    try {
-      committed = await attempt(transaction, view, { ports, caller, endsAt, isCurrent });
-      if (committed !== null) return committed;
-    } catch (error) {
-      // What an earlier copy of the request did may be the very reason.
-      const code = failureOf(error);
-      const repeated = code && (await ports.writer.refuse(ports.replica, caller, code));
-      if (repeated === null) throw error;
-      view.release();
-      return await evaluateAgain(transaction, ports, { caller, result: repeated });
-    } finally {
-      if (committed?.view !== view) view.release();
-    }
-    isCurrent = true;
-    if (performance.now() >= endsAt) {
-      const why = `other writes changed what the transaction reads, ${attempts} times in a row`;
-      throw new ApiError("DEADLINE_EXCEEDED", `${why}; nothing was changed`);
-    }
-  }
+export interface TransactionsPorts {
+  readonly sealer: Sealer;
+  readonly writer: OnceWriter;
+  readonly quotas: Quotas;
+  readonly leases: Leases;
+  readonly turns: ReadTurns;
+  readonly pages: PageSlots;
+  readonly limits: LimitsConfig;
 }
 
-/** Why the request was refused before it was proposed; null: for another reason. */
-const failureOf = (error: unknown): CommandFailure | null => {
-  // If a quota refused it, the writer has looked for an earlier copy already.
-  if (!(error instanceof ApiError) || error.code === "QUOTA_EXCEEDED") return null;
-  // A lease has ended, and somebody else has one of its ID.
-  if (error.code === "FORBIDDEN") return "LEASE_NOT_FOUND";
-  return isFailure(error.code) ? error.code : null;
-};
+type Format<T> = (result: TransactionResult) => Promise<T>;
+type Decision = Extract<CommandResult, { readonly type: "transaction" }>;
 
-/**
- * The answer to an earlier copy of the request. What that has read was unchanged when it took
- * effect, so it reads the same again right before its own revision.
- * @throws ApiError as the first copy, or REVISION_COMPACTED
- */
-async function evaluateAgain(
-  transaction: Transaction,
-  ports: TransactionPorts,
-  { caller, result }: { readonly caller: Caller; readonly result: CommandResult },
-): Promise<Committed> {
-  const revision = committedAt(result);
-  const isEffective = result.type === "batch" && result.puts + result.deletes > 0;
-  const readAt = toRevision(isEffective ? revision - 1 : revision);
-  const view = new PinnedView(ports, performance.now() + caller.deadlineMs, readAt);
-  let evaluated: Evaluated | null = null;
-  try {
-    evaluated = await tryEvaluate(transaction, view, { isCurrent: true });
-    if (evaluated !== null) return { evaluated, revision, view };
-    const why = "is compacted; it was carried out before, and nothing was changed now";
-    throw new ApiError("REVISION_COMPACTED", `what the transaction has read ${why}`, { revision });
-  } finally {
-    if (evaluated === null) view.release();
-  }
-}
-
-interface Attempt {
-  readonly ports: TransactionPorts;
+/** An authorized request. */
+interface Call {
   readonly caller: Caller;
-  readonly endsAt: number;
-  readonly isCurrent: boolean;
+  readonly replica: ReplicaService;
+  /** Deadline, in the clock of `performance.now`. */
+  readonly endsAtMs: number;
 }
 
-/** null: nothing has changed, and this node's state is current now. */
-async function attempt(
-  transaction: Transaction,
-  view: PinnedView,
-  { ports, caller, endsAt, isCurrent }: Attempt,
-): Promise<Committed | null> {
-  const { replica, writer, sealer, turns, limits } = ports;
-  const evaluated = await tryEvaluate(transaction, view, { isCurrent });
-  const remainingMs = Math.max(1, endsAt - performance.now());
-  // With an idempotency key, a late copy must not have an effect where this one has none.
-  const isNoted = caller.idempotency !== undefined;
-  if (evaluated !== null && (isNoted || evaluated.operations.length > 0)) {
-    const { operations, guards } = evaluated;
-    checkLeases(evaluated, ports);
-    checkCommandSize(evaluated, limits);
-    const command = await sealBatch({ type: "batch", operations, guards }, sealer, turns);
-    const timed = { ...caller, deadlineMs: Math.max(1, endsAt - performance.now()) };
-    const { result, isRepeated } = await writer.propose(replica, timed, command);
-    if (isRepeated) {
-      // Else a copy could need room for two, and be refused although the first took effect.
-      view.release();
-      return await evaluateAgain(transaction, ports, { caller: timed, result });
-    }
-    // A refused entry was applied here, too: so was everything before it.
-    return isConflict(result) ? null : { evaluated, revision: committedAt(result), view };
-  }
-  if (evaluated !== null && isCurrent) return { evaluated, revision: view.revision, view };
-  await replica.readBarrier(remainingMs);
-  return null;
-}
+/** What to do with a transaction, given this node's state. */
+type Plan =
+  | { readonly type: "propose"; readonly command: Proposal }
+  /** It changes nothing. That is the outcome only if this node's state is current. */
+  | { readonly type: "readOnly"; readonly revision: Revision; readonly succeeded: boolean }
+  | { readonly type: "failed"; readonly code: CommandFailure }
+  /** It depends on a quota, so it needs a current state. */
+  | { readonly type: "catchUp" };
 
-/** @throws ApiError LEASE_NOT_FOUND, FORBIDDEN */
-function checkLeases({ operations }: Evaluated, { lostLeases }: TransactionPorts): void {
-  if (lostLeases.size === 0) return;
-  for (const lease of operations.flatMap(leasesOfOne)) {
-    const error = lostLeases.get(lease);
-    if (error !== undefined) throw error;
-  }
-}
+const BACKOFF_MS_MAX = 50;
 
-/** A range delete can name many keys that its request didn't. @throws ApiError RANGE_TOO_LARGE */
-function checkCommandSize(
-  { operations, guards }: Evaluated,
-  { commandBytesMax }: TransactionLimits,
-): void {
-  const changed = operations.map((one) => [one.key, one.type === "put" ? one.value : null]);
-  const read = guards.map((one) => (one.type === "key" ? [one.key] : [one.start, one.end]));
-  const bytes = [...changed, ...read]
-    .flat()
-    .reduce((sum, part) => sum + PART_BYTES + (part?.length ?? 0), 0);
-  if (bytes > commandBytesMax) {
-    const why = `the transaction changes ${bytes} bytes, above the limit of ${commandBytesMax}`;
-    throw new ApiError("RANGE_TOO_LARGE", why);
-  }
-  if (operations.length <= CHANGES_MAX) return;
-  const why = `the transaction changes ${operations.length} keys, more than ${CHANGES_MAX}`;
-  throw new ApiError("RANGE_TOO_LARGE", why);
-}
+/** The caller with the time that is left. */
+const timed = ({ caller, endsAtMs }: Call): Caller => ({
+  ...caller,
+  deadlineMs: Math.max(1, endsAtMs - performance.now()),
+});
 
-/**
- * As many as the largest batch that can be allowed. Unlike a range delete, which may name more keys
- * (limits.rangeDeleteKeysMax), every replica needs all of them in memory at once.
- */
-const CHANGES_MAX = 10_000;
+export class Transactions {
+  readonly #gate: Gate;
+  readonly #ports: TransactionsPorts;
+  readonly #limits: TransactionLimits;
+  readonly #queues = new KeyQueues();
+  readonly #held: HeldBytes;
+  /** Those that find no room in `#held` take turns here. */
+  readonly #overflow = new PageSlots(1);
 
-/** A length, a revision and a type. */
-const PART_BYTES = 16;
-
-const isConflict = (result: CommandResult): boolean =>
-  result.type === "failed" && isTriedAgain(result.code);
-
-function committedAt(result: CommandResult): Revision {
-  if (result.type === "failed") throw refusalOf(result.code, result.revision, result.current);
-  return result.revision;
-}
-
-/** Thrown by a view whose revision was compacted while it was read. */
-class RevisionLost extends Error {}
-
-/** @param isCurrent otherwise, this node may not have heard of a key that exists */
-async function tryEvaluate(
-  transaction: Transaction,
-  view: PinnedView,
-  { isCurrent }: Pick<Attempt, "isCurrent">,
-): Promise<Evaluated | null> {
-  try {
-    return await evaluate(transaction, view);
-  } catch (error) {
-    if (error instanceof RevisionLost) return null;
-    if (error instanceof ApiError && error.code === "KEY_NOT_FOUND" && !isCurrent) return null;
-    throw error;
-  }
-}
-
-/**
- * The state of this node at one revision: the latest one at the first read, because reading an
- * earlier one takes several times longer.
- */
-class PinnedView implements TransactionView {
-  #revision: Revision | null;
-  readonly #ports: TransactionPorts;
-  readonly #endsAt: number;
-  #keysLeft: number;
-  #bytesLeft: number;
-  #held = 0;
-
-  /** @param revision by default the latest one */
-  constructor(ports: TransactionPorts, endsAt: number, revision?: Revision) {
+  constructor(gate: Gate, ports: TransactionsPorts) {
+    this.#gate = gate;
     this.#ports = ports;
-    this.#endsAt = endsAt;
-    this.#revision = revision ?? null;
-    this.#keysLeft = ports.limits.keysMax;
-    this.#bytesLeft = ports.limits.bytesMax;
+    const { answerBytesMax, pageBytesMax, valueBytesMax, rangeDeleteKeysMax } = ports.limits;
+    this.#limits = { keysMax: rangeDeleteKeysMax, bytesMax: pageBytesMax + valueBytesMax };
+    this.#held = new HeldBytes(answerBytesMax / 2);
   }
 
-  get revision(): Revision {
-    this.#revision ??= toRevision(this.#ports.replica.status().state.revision);
-    return this.#revision;
-  }
-
-  async get(
-    key: Uint8Array,
-    { keysOnly }: { readonly keysOnly: boolean },
-  ): Promise<KvRecord | undefined> {
-    const { replica, turns } = this.#ports;
-    const result = await turns.run(() => replica.reader.getAt(key, this.#revision));
-    if (result.type === "failed") throw new RevisionLost();
-    this.#revision ??= result.revision;
-    if (result.type === "absent") return undefined;
-    const record = keysOnly ? { ...result.record, value: noValue } : result.record;
-    const [row] = await this.#take([{ key, record }], { keysOnly });
-    return row?.record;
-  }
-
-  async range(
-    range: { readonly start: Uint8Array; readonly end: Uint8Array },
-    { limit, keysOnly }: { readonly limit: number | null; readonly keysOnly: boolean },
-  ): Promise<{ readonly rows: readonly KeyValue[]; readonly more: boolean }> {
-    const { replica, pages } = this.#ports;
-    // Hundreds of ranges, each compared with thousands of deleted keys, must not be one turn.
-    await nextTurn();
-    return await pages.run(this.#endsAt - performance.now(), async () => {
-      const result = await replica.reader.scan({
-        ...range,
-        revision: this.revision,
-        limit: Math.min(limit ?? Number.MAX_SAFE_INTEGER, this.#keysLeft + 1),
-        bytesMax: this.#bytesLeft + 1,
-        keysOnly,
-        countMax: 0,
-      });
-      if (result.type === "failed") throw new RevisionLost();
-      const { rows, more } = result;
-      if (more && (limit === null || rows.length < limit)) throw tooLarge(this.#ports);
-      return { rows: await this.#take(rows, { keysOnly }), more };
+  /**
+   * Runs a transaction. The caller needs the rights for all branches.
+   * @param format builds the response; the memory of the result counts until it returns
+   * @throws ApiError or ReplicaError; nothing has changed unless its outcome is "unknown"
+   */
+  async run<T>(caller: Caller, request: TransactionRequest, format: Format<T>): Promise<T> {
+    checkTransaction(request, this.#ports.limits);
+    const needs = needsOfTransaction(request);
+    if (needs.length === 0) throw new ApiError("INVALID_BODY", "the transaction names no key");
+    const replica = this.#gate.replicaFor(caller, needs);
+    const call = { caller, replica, endsAtMs: performance.now() + caller.deadlineMs };
+    if (needs.some(({ verb }) => verb === "write")) return await this.#write(call, request, format);
+    await catchUp(replica, { revision: null, stale: request.stale ?? null }, caller.deadlineMs);
+    return await this.#withView(call, null, async (view) => {
+      const outcome = await this.#outcomeIn(view, request);
+      return await format(this.#toResult(outcome, view.revision));
     });
   }
 
-  hold(keys: number, bytes: number): void {
-    this.#keysLeft -= keys;
-    this.#bytesLeft -= bytes;
-    if (this.#keysLeft < 0 || this.#bytesLeft < 0) throw tooLarge(this.#ports);
-    this.#ports.held.add(bytes);
-    this.#held += bytes;
-  }
-
-  /** Forgets what was read. */
-  release(): void {
-    this.#ports.held.release(this.#held);
-    this.#held = 0;
-  }
-
-  /** Counts what was read, and decrypts it. */
-  async #take(
-    rows: readonly KeyValue[],
-    { keysOnly }: { readonly keysOnly: boolean },
-  ): Promise<readonly KeyValue[]> {
-    const { turns, sealer } = this.#ports;
-    const bytes = rows.reduce((sum, { key, record }) => sum + key.length + record.value.length, 0);
-    this.hold(rows.length, bytes);
-    if (keysOnly) return rows;
-    const opened: KeyValue[] = [];
-    for (const { key, record } of rows) {
-      const value = await turns.run(() => openValue(sealer, key, record.value));
-      opened.push({ key, record: { ...record, value } });
+  async #write<T>(call: Call, request: ClientTransaction, format: Format<T>): Promise<T> {
+    const leases = allPuts(request).flatMap(leasesOfOne);
+    const denied = await this.#ports.leases.findDenied(call.caller, leases);
+    // A lease matters only if its put runs.
+    const allowed = rewrite(request, {
+      comparison: (one) => one,
+      put: (put) => (leasesOfOne(put).some((id) => denied.has(id)) ? LEASE_DENIED : put),
+    });
+    const { result, isRepeated } = await this.#commit(call, allowed);
+    if (result.type === "transaction") {
+      const response = this.#respond(call, { request, decision: result }, format);
+      return await response.catch((error: unknown) => {
+        throw responseError(error, result, isRepeated);
+      });
     }
-    return opened;
+    if (result.type !== "failed") throw new Error(`a transaction came to a ${result.type} result`);
+    if (result.code === "RANGE_TOO_LARGE") throw tooLarge(this.#limits);
+    const denials = result.code === "LEASE_NOT_FOUND" ? [...denied.values()] : [];
+    throw denials[0] ?? refusalOf(result.code, result.revision, result.current);
+  }
+
+  async #commit(call: Call, request: ClientTransaction): Promise<Proposed> {
+    const compared = allComparisons(request).flatMap(({ target, range }) =>
+      target === "value" ? toOrder(range.start) : [],
+    );
+    for (let isCurrent = false; ; isCurrent = true) {
+      const { deadlineMs } = timed(call);
+      const attempt = (): Promise<Proposed | Plan> => this.#attempt(call, request, isCurrent);
+      const outcome = await (compared.length === 0
+        ? attempt()
+        : this.#queues.run(compared, deadlineMs, attempt));
+      // The rest doesn't hold up the queue: nothing can conflict with it.
+      if ("result" in outcome) return outcome;
+      if (isCurrent && outcome.type === "readOnly") return await this.#noteReadOnly(call, outcome);
+      if (isCurrent && outcome.type === "failed")
+        return await this.#noteFailure(call, outcome.code);
+      await call.replica.readBarrier(timed(call).deadlineMs);
+    }
+  }
+
+  /** Proposes until an entry doesn't conflict. Returns the plan if there is nothing to propose. */
+  async #attempt(
+    call: Call,
+    request: ClientTransaction,
+    wasCurrent: boolean,
+  ): Promise<Proposed | Plan> {
+    for (let conflicts = 0; ; conflicts += 1) {
+      // This node has applied its rejected entry, and so everything before that.
+      const isCurrent = wasCurrent || conflicts > 0;
+      const plan = await this.#withView(call, null, (view) => this.#plan(view, request, isCurrent));
+      if (plan.type !== "propose") return plan;
+      const proposed = await this.#ports.writer.propose(call.replica, timed(call), plan.command);
+      const { result } = proposed;
+      if (result.type !== "failed" || !isTriedAgain(result.code)) return proposed;
+      // The first retry is immediate: it usually finds that the comparison no longer holds.
+      if (conflicts > 0) await sleep(Math.random() * Math.min(BACKOFF_MS_MAX, 2 ** conflicts));
+      if (performance.now() < call.endsAtMs) continue;
+      if (result.code !== "CONFLICT") return proposed;
+      const why = `other writes changed the compared values ${conflicts + 1} times in a row`;
+      const remedy = "nothing was changed; compare modRevision instead";
+      throw new ApiError("DEADLINE_EXCEEDED", `${why}; ${remedy}`);
+    }
+  }
+
+  async #plan(
+    view: TransactionView,
+    request: ClientTransaction,
+    isCurrent: boolean,
+  ): Promise<Plan> {
+    const sealed = await this.#seal(view, await view.compareValues(request));
+    const command = { type: "transaction", ...sealed, ...this.#limits } as const;
+    const isNearQuota = !this.#ports.quotas.hasRoomFor(command);
+    const comparesValues = allComparisons(request).some(({ target }) => target === "value");
+    if (!(isNearQuota || comparesValues)) return { type: "propose", command };
+    if (isNearQuota && !isCurrent) return { type: "catchUp" };
+    const dryRun = await view.evaluate(sealed);
+    if (dryRun.type === "failed") return dryRun;
+    const { writes, succeeded } = dryRun;
+    if (writes.length === 0) return { type: "readOnly", revision: view.revision, succeeded };
+    if (!isNearQuota) return { type: "propose", command };
+    // Only what this run writes counts against the quota, so no other put may take effect.
+    const counted = new Set(writes.map(({ put }) => put));
+    const limited = rewrite(sealed, {
+      comparison: (one) => one,
+      put: (put) => (counted.has(put) ? put : { type: "reject", code: "CONFLICT" }),
+    });
+    const deletes = writes.flatMap(({ key, put }) => (put ? [] : { type: "delete" as const, key }));
+    return { type: "propose", command: { ...command, ...limited, expectedDeletes: deletes } };
+  }
+
+  /** Encrypts the values of all branches. @throws ApiError RANGE_TOO_LARGE */
+  async #seal(view: TransactionView, transaction: Transaction): Promise<Transaction> {
+    const { sealer, turns, limits } = this.#ports;
+    const puts = allPuts(transaction);
+    let bytes = transactionBytes(transaction);
+    const kept = new Map<TransactionPut, KvRecord>();
+    for (const put of puts) {
+      const record = put.keepsValue && bytes <= limits.bodyBytesMax && (await view.get(put.key));
+      if (!record) continue;
+      kept.set(put, record);
+      bytes += record.value.length;
+    }
+    if (bytes > limits.bodyBytesMax) {
+      const why = `the transaction has more than ${limits.bodyBytesMax} bytes of keys and values`;
+      throw new ApiError("RANGE_TOO_LARGE", why);
+    }
+    const sealed = new Map<TransactionPut, TransactionPut>();
+    await turns.map(puts, (put) => {
+      const record = kept.get(put);
+      const value = sealer.seal(
+        put.key,
+        record ? openValue(sealer, put.key, record.value) : put.value,
+      );
+      sealed.set(put, { ...put, value, ...(record && { valueRevision: record.modRevision }) });
+    });
+    return rewrite(transaction, { comparison: (one) => one, put: (put) => sealed.get(put) ?? put });
+  }
+
+  /** With an idempotency key, no later copy of the request may write where this one didn't. */
+  async #noteReadOnly(
+    call: Call,
+    { revision, succeeded }: Pick<Decision, "revision" | "succeeded">,
+  ): Promise<Proposed> {
+    if (call.caller.idempotency === undefined) {
+      return {
+        result: { type: "transaction", revision, succeeded, changes: 0 },
+        isRepeated: false,
+      };
+    }
+    const command = { type: "readOnlyTransaction", revision, succeeded } as const;
+    return await this.#ports.writer.propose(call.replica, timed(call), command);
+  }
+
+  /** What an earlier copy of the request did may be the very reason for the failure. */
+  async #noteFailure(call: Call, code: CommandFailure): Promise<Proposed> {
+    const earlier = await this.#ports.writer.refuse(call.replica, timed(call), code);
+    const none = toRevision(0);
+    const result = earlier ?? { type: "failed", code, revision: none, current: none };
+    return { result, isRepeated: earlier !== null };
+  }
+
+  async #respond<T>(
+    call: Call,
+    { request, decision }: { readonly request: ClientTransaction; readonly decision: Decision },
+    format: Format<T>,
+  ): Promise<T> {
+    const { revision, succeeded, changes } = decision;
+    const success = succeeded ? request.success : request.failure;
+    // The time that the commit took must not cost a committed transaction its response.
+    const endsAtMs = performance.now() + call.caller.deadlineMs;
+    const before = toRevision(changes > 0 ? revision - 1 : revision);
+    return await this.#withView({ ...call, endsAtMs }, before, async (view) => {
+      const { results } = await this.#outcomeIn(view, { comparisons: [], success, failure: [] });
+      return await format(this.#toResult({ succeeded, results }, revision));
+    });
+  }
+
+  async #outcomeIn(
+    view: TransactionView,
+    transaction: ClientTransaction,
+  ): Promise<Outcome<SeenKey<KvRecord>>> {
+    const evaluated = await view.evaluate(await view.compareValues(transaction));
+    if (evaluated.type === "done") return evaluated;
+    if (evaluated.code === "RANGE_TOO_LARGE") throw tooLarge(this.#limits);
+    throw refusalOf(evaluated.code, view.revision);
+  }
+
+  /** Runs `use` with a view. If memory is short, it runs it again when its turn has come. */
+  async #withView<T>(
+    { replica, endsAtMs }: Call,
+    revision: Revision | null,
+    use: (view: TransactionView) => Promise<T>,
+  ): Promise<T> {
+    const { sealer, turns, pages } = this.#ports;
+    const ports = { replica, sealer, turns, pages, limits: this.#limits, endsAtMs };
+    const run = async (held: HeldBytes): Promise<T> => {
+      using view = new TransactionView({ ...ports, held }, revision);
+      return await use(view);
+    };
+    try {
+      return await run(this.#held);
+    } catch (error) {
+      if (!(error instanceof ApiError && error.code === "OVERLOADED")) throw error;
+      const unlimited = new HeldBytes(Number.POSITIVE_INFINITY);
+      return await this.#overflow.run(endsAtMs - performance.now(), () => run(unlimited));
+    }
+  }
+
+  #toResult(outcome: Outcome<SeenKey<KvRecord>>, revision: Revision): TransactionResult {
+    const { sealer } = this.#ports;
+    const toKey = (seen: SeenKey<KvRecord>): KeyOfRange => {
+      const { key } = seen;
+      const open = ({ value }: KvRecord): Uint8Array => openValue(sealer, key, value);
+      if ("record" in seen) return { key, metadata: seen.record, value: () => open(seen.record) };
+      const { put, previous } = seen;
+      const metadata = {
+        modRevision: revision,
+        createRevision: previous?.createRevision ?? revision,
+        version: (previous?.version ?? 0) + 1,
+        lease: leaseAfter(put, previous ?? undefined),
+      };
+      return {
+        key,
+        metadata,
+        value: () => (put.keepsValue && previous ? open(previous) : put.value),
+      };
+    };
+    const { succeeded, results } = outcome;
+    return { revision, succeeded, results: results.map((result) => mapKeys(result, toKey)) };
   }
 }
 
-const noValue = new Uint8Array(0);
+const LEASE_DENIED = { type: "reject", code: "LEASE_NOT_FOUND" } as const;
 
-const tooLarge = ({ limits }: TransactionPorts): ApiError =>
-  new ApiError(
-    "RANGE_TOO_LARGE",
-    `the transaction reads more than ${limits.keysMax} keys or ${limits.bytesMax} bytes`,
-  );
+function mapKeys<From, To>(
+  result: OperationResult<From>,
+  map: (key: From) => To,
+): OperationResult<To> {
+  switch (result.type) {
+    case "put":
+      return { ...result, previous: result.previous === null ? null : map(result.previous) };
+    case "delete":
+      return { ...result, previous: result.previous.map(map) };
+    case "range":
+      return { ...result, keys: result.keys.map(map) };
+    case "transaction":
+      return { ...result, results: result.results.map((one) => mapKeys(one, map)) };
+  }
+}
+
+/** An error after the commit must not read as if nothing had changed. */
+function responseError(
+  cause: unknown,
+  { revision, changes }: Decision,
+  isRepeated: boolean,
+): unknown {
+  if (!(cause instanceof ApiError)) return cause;
+  if (isRepeated && cause.code === "REVISION_COMPACTED") {
+    const why = "is compacted; it was carried out before, and nothing was changed now";
+    return new ApiError(cause.code, `what the transaction has read ${why}`, { revision });
+  }
+  if (changes === 0) return cause;
+  const code = cause.code === "VALUE_UNREADABLE" ? cause.code : "OUTCOME_UNKNOWN";
+  const why = `the transaction took effect at revision ${revision}, but has no response`;
+  return new ApiError(code, `${why} (${cause.code})`, { cause, outcome: "unknown" });
+}

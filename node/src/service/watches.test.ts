@@ -326,7 +326,6 @@ test("each watcher gets every event that matches exactly once, in order", async 
     const keys = ["a/1", "a/2", "b/1", "c"].slice(0, 1 + draw(4));
     const { revision } = await store.service.keys.write(store.caller, {
       type: "batch",
-      guards: [],
       operations: keys.map((key) => ({ type: "put", key: bytes(key), value: bytes("x") })),
     });
     expected.push(...keys.map((key) => `${revision} ${key}`));

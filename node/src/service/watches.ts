@@ -13,6 +13,7 @@ import { ApiError } from "./api-error.ts";
 import type { Identity, KeyRange } from "./authorization.ts";
 import { type Change, type Changes, changesOf, compacted, toOrder } from "./changes.ts";
 import type { Clients } from "./clients.ts";
+import type { Freshness } from "./freshness.ts";
 import type { Caller, Gate } from "./gate.ts";
 import type { ReadTurns } from "./read-turns.ts";
 import type { Sealer } from "./sealer.ts";
@@ -66,6 +67,7 @@ export interface WatchPorts {
   readonly sealer: Sealer;
   readonly limits: LimitsConfig;
   readonly clients: Clients;
+  readonly freshness: Freshness;
 }
 
 export class Watches {
@@ -85,6 +87,8 @@ export class Watches {
   /** What is being read for single watches, by its first revision. */
   readonly #reading = new Map<Revision, Promise<Changes>>();
   #isReading = false;
+  /** Set while watches are open. */
+  #stopMonitor: (() => void) | null = null;
 
   constructor(ports: WatchPorts) {
     this.#ports = ports;
@@ -105,7 +109,7 @@ export class Watches {
     return groupWatches(this.#clients, this.#applied);
   }
 
-  /** @throws ApiError OVERLOADED, LIMIT_REACHED, FORBIDDEN, KEY_TOO_LARGE, SHUTTING_DOWN, … */
+  /** @throws ApiError OVERLOADED, LIMIT_REACHED, FORBIDDEN, STALENESS_EXCEEDED, SHUTTING_DOWN, … */
   async open(caller: Caller, request: WatchRequest): Promise<Watch> {
     if (this.#isClosed) throw shuttingDown();
     const { limits } = this.#ports;
@@ -117,21 +121,22 @@ export class Watches {
     // They stay in memory for as long as the watch does.
     const { start, end } = request.range;
     for (const key of [start, end]) if (key !== null) checkKeyLength(key, limits);
+    this.#checkFreshness();
     const { identity } = caller;
     const leave = identity && this.#ports.clients.openWatch(identity);
-    this.#open += 1;
+    this.#count(1);
     try {
-      // The next revision is the one after all that were acknowledged before.
-      if (request.from === null) await replica.readBarrier(caller.deadlineMs);
+      // The next revision is the one after all that were acknowledged before. A node that has just
+      // started doesn't know yet whether it can reach its cluster.
+      if (request.from === null || replica.stalenessMs() === null)
+        await replica.readBarrier(caller.deadlineMs);
       const { revision, compactRevision } = replica.status().state;
       if (revision > this.#applied) this.#applied = revision;
       const from = toRevision(request.from ?? revision + 1);
-      // A new watch must not get compacted data just because it's still in memory.
-      if (from <= compactRevision) {
-        this.#recent = this.#recent.filter((step) => step.from > compactRevision);
-      }
       const watch = new Watch(request, from, {
         next: async (watch, waiting) => {
+          // History that is only retained is for watches that were open at the compaction.
+          if (from < compactRevision) throw compacted(compactRevision);
           const page = await this.#next(watch, waiting);
           this.#changesTold += page.changes.length;
           return page;
@@ -139,7 +144,7 @@ export class Watches {
         waitsFrom: (watch) =>
           this.#waiting.has(watch) ? Math.max(this.#told + 1, watch.from) : null,
         closed: (watch) => {
-          this.#open -= 1;
+          this.#count(-1);
           leave?.();
           this.#clients.delete(watch);
           this.#waiting.get(watch)?.wake({ changes: [], revision: watch.from - 1 });
@@ -148,7 +153,7 @@ export class Watches {
       if (identity !== null) this.#clients.set(watch, identity);
       return watch;
     } catch (error) {
-      this.#open -= 1;
+      this.#count(-1);
       leave?.();
       throw error;
     }
@@ -160,8 +165,23 @@ export class Watches {
     this.#failAll(shuttingDown());
   }
 
+  #count(change: 1 | -1): void {
+    this.#open += change;
+    this.#stopMonitor ??= this.#ports.freshness.monitor((problem) => this.#failAll(problem));
+    if (this.#open > 0) return;
+    this.#stopMonitor();
+    this.#stopMonitor = null;
+  }
+
+  /** @throws ApiError STALENESS_EXCEEDED */
+  #checkFreshness(): void {
+    const problem = this.#ports.freshness.problem();
+    if (problem !== null) throw problem;
+  }
+
   async #next(watch: Watch, caller: Caller): Promise<WatchPage> {
     if (this.#isClosed) throw shuttingDown();
+    this.#checkFreshness();
     const { reader } = this.#ports.gate.replicaForMore(caller, needsOfWatch(watch.request));
     const endsAt = performance.now() + caller.deadlineMs;
     while (watch.from <= this.#told || (this.#waiting.size === 0 && watch.from <= this.#applied)) {
@@ -317,7 +337,7 @@ export class Watches {
   }
 
   #readEvents(reader: StateReader, from: Revision): Promise<EventsResult> {
-    return this.#ports.turns.run(() => reader.events(from, stepBytesMax));
+    return this.#ports.turns.run(() => reader.events(from, stepBytesMax, "retained"));
   }
 }
 

@@ -141,7 +141,12 @@ export function refusalOf(
     case "RANGE_TOO_LARGE":
       return new ApiError(code, "the range is too large for one delete; delete it page by page");
     case "CONFLICT":
-      return new ApiError("OVERLOADED", "other writes kept changing what the transaction reads");
+      return new ApiError(
+        "OVERLOADED",
+        "other writes kept changing the values that the transaction compares",
+      );
+    case "KEY_NOT_FOUND":
+      return new ApiError(code, "a put keeps the value or lease of a missing key");
     case "LEASE_EXISTS":
       return new ApiError(code, "there is a lease with this ID already");
     case "LEASE_NOT_FOUND":

@@ -8,6 +8,7 @@ import type { IdempotencyRecord, KvRecord, Revision } from "../kv/index.ts";
 import type {
   EventsResult,
   GetResult,
+  HistoryWindow,
   LeaseRow,
   ScanRequest,
   ScanResult,
@@ -38,17 +39,25 @@ export class CurrentReader implements StateReader {
     }
   }
 
-  getAt(key: Uint8Array, revision: Revision | null): GetResult {
+  getAt(key: Uint8Array, revision: Revision | null, window?: HistoryWindow): GetResult {
     try {
-      return this.#current.reader.getAt(key, revision);
+      return this.#current.reader.getAt(key, revision, window);
     } catch (error) {
       throw this.#reported(error);
     }
   }
 
-  events(from: Revision, bytesMax: number): EventsResult {
+  events(from: Revision, bytesMax: number, window?: HistoryWindow): EventsResult {
     try {
-      return this.#current.reader.events(from, bytesMax);
+      return this.#current.reader.events(from, bytesMax, window);
+    } catch (error) {
+      throw this.#reported(error);
+    }
+  }
+
+  lease(id: bigint): LeaseRow | undefined {
+    try {
+      return this.#current.reader.lease(id);
     } catch (error) {
       throw this.#reported(error);
     }

@@ -75,6 +75,7 @@ export class LogAndState {
   #state: StateMachine;
   #installation: Installation | null = null;
   #countedPrefixes: readonly Uint8Array[] = [];
+  #keepHistoryFrom = Number.POSITIVE_INFINITY;
   #compactedIndex: number;
 
   private constructor(setup: LogAndStateSetup, engine: Engine, current: CurrentState) {
@@ -241,6 +242,7 @@ export class LogAndState {
     this.#engine = installation.engine;
     this.#state = openState(installation.engine, this.#setup.options);
     this.#state.countUsage(this.#countedPrefixes);
+    this.#state.retainHistory(this.#keepHistoryFrom);
     this.#installation = null;
     this.#compactedIndex = Math.max(this.#compactedIndex, index);
     return this.#state.summary;
@@ -257,6 +259,12 @@ export class LogAndState {
   countUsage(prefixes: readonly Uint8Array[]): void {
     this.#countedPrefixes = prefixes;
     this.#state.countUsage(prefixes);
+  }
+
+  /** See `StateMachine.retainHistory`. Also applies to a state that is installed later. */
+  retainHistory(revision: number): void {
+    this.#keepHistoryFrom = revision;
+    this.#state.retainHistory(revision);
   }
 
   /** There is background work. */

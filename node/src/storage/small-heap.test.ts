@@ -58,7 +58,6 @@ test("a range delete of many small keys is applied", async () => {
   const perBatch = 500;
   const puts = Array.from({ length: count / perBatch }, (_, batch) => ({
     type: "batch" as const,
-    guards: [],
     operations: Array.from({ length: perBatch }, (_, n) => ({
       type: "put" as const,
       key: keyOf(batch * perBatch + n),

@@ -20,6 +20,7 @@ const summary = {
   compactRevision: 0,
   keys: 0,
   leases: 0,
+  leaseClockMs: 0,
   hash: 0,
   checkpoint: null,
 } as never;
@@ -30,6 +31,7 @@ const readerWith = (page: Promise<ScanResult>): StateReader => ({
   events: () => assert.fail("not used"),
   getAt: () => assert.fail("not asked for"),
   scan: () => page,
+  lease: () => assert.fail("not used"),
   leases: () => assert.fail("not used"),
   leasedKeys: () => assert.fail("not used"),
   idempotencyRecord: () => assert.fail("not used"),

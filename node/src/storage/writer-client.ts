@@ -125,6 +125,10 @@ export class WriterClient implements Storage, UsageMeter {
     this.#ask({ type: "compactLog", index }, "compacted", done);
   }
 
+  retainHistory(revision: number): void {
+    this.#ask({ type: "retainHistory", revision }, "done", () => undefined);
+  }
+
   openSnapshot(done: (source: SnapshotSource) => void): void {
     this.#snapshots += 1;
     const id = this.#snapshots;

@@ -25,6 +25,7 @@ export type WriterRequest =
     }
   | { readonly type: "hashAt"; readonly index: LogIndex }
   | { readonly type: "countUsage"; readonly prefixes: readonly Uint8Array[] }
+  | { readonly type: "retainHistory"; readonly revision: number }
   | { readonly type: "compactLog"; readonly index: LogIndex }
   | { readonly type: "openSnapshot"; readonly id: number }
   | { readonly type: "nextChunk"; readonly id: number }

@@ -207,6 +207,9 @@ export class Writer {
       case "countUsage":
         data.countUsage(request.prefixes);
         return { type: "done" };
+      case "retainHistory":
+        data.retainHistory(request.revision);
+        return { type: "done" };
       case "hashAt":
         return { type: "hash", report: data.hashAt(request.index) };
       case "compactLog":

@@ -99,7 +99,7 @@ export interface TestEtcd extends AsyncDisposable {
     grants?: readonly Grant[] | null,
   ): TestCall<Request, Answer>;
   /** Another client, which can lose its connection. */
-  connect(): { readonly call: TestEtcd["call"]; disconnect(): void };
+  connect(options?: { readonly needsLeader: boolean }): { readonly call: TestEtcd["call"]; disconnect(): void };
   /** One request, one answer. @throws Error with status and text */
   ask<Request, Answer>(call: TestCall<Request, Answer>, request: Request): Promise<Answer>;
 }
@@ -130,11 +130,11 @@ export async function makeEtcd(...flags: readonly string[]): Promise<TestEtcd> {
   // Its calls fail, too.
   session.on("error", () => undefined);
   const callOn =
-    (connection: ClientHttp2Session): TestEtcd["call"] =>
+    (connection: ClientHttp2Session, needsLeader = true): TestEtcd["call"] =>
     (method, codecs, grants) => {
       const token = grants === null ? {} : { token: api.bearer(grants).slice("Bearer ".length) };
       const type = { "content-type": "application/grpc" };
-      const wants = { ...type, hasleader: "true", ...token };
+      const wants = { ...type, hasleader: String(needsLeader), ...token };
       const headers = { ":path": `/${method}`, ":method": "POST", ...wants };
       return new TestCall(connection.request(headers), codecs);
     };
@@ -144,9 +144,9 @@ export async function makeEtcd(...flags: readonly string[]): Promise<TestEtcd> {
     node: api.node,
     service,
     call: callOn(session),
-    connect: () => {
+    connect: (options) => {
       const other = connect(`http://${address}`);
-      return { call: callOn(other), disconnect: () => other.destroy() };
+      return { call: callOn(other, options?.needsLeader), disconnect: () => other.destroy() };
     },
     ask: async (asked, request) => {
       const answer = await asked.send(request).end().next();

@@ -3,10 +3,13 @@ import { isOnceCommand } from "../../src/kv/command-numbers.ts";
 import { ATTACHED_VALUE_BYTES_MAX } from "../../src/kv/record-codec.ts";
 import type {
   Command,
+  Comparison,
   Condition,
   DeleteOperation,
-  Guard,
+  KeySpan,
   PutOperation,
+  Transaction,
+  TransactionOperation,
 } from "../../src/kv/types.ts";
 import { toRevision } from "../../src/kv/types.ts";
 
@@ -84,7 +87,7 @@ const drawLeaseOfPut = (draw: Draw): Pick<PutOperation, "lease"> => {
 
 const drawLeaseCommand = (draw: Draw, revision: number): Command => {
   const lease = drawLease(draw);
-  const kind = draw(6);
+  const kind = draw(7);
   if (kind < 4) {
     // Every other grant has room, however many leases there are.
     const leasesMax = draw(2) === 0 ? LEASES.length : draw(LEASES.length + 1);
@@ -92,23 +95,94 @@ const drawLeaseCommand = (draw: Draw, revision: number): Command => {
   }
   if (kind === 4) return { type: "revokeLease", lease };
   const term = 1 + Math.floor(revision / 100) + draw(2);
+  if (kind === 6) {
+    const refs = [{ lease, grantedAt: draw(2 ** 40) }];
+    const [idle, renewed] = [refs.slice(draw(2)), refs.slice(draw(2))];
+    return { type: "checkpointLeases", term, clockMs: draw(2 ** 40), idle, renewed };
+  }
   return { type: "expireLease", lease, term, grantedAt: draw(2) * draw(2 ** 40) };
 };
 
-const drawOperation = (draw: Draw): PutOperation | DeleteOperation =>
-  draw(3) === 0
-    ? { type: "delete", key: drawKey(draw) }
-    : { type: "put", key: drawKey(draw), value: drawValue(draw), ...drawLeaseOfPut(draw) };
+const drawPut = (draw: Draw): PutOperation => ({
+  type: "put",
+  key: drawKey(draw),
+  value: drawValue(draw),
+  ...drawLeaseOfPut(draw),
+});
 
-/** Often one that holds: a key that doesn't exist, or a range with few keys. */
-const drawGuard = (draw: Draw, revision: number): Guard => {
-  const recent = toRevision(Math.max(0, revision - draw(6)));
-  if (draw(2) === 0) {
-    return { type: "key", key: drawKey(draw), modRevision: draw(2) === 0 ? toRevision(0) : recent };
-  }
-  const [start, end] = [drawKey(draw), drawEnd(draw)];
-  return { type: "range", start, end, keys: draw(4), revision: recent };
+const drawOperation = (draw: Draw): PutOperation | DeleteOperation =>
+  draw(3) === 0 ? { type: "delete", key: drawKey(draw) } : drawPut(draw);
+
+const pick = <T>(draw: Draw, choices: readonly [T, ...T[]]): T =>
+  choices[draw(choices.length)] ?? choices[0];
+
+/** Where the parts of a transaction come from. */
+export interface TransactionSource {
+  readonly draw: Draw;
+  /** The state's, so that comparisons often hold. */
+  readonly revision: number;
+  key(): Uint8Array;
+  put(): PutOperation;
+}
+
+const drawSpan = ({ draw, key }: TransactionSource): KeySpan => {
+  if (draw(3) > 0) return { start: key(), end: null };
+  return { start: key(), end: draw(3) === 0 ? bytes() : key() };
 };
+
+const drawComparison = (source: TransactionSource): Comparison => {
+  const { draw, revision } = source;
+  const range = drawSpan(source);
+  const recent = toRevision(Math.max(0, revision - draw(6)));
+  const target = pick(draw, [
+    "version",
+    "createRevision",
+    "modRevision",
+    "lease",
+    "value",
+  ] as const);
+  if (target === "value") {
+    return { range, target, holds: draw(2) === 0, keys: draw(2), revision: recent };
+  }
+  const operand = target === "lease" ? pick(draw, [0n, ...LEASES]) : pick(draw, [-1, 0, 1, recent]);
+  return { range, target, operator: pick(draw, ["=", "!=", "<", ">"] as const), operand };
+};
+
+const drawStep = (source: TransactionSource, depth: number): TransactionOperation => {
+  const { draw, revision } = source;
+  const kind = draw(40);
+  const flag = draw(2) === 0;
+  if (kind < 16) return { ...source.put(), returnsPrevious: flag };
+  if (kind < 20) {
+    const valueRevision = toRevision(Math.max(0, revision - draw(4)));
+    const keeps = kind < 19 ? { keepsValue: true, valueRevision } : {};
+    return { ...source.put(), returnsPrevious: flag, mustExist: true, ...keeps };
+  }
+  if (kind < 26) return { type: "delete", range: drawSpan(source), returnsPrevious: flag };
+  if (kind === 26) return { type: "reject", code: "LEASE_NOT_FOUND" };
+  if (kind < 31 && depth < 3) return { type: "transaction", ...drawBranches(source, depth + 1) };
+  return {
+    type: "range",
+    range: drawSpan(source),
+    limit: pick(draw, [null, 1, 2]),
+    keysOnly: flag,
+  };
+};
+
+const drawBranches = (source: TransactionSource, depth: number): Transaction => {
+  const { draw } = source;
+  const branch = () => Array.from({ length: draw(4) }, () => drawStep(source, depth));
+  const comparisons = Array.from({ length: draw(3) }, () => drawComparison(source));
+  return { comparisons, success: branch(), failure: branch() };
+};
+
+/** Some have limits that they reach. */
+export const drawTransaction = (source: TransactionSource): Command => ({
+  type: "transaction",
+  keysMax: source.draw(4) === 0 ? source.draw(8) : 10_000,
+  bytesMax: source.draw(4) === 0 ? source.draw(200) : 2 ** 20,
+  ...drawBranches(source, 1),
+});
 
 const CHANGES = 94;
 
@@ -157,7 +231,18 @@ const drawChangeOf = (kind: number, draw: Draw, revision: number): Command => {
     return { type: "deleteRange", start, end, keysMax: draw(8) };
   }
   if (kind < 83) return drawLeaseCommand(draw, revision);
-  const operations = Array.from({ length: draw(6) }, () => drawOperation(draw));
-  const guards = Array.from({ length: draw(3) }, () => drawGuard(draw, revision));
-  return { type: "batch", operations, guards };
+  if (kind < 87) {
+    return {
+      type: "batch",
+      operations: Array.from({ length: draw(6) }, () => drawOperation(draw)),
+    };
+  }
+  if (draw(20) === 0) {
+    return {
+      type: "readOnlyTransaction",
+      revision: toRevision(revision),
+      succeeded: draw(2) === 0,
+    };
+  }
+  return drawTransaction({ draw, revision, key: () => drawKey(draw), put: () => drawPut(draw) });
 };

@@ -62,6 +62,7 @@ const options: ReplicaOptions = {
   diskStallMs: 1000,
   historyKeptRevisions: 0,
   historyCheckMs: 1000,
+  historyGraceMs: 0,
   requestMaxMs: 1000,
   olderKeysKeptMs: 1000,
 };
@@ -257,6 +258,7 @@ export class Follower {
         answers.push(() => done({ summary, settled: [], leases: [], divergence: null }));
       },
       readEntries: () => assert.fail("nobody reads"),
+      retainHistory: () => undefined,
       hashAt: () => assert.fail("no hash is asked for"),
       compactLog: () => assert.fail("nothing is trimmed"),
       openSnapshot: () => assert.fail("nothing is sent"),

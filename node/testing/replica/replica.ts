@@ -26,6 +26,7 @@ export const summaryAt = (appliedIndex: number): StateSummary =>
     compactRevision: 0,
     keys: 0,
     leases: 0,
+    leaseClockMs: 0,
     hash: 0,
     checkpoint: null,
     settings: { featureVersion: 1, sealingKey: null },

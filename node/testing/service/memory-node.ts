@@ -52,6 +52,7 @@ export class MemoryReplica implements ReplicaService {
   refusal: ReplicaError | null = null;
   ready = true;
   hasLeader = true;
+  isRecovering = false;
   staleness: number | null = 0;
   /** Barriers asked for. */
   barriers = 0;
@@ -100,8 +101,7 @@ export class MemoryReplica implements ReplicaService {
   /** Time stands still. */
   async lease({ lease }: LeaseAsk, _deadlineMs: number): Promise<number> {
     if (this.refusal !== null) throw this.refusal;
-    const [found] = this.reader.leases(lease, 1);
-    return found?.id === lease ? found.ttlMs : 0;
+    return this.reader.lease(lease)?.ttlMs ?? 0;
   }
 
   stalenessMs(): number | null {
@@ -137,6 +137,7 @@ export class MemoryReplica implements ReplicaService {
       },
       ready: this.ready,
       notReadyReason: this.ready ? "" : "no linearizable read has succeeded yet",
+      isRecovering: this.isRecovering,
       corrupt: false,
       removed: false,
       pendingChanges: [],

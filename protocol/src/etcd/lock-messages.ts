@@ -18,7 +18,9 @@ export const LockResponse = message({
 export type LockResponse = MessageOf<typeof LockResponse>;
 
 export const UnlockRequest = message({ key: bytes(1) });
+export type UnlockRequest = MessageOf<typeof UnlockRequest>;
 export const UnlockResponse = message({ header });
+export type UnlockResponse = MessageOf<typeof UnlockResponse>;
 
 /** v3electionpb */
 export const CampaignRequest = message({ name: bytes(1), lease: int64(2), value: bytes(3) });

@@ -1,8 +1,8 @@
 /**
- * Finds locks among leased keys, as the client library makes them: whoever has a lock or waits for
+ * Finds locks among leased keys, as etcd's clients and ours make them: whoever has a lock or waits for
  * it has a key `NAME/LEASE`, and the oldest one holds it. Pure.
  */
-import type { LeaseDetails, ListItem } from "@kvcluster/protocol";
+import { type LeaseDetails, type ListItem, lockKeySuffix } from "@kvcluster/protocol";
 
 /** A lease, and when it was asked. */
 export interface KnownLease extends LeaseDetails {
@@ -32,8 +32,10 @@ export const isLate = ({ ttlMs, endsAt }: KnownLease, nowMs: number): boolean =>
   endsAt - nowMs < lateShare * ttlMs;
 
 /** The names of the lines in which a lease has a place. */
-export const lineNamesOf = ({ id, keys }: LeaseDetails): readonly string[] =>
-  keys.flatMap(({ key }) => (key?.endsWith(`/${id}`) ? [key.slice(0, -id.length - 1)] : []));
+export const lineNamesOf = ({ id, keys }: LeaseDetails): readonly string[] => {
+  const suffix = lockKeySuffix(id);
+  return keys.flatMap(({ key }) => (key?.endsWith(suffix) ? [key.slice(0, -suffix.length)] : []));
+};
 
 const decode = (value: string | undefined): string => {
   if (value === undefined) return "";
@@ -48,7 +50,7 @@ export function lineOf(
   leases: ReadonlyMap<string, KnownLease>,
 ): Line {
   const places = items.flatMap((item): Place[] => {
-    const lease = leases.get(item.key?.slice(name.length + 1) ?? "");
+    const lease = leases.get(item.lease ?? "");
     if (lease === undefined) return [];
     return [{ lease, token: item.createRevision, about: decode(item.value) }];
   });

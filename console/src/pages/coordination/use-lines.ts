@@ -51,7 +51,7 @@ async function askLine(
   leases: ReadonlyMap<string, KnownLease>,
   signal: AbortSignal,
 ): Promise<Line> {
-  const query = new URLSearchParams({ start: `${name}/0`, end: `${name}/:`, limit: "200" });
+  const query = new URLSearchParams({ prefix: `${name}/`, limit: "200" });
   const { items } = await ask<ListPage>(`/v1/kv?${query}`, { signal });
   return lineOf(name, items, leases);
 }

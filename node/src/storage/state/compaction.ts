@@ -1,6 +1,7 @@
 /**
  * The physical half of a compaction: removes what no read at or after the compact revision can see.
- * The logical half was decided through the log and took effect at once. Almost everything goes by
+ * The logical half was decided through the log and took effect at once. This half waits a little,
+ * so that open watches and committed transactions can finish their reads. Almost everything goes by
  * range tombstones, whose cost does not depend on how much there is. Values that have rows of their
  * own are deleted one by one, some in each step. What a crash leaves half done is done again.
  */
@@ -8,28 +9,43 @@ import {
   eventKey,
   type KeyRange,
   packedHistoryKey,
+  type Revision,
   supersededValue,
   supersededValueRange,
+  toRevision,
 } from "../../kv/index.ts";
 import type { Engine } from "./engine.ts";
+import type { StateFigures } from "./meta.ts";
 import type { PendingEffects } from "./pending-effects.ts";
 
-/** There is something that a compaction has yet to remove. */
-export const isCompactionPending = (effects: PendingEffects): boolean =>
-  effects.figures.removedRevision < effects.figures.compactRevision;
+/**
+ * Whether a compaction has something left to remove.
+ * @param keepFrom the history from this revision on stays for now
+ */
+export const isCompactionPending = ({ figures }: PendingEffects, keepFrom: number): boolean =>
+  figures.removedRevision < removableUpTo(figures, keepFrom);
+
+const removableUpTo = (figures: StateFigures, keepFrom: number): Revision =>
+  toRevision(Math.max(figures.retainedRevision, Math.min(figures.compactRevision, keepFrom)));
 
 /**
- * One step of removing the events before the compact revision, and the eras of the history in which
- * everything was superseded by then; when that is the latest revision, all of the history. Call it
- * with nothing pending, until `isCompactionPending` is false.
+ * One step of removing the events before the compact revision or `keepFrom`, and the eras of the
+ * history in which everything was superseded by then; when that is the latest revision, all of the
+ * history. Call it with nothing pending, until `isCompactionPending` is false.
  */
 export const removeCompacted = (
   engine: Engine,
   effects: PendingEffects,
-  valuesPerStep: number,
+  { valuesPerStep, keepFrom }: { readonly valuesPerStep: number; readonly keepFrom: number },
 ): void => {
   const { figures } = effects;
-  const { compactRevision, removedRevision } = figures;
+  const { removedRevision } = figures;
+  const target = removableUpTo(figures, keepFrom);
+  if (target > figures.retainedRevision) {
+    // First, so that a reader that misses a row can tell why.
+    figures.retainedRevision = target;
+    effects.write({ sync: false });
+  }
   const eras = effects.deadEras();
   if (eras !== null) {
     if (!removeValues(engine, eras, valuesPerStep)) return;
@@ -39,11 +55,11 @@ export const removeCompacted = (
   for (const keyOf of [eventKey, packedHistoryKey]) {
     engine.deleteRange(
       keyOf({ revision: removedRevision, sub: 0 }),
-      keyOf({ revision: compactRevision, sub: 0 }),
+      keyOf({ revision: target, sub: 0 }),
     );
   }
   // Last, for a crash: what these figures say is removed is.
-  figures.removedRevision = compactRevision;
+  figures.removedRevision = target;
   effects.write({ sync: false });
 };
 

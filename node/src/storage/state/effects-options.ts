@@ -9,6 +9,7 @@ export const hashMarks = {
   settings: 0x46,
   configuration: 0x47,
   idempotency: 0x49,
+  leaseClock: 0x4b,
   lease: 0x4c,
   reencrypted: 0x52,
 } as const;

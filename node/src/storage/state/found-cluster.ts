@@ -33,7 +33,8 @@ export const foundCluster = (
   const figures = decodeRow({ path: engine.path, key: FIGURES_KEY }, row, decodeFigures);
   const members = encodeConfiguration(configuration);
   const batch = engine.createBatch();
-  batch.put(FIGURES_KEY, encodeFigures({ ...figures, revision, compactRevision: revision }));
+  const window = { revision, compactRevision: revision, retainedRevision: revision };
+  batch.put(FIGURES_KEY, encodeFigures({ ...figures, ...window }));
   batch.put(CONFIGURATION_KEY, encodeConfigurationRow(figures.appliedIndex, members));
   // A block without events: the latest block always has the latest revision.
   batch.put(eventKey({ revision, sub: 0 }), Uint8Array.of(EVENT_BLOCK_FORMAT));

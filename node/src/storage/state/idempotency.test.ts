@@ -92,13 +92,15 @@ test("a refusal is remembered, a conflict is not", () => {
   const onlyNew = { ...put("a", "2"), condition: { type: "absent" } } as Command;
   applyAt(state, now(put("a", "1")), now(once("refused", onlyNew)), now(remove("a")));
   assert.deepEqual(applyAt(state, now(once("refused", onlyNew))), [repeated(2)]);
-  const guarded = (modRevision: number): Command => ({
-    type: "batch",
-    operations: [{ type: "put", key: bytes("b"), value: bytes("1") }],
-    guards: [{ type: "key", key: bytes("b"), modRevision: toRevision(modRevision) }],
+  const range = { start: bytes("b"), end: null };
+  const guarded = (keys: number): Command => ({
+    ...{ type: "transaction", keysMax: 9, bytesMax: 99 },
+    comparisons: [{ range, target: "value", holds: true, keys, revision: toRevision(2) }],
+    success: [{ type: "put", key: bytes("b"), value: bytes("1"), returnsPrevious: false }],
+    failure: [],
   });
   const conflict = { type: "failed", code: "CONFLICT", revision: 2, current: 0 };
-  const changed = { type: "batch", revision: 3, puts: 1, deletes: 0 };
+  const changed = { type: "transaction", revision: 3, succeeded: true, changes: 1 };
   const [first, second] = [guarded(1), guarded(0)].map((one) => now(once("txn", one)));
   assert.ok(first !== undefined && second !== undefined);
   assert.deepEqual(applyAt(state, first, second, second), [conflict, changed, repeated(3, 1)]);

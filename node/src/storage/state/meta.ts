@@ -3,8 +3,8 @@
  * that is written in the same batch as the data it describes. Never a source of defaults: a row
  * that cannot be read is corruption.
  *
- *   "s"        version (1), applied index, applied term, revision, compact revision, removed
- *              revision, keys, batches (u64 each), hash u32
+ *   "s"        version (1), applied index, applied term, revision, compact revision, retained
+ *              revision, removed revision, keys, batches, lease clock (u64 each), hash u32
  *   "n"        batches, counted by the engine: 64 bits, little-endian
  *   "c"        version (1), configuration index u64, configuration as in its log entry
  *   "e"        sizes of the eras of the history (history-sizes.ts)
@@ -73,11 +73,15 @@ export interface StateFigures {
   appliedTerm: Term;
   revision: Revision;
   compactRevision: Revision;
-  /** Background compaction has removed what lies before this revision; at most compactRevision. */
+  /** The history is intact from this revision on; at most compactRevision. Replicas may differ. */
+  retainedRevision: Revision;
+  /** Background compaction has removed everything before this revision; at most the former. */
   removedRevision: Revision;
   keys: number;
   /** Batches written so far, this one included. Replicas may differ. */
   batches: number;
+  /** Time that leaders have counted for idle leases, in ms (replica/lease-keeper.ts). */
+  leaseClockMs: number;
   hash: number;
 }
 
@@ -86,22 +90,26 @@ export const blankFigures = (): StateFigures => ({
   appliedTerm: toTerm(0),
   revision: toRevision(0),
   compactRevision: toRevision(0),
+  retainedRevision: toRevision(0),
   removedRevision: toRevision(0),
   keys: 0,
   batches: 0,
+  leaseClockMs: 0,
   hash: 0,
 });
 
 export const encodeFigures = (figures: StateFigures): Uint8Array =>
-  new ByteWriter(72)
+  new ByteWriter(88)
     .u8(FORMAT_VERSION)
     .u64(figures.appliedIndex)
     .u64(figures.appliedTerm)
     .u64(figures.revision)
     .u64(figures.compactRevision)
+    .u64(figures.retainedRevision)
     .u64(figures.removedRevision)
     .u64(figures.keys)
     .u64(figures.batches)
+    .u64(figures.leaseClockMs)
     .u32(figures.hash)
     .finish();
 
@@ -113,18 +121,23 @@ export const decodeFigures = (bytes: Uint8Array): StateFigures => {
     appliedTerm: toTerm(reader.u64()),
     revision: toRevision(reader.u64()),
     compactRevision: toRevision(reader.u64()),
+    retainedRevision: toRevision(reader.u64()),
     removedRevision: toRevision(reader.u64()),
     keys: reader.u64(),
     batches: reader.u64(),
+    leaseClockMs: reader.u64(),
     hash: reader.u32(),
   };
   reader.end();
-  const { removedRevision, compactRevision, revision } = figures;
-  if (removedRevision > compactRevision || compactRevision > revision) {
-    throw new DecodeError(
-      `removed ${removedRevision}, compacted ${compactRevision}, revision ${revision}: ` +
-        "not in order",
-    );
+  const {
+    removedRevision: removed,
+    retainedRevision: retained,
+    compactRevision,
+    revision,
+  } = figures;
+  if (removed > retained || retained > compactRevision || compactRevision > revision) {
+    const revisions = `removed ${removed}, retained ${retained}, compacted ${compactRevision}`;
+    throw new DecodeError(`${revisions}, revision ${revision}: not in order`);
   }
   return figures;
 };

@@ -105,7 +105,7 @@ test("the first 128 records that a batch supersedes share rows, and all are foun
   const keys = Array.from({ length: 150 }, (_, at) => bytes(`key ${at}`));
   for (const text of ["first", "second", "third"]) {
     const operations = keys.map((key) => ({ type: "put", key, value: bytes(text) }) as const);
-    applyAll(state, { type: "batch", operations, guards: [] });
+    applyAll(state, { type: "batch", operations });
   }
   assert.equal(countRows(engine, TAG_HISTORY), 2 * (keys.length - 128));
   const reader = readerOf(engine);

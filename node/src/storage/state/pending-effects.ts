@@ -47,13 +47,14 @@ import {
 } from "../../kv/index.ts";
 import type { Entry } from "../../raft/index.ts";
 import type { LeaseChange } from "../../replica/index.ts";
+import { corrupt } from "../errors.ts";
 import { BatchRow } from "./batch-row.ts";
 import { currentRecords } from "./current-records.ts";
 import { decodeRow } from "./decoding.ts";
 import type { StoredRow } from "./detached-values.ts";
 import { type EffectsOptions, hashMarks } from "./effects-options.ts";
 import type { Engine, EngineBatch } from "./engine.ts";
-import { CurrentEra } from "./history-eras.ts";
+import { CurrentEra, type EraWindow } from "./history-eras.ts";
 import {
   BATCHES_KEY,
   encodeFigures,
@@ -176,6 +177,13 @@ export class PendingEffects implements StateView, EffectSink {
     return currentRecords(this.#engine, currentRange(start, end), this.#rangeRowsMax);
   }
 
+  /** As `range`: sees what is written. @throws StorageError CORRUPT */
+  detachedValue(key: Uint8Array, modRevision: Revision): Uint8Array {
+    const [value] = this.#engine.getMany([valueKey(key, modRevision)]);
+    if (value !== undefined) return value;
+    throw corrupt(this.#engine.path, `a current value of revision ${modRevision} is missing`);
+  }
+
   lease(id: bigint): StoredLease | undefined {
     return this.#leases.get(id);
   }
@@ -253,6 +261,15 @@ export class PendingEffects implements StateView, EffectSink {
     this.#hashMarked(hashMarks.lease, this.#leases.grant(id, lease));
   }
 
+  markLease(id: bigint, idleSinceMs: number | null): void {
+    this.#hashMarked(hashMarks.lease, this.#leases.mark(id, idleSinceMs));
+  }
+
+  advanceLeaseClock(clockMs: number): void {
+    this.figures.leaseClockMs = Math.max(this.figures.leaseClockMs, clockMs);
+    this.#hashNumber(hashMarks.leaseClock, this.figures.leaseClockMs);
+  }
+
   endLease(id: bigint, why: LeaseEnd): void {
     this.#leases.end(id, why);
     this.#hashMarked(hashMarks.lease, leaseKey(id));
@@ -272,9 +289,13 @@ export class PendingEffects implements StateView, EffectSink {
 
   compact(compactRevision: Revision): void {
     this.figures.compactRevision = compactRevision;
+    this.#hashNumber(hashMarks.compaction, compactRevision);
+  }
+
+  #hashNumber(mark: number, value: number): void {
     const { bytes, view } = this.#scratch.reserve(9);
-    bytes[0] = hashMarks.compaction;
-    view.setBigUint64(1, BigInt(compactRevision));
+    bytes[0] = mark;
+    view.setBigUint64(1, BigInt(value));
     this.#hash(bytes.subarray(0, 9));
   }
 
@@ -308,12 +329,16 @@ export class PendingEffects implements StateView, EffectSink {
 
   /** The eras that a compaction may remove; null when there is none. */
   deadEras(): KeyRange | null {
-    return this.#era.dead(this.#engine, this.figures);
+    return this.#era.dead(this.#engine, this.#retained);
   }
 
   /** They are removed. */
   forgetCompacted(): void {
-    this.#era.forgetCompacted(this.figures);
+    this.#era.forgetCompacted(this.#retained);
+  }
+
+  get #retained(): EraWindow {
+    return { revision: this.revision, compactRevision: this.figures.retainedRevision };
   }
 
   /** See `HistorySizes`. */

@@ -91,6 +91,13 @@ export class PendingLeases {
     return Buffer.concat([leaseKey(id), encodeLease(lease)]);
   }
 
+  /** @returns what is hashed of it */
+  mark(id: bigint, idleSinceMs: number | null): Uint8Array {
+    const lease = { ...this.#existing(id), idleSinceMs };
+    this.#set(id, lease);
+    return Buffer.concat([leaseKey(id), encodeLease(lease)]);
+  }
+
   end(id: bigint, why: LeaseEnd): void {
     const { keyBytes } = this.#existing(id);
     if (keyBytes !== 0) throw new Error(`lease ${id} ends with ${keyBytes} bytes of keys`);

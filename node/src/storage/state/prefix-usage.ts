@@ -97,6 +97,8 @@ export class PrefixUsage {
         sink.replaceValue(key, value, record);
       },
       grantLease: (id, lease) => sink.grantLease(id, lease),
+      markLease: (id, idleSinceMs) => sink.markLease(id, idleSinceMs),
+      advanceLeaseClock: (clockMs) => sink.advanceLeaseClock(clockMs),
       endLease: (id, why) => sink.endLease(id, why),
       remember: (mark, result) => sink.remember(mark, result),
       compact: (revision) => sink.compact(revision),

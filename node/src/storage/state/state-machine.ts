@@ -103,6 +103,7 @@ export class StateMachine {
   #usage: PrefixUsage | null = null;
   /** Takes the effects of commands. */
   #sink: EffectSink;
+  #keepFrom = Number.POSITIVE_INFINITY;
   #hasUnsynced = false;
   /** Written since the last write-back or sync. */
   #bytesAhead = 0;
@@ -139,12 +140,12 @@ export class StateMachine {
   }
 
   get summary(): StateSummary {
-    const { appliedIndex, appliedTerm, revision, compactRevision, keys, hash } =
+    const { appliedIndex, appliedTerm, revision, compactRevision, keys, hash, leaseClockMs } =
       this.#effects.figures;
     const checkpoint = this.#checkpoints.latest;
     const { leases, settings } = this.#effects;
     const state = { appliedIndex, appliedTerm, revision, compactRevision, keys, leases, hash };
-    return { ...state, checkpoint, settings };
+    return { ...state, leaseClockMs, checkpoint, settings };
   }
 
   /** The hash after the entry at a checkpoint; null: not yet applied, or forgotten. */
@@ -164,7 +165,12 @@ export class StateMachine {
 
   /** `removeCompacted` has work to do. */
   get isCompactionPending(): boolean {
-    return isCompactionPending(this.#effects);
+    return isCompactionPending(this.#effects, this.#keepFrom);
+  }
+
+  /** Keeps `removeCompacted` away from the history from this revision on. */
+  retainHistory(revision: number): void {
+    this.#keepFrom = revision;
   }
 
   /**
@@ -244,7 +250,8 @@ export class StateMachine {
   /** Removes what compactions left behind for later. */
   removeCompacted(): void {
     if (!this.isCompactionPending) return;
-    removeCompacted(this.#engine, this.#effects, this.#options.valuesPerStep);
+    const { valuesPerStep } = this.#options;
+    removeCompacted(this.#engine, this.#effects, { valuesPerStep, keepFrom: this.#keepFrom });
     this.#hasUnsynced = true;
   }
 

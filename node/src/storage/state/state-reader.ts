@@ -14,6 +14,7 @@ import {
   type IdempotencyRecord,
   type KvRecord,
   keyWithLease,
+  LEASE_ID_MAX,
   leaseAt,
   leasedRange,
   leaseKey,
@@ -28,6 +29,7 @@ import {
 import type {
   EventsResult,
   GetResult,
+  HistoryWindow,
   LeaseRow,
   ScanRequest,
   ScanResult,
@@ -36,7 +38,7 @@ import type {
 import { StorageError } from "../errors.ts";
 import { decodeRow } from "./decoding.ts";
 import { attachValues, countWithin, READ_MS_MAX, type StoredRow } from "./detached-values.ts";
-import type { Engine } from "./engine.ts";
+import type { Engine, EngineRow } from "./engine.ts";
 import { readEvents } from "./event-reader.ts";
 import { firstRows } from "./first-rows.ts";
 import { FIGURES_KEY } from "./meta.ts";
@@ -50,15 +52,18 @@ const EMPTY = new Uint8Array(0);
 
 export class EngineReader implements StateReader {
   readonly #engine: Engine;
-  readonly #views: StateViews;
-  readonly #scanner: RangeScanner;
+  readonly #views: Readonly<Record<HistoryWindow, StateViews>>;
+  readonly #options: ReaderOptions;
   readonly #scans = new Set<Promise<unknown>>();
   #isClosed = false;
 
   constructor(engine: Engine, options: ReaderOptions = READER_DEFAULTS) {
     this.#engine = engine;
-    this.#views = new StateViews(engine, options.bytesPerTurn);
-    this.#scanner = new RangeScanner(this.#views, options, () => this.#assertOpen());
+    this.#options = options;
+    this.#views = {
+      visible: new StateViews(engine, options.bytesPerTurn, "visible"),
+      retained: new StateViews(engine, options.bytesPerTurn, "retained"),
+    };
   }
 
   getMany(keys: readonly Uint8Array[]): readonly (KvRecord | undefined)[] {
@@ -69,11 +74,12 @@ export class EngineReader implements StateReader {
     return this.#completeMany(keys, records.slice(0, countWithin(records, READ_BYTES_MAX)));
   }
 
-  getAt(key: Uint8Array, asked: Revision | null): GetResult {
+  getAt(key: Uint8Array, asked: Revision | null, window: HistoryWindow = "visible"): GetResult {
     this.#assertOpen();
+    const views = this.#views[window];
     const place = currentKey(key);
     const [row, value] = this.#engine.getMany([FIGURES_KEY, place]);
-    const figures = this.#views.figuresOf(row);
+    const figures = views.figuresOf(row);
     const revision = asked ?? figures.revision;
     const code = windowFailure(figures, revision);
     if (code !== null) return { type: "failed", code, revision: figures.revision };
@@ -82,25 +88,26 @@ export class EngineReader implements StateReader {
     const isLatest = revision === figures.revision;
     if (current === undefined && isLatest) return { type: "absent", revision };
     const isCurrent = current !== undefined && current.modRevision <= revision;
-    const stored = isCurrent ? current : this.#historic(key, revision, current);
+    const stored = isCurrent ? current : historic(views, { key, revision, current });
     const [record] =
       stored === null ? [null] : attachValues(this.#engine, [{ key, record: stored }]);
     if (isCurrent && record) return { type: "found", record, revision: figures.revision };
-    const after = this.#views.readFigures();
+    const after = views.readFigures();
     if (after.compactRevision > revision) {
       return { type: "failed", code: "REVISION_COMPACTED", revision: after.revision };
     }
-    if (record === undefined) throw this.#views.lostValue(revision);
+    if (record === undefined) throw views.lostValue(revision);
     if (record === null) return { type: "absent", revision: figures.revision };
     return { type: "found", record, revision: figures.revision };
   }
 
-  events(from: Revision, bytesMax: number): EventsResult {
+  events(from: Revision, bytesMax: number, window: HistoryWindow = "visible"): EventsResult {
     this.#assertOpen();
+    const views = this.#views[window];
     const opened: Opened = [];
     try {
       const { end } = tagRange(TAG_EVENT);
-      const { rows, figures } = this.#views.open(
+      const { rows, figures } = views.open(
         { start: eventKey({ revision: from, sub: 0 }), end },
         opened,
       );
@@ -112,14 +119,28 @@ export class EngineReader implements StateReader {
     }
   }
 
-  leases(from: bigint, max: number): readonly LeaseRow[] {
-    const { end } = tagRange(TAG_LEASE);
+  lease(id: bigint): LeaseRow | undefined {
     this.#assertOpen();
-    return firstRows(this.#engine, { start: leaseKey(from), end }, max).map(({ key, value }) => {
-      const place = { path: this.#engine.path, key };
-      const { ttlMs, owner, grantedAt } = decodeRow(place, value, decodeLease);
-      return { id: leaseAt(key), ttlMs, owner, grantedAt };
-    });
+    const key = leaseKey(id);
+    const [value] = this.#engine.getMany([key]);
+    return value && this.#toLease({ key, value });
+  }
+
+  leases(from: bigint, max: number): readonly LeaseRow[] {
+    this.#assertOpen();
+    // A cursor after the highest ID must not wrap around to the first one.
+    if (from > LEASE_ID_MAX) return [];
+    const range = { start: leaseKey(from), end: tagRange(TAG_LEASE).end };
+    return firstRows(this.#engine, range, max).map((row) => this.#toLease(row));
+  }
+
+  #toLease({ key, value }: EngineRow): LeaseRow {
+    const { keyBytes: _, ...lease } = decodeRow(
+      { path: this.#engine.path, key },
+      value,
+      decodeLease,
+    );
+    return { id: leaseAt(key), ...lease };
   }
 
   leasedKeys(lease: bigint): readonly Uint8Array[] {
@@ -141,7 +162,8 @@ export class EngineReader implements StateReader {
   /** @throws StorageError CORRUPT, IO; CLOSED when that happened meanwhile */
   async scan(request: ScanRequest): Promise<ScanResult> {
     this.#assertOpen();
-    const scan = this.#scanner.scan(request);
+    const views = this.#views[request.window ?? "visible"];
+    const scan = new RangeScanner(views, this.#options, () => this.#assertOpen()).scan(request);
     this.#scans.add(scan);
     try {
       return await scan;
@@ -175,25 +197,11 @@ export class EngineReader implements StateReader {
       const found = complete[next];
       next += 1;
       if (found !== undefined) return found;
-      const { compactRevision } = this.#views.readFigures();
-      if (compactRevision <= record.modRevision) throw this.#views.lostValue(record.modRevision);
+      const views = this.#views.visible;
+      const { compactRevision } = views.readFigures();
+      if (compactRevision <= record.modRevision) throw views.lostValue(record.modRevision);
       return this.getMany([keys[at] ?? EMPTY])[0];
     });
-  }
-
-  /** The version at a revision before `current`; null when there was none, or it is compacted. */
-  #historic(
-    key: Uint8Array,
-    revision: Revision,
-    current: StoredRecord | undefined,
-  ): StoredRecord | null {
-    const opened: Opened = [];
-    try {
-      const { versions, figures } = this.#views.openPast(revision, opened);
-      return figures.compactRevision > revision ? null : versions.find(key, current);
-    } finally {
-      for (const rows of opened) rows.close();
-    }
   }
 
   #decode(key: Uint8Array, value: Uint8Array | undefined): StoredRecord | undefined {
@@ -209,3 +217,20 @@ export class EngineReader implements StateReader {
 
 const isWhole = (record: StoredRecord | undefined): record is KvRecord | undefined =>
   record?.value !== null;
+
+interface PastKey {
+  readonly key: Uint8Array;
+  readonly revision: Revision;
+  readonly current: StoredRecord | undefined;
+}
+
+/** The version at a revision before `current`; null when there was none, or it is compacted. */
+function historic(views: StateViews, { key, revision, current }: PastKey): StoredRecord | null {
+  const opened: Opened = [];
+  try {
+    const { versions, figures } = views.openPast(revision, opened);
+    return figures.compactRevision > revision ? null : versions.find(key, current);
+  } finally {
+    for (const rows of opened) rows.close();
+  }
+}

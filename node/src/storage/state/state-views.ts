@@ -3,7 +3,7 @@
  * rows, and the figures of the same moment that say which revisions can be read.
  */
 import type { KeyRange, Revision } from "../../kv/index.ts";
-import type { ReadFailure } from "../../replica/index.ts";
+import type { HistoryWindow, ReadFailure } from "../../replica/index.ts";
 import { corrupt, type StorageError } from "../errors.ts";
 import { decodeRow } from "./decoding.ts";
 import type { Engine, EngineIterator } from "./engine.ts";
@@ -22,9 +22,11 @@ export interface OpenedPast {
 export class StateViews {
   readonly engine: Engine;
   readonly #batchBytesMax: number;
+  readonly #window: HistoryWindow;
 
   /** @param batchBytesMax bytes that a walk reads at a time */
-  constructor(engine: Engine, batchBytesMax: number) {
+  constructor(engine: Engine, batchBytesMax: number, window: HistoryWindow) {
+    this.#window = window;
     this.engine = engine;
     this.#batchBytesMax = batchBytesMax;
   }
@@ -63,9 +65,12 @@ export class StateViews {
     return corrupt(this.engine.path, `a value that can be read at revision ${revision} is missing`);
   }
 
+  /** Their compact revision is where the window of these views begins. */
   figuresOf(row: Uint8Array | undefined): StateFigures {
     if (row === undefined) return blankFigures();
-    return decodeRow({ path: this.engine.path, key: FIGURES_KEY }, row, decodeFigures);
+    const figures = decodeRow({ path: this.engine.path, key: FIGURES_KEY }, row, decodeFigures);
+    if (this.#window === "retained") figures.compactRevision = figures.retainedRevision;
+    return figures;
   }
 }
 

@@ -1,5 +1,10 @@
 /** Rotations of the encryption key in the model test, with values that only look encrypted. */
-import { type Command, FEATURE_VERSION, type PutOperation } from "../../../src/kv/index.ts";
+import {
+  type Command,
+  FEATURE_VERSION,
+  type PutOperation,
+  rewrite,
+} from "../../../src/kv/index.ts";
 import type { Draw } from "../../kv/random-command.ts";
 import type { ReferenceState } from "./reference-state.ts";
 
@@ -28,6 +33,8 @@ export const sealChange = (draw: Draw, command: Command, id: string | null): Com
       const operations = command.operations.map((one) => (one.type === "put" ? seal(one) : one));
       return { ...command, operations };
     }
+    case "transaction":
+      return { ...command, ...rewrite(command, { comparison: (one) => one, put: seal }) };
     case "once": {
       const inner = sealChange(() => 1, command.command, id);
       return { ...command, command: inner as typeof command.command };

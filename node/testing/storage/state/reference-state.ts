@@ -9,7 +9,6 @@ import type {
   CommandResult,
   Condition,
   EventPlace,
-  Guard,
   KvRecord,
   Revision,
   StoredEvent,
@@ -28,6 +27,7 @@ import {
   IDEMPOTENCY_LIMITS,
   type IdempotencyLimits,
 } from "../../../src/storage/state/pending-idempotency.ts";
+import { decideTransaction } from "./reference-transaction.ts";
 
 /** A record, or that there was none, from a revision on. */
 export interface Version {
@@ -131,16 +131,20 @@ export class ReferenceState {
         this.#change(keys.map((key) => ({ type: "delete", key: bytes(key) })));
         return { type: "deleted", revision: this.revision, count: keys.length };
       }
-      case "batch": {
-        const { operations, guards } = command;
-        const distinct = new Set(operations.map(({ key }) => keyText(key)));
-        if (distinct.size < operations.length) return this.#failed("DUPLICATE_KEY");
-        if (!guards.every((guard) => this.#holds(guard))) return this.#failed("CONFLICT");
-        if (!this.#areSealed(operations)) return this.#failed("SEALING_KEY_REPLACED");
-        if (!this.#hasLeases(operations)) return this.#failed("LEASE_NOT_FOUND");
-        const { puts, deletes } = this.#change(operations);
-        return { type: "batch", revision: this.revision, puts, deletes };
+      case "batch":
+        return this.#batch(command.operations);
+      case "transaction": {
+        const decided = decideTransaction(this.keys, command);
+        if (typeof decided === "string") return this.#failed(decided);
+        const result = this.#batch(decided.changes);
+        if (result.type === "failed") return result;
+        const { succeeded, changes } = decided;
+        return { type: "transaction", revision: this.revision, succeeded, changes: changes.length };
       }
+      case "readOnlyTransaction":
+        return { ...command, type: "transaction", changes: 0 };
+      case "checkpointLeases":
+        return { type: "checkpointed", revision: this.revision };
       case "grantLease":
         return this.#grant(command, entry.index);
       case "revokeLease":
@@ -319,13 +323,13 @@ export class ReferenceState {
     );
   }
 
-  #holds(guard: Guard): boolean {
-    if (guard.type === "key") {
-      return (this.keys.get(keyText(guard.key))?.modRevision ?? 0) === guard.modRevision;
-    }
-    const keys = inRange(this.keys.keys(), guard);
-    const latest = Math.max(0, ...keys.map((key) => this.keys.get(key)?.modRevision ?? 0));
-    return keys.length === guard.keys && latest <= guard.revision;
+  #batch(operations: readonly Change[]): CommandResult {
+    const distinct = new Set(operations.map(({ key }) => keyText(key)));
+    if (distinct.size < operations.length) return this.#failed("DUPLICATE_KEY");
+    if (!this.#areSealed(operations)) return this.#failed("SEALING_KEY_REPLACED");
+    if (!this.#hasLeases(operations)) return this.#failed("LEASE_NOT_FOUND");
+    const { puts, deletes } = this.#change(operations);
+    return { type: "batch", revision: this.revision, puts, deletes };
   }
 
   #failed(code: CommandFailure, current: Revision = toRevision(0)): CommandResult {

@@ -1,15 +1,16 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { makeApi, problemOf, type TestApi, until } from "../../testing/http/api.ts";
+import type { OperationResult } from "../kv/index.ts";
 import type { Caller } from "./gate.ts";
-import type { KeyOfRange, TransactionResult } from "./keys.ts";
+import type { KeyOfRange } from "./keys.ts";
 import type { Service } from "./service.ts";
 import type {
-  Comparison,
-  OperationResult,
-  Transaction,
-  TransactionOperation,
-} from "./transaction.ts";
+  ClientComparison as Comparison,
+  ClientTransaction as Transaction,
+  ClientOperation as TransactionOperation,
+} from "./transaction-shape.ts";
+import type { TransactionResult } from "./transactions.ts";
 
 const bytes = (text: string): Uint8Array => Buffer.from(text);
 const one = (key: string) => ({ start: bytes(key), end: null });
@@ -42,6 +43,13 @@ const version = (key: string, operator: Comparison["operator"], operand: number)
   operand,
 });
 
+const valueIs = (key: string, operator: Comparison["operator"], operand: string): Comparison => ({
+  range: one(key),
+  target: "value",
+  operator,
+  operand: bytes(operand),
+});
+
 const asItIs = async (result: TransactionResult): Promise<TransactionResult> => result;
 
 interface Store extends AsyncDisposable {
@@ -59,7 +67,7 @@ async function open(...flags: readonly string[]): Promise<Store> {
     api,
     service,
     caller,
-    run: (parts) => service.keys.transact(caller, txn(parts), asItIs),
+    run: (parts) => service.transactions.run(caller, txn(parts), asItIs),
     [Symbol.asyncDispose]: () => api[Symbol.asyncDispose](),
   };
 }
@@ -131,20 +139,14 @@ test("reads see the writes before them, all at one revision", async () => {
 test("comparisons follow etcd", async () => {
   await using store = await open();
   const { revision } = await store.run({ success: [put("k/a", "m"), put("k/b", "m")] });
-  const value = (key: string, operator: Comparison["operator"], operand: string): Comparison => ({
-    range: one(key),
-    target: "value",
-    operator,
-    operand: bytes(operand),
-  });
   const range = { range: under("k"), target: "modRevision", operand: revision } as const;
   const empty = { range: under("none"), operator: "=" } as const;
   const cases: readonly (readonly [Comparison, boolean])[] = [
-    [value("k/a", "=", "m"), true],
-    [value("k/a", "!=", "m"), false],
-    [value("k/a", ">", "l"), true],
-    [value("k/a", "<", "l"), false],
-    [value("missing", "!=", "m"), false],
+    [valueIs("k/a", "=", "m"), true],
+    [valueIs("k/a", "!=", "m"), false],
+    [valueIs("k/a", ">", "l"), true],
+    [valueIs("k/a", "<", "l"), false],
+    [valueIs("missing", "!=", "m"), false],
     [version("missing", "=", 0), true],
     [version("missing", ">", 0), false],
     [{ ...range, operator: "=" }, true],
@@ -166,14 +168,14 @@ test("comparisons of nested transactions are made before anything changes", asyn
   assert.ok(inner?.type === "transaction" && inner.succeeded);
 });
 
-test("a write in between makes the transaction read again", async () => {
+test("a transaction sees what was written while it waited for the log", async () => {
   await using store = await open();
   const { memory } = store.api.node;
   await store.run({ success: [put("n", "1"), put("a/1", "x")] });
   const gate = Promise.withResolvers<void>();
   memory.gate = gate.promise;
   const moved = store.run({ success: [read(one("n")), read(under("a")), put("copy", "1")] });
-  // The transaction has read and waits at the gate; others go past it.
+  // The transaction waits at the gate; others go past it.
   while (memory.waiting === 0) await new Promise((resolve) => setImmediate(resolve));
   memory.gate = Promise.resolve();
   const { revision } = await store.run({ success: [put("n", "2"), put("a/2", "y")] });
@@ -220,7 +222,7 @@ test("a transaction needs rights to everything that any branch could touch", asy
   const { api, service } = store;
   const run = (grants: Parameters<TestApi["bearer"]>[0], parts: Partial<Transaction>) => {
     const identity = service.gate.authenticate(api.bearer(grants), null);
-    return service.keys.transact({ identity, deadlineMs: 1000 }, txn(parts), asItIs);
+    return service.transactions.run({ identity, deadlineMs: 1000 }, txn(parts), asItIs);
   };
   const writer = [{ prefix: "app/", verbs: ["write"] as const }];
   const both = [{ prefix: "app/", verbs: ["read", "write"] as const }];
@@ -268,22 +270,97 @@ test("a value counts each time that a transaction reads it back after writing it
   assert.equal(revision, 1, "the one before has changed nothing");
 });
 
-test("a transaction that reads a value it can't decrypt changes nothing", async () => {
+test("a value that can't be decrypted stops a comparison, and after a commit the response", async () => {
   await using store = await open();
+  const { memory } = store.api.node;
   const condition = { type: "none" } as const;
   const unsealed = { type: "put", key: bytes("k"), value: bytes("not sealed"), condition } as const;
-  await store.api.node.memory.propose(unsealed, 1000);
-  const value = { range: one("k"), target: "value", operator: "=", operand: bytes("") } as const;
-  const { revision } = await store.run({ success: [put("other", "1")] });
-  for (const parts of [
-    { success: [put("k", "1", true)] },
-    { success: [put("other", "2"), read(one("k"))] },
-    { comparisons: [value], failure: [put("other", "2")] },
-  ]) {
-    await assert.rejects(store.run(parts), { code: "VALUE_UNREADABLE" });
+  const { revision } = await memory.propose(unsealed, 1000);
+  const compared = store.run({ comparisons: [valueIs("k", "=", "")], failure: [put("other", "2")] });
+  await assert.rejects(compared, { code: "VALUE_UNREADABLE" });
+  assert.equal(memory.status().state.revision, revision);
+  const success = [{ type: "put", key: "k", value: "", returnPrevious: true }];
+  const response = await store.api.send({ method: "POST", url: "/v1/txn", payload: { success } });
+  const { code, outcome, detail } = problemOf(response);
+  assert.deepEqual([code, outcome], ["VALUE_UNREADABLE", "unknown"]);
+  assert.match(detail, new RegExp(`took effect at revision ${revision + 1}`));
+});
+
+/** Starts transactions, and lets them into the log only when `waiting` of them have been proposed. */
+async function contend(
+  store: Store,
+  transactions: readonly Partial<Transaction>[],
+  waiting: number,
+): Promise<readonly TransactionResult[]> {
+  const { memory } = store.api.node;
+  const gate = Promise.withResolvers<void>();
+  memory.gate = gate.promise;
+  const running = Promise.all(transactions.map((one) => store.run(one)));
+  await until(() => memory.waiting === waiting);
+  gate.resolve();
+  return await running;
+}
+
+test("contended transactions take one entry each, and see the state of their own commit", async () => {
+  await using store = await open();
+  const contenders = Array.from({ length: 100 }, (_, n) => ({
+    comparisons: [version(`q/${n}`, "=", 0)],
+    success: [put(`q/${n}`, ""), read(under("q")), put("last", `${n}`, true)],
+  }));
+  const all = await contend(store, contenders, 100);
+  assert.equal(store.api.node.memory.proposals, 100);
+  for (const [n, { revision, results }] of all.entries()) {
+    const [, queue, last] = results;
+    assert.equal(queue?.type === "range" && queue.keys.length, revision);
+    assert.equal(shown(last), n === 0 ? null : `last=${n - 1}@${revision - 1}v${n}`);
   }
-  assert.equal(store.api.node.memory.status().state.revision, revision);
-  await store.run({ comparisons: [version("k", "=", 1)], success: [put("k", "1")] });
+});
+
+test("transactions that compare the same value take turns, and only a winner takes an entry", async () => {
+  await using store = await open();
+  const { memory } = store.api.node;
+  await store.run({ success: [put("k", "old")] });
+  const swaps = Array.from({ length: 50 }, (_, n) => ({
+    comparisons: [valueIs("k", "=", "old")],
+    success: [put("k", `${n}`)],
+  }));
+  const winners = (await contend(store, swaps, 1)).filter(({ succeeded }) => succeeded);
+  assert.deepEqual([winners.length, memory.proposals], [1, 2]);
+  const always = swaps.map((one) => ({ ...one, comparisons: [valueIs("k", "!=", "old")] }));
+  await contend(store, always, 1);
+  assert.equal(memory.proposals, 52);
+});
+
+test("a value that changes before the commit is compared again", async () => {
+  await using store = await open();
+  const { memory } = store.api.node;
+  await store.run({ success: [put("k", "old")] });
+  const gate = Promise.withResolvers<void>();
+  memory.gate = gate.promise;
+  const swap = store.run({ comparisons: [valueIs("k", "=", "old")], success: [put("k", "mine")] });
+  await until(() => memory.waiting === 1);
+  memory.gate = Promise.resolve();
+  const { revision } = await store.run({ success: [put("k", "theirs")] });
+  gate.resolve();
+  assert.deepEqual(await swap, { revision, succeeded: false, results: [] });
+});
+
+test("a compaction right after the commit doesn't cost a transaction its response", async () => {
+  await using store = await open();
+  const { memory } = store.api.node;
+  await store.run({ success: [put("k", "old"), put("a/1", "x")] });
+  const propose = memory.propose.bind(memory);
+  let removes = false;
+  memory.propose = async (...proposal) => {
+    const result = await propose(...proposal);
+    await propose({ type: "compact", revision: result.revision }, 1000);
+    while (removes && memory.store.isCompactionPending) memory.store.removeCompacted();
+    return result;
+  };
+  const { results } = await store.run({ success: [put("k", "new", true), remove(under("a"))] });
+  assert.deepEqual(results.map(shown), ["k=old@1v1", 1]);
+  removes = true;
+  await assert.rejects(store.run({ success: [put("k", "", true)] }), { code: "OUTCOME_UNKNOWN" });
 });
 
 test("lists are answered while transactions wait for the cluster", async () => {
@@ -299,21 +376,22 @@ test("lists are answered while transactions wait for the cluster", async () => {
   await Promise.all(waiting);
 });
 
-test("what transactions hold while they wait for the cluster has a limit", async () => {
+test("committed transactions that find no memory for their reads take turns", async () => {
   await using store = await open("--limits.answerBytesMax=1048576");
-  const { memory } = store.api.node;
   await store.run({ success: [put("large", "x".repeat(1_000_000))] });
-  const gate = Promise.withResolvers<void>();
-  memory.gate = gate.promise;
-  const waiting = Array.from({ length: 8 }, (_, n) =>
-    store.run({ success: [read(one("large")), put(`k${n}`, "")] }),
-  );
-  const settled = Promise.allSettled(waiting);
-  await assert.rejects(Promise.all(waiting), { code: "OVERLOADED" });
-  gate.resolve();
-  const done = (await settled).filter(({ status }) => status === "fulfilled");
-  assert.equal(done.length, 5);
-  await store.run({ success: [read(one("large"))] });
+  let [held, heldMax] = [0, 0];
+  const format = async (): Promise<void> => {
+    held += 1;
+    heldMax = Math.max(heldMax, held);
+    await new Promise(setImmediate);
+    held -= 1;
+  };
+  const run = (n: number): Promise<void> => {
+    const transaction = txn({ success: [read(one("large")), put(`k${n}`, "")] });
+    return store.service.transactions.run(store.caller, transaction, format);
+  };
+  await Promise.all(Array.from({ length: 8 }, (_, n) => run(n)));
+  assert.ok(heldMax <= 2, `${heldMax} values were in memory at once`);
 });
 
 test("a copy of a transaction needs no more room than the first one", async () => {
@@ -324,7 +402,7 @@ test("a copy of a transaction needs no more room than the first one", async () =
   const missing = version("missing", ">", 0);
   const parts = { comparisons: [missing], failure: [read(under("a")), put("copy", "1")] };
   const run = () =>
-    store.service.keys.transact({ ...store.caller, idempotency }, txn(parts), asItIs);
+    store.service.transactions.run({ ...store.caller, idempotency }, txn(parts), asItIs);
   const first = await run();
   assert.equal((await run()).revision, first.revision);
 });

@@ -1,13 +1,17 @@
 /**
- * Places in a line: a key `NAME/LEASE` for each process that waits there, in the order of their
- * revisions. Locks, elections and barriers are made of them.
+ * The queue of a lock, an election or a barrier, with the keys of etcd's `concurrency` package: one
+ * key `NAME/LEASE` for each contender, ordered by createRevision. A contender has its place for as
+ * long as its key exists. A live lease doesn't prove that: anybody who may write can delete the key.
  */
+import { lockKeySuffix } from "@kvcluster/protocol";
 import { bytesRule, type Check, check, textRule } from "./argument-checks.ts";
 import type { KVStoreClient } from "./client.ts";
 import type { Bytes, Entry } from "./entries.ts";
 import { KVClientError, UnknownOutcomeError } from "./errors.ts";
+import type { EntryPage } from "./http/decode-documents.ts";
 import type { Lease, LeaseOptions } from "./lease.ts";
 import { pause } from "./pause.ts";
+import { resumeAfter } from "./watch.ts";
 
 /** Pause before something that failed is tried again. */
 const RETRY_MS = 100;
@@ -23,26 +27,24 @@ export interface QueueOptions extends LeaseOptions {
 }
 
 export interface Place {
+  readonly key: string;
   readonly lease: Lease;
-  /** Revision at which it was taken. */
+  /** The key's createRevision. */
   readonly token: number;
+  /** Fires when the lease has ended or the key has been deleted. */
+  readonly signal: AbortSignal;
+  /** Fires the signal, for a caller that has seen that the key is gone. */
+  lose(): void;
 }
 
 /** Half characters have no UTF-8, so that different names would have the same keys. */
 export const nameRule: Check = (name) => textRule(name) ?? bytesRule(name);
 
-/** The keys of a line: digits follow its name. */
-export const lineRange = (name: string): { readonly start: string; readonly end: string } => ({
-  start: `${name}/0`,
-  end: `${name}/:`,
-});
+/** As in etcd, every key with this prefix is in the queue. */
+export const queueRange = (name: string): { readonly prefix: string } => ({ prefix: `${name}/` });
 
-/** The places in their order, without other keys in the range, as those of a line `NAME/7`. */
-export function placesOf(name: string, entries: Iterable<Entry>): readonly Entry[] {
-  const isPlace = (entry: Entry): boolean =>
-    /^[1-9]\d*$/.test(entry.keyText().slice(name.length + 1));
-  return [...entries].filter(isPlace).sort((a, b) => a.createRevision - b.createRevision);
-}
+export const inQueueOrder = (entries: Iterable<Entry>): readonly Entry[] =>
+  [...entries].sort((a, b) => a.createRevision - b.createRevision);
 
 /**
  * Takes the last place and waits there. `wait` is called again after failures that pass by
@@ -54,17 +56,45 @@ export async function queue(
 ): Promise<Place> {
   check("the name", name, nameRule);
   const lease = await client.lease(options);
-  const signals = options.signal === undefined ? [] : [options.signal];
-  const signal = AbortSignal.any([lease.signal, ...signals]);
+  const key = `${name}${lockKeySuffix(lease.id)}`;
+  const lost = new AbortController();
+  const held = AbortSignal.any([lease.signal, lost.signal]);
+  const signal = AbortSignal.any([held, ...(options.signal === undefined ? [] : [options.signal])]);
+  const lose = (cause?: unknown): void => {
+    if (held.aborted) return;
+    const why = cause === undefined ? "was deleted" : `can't be watched: ${String(cause)}`;
+    const message = `the key ${key} ${why}`;
+    lost.abort(new KVClientError("LEASE_LOST", { message, retryable: true, cause }));
+    void leave(lease);
+  };
   try {
-    const put = { key: `${name}/${lease.id}`, value, lease: lease.id, signal };
-    const place = { lease, token: await persist(() => putOnce(client, put), signal) };
+    const put = { key, value, lease: lease.id, signal };
+    const token = await persist(() => putOnce(client, put), signal);
+    const place = { key, lease, token, signal: held, lose: () => lose() };
+    awaitDeletion(client, place).then(place.lose, lose);
     await persist(() => wait(place, signal), signal);
     return place;
   } catch (error) {
     await leave(lease);
     throw error;
   }
+}
+
+/** Resolves when the place's key is gone. @throws the reason of the place's signal when it fires */
+async function awaitDeletion(client: KVStoreClient, { key, token, signal }: Place): Promise<void> {
+  let from: Pick<EntryPage, "revision" | "clusterId"> | null = { revision: token, clusterId: null };
+  await persist(async () => {
+    if (from === null) {
+      for await (const page of client.pages({ start: key, end: `${key}\0`, signal })) {
+        if (page.entries[0]?.createRevision !== token) return;
+        from = page;
+      }
+    }
+    const watch = { key, only: "delete", signal, ...(from && resumeAfter(from)) } as const;
+    // If the watch fails, it may have missed the deletion.
+    from = null;
+    for await (const _ of client.watch(watch)) return;
+  }, signal);
 }
 
 /** Gives a place back, after something whose own result matters more. */

@@ -1,0 +1,113 @@
+/**
+ * A command together with every process that it starts, so that all of them can be stopped.
+ *
+ * Without a terminal, the command gets a process group of its own. With one it stays in this
+ * process's group, because Node can only make a new session, in which /dev/tty and job control
+ * don't work. In both cases the job also includes the descendants of its processes, and on Linux
+ * the orphans that have inherited its KV_LOCK_JOB variable.
+ */
+import { type ChildProcess, spawn } from "node:child_process";
+import { randomUUID } from "node:crypto";
+import { once } from "node:events";
+import { setTimeout as sleep } from "node:timers/promises";
+import { hasVariable, listProcesses, type ProcessInfo } from "./process-table.ts";
+
+const POLL_MS = 50;
+
+export type Exit = readonly [code: number | null, signal: NodeJS.Signals | null];
+
+const ownProcess = (): ProcessInfo | undefined =>
+  listProcesses().find(({ pid }) => pid === process.pid);
+
+export class Job implements Disposable {
+  /** Resolves when the command itself has ended. Rejects if it can't be started. */
+  readonly exit: Promise<Exit>;
+  readonly #child: ChildProcess;
+  readonly #id = randomUUID();
+  readonly #hasGroup = (ownProcess()?.foregroundGroup ?? 0) <= 0;
+  readonly #watchdog: ChildProcess | null;
+  /** The last known members. They stay members when their parents end. */
+  #members: ReadonlySet<number> = new Set();
+  #isKilled = false;
+
+  constructor([program = "", ...args]: readonly string[], env: Readonly<NodeJS.ProcessEnv>) {
+    const options = { env: { ...env, KV_LOCK_JOB: this.#id }, detached: this.#hasGroup };
+    this.#child = spawn(program, args, { stdio: "inherit", ...options });
+    this.exit = once(this.#child, "exit").then(([code, signal]) => [code, signal]);
+    const { pid } = this.#child;
+    this.#watchdog = this.#hasGroup && pid !== undefined ? startWatchdog(pid) : null;
+  }
+
+  /** Passes on a signal that this process has received. */
+  forward(signal: NodeJS.Signals): void {
+    const members = this.#findMembers();
+    const own = ownProcess();
+    // Ctrl-C reaches the command by itself, and many programs skip their cleanup after a second.
+    if (signal === "SIGINT" && own?.group === own?.foregroundGroup) return;
+    for (const pid of members) send(pid, signal);
+  }
+
+  /** Kills all processes at once. They're frozen first, so that none can start another. */
+  kill(): void {
+    this.#isKilled = true;
+    const frozen = new Set<number>();
+    for (let count = -1; count < frozen.size; ) {
+      count = frozen.size;
+      for (const pid of this.#findMembers()) if (send(pid, "SIGSTOP")) frozen.add(pid);
+    }
+    for (const pid of frozen) send(pid, "SIGKILL");
+  }
+
+  /** Resolves when no process is left that this one may signal. Kills them after `graceMs`. */
+  async drain(graceMs: number): Promise<void> {
+    const killsAtMs = performance.now() + graceMs;
+    while (this.#findMembers().some((pid) => send(pid, 0))) {
+      if (this.#isKilled || performance.now() >= killsAtMs) this.kill();
+      await sleep(POLL_MS);
+    }
+  }
+
+  /** What still runs now was left behind on purpose. */
+  [Symbol.dispose](): void {
+    this.#watchdog?.stdin?.end("\n");
+  }
+
+  #findMembers(): readonly number[] {
+    const { pid: leader, exitCode, signalCode } = this.#child;
+    const isRoot = ({ pid, group }: ProcessInfo): boolean =>
+      (pid === leader && exitCode === null && signalCode === null) ||
+      (this.#hasGroup && group === leader) ||
+      this.#members.has(pid) ||
+      hasVariable(pid, `KV_LOCK_JOB=${this.#id}`);
+    const processes = listProcesses();
+    const members = new Set(processes.filter(isRoot).map(({ pid }) => pid));
+    // A set's iterator also visits what is added meanwhile.
+    for (const member of members) {
+      for (const { pid, parent } of processes) if (parent === member) members.add(pid);
+    }
+    this.#members = members;
+    return [...members];
+  }
+}
+
+/** Returns false if the process has ended or belongs to another user. */
+function send(pid: number, signal: NodeJS.Signals | 0): boolean {
+  try {
+    return process.kill(pid, signal);
+  } catch {
+    return false;
+  }
+}
+
+/** Kills the group if this process dies without a word: nothing would renew its lock any more. */
+function startWatchdog(group: number): ChildProcess {
+  const script = 'read -r _ || kill -s KILL -- "-$0"';
+  const watchdog = spawn("/bin/sh", ["-c", script, String(group)], {
+    stdio: ["pipe", "ignore", "ignore"],
+    detached: true,
+  });
+  // An image without a shell has no watchdog. There, the container's end stops the command.
+  watchdog.on("error", () => undefined).stdin?.on("error", () => undefined);
+  watchdog.unref();
+  return watchdog;
+}
