@@ -14,6 +14,7 @@ import { etcdVersion, findEtcd } from "./compare/etcd-system.ts";
 import { goalTable, type Measurement } from "./compare/goals.ts";
 import { toMix } from "./compare/load-order.ts";
 import { batchPart } from "./compare/parts/batch.ts";
+import { contentionPart } from "./compare/parts/contention.ts";
 import { coordinationPart } from "./compare/parts/coordination.ts";
 import { failoverPart } from "./compare/parts/failover.ts";
 import { floodPart } from "./compare/parts/flood.ts";
@@ -64,6 +65,7 @@ const parts: readonly Part[] = [
   largeValuesPart,
   pagesPart,
   coordinationPart,
+  contentionPart,
   floodPart,
   goClientPart,
 ];

@@ -191,6 +191,10 @@ func main() {
 	check(json.Unmarshal([]byte(os.Args[1]), &order))
 	http.DefaultClient.Transport = &http.Transport{MaxIdleConnsPerHost: order.InFlight}
 	api, load, _ := strings.Cut(order.Load, " ")
+	if api == "contend" {
+		contend(load)
+		return
+	}
 	run := map[string]func(load, value string) operation{
 		"grpc": overGRPC, "http": overHTTP, "kubernetes": throughAPIServer,
 	}[api](load, strings.Repeat("v", order.ValueBytes))

@@ -49,6 +49,8 @@ const isBackground = (message: PeerMessage): boolean =>
 export class VirtualNetwork {
   /** Everything but heartbeats, by all nodes. */
   readonly traffic: Traffic = { messages: 0, bytes: 0 };
+  /** These nodes run, but all messages to and from them are lost. */
+  readonly cutOff: Set<NodeId> = new Set();
   readonly #ways: Ways;
   readonly #stations = new Map<NodeId, Station>();
   /** By `from>to`: when the last message of the pair arrives. */
@@ -103,6 +105,7 @@ export class VirtualNetwork {
     const { time, clusterId } = this.#ways;
     const receiver = this.#stations.get(to);
     if (!from.station.isUp || receiver === undefined) return;
+    if (this.cutOff.has(from.id) || this.cutOff.has(to)) return;
     const way = route(clusterId, from.id, to);
     const frame = encodeFrame(message.type, way, (out) => writePeerMessage(out, message));
     const bytes = frame.bytes + TAG_BYTES;

@@ -2,7 +2,13 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { after, test } from "node:test";
-import { type Backend, type Behaviour, refuse, startBackend } from "../testing/http/backend.ts";
+import {
+  type Backend,
+  type Behaviour,
+  refuse,
+  startBackend,
+  until,
+} from "../testing/http/backend.ts";
 import { KVStoreClient } from "./client.ts";
 import type { RevisionChanges } from "./watch.ts";
 
@@ -115,4 +121,21 @@ test("a cache that was closed, or whose listener fails, has ended", async () => 
   });
   if (!broken.signal.aborted) await once(broken.signal, "abort");
   assert.throws(() => broken.get("a"), /a fault of the listener/);
+});
+
+test("a cache lists again when another cluster has replaced its own", async () => {
+  const node = await startBackend("a");
+  let cluster = "old";
+  node.behaviour = ({ url = "" }, response) => {
+    const isWatch = url.startsWith("/v1/watch");
+    if (isWatch) cluster = "new";
+    response.setHeader("x-kv-cluster-id", cluster);
+    if (isWatch)
+      return void response.writeHead(200, { "content-type": "text/event-stream" }).write(":\n\n");
+    const item = { key: "k", value: btoa(cluster), modRevision: 2, createRevision: 2, version: 1 };
+    response.end(JSON.stringify({ revision: 2, items: [item] }));
+  };
+  await using client = new KVStoreClient({ endpoints: node.url, auth: { token: "t" } });
+  await using cache = await client.cache();
+  await until("the cache has the new value", () => cache.get("k")?.text() === "new");
 });

@@ -3,13 +3,17 @@
  * and taken down. Everything is used through the public client.
  */
 import assert from "node:assert/strict";
+import { execFile } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { copyFileSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { after, type TestContext } from "node:test";
+import { promisify } from "node:util";
 import { KVStoreClient, type KVStoreClientOptions } from "@kvcluster/client";
 import type { AddMemberAnswer, KvClaim, Readiness } from "@kvcluster/protocol";
+import { programOf } from "../program.test-kit.ts";
 import { type Host, type Secrets, type Settings, TestNode } from "./node.test-kit.ts";
 import { PeerCertificates } from "./peer-certificates.test-kit.ts";
 import { eventually, WAIT_MS, type WaitOptions } from "./polling.test-kit.ts";
@@ -43,7 +47,12 @@ export interface ClusterOptions {
   readonly environment?: Readonly<Record<string, string>>;
   /** Between the nodes, unless they reach each other directly. */
   readonly network?: PeerNetwork;
+  /** Starts from the backup of an empty store, so that its revisions have 16 digits. */
+  readonly isRestored?: boolean;
 }
+
+/** Options of every cluster in this process, for a file that runs other files' tests. */
+export const defaultOptions: { isRestored?: boolean } = {};
 
 export interface PeerNetwork {
   /** @returns where others reach a node's peer port, given where it listens */
@@ -62,7 +71,7 @@ export class TestCluster {
   readonly #single = new Map<TestNode, KVStoreClient>();
 
   constructor(options: ClusterOptions = {}) {
-    this.#options = options;
+    this.#options = { ...defaultOptions, ...options };
     this.folder = mkdtempSync(join(tmpdir(), "kvcluster-test-"));
     folders.add(this.folder);
     this.secrets = makeSecrets(join(this.folder, "secrets"));
@@ -77,8 +86,21 @@ export class TestCluster {
     assert.ok(first !== undefined);
     await this.answers(first);
     await this.at(first).admin.bootstrap({ timeoutMs: WAIT_MS });
+    if (this.#options.isRestored) await this.#restore(first);
     for (const node of others) await this.admit(node);
     await this.isComplete();
+  }
+
+  async #restore(node: TestNode): Promise<void> {
+    await this.isReady(node);
+    const backup = join(this.folder, "empty.kvsnap");
+    await writeFile(backup, (await this.at(node).snapshot()).body);
+    await node.terminate();
+    rmSync(node.dataFolder, { recursive: true });
+    const tool = [programOf("node/src/snapshot-tool.ts"), "restore", backup];
+    await promisify(execFile)(process.execPath, [...tool, "--config", node.configFile]);
+    node.start();
+    await this.isReady(node);
   }
 
   /** A blank node's process, no member yet. */

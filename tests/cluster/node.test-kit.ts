@@ -121,6 +121,9 @@ export class TestNode {
   get etcdAddress(): string {
     return String(this.#setup.settings["listen"]?.["etcd"]);
   }
+  get configFile(): string {
+    return join(this.#setup.folder, "config.json");
+  }
   get keyRing(): string {
     return this.#setup.secrets.keyRing;
   }
@@ -137,7 +140,7 @@ export class TestNode {
    */
   start(settings: Settings = {}, program: string = this.#setup.program ?? shippedProgram): void {
     assert.ok(this.#child === null, `${this.name} runs already`);
-    const configFile = join(this.#setup.folder, "config.json");
+    const { configFile } = this;
     writeFileSync(configFile, JSON.stringify(this.#configuration(settings), null, 2));
     const log = openSync(this.logFile, "a");
     const node = [process.execPath, program, "--config", configFile];

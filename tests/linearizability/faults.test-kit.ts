@@ -91,6 +91,22 @@ async function isolated(scene: Scene, node: TestNode): Promise<void> {
   await held(scene, [...linksFrom(scene.site, node), ...linksTo(scene.site, node)]);
 }
 
+/** The node keeps responding. Its watchers and waiters must move on without missing a change. */
+async function isolatedUntilStale(scene: Scene): Promise<void> {
+  const { site } = scene;
+  const node = some(scene);
+  for (const [from, to] of [...linksFrom(site, node), ...linksTo(site, node)]) {
+    site.network.set(from.name, to.name, { type: "held" });
+  }
+  const isStale = new AbortController();
+  const onStatus = (error: { readonly code: string } | null): void => {
+    if (error?.code === "STALENESS_EXCEEDED") isStale.abort();
+  };
+  const watch = { key: "unused", onStatus, signal: isStale.signal };
+  await site.productClient([node.clientAddress]).watch(watch).next();
+  site.network.heal();
+}
+
 async function delayed(scene: Scene): Promise<void> {
   const { site, random } = scene;
   for (const [from, to] of allLinks(site)) {
@@ -221,6 +237,7 @@ export const plainFaults: Readonly<Record<string, Fault>> = {
   "SIGSTOP of the leader": async (scene) => paused(scene, await leaderOf(scene)),
   "partition of a node": (scene) => isolated(scene, some(scene)),
   "partition of the leader": async (scene) => isolated(scene, await leaderOf(scene)),
+  "node cut off until it ends its streams": isolatedUntilStale,
   "leader stopped while cut off": stoppedWhileCutOff,
   "leader is not heard": async (scene) => held(scene, linksFrom(scene.site, await leaderOf(scene))),
   "leader hears nobody": async (scene) => held(scene, linksTo(scene.site, await leaderOf(scene))),

@@ -1,5 +1,5 @@
 /** Clients that compete for a lock while nodes fail. Two holders at a time are a violation. */
-import { KVClientError, type KVStoreClient } from "@kvcluster/client";
+import { KVClientError, type Lock } from "@kvcluster/client";
 import { eventually, pause } from "../cluster/polling.test-kit.ts";
 import type { Violation } from "./operation.test-kit.ts";
 
@@ -16,13 +16,19 @@ interface Held {
   untilMs: number;
 }
 
+/** Waits for the lock, with any kind of client. @throws KVClientError */
+export type TakeLock = (
+  name: string,
+  options: { readonly ttlMs: number; readonly signal: AbortSignal },
+) => Promise<Pick<Lock, "token" | "signal" | "release">>;
+
 export class LockContest {
   readonly #held: Held[] = [];
   readonly #stopping = new AbortController();
   readonly #running: Promise<unknown>;
 
   /** Each client competes once. */
-  constructor(clients: readonly KVStoreClient[]) {
+  constructor(clients: readonly TakeLock[]) {
     this.#running = Promise.all(clients.map((client) => this.#compete(client)));
     // Told when it ends.
     this.#running.catch(() => undefined);
@@ -47,7 +53,7 @@ export class LockContest {
     await this.#running.catch(() => undefined);
   }
 
-  async #compete(client: KVStoreClient): Promise<void> {
+  async #compete(client: TakeLock): Promise<void> {
     const { signal } = this.#stopping;
     while (!signal.aborted) {
       try {
@@ -60,9 +66,9 @@ export class LockContest {
     }
   }
 
-  async #hold(client: KVStoreClient): Promise<void> {
+  async #hold(take: TakeLock): Promise<void> {
     const { signal: stopping } = this.#stopping;
-    const lock = await client.lock(LOCK, { ttlMs: TTL_MS, signal: stopping });
+    const lock = await take(LOCK, { ttlMs: TTL_MS, signal: stopping });
     const fromMs = performance.now();
     const held: Held = { token: lock.token, fromMs, untilMs: Number.POSITIVE_INFINITY };
     this.#held.push(held);

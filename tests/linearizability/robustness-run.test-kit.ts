@@ -134,7 +134,7 @@ class RobustnessRun {
     const startedMs = performance.now();
     const clients = this.#site.productClients();
     this.#watchers = clients.map((client) => new Watcher(client, workload.base.revision + 1));
-    const contest = new LockContest([...clients, ...clients]);
+    const contest = new LockContest(this.#site.lockClients(clients));
     try {
       await this.#playRound(workload, startedMs);
       const faults = await contest.end();

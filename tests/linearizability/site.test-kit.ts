@@ -9,9 +9,11 @@ import { join } from "node:path";
 import { KVStoreClient, mintToken } from "@kvcluster/client";
 import { Balancer } from "../../local/src/index.ts";
 import { TestCluster } from "../cluster/cluster.test-kit.ts";
+import { lockWithEtcd } from "../cluster/etcd-lock.test-kit.ts";
 import { type Settings, shippedProgram, type TestNode } from "../cluster/node.test-kit.ts";
 import { eventually } from "../cluster/polling.test-kit.ts";
 import { FaultNetwork } from "./fault-network.test-kit.ts";
+import type { TakeLock } from "./lock-contest.test-kit.ts";
 import { PlainClient } from "./plain-client.test-kit.ts";
 import { PowerLossDisk } from "./power-loss-disk.test-kit.ts";
 import { ProductClient } from "./product-client.test-kit.ts";
@@ -66,6 +68,7 @@ export class Site {
     const unusable = ["--config", join(this.#folder, "none")];
     spawnSync(process.execPath, [program ?? shippedProgram, ...unusable], { env: environment });
     this.cluster = new TestCluster({
+      servesEtcd: true,
       nodes: NAMES.length,
       settings,
       dataFolders,
@@ -108,6 +111,21 @@ export class Site {
   productClients(): readonly [KVStoreClient, KVStoreClient] {
     const nodes = this.cluster.nodes.map((node) => node.clientAddress);
     return [this.productClient(nodes), this.productClient([this.balancerAddress])];
+  }
+
+  /** The library's locks, and etcd's Election service at each node. */
+  lockClients(clients: readonly [KVStoreClient, KVStoreClient]): readonly TakeLock[] {
+    const library = clients.map(
+      (client): TakeLock =>
+        (name, options) =>
+          client.lock(name, options),
+    );
+    const etcd = this.cluster.nodes.map(
+      ({ etcdAddress: address }): TakeLock =>
+        (name, options) =>
+          lockWithEtcd(clients[0], name, { ...options, address, token: this.#token }),
+    );
+    return [...library, ...library, ...etcd];
   }
 
   plainClient(base: string): PlainClient {

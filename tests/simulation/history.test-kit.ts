@@ -32,6 +32,8 @@ export class History {
   readonly #nowUs: () => number;
   /** When each new highest revision was first told, oldest first. */
   readonly #told: { readonly atUs: number; readonly revision: number }[] = [];
+  /** By member, the latest entry whose state it has served without a barrier. */
+  readonly #served = new Map<number, number>();
   #floor = 0;
 
   constructor(log: CommittedLog, coverage: Coverage, nowUs: () => number) {
@@ -93,6 +95,15 @@ export class History {
     promise(this.#wasSo(versions, record, asked.floor), "linearizable reads", what);
     this.#coverage.count("answered read");
     if (record !== undefined) this.#raise(record.modRevision);
+  }
+
+  /** A member serves a stale read. Whatever happened to its process, it must not go back. */
+  served(member: number, appliedIndex: number): void {
+    const before = this.#served.get(member) ?? 0;
+    promise(appliedIndex >= before, "stale reads are of the past", () => {
+      return `node ${member} serves entry ${appliedIndex} after it has served ${before}`;
+    });
+    this.#served.set(member, appliedIndex);
   }
 
   /**

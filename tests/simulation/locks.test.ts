@@ -1,11 +1,13 @@
 /**
- * Rivals for one lock while leaders die, in simulated time. They take it as the client library
- * does: each puts a key with its own lease in line, and the oldest key has the lock. No two may
- * hold it at once, and each holder must have a larger fencing token than all before.
+ * Rivals for one lock while nodes die or are cut off, in simulated time. Each has a key with its own
+ * lease in the queue, and the oldest key has the lock. Some put it as the client library does,
+ * others with the transaction of etcd's Mutex. No two may hold the lock at once, and each holder
+ * must have a larger fencing token than all before.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { VirtualCluster } from "../../bench/scale/virtual-cluster.ts";
+import type { Command } from "../../node/src/kv/index.ts";
 import type { Replica } from "../../node/src/replica/replica.ts";
 import { startTrio } from "./calm-trio.test-kit.ts";
 
@@ -14,7 +16,7 @@ const DEADLINE_MS = 300;
 const RENEWAL_MS = TTL_MS / 5;
 const POLL_MS = 20;
 const RIVALS = 4;
-const DEATHS = 12;
+const DEATHS = 18;
 
 interface Place {
   readonly lease: bigint;
@@ -27,6 +29,18 @@ interface Holder {
   readonly token: number;
   readonly place: Place;
 }
+
+const etcdMutex = (key: Uint8Array, lease: bigint): Command => {
+  const queue = { start: Buffer.from("job/"), end: Buffer.from("job0") };
+  const owner = { type: "range", range: queue, limit: null, keysOnly: false } as const;
+  const range = { start: key, end: null };
+  return {
+    ...{ type: "transaction", keysMax: 1000, bytesMax: 100_000 },
+    comparisons: [{ range, target: "createRevision", operator: "=", operand: 0 }],
+    success: [{ type: "put", key, value: key, lease, returnsPrevious: false }, owner],
+    failure: [owner],
+  };
+};
 
 class Contest {
   readonly #trio: VirtualCluster;
@@ -107,8 +121,9 @@ class Contest {
     this.#places.push(place);
     const condition = { type: "absent" } as const;
     const put = { type: "put", key, value: key, lease, condition } as const;
-    const written = await this.#ask((replica) => replica.propose(put, DEADLINE_MS));
-    return written?.type === "put" ? place : null;
+    const command = lease % 2n === 0n ? put : etcdMutex(key, lease);
+    const written = await this.#ask((replica) => replica.propose(command, DEADLINE_MS));
+    return written === null || written.type === "failed" ? null : place;
   }
 
   /** @returns the fencing token; null: the lease has ended */
@@ -155,7 +170,7 @@ class Contest {
   }
 }
 
-test("a lock has one holder at a time while leaders die, and its tokens only grow", async (t) => {
+test("a lock has one holder at a time while nodes fail, and its tokens only grow", async (t) => {
   const trio = await startTrio();
   const contest = new Contest(trio);
   const rivals = Array.from({ length: RIVALS }, (_, at) => contest.compete(at + 1));
@@ -163,6 +178,13 @@ test("a lock has one holder at a time while leaders die, and its tokens only gro
     await contest.pass(1500);
     const leader = trio.leader();
     if (leader === null) continue;
+    if (death % 3 === 2) {
+      const { raft } = trio.replica((leader + (death % 2)) % 3).status();
+      trio.network.cutOff.add(raft.id);
+      await contest.pass(1500);
+      trio.network.cutOff.clear();
+      continue;
+    }
     trio.kill(leader, death % 2 === 0);
     await contest.pass(1500);
     trio.restart(leader);

@@ -162,6 +162,9 @@ export class Workload {
     if (random.chance(0.1)) {
       const key = this.#key();
       life.run(() => {
+        const { isRecovering, state, raft } = replica.status();
+        if (isRecovering) return coverage.count("stale read rejected after a restart");
+        history.served(raft.id, state.appliedIndex);
         const ageMs = replica.stalenessMs();
         const ageUs = ageMs === null ? null : life.trueUs(ageMs);
         history.readStale(key, replica.reader.getMany([key])[0], ageUs);

@@ -23,7 +23,7 @@ import { inTurns } from "../turns.ts";
 const execute = promisify(execFile);
 
 /** What bench/go-client does. */
-interface Load {
+export interface Load {
   readonly load: string;
   readonly inFlight: number;
   readonly valueBytes: number;
@@ -34,7 +34,8 @@ interface Load {
 }
 
 type Figure = "operations" | "perSecond" | "p50" | "p99" | "cpuMicros" | "generatorCpuSeconds";
-type Result = Readonly<Record<Figure, number>>;
+/** Only contests count `failed` and `entries`, and they have no latencies. */
+export type Result = Readonly<Record<Figure | "failed" | "entries", number>>;
 type Place = Pick<BenchContext, "folder">;
 
 const API_SERVER_PORTS = { kvcluster: 25_401, etcd: 25_402 };
@@ -51,7 +52,7 @@ export async function buildGoClient(place: Place): Promise<void> {
 export async function runLoad(place: Place, on: RunningSystem, asked: Load): Promise<Result> {
   const { system, token, caFile } = on.target;
   const load = system === "etcd" ? asked.load.replace("http", "grpc") : asked.load;
-  const endpoints = load.startsWith("grpc") ? on.etcdEndpoints : on.target.endpoints;
+  const endpoints = /^(grpc|contend)/.test(load) ? on.etcdEndpoints : on.target.endpoints;
   const order = JSON.stringify({ ...asked, load, endpoints, token });
   const before = cpuSeconds(on.pids());
   const options = { env: { SSL_CERT_FILE: caFile }, timeout: LOAD_MS_MAX };

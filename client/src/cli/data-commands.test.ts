@@ -40,6 +40,22 @@ test("what kv export prints, kv import takes, whatever the bytes are", async () 
   assert.deepEqual(batches, [rows.map((row) => ({ type: "put", ...row }))]);
 });
 
+test("kv export leaves out keys that have a lease, and says how many", async () => {
+  const item = { value: "", modRevision: 1, createRevision: 1, version: 1 };
+  const items = [
+    { ...item, key: "job/7", lease: "7" },
+    { ...item, key: "kept" },
+  ];
+  const env = await environmentOf((_request, response) => {
+    response.end(JSON.stringify({ revision: 1, items }));
+  });
+  const { out, err } = await kv(["export"], { env });
+  assert.equal(out, '{"type":"put","key":"kept","value":""}\n');
+  assert.match(err, /left out 1 key that has a lease; --include-leased/);
+  const all = await kv(["export", "--include-leased"], { env });
+  assert.equal(all.err, "exported 2 keys\n");
+});
+
 test("an export that fails says how to continue at the same revision", async () => {
   const itemOf = (key: string) => ({
     key,

@@ -5,20 +5,19 @@ import { type Behaviour, refuse, startBackend } from "../../testing/http/backend
 import { exitCodes } from "./exit-codes.ts";
 
 const own = { key: "job/7", modRevision: 5, createRevision: 5, version: 1 };
-/** Neither waits for the lock `job`: one is in line for another lock, one is data. */
-const others = ["job/daily/3", "job/state"].map((key) => ({ ...own, key, createRevision: 2 }));
 
 /** Nobody else wants the lock. @param renewal what a node says to one */
 const unlocked =
   (ttlMs: number, renewal: { readonly status: number; readonly body: object }): Behaviour =>
   ({ method, url = "" }, response) => {
     const isRenewal = url.endsWith("/renew");
+    if (url.startsWith("/v1/watch")) return;
     if (isRenewal) response.statusCode = renewal.status;
     if (isRenewal) response.end(JSON.stringify(renewal.body));
     else if (method === "POST") response.end(JSON.stringify({ id: "7", ttlMs }));
     else if (method === "PUT") response.end(JSON.stringify({ revision: 5, created: true }));
     else if (method === "GET") {
-      response.end(JSON.stringify({ revision: 5, items: [own, ...others] }));
+      response.end(JSON.stringify({ revision: 5, items: [own] }));
     } else response.end(JSON.stringify({ revision: 6, deleted: 1 }));
   };
 

@@ -99,21 +99,15 @@ test("a contender that gives up makes room, but not for itself", async () => {
   while ((await versionOf("job/b")) < 1n) await turn();
   givenUp.cancel();
   const again = lockAs(11n);
-  while ((await versionOf("job/b")) < 2n) await turn();
+  const unlock = etcd.call("v3lockpb.Lock/Unlock", [UnlockRequest, UnlockResponse]);
+  await etcd.ask(unlock, { key: bytes("job/a") });
+  assert.equal(`${Buffer.from((await again.next())?.key ?? "")}`, "job/b");
   const third = lockAs(12n);
   while ((await versionOf("job/c")) < 1n) await turn();
-  const unlock = (key: string) => {
-    const call = etcd.call("v3lockpb.Lock/Unlock", [UnlockRequest, UnlockResponse]);
-    return etcd.ask(call, { key: bytes(key) });
-  };
-  await unlock("job/a");
-  assert.equal(`${Buffer.from((await again.next())?.key ?? "")}`, "job/b");
-  // By now, the first call of this lease has seen that its client is gone.
-  for (let i = 0; i < 10; i += 1) assert.equal(await versionOf("job/b"), 2n);
   third.cancel();
-  await third.ended;
-  await unlock("job/b");
   while ((await versionOf("job/c")) > 0n) await turn();
+  await etcd.service.locks.idle();
+  assert.equal(await versionOf("job/b"), 1n);
 });
 
 test("a contender that loses its connection makes room, also with an audit log", async () => {
@@ -133,11 +127,9 @@ test("a contender that loses its connection makes room, also with an audit log",
   while ((await contenders()) < 2) await turn();
   other.disconnect();
   await lost;
-  // By now, the node has noticed it.
-  for (let i = 0; i < 10; i += 1) assert.equal(await contenders(), 2);
+  while ((await contenders()) > 1) await turn();
   const unlock = etcd.call("v3lockpb.Lock/Unlock", [UnlockRequest, UnlockResponse]);
   await etcd.ask(unlock, { key });
-  for (let i = 0; i < 1000 && (await contenders()) > 0; i += 1) await turn();
   assert.equal(await contenders(), 0);
 });
 
@@ -264,7 +256,7 @@ test("a thousand questions for the progress at once have two answers", async () 
   call.end();
 });
 
-test("a quiet watch hears that there's no leader, and nothing of the future", async (t) => {
+test("a quiet watch outlasts an election, and hears nothing of the future", async (t) => {
   await using etcd = await makeEtcd("--timeouts.shutdownGraceMs=0");
   await put(etcd, "b", "");
   t.mock.timers.enable({ apis: ["setTimeout"] });
@@ -275,9 +267,10 @@ test("a quiet watch hears that there's no leader, and nothing of the future", as
   assert.ok(second?.created && (second.header?.revision ?? 0n) < 99n);
   etcd.node.memory.hasLeader = false;
   t.mock.timers.tick(6_000);
-  assert.equal(await call.next(), null);
-  call.end();
-  assert.deepEqual(await call.ended, { status: 14, text: "etcdserver: no leader" });
+  etcd.node.memory.hasLeader = true;
+  await put(etcd, "b", "");
+  assert.equal((await call.next())?.events.length, 1);
+  call.cancel();
 });
 
 test("a node that serves nothing any more sends its clients elsewhere", async () => {

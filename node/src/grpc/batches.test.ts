@@ -16,5 +16,9 @@ test("batches keep the order, stay within their limit, and end with the source's
       assert.ok(produced <= batches.flat().length + 4, "it reads one batch ahead at most");
     }
   }, /broken/);
-  assert.deepEqual(batches, [[0, 1, 2, 3], [4, 5, 6, 7], [8, 9]]);
+  assert.deepEqual(batches, [
+    [0, 1, 2, 3],
+    [4, 5, 6, 7],
+    [8, 9],
+  ]);
 });

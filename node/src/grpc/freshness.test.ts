@@ -1,8 +1,22 @@
 /** A node that has lost touch with its cluster ends its streams. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { LeaseKeepAliveRequest, LeaseKeepAliveResponse, RangeRequest, RangeResponse, WatchRequest, WatchResponse } from "@kvcluster/protocol/etcd";
-import { CampaignRequest, CampaignResponse, LeaderRequest, LeaderResponse, LockRequest, LockResponse } from "@kvcluster/protocol/etcd-locks";
+import {
+  LeaseKeepAliveRequest,
+  LeaseKeepAliveResponse,
+  RangeRequest,
+  RangeResponse,
+  WatchRequest,
+  WatchResponse,
+} from "@kvcluster/protocol/etcd";
+import {
+  CampaignRequest,
+  CampaignResponse,
+  LeaderRequest,
+  LeaderResponse,
+  LockRequest,
+  LockResponse,
+} from "@kvcluster/protocol/etcd-locks";
 import { type Ended, makeEtcd, type TestEtcd } from "../../testing/grpc/etcd.ts";
 import { bytes, rangeOf, watchOf } from "../../testing/grpc/requests.ts";
 import { makeApi, problemOf, until } from "../../testing/http/api.ts";
@@ -17,11 +31,15 @@ async function openStreams(etcd: TestEtcd, call: TestEtcd["call"]): Promise<Prom
   await etcd.ask(campaign, { name, lease: 0n, value: name });
   const streams = [
     call("etcdserverpb.Watch/Watch", [WatchRequest, WatchResponse]).send(watchOf("k", "")),
-    call("etcdserverpb.Lease/LeaseKeepAlive", [LeaseKeepAliveRequest, LeaseKeepAliveResponse]).send({ ID: 7n }),
+    call("etcdserverpb.Lease/LeaseKeepAlive", [LeaseKeepAliveRequest, LeaseKeepAliveResponse]).send(
+      { ID: 7n },
+    ),
     call("v3electionpb.Election/Observe", [LeaderRequest, LeaderResponse]).send({ name }).end(),
   ];
   for (const stream of streams) await stream.next();
-  const lock = call("v3lockpb.Lock/Lock", [LockRequest, LockResponse]).send({ name, lease: 0n }).end();
+  const lock = call("v3lockpb.Lock/Lock", [LockRequest, LockResponse])
+    .send({ name, lease: 0n })
+    .end();
   await until(() => etcd.service.watches.count === 3);
   return [...streams, lock].map(async (stream) => {
     const { ended } = stream;
@@ -43,7 +61,12 @@ for (const [needsLeader, text] of [
     assert.equal(etcd.service.freshness.problem(), null, "an ordinary election ends none");
     etcd.node.memory.staleness = AGE_MS_MAX + 1;
     const late = client.call("etcdserverpb.Watch/Watch", [WatchRequest, WatchResponse]);
-    ends.push(late.send(watchOf("k", "", { startRevision: 1n })).next().then(() => late.ended));
+    ends.push(
+      late
+        .send(watchOf("k", "", { startRevision: 1n }))
+        .next()
+        .then(() => late.ended),
+    );
     for (const ended of await Promise.all(ends)) {
       assert.equal(ended.status, 14);
       assert.match(ended.text, text);
@@ -57,7 +80,10 @@ test("hasleader rejects even a serializable call at once", async () => {
   await using etcd = await makeEtcd();
   etcd.node.memory.hasLeader = false;
   const get = (call: TestEtcd["call"]) =>
-    etcd.ask(call("etcdserverpb.KV/Range", [RangeRequest, RangeResponse]), rangeOf("k", { serializable: true }));
+    etcd.ask(
+      call("etcdserverpb.KV/Range", [RangeRequest, RangeResponse]),
+      rangeOf("k", { serializable: true }),
+    );
   await assert.rejects(get(etcd.call), /14: etcdserver: no leader/);
   const lenient = etcd.connect({ needsLeader: false });
   await get(lenient.call);

@@ -6,6 +6,8 @@ import {
   LeaseGrantResponse,
   LeaseKeepAliveRequest,
   LeaseKeepAliveResponse,
+  LeaseLeasesRequest,
+  LeaseLeasesResponse,
   LeaseRevokeRequest,
   LeaseRevokeResponse,
   PutRequest,
@@ -50,11 +52,11 @@ test("a renewed lease is answered with a revision at which it existed", async (t
   await using etcd = await makeEtcd();
   await grant(etcd);
   const revision = await put(etcd, "a", ID);
-  const { leases } = etcd.service;
-  const renew = leases.renew.bind(leases);
-  t.mock.method(leases, "renew", async (...call: Parameters<typeof renew>) => {
+  const { memory } = etcd.node;
+  const renew = memory.lease.bind(memory);
+  t.mock.method(memory, "lease", async (...call: Parameters<typeof renew>) => {
     const remainingMs = await renew(...call);
-    await leases.revoke(...call);
+    await memory.propose({ type: "revokeLease", lease: ID }, 1000);
     return remainingMs;
   });
   const renewal = [LeaseKeepAliveRequest, LeaseKeepAliveResponse] as const;
@@ -62,4 +64,33 @@ test("a renewed lease is answered with a revision at which it existed", async (t
     ID,
   });
   assert.deepEqual([TTL, header?.revision], [60n, revision]);
+});
+
+test("renewals on one stream share their rounds, and keep their order", async () => {
+  await using etcd = await makeEtcd();
+  await grant(etcd);
+  const renewal = [LeaseKeepAliveRequest, LeaseKeepAliveResponse] as const;
+  const stream = etcd.call("etcdserverpb.Lease/LeaseKeepAlive", renewal);
+  const ids = Array.from({ length: 1000 }, (_, n) => BigInt(1 + (n % 10)));
+  for (const id of ids) stream.send({ ID: id });
+  for (const id of ids) {
+    const response = await stream.next();
+    assert.deepEqual([response?.ID, response?.TTL], [id, id === ID ? 60n : 0n]);
+  }
+  assert.equal(await stream.end().next(), null);
+  const { barriers } = etcd.node.memory;
+  assert.ok(barriers < 100, `${barriers} rounds`);
+});
+
+test("the list of leases ends, also when a page ends with the highest ID", async () => {
+  await using etcd = await makeEtcd();
+  const lease = { type: "grantLease", ttlMs: 60_000, owner: "", leasesMax: 1000 } as const;
+  for (let id = 2n ** 64n - 1000n; id < 2n ** 64n; id += 1n) {
+    await etcd.node.memory.propose({ ...lease, lease: id }, 1000);
+  }
+  const list = etcd.call("etcdserverpb.Lease/LeaseLeases", [
+    LeaseLeasesRequest,
+    LeaseLeasesResponse,
+  ]);
+  assert.equal((await etcd.ask(list, {})).leases.length, 1000);
 });

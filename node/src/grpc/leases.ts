@@ -62,7 +62,13 @@ async function keepAlive(
   for await (const batch of inBatches(requests, renewalsPerBatchMax)) {
     const caller = callerOf(call);
     const ids = batch.map(({ ID }) => fromInt64(ID));
-    const { remainingMs, revision } = await call.service.leases.renewAll(caller, ids);
+    const { remainingMs, revision } = await call.service.leases
+      .renewAll(caller, ids)
+      .catch(async (error: unknown) => {
+        // Whoever may not write has no leases.
+        if (!(error instanceof ApiError && error.code === "FORBIDDEN")) throw error;
+        return { ...(await call.service.gate.newestPositionFor(caller)), remainingMs: [] };
+      });
     const header = toHeader({ ...call.service.gate.positionFor(caller), revision });
     for (const [at, { ID }] of batch.entries()) {
       await send({ header, ID, TTL: toSeconds(remainingMs[at] ?? 0) });

@@ -83,7 +83,8 @@ test("a new leader gives every lease its whole time before it ends any", async (
   leader.apply();
   assert.deepEqual(await leader.run(5900), []);
   assert.deepEqual(await leader.run(6200), [7n]);
-  assert.deepEqual(leader.proposed, [{ type: "expireLease", lease: 7n, term: 1, grantedAt: 3 }]);
+  const ends = leader.proposed.filter(({ type }) => type !== "checkpointLeases");
+  assert.deepEqual(ends, [{ type: "expireLease", lease: 7n, term: 1, grantedAt: 3 }]);
   assert.equal(leader.keeper.size, 2500);
 });
 

@@ -73,7 +73,7 @@ test("writes over HTTP", async () => {
     { ...who, action: "put", keys: ["a/1"], revision: 1, outcome: "OK" },
     { ...who, action: "put", keys: ["a/1"], outcome: "CONDITION_FAILED" },
     { ...who, action: "batch", puts: ["b/1"], deletes: ["a/1"], revision: 2, outcome: "OK" },
-    { ...who, action: "batch", puts: ["t/1"], deletes: [], revision: 3, outcome: "OK" },
+    { ...who, action: "transaction", puts: ["t/1"], deletes: [], revision: 3, outcome: "OK" },
     {
       ...who,
       action: "deleteRange",

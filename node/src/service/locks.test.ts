@@ -16,7 +16,10 @@ class Store implements AsyncDisposable {
   constructor(api: TestApi) {
     this.api = api;
     this.service = api.setup.service;
-    this.caller = { identity: this.service.gate.authenticate(api.bearer(), null), deadlineMs: 5000 };
+    this.caller = {
+      identity: this.service.gate.authenticate(api.bearer(), null),
+      deadlineMs: 5000,
+    };
   }
 
   static async open(): Promise<Store> {
@@ -37,7 +40,11 @@ class Store implements AsyncDisposable {
   }
 
   remove(key: string): Promise<unknown> {
-    return this.service.keys.write(this.caller, { type: "delete", key: Buffer.from(key), condition: none });
+    return this.service.keys.write(this.caller, {
+      type: "delete",
+      key: Buffer.from(key),
+      condition: none,
+    });
   }
 
   /** Resolves when so many contenders wait. */
@@ -179,6 +186,9 @@ test("an observer that is behind gets every leader and every value", async () =>
   await second;
   await store.remove("job/b");
   await store.lock(12n, signal, "c1");
-  assert.deepEqual([await next(), await next(), await next(), await next()], ["a2", "a3", "b1", "c1"]);
+  assert.deepEqual(
+    [await next(), await next(), await next(), await next()],
+    ["a2", "a3", "b1", "c1"],
+  );
   await observed.return();
 });

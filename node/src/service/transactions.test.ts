@@ -276,7 +276,10 @@ test("a value that can't be decrypted stops a comparison, and after a commit the
   const condition = { type: "none" } as const;
   const unsealed = { type: "put", key: bytes("k"), value: bytes("not sealed"), condition } as const;
   const { revision } = await memory.propose(unsealed, 1000);
-  const compared = store.run({ comparisons: [valueIs("k", "=", "")], failure: [put("other", "2")] });
+  const compared = store.run({
+    comparisons: [valueIs("k", "=", "")],
+    failure: [put("other", "2")],
+  });
   await assert.rejects(compared, { code: "VALUE_UNREADABLE" });
   assert.equal(memory.status().state.revision, revision);
   const success = [{ type: "put", key: "k", value: "", returnPrevious: true }];
@@ -309,10 +312,11 @@ test("contended transactions take one entry each, and see the state of their own
   }));
   const all = await contend(store, contenders, 100);
   assert.equal(store.api.node.memory.proposals, 100);
-  for (const [n, { revision, results }] of all.entries()) {
+  const byRevision = [...all.entries()].sort(([, a], [, b]) => a.revision - b.revision);
+  for (const [at, [, { revision, results }]] of byRevision.entries()) {
     const [, queue, last] = results;
     assert.equal(queue?.type === "range" && queue.keys.length, revision);
-    assert.equal(shown(last), n === 0 ? null : `last=${n - 1}@${revision - 1}v${n}`);
+    assert.equal(shown(last), at === 0 ? null : `last=${byRevision[at - 1]?.[0]}@${at}v${at}`);
   }
 });
 
@@ -350,16 +354,15 @@ test("a compaction right after the commit doesn't cost a transaction its respons
   const { memory } = store.api.node;
   await store.run({ success: [put("k", "old"), put("a/1", "x")] });
   const propose = memory.propose.bind(memory);
-  let removes = false;
+  memory.store.retainHistory(0);
   memory.propose = async (...proposal) => {
     const result = await propose(...proposal);
     await propose({ type: "compact", revision: result.revision }, 1000);
-    while (removes && memory.store.isCompactionPending) memory.store.removeCompacted();
     return result;
   };
   const { results } = await store.run({ success: [put("k", "new", true), remove(under("a"))] });
   assert.deepEqual(results.map(shown), ["k=old@1v1", 1]);
-  removes = true;
+  memory.store.retainHistory(Number.POSITIVE_INFINITY);
   await assert.rejects(store.run({ success: [put("k", "", true)] }), { code: "OUTCOME_UNKNOWN" });
 });
 

@@ -227,6 +227,21 @@ test("a value that is compacted before it is read ends a watch with what is left
   });
 });
 
+test("a compaction at the current revision cancels no open watch while its history is retained", async () => {
+  await using store = await open();
+  const from = await store.put("a", "1");
+  const watch = await store.open({ from: from + 1 });
+  store.api.node.memory.store.retainHistory(0);
+  await store.put("a", "2");
+  await store.compact(await store.put("a", "3"));
+  assert.deepEqual(await showAll(await watch.next(store.caller)), [
+    `${from + 1} a 2 was 1`,
+    `${from + 2} a 3 was 2`,
+  ]);
+  const late = await store.open({ from: from + 1 });
+  await assert.rejects(late.next(store.caller), { code: "REVISION_COMPACTED" });
+});
+
 test("a watch that is closed while it waits ends at once", async () => {
   await using store = await open();
   const watch = await store.open();

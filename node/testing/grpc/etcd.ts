@@ -99,7 +99,10 @@ export interface TestEtcd extends AsyncDisposable {
     grants?: readonly Grant[] | null,
   ): TestCall<Request, Answer>;
   /** Another client, which can lose its connection. */
-  connect(options?: { readonly needsLeader: boolean }): { readonly call: TestEtcd["call"]; disconnect(): void };
+  connect(options?: { readonly needsLeader: boolean }): {
+    readonly call: TestEtcd["call"];
+    disconnect(): void;
+  };
   /** One request, one answer. @throws Error with status and text */
   ask<Request, Answer>(call: TestCall<Request, Answer>, request: Request): Promise<Answer>;
 }

@@ -154,6 +154,8 @@ export class MemoryReplica implements ReplicaService {
     const index = toLogIndex(this.store.summary.appliedIndex + 1);
     const entry: Entry = { index, term, type, data };
     const applied = this.store.apply([entry], origin);
+    // No grace period, unless a test calls `store.retainHistory`.
+    while (this.store.isCompactionPending) this.store.removeCompacted();
     for (const listener of this.#applied) listener(applied.summary.revision);
     return applied;
   }

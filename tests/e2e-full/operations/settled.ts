@@ -70,7 +70,20 @@ test(`for ${QUIET_SECONDS} seconds nothing is written`, { timeout: 300_000 }, as
   stage().measure(t, { "objects changed": changed.length, "writes asked": writes.length });
   assert.deepEqual(changed, []);
   assert.deepEqual(writes, []);
-  assert.ok(asked.size > 0, "the operator counts no writes at all: the measure is blind");
+  // An operator that has just started has counted nothing, so prove that the measure sees a write.
+  const budgets = `/apis/policy/v1/namespaces/${store().namespace}/poddisruptionbudgets`;
+  await stage().kube.text(budgets, { method: "DELETE" });
+  await becomes(
+    "the operator counts a write",
+    async () => {
+      const isCounted = [...(await operatorWrites())].some(
+        ([labels, count]) => count !== asked.get(labels),
+      );
+      return isCounted || new NotYet("the measure is blind");
+    },
+    { withinMs: 60_000 },
+  );
+  await store().settles();
 });
 
 function differences(

@@ -16,14 +16,15 @@ const item = (
   value = "",
 ): Parameters<typeof lineOf>[1][0] => ({
   key,
+  lease: key.slice(2),
   value: Buffer.from(value).toString("base64"),
   createRevision,
   modRevision: createRevision,
   version: 1,
 });
 
-test("a lock is a key that ends in the ID of its own lease", () => {
-  assert.deepEqual(lineNamesOf(lease("7", "deploy/web/7", "session/8", "7")), ["deploy/web"]);
+test("a lock is a key that ends in the hexadecimal ID of its own lease", () => {
+  assert.deepEqual(lineNamesOf(lease("26", "deploy/web/1a", "session/26", "1a")), ["deploy/web"]);
 });
 
 test("the oldest place holds the lock, and the others wait in their order", () => {
