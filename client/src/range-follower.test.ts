@@ -131,7 +131,7 @@ test("a cache lists again when another cluster has replaced its own", async () =
     if (isWatch) cluster = "new";
     response.setHeader("x-kv-cluster-id", cluster);
     if (isWatch)
-      return void response.writeHead(200, { "content-type": "text/event-stream" }).write(":\n\n");
+      return void response.writeHead(200, { "content-type": "text/event-stream" }).flushHeaders();
     const item = { key: "k", value: btoa(cluster), modRevision: 2, createRevision: 2, version: 1 };
     response.end(JSON.stringify({ revision: 2, items: [item] }));
   };

@@ -2814,6 +2814,9 @@ components:
               version:
                 type: integer
                 description: Changes since it came into being, from 1
+              lease:
+                type: string
+                description: ID of its lease, if it has one
             title: ListItem
         prefixes:
           type: array
@@ -3726,6 +3729,9 @@ components:
                 version:
                   type: integer
                   description: Changes since it came into being, from 1
+                lease:
+                  type: string
+                  description: ID of its lease, if it has one
               title: ListItem
         - type: object
           required:
@@ -3765,6 +3771,9 @@ components:
                   version:
                     type: integer
                     description: Changes since it came into being, from 1
+                  lease:
+                    type: string
+                    description: ID of its lease, if it has one
                 title: ListItem
         - type: object
           required:
@@ -3801,6 +3810,9 @@ components:
                   version:
                     type: integer
                     description: Changes since it came into being, from 1
+                  lease:
+                    type: string
+                    description: ID of its lease, if it has one
                 title: ListItem
             more:
               type: boolean
@@ -3873,6 +3885,8 @@ components:
                 type: integer
               version:
                 type: integer
+              lease:
+                type: string
               created:
                 type: boolean
                 description: The key didn't exist before
@@ -3901,5 +3915,8 @@ components:
                   version:
                     type: integer
                     description: Changes since it came into being, from 1
+                  lease:
+                    type: string
+                    description: ID of its lease, if it has one
                 title: ListItem
       title: WatchedRevision

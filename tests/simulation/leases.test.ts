@@ -113,8 +113,8 @@ const changes: Readonly<Record<string, (trio: VirtualCluster, owner: Owner) => P
     await trio.elect();
     trio.restart(leader);
   },
-  "lose all their memory": async (trio) => {
-    for (const at of [0, 1, 2]) trio.kill(at, true);
+  "lose their unsynced state": async (trio) => {
+    for (const at of [0, 1, 2]) trio.kill(at, true).states.crash(() => 0);
     for (const at of [0, 1, 2]) trio.restart(at);
     await trio.elect();
   },

@@ -35,15 +35,16 @@ export class Job implements Disposable {
     this.#child = spawn(program, args, { stdio: "inherit", ...options });
     this.exit = once(this.#child, "exit").then(([code, signal]) => [code, signal]);
     const { pid } = this.#child;
-    this.#watchdog = this.#hasGroup && pid !== undefined ? startWatchdog(pid) : null;
+    this.#watchdog = pid === undefined ? null : startWatchdog(this.#hasGroup ? -pid : pid);
   }
 
   /** Passes on a signal that this process has received. */
   forward(signal: NodeJS.Signals): void {
     const members = this.#findMembers();
     const own = ownProcess();
-    // Ctrl-C reaches the command by itself, and many programs skip their cleanup after a second.
-    if (signal === "SIGINT" && own?.group === own?.foregroundGroup) return;
+    // The terminal sends these to the command too, and a second one makes many skip their cleanup.
+    const isFromKeyboard = signal === "SIGINT" || signal === "SIGQUIT";
+    if (isFromKeyboard && own?.group === own?.foregroundGroup) return;
     for (const pid of members) send(pid, signal);
   }
 
@@ -99,10 +100,13 @@ function send(pid: number, signal: NodeJS.Signals | 0): boolean {
   }
 }
 
-/** Kills the group if this process dies without a word: nothing would renew its lock any more. */
-function startWatchdog(group: number): ChildProcess {
-  const script = 'read -r _ || kill -s KILL -- "-$0"';
-  const watchdog = spawn("/bin/sh", ["-c", script, String(group)], {
+/**
+ * Kills the command if this process dies without a word: nothing would renew its lock any more.
+ * @param target a PID, or the negative ID of a group
+ */
+function startWatchdog(target: number): ChildProcess {
+  const script = 'read -r _ || kill -s KILL -- "$1"';
+  const watchdog = spawn("/bin/sh", ["-c", script, "sh", String(target)], {
     stdio: ["pipe", "ignore", "ignore"],
     detached: true,
   });

@@ -4,7 +4,6 @@ import type { Command } from "commander";
 import type { KVStoreClient } from "../client.ts";
 import type { ElectionOptions, Lock } from "../lock.ts";
 import { CommandFailedError, UsageError } from "./exit-codes.ts";
-import { Job } from "./job.ts";
 import { actionOf, jsonBytes, type Session, show } from "./session.ts";
 import { parseMs } from "./settings.ts";
 import type { CliStreams } from "./streams.ts";
@@ -21,7 +20,7 @@ interface ElectFlags extends LockFlags {
 /** After a signal has ended the command, the processes that it started have this long to end. */
 const CLEANUP_MS = 10_000;
 
-const STOP_SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
+const STOP_SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP", "SIGQUIT"] as const;
 
 /**
  * Runs a task that gets the signals which ask this process to end. They don't end it before the
@@ -55,6 +54,10 @@ async function runWith(
   { env, stops }: { readonly env: Readonly<NodeJS.ProcessEnv>; readonly stops: Stops },
 ): Promise<void> {
   const [program] = command;
+  // Loaded here, so that other commands start without it.
+  const { Job } = await import("./job.ts");
+  // A signal may have come in the last moment of the wait.
+  stops.isAsked.signal.throwIfAborted();
   lock.signal.throwIfAborted();
   using job = new Job(command, { ...env, KV_LOCK_TOKEN: String(lock.token) });
   stops.pass = (signal) => job.forward(signal);
@@ -83,8 +86,6 @@ async function takeAndRun(
   await withStops(async (stops) => {
     await session.withClient(async (client) => {
       await using lock = await take(client, { ttlMs, signal: stops.isAsked.signal });
-      // A signal may have come in the last moment of the wait.
-      stops.isAsked.signal.throwIfAborted();
       await runWith(lock, command, { env: session.streams.env, stops });
     });
   });

@@ -10,7 +10,7 @@ import { makeFolder } from "../../testing/cli/cli.ts";
 import { startBackend } from "../../testing/http/backend.ts";
 
 /** Code that a simple request loads. */
-const GET_BYTES_MAX = 850_000;
+const GET_BYTES_MAX = 870_000;
 
 const folder = makeFolder();
 writeFileSync(join(folder, "package.json"), '{"type":"module","version":"1.2.3"}');

@@ -39,8 +39,8 @@ test("what came before the end of a call waits for a slow client", async (t) => 
   for (const key of ["a", "quiet"]) await call.send(watchOf(key, "")).next();
   // More than the client's window takes.
   for (let i = 0; i < 6; i += 1) await put(etcd, "a", "1".repeat(40_000));
-  // The quiet watch notices it, which ends the call.
-  etcd.node.memory.hasLeader = false;
+  // The node is cut off, which ends the call.
+  Object.assign(etcd.node.memory, { hasLeader: false, staleness: 60_000 });
   for (let i = 0; i < 2; i += 1) {
     t.mock.timers.tick(6_000);
     for (let j = 0; j < 200; j += 1) await turn();

@@ -129,6 +129,8 @@ export const allPuts = <C>(transaction: Transaction<C>): readonly TransactionPut
 interface Rewrites<From, To> {
   readonly comparison: (comparison: From) => To;
   readonly put?: (put: TransactionPut) => TransactionOperation<To>;
+  /** Operations to leave out. */
+  readonly omits?: (operation: TransactionOperation<From>) => boolean;
 }
 
 /** A copy of a transaction, with other comparisons and puts at all levels. */
@@ -140,10 +142,11 @@ export function rewrite<From, To>(
     if (one.type === "transaction") return { type: one.type, ...rewrite(one, rewrites) };
     return one.type === "put" ? (rewrites.put?.(one) ?? one) : one;
   };
+  const isKept = (one: TransactionOperation<From>): boolean => rewrites.omits?.(one) !== true;
   return {
     comparisons: comparisons.map(rewrites.comparison),
-    success: success.map(rewriteOne),
-    failure: failure.map(rewriteOne),
+    success: success.filter(isKept).map(rewriteOne),
+    failure: failure.filter(isKept).map(rewriteOne),
   };
 }
 

@@ -247,7 +247,7 @@ export type Command =
     }
   /** All or nothing, in one revision. Rejected if it names a key twice. */
   | { readonly type: "batch"; readonly operations: readonly (PutOperation | DeleteOperation)[] }
-  /** All or nothing, in one revision. Its reads are only checked against the limits. */
+  /** All or nothing, in one revision. Reads in it are only checked against the limits. */
   | ({ readonly type: "transaction" } & Transaction & TransactionLimits)
   /**
    * Reports a transaction that its proposer evaluated at `revision`, and that changed nothing.

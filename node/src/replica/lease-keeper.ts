@@ -63,7 +63,11 @@ export class LeaseKeeper {
     for (const { type } of leases) this.#counts[type] += 1;
     const { role, term } = this.#ports.status();
     if (role !== "leader" || summary.appliedTerm !== term) return;
-    if (this.#tenure?.term !== term) this.#tenure = this.#beginTenure(summary);
+    if (this.#tenure?.term !== term) {
+      // These changes may be of earlier terms. Only the state tells whether their leases are idle.
+      this.#tenure = this.#beginTenure(summary);
+      return;
+    }
     if (leases.length === 0) return;
     const { timers, checkpoints } = this.#tenure;
     timers.advance(this.#ports.monotonicMs());

@@ -38,7 +38,9 @@ export class Change {
   readonly revision: Revision;
   /** The key didn't exist before. */
   readonly created: boolean;
+  readonly #event: EventPlace & StoredEvent;
   readonly #ports: ChangePorts;
+  #hasPrevious: boolean;
 
   constructor(event: EventPlace & StoredEvent, ports: ChangePorts) {
     this.type = event.type;
@@ -46,7 +48,9 @@ export class Change {
     this.order = toOrder(event.key);
     this.revision = event.revision;
     this.created = event.type === "put" && event.previousRevision === 0;
+    this.#event = event;
     this.#ports = ports;
+    this.#hasPrevious = !this.created;
   }
 
   /** As the change left it; null when it was deleted. @throws ApiError REVISION_COMPACTED */
@@ -62,9 +66,16 @@ export class Change {
 
   /** The key before the change; null when it didn't exist, or was compacted. */
   async previous(): Promise<KeyOfRange | null> {
-    if (this.created) return null;
+    if (!this.#hasPrevious) return null;
     const found = await this.#at(toRevision(this.revision - 1));
     return found === "compacted" ? null : found;
+  }
+
+  /** The same change for a watch that began after what it replaced was compacted. */
+  withoutPrevious(): Change {
+    const change = new Change(this.#event, this.#ports);
+    change.#hasPrevious = false;
+    return change;
   }
 
   async #at(revision: Revision): Promise<KeyOfRange | "compacted" | null> {

@@ -149,6 +149,7 @@ export class Locks {
       const joined = await this.#join(caller, contender);
       try {
         const revision = await this.#awaitTurn(waiter, joined);
+        waiter.signal.throwIfAborted();
         const holds =
           revision !== null && (!joined.isRepeated || (await this.#claim(caller, joined)));
         waiter.signal.throwIfAborted();

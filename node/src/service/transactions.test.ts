@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { makeApi, problemOf, type TestApi, until } from "../../testing/http/api.ts";
-import type { OperationResult } from "../kv/index.ts";
+import { type OperationResult, readsRange } from "../kv/index.ts";
 import type { Caller } from "./gate.ts";
 import type { KeyOfRange } from "./keys.ts";
 import type { Service } from "./service.ts";
@@ -318,6 +318,14 @@ test("contended transactions take one entry each, and see the state of their own
     assert.equal(queue?.type === "range" && queue.keys.length, revision);
     assert.equal(shown(last), at === 0 ? null : `last=${byRevision[at - 1]?.[0]}@${at}v${at}`);
   }
+});
+
+test("replicas don't read the ranges that only feed a response", async (t) => {
+  await using store = await open();
+  const propose = t.mock.method(store.api.node.memory, "propose");
+  const { results } = await store.run({ success: [put("q/1", ""), read(under("q"))] });
+  assert.deepEqual(results.map(shown), [null, ["q/1=@1v1"]]);
+  assert.deepEqual(propose.mock.calls.map((call) => readsRange(call.arguments[0])), [false]);
 });
 
 test("transactions that compare the same value take turns, and only a winner takes an entry", async () => {

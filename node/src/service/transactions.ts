@@ -12,6 +12,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { LimitsConfig } from "../config/index.ts";
 import {
   allComparisons,
+  allOperations,
   allPuts,
   type CommandFailure,
   type CommandResult,
@@ -25,6 +26,7 @@ import {
   type SeenKey,
   type Transaction,
   type TransactionLimits,
+  type TransactionOperation,
   type TransactionPut,
   toRevision,
   transactionBytes,
@@ -205,11 +207,17 @@ export class Transactions {
     isCurrent: boolean,
   ): Promise<Plan> {
     const sealed = await this.#seal(view, await view.compareValues(request));
-    const command = { type: "transaction", ...sealed, ...this.#limits } as const;
+    const entry = rewrite(sealed, { comparison: (one) => one, omits: isScan });
+    const command = { type: "transaction", ...entry, ...this.#limits } as const;
     const isNearQuota = !this.#ports.quotas.hasRoomFor(command);
-    const comparesValues = allComparisons(request).some(({ target }) => target === "value");
-    if (!(isNearQuota || comparesValues)) return { type: "propose", command };
     if (isNearQuota && !isCurrent) return { type: "catchUp" };
+    const comparesValues = allComparisons(request).some(({ target }) => target === "value");
+    if (!(isNearQuota || comparesValues)) {
+      // Find out now, while nothing has changed, whether the response would be too large.
+      const scanned = allOperations(sealed).some(isScan) ? await view.evaluate(sealed) : null;
+      const isTooLarge = scanned?.type === "failed" && scanned.code === "RANGE_TOO_LARGE";
+      return isTooLarge ? scanned : { type: "propose", command };
+    }
     const dryRun = await view.evaluate(sealed);
     if (dryRun.type === "failed") return dryRun;
     const { writes, succeeded } = dryRun;
@@ -217,7 +225,7 @@ export class Transactions {
     if (!isNearQuota) return { type: "propose", command };
     // Only what this run writes counts against the quota, so no other put may take effect.
     const counted = new Set(writes.map(({ put }) => put));
-    const limited = rewrite(sealed, {
+    const limited = rewrite(entry, {
       comparison: (one) => one,
       put: (put) => (counted.has(put) ? put : { type: "reject", code: "CONFLICT" }),
     });
@@ -346,6 +354,10 @@ export class Transactions {
     return { revision, succeeded, results: results.map((result) => mapKeys(result, toKey)) };
   }
 }
+
+/** A read of a range. It stays out of the log: it would hold up the writer of every replica. */
+const isScan = (operation: TransactionOperation): boolean =>
+  operation.type === "range" && operation.range.end !== null;
 
 const LEASE_DENIED = { type: "reject", code: "LEASE_NOT_FOUND" } as const;
 

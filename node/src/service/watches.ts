@@ -139,7 +139,11 @@ export class Watches {
           if (from < compactRevision) throw compacted(compactRevision);
           const page = await this.#next(watch, waiting);
           this.#changesTold += page.changes.length;
-          return page;
+          if (page.changes[0]?.revision !== compactRevision) return page;
+          const changes = page.changes.map((one) =>
+            one.revision === compactRevision ? one.withoutPrevious() : one,
+          );
+          return { ...page, changes };
         },
         waitsFrom: (watch) =>
           this.#waiting.has(watch) ? Math.max(this.#told + 1, watch.from) : null,

@@ -43,6 +43,7 @@ test("a blank state is at index 0 and knows no members", () => {
     compactRevision: 0,
     keys: 0,
     leases: 0,
+    leaseClockMs: 0,
     hash: 0,
     checkpoint: null,
     settings: { featureVersion: 1, sealingKey: null },
