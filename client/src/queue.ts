@@ -1,7 +1,7 @@
 /**
  * The queue of a lock, an election or a barrier, with the keys of etcd's `concurrency` package: one
  * key `NAME/LEASE` for each contender, ordered by createRevision. A contender has its place for as
- * long as its key exists. A live lease doesn't prove that: anybody who may write can delete the key.
+ * long as its key exists. A live lease doesn't prove that: any writer can delete the key.
  */
 import { lockKeySuffix } from "@kvcluster/protocol";
 import { bytesRule, type Check, check, textRule } from "./argument-checks.ts";

@@ -1,7 +1,7 @@
 /**
  * A copy of a range that stays what the store has: it's listed once, and a watch goes on from that
- * revision. When the watch has missed what the store has forgotten, or the cluster was replaced, the
- * range is listed again, and the differences count as changes.
+ * revision. When the watch has missed what the store has forgotten, or the cluster was replaced,
+ * the range is listed again, and the differences count as changes.
  */
 import type { KVStoreClient } from "./client.ts";
 import { toBase64 } from "./encoding.ts";

@@ -41,7 +41,7 @@ export interface WatchOptions extends KeyRange {
   readonly key?: Bytes;
   /** The first revision to tell of; by default the next one. */
   readonly revision?: number;
-  /** The cluster that `revision` belongs to, as a page names it; by default the first to respond. */
+  /** The cluster that `revision` belongs to, as a page names it. Default: the first one. */
   readonly clusterId?: string;
   /** Called with the error when a connection fails, and with null when the watch has resumed. */
   readonly onStatus?: (interruption: KVClientError | null) => void;
@@ -184,7 +184,7 @@ async function* follow(
   if (clusterId !== null && clusterId !== position.clusterId) {
     body.on("error", () => undefined).destroy();
     // The remedy is the same as after a compaction: list again.
-    const why = `cluster ${clusterId} has replaced ${position.clusterId}, and its history is another`;
+    const why = `cluster ${clusterId} has replaced ${position.clusterId}`;
     const message = `GET /v1/watch at ${url}: ${why}`;
     throw new KVClientError("REVISION_COMPACTED", { message, endpoint: url });
   }

@@ -98,7 +98,9 @@ export class TestCluster {
     await node.terminate();
     rmSync(node.dataFolder, { recursive: true });
     const tool = [programOf("node/src/snapshot-tool.ts"), "restore", backup];
-    await promisify(execFile)(process.execPath, [...tool, "--config", node.configFile]);
+    await promisify(execFile)(process.execPath, [...tool, "--config", node.configFile], {
+      env: {},
+    });
     node.start();
     await this.isReady(node);
   }

@@ -121,7 +121,7 @@ const changes: Readonly<Record<string, (trio: VirtualCluster, owner: Owner) => P
 };
 
 for (const [what, change] of Object.entries(changes)) {
-  test(`while leaders ${what} several times per TTL, a lease ends only when it's abandoned`, async () => {
+  test(`a lease ends if and only if it's abandoned while leaders ${what}`, async () => {
     const { trio, owner } = await startWithLease();
     const TERM_MS = TTL_MS / 5;
     for (let term = 0; term < 20; term += 1) {

@@ -1,5 +1,5 @@
 /**
- * Rivals for one lock while nodes die or are cut off, in simulated time. Each has a key with its own
+ * Rivals for one lock while nodes die or are cut off, in simulated time. Each has a key with its
  * lease in the queue, and the oldest key has the lock. Some put it as the client library does,
  * others with the transaction of etcd's Mutex. No two may hold the lock at once, and each holder
  * must have a larger fencing token than all before.

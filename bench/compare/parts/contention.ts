@@ -56,10 +56,10 @@ async function measure(context: BenchContext, both: Both<RunningSystem>): Promis
   return rows;
 }
 
-const about = `One Go client of etcd knows all three members. Each row shows the median turn, but our
-failures are those of all turns. The leases are renewed for ${KEEP_ALIVE_SECONDS} s, at the pace that the client
-chooses, and a lost lease is a failure. \`make test-long SUITE=go-contention\` also renews them at a
-follower, with 5 ms between the nodes.`;
+const about = `One Go client of etcd knows all three members. Each row shows the median turn, but
+our failures are those of all turns. The leases are renewed for ${KEEP_ALIVE_SECONDS} s at the
+client's own pace, and a lost lease is a failure. \`make test-long SUITE=go-contention\` also
+renews them at a follower, with 5 ms between the nodes.`;
 
 async function run(context: BenchContext): Promise<PartReport> {
   await buildGoClient(context);

@@ -11,7 +11,8 @@ import { listProcesses } from "./process-table.ts";
 const script = `
   sleep 60 & child=$!
   orphan=$(sleep 60 >/dev/null & echo $!)
-  session=$(node -e 'const c = child_process.spawn("sleep", ["60"], { detached: true, stdio: "ignore" });
+  session=$(node -e '
+    const c = child_process.spawn("sleep", ["60"], { detached: true, stdio: "ignore" });
     c.unref(); process.stdout.write(String(c.pid))')
   echo $$ $child $orphan $session
   wait`;

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { inBatches } from "./batches.ts";
 
-test("batches keep the order, stay within their limit, and end with the source's error", async () => {
+test("batches keep the order and their limit, and end with the source's error", async () => {
   let produced = 0;
   async function* source(): AsyncGenerator<number> {
     for (; produced < 10; produced += 1) yield produced;

@@ -53,7 +53,7 @@ for (const [needsLeader, text] of [
   // After etcd's text, its Go client would give the watch up instead of resuming it elsewhere.
   [false, /^kvcluster: STALENESS_EXCEEDED/],
 ] as const) {
-  test(`every kind of stream ends on a node that is cut off (hasleader: ${needsLeader})`, async () => {
+  test(`all streams end on a node that is cut off (hasleader: ${needsLeader})`, async () => {
     await using etcd = await makeEtcd(...flags);
     const client = etcd.connect({ needsLeader });
     const ends = await openStreams(etcd, client.call);

@@ -110,7 +110,7 @@ test("an earlier revision isn't mistaken for the present one in any branch", asy
   );
 });
 
-test("only serializable reads go without the leader, also those that can find nothing", async () => {
+test("only serializable reads go without the leader, also for an empty range", async () => {
   await using etcd = await makeEtcd();
   const { memory } = etcd.node;
   memory.refuse("DEADLINE_EXCEEDED");

@@ -273,7 +273,7 @@ const applyTransaction = (
 /** Heap that the objects of a row take, however short it is. */
 const ROW_BYTES_MIN = 256;
 
-/** Serves the reads of one transaction. Its rows stay in memory, so they share a delete's budget. */
+/** Serves the reads of one transaction. Its rows stay in memory, and share a delete's budget. */
 const transactionReader = (view: StateView): ((read: Read) => Rows<StoredRecord>) => {
   let heldBytes = 0;
   return ({ range: { start, end }, limit }) => {

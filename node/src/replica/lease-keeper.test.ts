@@ -54,7 +54,10 @@ class Leader {
   apply(...leases: readonly LeaseChange[]): void {
     const { summary, ...applied } = appliedUpTo(9);
     const appliedTerm = term(this.term);
-    this.keeper.applied({ ...applied, summary: { ...summary, appliedTerm }, leases });
+    // A leader takes the leases of its first batch from the state.
+    for (const batch of [[], leases]) {
+      this.keeper.applied({ ...applied, summary: { ...summary, appliedTerm }, leases: batch });
+    }
   }
 
   /** @returns leases whose end was proposed up to then */

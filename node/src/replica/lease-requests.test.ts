@@ -74,7 +74,8 @@ test("a new leader gets what the one before didn't answer, until the deadline", 
 test("the leader answers its own requests and those of other nodes", async () => {
   const { requests, sent } = requestsOf("leader");
   const granted = { type: "granted", lease: 1n, ttlMs: 9000, grantedAt: 1 } as const;
-  requests.applied({ ...appliedUpTo(1), leases: [granted] });
+  requests.applied(appliedUpTo(1));
+  requests.applied({ ...appliedUpTo(2), leases: [granted] });
   const renewal = requests.add({ lease: 1n, renews: true }, 1000);
   requests.route(statusWith({ role: "leader", leader: node(1), term: term(1) }));
   assert.equal(await endOf(renewal), 9000);

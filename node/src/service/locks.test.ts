@@ -136,7 +136,7 @@ test("a join of unknown outcome leaves no key", async () => {
   assert.deepEqual([store.state.revision, store.state.keys], [2, 0]);
 });
 
-test("a late removal doesn't take the lock from the client that has repeated its call", async () => {
+test("a late removal doesn't take the lock from a client that repeated its call", async () => {
   await using store = await Store.open();
   await store.lock(10n);
   const left = new AbortController();

@@ -246,7 +246,7 @@ export class Locks {
     });
   }
 
-  /** Finds out whether a join of unknown outcome created its key, and keeps it from doing so later. */
+  /** Finds out whether a join of unknown outcome created its key, and makes that final. */
   async #undoJoin(once: Caller, place: Pick<Joined, "name" | "key">): Promise<void> {
     const replica = this.#gate.replicaForWriter(once);
     const join = await this.#ports.writer.refuse(replica, once, "CONDITION_FAILED");

@@ -270,7 +270,7 @@ test("a value counts each time that a transaction reads it back after writing it
   assert.equal(revision, 1, "the one before has changed nothing");
 });
 
-test("a value that can't be decrypted stops a comparison, and after a commit the response", async () => {
+test("an unreadable value stops a comparison, and after a commit the response", async () => {
   await using store = await open();
   const { memory } = store.api.node;
   const condition = { type: "none" } as const;
@@ -289,7 +289,7 @@ test("a value that can't be decrypted stops a comparison, and after a commit the
   assert.match(detail, new RegExp(`took effect at revision ${revision + 1}`));
 });
 
-/** Starts transactions, and lets them into the log only when `waiting` of them have been proposed. */
+/** Starts transactions, and lets them into the log when `waiting` of them have been proposed. */
 async function contend(
   store: Store,
   transactions: readonly Partial<Transaction>[],
@@ -304,7 +304,7 @@ async function contend(
   return await running;
 }
 
-test("contended transactions take one entry each, and see the state of their own commit", async () => {
+test("contended transactions take one entry each, and see the state of their commit", async () => {
   await using store = await open();
   const contenders = Array.from({ length: 100 }, (_, n) => ({
     comparisons: [version(`q/${n}`, "=", 0)],
@@ -325,10 +325,13 @@ test("replicas don't read the ranges that only feed a response", async (t) => {
   const propose = t.mock.method(store.api.node.memory, "propose");
   const { results } = await store.run({ success: [put("q/1", ""), read(under("q"))] });
   assert.deepEqual(results.map(shown), [null, ["q/1=@1v1"]]);
-  assert.deepEqual(propose.mock.calls.map((call) => readsRange(call.arguments[0])), [false]);
+  assert.deepEqual(
+    propose.mock.calls.map((call) => readsRange(call.arguments[0])),
+    [false],
+  );
 });
 
-test("transactions that compare the same value take turns, and only a winner takes an entry", async () => {
+test("comparisons of one value take turns, and only a winner takes an entry", async () => {
   await using store = await open();
   const { memory } = store.api.node;
   await store.run({ success: [put("k", "old")] });

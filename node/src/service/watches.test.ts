@@ -227,7 +227,7 @@ test("a value that is compacted before it is read ends a watch with what is left
   });
 });
 
-test("a compaction at the current revision cancels no open watch while its history is retained", async () => {
+test("a compaction cancels no open watch while its history is retained", async () => {
   await using store = await open();
   const from = await store.put("a", "1");
   const watch = await store.open({ from: from + 1 });

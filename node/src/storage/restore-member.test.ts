@@ -123,7 +123,9 @@ test("leases are restored with their keys, for the next leader to begin their ti
     await useStorage(path, async (opened) => {
       const { reader } = opened.storage;
       assert.equal(opened.recovered.summary.leases, 1);
-      assert.deepEqual(reader.leases(1n, 9), [{ id: lease, ...owned, grantedAt: ENTRIES + 1, idleSinceMs: null }]);
+      assert.deepEqual(reader.leases(1n, 9), [
+        { id: lease, ...owned, grantedAt: ENTRIES + 1, idleSinceMs: null },
+      ]);
       assert.deepEqual(reader.leasedKeys(lease).map(textOf), ["leased"]);
       const [end] = commandEntries(ENTRIES + 3, [{ type: "revokeLease", lease }]);
       assert.ok(end !== undefined);

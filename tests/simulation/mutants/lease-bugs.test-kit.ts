@@ -46,7 +46,7 @@ export const leaseBugs: readonly Mutant[] = [
     edits: [
       {
         file: KEEPER,
-        find: "else this.#tenure.timers.end(change.lease);",
+        find: "else timers.end(change.lease);",
         replace: "",
       },
     ],

@@ -10,8 +10,8 @@ const CRASHES = {
 
 const REMOVES_EVENT_OF_COMPACT_REVISION = {
   file: "storage/state/compaction.ts",
-  find: "keyOf({ revision: compactRevision, sub: 0 })",
-  replace: "keyOf({ revision: (compactRevision + 1) as never, sub: 0 })",
+  find: "keyOf({ revision: target, sub: 0 })",
+  replace: "keyOf({ revision: (target + 1) as never, sub: 0 })",
 };
 
 export const stateBugs: readonly Mutant[] = [

@@ -1,5 +1,5 @@
 /**
- * Finds locks among leased keys, as etcd's clients and ours make them: whoever has a lock or waits for
+ * Finds locks among leased keys, as etcd's clients make them: whoever has a lock or waits for
  * it has a key `NAME/LEASE`, and the oldest one holds it. Pure.
  */
 import { type LeaseDetails, type ListItem, lockKeySuffix } from "@kvcluster/protocol";

@@ -80,7 +80,13 @@ test("the end of a lease doesn't end a later one with the same ID", () => {
   const stale = { ...end, grantedAt: index };
   assert.deepEqual(resultOf(state, stale), { type: "deleted", revision, count: 0 });
   const [lease] = readerOf(engine).leases(LEASE, 1);
-  assert.deepEqual(lease, { id: LEASE, ttlMs: 5000, owner: "me", grantedAt: index + 2, idleSinceMs: null });
+  assert.deepEqual(lease, {
+    id: LEASE,
+    ttlMs: 5000,
+    owner: "me",
+    grantedAt: index + 2,
+    idleSinceMs: null,
+  });
   const due = { ...end, grantedAt: index + 2 };
   assert.deepEqual(resultOf(state, due), { type: "deleted", revision: revision + 1, count: 1 });
 });
