@@ -15,6 +15,8 @@ import { resumeAfter } from "./watch.ts";
 
 /** Pause before something that failed is tried again. */
 const RETRY_MS = 100;
+/** A place that is given back sooner needs no connection for its watch, which misses nothing. */
+const WATCH_DELAY_MS = 250;
 /** Time to give a place back. */
 const LEAVE_TIMEOUT_MS = 2_000;
 
@@ -83,6 +85,7 @@ export async function queue(
 /** Resolves when the place's key is gone. @throws the reason of the place's signal when it fires */
 async function awaitDeletion(client: KVStoreClient, { key, token, signal }: Place): Promise<void> {
   let from: Pick<EntryPage, "revision" | "clusterId"> | null = { revision: token, clusterId: null };
+  await pause(WATCH_DELAY_MS, signal);
   await persist(async () => {
     if (from === null) {
       for await (const page of client.pages({ start: key, end: `${key}\0`, signal })) {

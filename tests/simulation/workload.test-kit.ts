@@ -42,6 +42,7 @@ const LEASES = [1n, 2n, 2n ** 64n - 1n];
 /** Codes that say that nothing was proposed and nothing will happen. */
 const NO_EFFECT: ReadonlySet<string> = new Set([
   "NO_LEADER",
+  "DEADLINE_EXCEEDED",
   "OVERLOADED",
   "SHUTTING_DOWN",
   "REMOVED",

@@ -7,7 +7,7 @@ import type { WatchOptions } from "../watch.ts";
 import { parseBatchLines, parseBatchWords } from "./batch-input.ts";
 import { ConditionFailedError, NotFoundError, UsageError } from "./exit-codes.ts";
 import { actionOf, jsonBytes, type Session, show } from "./session.ts";
-import { assertNamed, parseCount, parseMs } from "./settings.ts";
+import { assertNamed, parseCount, parseLeaseId, parseMs } from "./settings.ts";
 import { type CliStreams, readAll } from "./streams.ts";
 import { parseTransactionJson, parseTransactionWords } from "./transaction-input.ts";
 
@@ -55,7 +55,7 @@ interface PutFlags extends ConditionFlags {
 
 const putOptionsOf = ({ lease, ttl, ...conditions }: PutFlags): SetOptions => ({
   ...conditionOf(conditions),
-  ...(lease === undefined ? {} : { lease }),
+  ...(lease === undefined ? {} : { lease: parseLeaseId(lease) }),
   ...(ttl === undefined ? {} : { ttlMs: parseMs(ttl, "--ttl") }),
 });
 

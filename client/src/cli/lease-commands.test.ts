@@ -86,3 +86,10 @@ test("kv put gives a key to a lease, or one of its own", async () => {
   const { code } = await kv(["put", "a", "1", "--ttl", "5000", "--lease", "7"], { env });
   assert.equal(code, exitCodes.usage);
 });
+
+test("a lease can be named as the key of a lock names it", async () => {
+  const { node, env } = await start();
+  for (const id of ["1a", "0x26", "26"]) await kv(["lease", "revoke", id], { env });
+  const leases = node.received.map((line) => line.split("/").at(-1));
+  assert.deepEqual(leases, ["26", "38", "26"]);
+});

@@ -5,7 +5,7 @@ import { pause, timerMsMax } from "../pause.ts";
 import { NotFoundError, UsageError } from "./exit-codes.ts";
 import { withStops } from "./lock-command.ts";
 import { actionOf, jsonBytes, type Session, show } from "./session.ts";
-import { parseMs } from "./settings.ts";
+import { parseLeaseId, parseMs } from "./settings.ts";
 import type { CliStreams } from "./streams.ts";
 
 interface TtlFlags {
@@ -44,7 +44,7 @@ async function keepAlive(
   await withStops(async ({ isAsked: { signal } }) => {
     await session.withClient(async (client) => {
       if (given !== undefined)
-        return await renewUntil(session, client, { id: given, once, signal });
+        return await renewUntil(session, client, { id: parseLeaseId(given), once, signal });
       await using lease = await client.lease({ ttlMs: ttlMs ?? 0, signal });
       await session.print({ id: lease.id, ttlMs: lease.ttlMs }, lease.id);
       const ended = AbortSignal.any([signal, lease.signal]);
@@ -84,7 +84,7 @@ async function renewUntil(
 }
 
 async function revoke(session: Session, [id = ""]: readonly string[]): Promise<void> {
-  const answer = await session.withClient((client) => client.leases.revoke(id));
+  const answer = await session.withClient((client) => client.leases.revoke(parseLeaseId(id)));
   if (answer === null) throw new NotFoundError(`no such lease: ${id}`);
   await session.print(answer, `${answer.deleted} keys deleted at revision ${answer.revision}`);
 }
@@ -98,7 +98,9 @@ async function list(session: Session): Promise<void> {
 }
 
 async function showOne(session: Session, [id = ""]: readonly string[]): Promise<void> {
-  const { keys, ...lease } = await session.withClient((client) => client.leases.get(id));
+  const { keys, ...lease } = await session.withClient((client) =>
+    client.leases.get(parseLeaseId(id)),
+  );
   const document = { ...lease, keys: keys.map((key) => jsonBytes("key", key)) };
   const text = `${lease.remainingMs} of ${lease.ttlMs} ms left, ${keys.length} keys`;
   await session.print(document, [text, ...keys.map(show)].join("\n"));

@@ -209,3 +209,9 @@ export function parseDuration(text: string, name: string): number {
   if (digits !== "" && seconds >= 1 && Number.isSafeInteger(seconds)) return seconds;
   throw new UsageError(`${name} must be like 90s, 15m, 12h or 30d, got ${JSON.stringify(text)}`);
 }
+
+/** Lease IDs are decimal. Keys of locks and etcdctl show them in hexadecimal, so accept both. */
+export function parseLeaseId(text: string): string {
+  const isHexadecimal = /^0x[\da-f]{1,16}$/.test(text) || /^(?=.*[a-f])[\da-f]{1,16}$/.test(text);
+  return isHexadecimal ? String(BigInt(`0x${text.replace("0x", "")}`)) : text;
+}

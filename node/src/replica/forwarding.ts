@@ -140,7 +140,8 @@ export class Forwarding implements PendingRequests {
 
   /** Parked proposals that a leader refused wait for the next tick, lest they spin. */
   tick(status: RaftStatus, nowMs: number): void {
-    this.#table.expire(nowMs);
+    const { id, leader } = status;
+    this.#table.expire(nowMs, leader === id || (leader !== null && this.#ports.reaches(leader)));
     this.#waitForLeaderChange = false;
     this.#ticks += 1;
     if (status.role === "leader" && this.#ticks % clockTicks === 0) this.#announceClock(status);

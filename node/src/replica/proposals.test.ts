@@ -63,7 +63,7 @@ test("what has expired is never routed, even if no tick has run since", async ()
     routed.map(({ sequence }) => sequence),
     [1],
   );
-  assert.equal(await endOf(expired), "NO_LEADER");
+  assert.equal(await endOf(expired), "DEADLINE_EXCEEDED");
   assert.equal(await endOf(timely), "pending");
 });
 

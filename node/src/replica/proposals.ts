@@ -89,7 +89,7 @@ export class ProposalTable {
    */
   takeParked(term: Term, nowMs: number): readonly PendingProposal[] {
     for (const proposal of this.#parked) {
-      if (proposal.deadlineAtMs <= nowMs) this.#expireOne(proposal);
+      if (proposal.deadlineAtMs <= nowMs) this.#expireOne(proposal, true);
     }
     const parked = this.#parked.filter((proposal) => this.#pending.get(proposal.sequence));
     this.#parked = [];
@@ -147,10 +147,10 @@ export class ProposalTable {
     proposal.reject(new ReplicaError(code, detail));
   }
 
-  /** Ends those whose deadline has passed. */
-  expire(nowMs: number): void {
+  /** Ends those whose deadline has passed. @param hasLeader a leader is known and reachable */
+  expire(nowMs: number, hasLeader = false): void {
     for (const proposal of this.#pending.values()) {
-      if (proposal.deadlineAtMs <= nowMs) this.#expireOne(proposal);
+      if (proposal.deadlineAtMs <= nowMs) this.#expireOne(proposal, hasLeader);
     }
   }
 
@@ -162,10 +162,12 @@ export class ProposalTable {
     }
   }
 
-  #expireOne(proposal: PendingProposal): void {
+  #expireOne(proposal: PendingProposal, hasLeader: boolean): void {
     const { sequence, routedTerm } = proposal;
     if (routedTerm !== null) {
       this.fail(sequence, "OUTCOME_UNKNOWN", "the deadline passed before the command was applied");
+    } else if (hasLeader) {
+      this.fail(sequence, "DEADLINE_EXCEEDED", "the deadline passed before the leader took it");
     } else {
       this.fail(sequence, "NO_LEADER", "no leader was known before the deadline");
     }

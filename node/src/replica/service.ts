@@ -35,7 +35,7 @@ export type ReplicaErrorCode =
   | "SHUTTING_DOWN"
   /** The deadline passed after the proposal left: it may or may not take effect. */
   | "OUTCOME_UNKNOWN"
-  /** The deadline of a read or an admin request passed; nothing was changed by it. */
+  /** The deadline passed, of a write before a leader took it; nothing was changed. */
   | "DEADLINE_EXCEEDED"
   /** A membership change or transfer was refused; `detail` says why. */
   | "CHANGE_REJECTED"
@@ -117,7 +117,7 @@ export interface ReplicaService {
   /**
    * Proposes on this node or through the leader; settles once this node has applied the entry.
    * @throws ReplicaError NO_LEADER, OVERLOADED, SHUTTING_DOWN, OUTCOME_UNKNOWN, CORRUPT, REMOVED,
-   * UPGRADE_PENDING
+   * UPGRADE_PENDING, DEADLINE_EXCEEDED
    */
   propose(command: Command, deadlineMs: number): Promise<CommandResult>;
   /**
