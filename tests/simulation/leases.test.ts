@@ -139,14 +139,3 @@ for (const [what, change] of Object.entries(changes)) {
     assert.ok(owner.nowMs - owner.renewedAtMs >= TTL_MS);
   });
 }
-
-test("a lease never ends early, wherever between two ticks it's renewed", async () => {
-  for (let offsetMs = 0; offsetMs < 100; offsetMs += 7) {
-    const { trio, owner } = await startWithLease();
-    await trio.time.pass(1000 * offsetMs);
-    await owner.renew(1);
-    await trio.time.runUntil(() => !owner.hasKey(), WITHIN_US);
-    const lastedMs = owner.nowMs - owner.renewedAtMs;
-    assert.ok(lastedMs >= TTL_MS, `it ended after ${lastedMs} ms`);
-  }
-});

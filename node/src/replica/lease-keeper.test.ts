@@ -169,3 +169,22 @@ test("leases that end together are ended in portions", async () => {
   leader.confirm();
   assert.deepEqual(await renewal, [100]);
 });
+
+test("a lease that is granted or renewed between two ticks counts from that moment", async () => {
+  const leader = new Leader();
+  leader.apply(granted(1n, 1000));
+  await leader.run(150);
+  // The last tick was at 100 ms.
+  leader.nowMs = 140;
+  const renewal = leader.renew(1n);
+  leader.confirm();
+  await renewal;
+  leader.nowMs = 200;
+  await leader.run(250);
+  leader.nowMs = 240;
+  leader.apply(granted(2n, 1000));
+  leader.nowMs = 250;
+  assert.deepEqual(await leader.run(1150), []);
+  assert.deepEqual(await leader.run(1250), [1n]);
+  assert.deepEqual(await leader.run(1350), [2n]);
+});
