@@ -14,12 +14,16 @@ function parse(text: string): Settings {
   throw new Error(`want a greeting and usersMax, got ${text}`);
 }
 
+const KEY = "config/shop.json";
+
 let settings: Settings = { greeting: "Hello", usersMax: 100 };
 
 function apply({ revision, changes }: RevisionChanges): void {
   for (const { entry } of changes) {
     // Deleted: keep the last configuration.
     if (entry === null) continue;
+    // The prefix also matches other keys, such as config/shop.json.bak.
+    if (entry.keyText() !== KEY) continue;
     try {
       settings = parse(entry.text());
       console.log(`revision ${revision}: ${settings.greeting}, up to ${settings.usersMax} users`);
@@ -33,7 +37,7 @@ await using store = new KVStoreClient({
   endpoints: process.env["KV_ENDPOINTS"] ?? "http://127.0.0.1:6500",
   auth: { tokenFile: process.env["KV_TOKEN_FILE"] ?? ".data/token" },
 });
-await using cache = await store.cache({ prefix: "config/shop.json", onChange: apply });
+await using cache = await store.cache({ prefix: KEY, onChange: apply });
 console.log("ready");
 
 // Only if the store refuses to go on, for example because the token lost its permission.

@@ -2,7 +2,9 @@
 import { hostname } from "node:os";
 import type { Command } from "commander";
 import type { KVStoreClient } from "../client.ts";
+import type { Entry } from "../entries.ts";
 import type { ElectionOptions, Lock } from "../lock.ts";
+import { pause } from "../pause.ts";
 import { CommandFailedError, UsageError } from "./exit-codes.ts";
 import { actionOf, jsonBytes, type Session, show } from "./session.ts";
 import { parseMs } from "./settings.ts";
@@ -19,6 +21,8 @@ interface ElectFlags extends LockFlags {
 
 /** After a signal has ended the command, the processes that it started have this long to end. */
 const CLEANUP_MS = 10_000;
+
+const EXPLAIN_AFTER_MS = 2_000;
 
 const STOP_SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP", "SIGQUIT"] as const;
 
@@ -76,16 +80,42 @@ async function runWith(
 
 type Take = (client: KVStoreClient, options: ElectionOptions) => Promise<Lock>;
 
+/** Says which key holds a lock, once the wait for it has become noticeable. */
+async function explainWait(
+  session: Session,
+  client: KVStoreClient,
+  { name, signal }: { readonly name: string; readonly signal: AbortSignal },
+): Promise<void> {
+  await pause(EXPLAIN_AFTER_MS, signal);
+  signal.throwIfAborted();
+  let holder: Entry | null = null;
+  let keys = 0;
+  for await (const entry of client.list({ prefix: `${name}/`, keysOnly: true, signal })) {
+    if (holder === null || entry.createRevision < holder.createRevision) holder = entry;
+    keys += 1;
+  }
+  if (holder === null || keys === 1) return;
+  const lease =
+    holder.lease === null
+      ? `which has no lease and won't expire; every key under ${name}/ counts as a holder`
+      : `lease ${holder.lease}`;
+  await session.note(`waiting for ${show(holder.key)}, ${lease}`);
+}
+
 async function takeAndRun(
   session: Session,
-  command: readonly string[],
+  [name = "", ...command]: readonly string[],
   { ttl, take }: LockFlags & { readonly take: Take },
 ): Promise<void> {
   if (command.length === 0) throw new UsageError("the command is missing (NAME -- COMMAND …)");
   const ttlMs = parseMs(ttl, "--ttl");
   await withStops(async (stops) => {
     await session.withClient(async (client) => {
-      await using lock = await take(client, { ttlMs, signal: stops.isAsked.signal });
+      const waited = new AbortController();
+      // Only a hint: the wait itself reports what goes wrong.
+      explainWait(session, client, { name, signal: waited.signal }).catch(() => undefined);
+      const taking = take(client, { ttlMs, signal: stops.isAsked.signal });
+      await using lock = await taking.finally(() => waited.abort());
       await runWith(lock, command, { env: session.streams.env, stops });
     });
   });
@@ -97,7 +127,7 @@ async function lockAndRun(
   { ttl }: LockFlags,
 ): Promise<void> {
   const take: Take = (client, options) => client.lock(name, options);
-  await takeAndRun(session, command, { ttl, take });
+  await takeAndRun(session, [name, ...command], { ttl, take });
 }
 
 async function electAndRun(
@@ -107,7 +137,7 @@ async function electAndRun(
 ): Promise<void> {
   if (observe) return await showLeaders(session, name);
   const take: Take = (client, options) => client.elect(name, { ...options, value });
-  await takeAndRun(session, command, { ttl, take });
+  await takeAndRun(session, [name, ...command], { ttl, take });
 }
 
 async function showLeaders(session: Session, name: string): Promise<void> {

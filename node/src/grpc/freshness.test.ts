@@ -1,5 +1,7 @@
 /** A node that has lost touch with its cluster ends its streams. */
 import assert from "node:assert/strict";
+import { once } from "node:events";
+import { connect } from "node:http2";
 import { test } from "node:test";
 import {
   LeaseKeepAliveRequest,
@@ -17,7 +19,7 @@ import {
   LockRequest,
   LockResponse,
 } from "@kvcluster/protocol/etcd-locks";
-import { type Ended, makeEtcd, type TestEtcd } from "../../testing/grpc/etcd.ts";
+import { type Ended, makeEtcd, makeServer, type TestEtcd } from "../../testing/grpc/etcd.ts";
 import { bytes, rangeOf, watchOf } from "../../testing/grpc/requests.ts";
 import { makeApi, problemOf, until } from "../../testing/http/api.ts";
 
@@ -88,6 +90,19 @@ test("hasleader rejects even a serializable call at once", async () => {
   const lenient = etcd.connect({ needsLeader: false });
   await get(lenient.call);
   lenient.disconnect();
+});
+
+test("a node that is cut off accepts its first connection, for serializable reads", async (t) => {
+  await using api = await makeApi(...flags);
+  const problem = t.mock.method(api.setup.service.freshness, "problem");
+  Object.assign(api.node.memory, { ready: false, hasLeader: false, staleness: AGE_MS_MAX + 1 });
+  const server = makeServer(api);
+  t.after(() => server.close());
+  const address = await server.listen("127.0.0.1", 0);
+  await until(() => problem.mock.callCount() > 0);
+  const session = connect(`http://${address}`);
+  await once(session, "remoteSettings");
+  session.destroy();
 });
 
 test("a restarted node serves no stale read until it has caught up with itself", async () => {

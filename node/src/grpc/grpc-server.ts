@@ -159,6 +159,8 @@ export class GrpcServer {
     };
     this.#open = new OpenStreams(limits.answerBytesMax + 2 * streamBytes * limits.watchesMax);
     this.#stopMonitor = service.freshness.monitor((problem) => {
+      // Only a node that has been up to date can become stale. It still serves serializable reads.
+      this.#hasBegun = true;
       for (const [messages, request] of this.#streams) this.#refuse(problem, messages, request);
     });
     this.#listener = new Listener(setup, {
