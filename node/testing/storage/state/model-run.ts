@@ -350,7 +350,7 @@ class ModelRun {
   #checkEncryption(engine: Engine): void {
     const { reencryption, sealingKey, compactRevision } = this.#model;
     if (reencryption?.next !== null || sealingKey === null) return;
-    if (compactRevision < reencryption.revision) return;
+    if (compactRevision < reencryption.revision || (reencryption.skipped ?? 0) > 0) return;
     const rows = [...rowsOf(engine, TAG_KEY), ...rowsOf(engine, TAG_VALUE)];
     const values = rows.flatMap((row) => sealedValueOf(row)?.sealed ?? []);
     assert.ok(

@@ -41,6 +41,11 @@ interface ModelReencryption {
   readonly next: string | null;
   /** When it was done. */
   readonly revision: Revision;
+  /**
+   * Keys that existed when the store was taken to be empty. A cluster is empty at revision 1, but
+   * the model has no bootstrap entry, so that revision is its first write.
+   */
+  readonly skipped?: number;
 }
 
 interface Change {
@@ -212,7 +217,8 @@ export class ReferenceState {
       const isFirstKey = this.sealingKey === null && id !== null;
       if (id !== this.sealingKey) this.reencryption = null;
       if (isFirstKey && this.revision <= 1) {
-        this.reencryption = { startedAt: index, next: null, revision: toRevision(0) };
+        const revision = toRevision(0);
+        this.reencryption = { startedAt: index, next: null, revision, skipped: this.keys.size };
       }
       this.sealingKey = id;
     } else if (command.type === "beginReencryption") {
