@@ -36,9 +36,9 @@ test(
       }
     };
     const observing = observe();
-    // Neither a key below the name nor another election is a candidate.
-    await observer.set("scheduler/config", "");
-    await observer.set("scheduler/7/8", "");
+    // As in etcd, the candidates are the keys under "scheduler/", and no others.
+    await observer.set("scheduler", "");
+    await observer.set("scheduler0/7", "");
     const one = await first.elect("scheduler", { ttlMs: TTL_MS, value: "first" });
     const next = second.elect("scheduler", { ttlMs: TTL_MS, value: "second" });
     await restartLeader(cluster);
