@@ -9,7 +9,14 @@ import {
   type ResponseHeader,
   RangeRequest_SortTarget as Target,
 } from "@kvcluster/protocol/etcd";
-import type { Consistency, KeyRange, Position, RangePage, ReadTurns } from "../service/index.ts";
+import type {
+  Consistency,
+  KeyOfRange,
+  KeyRange,
+  Position,
+  RangePage,
+  ReadTurns,
+} from "../service/index.ts";
 import { fromRevision, isEmpty, toHeader, toKeyValue, toRange } from "./keys.ts";
 import { type Call, callerOf, type Method, streaming, unary } from "./method.ts";
 import { etcdError, etcdErrors, GrpcError, hasLeft, statusCodes } from "./status.ts";
@@ -88,8 +95,23 @@ export function arrange(all: readonly KeyValue[], shape: Shape): Omit<RangeRespo
   };
 }
 
+/** Decrypts only the values that the response has: a lock's contender asks for one of hundreds. */
+export function arrangeLazily(
+  keys: readonly KeyOfRange[],
+  request: Shape,
+): Omit<RangeResponse, "header"> {
+  const needsAll = request.sortTarget === Target.VALUE;
+  const byKeyValue = new Map(keys.map((key) => [toKeyValue(key, !needsAll), key]));
+  const arranged = arrange([...byKeyValue.keys()], request);
+  if (needsAll || skipsValues(request)) return arranged;
+  const kvs = arranged.kvs.map((kv) => ({ ...kv, value: byKeyValue.get(kv)?.value() ?? kv.value }));
+  return { ...arranged, kvs };
+}
+
 interface Page {
   readonly kvs: readonly KeyValue[];
+  /** Number of keys that were read, including those that `Reading.select` dropped. */
+  readonly scanned: number;
   readonly revision: number;
   readonly more: boolean;
   /** Of the whole range, with the first page only. */
@@ -103,6 +125,8 @@ interface Reading {
   readonly limit: number | null;
   /** Count all keys, also those beyond the limit. */
   readonly counts: boolean;
+  /** Picks the keys of a page that may end up in the response. Default: all. */
+  readonly select?: (rows: readonly KeyOfRange[]) => readonly KeyValue[];
 }
 
 const successor = (key: Uint8Array): Uint8Array => Buffer.concat([key, Buffer.alloc(1)]);
@@ -117,7 +141,8 @@ async function readOne(request: RangeRequest, call: Call): Promise<Page> {
   const asked = consistencyOf(request);
   const { found, revision } = await call.service.keys.get(callerOf(call), { key, ...asked });
   if (found !== null) {
-    return { kvs: [toKeyValue({ key, ...found }, keysOnly)], revision, more: false, count: 1 };
+    const kvs = [toKeyValue({ key, ...found }, keysOnly)];
+    return { kvs, scanned: 1, revision, more: false, count: 1 };
   }
   // The revision of a get that finds nothing can be too low, and clients watch from it on.
   const range = { start: key, end: successor(key) };
@@ -131,7 +156,7 @@ const noPage = (): Error => new Error("a range has at least one page");
 /** All pages as of the revision of the first one. */
 async function* readPages(
   request: RangeRequest,
-  { range, keysOnly, limit, counts }: Reading,
+  { range, keysOnly, limit, counts, select }: Reading,
   call: Call,
 ): AsyncGenerator<Page> {
   let { revision, stale } = consistencyOf(request);
@@ -140,8 +165,10 @@ async function* readPages(
   let left = limit ?? Number.POSITIVE_INFINITY;
   for (let isFirst = true; ; isFirst = false) {
     if (call.client.destroyed) throw hasLeft();
-    const toPage = async ({ rows, count, more, ...page }: RangePage): Promise<Page> => ({
-      kvs: rows.map((row) => toKeyValue(row, keysOnly)),
+    const toPage = async ({ rows, count, more, ...page }: RangePage) => ({
+      kvs: select?.(rows) ?? rows.map((row) => toKeyValue(row, keysOnly)),
+      scanned: rows.length,
+      lastKey: rows.at(-1)?.key,
       revision: page.revision,
       more,
       count: count?.keys ?? 0,
@@ -161,13 +188,12 @@ async function* readPages(
       },
       toPage,
     );
-    left -= page.kvs.length;
+    left -= page.scanned;
     yield page;
-    const last = page.kvs.at(-1);
-    if (last === undefined || !page.more || left <= 0) return;
+    if (page.lastKey === undefined || !page.more || left <= 0) return;
     revision = page.revision;
     stale = null;
-    from = successor(last.key);
+    from = successor(page.lastKey);
   }
 }
 
@@ -182,10 +208,11 @@ async function collect(request: RangeRequest, reading: Reading, call: Call): Pro
   const known = call.counts.find({ revision: Number(request.revision), start, end });
   const counts = reading.counts && known === undefined;
   const kvs: KeyValue[] = [];
-  let [count, revision, more, bytes] = [known ?? 0, 0, false, 0];
+  let [count, scanned, revision, more, bytes] = [known ?? 0, 0, 0, false, 0];
   for await (const page of readPages(request, { ...reading, counts }, call)) {
     revision = page.revision;
     count ||= page.count;
+    scanned += page.scanned;
     more = page.more;
     // One by one: a page can have more keys than a call takes arguments.
     for (const one of page.kvs) kvs.push(one);
@@ -196,9 +223,9 @@ async function collect(request: RangeRequest, reading: Reading, call: Call): Pro
   }
   const last = kvs.at(-1);
   if (!more || last === undefined)
-    return { kvs, count: Math.max(count, kvs.length), revision, more };
+    return { kvs, scanned, count: Math.max(count, scanned), revision, more };
   call.counts.keep({ revision, start: successor(last.key), end }, count - kvs.length);
-  return { kvs, count, revision, more };
+  return { kvs, scanned, count, revision, more };
 }
 
 /**
@@ -225,6 +252,16 @@ async function readNothing(request: RangeRequest, call: Call): Promise<ResponseH
   return toHeader(await call.service.gate.positionAt(callerOf(call), consistency));
 }
 
+/**
+ * Keeps the best keys of a page, and one more, which shows whether the response is cut. The sort
+ * is stable, so sorting these again gives the result for the whole range.
+ */
+function candidates(request: RangeRequest): NonNullable<Reading["select"]> {
+  const limit = request.limit > 0n ? request.limit + 1n : 0n;
+  const shape = { ...request, limit, countOnly: false, keysOnly: skipsValues(request) };
+  return (rows) => arrangeLazily(rows, shape).kvs;
+}
+
 export async function answerRange(request: RangeRequest, call: Call): Promise<RangeResponse> {
   const range = toRange(request.key, request.rangeEnd);
   checkOrder(request);
@@ -243,12 +280,13 @@ export async function answerRange(request: RangeRequest, call: Call): Promise<Ra
     keysOnly: skipsValues(request),
     limit: counted ? 1 : limit,
     counts: counted || limit !== null,
+    ...(!(plain || counted) && { select: candidates(request) }),
   };
   const { kvs, count, revision, more } = await collect(request, reading, call);
   const header = headerOf(before, request, revision);
   if (counted) return { header, ...nothing, count: BigInt(count) };
   if (plain) return { header, kvs, more, count: BigInt(count) };
-  return { header, ...arrange(kvs, request) };
+  return { header, ...arrange(kvs, request), count: BigInt(count) };
 }
 
 /** A few milliseconds' work. */

@@ -8,12 +8,10 @@ import {
   DeleteRangeResponse,
   PutRequest,
   PutResponse,
-  type RangeRequest,
   type RequestOp,
   type ResponseHeader,
   type ResponseOp,
   Compare_CompareResult as Result,
-  RangeRequest_SortTarget as SortTarget,
   Compare_CompareTarget as Target,
   TxnRequest,
   TxnResponse,
@@ -29,7 +27,7 @@ import {
 } from "../service/index.ts";
 import { fromInt64, fromRevision, isEmpty, toHeader, toKeyValue, toRange } from "./keys.ts";
 import { type Call, callerOf, type Method, unary } from "./method.ts";
-import { answerRange, arrange, checkOrder, skipsValues } from "./ranges.ts";
+import { answerRange, arrangeLazily, checkOrder, skipsValues } from "./ranges.ts";
 import { etcdError, etcdErrors, GrpcError, statusCodes } from "./status.ts";
 
 const operators: Readonly<Record<Result, ClientComparison["operator"]>> = {
@@ -136,16 +134,6 @@ const hasChanged = (result: OperationResult<KeyOfRange>): boolean => {
 interface Headers {
   readonly before: ResponseHeader;
   readonly after: ResponseHeader;
-}
-
-/** Decrypts only the values that the response has: a lock's contender asks for one of hundreds. */
-function arrangeLazily(keys: readonly KeyOfRange[], request: RangeRequest) {
-  const needsAll = request.sortTarget === SortTarget.VALUE;
-  const byKeyValue = new Map(keys.map((key) => [toKeyValue(key, !needsAll), key]));
-  const arranged = arrange([...byKeyValue.keys()], request);
-  if (needsAll || skipsValues(request)) return arranged;
-  const kvs = arranged.kvs.map((kv) => ({ ...kv, value: byKeyValue.get(kv)?.value() ?? kv.value }));
-  return { ...arranged, kvs };
 }
 
 function toResponse(

@@ -291,8 +291,9 @@ export class Transactions {
   ): Promise<T> {
     const { revision, succeeded, changes } = decision;
     const success = succeeded ? request.success : request.failure;
-    // The time that the commit took must not cost a committed transaction its response.
-    const endsAtMs = performance.now() + call.caller.deadlineMs;
+    // However busy this node is, a committed transaction gets its response. A contender that gets
+    // an error instead leaves its key in the lock's queue. Admission bounds how many wait here.
+    const endsAtMs = Number.POSITIVE_INFINITY;
     const before = toRevision(changes > 0 ? revision - 1 : revision);
     return await this.#withView({ ...call, endsAtMs }, before, async (view) => {
       const { results } = await this.#outcomeIn(view, { comparisons: [], success, failure: [] });

@@ -6,16 +6,21 @@
 import { setImmediate } from "node:timers/promises";
 import {
   currentRange,
+  eventKey,
   historyRange,
   type Revision,
+  TAG_EVENT,
   TAG_HISTORY,
   tagRange,
+  toRevision,
 } from "../../kv/index.ts";
 import type { KeyValue, ScanRequest, ScanResult } from "../../replica/index.ts";
 import { attachValues, countWithin, type StoredRow } from "./detached-values.ts";
+import { readEvents } from "./event-reader.ts";
 import { HistoryCursor } from "./history-cursor.ts";
 import { erasAfter } from "./history-eras.ts";
 import { readPage } from "./page-builder.ts";
+import { RecentDeletes } from "./recent-deletes.ts";
 import { type Opened, type OpenedPast, type StateViews, windowFailure } from "./state-views.ts";
 import { CurrentCursor, MergedRows, type RowSource, type Step } from "./visible-rows.ts";
 
@@ -26,6 +31,8 @@ export interface ReaderOptions {
   readonly bytesPerTurn: number;
   /** Rows that the eras of a scan together read at a time. */
   readonly historyRows: number;
+  /** Up to so many bytes of events since its revision, a scan reads those instead of the eras. */
+  readonly recentEventBytes: number;
   /** Lets other work run. */
   readonly defer: () => Promise<void>;
 }
@@ -34,6 +41,7 @@ export const READER_DEFAULTS: ReaderOptions = {
   rowsPerTurn: 256,
   bytesPerTurn: 256 * 1024,
   historyRows: 64,
+  recentEventBytes: 128 * 1024,
   defer: () => setImmediate(),
 };
 
@@ -41,6 +49,11 @@ export const READER_DEFAULTS: ReaderOptions = {
 const HISTORY_ROWS_MIN = 4;
 /** A row of the past can take so many steps to find (see `PastVersions`). */
 const STEPS_PER_PAST_ROW = 8;
+
+/** About what an event takes with a short key. */
+const EVENT_BYTES = 64;
+
+type Past = OpenedPast & { readonly cursors: readonly RowSource[] };
 
 /** A page whose large values are yet to be read. */
 type StoredPage =
@@ -87,7 +100,10 @@ export class RangeScanner {
       const { rowsPerTurn } = this.#options;
       const isLatest = revision === view.figures.revision;
       if (isLatest) return await this.#page(request, current, { revision, rowsPerTurn });
-      const past = this.#openHistory(request, revision, opened);
+      const sinceBytes = (view.figures.revision - revision) * EVENT_BYTES;
+      const isRecent = sinceBytes <= this.#options.recentEventBytes;
+      const recent = isRecent ? this.#openRecent(request, revision, opened) : null;
+      const past = recent ?? this.#openHistory(request, revision, opened);
       if (past.figures.compactRevision > revision) {
         return { type: "failed", code: "REVISION_COMPACTED", revision: past.figures.revision };
       }
@@ -104,15 +120,23 @@ export class RangeScanner {
     }
   }
 
+  /** What was deleted after `revision`; null if there are too many events since. */
+  #openRecent(request: ScanRequest, revision: Revision, opened: Opened): Past | null {
+    const from = toRevision(revision + 1);
+    const range = { start: eventKey({ revision: from, sub: 0 }), end: tagRange(TAG_EVENT).end };
+    const { rows, figures } = this.#views.open(range, opened);
+    const source = { path: this.#views.engine.path, rows, latest: figures.revision };
+    const since = readEvents(source, from, this.#options.recentEventBytes);
+    if (since.type !== "events" || since.upTo < figures.revision) return null;
+    const past = this.#views.openPast(revision, opened);
+    return { ...past, cursors: [new RecentDeletes(past.versions, since.events, request)] };
+  }
+
   /**
    * One cursor for each era with something that was superseded after `revision`, newest first, and
    * what finds the versions that have no rows of their own.
    */
-  #openHistory(
-    request: ScanRequest,
-    revision: Revision,
-    opened: Opened,
-  ): OpenedPast & { readonly cursors: readonly HistoryCursor[] } {
+  #openHistory(request: ScanRequest, revision: Revision, opened: Opened): Past {
     const { path } = this.#views.engine;
     const whole = this.#views.open(tagRange(TAG_HISTORY), opened);
     const views = [...erasAfter(path, whole.rows, revision)].map((era) => {

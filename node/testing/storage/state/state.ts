@@ -121,7 +121,13 @@ export const readerOf = (
   engine: Engine,
   defer: () => Promise<void> = () => Promise.resolve(),
 ): EngineReader =>
-  new EngineReader(engine, { rowsPerTurn: 3, bytesPerTurn: 64, historyRows: 8, defer });
+  new EngineReader(engine, {
+    rowsPerTurn: 3,
+    bytesPerTurn: 64,
+    historyRows: 8,
+    recentEventBytes: 1024,
+    defer,
+  });
 
 /** Values may be Buffers or not; what counts is their bytes. */
 const plain = (value: unknown): unknown => {
