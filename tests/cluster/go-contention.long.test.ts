@@ -40,11 +40,14 @@ async function contend(
 }
 
 test(
-  "500 contenders for a Mutex need two entries each",
+  "500 contenders for a Mutex need two entries each, also when the lock has a past",
   LIMIT,
   onShared(async (cluster) => {
-    const result = await contend(cluster, cluster.nodes, { load: "contend mutex", inFlight: 500 });
-    assert.deepEqual([result.operations, result.failed, result.entries], [500, 0, 1000]);
+    const order = { load: "contend mutex", inFlight: 500 };
+    for (let round = 0; round < 3; round += 1) {
+      const result = await contend(cluster, cluster.nodes, order);
+      assert.deepEqual([result.operations, result.failed, result.entries], [500, 0, 1000]);
+    }
   }),
 );
 

@@ -97,6 +97,11 @@ test("ranges: limits, orders and filters, with the number of all keys", async ()
   assert.deepEqual(await ask({ keysOnly: true, limit: 1n }), ["k1=", true, 5n]);
   const last = { sortTarget: Target.CREATE, sortOrder: Order.DESCEND, limit: 1n };
   assert.deepEqual(await ask(last), ["k5=e", true, 5n]);
+  const before = { ...last, maxCreateRevision: created + 1n };
+  assert.deepEqual(await ask(before), ["k2=b", true, 5n]);
+  assert.deepEqual(await ask({ ...last, maxCreateRevision: created }), ["k1=c", false, 5n]);
+  assert.deepEqual(await ask({ sortTarget: Target.VALUE, limit: 2n }), ["k3=a k2=b", true, 5n]);
+  assert.deepEqual(await ask({ countOnly: true, minModRevision: created + 1n }), ["", false, 5n]);
   const byValue = { sortTarget: Target.VALUE, keysOnly: true };
   assert.deepEqual(await ask(byValue), ["k3= k2= k1= k4= k5=", false, 5n]);
   assert.deepEqual(await ask({ maxModRevision: created + 1n }), ["k1=c k2=b", false, 5n]);

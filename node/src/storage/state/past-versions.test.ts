@@ -7,6 +7,7 @@ import {
   EVERYTHING,
   put,
   readerOf,
+  remove,
 } from "../../../testing/storage/state/state.ts";
 import { TAG_HISTORY, TAG_PACKED_HISTORY, tagRange, toRevision } from "../../kv/index.ts";
 import type { Engine } from "./engine.ts";
@@ -116,4 +117,20 @@ test("the first 128 records that a batch supersedes share rows, and all are foun
       assert.deepEqual(found.record.value, bytes(text));
     }
   }
+});
+
+test("a scan of the recent past doesn't walk over the keys that were deleted before", async () => {
+  const engine = new MemoryEngine();
+  const state = StateMachine.open(engine);
+  const keys = Array.from({ length: VERSIONS }, (_, at) => `lock/${at}`);
+  applyAll(state, ...keys.flatMap((key) => [put(key, ""), remove(key)]));
+  applyAll(state, put("lock/holder", ""), put("lock/waiter", ""));
+  const { revision } = state.summary;
+  applyAll(state, remove("lock/holder"), put("lock/newcomer", ""));
+  const steps = countSteps(engine);
+  const page = await readerOf(engine).scan({ ...EVERYTHING, revision });
+  assert.ok(page.type === "page");
+  const found = page.rows.map(({ key }) => Buffer.from(key).toString());
+  assert.deepEqual(found, ["lock/holder", "lock/waiter"]);
+  assert.ok(steps() <= STEPS_MAX, `${steps()} steps`);
 });
