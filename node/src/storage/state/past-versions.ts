@@ -7,6 +7,7 @@
 import {
   decodeHistoryKey,
   decodeVersion,
+  type EventPlace,
   findPackedRecord,
   type HistoryPlace,
   historyEnd,
@@ -15,6 +16,7 @@ import {
   packedHistoryKey,
   packedHistoryPlace,
   type Revision,
+  type StoredEvent,
   type StoredRecord,
   TAG_HISTORY,
   TAG_PACKED_HISTORY,
@@ -39,12 +41,15 @@ export const PAST_RANGE: KeyRange = {
   end: tagRange(TAG_PACKED_HISTORY).end,
 };
 
+/** A put or a delete of a key. */
+export type Change = StoredEvent & Pick<EventPlace, "revision">;
+
 export class PastVersions {
   readonly #engine: Engine;
   readonly #path: string;
   readonly #rows: EngineIterator;
   readonly #revision: Revision;
-  /** Opened when it's needed. What it finds only shortens the way, so its view may be newer. */
+  /** Opened when it's needed, so its view may be newer and lack what a compaction has removed. */
   #reversed: EngineIterator | null = null;
   #listed: readonly Revision[] | null = null;
 
@@ -64,7 +69,8 @@ export class PastVersions {
   }
 
   /**
-   * The record at the revision; null when there was none.
+   * The record at the revision; null when there was none. Unless `latest` was created by the
+   * revision, the caller must check afterwards that the revision isn't compacted.
    * @param latest the key's current record, or one that was deleted after the revision
    */
   find(key: Uint8Array, latest: StoredRecord | undefined): StoredRecord | null {
@@ -83,6 +89,18 @@ export class PastVersions {
     const found = this.find(key, record);
     if (found === null) throw this.#missing(record);
     return { key, record: found };
+  }
+
+  /**
+   * The record that a change after the revision replaced or deleted. It reads only the view of
+   * `rows`, so a later compaction can't affect it.
+   * @throws StorageError CORRUPT if the record is missing
+   */
+  supersededBy({ type, key, revision, previousRevision }: Change): StoredRecord {
+    const packed = type === "put" ? this.#packed(key, revision) : undefined;
+    const record = packed ?? this.#sorted(key, previousRevision);
+    if (record?.modRevision === previousRevision) return record;
+    throw corrupt(this.#path, `the record that revision ${revision} superseded is missing`);
   }
 
   /** The oldest version in the era that is newer than the revision and has a row of its own. */

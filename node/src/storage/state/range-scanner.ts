@@ -16,11 +16,10 @@ import {
 } from "../../kv/index.ts";
 import type { KeyValue, ScanRequest, ScanResult } from "../../replica/index.ts";
 import { attachValues, countWithin, type StoredRow } from "./detached-values.ts";
-import { readEvents } from "./event-reader.ts";
 import { HistoryCursor } from "./history-cursor.ts";
 import { erasAfter } from "./history-eras.ts";
 import { readPage } from "./page-builder.ts";
-import { RecentDeletes } from "./recent-deletes.ts";
+import { findRecentDeletes, RecentDeletes } from "./recent-deletes.ts";
 import { type Opened, type OpenedPast, type StateViews, windowFailure } from "./state-views.ts";
 import { CurrentCursor, MergedRows, type RowSource, type Step } from "./visible-rows.ts";
 
@@ -124,12 +123,12 @@ export class RangeScanner {
   #openRecent(request: ScanRequest, revision: Revision, opened: Opened): Past | null {
     const from = toRevision(revision + 1);
     const range = { start: eventKey({ revision: from, sub: 0 }), end: tagRange(TAG_EVENT).end };
-    const { rows, figures } = this.#views.open(range, opened);
-    const source = { path: this.#views.engine.path, rows, latest: figures.revision };
-    const since = readEvents(source, from, this.#options.recentEventBytes);
-    if (since.type !== "events" || since.upTo < figures.revision) return null;
+    const { rows } = this.#views.open(range, opened);
+    const search = { ...request, revision, bytesMax: this.#options.recentEventBytes };
+    const changes = findRecentDeletes(this.#views.engine.path, rows, search);
+    if (changes === null) return null;
     const past = this.#views.openPast(revision, opened);
-    return { ...past, cursors: [new RecentDeletes(past.versions, since.events, request)] };
+    return { ...past, cursors: [new RecentDeletes(past.versions, changes)] };
   }
 
   /**
