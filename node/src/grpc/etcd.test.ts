@@ -111,6 +111,31 @@ test("ranges: limits, orders and filters, with the number of all keys", async ()
   assert.deepEqual(await ask(rest), ["k3=a k4=d", true, 3n]);
 });
 
+test("a sorted range with a limit, or a count, needs no memory for the other keys", async () => {
+  await using etcd = await makeEtcd(
+    "--limits.pageItemsMax=3",
+    "--limits.pageItemsDefault=3",
+    "--limits.answerBytesMax=1048576",
+  );
+  // Six of these values fit into a response.
+  const keys = [..."abcdefghijklmnopqrst"];
+  for (const key of keys) await put(etcd, putOf(key, key.repeat(20_000)));
+  const ask = async (shape: Partial<RangeRequest>) => {
+    const { kvs, more, count } = await range(etcd, rangeOf("a", { ...all, ...shape }));
+    return [textsOf(kvs).map((text) => text.slice(0, 3)), more, count];
+  };
+  const newest = { sortTarget: Target.CREATE, sortOrder: Order.DESCEND, limit: 2n };
+  assert.deepEqual(await ask(newest), [["t=t", "s=s"], true, 20n]);
+  // Keys that compare as equal stay in key order.
+  const tied = { ...newest, sortTarget: Target.VERSION };
+  assert.deepEqual(await ask(tied), [["a=a", "b=b"], true, 20n]);
+  const byValue = { ...newest, sortTarget: Target.VALUE, keysOnly: true };
+  assert.deepEqual(await ask(byValue), [["t=", "s="], true, 20n]);
+  const counted = { sortTarget: Target.VALUE, countOnly: true, minModRevision: 1n };
+  assert.deepEqual(await ask(counted), [[], false, 20n]);
+  await assert.rejects(ask({ ...newest, limit: 0n }), /read it with a limit/);
+});
+
 test("a streamed range comes in pages, and the last one has the rest", async () => {
   await using etcd = await makeEtcd("--limits.pageItemsMax=2", "--limits.pageItemsDefault=2");
   for (const key of ["a", "b", "c"]) await put(etcd, putOf(key, key));

@@ -70,6 +70,11 @@ const comparisons: Readonly<Record<Target, (one: KeyValue, other: KeyValue) => n
   [Target.VALUE]: (one, other) => Buffer.compare(one.value, other.value),
 };
 
+function orderOf({ sortTarget, sortOrder }: Shape): (one: KeyValue, other: KeyValue) => number {
+  const compare = comparisons[sortTarget];
+  return sortOrder === Order.DESCEND ? (one, other) => compare(other, one) : compare;
+}
+
 /** Enumerations are open: clients may send any number. @throws GrpcError */
 export function checkOrder({ sortOrder, sortTarget }: Shape): void {
   const isKnown = sortTarget in comparisons && Object.values<number>(Order).includes(sortOrder);
@@ -83,9 +88,7 @@ export const skipsValues = ({ keysOnly, countOnly, sortTarget }: Shape): boolean
 /** Filters, sorts and cuts all keys of a range, as etcd does. Pure. */
 export function arrange(all: readonly KeyValue[], shape: Shape): Omit<RangeResponse, "header"> {
   const chosen = hasFilters(shape) ? all.filter((one) => passes(one, shape)) : [...all];
-  const compare = comparisons[shape.sortTarget];
-  const sign = shape.sortOrder === Order.DESCEND ? -1 : 1;
-  if (!isPlain(shape)) chosen.sort((one, other) => sign * compare(one, other));
+  if (!isPlain(shape)) chosen.sort(orderOf(shape));
   const limit = shape.limit > 0n ? Number(shape.limit) : chosen.length;
   const kvs = shape.countOnly ? [] : chosen.slice(0, limit);
   return {
@@ -110,7 +113,7 @@ export function arrangeLazily(
 
 interface Page {
   readonly kvs: readonly KeyValue[];
-  /** Number of keys that were read, including those that `Reading.select` dropped. */
+  /** Number of keys that were read, including those that `Reading.candidates` dropped. */
   readonly scanned: number;
   readonly revision: number;
   readonly more: boolean;
@@ -125,8 +128,8 @@ interface Reading {
   readonly limit: number | null;
   /** Count all keys, also those beyond the limit. */
   readonly counts: boolean;
-  /** Picks the keys of a page that may end up in the response. Default: all. */
-  readonly select?: (rows: readonly KeyOfRange[]) => readonly KeyValue[];
+  /** Selects the keys that may end up in the response. Default: all. */
+  readonly candidates?: Shape;
 }
 
 const successor = (key: Uint8Array): Uint8Array => Buffer.concat([key, Buffer.alloc(1)]);
@@ -156,7 +159,7 @@ const noPage = (): Error => new Error("a range has at least one page");
 /** All pages as of the revision of the first one. */
 async function* readPages(
   request: RangeRequest,
-  { range, keysOnly, limit, counts, select }: Reading,
+  { range, keysOnly, limit, counts, candidates }: Reading,
   call: Call,
 ): AsyncGenerator<Page> {
   let { revision, stale } = consistencyOf(request);
@@ -166,7 +169,9 @@ async function* readPages(
   for (let isFirst = true; ; isFirst = false) {
     if (call.client.destroyed) throw hasLeft();
     const toPage = async ({ rows, count, more, ...page }: RangePage) => ({
-      kvs: select?.(rows) ?? rows.map((row) => toKeyValue(row, keysOnly)),
+      kvs: candidates
+        ? arrangeLazily(rows, candidates).kvs
+        : rows.map((row) => toKeyValue(row, keysOnly)),
       scanned: rows.length,
       lastKey: rows.at(-1)?.key,
       revision: page.revision,
@@ -202,6 +207,12 @@ const nothing = { kvs: [], more: false, count: 0n } as const;
 const bytesOf = (kvs: readonly KeyValue[]): number =>
   kvs.reduce((sum, { key, value }) => sum + key.length + value.length + keyOverheadBytes, 0);
 
+/** Removes and returns the keys that sort behind the limit. */
+function dropSurplus(kvs: KeyValue[], shape: Shape): readonly KeyValue[] {
+  if (shape.limit <= 0n || kvs.length <= shape.limit) return [];
+  return kvs.sort(orderOf(shape)).splice(Number(shape.limit));
+}
+
 /** All pages in one. @throws GrpcError, ApiError when this node has no memory for that */
 async function collect(request: RangeRequest, reading: Reading, call: Call): Promise<Page> {
   const { start, end } = reading.range;
@@ -216,9 +227,11 @@ async function collect(request: RangeRequest, reading: Reading, call: Call): Pro
     more = page.more;
     // One by one: a page can have more keys than a call takes arguments.
     for (const one of page.kvs) kvs.push(one);
-    const pageBytes = bytesOf(page.kvs);
-    call.hold(pageBytes);
-    bytes += pageBytes;
+    const dropped = reading.candidates ? dropSurplus(kvs, reading.candidates) : [];
+    const addedBytes = bytesOf(page.kvs) - bytesOf(dropped);
+    if (addedBytes < 0) call.release(-addedBytes);
+    else call.hold(addedBytes);
+    bytes += addedBytes;
     if (bytes > call.limits.answerBytesMax / answersAtLeast) throw tooLong(bytes);
   }
   const last = kvs.at(-1);
@@ -253,13 +266,12 @@ async function readNothing(request: RangeRequest, call: Call): Promise<ResponseH
 }
 
 /**
- * Keeps the best keys of a page, and one more, which shows whether the response is cut. The sort
- * is stable, so sorting these again gives the result for the whole range.
+ * Selects the best keys so far, and one more, which shows whether the response is cut. The sort is
+ * stable, so sorting these again with those of the next page gives the result for both.
  */
-function candidates(request: RangeRequest): NonNullable<Reading["select"]> {
+function candidatesOf(request: RangeRequest): Shape {
   const limit = request.limit > 0n ? request.limit + 1n : 0n;
-  const shape = { ...request, limit, countOnly: false, keysOnly: skipsValues(request) };
-  return (rows) => arrangeLazily(rows, shape).kvs;
+  return { ...request, limit, keysOnly: skipsValues(request) };
 }
 
 export async function answerRange(request: RangeRequest, call: Call): Promise<RangeResponse> {
@@ -274,13 +286,14 @@ export async function answerRange(request: RangeRequest, call: Call): Promise<Ra
   }
   const plain = isPlain(request);
   const limit = plain && request.limit > 0n ? Number(request.limit) : null;
-  const counted = request.countOnly && !hasFilters(request);
+  // As in etcd, filters don't affect the count.
+  const counted = request.countOnly;
   const reading = {
     range: { start, end },
     keysOnly: skipsValues(request),
     limit: counted ? 1 : limit,
     counts: counted || limit !== null,
-    ...(!(plain || counted) && { select: candidates(request) }),
+    ...(!(plain || counted) && { candidates: candidatesOf(request) }),
   };
   const { kvs, count, revision, more } = await collect(request, reading, call);
   const header = headerOf(before, request, revision);
