@@ -4,6 +4,7 @@ import { makeApi, problemOf, type TestApi, until } from "../../testing/http/api.
 import { type OperationResult, readsRange } from "../kv/index.ts";
 import type { Caller } from "./gate.ts";
 import type { KeyOfRange } from "./keys.ts";
+import { PageSlots } from "./page-slots.ts";
 import type { Service } from "./service.ts";
 import type {
   ClientComparison as Comparison,
@@ -375,6 +376,42 @@ test("a compaction right after the commit doesn't cost a transaction its respons
   assert.deepEqual(results.map(shown), ["k=old@1v1", 1]);
   memory.store.retainHistory(Number.POSITIVE_INFINITY);
   await assert.rejects(store.run({ success: [put("k", "", true)] }), { code: "OUTCOME_UNKNOWN" });
+});
+
+test("the deadline doesn't cost a committed transaction its response", async (t) => {
+  await using store = await open("--limits.answerBytesMax=1048576");
+  const { service, caller } = store;
+  const { memory } = store.api.node;
+  await store.run({ success: [put("large", "x".repeat(1_000_000))] });
+  const now = performance.now.bind(performance);
+  let skippedMs = 0;
+  t.mock.method(performance, "now", () => now() + skippedMs);
+  const commit = Promise.withResolvers<void>();
+  memory.gate = commit.promise;
+  // The first response waits for a page slot. The others also wait for memory, one at a time.
+  const running = [1, 2, 3, 4].map((n) =>
+    store.run({ success: [put(`q/${n}`, ""), read(one("large")), read(under("q"))] }),
+  );
+  await until(() => memory.waiting === running.length);
+  const [isListing, listed] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+  const page = { limit: 1, keysOnly: true, counts: false, delimiter: null };
+  const request = { ...under("q"), from: bytes("q/"), revision: null, ...page };
+  const list = service.keys.range(caller, { ...request, stale: { maxAgeMs: null } }, () => {
+    isListing.resolve();
+    return listed.promise;
+  });
+  await isListing.promise;
+  const waits = t.mock.method(PageSlots.prototype, "run").mock;
+  commit.resolve();
+  // Three wait for memory. The first of those also waits for a page slot.
+  await until(() => waits.callCount() === 5);
+  skippedMs = 10 * caller.deadlineMs;
+  listed.resolve();
+  await list;
+  for (const { revision, results } of await Promise.all(running)) {
+    const queue = results[2];
+    assert.equal(queue?.type === "range" && queue.keys.length, revision - 1);
+  }
 });
 
 test("lists are answered while transactions wait for the cluster", async () => {
