@@ -2336,6 +2336,8 @@ components:
             - term
             - appliedIndex
             - commitIndex
+            - lastTerm
+            - lastIndex
             - revision
           properties:
             id:
@@ -2368,6 +2370,14 @@ components:
               type: integer
               minimum: 0
               description: Log index
+            lastTerm:
+              type: integer
+              minimum: 0
+              description: Term of the last log entry
+            lastIndex:
+              type: integer
+              minimum: 0
+              description: Index of the last log entry, which may be uncommitted
             revision:
               type: integer
               minimum: 0

@@ -1,11 +1,12 @@
 /**
- * The program behind `kv snapshot inspect`, `verify` and `restore`, and `kv wrap-keys`. It works on
- * files and needs no running node:
+ * The program behind `kv snapshot inspect`, `verify`, `salvage` and `restore`, and `kv wrap-keys`.
+ * It works on files and needs no running node. A backup named `-` is read from standard input.
  *
  *   inspect FILE
- *   verify FILE [--key-ring RING [--key-service SOCKET]]
+ *   verify FILE --key-ring RING [--key-service SOCKET]
  *   wrap RING --key-service SOCKET
- *   restore FILE|URL [flags] [settings of the node, as main.ts takes them]
+ *   salvage DATA_DIR FILE|--dry-run [--result-file FILE]
+ *   restore FILE|URL|--salvage DATA_DIR [flags] [settings of the node, as main.ts takes them]
  *     --bump-revision N          how far the revision moves ahead; default: to the current time
  *     --authorization-file FILE  value of the `Authorization` header for a URL
  *     --if-blank                 succeed without a change if the node already has data
@@ -13,20 +14,34 @@
  *
  * It prints one JSON document, or a message on standard error.
  */
-import { createReadStream, readFileSync, writeFileSync } from "node:fs";
+import { createReadStream, existsSync, readFileSync, realpathSync, writeFileSync } from "node:fs";
 import { stat, statfs } from "node:fs/promises";
+import { basename, dirname, join, resolve, sep } from "node:path";
 import { download, isWebAddress } from "./backup-download.ts";
 import { type Config, ConfigError, loadConfig } from "./config/index.ts";
 import {
   CryptoError,
+  type KeyRing,
+  KeyUse,
   KmsPlugin,
   keyIdOf,
   loadKeyRing,
+  loadSavedKeyRing,
   ValueCipher,
   WrappedKeys,
   wrapKeyRing,
 } from "./crypto/index.ts";
-import { type BackupSummary, openDataFolder, scanBackup } from "./storage/index.ts";
+import { salvageToFile } from "./salvage-file.ts";
+import {
+  type BackupSummary,
+  inspectDataDirectory,
+  KEY_USE_FILE,
+  openDataFolder,
+  type StateSource,
+  StoppedMember,
+  StorageError,
+  scanBackup,
+} from "./storage/index.ts";
 
 const exitCodes = { done: 0, failed: 1, usage: 2 } as const;
 
@@ -36,24 +51,35 @@ interface CheckedBackup extends BackupSummary {
   readonly bytes: number;
   /** Ids of the encryption keys that its values need. */
   readonly encryptionKeys: readonly string[];
+  /** Only if a key ring was given. */
+  readonly decryptedValues?: number;
 }
 
+const STANDARD_INPUT = "-";
+
 /** @param socket of the key service; empty: there is none */
-const cipherOf = async (ringFile: string, socket: string): Promise<ValueCipher> => {
+const openRing = (socket: string, load: (wrapped: WrappedKeys) => KeyRing): Promise<KeyRing> => {
   const wrapped = new WrappedKeys(socket === "" ? null : new KmsPlugin(socket));
-  const { ring } = await wrapped.whenOpened(() => loadKeyRing(ringFile, wrapped));
-  return new ValueCipher(ring);
+  return wrapped.whenOpened(() => load(wrapped));
 };
 
 /** Reads the whole file. @param cipher when given, it must open every value */
 const check = async (file: string, cipher: ValueCipher | null): Promise<CheckedBackup> => {
-  const { size } = await stat(file);
+  let bytes = 0;
+  async function* counted(): AsyncGenerator<Uint8Array, void> {
+    for await (const piece of file === STANDARD_INPUT ? process.stdin : createReadStream(file)) {
+      bytes += piece.length;
+      yield piece;
+    }
+  }
   const keys = new Set<string>();
-  const summary = await scanBackup(createReadStream(file), (key, sealed) => {
+  let decryptedValues = 0;
+  const summary = await scanBackup(counted(), (key, sealed) => {
     keys.add(keyIdOf(sealed));
-    cipher?.open(key, sealed);
+    if (cipher?.open(key, sealed) !== undefined) decryptedValues += 1;
   });
-  return { ...summary, bytes: size, encryptionKeys: [...keys].sort() };
+  const checked = { ...summary, bytes, encryptionKeys: [...keys].sort() };
+  return cipher === null ? checked : { ...checked, decryptedValues };
 };
 
 /**
@@ -86,6 +112,7 @@ const openBackup = async (
     const authorization = authorizationFile === null ? null : readText(authorizationFile).trim();
     return download(source, { authorization, bytesMax });
   }
+  if (source === STANDARD_INPUT) return process.stdin;
   const { size } = await stat(source);
   if (size <= bytesMax) return createReadStream(source);
   throw new Error(`the backup has ${size} bytes, and ${dataFolder} has room for ${bytesMax}`);
@@ -116,23 +143,93 @@ const readRestoreFlags = (flags: readonly string[]): RestoreFlags => {
   };
 };
 
-const restore = async (source: string, flags: readonly string[]): Promise<object> => {
+/** @throws StorageError NO_DATA if the directory is blank, and as `StoppedMember.open` */
+const withMember = async <T>(
+  directory: string,
+  use: (member: StoppedMember) => Promise<T>,
+): Promise<T> => {
+  const member = StoppedMember.open(directory);
+  if (member === null) {
+    const message = `${directory} is blank: name the data directory of a member that has data`;
+    throw new StorageError("NO_DATA", message);
+  }
+  try {
+    return await use(member);
+  } finally {
+    member.close();
+  }
+};
+
+/** Resolves symbolic links in the part of a path that exists. */
+const realPath = (path: string): string =>
+  existsSync(path) ? realpathSync(path) : join(realPath(dirname(path)), basename(path));
+
+/** @throws UsageError if writing to one of the paths would change `directory` */
+const assertOutside = (directory: string, paths: readonly (string | null)[]): void => {
+  const prefixOf = (path: string): string => join(realPath(resolve(path)), sep);
+  for (const path of paths) {
+    if (path === null || !prefixOf(path).startsWith(prefixOf(directory))) continue;
+    throw new UsageError(`${path} is in ${directory}, which salvage never changes`);
+  }
+};
+
+const report = (result: object, resultFile: string | null): object => {
+  if (resultFile !== null) writeFileSync(resultFile, JSON.stringify(result));
+  return result;
+};
+
+const salvage = async (words: readonly string[]): Promise<object> => {
+  const { value: resultFile, rest } = takeFlag(words, "--result-file");
+  const isDryRun = rest.includes("--dry-run");
+  const names = rest.filter((word) => word !== "--dry-run");
+  const [directory = "", file = null] = names;
+  const isBad = (name: string): boolean => name === "" || name.startsWith("-");
+  if (names.length !== (isDryRun ? 1 : 2) || names.some(isBad)) {
+    throw new UsageError("salvage needs a data directory, and either a file or --dry-run");
+  }
+  assertOutside(directory, [file, resultFile]);
+  if (file === null) return report(inspectDataDirectory(directory), resultFile);
+  const summarize = async (path: string): Promise<object> => {
+    const { revision, keys, bytes, encryptionKeys } = await check(path, null);
+    return { revision, keys, bytes, encryptionKeys };
+  };
+  const result = await withMember(directory, (member) => salvageToFile(member, file, summarize));
+  return report(result, resultFile);
+};
+
+const restore = async (words: readonly string[]): Promise<object> => {
+  const { value: survivor, rest } = takeFlag(words, "--salvage");
+  const [backup = "", ...flags] = survivor === null ? rest : ["", ...rest];
+  if (survivor === null && (backup === "" || backup.startsWith("--"))) {
+    throw new UsageError("name a backup file first, or a data directory with --salvage");
+  }
   const { bump, authorizationFile, resultFile, isOnlyIfBlank, settings } = readRestoreFlags(flags);
   const config = loadConfig({ argv: settings, env: process.env, readFile: readText });
-  const cipher = await cipherOf(config.keyRingFile, config.keyService.socket);
+  if (survivor !== null) assertOutside(survivor, [config.dataFolder, resultFile]);
+  const load = (wrapped: WrappedKeys): KeyRing => loadKeyRing(config.keyRingFile, wrapped).ring;
+  const ring = await openRing(config.keyService.socket, load);
+  const cipher = new ValueCipher(ring);
   const folder = openDataFolder(config.dataFolder, { name: config.name });
-  const restoreBackup = async (): Promise<object> =>
+  const restoreFrom = (from: StateSource): Promise<object> =>
     folder.restore({
       ...config.advertise,
-      backup: await openBackup(source, config, authorizationFile),
+      from,
       revisionAfter: revisionAfter(bump, Date.now()),
       onValue: (key, sealed) => cipher.open(key, sealed),
+      // Before the member exists, so that it can never start with another key ring.
+      beforeCommit: () => new KeyUse(join(folder.path, KEY_USE_FILE)).note(ring),
     });
   try {
     const { identity } = folder;
-    const result = isOnlyIfBlank && identity !== null ? { identity } : await restoreBackup();
-    if (resultFile !== null) writeFileSync(resultFile, JSON.stringify(result));
-    return result;
+    if (isOnlyIfBlank && identity !== null) return report({ identity }, resultFile);
+    const result =
+      survivor === null
+        ? restoreFrom({
+            type: "backup",
+            bytes: await openBackup(backup, config, authorizationFile),
+          })
+        : withMember(survivor, (member) => restoreFrom({ type: "member", member }));
+    return report(await result, resultFile);
   } finally {
     folder.close();
   }
@@ -157,29 +254,35 @@ const takeFlag = (
   return { value, rest: flags.toSpliced(at, isSeparate ? 2 : 1) };
 };
 
-const run = async ([command, file, ...flags]: readonly string[]): Promise<object> => {
-  if (file === undefined) throw new UsageError("name a backup file");
-  if (command === "restore") return restore(file, flags);
-  const { value: ringFile, rest: others } = takeFlag(flags, "--key-ring");
+const run = async ([command, ...words]: readonly string[]): Promise<object> => {
+  if (command === "restore") return restore(words);
+  if (command === "salvage") return salvage(words);
+  const { value: ringFile, rest: others } = takeFlag(words, "--key-ring");
   const { value: socket, rest } = takeFlag(others, "--key-service");
-  if (
-    command === "wrap" &&
-    socket !== null &&
-    others.length === flags.length &&
-    rest.length === 0
-  ) {
+  const [file, ...unknown] = rest;
+  if (file === undefined) throw new UsageError("name a backup file");
+  if (command === "wrap" && socket !== null && ringFile === null && unknown.length === 0) {
     return await wrapKeyRing(file, new KmsPlugin(socket));
   }
-  if (rest.length > 0 || (command !== "inspect" && command !== "verify")) {
-    throw new UsageError(`unknown arguments: ${[command, file, ...rest].join(" ")}`);
+  if (unknown.length > 0 || (command !== "inspect" && command !== "verify")) {
+    throw new UsageError(`unknown arguments: ${[command, ...rest].join(" ")}`);
   }
-  return check(file, ringFile === null ? null : await cipherOf(ringFile, socket ?? ""));
+  if (ringFile !== null) {
+    const ring = await openRing(socket ?? "", (wrapped) => loadSavedKeyRing(ringFile, wrapped));
+    return check(file, new ValueCipher(ring));
+  }
+  if (command === "inspect") return check(file, null);
+  throw new UsageError(
+    "verify needs --key-ring FILE to decrypt the values; `kv snapshot inspect` checks a backup " +
+      "without decrypting it",
+  );
 };
 
 const messageOf = (error: unknown): string => {
   if (!(error instanceof Error)) return String(error);
+  if (error instanceof StorageError) return `${error.code}: ${error.message}`;
   if (!(error instanceof CryptoError)) return error.message;
-  return `${error.message}; use the key ring of the cluster that the backup came from`;
+  return `${error.message}; use the key ring of the cluster that the data came from`;
 };
 
 try {

@@ -86,6 +86,9 @@ export interface ClusterStatus {
     readonly term: number;
     readonly appliedIndex: number;
     readonly commitIndex: number;
+    /** Term and index of the last entry in the node's log, which may be uncommitted. */
+    readonly lastTerm: number;
+    readonly lastIndex: number;
     readonly revision: number;
   };
   readonly leader: { readonly id: number; readonly name: string } | null;
@@ -107,6 +110,11 @@ export const clusterStatusSchema: JsonSchema<ClusterStatus> = schemaOf<ClusterSt
         term: Type.Integer({ minimum: 0 }),
         appliedIndex: indexField,
         commitIndex: indexField,
+        lastTerm: Type.Integer({ minimum: 0, description: "Term of the last log entry" }),
+        lastIndex: Type.Integer({
+          minimum: 0,
+          description: "Index of the last log entry, which may be uncommitted",
+        }),
         revision: Type.Integer({ minimum: 0, description: "The store's revision" }),
       }),
       leader: Type.Union([Type.Object({ id: nodeIdField, name: nameField }), Type.Null()]),

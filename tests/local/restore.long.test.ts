@@ -77,7 +77,7 @@ async function assertRejected(file: string, ringFile: string): Promise<void> {
   const incomplete = `${file}.incomplete`;
   cpSync(file, incomplete);
   truncateSync(incomplete, 5_000);
-  const verified = await kv(["snapshot", "verify", incomplete]);
+  const verified = await kv(["snapshot", "inspect", incomplete]);
   assert.equal(verified.code, 1);
   assert.match(verified.stderr, /the file is cut off/);
 }

@@ -317,7 +317,14 @@ const memberOf = (id: number): object => ({
 const balancer =
   (leader: object | null): Behaviour =>
   (request, response, body) => {
-    const figures = { term: 4, appliedIndex: 9, commitIndex: 9, revision: 11 };
+    const figures = {
+      term: 4,
+      appliedIndex: 9,
+      lastTerm: 1,
+      lastIndex: 9,
+      commitIndex: 9,
+      revision: 11,
+    };
     const node = { id: 1, name: "node-1", role: "leader", ...figures };
     const members = [memberOf(1), memberOf(2)];
     const cluster = { clusterId: "c".repeat(32), node, leader, members };

@@ -19,7 +19,14 @@ const leader = { id: 1, name: "node-1" };
 
 function reportOf(members: ClusterStatus["members"], given: Given = {}): EndpointReport {
   const { name = "node-1", role = "leader", node = {} } = given;
-  const indexes = { term: 1, appliedIndex: 9_000, commitIndex: 9_000, revision: 5 };
+  const indexes = {
+    term: 1,
+    appliedIndex: 9_000,
+    lastTerm: 1,
+    lastIndex: 9,
+    commitIndex: 9_000,
+    revision: 5,
+  };
   const cluster: ClusterStatus = {
     clusterId: "c",
     node: { id: 1, name, role, ...indexes },

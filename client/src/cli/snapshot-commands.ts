@@ -1,8 +1,10 @@
 /** `kv snapshot`: backups, from the cluster to a file and back. `kv wrap-keys`: their keys. */
-import { execFile } from "node:child_process";
+import { type ChildProcess, execFile } from "node:child_process";
+import { randomBytes } from "node:crypto";
 import { createWriteStream } from "node:fs";
 import { open, rename, rm } from "node:fs/promises";
 import { dirname } from "node:path";
+import type { Writable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { promisify } from "node:util";
 import type { Command } from "commander";
@@ -31,21 +33,18 @@ export async function saveSnapshot(
     });
     return;
   }
-  const partial = `${path}.partial`;
-  const snapshot = await session
+  // A name of its own, because another save to the same path may be running.
+  const partial = `${path}.partial-${randomBytes(6).toString("hex")}`;
+  const file = { flags: "wx", mode: 0o600, flush: true };
+  const { snapshot, size } = await session
     .withClient(async (client) => {
       const stream = await client.snapshot(options);
-      await pipeline(stream.body, createWriteStream(partial, { mode: 0o600 }));
-      return stream;
+      const output = createWriteStream(partial, file);
+      await pipeline(stream.body, output);
+      await rename(partial, path);
+      return { snapshot: stream, size: output.bytesWritten };
     })
-    .catch(async (error: unknown) => {
-      await rm(partial, { force: true });
-      throw error;
-    });
-  const file = await open(partial, "r");
-  const { size } = await file.stat();
-  await file.sync().finally(() => file.close());
-  await rename(partial, path);
+    .finally(() => rm(partial, { force: true }));
   const folder = await open(dirname(path), "r");
   await folder.sync().finally(() => folder.close());
   const { index, term, revision, clusterId, node } = snapshot;
@@ -55,15 +54,22 @@ export async function saveSnapshot(
 
 const USAGE_EXIT_CODE = 2;
 
+const inputOf = ({ stdin }: ChildProcess): Writable => {
+  if (stdin === null) throw new TypeError("execFile always creates a pipe for standard input");
+  return stdin;
+};
+
 /** Runs the node's program. @returns the document that it prints */
 async function askTool(
   session: Session,
   words: readonly string[],
-  command: "inspect" | "verify" | "restore" | "wrap",
+  command: "inspect" | "verify" | "salvage" | "restore" | "wrap",
 ): Promise<unknown> {
   assertNamed("the file", words[0]);
   const given = [...snapshotToolCommand(), command, ...words];
   const run = promisify(execFile)(process.execPath, given, { env: session.streams.env });
+  // The tool may end before it has read everything, and then its own error is the one to report.
+  if (words.includes("-")) pipeline(session.streams.stdin, inputOf(run.child)).catch(() => {});
   const { stdout } = await run.catch((error: unknown) => {
     const [code, stderr] = ["code", "stderr"].map((name) => Reflect.get(Object(error), name));
     const message = String(stderr ?? "").trim() || String(error);
@@ -76,12 +82,23 @@ async function useTool(...asked: Parameters<typeof askTool>): Promise<void> {
   const [session] = asked;
   const document = await askTool(...asked);
   if (session.wantsDocuments) return await session.printDocument(document);
-  const rows = Object.entries(Object(document)).map(([name, value]) => [
-    name,
-    Array.isArray(value) ? value.join(", ") : String(value),
-  ]);
-  await session.printFields(rows);
+  await session.printFields(fieldsOf(document));
 }
+
+/** The rows of a document. Nested fields get dotted names. */
+const fieldsOf = (document: unknown, prefix = ""): readonly (readonly string[])[] =>
+  Object.entries(Object(document)).flatMap(([name, value]) => {
+    if (Array.isArray(value)) return [[prefix + name, value.join(", ")]];
+    if (typeof value === "object") return fieldsOf(value, `${prefix}${name}.`);
+    return [[prefix + name, String(value)]];
+  });
+
+const salvage = (
+  session: Session,
+  words: readonly string[],
+  flags: { readonly dryRun?: boolean },
+): Promise<void> =>
+  useTool(session, flags.dryRun === true ? [...words, "--dry-run"] : words, "salvage");
 
 /** Not as a table for people: it's meant for a file. */
 async function wrapKeys(
@@ -102,8 +119,8 @@ export function addSnapshotCommands(program: Command, streams: CliStreams): void
     .option("--stale", "without asking the leader; the data may be outdated")
     .action(actionOf(streams, saveSnapshot));
   const tools = [
-    ["inspect", "check a backup and show what it contains"],
-    ["verify", "check a backup; with --key-ring FILE also that every value can be decrypted"],
+    ["inspect", 'check a backup and show what it contains; "-": standard input'],
+    ["verify", "check a backup and decrypt every value (--key-ring FILE)"],
     ["restore", "make a blank node the first member of a new cluster (--config NODE.yaml)"],
   ] as const;
   for (const [name, description] of tools) {
@@ -113,6 +130,11 @@ export function addSnapshotCommands(program: Command, streams: CliStreams): void
       .allowUnknownOption()
       .action(actionOf(streams, (session, words) => useTool(session, words, name)));
   }
+  group
+    .command("salvage <data-dir> [file]")
+    .description("write a backup of a stopped member, with every entry in its log applied")
+    .option("--dry-run", "only report what the directory contains")
+    .action(actionOf(streams, salvage));
   program
     .command("wrap-keys <ring>")
     .description("encrypt the keys of a key ring with a key service, and print the new key ring")

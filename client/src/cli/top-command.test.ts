@@ -9,7 +9,17 @@ test("kv top shows the members, and what is written between two looks", async ()
   const member = { incarnation: "0".repeat(32), role: "voter", peerAddress: "h:1" };
   const cluster = () => ({
     clusterId: "c".repeat(32),
-    node: { id: 1, name: "n1", role: "leader", term: 4, appliedIndex: 9, commitIndex: 9, revision },
+    node: {
+      id: 1,
+      name: "n1",
+      role: "leader",
+      term: 4,
+      appliedIndex: 9,
+      lastTerm: 1,
+      lastIndex: 9,
+      commitIndex: 9,
+      revision,
+    },
     leader: { id: 1, name: "n1" },
     members: [
       { ...member, id: 1, name: "n1", clientAddress: "http://h:1", healthy: true, matchIndex: 9 },

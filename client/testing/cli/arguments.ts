@@ -158,6 +158,7 @@ export const localCommands: Readonly<Record<string, readonly (readonly unknown[]
 export const toolCommands: Readonly<Record<string, readonly (readonly unknown[])[]>> = {
   "snapshot inspect": [[file]],
   "snapshot verify": [[backup, "--key-ring", ring]],
+  "snapshot salvage": [[slot("name", join(directory, "survivor")), file]],
   "wrap-keys": [[ring, "--key-service", slot("name", join(directory, "socket"))]],
   "snapshot restore": [
     [backup, "--config", slot("name", configFile), "--bump-revision", count],

@@ -66,6 +66,7 @@ export {
   TAG_LEASE,
   TAG_META,
   TAG_PACKED_HISTORY,
+  TAG_SUPERSEDED_VALUE,
   TAG_VALUE,
   tagRange,
   valueKey,

@@ -11,6 +11,7 @@ export function statusOf(node: NodeState): RaftStatus {
     leader: node.leader,
     commitIndex: node.commitIndex,
     lastIndex: node.log.lastIndex,
+    lastTerm: node.log.lastTerm,
     persistedIndex: node.log.persistedIndex,
     firstIndex: node.log.firstIndex,
     configuration: node.configurations.current,

@@ -281,6 +281,8 @@ export interface RaftStatus {
   readonly leader: NodeId | null;
   readonly commitIndex: LogIndex;
   readonly lastIndex: LogIndex;
+  /** Term of the entry at `lastIndex`. */
+  readonly lastTerm: Term;
   /** Durable on this node. */
   readonly persistedIndex: LogIndex;
   readonly firstIndex: LogIndex;

@@ -38,7 +38,8 @@ const nextChunk = (source: SnapshotSource): Promise<Uint8Array | null> =>
     });
   });
 
-async function* partsOf(
+/** The bytes of a backup file. The caller closes `source`. */
+export async function* encodeBackup(
   identity: NodeIdentity,
   source: SnapshotSource,
 ): AsyncGenerator<Uint8Array, null> {
@@ -77,7 +78,7 @@ export class Backup {
     this.index = source.metadata.index;
     this.term = source.metadata.term;
     this.age = about.age;
-    this.#parts = partsOf(identity, source);
+    this.#parts = encodeBackup(identity, source);
     this.#close = () => {
       source.close();
       about.onClose();

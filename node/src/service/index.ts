@@ -11,7 +11,7 @@ export type {
   KeyRange,
   Need,
 } from "./authorization.ts";
-export type { Backup } from "./backup.ts";
+export { type Backup, encodeBackup } from "./backup.ts";
 export type { Consistency, StaleLimit, StateAge } from "./catch-up.ts";
 export type { Change } from "./changes.ts";
 export type { ClientUsage } from "./clients.ts";

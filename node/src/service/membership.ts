@@ -42,6 +42,8 @@ export function clusterStatus(identity: NodeIdentity, status: ReplicaStatus): Cl
       term: raft.term,
       appliedIndex: state.appliedIndex,
       commitIndex: raft.commitIndex,
+      lastTerm: raft.lastTerm,
+      lastIndex: raft.lastIndex,
       revision: state.revision,
     },
     leader: leaderOf(raft),

@@ -10,17 +10,22 @@
  */
 import { randomBytes } from "node:crypto";
 import { mkdirSync, readdirSync } from "node:fs";
-import { resolve } from "node:path";
+import { dirname, resolve } from "node:path";
 import { type Incarnation, toClusterId, toIncarnation } from "../raft/index.ts";
 import type { Identity, JoinRequest } from "../replica/index.ts";
 import { type BootstrapRequest, bootstrapMember, joinMember } from "./bootstrap.ts";
 import { corrupt, ioError, StorageError, unknownFormat } from "./errors.ts";
-import { readWhole, realFiles, writeAtomically } from "./files.ts";
+import { readOnlyFiles, readWhole, realFiles, writeAtomically } from "./files.ts";
 import { type FolderLock, LOCK_FILE, LOCK_OWNER_FILE, lockFolder } from "./folder-lock.ts";
 import type { LogOptions } from "./log/log.ts";
 import { MEMBER_FOLDER, readMember, UNFINISHED_MEMBER_FOLDER } from "./member-files.ts";
 import { STORAGE_DEFAULTS, type StorageOptions } from "./options.ts";
-import { type Restored, type RestoreRequest, restoreMember } from "./restore-member.ts";
+import {
+  type Restored,
+  type RestoreRequest,
+  restoreMember,
+  type StateSource,
+} from "./restore-member.ts";
 
 /** Which encryption keys data here may be sealed with; written by crypto/. */
 export const KEY_USE_FILE = "keys-in-use";
@@ -57,11 +62,11 @@ export interface BootstrapAddresses {
   readonly clientAddress: string;
 }
 
-/** A backup file, and the addresses of the node that it is restored to. */
+/** What to restore, and the addresses of the node that it is restored to. */
 export interface RestoreSource
   extends BootstrapAddresses,
-    Pick<RestoreRequest, "revisionAfter" | "onValue"> {
-  readonly backup: AsyncIterable<Uint8Array>;
+    Pick<RestoreRequest, "revisionAfter" | "onValue" | "beforeCommit"> {
+  readonly from: StateSource;
 }
 
 export class DataFolder {
@@ -101,15 +106,13 @@ export class DataFolder {
   }
 
   /**
-   * Makes a new cluster of this blank node alone, with the content of a backup.
+   * Makes a new cluster of this blank node alone, from a backup or a stopped member.
    * @throws StorageError ALREADY_BOOTSTRAPPED, DISK_FULL; BackupError: the node stays blank
    */
-  async restore({ backup, ...source }: RestoreSource): Promise<Restored> {
+  async restore({ from, ...source }: RestoreSource): Promise<Restored> {
     this.#assertBlank();
-    const { revisionAfter, onValue } = source;
-    const cluster = this.#newCluster(source);
-    const request = { ...cluster, revisionAfter, onValue, log: this.#logOptions() };
-    const restored = await restoreMember(this.path, request, backup);
+    const request = { ...source, ...this.#newCluster(source), log: this.#logOptions() };
+    const restored = await restoreMember(this.path, request, from);
     this.#identity = restored.identity;
     return restored;
   }
@@ -161,6 +164,11 @@ export class DataFolder {
     if (names.includes(UNFINISHED_MEMBER_FOLDER)) {
       this.#notice(`removed ${this.path}/${UNFINISHED_MEMBER_FOLDER}, a bootstrap cut short`);
       realFiles.removeTree(`${this.path}/${UNFINISHED_MEMBER_FOLDER}`);
+    }
+    // A blank node has no data, so a key ring that it once had must not rule out another.
+    if (!isMember && names.includes(KEY_USE_FILE)) {
+      realFiles.unlink(`${this.path}/${KEY_USE_FILE}`);
+      realFiles.syncFolder(this.path);
     }
     return isMember ? this.#readIdentity() : null;
   }
@@ -223,6 +231,24 @@ export const openDataFolder = (path: string, options: DataFolderOptions): DataFo
   }
 };
 
+/**
+ * Reports whether a data directory has a member, without changing it. A directory that no node has
+ * created yet is blank.
+ * @throws StorageError FOREIGN_FOLDER, UNSUPPORTED_FORMAT, NEWER_VERSION, CORRUPT, IO
+ */
+export const hasMember = (path: string): boolean => {
+  if (!readOnlyFiles.exists(path) && readOnlyFiles.exists(dirname(path))) return false;
+  const names = readOnlyFiles.list(path);
+  if (!names.includes(MEMBER_FOLDER)) {
+    assertOurs(path);
+    return false;
+  }
+  // Foreign files beside a member are ignored: they are no reason to give up its data.
+  if (names.includes(FORMAT_FILE)) assertSupported(path);
+  checkFormat(path, names.includes(FORMAT_FILE), true);
+  return true;
+};
+
 /** Runs before the lock is taken, so that nothing is written into a foreign or old directory. */
 const assertOurs = (path: string): void => {
   const ours = [...OUR_NAMES, ...IGNORED_NAMES];
@@ -264,7 +290,7 @@ const assertSupported = (path: string): void => {
 };
 
 const readFormat = (path: string): string =>
-  new TextDecoder().decode(readWhole(realFiles, `${path}/${FORMAT_FILE}`));
+  new TextDecoder().decode(readWhole(readOnlyFiles, `${path}/${FORMAT_FILE}`));
 
 const developmentFormatError = (path: string): StorageError =>
   new StorageError(

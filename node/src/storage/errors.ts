@@ -26,6 +26,8 @@ export type StorageErrorCode =
   | "UNSUPPORTED_FORMAT"
   /** Written by a newer version of this program. The data is whole and must stay as it is. */
   | "NEWER_VERSION"
+  /** The data directory has nothing to salvage. */
+  | "NO_DATA"
   /** Bootstrap or join of a folder that already has an identity. */
   | "ALREADY_BOOTSTRAPPED";
 
@@ -47,6 +49,12 @@ export const corrupt = (where: string, what: string, cause?: unknown): StorageEr
     `${where}: ${what}; ${ADVICE}`,
     cause === undefined ? undefined : { cause },
   );
+
+/** Replaces the advice of a CORRUPT error, which is meant for a node. Other errors pass through. */
+export const withAdvice = (error: unknown, advice: string): unknown =>
+  error instanceof StorageError && error.code === "CORRUPT"
+    ? new StorageError("CORRUPT", error.message.replace(ADVICE, advice), { cause: error })
+    : error;
 
 /**
  * A NEWER_VERSION error, worded the same everywhere. @param where file or log entry

@@ -19,6 +19,7 @@ import {
   readSync,
   renameSync,
   rmSync,
+  statSync,
   unlinkSync,
   writevSync,
 } from "node:fs";
@@ -169,6 +170,29 @@ export const realFiles: Files = {
         closeSync(descriptor);
       }
     }),
+};
+
+const rejectChange = (path: string): never => {
+  throw new TypeError(`${path} must not be changed`);
+};
+
+/** The operating system's files, for a directory that must stay as it is. */
+export const readOnlyFiles: Files = {
+  open: (path) =>
+    new RealFile(
+      path,
+      attempt(`open ${path}`, () => openSync(path, "r")),
+    ),
+  // Unlike `existsSync`, this doesn't report a file as missing if permission is denied.
+  exists: (path) =>
+    attempt(`stat ${path}`, () => statSync(path, { throwIfNoEntry: false })) !== undefined,
+  list: realFiles.list,
+  create: rejectChange,
+  makeFolder: rejectChange,
+  rename: rejectChange,
+  unlink: rejectChange,
+  removeTree: rejectChange,
+  syncFolder: rejectChange,
 };
 
 /** Reads a small file whole. */

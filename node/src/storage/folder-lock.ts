@@ -30,12 +30,37 @@ export const lockFolder = (folder: string): FolderLock => {
     database.exec("PRAGMA journal_mode = MEMORY; PRAGMA locking_mode = EXCLUSIVE; BEGIN EXCLUSIVE");
   } catch (cause) {
     database.close();
-    if (isBusy(cause)) throw lockedError(folder, cause);
+    if (isBusy(cause)) throw lockedError(folder, cause, "two nodes cannot share it");
     throw ioError(`lock ${path}`, cause);
   }
-  held.add(database);
+  const lock = hold(database);
   const owner = `process ${process.pid} on ${hostname()} since ${new Date().toISOString()}`;
   writeFileSync(`${folder}/${LOCK_OWNER_FILE}`, `${owner}\n`, { mode: 0o600 });
+  return lock;
+};
+
+/**
+ * Takes a shared lock without writing anything. No node can start on the directory meanwhile.
+ * @throws StorageError LOCKED if a node is running there, IO
+ */
+export const lockForReading = (folder: string): FolderLock => {
+  const path = `${folder}/${LOCK_FILE}`;
+  // A node creates the file before anything else, so none is running.
+  if (!existsSync(path)) return { release: () => undefined };
+  let database: DatabaseSync | undefined;
+  try {
+    database = new DatabaseSync(path, { readOnly: true, timeout: 0 });
+    database.exec("BEGIN; SELECT count(*) FROM sqlite_schema");
+    return hold(database);
+  } catch (cause) {
+    database?.close();
+    if (isBusy(cause)) throw lockedError(folder, cause, "stop that node first");
+    throw ioError(`lock ${path}`, cause);
+  }
+};
+
+const hold = (database: DatabaseSync): FolderLock => {
+  held.add(database);
   return {
     release: () => {
       if (held.delete(database)) database.close();
@@ -57,9 +82,9 @@ const openLockFile = (path: string): DatabaseSync => {
 const isBusy = (cause: unknown): boolean =>
   cause instanceof Error && "errcode" in cause && cause.errcode === SQLITE_BUSY;
 
-const lockedError = (folder: string, cause: unknown): StorageError => {
+const lockedError = (folder: string, cause: unknown, advice: string): StorageError => {
   const path = `${folder}/${LOCK_OWNER_FILE}`;
   const owner = existsSync(path) ? readFileSync(path, "utf8").trim() : "another process";
-  const message = `the data folder ${folder} is in use by ${owner}; two nodes cannot share it`;
+  const message = `the data folder ${folder} is in use by ${owner}; ${advice}`;
   return new StorageError("LOCKED", message, { cause });
 };

@@ -5,5 +5,7 @@ export { DataFolder, KEY_USE_FILE, openDataFolder } from "./data-folder.ts";
 export { StorageError } from "./errors.ts";
 export { type OpenedStorage, openStorage } from "./open-storage.ts";
 export { STORAGE_DEFAULTS, type StorageOptions } from "./options.ts";
+export type { StateSource } from "./restore-member.ts";
 export { ROCKS_DEFAULTS } from "./rocksdb.ts";
+export { inspectDataDirectory, type SalvagedState, StoppedMember } from "./stopped-member.ts";
 export type { StorageTiming } from "./writer-client.ts";

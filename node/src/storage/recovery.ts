@@ -6,7 +6,7 @@
 import { type RaftRestore, toLogIndex, toTerm } from "../raft/index.ts";
 import { corrupt } from "./errors.ts";
 import type { Files } from "./files.ts";
-import type { SegmentedLog } from "./log/log.ts";
+import type { ReadOnlyLog, SegmentedLog } from "./log/log.ts";
 import { type CurrentState, type MemberRecord, writeCurrent } from "./member-files.ts";
 import type { StateMachine } from "./state/index.ts";
 
@@ -18,22 +18,29 @@ export interface FoundOnDisk {
   readonly state: StateMachine;
 }
 
+type CheckedFiles = Pick<FoundOnDisk, "member" | "current" | "state"> & {
+  readonly log: ReadOnlyLog;
+};
+
+/** @throws StorageError CORRUPT if the state lacks the snapshot that was being installed */
+export const checkInstalled = ({ member, current, state }: CheckedFiles): void => {
+  const { appliedIndex } = state.summary;
+  const index = current.pendingSnapshot?.index ?? 0;
+  if (appliedIndex >= index) return;
+  const lost = `ends at entry ${appliedIndex}, the snapshot it came from at ${index}`;
+  throw corrupt(`${member}/${current.state}`, lost);
+};
+
 /**
  * Finishes a snapshot install that a crash cut short after its commit point: the log gives way to
  * the snapshot unless it holds the snapshot's last entry.
  */
-export const finishInstall = (
-  files: Files,
-  { member, current, log, state }: FoundOnDisk,
-): CurrentState => {
+export const finishInstall = (files: Files, found: FoundOnDisk): CurrentState => {
+  const { member, current, log } = found;
   const { pendingSnapshot } = current;
   if (pendingSnapshot === null) return current;
   const { index, term } = pendingSnapshot;
-  const { appliedIndex } = state.summary;
-  if (appliedIndex < index) {
-    const lost = `ends at entry ${appliedIndex}, the snapshot it came from at ${index}`;
-    throw corrupt(`${member}/${current.state}`, lost);
-  }
+  checkInstalled(found);
   if (log.termAt(index) !== term) log.reset(index, term);
   const finished = { ...current, pendingSnapshot: null };
   writeCurrent(files, member, finished);
@@ -41,7 +48,7 @@ export const finishInstall = (
 };
 
 /** @throws StorageError CORRUPT when log and state cannot be of one history */
-export const checkAgreement = ({ member, current, log, state }: FoundOnDisk): void => {
+export const checkAgreement = ({ member, current, log, state }: CheckedFiles): void => {
   const { appliedIndex, appliedTerm } = state.summary;
   const where = `${member}/${current.state} and ${member}/log`;
   const bounds = `the log holds entries ${log.baseIndex + 1} to ${log.lastIndex}`;

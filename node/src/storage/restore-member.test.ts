@@ -26,6 +26,7 @@ const SOURCE = {
   clientAddress: "http://127.0.0.1:5001",
   revisionAfter: (revision: number) => revision + BUMP,
   onValue: () => undefined,
+  beforeCommit: () => undefined,
 };
 
 const textOf = (bytes: Uint8Array): string => Buffer.from(bytes).toString();
@@ -37,7 +38,7 @@ const makeBackup = (...more: readonly Command[]): Buffer => {
   const state = StateMachine.open(new MemoryEngine());
   state.apply([putEntry(1), ...putEntries(2, ENTRIES, { valueBytes: 9_000 })], ORIGIN);
   state.apply(commandEntries(ENTRIES + 1, more), ORIGIN);
-  const snapshot = state.exportSnapshot();
+  const snapshot = state.exportBackup();
   const out = new ByteWriter().raw(bytesOf("KVBACKUP")).u8(1).text('{"clusterId":"c"}');
   for (let chunk = snapshot.next(); chunk !== null; chunk = snapshot.next()) out.bytes(chunk);
   const body = out.finish();
@@ -48,7 +49,10 @@ async function* inPieces(bytes: Uint8Array): AsyncGenerator<Uint8Array, void> {
   for (let at = 0; at < bytes.length; at += 50_000) yield bytes.subarray(at, at + 50_000);
 }
 
-const sourceOf = (bytes: Uint8Array): RestoreSource => ({ ...SOURCE, backup: inPieces(bytes) });
+const sourceOf = (bytes: Uint8Array): RestoreSource => ({
+  ...SOURCE,
+  from: { type: "backup", bytes: inPieces(bytes) },
+});
 
 const withFolder = async (body: (path: string) => Promise<void>): Promise<void> => {
   const parent = await mkdtemp(join(tmpdir(), "kv-restore-"));

@@ -40,6 +40,7 @@ export const leaderStatus: ReplicaStatus = {
     leader: toNodeId(1),
     commitIndex: toLogIndex(90),
     lastIndex: toLogIndex(100),
+    lastTerm: toTerm(1),
     persistedIndex: toLogIndex(95),
     firstIndex: toLogIndex(11),
     configuration: { members: [member(1), member(2), member(3, "learner")] },

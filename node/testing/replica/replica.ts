@@ -48,6 +48,7 @@ export const statusWith = (more: Partial<RaftStatus> = {}): RaftStatus => ({
   leader: null,
   commitIndex: at(0),
   lastIndex: at(0),
+  lastTerm: toTerm(1),
   persistedIndex: at(0),
   firstIndex: at(1),
   configuration: { members: [] },

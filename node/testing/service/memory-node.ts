@@ -197,6 +197,7 @@ export class MemoryReplica implements ReplicaService {
       leader: this.hasLeader ? self.id : null,
       commitIndex: index,
       lastIndex: index,
+      lastTerm: toTerm(1),
       persistedIndex: index,
       firstIndex: toLogIndex(1),
       configuration: this.#configuration,

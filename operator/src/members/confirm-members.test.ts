@@ -42,6 +42,8 @@ const statusOf = ({
     term,
     appliedIndex: 9,
     commitIndex: 9,
+    lastTerm: 1,
+    lastIndex: 9,
     revision: 9,
   },
   leader: null,

@@ -90,7 +90,7 @@ const members = ["a", "b", "c"].map((name, i) => ({
 const node = { id: 1, name: "a", role: "leader", term: 1, appliedIndex: 10, revision: 9 } as const;
 const status = {
   clusterId: "",
-  node: { ...node, commitIndex: 10 },
+  node: { ...node, commitIndex: 10, lastTerm: 1, lastIndex: 10 },
   leader: { id: 1, name: "a" },
   members,
 };

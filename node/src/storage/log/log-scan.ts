@@ -1,6 +1,7 @@
 /**
  * Reads the segments of a log at start, every frame of them, and checks that each continues the one
- * before. A write that power cut short is cut off; any other disagreement is refused.
+ * before. It reports a write that a power cut left incomplete, rejects any other disagreement, and
+ * changes nothing.
  */
 import type { HardState } from "../../raft/index.ts";
 import { corrupt } from "../errors.ts";
@@ -26,13 +27,15 @@ export interface LogContents {
   readonly segments: Segment[];
   readonly view: LogView;
   readonly hardState: HardState;
+  /** Size of an incomplete write at the end of the last segment. */
+  readonly tornBytes: number;
 }
 
 /** @throws StorageError CORRUPT with file and offset */
 export const scanSegments = (
   files: Files,
   found: readonly FoundSegment[],
-  options: LogOptions,
+  options: SegmentOptions,
 ): LogContents => {
   const [first] = found;
   if (first === undefined) throw new Error("a log has at least one segment");
@@ -45,10 +48,11 @@ class LogScan implements LogContents {
   readonly segments: Segment[] = [];
   readonly view: LogView = new LogView();
   hardState: HardState;
+  tornBytes = 0;
   readonly #files: Files;
-  readonly #options: LogOptions;
+  readonly #options: SegmentOptions;
 
-  constructor(files: Files, options: LogOptions, hardState: HardState) {
+  constructor(files: Files, options: SegmentOptions, hardState: HardState) {
     this.#files = files;
     this.#options = options;
     this.hardState = hardState;
@@ -67,9 +71,7 @@ class LogScan implements LogContents {
     this.segments.push(segment);
     if (scan.tornBytes === 0) return;
     if (!isLast) throw corrupt(`${path} at byte ${scan.end}`, "a damaged frame at the end");
-    segment.cutTail();
-    const cut = `cut ${scan.tornBytes} bytes off ${path} at byte ${scan.end}`;
-    this.#options.onNotice(`${cut}: a write that never was acknowledged`);
+    this.tornBytes = scan.tornBytes;
   }
 
   /** Checks that a segment continues the ones before. */

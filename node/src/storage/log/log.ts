@@ -15,7 +15,7 @@ import type { TermRun } from "./log-facts.ts";
 import { findSegments } from "./log-recovery.ts";
 import { type LogContents, type LogOptions, scanSegments } from "./log-scan.ts";
 import { LogView } from "./log-view.ts";
-import { type Frame, Segment } from "./segment.ts";
+import { type Frame, Segment, type SegmentOptions } from "./segment.ts";
 import type { SegmentHeader } from "./segment-header.ts";
 import { UnappliedEntries } from "./unapplied-entries.ts";
 
@@ -25,6 +25,11 @@ export interface LogStart {
   readonly clusterId: ClusterId;
   readonly hardState: HardState;
 }
+
+export type ReadOnlyLog = Pick<
+  SegmentedLog,
+  "baseIndex" | "lastIndex" | "termAt" | "read" | "close"
+>;
 
 interface LogPlace {
   readonly files: Files;
@@ -67,7 +72,7 @@ export class SegmentedLog {
   /** Makes the log of a new member in an empty folder: no entries, only the hard state. */
   static create(files: Files, folder: string, options: LogOptions & LogStart): SegmentedLog {
     const { hardState } = options;
-    const contents = { segments: [], view: new LogView(), hardState };
+    const contents = { segments: [], view: new LogView(), hardState, tornBytes: 0 };
     const log = new SegmentedLog({ files, folder, options }, contents);
     log.#addSegment({
       sequence: 1,
@@ -93,12 +98,31 @@ export class SegmentedLog {
   ): SegmentedLog {
     const { live, leftovers } = findSegments(files, folder, options.clusterId);
     const contents = scanSegments(files, live, options);
+    const last = contents.segments.at(-1);
+    if (last !== undefined && contents.tornBytes > 0) {
+      last.cutTail();
+      const cut = `cut ${contents.tornBytes} bytes off ${last.path} at byte ${last.end}`;
+      options.onNotice(`${cut}: a write that never was acknowledged`);
+    }
     for (const path of leftovers) {
       options.onNotice(`removed ${path}, which a crash left behind`);
       files.unlink(path);
     }
     if (leftovers.length > 0) files.syncFolder(folder);
     return new SegmentedLog({ files, folder, options }, contents);
+  }
+
+  /** Like `open`, but ignores what a crash left behind instead of removing it. */
+  static openReadOnly(
+    files: Files,
+    folder: string,
+    limits: SegmentOptions & { readonly clusterId: ClusterId },
+  ): { readonly log: ReadOnlyLog; readonly tornBytes: number } {
+    const { live } = findSegments(files, folder, limits.clusterId);
+    const contents = scanSegments(files, live, limits);
+    const options = { ...limits, tailBytesMax: 0, random: () => 0, onNotice: () => undefined };
+    const log = new SegmentedLog({ files, folder, options }, contents);
+    return { log, tornBytes: contents.tornBytes };
   }
 
   get hardState(): HardState {

@@ -4,10 +4,10 @@
  */
 import { crc32 } from "node:zlib";
 import type { Revision } from "../../kv/index.ts";
-import { TAG_END, TAG_META } from "../../kv/index.ts";
 import type { SnapshotMetadata } from "../../raft/index.ts";
 import type { StateSummary } from "../../replica/index.ts";
-import type { Engine, EngineIterator, EngineRow } from "./engine.ts";
+import type { EngineRow } from "./engine.ts";
+import type { ExportedRows } from "./exported-rows.ts";
 import type { ConfigurationState } from "./meta.ts";
 import {
   type ChunkKind,
@@ -17,14 +17,15 @@ import {
   type SnapshotHeader,
 } from "./snapshot-format.ts";
 
-const ROWS_MAX = 512;
+/** Limits the work for one chunk while many rows are omitted. The chunk may then be empty. */
+const BATCHES_PER_CHUNK_MAX = 32;
 const LENGTHS_BYTES = 8;
 
 export class SnapshotExport {
   readonly metadata: SnapshotMetadata;
   readonly revision: Revision;
   readonly #header: SnapshotHeader;
-  readonly #rows: EngineIterator;
+  readonly #rows: ExportedRows;
   readonly #payloadBytesMax: number;
   #stage: ChunkKind | "ended" | "closed" = "header";
   #sequence = 0;
@@ -36,7 +37,7 @@ export class SnapshotExport {
   #crc = 0;
 
   constructor(
-    engine: Engine,
+    rows: ExportedRows,
     summary: StateSummary,
     options: ConfigurationState & { readonly payloadBytesMax: number },
   ) {
@@ -50,11 +51,7 @@ export class SnapshotExport {
     this.revision = summary.revision;
     const { featureVersion } = summary.settings;
     this.#header = { metadata: this.metadata, ...summary, featureVersion };
-    this.#rows = engine.iterate({
-      start: Uint8Array.of(TAG_META),
-      end: Uint8Array.of(TAG_END),
-      batchBytesMax: options.payloadBytesMax,
-    });
+    this.#rows = rows;
   }
 
   /** The next chunk, null after the last. @throws StorageError CORRUPT for a damaged block */
@@ -86,12 +83,8 @@ export class SnapshotExport {
   }
 
   #rowsChunk(): Uint8Array | null {
-    while (this.#waitingBytes < this.#payloadBytesMax) {
-      const rows = this.#rows.next(ROWS_MAX);
-      if (rows.length === 0) break;
-      for (const row of rows) this.#take(row);
-    }
-    if (this.#waitingBytes === 0) {
+    const isAtEnd = this.#read();
+    if (isAtEnd && this.#waitingBytes === 0) {
       this.#stage = "trailer";
       return this.next();
     }
@@ -102,6 +95,17 @@ export class SnapshotExport {
     this.#rowBytes += payload.length;
     this.#crc = crc32(payload, this.#crc);
     return this.#chunk("rows", payload);
+  }
+
+  /** Reads rows for the next chunk. @returns true after the last row */
+  #read(): boolean {
+    for (let count = 0; count < BATCHES_PER_CHUNK_MAX; count += 1) {
+      if (this.#waitingBytes >= this.#payloadBytesMax) break;
+      const rows = this.#rows.next();
+      if (rows === null) return true;
+      for (const row of rows) this.#take(row);
+    }
+    return false;
   }
 
   #take(row: EngineRow): void {

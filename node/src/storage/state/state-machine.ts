@@ -30,6 +30,7 @@ import { isCompactionPending, removeCompacted } from "./compaction.ts";
 import { decodeRow } from "./decoding.ts";
 import type { EffectsOptions } from "./effects-options.ts";
 import type { Engine } from "./engine.ts";
+import { allRows, type ExportedRows, RowsWithoutHistory } from "./exported-rows.ts";
 import { HashCheckpoints } from "./hash-checkpoints.ts";
 import { ERA_DEFAULTS } from "./history-eras.ts";
 import { drawHashSecret } from "./keyed-hash.ts";
@@ -274,9 +275,19 @@ export class StateMachine {
 
   /** An unchanging view of the whole state as of the applied index. */
   exportSnapshot(): SnapshotExport {
+    return this.#export(allRows(this.#engine, this.#options.snapshotPayloadBytes));
+  }
+
+  /** Like `exportSnapshot`, but without the history. */
+  exportBackup(): SnapshotExport {
+    const { snapshotPayloadBytes } = this.#options;
+    const { revision } = this.#effects;
+    return this.#export(new RowsWithoutHistory(this.#engine, snapshotPayloadBytes, revision));
+  }
+
+  #export(rows: ExportedRows): SnapshotExport {
     const payloadBytesMax = this.#options.snapshotPayloadBytes;
-    const options = { ...this.#configuration, payloadBytesMax };
-    return new SnapshotExport(this.#engine, this.summary, options);
+    return new SnapshotExport(rows, this.summary, { ...this.#configuration, payloadBytesMax });
   }
 
   #assertNext(entry: Entry): void {

@@ -182,6 +182,8 @@ function statusOf(scene: Scene, ordinal: number, pods: number): ClusterStatus {
       term: 3,
       appliedIndex: COMMIT,
       commitIndex: COMMIT,
+      lastTerm: 1,
+      lastIndex: COMMIT,
       revision: 1,
     },
     leader: leader === null ? null : { id: 10 + leader, name: `demo-${leader}` },

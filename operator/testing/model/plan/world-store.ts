@@ -177,6 +177,8 @@ export class SimStore {
         term: this.term,
         appliedIndex: disk.matchIndex,
         commitIndex: isLeader ? this.commitIndex : disk.matchIndex,
+        lastTerm: this.term,
+        lastIndex: isLeader ? this.commitIndex : disk.matchIndex,
         revision: disk.matchIndex,
       },
       leader: isTold && leader !== undefined ? { id: leader.id, name: leader.name } : null,
