@@ -115,7 +115,7 @@ export async function makeRelease(options: ReleaseOptions): Promise<void> {
   if (plugins.length > 0) write("kv.yaml", krewManifest(plugins, { version, url }));
   for (const chart of ["kvcluster", "kvcluster-operator"]) packChart(chart, version, options);
   write("install.yaml", withRegistry(read("manifests/install.yaml"), registry));
-  write("kvclusters.kvcluster.io.yaml", read("crds/kvclusters.kvcluster.io.yaml"));
+  for (const crd of readdirSync(join(root, "crds"))) write(crd, read(`crds/${crd}`));
   write("sbom.cdx.json", billOfMaterials());
   write("NOTES.md", notes(version));
   const sums = checksums(target);

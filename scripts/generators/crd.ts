@@ -1,16 +1,17 @@
-/** Makes crds/kvclusters.kvcluster.io.yaml from the schema of the resource. */
+/** Makes the files in crds/ from the schemas of the resources. */
 import { stringify } from "yaml";
-import { kvClusterCrd } from "../../operator/src/model/index.ts";
+import { type JsonObject, kvClusterCrd, kvRestoreCrd } from "../../operator/src/model/index.ts";
 import type { Generator } from "../generator.ts";
 
 const origin = "# Made by scripts/generators/crd.ts from operator/src/model/api. Do not edit.\n";
 
+export const crdText = (crd: JsonObject): string =>
+  origin + stringify(crd, { lineWidth: 100, aliasDuplicateObjects: false });
+
 export const generator: Generator = {
   name: "crd",
   generate: () => [
-    {
-      path: "crds/kvclusters.kvcluster.io.yaml",
-      content: origin + stringify(kvClusterCrd, { lineWidth: 100, aliasDuplicateObjects: false }),
-    },
+    { path: "crds/kvclusters.kvcluster.io.yaml", content: crdText(kvClusterCrd) },
+    { path: "crds/kvrestores.kvcluster.io.yaml", content: crdText(kvRestoreCrd) },
   ],
 };

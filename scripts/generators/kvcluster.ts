@@ -1,4 +1,4 @@
-/** Makes docs/reference/kvcluster.md: every field of the resource, from its schema. */
+/** Makes the references of KVCluster and KVRestore: every field, from their schemas. */
 import {
   fillDefaults,
   isJsonObject,
@@ -6,6 +6,7 @@ import {
   type JsonObject,
   nameLengthMax,
   resourceNames,
+  restoreStructure,
   rootStructure,
 } from "../../operator/src/model/index.ts";
 import type { Generator } from "../generator.ts";
@@ -123,8 +124,8 @@ const header =
 
 const sectionOf = (field: Field): string => field.path.split(".")[0] ?? "";
 
-function specSections(): string {
-  const fields = [...fieldsIn(fieldOf(fieldOf(rootStructure, "properties"), "spec"), "")];
+function specSections(structure: JsonObject): string {
+  const fields = [...fieldsIn(fieldOf(fieldOf(structure, "properties"), "spec"), "")];
   const simple = fields.filter(
     (field) => !("properties" in field.schema || field.path.match(/[.[]/)),
   );
@@ -136,8 +137,8 @@ function specSections(): string {
   return [`## \`spec\`\n\n${header}${simple.map(row).join("\n")}\n`, ...tables].join("\n");
 }
 
-function statusSection(): string {
-  const status = fieldOf(fieldOf(rootStructure, "properties"), "status");
+function statusSection(structure: JsonObject): string {
+  const status = fieldOf(fieldOf(structure, "properties"), "status");
   const rows = [...fieldsIn(status, "")].map(
     ({ path, schema }) =>
       `| \`${path}\` | ${typeOf(schema)} | ${String(schema["description"] ?? "")} |`,
@@ -168,10 +169,23 @@ is older than itself.
 \`metadata.name\` has at most ${nameLengthMax} lower-case letters, digits and \`-\`, begins
 with a letter, and does not end in \`-peers\`: pods and Services are named after it.
 
-${specSections()}
-${statusSection()}`;
+${specSections(rootStructure)}
+${statusSection(rootStructure)}`;
+
+const restorePage = (): string => `${origin}
+
+# KVRestore
+
+\`kvcluster.io/v1alpha1\`, namespaced. A request to
+[recover a KVCluster that has lost its quorum](../operations/recovery.md). It runs once.
+
+${specSections(restoreStructure)}
+${statusSection(restoreStructure)}`;
 
 export const generator: Generator = {
   name: "kvcluster",
-  generate: () => [{ path: "docs/reference/kvcluster.md", content: page() }],
+  generate: () => [
+    { path: "docs/reference/kvcluster.md", content: page() },
+    { path: "docs/reference/kvrestore.md", content: restorePage() },
+  ],
 };

@@ -8,8 +8,9 @@ import { isEstablished } from "../e2e/kubernetes/waiting.test-kit.ts";
 
 const root = join(import.meta.dirname, "../..");
 export const crdFile: string = join(root, "crds/kvclusters.kvcluster.io.yaml");
-const DEFINITION =
-  "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/kvclusters.kvcluster.io";
+const crdDirectory = join(root, "crds");
+const DEFINITIONS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
+const DEFINITION = `${DEFINITIONS}/kvclusters.kvcluster.io`;
 export const sampleFile: string = join(root, "manifests/samples/kvcluster.yaml");
 
 export interface Cause {
@@ -44,8 +45,10 @@ export class ApiServer {
     const namespace = `kvtest-${purpose}-${process.pid}`;
     const hadDefinition = (await kube.find(DEFINITION)) !== null;
     const apply = ["apply", "--server-side", "--force-conflicts", "--field-manager=kvcluster-crd"];
-    await kube.kubectl([...apply, "-f", crdFile]);
-    await isEstablished(crdFile, () => kube.get(DEFINITION));
+    await kube.kubectl([...apply, "-f", crdDirectory]);
+    for (const name of ["kvclusters.kvcluster.io", "kvrestores.kvcluster.io"]) {
+      await isEstablished(name, () => kube.get(`${DEFINITIONS}/${name}`));
+    }
     await kube.kubectl(["create", "namespace", namespace]);
     return new ApiServer(kube, namespace, hadDefinition);
   }
@@ -53,7 +56,9 @@ export class ApiServer {
   /** A definition that was there stays: others may have KVClusters. */
   async leave(): Promise<void> {
     await this.kube.kubectl(["delete", "namespace", this.namespace, "--wait=false"]);
-    if (!this.#hadDefinition) await this.kube.kubectl(["delete", "-f", crdFile, "--timeout=60s"]);
+    if (!this.#hadDefinition) {
+      await this.kube.kubectl(["delete", "-f", crdDirectory, "--timeout=60s"]);
+    }
     this.kube.close();
   }
 

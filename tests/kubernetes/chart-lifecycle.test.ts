@@ -24,6 +24,7 @@ const release = `trial-${process.pid}`;
 const account = `system:serviceaccount:${namespace}:${release}-kvcluster-operator`;
 const definitionName = "kvclusters.kvcluster.io";
 const definition = ["crd", definitionName];
+const definitions = [...definition, "kvrestores.kvcluster.io"];
 const store = ["kvcluster", "store", "-n", namespace];
 let hadDefinition = true;
 /** Whose release the definition was before: the tests make it theirs for a while. */
@@ -50,9 +51,9 @@ after(async () => {
     const restored = owner.map((name) =>
       ownedBefore[name] === undefined ? `${name}-` : `${name}=${ownedBefore[name]}`,
     );
-    await kubectl(["annotate", ...definition, "--overwrite", ...restored]);
+    await kubectl(["annotate", ...definitions, "--overwrite", ...restored]);
   } else {
-    await kubectl(["delete", ...definition, "--ignore-not-found", "--timeout=60s"]);
+    await kubectl(["delete", ...definitions, "--ignore-not-found", "--timeout=60s"]);
   }
 });
 

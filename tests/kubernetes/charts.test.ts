@@ -20,7 +20,7 @@ import {
 } from "./helm.test-kit.ts";
 
 const namespace = `kvcluster-charts-${process.pid}`;
-const definitionFile = join(root, "crds/kvclusters.kvcluster.io.yaml");
+const definitions = join(root, "crds");
 let hadDefinition = true;
 
 before(async () => {
@@ -32,13 +32,13 @@ before(async () => {
   }
   hadDefinition = await exists(["crd", "kvclusters.kvcluster.io"]);
   if (hadDefinition) return;
-  await kubectl(["apply", "--server-side", "-f", definitionFile]);
+  await kubectl(["apply", "--server-side", "-f", definitions]);
   await isServed("kvclusters.kvcluster.io");
 });
 
 after(async () => {
   await kubectl(["delete", "namespace", namespace, "--wait=false"]);
-  if (!hadDefinition) await kubectl(["delete", "-f", definitionFile, "--timeout=60s"]);
+  if (!hadDefinition) await kubectl(["delete", "-f", definitions, "--timeout=60s"]);
 });
 
 const digest = `sha256:${"0".repeat(64)}`;

@@ -144,6 +144,7 @@ export class ChildrenStage {
       rejectedPods: [],
       strangers: new Set(),
       ...{ configMaps: new Map(), statefulSet: null, pods: [], claims: [], restorePod: null },
+      ...{ restores: [], recoveryPods: [] },
       ...{ nodes: [], issuer: inputs.issuer, capabilities: inputs.capabilities },
     };
     return planChildren(observed, children).filter(({ type }) => type !== "createSecret");

@@ -51,6 +51,8 @@ const status = {
   refusals: [
     { action: "evict pod shown-1", code: "disruptionBudget", since: "2026-11-22T10:00:00Z" },
   ],
+  recoveredFrom: "f".repeat(32),
+  volumeGeneration: 2,
 } satisfies Required<KVClusterStatus>;
 
 test("`kubectl get kvc` shows Ready, Members, Leader, Version and Age", async () => {
@@ -109,5 +111,5 @@ test("the live CRD carries the version of the schema, and suits the operator", a
   const path = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/kvclusters.kvcluster.io";
   const { metadata } = await server().kube.get(path);
   assert.equal(metadata.annotations?.["kvcluster.io/crd-schema-version"], String(schemaVersion));
-  assert.equal(judgeSchemaVersion(metadata.annotations), null);
+  assert.equal(judgeSchemaVersion("kvclusters.kvcluster.io", metadata.annotations), null);
 });

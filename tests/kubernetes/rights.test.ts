@@ -35,7 +35,6 @@ const namespace = `kvcluster-rights-${process.pid}`;
 const key = { namespace, name: "store" };
 const release = "trial-kvcluster-operator";
 const account = `system:serviceaccount:${namespace}:${release}`;
-const definitionFile = join(root, "crds/kvclusters.kvcluster.io.yaml");
 const crds = "customresourcedefinitions.apiextensions.k8s.io";
 /** Kinds of others that the operator uses if they're there, with their groups. */
 const optional = {
@@ -95,7 +94,9 @@ let granted: readonly Right[] = [];
 before(async () => {
   await reachKubernetes();
   await kubectl(["create", "namespace", namespace]);
-  await provide(readFileSync(definitionFile, "utf8"), "kvclusters.kvcluster.io");
+  for (const name of ["kvclusters.kvcluster.io", "kvrestores.kvcluster.io"]) {
+    await provide(readFileSync(join(root, `crds/${name}.yaml`), "utf8"), name);
+  }
   for (const [plural, kind] of Object.entries(optional)) {
     await provide(definitionOf(plural, kind), `${plural}.${kind[1]}`);
   }
@@ -301,6 +302,31 @@ test("so does the start of a restore", { timeout: 60_000 }, async () => {
     const object = { apiVersion: "v1", metadata: { ...metadata, labels }, ...part };
     await act({ type: "apply", object, isNew: true, why: "test" });
   }
+});
+
+test("so does a recovery, whose request can't be redirected", { timeout: 60_000 }, async () => {
+  const salvage = { clusterId: "a".repeat(32) };
+  const kind = { apiVersion: "kvcluster.io/v1alpha1", kind: "KVRestore" };
+  const request = { ...kind, metadata: { name: "again" }, spec: { cluster: key.name, salvage } };
+  await kubectl(["create", "-n", namespace, "-f", "-"], JSON.stringify(request));
+  const merge = ["patch", "kvrestore/again", "-n", namespace, "--type=merge", "-p"];
+  const patch = (spec: object): Promise<string> => kubectl([...merge, JSON.stringify({ spec })]);
+  await patch({ salvage: { skipMembers: ["store-1"] } });
+  await assert.rejects(patch({ salvage: { clusterId: "b" } }), /immutable/);
+  await assert.rejects(patch({ cluster: "other" }), /immutable/);
+  const cluster = await port.cluster(key, "fresh");
+  assert.ok(cluster !== null);
+  const [restore] = (await port.look(cluster, "fresh")).restores;
+  assert.deepEqual(restore?.status, { observedGeneration: -1, phase: "Pending" });
+  const { name, resourceVersion } = restore.metadata;
+  const status = { observedGeneration: 2, phase: "Running" } as const;
+  const write = { type: "writeRestoreStatus", name, resourceVersion, status } as const;
+  const claim = { claim: "restored", uid: await uidOf("pvc/restored") };
+  const recovered = { from: "a", to: "b" };
+  await act(write, { type: "commitRecovery", ...claim, recovered });
+  await act({ type: "supersedeClaim", ...claim });
+  await assert.rejects(act(write), { code: "conflict" });
+  await assert.rejects(act({ type: "supersedeClaim", ...claim, uid: "x" }), { code: "conflict" });
 });
 
 test("the Lease can be taken, renewed and given back", { timeout: 60_000 }, async () => {

@@ -177,6 +177,8 @@ export class OperatorProcess {
       rejectedPods: this.#cached("pods").view.rejectedPods,
       claims: this.#cached("claims").view.claims,
       restorePod: this.#cached("pods").view.restorePod,
+      restores: this.#cached("restores").view.restores,
+      recoveryPods: this.#cached("pods").view.recoveryPods,
     };
   }
 

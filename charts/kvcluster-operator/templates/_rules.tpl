@@ -11,6 +11,12 @@ server-side apply needs patch, and create when there is nothing yet.
 - apiGroups: [kvcluster.io]
   resources: [kvclusters/status]
   verbs: [patch]
+- apiGroups: [kvcluster.io]
+  resources: [kvrestores]
+  verbs: [list, watch]
+- apiGroups: [kvcluster.io]
+  resources: [kvrestores/status]
+  verbs: [patch]
 # Children are owned with blockOwnerDeletion, which OwnerReferencesPermissionEnforcement checks.
 - apiGroups: [kvcluster.io]
   resources: [kvclusters/finalizers]
@@ -19,7 +25,7 @@ server-side apply needs patch, and create when there is nothing yet.
 - apiGroups: [apps]
   resources: [statefulsets]
   verbs: [get, list, watch, create, patch, delete]
-# Created: the one that restores a backup. Deleted: that one, those that do not run, and to free one
+# Created: those of a restore or a recovery. Deleted: these, those that do not run, and to free one
 # from a node that is gone.
 - apiGroups: [""]
   resources: [pods]
@@ -28,8 +34,8 @@ server-side apply needs patch, and create when there is nothing yet.
 - apiGroups: [""]
   resources: [pods/eviction]
   verbs: [create]
-# Grown, owned, and deleted when their node is no member any more. Created: the one that a backup is
-# restored to.
+# Grown, owned, and deleted when their node is no member any more. Created: the first one of a
+# restore or a recovery.
 - apiGroups: [""]
   resources: [persistentvolumeclaims]
   verbs: [get, list, watch, create, patch, delete]
@@ -74,6 +80,6 @@ server-side apply needs patch, and create when there is nothing yet.
 {{- define "kvcluster-operator.definitionRule" -}}
 - apiGroups: [apiextensions.k8s.io]
   resources: [customresourcedefinitions]
-  resourceNames: [kvclusters.kvcluster.io]
+  resourceNames: [kvclusters.kvcluster.io, kvrestores.kvcluster.io]
   verbs: [get]
 {{- end }}

@@ -9,7 +9,7 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-view: "true"
 rules:
   - apiGroups: [kvcluster.io]
-    resources: [kvclusters]
+    resources: [kvclusters, kvrestores]
     verbs: [get, list, watch]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -22,7 +22,7 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
 rules:
   - apiGroups: [kvcluster.io]
-    resources: [kvclusters]
+    resources: [kvclusters, kvrestores]
     verbs: [create, update, patch, delete, deletecollection]
   - apiGroups: [kvcluster.io]
     resources: [kvclusters/scale]

@@ -11,6 +11,7 @@ import { Caches } from "./caches.ts";
 
 const PLURALS = {
   kvclusters: "/apis/kvcluster.io/v1alpha1",
+  kvrestores: "/apis/kvcluster.io/v1alpha1",
   pods: "/api/v1",
   persistentvolumeclaims: "/api/v1",
   statefulsets: "/apis/apps/v1",
@@ -136,8 +137,8 @@ test("children are selected by who manages them, pods and claims by what they ar
       return [plural, list.query("labelSelector")];
     }),
   );
-  const { kvclusters, pods, persistentvolumeclaims, ...children } = Object.fromEntries(selectors);
-  assert.equal(kvclusters, null);
+  const { kvclusters, kvrestores, pods, persistentvolumeclaims, ...children } = Object.fromEntries(selectors);
+  assert.deepEqual([kvclusters, kvrestores], [null, null]);
   const ofPods = "app.kubernetes.io/name in (kvcluster,kvcluster-restore)";
   assert.deepEqual([pods, persistentvolumeclaims], [ofPods, ofPods]);
   for (const selector of Object.values(children)) {

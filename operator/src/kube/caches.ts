@@ -6,7 +6,7 @@ import { type Capabilities, clusterLabel, instanceLabel, podSelector } from "../
 import type { ClusterKey } from "../reconcile/index.ts";
 import { type KubeClock, pause } from "./clock.ts";
 import type { KubeConnection } from "./connection.ts";
-import { type LiveObject, labelOf } from "./decode-json.ts";
+import { at, type LiveObject, labelOf, textOf } from "./decode-json.ts";
 import type { KubeError } from "./kube-error.ts";
 import { MonitoringKinds } from "./monitoring-kinds.ts";
 import { isMoreThanStatus } from "./object-store.ts";
@@ -43,6 +43,7 @@ const CHILDREN: readonly Resource[] = [
 export class Caches {
   readonly #options: CachesOptions;
   readonly #clusters: ResourceCache;
+  readonly #restores: ResourceCache;
   readonly #pods: ResourceCache;
   readonly #claims: ResourceCache;
   readonly #children: readonly ResourceCache[];
@@ -59,6 +60,16 @@ export class Caches {
       resource: resources.kvCluster,
       onChange: ({ metadata: { namespace, name } }) => onChange({ namespace, name }),
       isNews: isMoreThanStatus,
+      ...(hooks === undefined ? {} : { hooks }),
+    });
+    // Their status is news, too: the next step of a recovery follows from it.
+    this.#restores = new ResourceCache({
+      ...{ connection, clock, random, namespaces: watchNamespaces },
+      resource: resources.kvRestore,
+      onChange: (restore) => {
+        const name = textOf(at(restore, "spec", "cluster"));
+        if (name !== null) onChange({ namespace: restore.metadata.namespace, name });
+      },
       ...(hooks === undefined ? {} : { hooks }),
     });
     this.#pods = this.#create(resources.pod, podSelector, toOwner);
@@ -88,7 +99,7 @@ export class Caches {
   }
 
   get #required(): readonly ResourceCache[] {
-    return [this.#clusters, this.#pods, this.#claims, ...this.#children];
+    return [this.#clusters, this.#restores, this.#pods, this.#claims, ...this.#children];
   }
 
   /** Ends when `signal` aborts; rejects on a defect, with all watches ended. */
@@ -123,6 +134,11 @@ export class Caches {
 
   cluster(key: ClusterKey): LiveObject | null {
     return this.#clusters.get(key);
+  }
+
+  /** For any cluster of that namespace. */
+  restoresIn(namespace: string): readonly LiveObject[] {
+    return this.#restores.inNamespace(namespace);
   }
 
   podsOf(key: ClusterKey): readonly LiveObject[] {

@@ -12,6 +12,8 @@ import {
   type KVCluster,
   keptMetadata,
   type OwnerReference,
+  recoveredAnnotations,
+  supersededLabel,
 } from "../model/index.ts";
 import type { KubeConnection } from "./connection.ts";
 import { decodeObject, isOwnedBy, type LiveObject, labelOf, ownersOf } from "./decode-json.ts";
@@ -106,7 +108,53 @@ async function change(
       const { uid } = action;
       return await deleteObject(connection, named(resources.claim, action.claim), { uid });
     }
+    case "writeRestoreStatus": {
+      const { name, resourceVersion, status } = action;
+      const { apiVersion, kind } = resources.kvRestore;
+      const metadata = { namespace, name, resourceVersion };
+      await applyObject(connection, { apiVersion, kind, metadata, status }, "status");
+      return;
+    }
+    case "commitRecovery": {
+      const { from, to } = action.recovered;
+      const annotations = { [recoveredAnnotations.from]: from, [recoveredAnnotations.to]: to };
+      const release = { uid: action.uid, owner: resources.kvRestore, metadata: { annotations } };
+      return await releaseClaim(connection, named(resources.claim, action.claim), release);
+    }
+    case "supersedeClaim": {
+      const labels = { [supersededLabel]: "true" };
+      const release = { uid: action.uid, owner: resources.kvCluster, metadata: { labels } };
+      return await releaseClaim(connection, named(resources.claim, action.claim), release);
+    }
   }
+}
+
+interface Release {
+  readonly uid: string;
+  /** The kind whose owner references are removed. */
+  readonly owner: Resource;
+  /** Labels or annotations to add. */
+  readonly metadata: object;
+}
+
+/**
+ * Removes an owner from a claim and marks it, in one write.
+ * @throws KubeError conflict: the claim was deleted or changed meanwhile
+ */
+async function releaseClaim(
+  connection: KubeConnection,
+  target: Target,
+  { uid, owner, metadata }: Release,
+): Promise<void> {
+  const live = await readObject(connection, target);
+  if (live?.metadata.uid !== uid || live.metadata.deletionTimestamp !== undefined) {
+    throw new KubeError("conflict", `volume claim ${target.key.name} was deleted`);
+  }
+  const ownerReferences = ownersOf(live.metadata).filter(({ kind }) => kind !== owner.kind);
+  const { resourceVersion } = live.metadata;
+  await patchObject(connection, target, {
+    metadata: { ...metadata, resourceVersion, ownerReferences },
+  });
 }
 
 /**

@@ -3,9 +3,12 @@ import {
   childNames,
   claimName,
   clusterLabel,
+  currentGeneration,
   instanceLabel,
+  isKVRestore,
   type KubeObject,
   type KVCluster,
+  type KVRestore,
   type NeededSecret,
   namedConfigMaps,
   neededSecrets,
@@ -24,7 +27,7 @@ import { readObject } from "./objects.ts";
 import { observeClaim } from "./observe-claim.ts";
 import { observePod } from "./observe-pod.ts";
 import { readRejections } from "./observe-rejections.ts";
-import { observeRestorePod } from "./observe-restore-pod.ts";
+import { observeRecoveryPods, observeRestorePod } from "./observe-restore-pod.ts";
 import { observeStatefulSet } from "./observe-stateful-set.ts";
 import { listObjects } from "./page-list.ts";
 import { readCertManager } from "./requested-certificate.ts";
@@ -45,6 +48,7 @@ interface Raw {
   readonly pods: readonly LiveObject[];
   readonly claims: readonly LiveObject[];
   readonly children: readonly LiveObject[];
+  readonly restores: readonly LiveObject[];
 }
 
 export async function lookAt(
@@ -64,12 +68,14 @@ export async function lookAt(
       readCertManager(connection, cluster),
     ]);
   const rejectedPods = await readRejections(parts, cluster.metadata, raw);
-  const strangeClaims =
-    mode === "cached" ? [] : await findStrangeClaims(connection, cluster, raw.claims);
   const pods = raw.pods.map((pod) => observePod(name, pod)).filter((pod) => pod !== null);
   const claims = raw.claims
     .map((claim) => observeClaim(cluster, claim))
     .filter((claim) => claim !== null);
+  const statefulSet = raw.statefulSet === null ? null : observeStatefulSet(raw.statefulSet);
+  const volumes = { known: raw.claims, generation: currentGeneration({ cluster, statefulSet, claims }) };
+  const strangeClaims =
+    mode === "cached" ? [] : await findStrangeClaims(connection, cluster, volumes);
   return {
     cluster,
     children: byKindAndName([...raw.children, ...certManager.objects]),
@@ -77,16 +83,29 @@ export async function lookAt(
     secrets,
     strangers: new Set([...strangers, ...others.strangers, ...strangeClaims]),
     configMaps,
-    statefulSet: raw.statefulSet === null ? null : observeStatefulSet(raw.statefulSet),
+    statefulSet,
     pods: pods.sort((a, b) => a.ordinal - b.ordinal),
     rejectedPods,
     claims: claims.sort((a, b) => a.ordinal - b.ordinal),
     restorePod: observeRestorePod(cluster, raw.pods),
+    restores: restoresOf(cluster, raw.restores),
+    recoveryPods: observeRecoveryPods(cluster, raw.pods),
     issuer: parts.issuer.view,
     capabilities: { ...parts.caches.capabilities, certificate: certManager.certificate },
     certificates,
   };
 }
+
+/** Oldest first. One that is being deleted counts as canceled. */
+const restoresOf = ({ metadata }: KVCluster, all: readonly unknown[]): readonly KVRestore[] =>
+  all
+    .filter(isKVRestore)
+    .filter(({ spec }) => spec.cluster === metadata.name)
+    .filter((restore) => restore.metadata.deletionTimestamp === undefined)
+    .sort(
+      ({ metadata: a }, { metadata: b }) =>
+        a.creationTimestamp.localeCompare(b.creationTimestamp) || a.name.localeCompare(b.name),
+    );
 
 function readCaches({ caches }: LookParts, key: ClusterKey): Raw {
   const children = caches.childrenOf(key);
@@ -95,6 +114,7 @@ function readCaches({ caches }: LookParts, key: ClusterKey): Raw {
     pods: caches.podsOf(key),
     claims: caches.claimsOf(key),
     children,
+    restores: caches.restoresIn(key.namespace),
   };
 }
 
@@ -108,16 +128,17 @@ async function readAnew(
   const list = (resource: Resource): Promise<readonly LiveObject[]> =>
     listObjects(connection, { resource, namespace, labelSelector }).then(({ objects }) => objects);
   const key = { namespace, name: childNames(name).statefulSet };
-  const [found, pods, claims] = await Promise.all([
+  const [found, pods, claims, { objects: restores }] = await Promise.all([
     readObject(connection, { resource: resources.statefulSet, key }),
     list(resources.pod),
     list(resources.claim),
+    listObjects(connection, { resource: resources.kvRestore, namespace }),
   ]);
   // One that lost our label is as good as absent: the intent puts the label back.
   const statefulSet = found !== null && labelOf(found, clusterLabel) === name ? found : null;
   const others = cachedChildren.filter((child) => !isStatefulSet(child, name));
   const children = statefulSet === null ? others : [...others, statefulSet];
-  return { statefulSet, pods, claims, children };
+  return { statefulSet, pods, claims, children, restores };
 }
 
 const isStatefulSet = ({ kind, metadata }: KubeObject, cluster: string): boolean =>
@@ -177,9 +198,9 @@ async function readSecrets(connection: KubeConnection, cluster: KVCluster): Prom
 async function findStrangeClaims(
   connection: KubeConnection,
   { metadata: { name, namespace }, spec }: KVCluster,
-  known: readonly LiveObject[],
+  { known, generation }: { readonly known: readonly LiveObject[]; readonly generation: number },
 ): Promise<readonly string[]> {
-  const names = Array.from({ length: spec.replicas }, (_, ordinal) => claimName(name, ordinal));
+  const names = Array.from({ length: spec.replicas }, (_, ordinal) => claimName(name, ordinal, generation));
   const unknown = names.filter((one) => known.every(({ metadata }) => metadata.name !== one));
   const found = await Promise.all(
     unknown.map((one) =>

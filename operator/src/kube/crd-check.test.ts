@@ -11,12 +11,14 @@ import { type CrdFault, checkCrd } from "./crd-check.ts";
 async function check(
   t: TestContext,
   answer: (request: Exchange) => void,
+  secondAnswer?: (request: Exchange) => void,
 ): Promise<CrdFault | null> {
   const server = await ScriptedApiServer.start(t);
   const checked = checkCrd(server.connect(new ManualClock()));
   const request = await server.next();
   assert.match(request.path, /customresourcedefinitions\/kvclusters\.kvcluster\.io$/);
   answer(request);
+  secondAnswer?.(await server.next());
   return await checked;
 }
 
@@ -26,8 +28,15 @@ const withVersion =
     request.reply(200, { metadata: { annotations: { [schemaVersionAnnotation]: version } } });
 
 test("a CRD of our schema version or a newer one is fine", async (t) => {
-  assert.equal(await check(t, withVersion(`${schemaVersion}`)), null);
-  assert.equal(await check(t, withVersion(`${schemaVersion + 1}`)), null);
+  for (const reply of [withVersion(`${schemaVersion}`), withVersion(`${schemaVersion + 1}`)]) {
+    assert.equal(await check(t, reply, reply), null);
+  }
+});
+
+test("the CRD of KVRestore is required, too", async (t) => {
+  const absent = (request: Exchange): void => request.refuse(404, "NotFound");
+  const problem = await check(t, withVersion(`${schemaVersion}`), absent);
+  assert.match(problem?.message ?? "", /apply crds\/kvrestores\.kvcluster\.io\.yaml/);
 });
 
 test("an invalid, a foreign or an absent CRD is told apart, with what to do", async (t) => {

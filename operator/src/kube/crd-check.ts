@@ -1,8 +1,9 @@
-/** Whether the API server has our CRD, and one that this operator may work with. */
-import { judgeSchemaVersion, type SchemaFault } from "../model/index.ts";
+/** Whether the API server has our CRDs, in versions that this operator may work with. */
+import { apiGroup, judgeSchemaVersion, type SchemaFault } from "../model/index.ts";
 import type { KubeConnection } from "./connection.ts";
 import { at, isRecord } from "./decode-json.ts";
 import { isKubeError } from "./kube-error.ts";
+import { resources } from "./resources.ts";
 
 /** `CRD_ABSENT`, or as the schema's own judgement; `message` says what to do. */
 export interface CrdFault {
@@ -10,19 +11,26 @@ export interface CrdFault {
   readonly message: string;
 }
 
-const NAME = "kvclusters.kvcluster.io";
-const PATH = `/apis/apiextensions.k8s.io/v1/customresourcedefinitions/${NAME}`;
+const PATH = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
 
 /** Null when all is well. @throws KubeError when the API server does not tell */
 export async function checkCrd(connection: KubeConnection): Promise<CrdFault | null> {
+  for (const { plural } of [resources.kvCluster, resources.kvRestore]) {
+    const problem = await checkOne(connection, `${plural}.${apiGroup}`);
+    if (problem !== null) return problem;
+  }
+  return null;
+}
+
+async function checkOne(connection: KubeConnection, name: string): Promise<CrdFault | null> {
   try {
-    const crd = await connection.request({ method: "GET", path: PATH });
+    const crd = await connection.request({ method: "GET", path: `${PATH}/${name}` });
     const annotations = at(crd, "metadata", "annotations");
-    return judgeSchemaVersion(isRecord(annotations) ? texts(annotations) : undefined);
+    return judgeSchemaVersion(name, isRecord(annotations) ? texts(annotations) : undefined);
   } catch (error) {
     if (!isKubeError(error, "notFound")) throw error;
     const message =
-      `The CRD ${NAME} does not exist: apply crds/${NAME}.yaml, or install the chart with ` +
+      `The CRD ${name} does not exist: apply crds/${name}.yaml, or install the chart with ` +
       "crds.create=true, then the operator starts.";
     return { code: "CRD_ABSENT", message };
   }

@@ -1,13 +1,16 @@
 /** A live PersistentVolumeClaim as `plan` sees it. */
 import {
-  claimTemplate,
   contentsAnnotation,
   differencesFrom,
+  generationOfTemplate,
   type KVCluster,
   keptMetadata,
   type ObservedClaim,
   ordinalOf,
+  recoveredAnnotations,
   restoreAnnotation,
+  subjectAnnotation,
+  supersededLabel,
 } from "../model/index.ts";
 import { at, isOwnedBy, isOwnedByEarlier, type LiveObject, textOf, timeOf } from "./decode-json.ts";
 
@@ -16,10 +19,10 @@ const PHASES: readonly ObservedClaim["phase"][] = ["Pending", "Bound", "Lost"];
 /** Null for a claim that carries the labels but is of no pod. */
 export function observeClaim(cluster: KVCluster, claim: LiveObject): ObservedClaim | null {
   const { name, uid, creationTimestamp, deletionTimestamp } = claim.metadata;
-  const prefix = `${claimTemplate}-`;
-  const pod = name.startsWith(prefix) ? name.slice(prefix.length) : "";
-  const ordinal = ordinalOf(cluster.metadata.name, pod);
-  if (ordinal === null) return null;
+  const [template = ""] = name.split("-", 1);
+  const generation = generationOfTemplate(template);
+  const ordinal = ordinalOf(cluster.metadata.name, name.slice(template.length + 1));
+  if (generation === null || ordinal === null) return null;
   const status = claim["status"];
   const owner = cluster.metadata.uid;
   return {
@@ -33,8 +36,20 @@ export function observeClaim(cluster: KVCluster, claim: LiveObject): ObservedCla
     isOwned: isOwnedBy(claim.metadata, owner),
     isDoomed: isOwnedByEarlier(claim.metadata, owner),
     isForRestore: claim.metadata.annotations?.[restoreAnnotation] === owner,
+    generation,
+    isSuperseded: claim.metadata.labels?.[supersededLabel] === "true",
+    ...salvageOf(claim),
     isEmpty: claim.metadata.annotations?.[contentsAnnotation] === "none",
     lacks: differencesFrom(keptMetadata(cluster, claim), claim),
     createdAt: timeOf(creationTimestamp) ?? 0,
   };
+}
+
+function salvageOf({ metadata: { annotations = {} } }: LiveObject): Pick<ObservedClaim, "salvage"> {
+  const subject = annotations[subjectAnnotation];
+  if (subject === undefined) return {};
+  const from = annotations[recoveredAnnotations.from];
+  const to = annotations[recoveredAnnotations.to];
+  const recovered = from === undefined || to === undefined ? null : { from, to };
+  return { salvage: { subject, recovered } };
 }

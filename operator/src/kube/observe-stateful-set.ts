@@ -1,5 +1,5 @@
 /** A live StatefulSet as `plan` sees it. */
-import { claimTemplate, nodeContainer, type ObservedStatefulSet } from "../model/index.ts";
+import { generationOfTemplate, nodeContainer, type ObservedStatefulSet } from "../model/index.ts";
 import { at, type LiveObject, numberOf, recordsOf, textOf } from "./decode-json.ts";
 
 export function observeStatefulSet(set: LiveObject): ObservedStatefulSet {
@@ -8,7 +8,9 @@ export function observeStatefulSet(set: LiveObject): ObservedStatefulSet {
   const observedGeneration = numberOf(at(status, "observedGeneration")) ?? 0;
   const containers = recordsOf(at(spec, "template", "spec", "containers"));
   const claims = recordsOf(at(spec, "volumeClaimTemplates"));
-  const claim = claims.find((one) => at(one, "metadata", "name") === claimTemplate);
+  const generationOf = (template: unknown): number | null =>
+    generationOfTemplate(textOf(at(template, "metadata", "name")) ?? "");
+  const claim = claims.find((one) => generationOf(one) !== null);
   return {
     uid: set.metadata.uid,
     replicas: numberOf(at(spec, "replicas")) ?? 1,
@@ -18,6 +20,7 @@ export function observeStatefulSet(set: LiveObject): ObservedStatefulSet {
     updateRevision: observedGeneration < generation ? null : textOf(at(status, "updateRevision")),
     image: textOf(containers.find(({ name }) => name === nodeContainer)?.["image"]) ?? "",
     claimSize: textOf(at(claim, "spec", "resources", "requests", "storage")) ?? "",
+    volumeGeneration: generationOf(claim) ?? 1,
     isDeleting: set.metadata.deletionTimestamp !== undefined,
   };
 }

@@ -18,6 +18,7 @@ const certManagerGroupVersion = "cert-manager.io/v1";
 
 export type ResourceName =
   | "kvCluster"
+  | "kvRestore"
   | "statefulSet"
   | "pod"
   | "claim"
@@ -35,6 +36,7 @@ export type ResourceName =
 
 export const resources: Readonly<Record<ResourceName, Resource>> = {
   kvCluster: resource(`${apiGroup}/${apiVersion}`, "KVCluster", "kvclusters"),
+  kvRestore: resource(`${apiGroup}/${apiVersion}`, "KVRestore", "kvrestores"),
   statefulSet: resource("apps/v1", "StatefulSet", "statefulsets"),
   pod: resource("v1", "Pod", "pods"),
   claim: resource("v1", "PersistentVolumeClaim", "persistentvolumeclaims"),

@@ -1,8 +1,9 @@
 /** Exports of the pure model: the resource, what was observed, what may be done. */
-export { kvClusterCrd, resourceNames } from "./api/crd.ts";
-export { type Decoded, decodeKVCluster } from "./api/decode.ts";
+export { kvClusterCrd, kvRestoreCrd, resourceNames } from "./api/crd.ts";
+export { type Decoded, decodeKVCluster, isKVRestore } from "./api/decode.ts";
 export { fillDefaults } from "./api/defaults.ts";
 export { isJsonObject, type Json, type JsonObject } from "./api/json.ts";
+export { restoreStructure } from "./api/restore-schema.ts";
 export { nameLengthMax, rootStructure } from "./api/schema.ts";
 export {
   judgeSchemaVersion,
@@ -16,6 +17,8 @@ export type {
   KVCluster,
   KVClusterSpec,
   KVClusterStatus,
+  KVRestore,
+  KVRestoreStatus,
   Refusal,
   TlsMode,
 } from "./api/types.ts";
@@ -47,10 +50,10 @@ export {
   childLabels,
   childNames,
   claimName,
-  claimTemplate,
   clusterLabel,
   contentsAnnotation,
   fieldManager,
+  generationOfTemplate,
   instanceLabel,
   intentAnnotation,
   memberAddresses,
@@ -61,10 +64,13 @@ export {
   podName,
   podSelector,
   ports,
+  recoveredAnnotations,
   restoreAnnotation,
   restoreContainer,
   restorePodName,
   schemeAnnotation,
+  subjectAnnotation,
+  supersededLabel,
   tlsVolume,
 } from "./names.ts";
 export type {
@@ -80,13 +86,16 @@ export type {
   ObservedClaim,
   ObservedKeyRing,
   ObservedPod,
+  ObservedRecoveryPod,
   ObservedRestorePod,
   ObservedSecret,
   ObservedStatefulSet,
   OperatorDefaults,
   OwnerReference,
   RejectedPod,
+  RecoveryOutcome,
   RestoreOutcome,
+  VolumeContents,
 } from "./observed.ts";
 export type {
   Action,
@@ -104,6 +113,7 @@ export { type Mutation, mutationOf } from "./plan/mutations.ts";
 export { namedConfigMaps } from "./plan/named-config-maps.ts";
 export { plan } from "./plan/plan.ts";
 export { type EventReason, eventReasons } from "./plan/reasons.ts";
+export { currentGeneration } from "./plan/recovery/volume-generation.ts";
 export { type Lifetime, planRenewal, type Renewal } from "./plan/renewal.ts";
 export { type NeededSecret, neededSecrets } from "./plan/secrets.ts";
 export { keepAnnotations } from "./pruning.ts";

@@ -29,8 +29,17 @@ export const nameVariable = "KVCLUSTER_NAME";
 export const nodeContainer = "node";
 /** The container that restores a backup. */
 export const restoreContainer = "restore";
-/** The claim template; a claim is `data-POD`. */
+/** The claim template of the first volume generation; a claim is `data-POD`. */
 export const claimTemplate = "data";
+/** On the pods and the new claim of a recovery: the request and the data that they are for. */
+export const subjectAnnotation = "kvcluster.io/recovery-subject";
+/** On the new claim of a recovery, once it is committed: the cluster IDs before and after. */
+export const recoveredAnnotations = {
+  from: "kvcluster.io/recovered-from",
+  to: "kvcluster.io/recovered-as",
+} as const;
+/** `true` on the claims that a recovery has replaced. Only people delete them. */
+export const supersededLabel = "kvcluster.io/superseded";
 /** The volume with the certificate that nodes show to clients. */
 export const tlsVolume = "node-tls";
 /** Names of the volumes in a pod that the operator makes; `backup` is in the pod of a restore. */
@@ -129,8 +138,27 @@ export const restorePodName = (cluster: string): string => `${cluster}-restore`;
 
 /** Pod of an ordinal; also the member's name. */
 export const podName = (cluster: string, ordinal: number): string => `${cluster}-${ordinal}`;
-export const claimName = (cluster: string, ordinal: number): string =>
-  `${claimTemplate}-${podName(cluster, ordinal)}`;
+
+/** The pods of a recovery that read a member's volume. */
+export const inspectionPodName = (member: string): string => `${member}-inspect`;
+export const salvagePodName = (member: string): string => `${member}-salvage`;
+
+/**
+ * Name of the claim template, and so of the volume in a node's pod: `data`, then `data2` after the
+ * first recovery. Without a hyphen, so that no claim of another KVCluster has the same name.
+ */
+export const claimTemplateName = (generation = 1): string =>
+  generation === 1 ? claimTemplate : `${claimTemplate}${generation}`;
+
+/** The inverse of `claimTemplateName`; null for any other name. */
+export function generationOfTemplate(name: string): number | null {
+  const generation = Number(name.slice(claimTemplate.length) || 1);
+  const isValid = Number.isSafeInteger(generation) && generation >= 1;
+  return isValid && claimTemplateName(generation) === name ? generation : null;
+}
+
+export const claimName = (cluster: string, ordinal: number, generation = 1): string =>
+  `${claimTemplateName(generation)}-${podName(cluster, ordinal)}`;
 
 /** How clients reach a node. */
 export type Scheme = "http" | "https";

@@ -3,7 +3,7 @@
  * immutable value, plain JSON; `plan` reads nothing else.
  */
 import type { ClusterStatus } from "@kvcluster/protocol";
-import type { KVCluster } from "./api/types.ts";
+import type { KVCluster, KVRestore } from "./api/types.ts";
 import type { Difference } from "./desired/difference.ts";
 import type { Scheme } from "./names.ts";
 import type { Mutation } from "./plan/mutations.ts";
@@ -46,6 +46,8 @@ export interface ObservedStatefulSet {
   readonly image: string;
   /** Storage request in its claim template, a quantity. */
   readonly claimSize: string;
+  /** Of its claim template. Default: 1. */
+  readonly volumeGeneration?: number;
   readonly isDeleting: boolean;
 }
 
@@ -119,6 +121,34 @@ export type RestoreOutcome =
   /** Evicted, or lost with its Kubernetes node. */
   | { readonly type: "disrupted" };
 
+/** What `snapshot-tool salvage --dry-run` found on a volume. */
+export type VolumeContents =
+  | { readonly state: "blank" }
+  | { readonly state: "damaged"; readonly reason: string }
+  | {
+      readonly state: "member";
+      readonly clusterId: string;
+      readonly lastTerm: number;
+      readonly lastIndex: number;
+    };
+
+export type RecoveryOutcome =
+  | RestoreOutcome
+  | { readonly type: "inspected"; readonly contents: VolumeContents };
+
+/** A pod that inspects or salvages a member's volume. */
+export interface ObservedRecoveryPod extends Omit<ObservedRestorePod, "outcome"> {
+  /** See `subjectAnnotation`. */
+  readonly subject: string;
+  readonly outcome: RecoveryOutcome;
+}
+
+/** The cluster IDs before and after a recovery. */
+export interface RecoveredIds {
+  readonly from: string;
+  readonly to: string;
+}
+
 export interface ObservedClaim {
   readonly name: string;
   readonly ordinal: number;
@@ -134,6 +164,12 @@ export interface ObservedClaim {
   readonly isDoomed?: boolean;
   /** It was made for the backup that this KVCluster begins with. */
   readonly isForRestore?: boolean;
+  /** Volume generation, from its name. Default: 1. */
+  readonly generation?: number;
+  /** A recovery has replaced it. */
+  readonly isSuperseded?: boolean;
+  /** Set if a recovery created it. `recovered` is null until the recovery is committed. */
+  readonly salvage?: { readonly subject: string; readonly recovered: RecoveredIds | null };
   /** An administrator says that its volume is empty. */
   readonly isEmpty?: boolean;
   /** Labels and annotations that it should have and doesn't. */
@@ -293,8 +329,13 @@ export interface Observed {
   readonly pods: readonly ObservedPod[];
   /** Of the StatefulSet, by ordinal, ascending. */
   readonly rejectedPods: readonly RejectedPod[];
+  /** Of all volume generations. `plan` moves all but the current one to `inactiveClaims`. */
   readonly claims: readonly ObservedClaim[];
+  readonly inactiveClaims?: readonly ObservedClaim[];
   readonly restorePod: ObservedRestorePod | null;
+  /** The KVRestores that name this cluster, oldest first. */
+  readonly restores: readonly KVRestore[];
+  readonly recoveryPods: readonly ObservedRecoveryPod[];
   /** One for each pod with an address; empty while the store was not asked. */
   readonly nodes: readonly NodeView[];
   readonly issuer: IssuerView;

@@ -58,6 +58,8 @@ export function heldBy(cluster: string, failed: Action, code: string): Held {
     case "orphanStatefulSet":
     case "rotateKey":
     case "deleteKeys":
+    case "writeRestoreStatus":
+    case "supersedeClaim":
       return "nothing";
     case "renewCertificates":
       // Nodes that run have the former ones, but no other may start without any.

@@ -64,6 +64,12 @@ export function describeAction(action: Action): string {
       return `evict pod ${action.pod}`;
     case "deleteClaim":
       return `delete claim ${action.claim}`;
+    case "writeRestoreStatus":
+      return `update the status of KVRestore ${action.name}`;
+    case "commitRecovery":
+      return `switch to the recovered claim ${action.claim}`;
+    case "supersedeClaim":
+      return `label claim ${action.claim} as superseded`;
     case "bootstrap":
       return `bootstrap ${action.pod}`;
     case "addMember":

@@ -43,7 +43,9 @@ export class StatusTeller {
     const { metadata, status: live = {} } = decision.cluster;
     const planned = decision.plan?.status;
     // Once known it is never forgotten: it is the proof that the store must not be made again.
-    const clusterId = live.clusterId ?? this.#newClusterId ?? planned?.clusterId;
+    // Only a recovery from that very ID replaces it.
+    const kept = live.clusterId === planned?.recoveredFrom ? undefined : live.clusterId;
+    const clusterId = kept ?? this.#newClusterId ?? planned?.clusterId;
     const status = {
       ...(planned ?? live),
       operatorClass,

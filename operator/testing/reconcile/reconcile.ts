@@ -127,6 +127,8 @@ export class Ports implements KubePort, MembersPort {
       pods: mode === "fresh" ? this.freshPods : this.cachedPods,
       claims: [],
       restorePod: null,
+      restores: [],
+      recoveryPods: [],
       issuer: { type: "unknown", why: "" },
       capabilities: { serviceMonitor: false, prometheusRule: false },
     };

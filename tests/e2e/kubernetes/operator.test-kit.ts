@@ -97,7 +97,8 @@ export class Operator {
     if (this.#hadDefinition) return;
     const found = await this.#kube.find(DEFINITION);
     if (found === null) return;
-    await this.#kube.kubectl(["delete", "crd", "kvclusters.kvcluster.io", "--timeout=60s"]);
+    const crds = ["-f", join(root, "crds"), "--ignore-not-found"];
+    await this.#kube.kubectl(["delete", ...crds, "--timeout=60s"]);
   }
 
   async pods(): Promise<readonly Pod[]> {

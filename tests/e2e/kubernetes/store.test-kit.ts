@@ -224,7 +224,8 @@ export class Store {
 
   async claims(): Promise<readonly KubeItem[]> {
     const all = await this.kube.list(`/api/v1/namespaces/${this.namespace}/persistentvolumeclaims`);
-    return all.filter(({ metadata }) => metadata.name.startsWith(`data-${this.name}-`));
+    const isOurs = new RegExp(`^data\\d*-${this.name}-`);
+    return all.filter(({ metadata }) => isOurs.test(metadata.name));
   }
 
   async claimNames(): Promise<readonly string[]> {

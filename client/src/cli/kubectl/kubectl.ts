@@ -42,11 +42,23 @@ export class Kubectl {
 
   /** @returns what it prints @throws with what it says */
   async run(...args: readonly string[]): Promise<string> {
+    return await this.#run(args, null);
+  }
+
+  /** @returns the object as the API server has stored it */
+  async create(object: object): Promise<unknown> {
+    const args = ["create", "--filename=-", "--output=json"];
+    return JSON.parse(await this.#run(args, JSON.stringify(object)));
+  }
+
+  async #run(args: readonly string[], input: string | null): Promise<string> {
     const all = [...this.#args, `--request-timeout=${REQUEST_SECONDS_MAX}s`, ...args];
     const { env } = this.#streams;
     const options = { env, timeout: RUN_MS_MAX, maxBuffer: OUTPUT_BYTES_MAX };
     const running = promisify(execFile)("kubectl", all, options);
     const { child } = running;
+    // If it exits without reading, its exit status says why.
+    if (input !== null) child.stdin?.on("error", () => {}).end(input);
     // A browser that was started to sign in has its standard error for as long as it runs.
     const letGo = (): void => void child.stderr?.destroy();
     child.once("exit", () => setTimeout(letGo, LAST_WORDS_MS).unref());

@@ -12,6 +12,7 @@ import type { CliStreams } from "../streams.ts";
 import { addConsoleCommand } from "./console-command.ts";
 import { PodForwards } from "./pod-forwards.ts";
 import { type PluginFlags, reachCluster } from "./reach.ts";
+import { addRecoverCommand } from "./recover-command.ts";
 import { addRestartCommand } from "./restart-command.ts";
 import { addSupportBundleCommand } from "./support-bundle-command.ts";
 
@@ -24,6 +25,7 @@ Examples:
   kubectl kv console store              the web console, signed in
   kubectl kv restart store              one pod after the other, the leader last
   kubectl kv backup store store.kvsnap
+  kubectl kv recover store              after a majority of the volumes is lost
   kubectl kv support-bundle store       what others need to help, no secrets
 
 The rights: get of kvclusters, create of pods/portforward, and get of the Secret
@@ -31,7 +33,7 @@ NAME-auth. Without the Secret, --service-account NAME uses the rights that
 spec.auth.policies gives an account. It needs create of serviceaccounts/token.`;
 
 /** Commands that find the KVCluster by themselves. */
-const ownCommands: ReadonlySet<string> = new Set(["restart", "console", "support-bundle"]);
+const ownCommands: ReadonlySet<string> = new Set(["restart", "recover", "console", "support-bundle"]);
 
 /** Commands are made with the argument that `kv` doesn't have, before their own. */
 class PluginCommand extends Command {
@@ -61,6 +63,7 @@ export function createPlugin(streams: CliStreams, forwards: PodForwards, isJson 
     .option("--stale", "without asking the leader; the data may be outdated")
     .action(actionOf(streams, saveSnapshot));
   addRestartCommand(program, parts);
+  addRecoverCommand(program, parts);
   addConsoleCommand(program, parts);
   addSupportBundleCommand(program, parts);
   groupCommands(program);

@@ -28,6 +28,10 @@ export interface KVCluster {
   readonly namespace: string;
   /** Names of the members' pods, the leader's first. */
   readonly pods: readonly string[];
+  /** Those of them that don't vote. */
+  readonly learners: readonly string[];
+  /** Null until the store exists. */
+  readonly clusterId: string | null;
   readonly audience: string;
   readonly hasTls: boolean;
   /** Its pods are to take plain HTTP, too. */
@@ -122,6 +126,10 @@ function decodeCluster(document: unknown): KVCluster {
     hasTls: mode !== "Disabled",
     isChanging: acceptPlainHttp === true,
     pods: [...leading, ...pods.filter((pod) => pod !== status.leader)],
+    learners: members.flatMap((member) =>
+      Object(member).role === "learner" ? [String(Object(member).name)] : [],
+    ),
+    clusterId: typeof status.clusterId === "string" ? status.clusterId : null,
     pausedBy: fields.find(([, isSet]) => isSet === true)?.[0] ?? null,
   };
 }

@@ -66,6 +66,10 @@ function objectsOf({ kubectl, cluster }: Collection): Record<string, Contents> {
   const selector = selectorOf(cluster);
   return {
     "kvcluster.yaml": () => kubectl.get("kvclusters.kvcluster.io", name),
+    "kvrestores.yaml": async () => {
+      const { items } = Object(await kubectl.get("kvrestores.kvcluster.io"));
+      return [items].flat().filter((restore) => Object(restore).spec?.cluster === name);
+    },
     "events.yaml": async () => {
       const { items } = Object(await kubectl.get("events", "--sort-by=.lastTimestamp"));
       return [items].flat().filter((event) => isAbout(Object(event).involvedObject?.name, name));
@@ -80,7 +84,7 @@ function objectsOf({ kubectl, cluster }: Collection): Record<string, Contents> {
 
 /** Pods, claims and the like have the cluster's name in theirs. */
 export const isAbout = (object: unknown, cluster: string): boolean =>
-  [object, `${object}`.replace(/^data-/, "")].some(
+  [object, `${object}`.replace(/^data\d*-/, "")].some(
     (name) => name === cluster || `${name}`.startsWith(`${cluster}-`),
   );
 

@@ -1,6 +1,7 @@
-/** The CustomResourceDefinition of KVCluster, made of the schema. */
+/** The CustomResourceDefinitions of KVCluster and KVRestore, built from their schemas. */
 import { apiGroup, apiVersion } from "../names.ts";
 import { type JsonObject, objectIn } from "./json.ts";
+import { restoreStructure } from "./restore-schema.ts";
 import { rootStructure } from "./schema.ts";
 import { schemaVersion, schemaVersionAnnotation } from "./schema-version.ts";
 
@@ -13,54 +14,74 @@ export const resourceNames = {
   shortNames: ["kvc"],
 } as const;
 
-const columns: readonly JsonObject[] = [
-  { name: "Ready", type: "string", jsonPath: ".status.ready" },
-  { name: "Members", type: "integer", jsonPath: ".status.memberCount" },
-  { name: "Leader", type: "string", jsonPath: ".status.leader" },
-  { name: "Version", type: "string", jsonPath: ".status.currentVersion" },
-  { name: "Age", type: "date", jsonPath: ".metadata.creationTimestamp" },
-];
+interface Definition {
+  readonly names: JsonObject & { readonly kind: string; readonly plural: string };
+  readonly structure: JsonObject;
+  readonly columns: readonly JsonObject[];
+  /** Besides `status`. */
+  readonly subresources: JsonObject;
+}
 
-const fieldOfEveryObject = (description: string): JsonObject => ({ type: "string", description });
-
-const schema: JsonObject = {
-  ...rootStructure,
-  properties: {
-    apiVersion: fieldOfEveryObject(`${apiGroup}/${apiVersion}`),
-    kind: fieldOfEveryObject(resourceNames.kind),
-    metadata: { type: "object" },
-    ...objectIn(rootStructure, "properties"),
-  },
-};
+const age: JsonObject = { name: "Age", type: "date", jsonPath: ".metadata.creationTimestamp" };
 
 /** `apiextensions.k8s.io/v1`, plain JSON. */
-export const kvClusterCrd: JsonObject = {
-  apiVersion: "apiextensions.k8s.io/v1",
-  kind: "CustomResourceDefinition",
-  metadata: {
-    name: `${resourceNames.plural}.${apiGroup}`,
-    annotations: { [schemaVersionAnnotation]: String(schemaVersion) },
+function buildCrd({ names, structure, columns, subresources }: Definition): JsonObject {
+  const properties = {
+    apiVersion: { type: "string", description: `${apiGroup}/${apiVersion}` },
+    kind: { type: "string", description: names.kind },
+    metadata: { type: "object" },
+    ...objectIn(structure, "properties"),
+  };
+  const version = {
+    name: apiVersion,
+    served: true,
+    storage: true,
+    additionalPrinterColumns: [...columns, age],
+    subresources: { status: {}, ...subresources },
+    schema: { openAPIV3Schema: { ...structure, properties } },
+  };
+  return {
+    apiVersion: "apiextensions.k8s.io/v1",
+    kind: "CustomResourceDefinition",
+    metadata: {
+      name: `${names.plural}.${apiGroup}`,
+      annotations: { [schemaVersionAnnotation]: String(schemaVersion) },
+    },
+    spec: { group: apiGroup, names, scope: "Namespaced", versions: [version] },
+  };
+}
+
+export const kvClusterCrd: JsonObject = buildCrd({
+  names: resourceNames,
+  structure: rootStructure,
+  columns: [
+    { name: "Ready", type: "string", jsonPath: ".status.ready" },
+    { name: "Members", type: "integer", jsonPath: ".status.memberCount" },
+    { name: "Leader", type: "string", jsonPath: ".status.leader" },
+    { name: "Version", type: "string", jsonPath: ".status.currentVersion" },
+  ],
+  subresources: {
+    scale: {
+      specReplicasPath: ".spec.replicas",
+      statusReplicasPath: ".status.replicas",
+      labelSelectorPath: ".status.selector",
+    },
   },
-  spec: {
-    group: apiGroup,
-    names: resourceNames,
-    scope: "Namespaced",
-    versions: [
-      {
-        name: apiVersion,
-        served: true,
-        storage: true,
-        additionalPrinterColumns: columns,
-        subresources: {
-          status: {},
-          scale: {
-            specReplicasPath: ".spec.replicas",
-            statusReplicasPath: ".status.replicas",
-            labelSelectorPath: ".status.selector",
-          },
-        },
-        schema: { openAPIV3Schema: schema },
-      },
-    ],
+});
+
+export const kvRestoreCrd: JsonObject = buildCrd({
+  names: {
+    kind: "KVRestore",
+    listKind: "KVRestoreList",
+    plural: "kvrestores",
+    singular: "kvrestore",
   },
-};
+  structure: restoreStructure,
+  columns: [
+    { name: "Cluster", type: "string", jsonPath: ".spec.cluster" },
+    { name: "Phase", type: "string", jsonPath: ".status.phase" },
+    { name: "Reason", type: "string", jsonPath: '.status.conditions[?(@.type=="Ready")].reason' },
+    { name: "Source", type: "string", jsonPath: ".status.source" },
+  ],
+  subresources: {},
+});

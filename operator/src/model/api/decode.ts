@@ -5,9 +5,10 @@
 import { Value } from "typebox/value";
 import { fillDefaults } from "./defaults.ts";
 import { isJsonObject, type Json, type JsonObject, objectIn } from "./json.ts";
+import { kvRestoreSchema } from "./restore-schema.ts";
 import { kvClusterSchema, rootStructure } from "./schema.ts";
 import { conditionTypes, memberHealths, memberRoles } from "./status-schema.ts";
-import type { KVCluster } from "./types.ts";
+import type { KVCluster, KVRestore } from "./types.ts";
 
 export type Decoded =
   | { readonly type: "cluster"; readonly cluster: KVCluster }
@@ -68,3 +69,7 @@ export function decodeKVCluster(json: unknown): Decoded {
 }
 
 const isKVCluster = (value: unknown): value is KVCluster => Value.Check(kvClusterSchema, value);
+
+/** False for a KVRestore that only a newer operator understands. */
+export const isKVRestore = (value: unknown): value is KVRestore =>
+  Value.Check(kvRestoreSchema, value);

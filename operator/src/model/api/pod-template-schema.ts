@@ -1,6 +1,6 @@
 /** Schema of `spec.podTemplate`: pieces of Kubernetes' own `PodSpec` for the nodes' pods. */
 import Type from "typebox";
-import { nodeContainer, ownVolumes } from "../names.ts";
+import { claimTemplate, nodeContainer, ownVolumes } from "../names.ts";
 import {
   annotations,
   labels,
@@ -19,8 +19,12 @@ const reservedVariables: Rule = {
     "(spec.settings has settings of the nodes)",
 };
 const reservedVolumes: Rule = {
-  rule: `!(self.name in [${ownVolumes.map((name) => `'${name}'`).join(", ")}])`,
-  message: `choose another name: ${ownVolumes.join(", ")} are volumes of the operator`,
+  rule:
+    `!(self.name in [${ownVolumes.map((name) => `'${name}'`).join(", ")}]) && ` +
+    `!self.name.matches('^${claimTemplate}[0-9]+$')`,
+  message:
+    `choose another name: ${ownVolumes.join(", ")}, and ${claimTemplate} with a number are ` +
+    "volumes of the operator",
 };
 const reservedContainers: Rule = {
   rule: `self.name != '${nodeContainer}'`,

@@ -6,7 +6,7 @@ import { rootStructure } from "./schema.ts";
 import { judgeSchemaVersion, schemaVersion, schemaVersionAnnotation } from "./schema-version.ts";
 
 const judge = (version: string): string | undefined =>
-  judgeSchemaVersion({ [schemaVersionAnnotation]: version })?.code;
+  judgeSchemaVersion("kvclusters.kvcluster.io", { [schemaVersionAnnotation]: version })?.code;
 
 test("a CRD of the same or a newer version is good enough", () => {
   assert.equal(judge(String(schemaVersion)), undefined);
@@ -15,10 +15,10 @@ test("a CRD of the same or a newer version is good enough", () => {
 });
 
 test("an older CRD is refused, with what to do", () => {
-  const fault = judgeSchemaVersion({ [schemaVersionAnnotation]: "9" }, 10);
+  const fault = judgeSchemaVersion("kvclusters.kvcluster.io", { [schemaVersionAnnotation]: "9" }, 10);
   assert.equal(fault?.code, "CRD_OLD");
   assert.match(fault?.message ?? "", /has schema version 9, .* needs 10 or more: apply the CRD/);
-  assert.equal(judgeSchemaVersion({ [schemaVersionAnnotation]: "10" }, 9), null);
+  assert.equal(judgeSchemaVersion("kvclusters.kvcluster.io", { [schemaVersionAnnotation]: "10" }, 9), null);
 });
 
 test("a CRD without a version is refused", () => {
@@ -26,11 +26,11 @@ test("a CRD without a version is refused", () => {
   for (const version of ["", "one", "1.5", "-1", "1 ", "01"]) {
     assert.equal(judge(version), "CRD_UNVERSIONED", version);
   }
-  assert.equal(judgeSchemaVersion(undefined)?.code, "CRD_UNVERSIONED");
+  assert.equal(judgeSchemaVersion("kvclusters.kvcluster.io", undefined)?.code, "CRD_UNVERSIONED");
   const development = { "kvcluster.io/schema-version": "10" };
-  assert.equal(judgeSchemaVersion(development)?.code, "CRD_UNVERSIONED");
-  assert.equal(judgeSchemaVersion({})?.code, "CRD_UNVERSIONED");
-  assert.match(judgeSchemaVersion({})?.message ?? "", /has no annotation .* apply the CRD/);
+  assert.equal(judgeSchemaVersion("kvclusters.kvcluster.io", development)?.code, "CRD_UNVERSIONED");
+  assert.equal(judgeSchemaVersion("kvclusters.kvcluster.io", {})?.code, "CRD_UNVERSIONED");
+  assert.match(judgeSchemaVersion("kvclusters.kvcluster.io", {})?.message ?? "", /has no annotation .* apply the CRD/);
 });
 
 /** The schema but for what people read. */

@@ -19,11 +19,12 @@ export interface SchemaFault {
 }
 
 const remedy =
-  "apply the CRD that belongs to this operator (crds/kvclusters.kvcluster.io.yaml, or the " +
+  "apply the CRDs that belong to this operator (crds/, or the " +
   "chart with crds.create=true), then the operator starts; clusters keep serving meanwhile";
 
 /** Judges the annotations of the live CRD; null when this operator may work with it. */
 export function judgeSchemaVersion(
+  name: string,
   annotations: Readonly<Record<string, string>> | undefined,
   needed: number = schemaVersion,
 ): SchemaFault | null {
@@ -33,7 +34,7 @@ export function judgeSchemaVersion(
     return {
       code: "CRD_UNVERSIONED",
       message:
-        `The CRD kvclusters.kvcluster.io has ${what} ${schemaVersionAnnotation}, and this ` +
+        `The CRD ${name} has ${what} ${schemaVersionAnnotation}, and this ` +
         `operator needs ${needed} or more: ${remedy}.`,
     };
   }
@@ -41,7 +42,7 @@ export function judgeSchemaVersion(
   return {
     code: "CRD_OLD",
     message:
-      `The CRD kvclusters.kvcluster.io has schema version ${live}, and this operator needs ` +
+      `The CRD ${name} has schema version ${live}, and this operator needs ` +
       `${needed} or more: ${remedy}.`,
   };
 }

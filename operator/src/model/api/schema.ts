@@ -12,7 +12,7 @@ import { structuralSchema } from "./structural.ts";
 const textRecord = (): TUnsafe<Readonly<Record<string, string>>> =>
   Type.Unsafe<Readonly<Record<string, string>>>(Type.Record(Type.String(), Type.String()));
 
-const metadataSchema = Type.Object({
+export const metadataSchema = Type.Object({
   name: Type.String(),
   namespace: Type.String(),
   uid: Type.String(),

@@ -20,15 +20,20 @@ export const memberHealths = [
   "unknown",
 ] as const;
 
-const condition = Type.Object({
-  type: oneOf("Available, Progressing, Degraded or Ready.", {
-    values: conditionTypes,
-  }),
+/** The fields of a condition besides its type. */
+export const conditionFields = {
   status: oneOf("Whether it holds.", { values: ["True", "False", "Unknown"] }),
   reason: said("Why, in one word; see the list of conditions.", 1024),
   message: said("Human-readable details.", 32_768),
   observedGeneration: count("Generation of the spec that it describes."),
   lastTransitionTime: time("When `status` changed."),
+};
+
+const condition = Type.Object({
+  type: oneOf("Available, Progressing, Degraded or Ready.", {
+    values: conditionTypes,
+  }),
+  ...conditionFields,
 });
 
 const missing = Type.Object(
@@ -108,7 +113,11 @@ export const statusSchema = Type.Object(
       }),
     ),
     clusterId: Type.Optional(
-      said("Identity of the store, written once when it was bootstrapped. Do not remove it."),
+      said("Identity of the store. Only a recovery changes it. Do not remove it."),
+    ),
+    recoveredFrom: Type.Optional(said("`clusterId` before the last recovery.")),
+    volumeGeneration: Type.Optional(
+      count("Set after a recovery. With generation 2, the volume claims are `data2-NAME-N`."),
     ),
     image: Type.Optional(said("Last image that ran. Without `spec.image`, nodes keep it.", 512)),
     tls: Type.Optional(tls),

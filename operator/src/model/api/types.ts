@@ -3,6 +3,7 @@
  * defaults of the schema, which these types follow.
  */
 import type { DocumentOf } from "@kvcluster/protocol";
+import type { kvRestoreSchema } from "./restore-schema.ts";
 import type { kvClusterSchema } from "./schema.ts";
 
 export type KVCluster = DocumentOf<typeof kvClusterSchema>;
@@ -25,3 +26,7 @@ export type Refusal = NonNullable<KVClusterStatus["refusals"]>[number];
 export type EncryptionStatus = NonNullable<KVClusterStatus["encryption"]>;
 export type TlsStatus = NonNullable<KVClusterStatus["tls"]>;
 export type TlsMode = TlsStatus["mode"];
+
+export type KVRestore = DocumentOf<typeof kvRestoreSchema>;
+export type KVRestoreStatus = NonNullable<KVRestore["status"]>;
+export type VolumeReport = NonNullable<KVRestoreStatus["volumes"]>[number];

@@ -11,7 +11,7 @@ import { buildNodeContainer } from "./node-container.ts";
 import { placement } from "./spread.ts";
 import { stableHash } from "./stable-hash.ts";
 import { schemeOf } from "./tls.ts";
-import { volumes } from "./volumes.ts";
+import { volumes, withCurrentVolume } from "./volumes.ts";
 
 /** User and group of the images. */
 const userId = 10_001;
@@ -53,6 +53,7 @@ export function basePodSpec(cluster: KVCluster): JsonObject {
 export function buildPodTemplate(inputs: DesiredInputs): JsonObject {
   const { cluster, issuer } = inputs;
   const { labels, annotations, initContainers, containers = [] } = cluster.spec.podTemplate;
+  const adapt = (container: JsonObject): JsonObject => withCurrentVolume(cluster, container);
   return {
     metadata: {
       labels: { ...labels, ...childLabels(cluster.metadata.name) },
@@ -65,8 +66,8 @@ export function buildPodTemplate(inputs: DesiredInputs): JsonObject {
     spec: {
       ...basePodSpec(cluster),
       terminationGracePeriodSeconds: terminationGraceSeconds,
-      ...(initContainers === undefined ? {} : { initContainers }),
-      containers: [buildNodeContainer(inputs), ...containers],
+      ...(initContainers === undefined ? {} : { initContainers: initContainers.map(adapt) }),
+      containers: [buildNodeContainer(inputs), ...containers.map(adapt)],
       volumes: volumes(inputs),
     },
   };

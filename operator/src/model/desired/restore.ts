@@ -1,13 +1,14 @@
 /**
- * What restores a backup: the volume claim of the first node, which the StatefulSet adopts later,
- * and a pod that writes the backup there. A pod of its own, because all pods of a StatefulSet mount
- * the same claims, and most volumes can be on one Kubernetes node only.
+ * What restores a backup or salvages a member: the volume claim of the first node, which the
+ * StatefulSet adopts later, and a pod that writes the data there. It is a separate pod because all
+ * pods of a StatefulSet mount the same claims, and most volumes attach to one machine at a time.
  */
-import type { RestoreSpec } from "../api/types.ts";
+import type { KVCluster, KVRestore, RestoreSpec } from "../api/types.ts";
 import {
+  apiGroup,
+  apiVersion,
   childLabels,
   claimName,
-  claimTemplate,
   nameVariable,
   paths,
   podName,
@@ -15,17 +16,18 @@ import {
   restoreContainer,
   restorePodLabels,
   restorePodName,
+  subjectAnnotation,
 } from "../names.ts";
-import type { KubeObject } from "../observed.ts";
-import { keepAnnotations } from "../pruning.ts";
+import type { KubeObject, OwnerReference } from "../observed.ts";
 import { childMetadata, controllerRef } from "./child-metadata.ts";
 import type { DesiredInputs } from "./inputs.ts";
 import { withIntent } from "./intent.ts";
 import type { JsonObject } from "./json.ts";
+import { claimMetadata } from "./kept-metadata.ts";
 import { baseContainer } from "./node-container.ts";
 import { basePodSpec, podSecurityContext } from "./pod-template.ts";
 import { claimSpec } from "./stateful-set.ts";
-import { volumeMounts, volumes } from "./volumes.ts";
+import { dataVolumeName, volumeMounts, volumes } from "./volumes.ts";
 
 /** Volumes of a node that a restore doesn't need. Those of the user may have a private CA. */
 const unusedVolumes: readonly unknown[] = [
@@ -63,58 +65,160 @@ function sourceOf({ persistentVolumeClaim, http }: RestoreSpec): Source {
   };
 }
 
-export const buildRestoreClaim = ({ cluster }: DesiredInputs): KubeObject => {
-  const { name, namespace, uid } = cluster.metadata;
+/** The claim that a backup is restored to. */
+export function buildRestoreClaim({ cluster }: DesiredInputs): KubeObject {
+  return buildFirstClaim(cluster, {
+    generation: cluster.status?.volumeGeneration ?? 1,
+    annotations: { [restoreAnnotation]: cluster.metadata.uid },
+    owner: controllerRef(cluster),
+  });
+}
+
+interface SalvageClaim {
+  readonly request: KVRestore;
+  readonly subject: string;
+  readonly generation: number;
+}
+
+/** The claim that a recovery writes to. Deleting the KVRestore before the commit deletes it. */
+export function buildSalvageClaim(
+  { cluster }: DesiredInputs,
+  { request, subject, generation }: SalvageClaim,
+): KubeObject {
+  const { name, uid } = request.metadata;
+  const owner = { apiVersion: `${apiGroup}/${apiVersion}`, kind: "KVRestore", name, uid };
+  const annotations = { [subjectAnnotation]: subject };
+  return buildFirstClaim(cluster, { generation, annotations, owner });
+}
+
+interface FirstClaim {
+  readonly generation: number;
+  readonly annotations: Readonly<Record<string, string>>;
+  readonly owner: OwnerReference;
+}
+
+function buildFirstClaim(cluster: KVCluster, claim: FirstClaim): KubeObject {
+  const { name, namespace } = cluster.metadata;
+  // Provisioners read some of the spec's annotations when they create the volume.
+  const { labels, annotations } = claimMetadata(cluster);
   return {
     apiVersion: "v1",
     kind: "PersistentVolumeClaim",
     metadata: {
-      name: claimName(name, 0),
+      name: claimName(name, 0, claim.generation),
       namespace,
-      labels: childLabels(name),
-      annotations: { ...keepAnnotations(), [restoreAnnotation]: uid },
-      ownerReferences: [controllerRef(cluster)],
+      labels: { ...labels, ...childLabels(name) },
+      annotations: { ...annotations, ...claim.annotations },
+      ownerReferences: [claim.owner],
     },
     spec: claimSpec(cluster),
   };
-};
+}
 
-/** Its result, or the reason why it failed, is the container's termination message. */
 export function buildRestorePod(inputs: DesiredInputs, restore: RestoreSpec): KubeObject {
   const { cluster } = inputs;
   const { name } = cluster.metadata;
   const { args, volume } = sourceOf(restore);
+  return buildToolPod(inputs, {
+    name: restorePodName(name),
+    command: "restore",
+    args: [...args, "--if-blank"],
+    source: volume,
+    target: claimName(name, 0, cluster.status?.volumeGeneration),
+    spec: {
+      // Makes backups readable that another user has written.
+      securityContext: { ...podSecurityContext(cluster), fsGroupChangePolicy: "Always" },
+      activeDeadlineSeconds: restore.timeoutSeconds,
+    },
+  });
+}
+
+interface VolumeJob {
+  readonly pod: string;
+  readonly claim: { readonly name: string };
+  readonly subject: string;
+}
+
+/** A member's data directory, with its volume mounted as the source. */
+const sourceDirectory = paths.dataFolder.replace(paths.volume, paths.backup);
+
+// The mount is read-only, but not the claim: a file system may have to replay its journal.
+const readingVolume = ({ pod, claim, subject }: VolumeJob): Pick<ToolPod, VolumeJobField> => ({
+  name: pod,
+  annotations: { [subjectAnnotation]: subject },
+  source: { persistentVolumeClaim: { claimName: claim.name } },
+});
+type VolumeJobField = "name" | "annotations" | "source";
+
+/** Reports the last log entry on a member's volume. */
+export const buildInspectionPod = (inputs: DesiredInputs, job: VolumeJob): KubeObject =>
+  buildToolPod(inputs, {
+    ...readingVolume(job),
+    command: "salvage",
+    args: [sourceDirectory, "--dry-run"],
+    target: null,
+  });
+
+/** Applies a member's whole log, and writes the result to a new volume as a new cluster. */
+export const buildSalvagePod = (
+  inputs: DesiredInputs,
+  job: VolumeJob & { readonly generation: number },
+): KubeObject =>
+  buildToolPod(inputs, {
+    ...readingVolume(job),
+    command: "restore",
+    args: ["--salvage", sourceDirectory, "--if-blank"],
+    target: claimName(inputs.cluster.metadata.name, 0, job.generation),
+  });
+
+interface ToolPod {
+  readonly name: string;
+  readonly annotations?: Readonly<Record<string, string>>;
+  /** Of `snapshot-tool`. */
+  readonly command: "restore" | "salvage";
+  readonly args: readonly string[];
+  /** The volume that is mounted read-only at `paths.backup`. */
+  readonly source: JsonObject | null;
+  /** The claim that it writes the first node's data to. Null: it only reads. */
+  readonly target: string | null;
+  /** Further fields of the pod's spec. */
+  readonly spec?: JsonObject;
+}
+
+/** Its result, or the reason why it failed, is the container's termination message. */
+function buildToolPod(inputs: DesiredInputs, pod: ToolPod): KubeObject {
+  const { cluster } = inputs;
+  const { name } = cluster.metadata;
+  const { source, target } = pod;
   const resultFile = "/dev/termination-log";
-  const claim = { persistentVolumeClaim: { claimName: claimName(name, 0) } };
+  const data = { name: dataVolumeName(cluster), persistentVolumeClaim: { claimName: target } };
   const container = {
     name: restoreContainer,
     ...baseContainer(inputs, [{ name: nameVariable, value: podName(name, 0) }]),
-    command: ["node", "/app/node/dist/snapshot-tool.js", "restore"],
-    args: [...args, "--if-blank", "--result-file", resultFile],
+    command: ["node", "/app/node/dist/snapshot-tool.js", pod.command],
+    args: [...pod.args, "--result-file", resultFile],
     terminationMessagePath: resultFile,
     terminationMessagePolicy: "FallbackToLogsOnError",
     volumeMounts: [
-      ...volumeMounts(inputs).filter(isUsed),
-      ...(volume === null ? [] : [{ name: sourceVolume, mountPath: paths.backup, readOnly: true }]),
+      ...(target === null ? [] : volumeMounts(inputs).filter(isUsed)),
+      ...(source === null ? [] : [{ name: sourceVolume, mountPath: paths.backup, readOnly: true }]),
     ],
   };
-  const { labels, annotations } = cluster.spec.podTemplate;
-  const metadata = childMetadata(cluster, restorePodName(name), { annotations });
+  const { labels } = cluster.spec.podTemplate;
+  const annotations = { ...cluster.spec.podTemplate.annotations, ...pod.annotations };
+  const metadata = childMetadata(cluster, pod.name, { annotations });
   return withIntent({
     apiVersion: "v1",
     kind: "Pod",
     metadata: { ...metadata, labels: { ...labels, ...restorePodLabels(name) } },
     spec: {
       ...basePodSpec(cluster),
-      // Makes backups readable that another user has written.
-      securityContext: { ...podSecurityContext(cluster), fsGroupChangePolicy: "Always" },
       restartPolicy: "Never",
-      activeDeadlineSeconds: restore.timeoutSeconds,
+      ...pod.spec,
       containers: [container],
       volumes: [
-        { name: claimTemplate, ...claim },
-        ...volumes(inputs).filter(isUsed),
-        ...(volume === null ? [] : [{ name: sourceVolume, ...volume }]),
+        ...(target === null ? [] : [data, ...volumes(inputs).filter(isUsed)]),
+        ...(source === null ? [] : [{ name: sourceVolume, ...source }]),
       ],
     },
   });

@@ -3,19 +3,20 @@
  * goes (Retain) is the planner's to decide, because only that knows the members of the store.
  */
 import type { KVCluster } from "../api/types.ts";
-import { childLabels, childNames, claimTemplate, selectorLabels } from "../names.ts";
+import { childLabels, childNames, selectorLabels } from "../names.ts";
 import type { KubeObject } from "../observed.ts";
 import { childMetadata } from "./child-metadata.ts";
 import type { DesiredInputs } from "./inputs.ts";
 import type { JsonObject } from "./json.ts";
 import { claimMetadata } from "./kept-metadata.ts";
 import { buildPodTemplate } from "./pod-template.ts";
+import { dataVolumeName } from "./volumes.ts";
 
 const claimOf = (cluster: KVCluster): JsonObject => ({
   apiVersion: "v1",
   kind: "PersistentVolumeClaim",
   metadata: {
-    name: claimTemplate,
+    name: dataVolumeName(cluster),
     ...claimMetadata(cluster),
     labels: { ...claimMetadata(cluster).labels, ...childLabels(cluster.metadata.name) },
   },

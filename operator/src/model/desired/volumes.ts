@@ -1,8 +1,8 @@
 /** What is mounted into a node: its volume, its configuration, its secrets. */
 import type { KVCluster } from "../api/types.ts";
-import { childNames, claimTemplate, nameVariable, paths, tlsVolume } from "../names.ts";
+import { childNames, claimTemplate, claimTemplateName, nameVariable, paths, tlsVolume } from "../names.ts";
 import type { DesiredInputs } from "./inputs.ts";
-import type { JsonObject } from "./json.ts";
+import { isJsonObject, type JsonObject } from "./json.ts";
 import { hidesOwn } from "./mount-fault.ts";
 import { issuerFile } from "./node-config.ts";
 import { certificateSecretName, hasTls, memberNames } from "./tls.ts";
@@ -86,6 +86,24 @@ const peerKeyMount: JsonObject = {
   readOnly: true,
 };
 
+/** Name of the volume with a node's data, which changes with each recovery. */
+export const dataVolumeName = ({ status }: KVCluster): string =>
+  claimTemplateName(status?.volumeGeneration);
+
+/** In the spec, the data volume is always called `data`. */
+const toCurrentVolume = (cluster: KVCluster, mount: JsonObject): JsonObject =>
+  mount["name"] === claimTemplate ? { ...mount, name: dataVolumeName(cluster) } : mount;
+
+/** A container of the spec, with its mounts of `data` pointed at the current volume. */
+export function withCurrentVolume(cluster: KVCluster, container: JsonObject): JsonObject {
+  const mounts = container["volumeMounts"];
+  if (!Array.isArray(mounts)) return container;
+  const volumeMounts = mounts.map((mount: unknown) =>
+    isJsonObject(mount) ? toCurrentVolume(cluster, mount) : mount,
+  );
+  return { ...container, volumeMounts };
+}
+
 /** Whole folders but for one key, no `subPath`: only so do changes reach a running pod. */
 export function volumeMounts({ cluster }: DesiredInputs): readonly JsonObject[] {
   const readOnly = (name: string, mountPath: string): JsonObject => ({
@@ -94,7 +112,7 @@ export function volumeMounts({ cluster }: DesiredInputs): readonly JsonObject[] 
     readOnly: true,
   });
   return [
-    { name: claimTemplate, mountPath: paths.volume },
+    { name: dataVolumeName(cluster), mountPath: paths.volume },
     readOnly("config", folderOf(paths.config)),
     readOnly("access", folderOf(paths.policies)),
     readOnly("auth", folderOf(paths.authSecret)),
@@ -104,6 +122,8 @@ export function volumeMounts({ cluster }: DesiredInputs): readonly JsonObject[] 
     readOnly(peerTlsName, paths.peerTls),
     peerKeyMount,
     ...(issuerVolumes(cluster).length > 0 ? [readOnly("issuers", paths.issuers)] : []),
-    ...(cluster.spec.podTemplate.volumeMounts ?? []).filter((mount) => !hidesOwn(mount)),
+    ...(cluster.spec.podTemplate.volumeMounts ?? [])
+      .filter((mount) => !hidesOwn(mount))
+      .map((mount) => toCurrentVolume(cluster, mount)),
   ];
 }

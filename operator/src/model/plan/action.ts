@@ -1,6 +1,6 @@
 /** What a pass may do. Each action may be repeated: killed in the middle, the next pass goes on. */
-import type { KVClusterStatus } from "../api/types.ts";
-import type { KubeObject } from "../observed.ts";
+import type { KVClusterStatus, KVRestoreStatus } from "../api/types.ts";
+import type { KubeObject, RecoveredIds } from "../observed.ts";
 
 /** Server-side apply of a complete intent. Skipped by the planner when the live object has it. */
 export interface ApplyAction {
@@ -77,6 +77,25 @@ export type KubeAction =
    * this one: its failure `disruptionBudget` passes by itself.
    */
   | { readonly type: "evictPod"; readonly pod: string; readonly uid: string; readonly why: string }
+  /** Replaces the status of a KVRestore, if it still has this version. */
+  | {
+      readonly type: "writeRestoreStatus";
+      readonly name: string;
+      readonly resourceVersion: string;
+      readonly status: KVRestoreStatus;
+    }
+  /**
+   * Makes the claim that a recovery has filled the store's first volume, in one write: it records
+   * the cluster IDs, and the KVRestore no longer owns the claim.
+   */
+  | {
+      readonly type: "commitRecovery";
+      readonly claim: string;
+      readonly uid: string;
+      readonly recovered: RecoveredIds;
+    }
+  /** Labels a claim that a recovery has replaced. It is no longer deleted with the KVCluster. */
+  | { readonly type: "supersedeClaim"; readonly claim: string; readonly uid: string }
   /** Carried out only after an uncached read shows that `member` is no member of the store. */
   | {
       readonly type: "deleteClaim";

@@ -5,6 +5,7 @@ import { describeQuorum, type Facts, leaderOf } from "./facts.ts";
 import type { MemberFact } from "./member-facts.ts";
 import { describePlace } from "./places.ts";
 import type { AvailableReason } from "./reasons.ts";
+import { describeRecovery } from "./recovery/step.ts";
 
 type Availability = Finding<AvailableReason>;
 
@@ -19,6 +20,7 @@ export function findAvailable(facts: Facts): Availability {
   if (spec.replicas === 0) {
     return unavailable("Hibernated", "spec.replicas is 0: the nodes are stopped, data are kept");
   }
+  if (facts.recovery !== null) return unavailable("Recovering", describeRecovery(facts.recovery));
   if (conflictingIds.length > 0) {
     return unavailable("ForeignData", `nodes belong to clusters ${conflictingIds.join(" and ")}`);
   }
@@ -78,6 +80,7 @@ function findWithoutLeader(facts: Facts): Availability {
 const STARTS: ReadonlySet<string> = new Set<AvailableReason>([
   "NotBootstrapped",
   "Hibernated",
+  "Recovering",
   "WaitingForNodes",
 ]);
 

@@ -12,6 +12,8 @@ import { keyRotationFaults } from "./key-rotation.ts";
 import { nameConflicts } from "./name-conflicts.ts";
 import { configMapFaults } from "./named-config-maps.ts";
 import { mutatedClaims } from "./ownership.ts";
+import { planRecovery } from "./recovery/objects.ts";
+import type { Recovery } from "./recovery/state.ts";
 import { rememberedNodes } from "./replicas.ts";
 import { planRestore } from "./restore-objects.ts";
 import type { RestoreState } from "./restore-state.ts";
@@ -27,6 +29,7 @@ export interface ChildrenWants {
   /** Voters of the store as last known. */
   readonly voters: number;
   readonly restore: RestoreState | null;
+  readonly recovery: Recovery | null;
 }
 
 export interface ChildrenPlan {
@@ -67,6 +70,7 @@ export const planOwnChildren: ChildrenPlanner = (observed, defaults, wants) => {
     actions: [
       ...planChildren(observed, desired),
       ...planRestore(observed, { inputs, state: wants.restore }),
+      ...planRecovery(observed, inputs, wants.recovery),
     ],
     faults: [
       ...conflicts,

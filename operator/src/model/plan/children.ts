@@ -14,6 +14,7 @@ import { planCertificates } from "./certificates.ts";
 import { planKeyRotation } from "./key-rotation.ts";
 import { describeMutation, isAccepted } from "./mutations.ts";
 import { planOwnership } from "./ownership.ts";
+import { currentGeneration } from "./recovery/volume-generation.ts";
 import { planSecrets } from "./secrets.ts";
 import { immutableDifference, withIdentityOf } from "./stateful-set-identity.ts";
 
@@ -101,7 +102,10 @@ function planReplacement(
     const { uid } = live.metadata;
     if (why === null || uid === undefined) return null;
     // A quota or a policy may forbid it forever: whatever can be changed in place comes first.
-    const changes = planChild(observed, withIdentityOf(live, object));
+    // But after a recovery, that would start the old members.
+    const isSuperseded =
+      (observed.statefulSet?.volumeGeneration ?? 1) < currentGeneration(observed);
+    const changes = isSuperseded ? [] : planChild(observed, withIdentityOf(live, object));
     return changes.length > 0 ? changes : [{ type: "orphanStatefulSet", uid, object, why }];
   }
   const address = valueAt(live, "spec", "clusterIP");

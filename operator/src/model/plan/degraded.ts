@@ -43,6 +43,9 @@ function findProblems(facts: Facts, sources: DegradedSources): readonly Problem[
   const { available, outcome, children } = sources;
   const faults = children.faults.map((message) => ({ reason: "ChildrenFaulty", message }) as const);
   if (facts.spec.replicas === 0) return faults;
+  if (facts.recovery !== null) {
+    return [{ reason: "Recovering", message: available.message }, ...faults];
+  }
   const isQuorumLost = available.reason === "QuorumLost";
   return [
     ...(isDataLost(facts) ? [{ reason: "DataLost", message: available.message } as const] : []),

@@ -23,6 +23,7 @@ import { encryptionStatusOf } from "./key-rotation.ts";
 import { type MemberFact, membersOf } from "./member-facts.ts";
 import { appliedRetention } from "./ownership.ts";
 import { type Place, placesOf } from "./places.ts";
+import { type Recovery, recoveryOf } from "./recovery/state.ts";
 import { replicasOf, wantedReplicas } from "./replicas.ts";
 import { type RestoreState, restoreStateOf } from "./restore-state.ts";
 import { startFaults } from "./secrets.ts";
@@ -70,6 +71,7 @@ export interface Facts {
   readonly encryption: EncryptionStatus | undefined;
   readonly restore: RestoreState | null;
   readonly restorePod: ObservedRestorePod | null;
+  readonly recovery: Recovery | null;
 }
 
 export const quorumOf = (voters: number): number => Math.floor(voters / 2) + 1;
@@ -80,6 +82,7 @@ export function factsOf(observed: Observed): Facts {
   const places = placesOf(observed, store);
   const members = membersOf(cluster, store, places);
   const wanted = wantedReplicas(observed, store);
+  const recovery = recoveryOf(observed);
   return {
     cluster,
     spec: { ...cluster.spec, replicas: wanted },
@@ -96,12 +99,13 @@ export function factsOf(observed: Observed): Facts {
     updateRevision: revisionOf(statefulSet),
     formerKeys: observed.certificates?.formerKeys ?? null,
     startFaults: startFaults(observed),
-    replicas: replicasOf(observed, store, wanted),
+    replicas: recovery === null ? replicasOf(observed, store, wanted) : 0,
     whenDeleted: appliedRetention(observed),
     tls: tlsStatusOf(observed),
     encryption: encryptionStatusOf(observed),
     restore: restoreStateOf(observed, store.clusterId),
     restorePod: observed.restorePod,
+    recovery,
   };
 }
 

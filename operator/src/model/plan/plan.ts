@@ -9,6 +9,8 @@ import { type ChildrenPlanner, planOwnChildren, touchesStatefulSet } from "./chi
 import { conditionOf } from "./condition.ts";
 import { type Facts, factsOf, isOutdated } from "./facts.ts";
 import { requeueMs } from "./limits.ts";
+import { planRequests } from "./recovery/requests.ts";
+import { withCurrentGeneration } from "./recovery/volume-generation.ts";
 import { statusOf } from "./status.ts";
 import { runSteps } from "./steps.ts";
 import { tellStory } from "./story.ts";
@@ -20,7 +22,8 @@ export const plan = (observed: Observed, defaults: OperatorDefaults): Plan =>
 export function createPlanner(
   planChildren: ChildrenPlanner,
 ): (observed: Observed, defaults: OperatorDefaults) => Plan {
-  return (observed, defaults) => {
+  return (everything, defaults) => {
+    const observed = withCurrentGeneration(everything);
     const { cluster } = observed;
     if (cluster.metadata.deletionTimestamp !== undefined) {
       const status = cluster.status ?? {};
@@ -28,8 +31,8 @@ export function createPlanner(
     }
     const facts = factsOf(observed);
     const image = imageOf(observed, facts, defaults);
-    const { replicas, quorum, restore } = facts;
-    const wants = { replicas, image, voters: quorum.voters, restore };
+    const { replicas, quorum, restore, recovery } = facts;
+    const wants = { replicas, image, voters: quorum.voters, restore, recovery };
     const children = planChildren(observed, defaults, wants);
     const current = withoutStaleRevision(facts, touchesStatefulSet(children.actions));
     const outcome = runSteps(current);
@@ -37,7 +40,8 @@ export function createPlanner(
     // Before the nodes were asked, everything looks unreachable: nothing to tell of.
     const story = facts.isSurveyed ? tellStory(facts, status, outcome) : [];
     const acts: readonly Action[] = outcome.act?.actions ?? [];
-    const actions = cluster.spec.paused ? [] : [...children.actions, ...acts];
+    const requests = planRequests(facts, observed.restores);
+    const actions = cluster.spec.paused ? [] : [...requests, ...children.actions, ...acts];
     return {
       actions,
       events: outcome.act?.events ?? [],

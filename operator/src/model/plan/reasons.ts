@@ -11,6 +11,7 @@ export const conditionReasons = {
     "NotBootstrapped",
     "WaitingForNodes",
     "Hibernated",
+    "Recovering",
     "DataLost",
     "ForeignData",
   ],
@@ -19,6 +20,7 @@ export const conditionReasons = {
     "Paused",
     "Hibernated",
     "Restoring",
+    "Recovering",
     "RestoreFailed",
     "Bootstrapping",
     "ScalingUp",
@@ -33,6 +35,7 @@ export const conditionReasons = {
   ],
   Degraded: [
     "AsExpected",
+    "Recovering",
     "DataLost",
     "ForeignData",
     "QuorumLost",
@@ -59,6 +62,8 @@ export type DegradedReason = (typeof conditionReasons.Degraded)[number];
 export const eventReasons = {
   Restoring: "Normal",
   Restored: "Normal",
+  Recovering: "Warning",
+  Recovered: "Normal",
   RestoreFailed: "Warning",
   Bootstrapping: "Normal",
   Bootstrapped: "Normal",

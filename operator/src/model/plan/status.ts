@@ -44,6 +44,7 @@ export function statusOf(facts: Facts, sources: StatusSources): KVClusterStatus 
       toCondition("Ready", findReady(available, progressing), told),
     ],
     ...(clusterId === null ? {} : { clusterId }),
+    ...lineageOf(told.live),
     image,
     tls: facts.tls,
     ...(facts.encryption === undefined ? {} : { encryption: facts.encryption }),
@@ -67,6 +68,12 @@ export function statusOf(facts: Facts, sources: StatusSources): KVClusterStatus 
     ...(mutated.length === 0 ? {} : { mutated }),
   };
 }
+
+/** `withCurrentGeneration` has brought these fields up to date. */
+const lineageOf = ({ recoveredFrom, volumeGeneration }: KVClusterStatus): KVClusterStatus => ({
+  ...(recoveredFrom === undefined ? {} : { recoveredFrom }),
+  ...(volumeGeneration === undefined ? {} : { volumeGeneration }),
+});
 
 const blockedOf = ({ pending }: StepsOutcome): readonly string[] => [
   ...new Set(pending.flatMap((result) => (result.type === "blocked" ? [result.event] : []))),

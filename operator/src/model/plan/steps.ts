@@ -7,6 +7,7 @@ import { addresses } from "./addresses.ts";
 import { bootstrap } from "./bootstrap.ts";
 import type { Facts } from "./facts.ts";
 import { leftoverClaims } from "./leftover-claims.ts";
+import { recoveryResult } from "./recovery/step.ts";
 import { removedNodes } from "./removed-nodes.ts";
 import { ghostLearners, replaceMember } from "./replace-member.ts";
 import { restore } from "./restore.ts";
@@ -39,6 +40,7 @@ export interface StepsOutcome {
 export function runSteps(facts: Facts): StepsOutcome {
   const pending: Exclude<StepResult, { readonly type: "act" }>[] = [];
   if (facts.spec.replicas === 0 || facts.spec.paused) return { act: null, pending };
+  if (facts.recovery !== null) return { act: null, pending: [recoveryResult(facts.recovery)] };
   for (const { run } of steps) {
     const result = run(facts);
     if (result?.type === "act") return { act: result, pending };

@@ -9,6 +9,7 @@ import { conditionOf } from "./condition.ts";
 import type { Facts } from "./facts.ts";
 import { describeMutated } from "./progressing.ts";
 import type { EventReason } from "./reasons.ts";
+import { recoveryEvents } from "./recovery/step.ts";
 import { event } from "./step.ts";
 import type { StepsOutcome } from "./steps.ts";
 
@@ -21,6 +22,7 @@ export function tellStory(
   return [
     ...tellSpec(facts),
     ...tellRestored(facts, before),
+    ...recoveryEvents(facts),
     ...(facts.leaderView === null ? [] : tellMembers(facts, before, status)),
     ...tellAvailable(before, status),
     ...tellDegraded(before, status),

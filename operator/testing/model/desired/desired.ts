@@ -101,6 +101,8 @@ export function settled(inputs: DesiredInputs, others: Partial<Observed> = {}): 
     pods: [],
     claims: [],
     restorePod: null,
+    restores: [],
+    recoveryPods: [],
     nodes: [],
     issuer: inputs.issuer,
     capabilities: inputs.capabilities,

@@ -79,6 +79,8 @@ export function observe(scene: Scene): Observed {
     claims: range(scene.claims ?? pods).map((i) => claimOf(scene, i)),
     nodes: present.map((i) => nodeOf(scene, i, pods)),
     restorePod: scene.restorePod ?? null,
+    restores: [],
+    recoveryPods: [],
     issuer: { type: "known", issuers: ["https://kubernetes.default.svc"], jwks: '{"keys":[]}' },
     capabilities: { serviceMonitor: false, prometheusRule: false },
   };

@@ -2,6 +2,7 @@
  * The Kubernetes of a simulated world: a StatefulSet (Parallel, OnDelete) with its controller,
  * claims that keep to a node, a scheduler, kubelets that die and come back.
  */
+import { claimName } from "../../../src/model/names.ts";
 import type {
   ObservedClaim,
   ObservedPod,
@@ -51,6 +52,9 @@ export interface SimClaim {
   /** The KVCluster owns it, so it's deleted with the KVCluster. */
   isOwned: boolean;
   readonly isForRestore: boolean;
+  readonly generation: number;
+  isSuperseded?: boolean;
+  salvage?: NonNullable<ObservedClaim["salvage"]>;
   disk: Disk | null;
   isDeleting: boolean;
   readonly createdAt: number;
@@ -87,7 +91,12 @@ const EVICTED_AFTER_MS = 60_000;
 export class SimKubernetes {
   statefulSet: SimStatefulSet | null = null;
   pods: SimPod[] = [];
+  /** Those that the StatefulSet's pods mount. */
   claims: SimClaim[] = [];
+  /** Of other volume generations. */
+  inactiveClaims: SimClaim[] = [];
+  /** Of the last StatefulSet's claim template. */
+  volumeGeneration = 1;
   /** Kubernetes node → when it went down; null: it is up. */
   readonly nodes: Map<string, number | null> = new Map();
   /** Pods from this ordinal on find no Kubernetes node. */
@@ -179,9 +188,23 @@ export class SimKubernetes {
     this.claims.push({ ...claim, capacity: size, isOwned: true, isForRestore: true });
   }
 
-  #newClaim(ordinal: number, requested: string): SimClaim {
+  createSalvageClaim(size: string, target: { generation: number; subject: string }): void {
+    const claim = this.#newClaim(0, size, target.generation);
+    const salvage = { subject: target.subject, recovered: null };
+    this.inactiveClaims.push({ ...claim, capacity: size, salvage });
+  }
+
+  useGeneration(generation: number): void {
+    const all = [...this.claims, ...this.inactiveClaims];
+    this.volumeGeneration = generation;
+    this.claims = all.filter((claim) => claim.generation === generation);
+    this.inactiveClaims = all.filter((claim) => claim.generation !== generation);
+  }
+
+  #newClaim(ordinal: number, requested: string, generation = this.volumeGeneration): SimClaim {
     return {
-      name: `data-${NAME}-${ordinal}`,
+      name: claimName(NAME, ordinal, generation),
+      generation,
       ordinal,
       uid: this.newUid(),
       nodeName: null,
@@ -334,7 +357,7 @@ export class SimKubernetes {
   }
 
   observedClaims(): readonly ObservedClaim[] {
-    return this.claims
+    return [...this.claims, ...this.inactiveClaims]
       .map(
         (claim): ObservedClaim => ({
           name: claim.name,
@@ -346,6 +369,9 @@ export class SimKubernetes {
           isDeleting: claim.isDeleting,
           isOwned: claim.isOwned,
           isForRestore: claim.isForRestore,
+          generation: claim.generation,
+          isSuperseded: claim.isSuperseded === true,
+          ...(claim.salvage === undefined ? {} : { salvage: claim.salvage }),
           createdAt: claim.createdAt,
         }),
       )
@@ -357,6 +383,6 @@ export class SimKubernetes {
     if (set === null) return null;
     const { revision, ...observed } = set;
     const updateRevision = set.observedGeneration === set.generation ? revision : null;
-    return { ...observed, updateRevision, isDeleting: false };
+    return { ...observed, updateRevision, volumeGeneration: this.volumeGeneration, isDeleting: false };
   }
 }

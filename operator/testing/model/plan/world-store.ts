@@ -60,6 +60,19 @@ export class SimStore {
     return { ...disk, clusterId: clusterId ?? "", members };
   }
 
+  /** A new cluster of one member with the log of `source`. It isn't the store yet. */
+  salvage(source: Disk, suffix: string): Disk {
+    const nodeId = this.commitIndex + 1;
+    const members = [{ id: nodeId, name: "demo-0", role: "voter" } as const];
+    return { ...source, clusterId: `salvaged-${suffix}`, nodeId, members, isRemoved: false };
+  }
+
+  /** Makes a salvaged cluster the store. */
+  continueFrom({ clusterId, members, nodeId }: Disk): void {
+    Object.assign(this, { clusterId, members, leader: null, commitIndex: nodeId });
+    this.#size = 1;
+  }
+
   addLearner(name: string): number {
     this.commitIndex += 1;
     this.members = [...this.members, { id: this.commitIndex, name, role: "learner" }];

@@ -15,12 +15,14 @@ import type {
   KVClusterStatus,
   ObservedSecret,
 } from "../../../src/model/index.ts";
+import { generationOfTemplate } from "../../../src/model/names.ts";
 import type { KubeView } from "../../../src/reconcile/index.ts";
 import { makeCluster } from "./plan.ts";
 import { SimKubeError } from "./world-error.ts";
 import { SimKubernetes } from "./world-kubernetes.ts";
 import { SimNodes } from "./world-nodes.ts";
 import { createRandom, type Random } from "./world-random.ts";
+import { SimRecovery } from "./world-recovery.ts";
 import { SimRestore } from "./world-restore.ts";
 import { checkData, Violation } from "./world-rules.ts";
 import { SimStore } from "./world-store.ts";
@@ -40,6 +42,7 @@ export class World {
   readonly kubernetes: SimKubernetes;
   readonly store: SimStore = new SimStore();
   readonly nodes: SimNodes = new SimNodes(this);
+  readonly recovery: SimRecovery = new SimRecovery(this);
   /** Objects that the operator applied, by `KIND/NAME`. */
   readonly children: Map<string, KubeObject> = new Map();
   readonly secrets: Map<string, ObservedSecret> = new Map();
@@ -85,6 +88,7 @@ export class World {
     this.kubernetes.tick(ms, (pod) => this.nodes.isServing(pod));
     this.store.tick(this.kubernetes.live(), this.writes);
     this.#restore.tick();
+    this.recovery.tick();
     if (!this.mayLoseData) checkData(this);
     this.remember();
   }
@@ -159,7 +163,7 @@ export class World {
   writeStatus(seen: KVCluster, status: KVClusterStatus): boolean {
     if (seen.metadata.resourceVersion !== this.#cluster?.metadata.resourceVersion) return false;
     const { clusterId } = this.cluster.status ?? {};
-    if (clusterId !== undefined && clusterId !== status.clusterId) {
+    if (clusterId !== undefined && ![status.clusterId, status.recoveredFrom].includes(clusterId)) {
       const violation = new Violation(`status.clusterId ${clusterId} becomes ${status.clusterId}`);
       this.violations.push(violation);
       throw violation;
@@ -195,6 +199,8 @@ export class World {
       rejectedPods: kubernetes.rejectedPods(),
       claims: kubernetes.observedClaims(),
       restorePod: this.#restore.observe(),
+      restores: this.recovery.restores,
+      recoveryPods: this.recovery.observePods(),
       issuer: { type: "known", issuers: ["https://issuer"], jwks: '{"keys":[]}' },
       capabilities: { serviceMonitor: true, prometheusRule: true },
     };
@@ -247,7 +253,13 @@ export class World {
         this.#setOwned(action);
         break;
       case "deletePod":
-        if (!this.#restore.deletePod(action.uid)) this.#deletePod(action.uid, action.force);
+        if (this.#restore.deletePod(action.uid) || this.recovery.deletePod(action.uid)) break;
+        this.#deletePod(action.uid, action.force);
+        break;
+      case "writeRestoreStatus":
+      case "commitRecovery":
+      case "supersedeClaim":
+        this.recovery.execute(action);
         break;
       case "evictPod":
         this.evict(action.pod, action.uid);
@@ -271,6 +283,7 @@ export class World {
     const rejection = this.forbid(intent);
     if (rejection !== null) throw new SimKubeError("forbidden", rejection);
     const object = storedQuantity(this.webhook(intent));
+    if (this.recovery.apply(object)) return;
     if (object.kind === "Pod") this.#restore.applyPod(object);
     else if (object.kind === "PersistentVolumeClaim") {
       this.kubernetes.createRestoreClaim(sizeOf(object));
@@ -288,7 +301,9 @@ export class World {
   #applyStatefulSet(object: KubeObject, uid: string): void {
     this.#validateTemplate();
     const replicas = Number(at(object, "spec", "replicas"));
-    this.#checkReplicas(replicas);
+    const isRecovering = this.recovery.restores.some(({ status }) => status?.phase === "Running");
+    if (replicas > 0 || !isRecovering) this.#checkReplicas(replicas);
+    this.#useClaimTemplate(object, replicas);
     const template = at(object, "spec", "template");
     const image = String(at(listOf(at(template, "spec", "containers"))[0], "image"));
     const revision = createHash("sha256").update(JSON.stringify(template)).digest("hex");
@@ -296,6 +311,18 @@ export class World {
     const { kubernetes } = this;
     const set = kubernetes.statefulSet ?? { uid, claimSize, generation: 0, observedGeneration: 0 };
     kubernetes.statefulSet = { ...set, replicas, image, revision, generation: set.generation + 1 };
+  }
+
+  #useClaimTemplate(set: KubeObject, replicas: number): void {
+    const { kubernetes } = this;
+    const name = at(listOf(at(set, "spec", "volumeClaimTemplates"))[0], "metadata", "name");
+    const generation = generationOfTemplate(String(name)) ?? 1;
+    const claims = [...kubernetes.claims, ...kubernetes.inactiveClaims];
+    const isReplaced = claims.some((one) => one.salvage?.recovered && one.generation > generation);
+    if (isReplaced && replicas > 0) throw new Violation("old members start after a recovery");
+    if (generation === kubernetes.volumeGeneration) return;
+    if (kubernetes.statefulSet !== null) throw new SimKubeError("invalid", "an immutable field");
+    kubernetes.useGeneration(generation);
   }
 
   #validateTemplate(): void {
@@ -338,7 +365,8 @@ export class World {
       if (secret !== undefined) this.secrets.set(name, { ...secret, isOwned, lacks: [] });
       return;
     }
-    const claim = this.kubernetes.claims.find((one) => one.name === name);
+    const { claims, inactiveClaims } = this.kubernetes;
+    const claim = [...claims, ...inactiveClaims].find((one) => one.name === name);
     if (claim !== undefined) claim.isOwned = isOwned;
   }
 

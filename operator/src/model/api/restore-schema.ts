@@ -1,0 +1,112 @@
+/**
+ * Schema of a KVRestore: a request to recover a KVCluster that has lost its quorum. Like a Job, it
+ * runs once, and its status is final afterwards.
+ */
+import Type, { type TInteger, type TString } from "typebox";
+import { checked, list, objectName, oneOf, text } from "./fields.ts";
+import type { JsonObject } from "./json.ts";
+import { metadataSchema } from "./schema.ts";
+import { conditionFields } from "./status-schema.ts";
+import { structuralSchema } from "./structural.ts";
+
+/** Longer texts are truncated. */
+export const volumeMessageCharactersMax = 1_000;
+
+const string = (description: string, max = 253): TString =>
+  Type.String({ description, maxLength: max });
+const count = (description: string): TInteger => Type.Integer({ description, minimum: 0 });
+
+const salvage = Type.Object(
+  {
+    clusterId: text(
+      "`status.clusterId` of the KVCluster. A recovery changes the ID, so a KVRestore can't run " +
+        "twice or on another cluster.",
+      { max: 64 },
+    ),
+    skipMembers: list(text("Name of a member.", { max: 63 }), {
+      description:
+        "Members whose volumes aren't read, such as a local volume of a machine that is gone. " +
+        "Writes that only they have are lost. Can be changed while the recovery runs.",
+      max: 64,
+      default: [],
+      unique: "value",
+    }),
+  },
+  { description: "Rebuilds the store from the most advanced member that still has its volume." },
+);
+
+const spec = Type.Object(
+  { cluster: objectName("Name of the KVCluster, in the same namespace."), salvage },
+  {
+    description: "What to recover.",
+    ...checked([
+      {
+        rule:
+          "self.cluster == oldSelf.cluster && " +
+          "self.salvage.clusterId == oldSelf.salvage.clusterId",
+        message: "cluster and salvage.clusterId are immutable: create another KVRestore",
+      },
+    ]),
+  },
+);
+
+const volume = Type.Object({
+  name: string("Name of the member."),
+  claimUid: string("UID of its volume claim."),
+  state: oneOf("What the volume holds. `Foreign` is the data of another cluster.", {
+    values: ["Intact", "Blank", "Damaged", "Foreign"],
+  }),
+  lastTerm: Type.Optional(count("Raft term of its last log entry.")),
+  lastIndex: Type.Optional(count("Index of its last log entry.")),
+  message: Type.Optional(string("Why it can't be used.", volumeMessageCharactersMax)),
+});
+
+const condition = Type.Object({
+  type: oneOf("Ready: the store serves again. Stalled: it failed, or somebody has to act.", {
+    values: ["Ready", "Stalled"],
+  }),
+  ...conditionFields,
+});
+
+const status = Type.Object(
+  {
+    observedGeneration: Type.Integer({
+      description: "Generation of the spec that this status describes. -1: none yet.",
+      minimum: -1,
+    }),
+    phase: oneOf("`Succeeded` and `Failed` are final.", {
+      values: ["Pending", "Running", "Succeeded", "Failed"],
+    }),
+    conditions: Type.Optional(
+      list(condition, {
+        description: "Ready and Stalled. None: no operator manages a KVCluster of that name.",
+        max: 16,
+        unique: "type",
+      }),
+    ),
+    volumes: Type.Optional(
+      list(volume, { description: "The volumes that were read.", max: 64, unique: "name" }),
+    ),
+    source: Type.Optional(string("Member whose data the new cluster starts with.")),
+    clusterId: Type.Optional(string("ID of the new cluster.")),
+    keys: Type.Optional(count("Keys that were recovered.")),
+  },
+  {
+    description: "Progress and result, written by the operator.",
+    default: { observedGeneration: -1, phase: "Pending" },
+  },
+);
+
+export const kvRestoreSchema = Type.Object({
+  metadata: metadataSchema,
+  spec,
+  status: Type.Optional(status),
+});
+
+/** Structural schema of the whole object except `apiVersion`, `kind` and `metadata`. */
+export const restoreStructure: JsonObject = structuralSchema(
+  Type.Object(
+    { spec, status: Type.Optional(status) },
+    { description: "A request to recover a KVCluster that has lost its quorum." },
+  ),
+);

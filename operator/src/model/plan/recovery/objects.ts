@@ -1,0 +1,100 @@
+/** Creates the pods and the claim that a recovery needs, commits it, and cleans up after it. */
+import type { DesiredInputs } from "../../desired/inputs.ts";
+import { buildInspectionPod, buildSalvageClaim, buildSalvagePod } from "../../desired/restore.ts";
+import { intentAnnotation } from "../../names.ts";
+import type { KubeObject, Observed, ObservedRecoveryPod } from "../../observed.ts";
+import { compareQuantities } from "../../quantity.ts";
+import type { KubeAction } from "../action.ts";
+import type { Recovery, Salvage } from "./state.ts";
+import { currentGeneration, generationOf } from "./volume-generation.ts";
+
+interface WantedPod {
+  readonly subject: string;
+  readonly object: KubeObject;
+}
+
+/** @param recovery null: none is running, so only what an earlier one left is handled */
+export function planRecovery(
+  observed: Observed,
+  inputs: DesiredInputs,
+  recovery: Recovery | null,
+): readonly KubeAction[] {
+  if (recovery === null) return [...planPods(observed, []), ...supersedeOldClaims(observed)];
+  const { inspections, salvage } = recovery;
+  const wanted = inspections.map((job) => ({ ...job, object: buildInspectionPod(inputs, job) }));
+  // The last inspection pod is deleted first, so that the quota of one pod is enough.
+  if (salvage?.target != null && inspections.length === 0) {
+    wanted.push({ ...salvage, object: buildSalvagePod(inputs, salvage) });
+  }
+  return [
+    ...forceStop(observed),
+    ...(salvage === null ? [] : planTarget(inputs, recovery, salvage)),
+    ...planPods(observed, wanted),
+  ];
+}
+
+/** A pod on a machine that is gone stays Terminating, and keeps its volume attached. */
+const forceStop = ({ pods, now }: Observed): readonly KubeAction[] =>
+  pods
+    .filter(({ deletingUntil }) => deletingUntil !== null && now > deletingUntil)
+    .map(({ name, uid }) => {
+      const why = "its kubelet doesn't respond";
+      return { type: "deletePod", pod: name, uid, force: true, why };
+    });
+
+function planTarget(
+  inputs: DesiredInputs,
+  { request }: Recovery,
+  salvage: Salvage,
+): readonly KubeAction[] {
+  const { target, result } = salvage;
+  if (target === null) return [create(buildSalvageClaim(inputs, { ...salvage, request }))];
+  const { name: claim, uid } = target;
+  if (result !== null) {
+    const recovered = { from: request.spec.salvage.clusterId, to: result.clusterId };
+    return [{ type: "commitRecovery", claim, uid, recovered }];
+  }
+  const { size } = inputs.cluster.spec.storage;
+  const isTooSmall = (compareQuantities(target.requested, size) ?? 0) < 0;
+  return isTooSmall && target.phase === "Bound" ? [{ type: "resizeClaim", claim, size }] : [];
+}
+
+function planPods({ recoveryPods }: Observed, wanted: readonly WantedPod[]): readonly KubeAction[] {
+  const deletions = recoveryPods.flatMap((pod): readonly KubeAction[] => {
+    const why = pod.isLeaving ? null : whyObsolete(pod, wanted);
+    const { name, uid } = pod;
+    return why === null ? [] : [{ type: "deletePod", pod: name, uid, force: false, why }];
+  });
+  const missing = wanted.filter(({ object }) =>
+    recoveryPods.every(({ name }) => name !== object.metadata.name),
+  );
+  return [...deletions, ...missing.map(({ object }) => create(object))];
+}
+
+/** Null if the pod stays. */
+function whyObsolete(pod: ObservedRecoveryPod, wanted: readonly WantedPod[]): string | null {
+  const match = wanted.find(
+    ({ object, subject }) => object.metadata.name === pod.name && subject === pod.subject,
+  );
+  if (match === undefined) return "the recovery no longer needs it";
+  const { type } = pod.outcome;
+  if (type === "inspected" || type === "restored") return null;
+  if (type === "disrupted") return "it was evicted";
+  const isCurrent = pod.intent === match.object.metadata.annotations?.[intentAnnotation];
+  return isCurrent ? null : "the spec has changed";
+}
+
+function supersedeOldClaims(observed: Observed): readonly KubeAction[] {
+  const generation = currentGeneration(observed);
+  return (observed.inactiveClaims ?? [])
+    .filter((claim) => generationOf(claim) < generation)
+    .filter(({ isSuperseded, isDeleting }) => isSuperseded !== true && !isDeleting)
+    .map(({ name, uid }) => ({ type: "supersedeClaim", claim: name, uid }));
+}
+
+const create = (object: KubeObject): KubeAction => ({
+  type: "apply",
+  object,
+  isNew: true,
+  why: "created",
+});

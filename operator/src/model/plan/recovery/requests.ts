@@ -1,0 +1,159 @@
+/**
+ * Accepts or rejects KVRestores, and reports their progress. A rejection is final: a request that
+ * stayed pending beside a healthy store would run during its next restart.
+ */
+import type { KVRestore, KVRestoreStatus } from "../../api/types.ts";
+import { canonicalJson } from "../../desired/stable-hash.ts";
+import { formatTime } from "../../time.ts";
+import type { KubeAction } from "../action.ts";
+import type { Facts } from "../facts.ts";
+import type { MemberFact } from "../member-facts.ts";
+import type { Recovery } from "./state.ts";
+
+/** Reasons of a KVRestore's conditions. `docs/operations/recovery.md` explains each one. */
+export const restoreReasons = [
+  ...["WaitingForCluster", "AnotherRestoreRunning", "UnsafeToStop"],
+  ...["Stopping", "Inspecting", "Salvaging", "Committing", "Starting", "Recovered"],
+  ...["ClusterIdMismatch", "QuorumAvailable", "Hibernated", "NoSurvivor"],
+] as const;
+
+interface Verdict {
+  readonly phase: KVRestoreStatus["phase"];
+  readonly reason: (typeof restoreReasons)[number];
+  readonly message: string;
+  /** It can't continue until somebody acts. */
+  readonly isBlocked?: boolean;
+  readonly details?: Pick<KVRestoreStatus, "volumes" | "source" | "clusterId" | "keys">;
+}
+
+/**
+ * Status updates for the requests that aren't finished. Accepts at most one.
+ * @param restores oldest first
+ */
+export function planRequests(facts: Facts, restores: readonly KVRestore[]): readonly KubeAction[] {
+  // Before the nodes are queried, every store looks as if it had no quorum.
+  if (!facts.isSurveyed) return [];
+  const actions: KubeAction[] = [];
+  let running = facts.recovery?.request ?? null;
+  for (const request of restores) {
+    const { phase } = request.status ?? {};
+    if (phase === "Succeeded" || phase === "Failed") continue;
+    const verdict = judge(facts, request, running);
+    if (verdict.reason === "Stopping") running = request;
+    const status = toStatus(request, verdict, facts.now);
+    if (canonicalJson(status) === canonicalJson(request.status ?? {})) continue;
+    const { name, resourceVersion } = request.metadata;
+    actions.push({ type: "writeRestoreStatus", name, resourceVersion, status });
+  }
+  return actions;
+}
+
+function judge(facts: Facts, request: KVRestore, running: KVRestore | null): Verdict {
+  const { recovery, clusterId, cluster } = facts;
+  if (recovery?.request === request) return reportProgress(recovery);
+  const wanted = request.spec.salvage.clusterId;
+  if (wanted === cluster.status?.recoveredFrom) return reportStart(facts, request);
+  if (cluster.status?.clusterId === undefined) {
+    const message = "the KVCluster has no status.clusterId yet";
+    return { phase: "Pending", reason: "WaitingForCluster", message };
+  }
+  if (wanted !== clusterId) {
+    const message = `the KVCluster has the ID ${clusterId}, not ${wanted}; nothing was changed`;
+    return { phase: "Failed", reason: "ClusterIdMismatch", message };
+  }
+  if (running !== null) {
+    const message = `KVRestore ${running.metadata.name} is already recovering this cluster`;
+    return { phase: "Failed", reason: "AnotherRestoreRunning", message };
+  }
+  return admit(facts, request);
+}
+
+function admit(facts: Facts, request: KVRestore): Verdict {
+  if (facts.cluster.spec.replicas === 0) {
+    const message = "spec.replicas is 0: start the nodes first; nothing was changed";
+    return { phase: "Failed", reason: "Hibernated", message };
+  }
+  const { needed } = facts.quorum;
+  const voters = facts.members.filter(({ isVoter }) => isVoter);
+  const responding = voters.filter(({ takesPart }) => takesPart);
+  if (responding.length >= needed) {
+    const count = `${responding.length} of ${voters.length} voters respond`;
+    const message = `${count}, which is a quorum; nothing was changed`;
+    return { phase: "Failed", reason: "QuorumAvailable", message };
+  }
+  const unreachable = voters.filter(isReadyButUnreachable);
+  if (responding.length + unreachable.length >= needed) {
+    const names = unreachable.map(({ name }) => name).join(", ");
+    const message = `there may be a quorum: the operator can't reach the ready pods ${names}`;
+    return { phase: "Pending", reason: "WaitingForCluster", message };
+  }
+  const risks = risksOfStopping(facts, request);
+  if (risks.length > 0) {
+    return { phase: "Pending", reason: "UnsafeToStop", message: risks.join("; "), isBlocked: true };
+  }
+  return { phase: "Running", reason: "Stopping", message: "stopping the nodes" };
+}
+
+const isReadyButUnreachable = ({ place }: MemberFact): boolean =>
+  place?.standing === "unreachable" && place.pod?.isReady === true;
+
+/** A running pod can hold the only copy of a deleted volume claim or Secret. */
+function risksOfStopping(facts: Facts, { spec }: KVRestore): readonly string[] {
+  const { name: cluster } = facts.cluster.metadata;
+  const doomed = facts.places
+    .filter(({ name }) => !spec.salvage.skipMembers.includes(name))
+    .filter(({ claim, pod }) => claim?.isDeleting === true && pod?.nodeName != null)
+    .filter(({ standing }) => standing !== "blank")
+    .map(
+      ({ name, claim }) =>
+        `volume claim ${claim?.name} was deleted, so stopping ${name} would destroy its data: ` +
+        `save it with "kubectl kv backup ${cluster} FILE --stale", then add ${name} to ` +
+        "spec.salvage.skipMembers",
+    );
+  return [...doomed, ...facts.startFaults];
+}
+
+function reportProgress({ stage, message, isBlocked, volumes, salvage }: Recovery): Verdict {
+  const { clusterId, keys = null } = salvage?.result ?? {};
+  const details = {
+    ...(volumes.length === 0 ? {} : { volumes }),
+    ...(salvage === null ? {} : { source: salvage.member }),
+    ...(clusterId === undefined ? {} : { clusterId }),
+    ...(keys === null ? {} : { keys }),
+  };
+  const phase = stage === "NoSurvivor" ? "Failed" : "Running";
+  return { phase, reason: stage, message, isBlocked, details };
+}
+
+/** After the commit. The other nodes join as in any scale-up, so the request doesn't wait. */
+function reportStart({ leaderView, clusterId }: Facts, { status }: KVRestore): Verdict {
+  const { volumes, source, keys } = status ?? {};
+  const details = {
+    ...(volumes === undefined ? {} : { volumes }),
+    ...(source === undefined ? {} : { source }),
+    ...(clusterId === null ? {} : { clusterId }),
+    ...(keys === undefined ? {} : { keys }),
+  };
+  if (leaderView === null) {
+    const message = "waiting for the first node of the new cluster";
+    return { phase: "Running", reason: "Starting", message, details };
+  }
+  const message = `the store is serving as cluster ${clusterId}; the old volume claims were kept`;
+  return { phase: "Succeeded", reason: "Recovered", message, details };
+}
+
+function toStatus({ metadata, status }: KVRestore, verdict: Verdict, now: number): KVRestoreStatus {
+  const { phase, reason, message, isBlocked = false, details } = verdict;
+  const observedGeneration = metadata.generation;
+  const truths = [
+    ["Ready", phase === "Succeeded"],
+    ["Stalled", phase === "Failed" || isBlocked],
+  ] as const;
+  const conditions = truths.map(([type, isTrue]) => {
+    const value = isTrue ? ("True" as const) : ("False" as const);
+    const before = status?.conditions?.find((one) => one.type === type && one.status === value);
+    const lastTransitionTime = before?.lastTransitionTime ?? formatTime(now);
+    return { type, status: value, reason, message, observedGeneration, lastTransitionTime };
+  });
+  return { observedGeneration, phase, conditions, ...details };
+}

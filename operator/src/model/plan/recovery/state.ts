@@ -1,0 +1,168 @@
+/**
+ * The progress of a recovery from a lost quorum, derived from what exists:
+ *
+ * 1. Stopping: all nodes stop, so that their logs no longer change.
+ * 2. Inspecting: one pod for each volume reports its last log entry.
+ * 3. Salvaging: a pod copies the most advanced member to a new volume, as a new cluster.
+ * 4. Committing: one write to the new volume's claim makes it the store.
+ *
+ * Until that write, the old volumes are only read, and deleting the KVRestore cancels everything.
+ * docs/adr/0010-recovery.md has the reasons.
+ */
+import { volumeMessageCharactersMax } from "../../api/restore-schema.ts";
+import type { KVRestore, VolumeReport } from "../../api/types.ts";
+import { inspectionPodName, podName, salvagePodName } from "../../names.ts";
+import type { Observed, ObservedClaim, RecoveryOutcome } from "../../observed.ts";
+import { currentGeneration, generationOf } from "./volume-generation.ts";
+
+/** A pod that reads a member's volume. */
+export interface RecoveryJob {
+  readonly pod: string;
+  readonly member: string;
+  readonly claim: ObservedClaim;
+  /** Identifies the request and the data. The result of a pod with another subject is ignored. */
+  readonly subject: string;
+}
+
+export interface Salvage extends RecoveryJob {
+  /** Of the claim that it writes to. */
+  readonly generation: number;
+  /** Null until that claim exists. */
+  readonly target: ObservedClaim | null;
+  /** Null until the pod has succeeded. */
+  readonly result: Extract<RecoveryOutcome, { readonly type: "restored" }> | null;
+}
+
+export interface Recovery {
+  readonly request: KVRestore;
+  readonly stage: "Stopping" | "Inspecting" | "NoSurvivor" | "Salvaging" | "Committing";
+  readonly message: string;
+  /** It can't continue until somebody acts. */
+  readonly isBlocked: boolean;
+  /** The volumes that have been read. */
+  readonly volumes: readonly VolumeReport[];
+  /** Inspections that the request's status doesn't record yet. */
+  readonly inspections: readonly RecoveryJob[];
+  readonly salvage: Salvage | null;
+}
+
+/** Null unless a KVRestore has been accepted and isn't committed yet. */
+export function recoveryOf(observed: Observed): Recovery | null {
+  const { cluster, statefulSet, pods } = observed;
+  const request = observed.restores.find(
+    ({ spec, status }) =>
+      status?.phase === "Running" && spec.salvage.clusterId === cluster.status?.clusterId,
+  );
+  if (request === undefined) return null;
+  const isScaledDown =
+    statefulSet === null ||
+    (statefulSet.replicas === 0 && statefulSet.observedGeneration >= statefulSet.generation);
+  if (isScaledDown && pods.length === 0) return inspect(observed, request);
+  const names = pods.map(({ name }) => name).join(", ");
+  const message = `waiting for ${names === "" ? "the nodes" : names} to stop`;
+  const nothing = { volumes: [], inspections: [], salvage: null };
+  return { request, stage: "Stopping", message, isBlocked: false, ...nothing };
+}
+
+function inspect(observed: Observed, request: KVRestore): Recovery {
+  const { name } = observed.cluster.metadata;
+  const jobs = observed.claims
+    .filter(({ phase, isDeleting }) => phase === "Bound" && !isDeleting)
+    .map((claim): RecoveryJob => {
+      const member = podName(name, claim.ordinal);
+      const subject = `${request.metadata.uid}/${claim.uid}`;
+      return { pod: inspectionPodName(member), member, claim, subject };
+    })
+    .filter(({ member }) => !request.spec.salvage.skipMembers.includes(member));
+  const recorded = ({ claim }: RecoveryJob): VolumeReport | undefined =>
+    request.status?.volumes?.find(({ claimUid }) => claimUid === claim.uid);
+  const reportOf = (job: RecoveryJob): VolumeReport | null =>
+    recorded(job) ?? toReport(job, outcomeOf(observed, job), request);
+  const volumes = jobs.map(reportOf).filter((report) => report !== null);
+  const inspections = jobs.filter((job) => recorded(job) === undefined);
+  const known = { request, volumes, inspections, salvage: null };
+  const unread = jobs.filter((job) => reportOf(job) === null);
+  if (unread.length > 0) {
+    return { ...known, stage: "Inspecting", ...describeJobs(observed, request, unread) };
+  }
+  const [best] = volumes.filter(({ state }) => state === "Intact").sort(byLastEntry);
+  const source = jobs.find(({ member }) => member === best?.name);
+  if (best === undefined || source === undefined) {
+    const message = "no volume has usable data: restore a backup (docs/operations/backup.md)";
+    return { ...known, stage: "NoSurvivor", message, isBlocked: true };
+  }
+  const salvage = salvageOf(observed, source, best);
+  if (salvage.result === null) {
+    return { ...known, salvage, stage: "Salvaging", ...describeJobs(observed, request, [salvage]) };
+  }
+  const message = `switching to the data of ${source.member}`;
+  return { ...known, salvage, stage: "Committing", message, isBlocked: false };
+}
+
+/** The most up-to-date log first, as in an election (Raft §5.4.1). */
+const byLastEntry = (a: VolumeReport, b: VolumeReport): number =>
+  (b.lastTerm ?? 0) - (a.lastTerm ?? 0) || (b.lastIndex ?? 0) - (a.lastIndex ?? 0);
+
+function outcomeOf({ recoveryPods }: Observed, job: RecoveryJob): RecoveryOutcome {
+  const pod = recoveryPods.find(({ name, subject }) => name === job.pod && subject === job.subject);
+  return pod === undefined || pod.isLeaving ? { type: "running", problem: null } : pod.outcome;
+}
+
+function toReport(
+  { member, claim }: RecoveryJob,
+  outcome: RecoveryOutcome,
+  { spec }: KVRestore,
+): VolumeReport | null {
+  if (outcome.type !== "inspected") return null;
+  const { contents } = outcome;
+  const volume = { name: member, claimUid: claim.uid };
+  if (contents.state === "blank") return { ...volume, state: "Blank" };
+  if (contents.state === "damaged") {
+    const message = contents.reason.slice(0, volumeMessageCharactersMax);
+    return { ...volume, state: "Damaged", message };
+  }
+  const { clusterId, lastTerm, lastIndex } = contents;
+  return clusterId === spec.salvage.clusterId
+    ? { ...volume, state: "Intact", lastTerm, lastIndex }
+    : { ...volume, state: "Foreign", message: `it has data of cluster ${clusterId}` };
+}
+
+/** Each source gets a claim of its own: an earlier attempt may have filled another. */
+function salvageOf(observed: Observed, source: RecoveryJob, report: VolumeReport): Salvage {
+  const { inactiveClaims = [] } = observed;
+  const data = `${source.subject}/${report.lastTerm}/${report.lastIndex}`;
+  const target =
+    inactiveClaims.find(({ salvage, isDeleting }) => salvage?.subject === data && !isDeleting) ??
+    null;
+  const unused = Math.max(currentGeneration(observed), ...inactiveClaims.map(generationOf)) + 1;
+  const generation = target === null ? unused : generationOf(target);
+  // A pod's result only counts for the claim that it wrote to.
+  const subject = target === null ? data : `${data}/${target.uid}`;
+  const job = { ...source, pod: salvagePodName(source.member), subject };
+  const outcome = outcomeOf(observed, job);
+  const result = target !== null && outcome.type === "restored" ? outcome : null;
+  return { ...job, generation, target, result };
+}
+
+function describeJobs(
+  observed: Observed,
+  { metadata }: KVRestore,
+  jobs: readonly RecoveryJob[],
+): Pick<Recovery, "message" | "isBlocked"> {
+  const messages = jobs.map((job) => {
+    const { pod, member } = job;
+    const outcome = outcomeOf(observed, job);
+    const skip =
+      `To continue without its data, add ${member} to spec.salvage.skipMembers of KVRestore ` +
+      metadata.name;
+    if (outcome.type === "failed") {
+      return `pod ${pod} failed: ${outcome.why}. To retry, delete the pod. ${skip}`;
+    }
+    const problem = outcome.type === "running" ? outcome.problem : null;
+    return problem === null
+      ? `pod ${pod} is reading the volume of ${member}`
+      : `pod ${pod} can't start: ${problem}. ${skip}`;
+  });
+  const isBlocked = jobs.some((job) => outcomeOf(observed, job).type === "failed");
+  return { message: messages.join("; "), isBlocked };
+}

@@ -1,0 +1,28 @@
+/** Reports a running recovery in the KVCluster's status. No other step runs meanwhile. */
+import type { EventIntent } from "../action.ts";
+import { conditionOf } from "../condition.ts";
+import type { Facts } from "../facts.ts";
+import { event, type StepResult } from "../step.ts";
+import type { Recovery } from "./state.ts";
+
+export const describeRecovery = ({ request, message }: Recovery): string =>
+  `KVRestore ${request.metadata.name}: ${message}`;
+
+export function recoveryResult(recovery: Recovery): Exclude<StepResult, { readonly type: "act" }> {
+  const message = describeRecovery(recovery);
+  return recovery.isBlocked
+    ? { type: "blocked", reason: "RestoreFailed", message, event: "RestoreFailed" }
+    : { type: "wait", reason: "Recovering", message };
+}
+
+/** One Event when a recovery starts, and one when it is committed. */
+export function recoveryEvents({ cluster, recovery, clusterId }: Facts): readonly EventIntent[] {
+  const wasRecovering = conditionOf(cluster.status, "Available")?.reason === "Recovering";
+  if (recovery !== null) {
+    const note = `KVRestore ${recovery.request.metadata.name} recovers cluster ${clusterId}`;
+    return wasRecovering ? [] : [event("Recovering", note)];
+  }
+  // The commit empties the list of members, and a canceled recovery doesn't.
+  if (!wasRecovering || cluster.status?.members !== undefined) return [];
+  return [event("Recovered", `cluster ${cluster.status?.recoveredFrom} is now ${clusterId}`)];
+}

@@ -1,0 +1,53 @@
+/**
+ * Which volume claims belong to the store. A recovery starts a new generation of claims under new
+ * names, so the old volumes are kept and no pod mounts them again.
+ *
+ * The claims record the generation, and the status only follows them: it holds after the status, the
+ * StatefulSet or the whole KVCluster was lost.
+ */
+import type { KVClusterStatus } from "../../api/types.ts";
+import type { Observed, ObservedClaim } from "../../observed.ts";
+
+export const generationOf = ({ generation = 1 }: ObservedClaim): number => generation;
+
+/** The lowest generation that can be current, given that this claim exists. */
+function lowerBound(claim: ObservedClaim): number {
+  if (claim.isSuperseded === true) return generationOf(claim) + 1;
+  const isUncommitted = claim.salvage !== undefined && claim.salvage.recovered === null;
+  return isUncommitted ? 1 : generationOf(claim);
+}
+
+/** The generation whose claims the nodes mount, from 1. */
+export const currentGeneration = ({
+  cluster,
+  statefulSet,
+  claims,
+}: Pick<Observed, "cluster" | "statefulSet" | "claims">): number =>
+  Math.max(
+    cluster.status?.volumeGeneration ?? 1,
+    statefulSet?.volumeGeneration ?? 1,
+    ...claims.map(lowerBound),
+  );
+
+/**
+ * The observation as the planner uses it: `claims` has only the current generation, and the status
+ * reflects a recovery that is committed but not yet recorded there.
+ */
+export function withCurrentGeneration(observed: Observed): Observed {
+  const generation = currentGeneration(observed);
+  const claims = observed.claims.filter((claim) => generationOf(claim) === generation);
+  const inactiveClaims = observed.claims.filter((claim) => generationOf(claim) !== generation);
+  if (generation === 1) return { ...observed, claims, inactiveClaims };
+  const { cluster } = observed;
+  const status = { ...withRecovery(cluster.status ?? {}, claims), volumeGeneration: generation };
+  return { ...observed, cluster: { ...cluster, status }, claims, inactiveClaims };
+}
+
+function withRecovery(status: KVClusterStatus, claims: readonly ObservedClaim[]): KVClusterStatus {
+  const recovered = claims
+    .map(({ salvage }) => salvage?.recovered ?? null)
+    .find((ids) => ids !== null && ids.from === status.clusterId);
+  if (recovered == null) return status;
+  const { members: _members, leader: _leader, replacing: _replacing, ...kept } = status;
+  return { ...kept, clusterId: recovered.to, recoveredFrom: recovered.from };
+}
