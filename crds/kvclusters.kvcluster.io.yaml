@@ -1487,9 +1487,11 @@ spec:
                         x-kubernetes-preserve-unknown-fields: true
                         x-kubernetes-validations:
                           - rule: "!(self.name in ['data', 'config', 'access', 'auth', 'keyring', 'peer', 'issuers', 'backup',
-                              'node-tls', 'peer-tls', 'peer-keys'])"
+                              'node-tls', 'peer-tls', 'peer-keys']) &&
+                              !self.name.matches('^data[0-9]+$')"
                             message: "choose another name: data, config, access, auth, keyring, peer, issuers, backup, node-tls,
-                              peer-tls, peer-keys are volumes of the operator"
+                              peer-tls, peer-keys, and data with a number are volumes of the
+                              operator"
                         properties:
                           name:
                             type: string
@@ -1707,8 +1709,17 @@ spec:
                       - lastTransitionTime
                 clusterId:
                   type: string
-                  description: Identity of the store, written once when it was bootstrapped. Do not remove it.
+                  description: Identity of the store. Only a recovery changes it. Do not remove it.
                   maxLength: 253
+                recoveredFrom:
+                  type: string
+                  description: "`clusterId` before the last recovery."
+                  maxLength: 253
+                volumeGeneration:
+                  type: integer
+                  description: Set after a recovery. With generation 2, the volume claims are `data2-NAME-N`.
+                  minimum: 0
+                  format: int64
                 image:
                   type: string
                   description: Last image that ran. Without `spec.image`, nodes keep it.

@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/install.yaml
-# chart e727b5c52c32e16e6299608675eb7f38
+# chart 5196d1ea582c76678e736f789e2b8118
 ---
 apiVersion: v1
 kind: Namespace
@@ -38,6 +38,231 @@ metadata:
     app.kubernetes.io/version: 0.1.0
     app.kubernetes.io/part-of: kvcluster
 automountServiceAccountToken: false
+---
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  name: kvrestores.kvcluster.io
+  labels:
+    app.kubernetes.io/name: kvcluster-operator
+    app.kubernetes.io/instance: kvcluster-operator
+    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/part-of: kvcluster
+  annotations:
+    kvcluster.io/crd-schema-version: "1"
+spec:
+  group: kvcluster.io
+  names:
+    kind: KVRestore
+    listKind: KVRestoreList
+    plural: kvrestores
+    singular: kvrestore
+  scope: Namespaced
+  versions:
+    - name: v1alpha1
+      served: true
+      storage: true
+      additionalPrinterColumns:
+        - name: Cluster
+          type: string
+          jsonPath: .spec.cluster
+        - name: Phase
+          type: string
+          jsonPath: .status.phase
+        - name: Reason
+          type: string
+          jsonPath: .status.conditions[?(@.type=="Ready")].reason
+        - name: Source
+          type: string
+          jsonPath: .status.source
+        - name: Age
+          type: date
+          jsonPath: .metadata.creationTimestamp
+      subresources:
+        status: {}
+      schema:
+        openAPIV3Schema:
+          type: object
+          description: A request to recover a KVCluster that has lost its quorum.
+          properties:
+            apiVersion:
+              type: string
+              description: kvcluster.io/v1alpha1
+            kind:
+              type: string
+              description: KVRestore
+            metadata:
+              type: object
+            spec:
+              type: object
+              description: What to recover.
+              x-kubernetes-validations:
+                - rule: self.cluster == oldSelf.cluster && self.salvage.clusterId == oldSelf.salvage.clusterId
+                  message: "cluster and salvage.clusterId are immutable: create another KVRestore"
+              properties:
+                cluster:
+                  type: string
+                  description: Name of the KVCluster, in the same namespace.
+                  minLength: 1
+                  maxLength: 253
+                  x-kubernetes-validations:
+                    - rule: "!format.dns1123Subdomain().validate(self).hasValue()"
+                      message: "must be the name of an object: lower-case letters, digits, '-' and '.', beginning and ending with a letter or digit"
+                salvage:
+                  type: object
+                  description: Rebuilds the store from the most advanced member that still has its volume.
+                  properties:
+                    clusterId:
+                      type: string
+                      description: "`status.clusterId` of the KVCluster. A recovery changes the ID, so a KVRestore can't run twice or on another cluster."
+                      minLength: 1
+                      maxLength: 64
+                    skipMembers:
+                      type: array
+                      description: Members whose volumes aren't read, such as a local volume of a machine that is gone. Writes that only they have are lost. Can be changed while the recovery runs.
+                      maxItems: 64
+                      default: []
+                      x-kubernetes-list-type: set
+                      items:
+                        type: string
+                        description: Name of a member.
+                        minLength: 1
+                        maxLength: 63
+                  required:
+                    - clusterId
+              required:
+                - cluster
+                - salvage
+            status:
+              type: object
+              description: Progress and result, written by the operator.
+              default:
+                observedGeneration: -1
+                phase: Pending
+              properties:
+                observedGeneration:
+                  type: integer
+                  description: "Generation of the spec that this status describes. -1: none yet."
+                  minimum: -1
+                  format: int64
+                phase:
+                  description: "`Succeeded` and `Failed` are final."
+                  type: string
+                  enum:
+                    - Pending
+                    - Running
+                    - Succeeded
+                    - Failed
+                conditions:
+                  type: array
+                  description: "Ready and Stalled. None: no operator manages a KVCluster of that name."
+                  maxItems: 16
+                  x-kubernetes-list-type: map
+                  x-kubernetes-list-map-keys:
+                    - type
+                  items:
+                    type: object
+                    properties:
+                      type:
+                        description: "Ready: the store serves again. Stalled: it failed, or somebody has to act."
+                        type: string
+                        enum:
+                          - Ready
+                          - Stalled
+                      status:
+                        description: Whether it holds.
+                        type: string
+                        enum:
+                          - "True"
+                          - "False"
+                          - Unknown
+                      reason:
+                        type: string
+                        description: Why, in one word; see the list of conditions.
+                        maxLength: 1024
+                      message:
+                        type: string
+                        description: Human-readable details.
+                        maxLength: 32768
+                      observedGeneration:
+                        type: integer
+                        description: Generation of the spec that it describes.
+                        minimum: 0
+                        format: int64
+                      lastTransitionTime:
+                        type: string
+                        description: When `status` changed.
+                        format: date-time
+                        maxLength: 64
+                    required:
+                      - type
+                      - status
+                      - reason
+                      - message
+                      - observedGeneration
+                      - lastTransitionTime
+                volumes:
+                  type: array
+                  description: The volumes that were read.
+                  maxItems: 64
+                  x-kubernetes-list-type: map
+                  x-kubernetes-list-map-keys:
+                    - name
+                  items:
+                    type: object
+                    properties:
+                      name:
+                        type: string
+                        description: Name of the member.
+                        maxLength: 253
+                      claimUid:
+                        type: string
+                        description: UID of its volume claim.
+                        maxLength: 253
+                      state:
+                        description: What the volume holds. `Foreign` is the data of another cluster.
+                        type: string
+                        enum:
+                          - Intact
+                          - Blank
+                          - Damaged
+                          - Foreign
+                      lastTerm:
+                        type: integer
+                        description: Raft term of its last log entry.
+                        minimum: 0
+                        format: int64
+                      lastIndex:
+                        type: integer
+                        description: Index of its last log entry.
+                        minimum: 0
+                        format: int64
+                      message:
+                        type: string
+                        description: Why it can't be used.
+                        maxLength: 1000
+                    required:
+                      - name
+                      - claimUid
+                      - state
+                source:
+                  type: string
+                  description: Member whose data the new cluster starts with.
+                  maxLength: 253
+                clusterId:
+                  type: string
+                  description: ID of the new cluster.
+                  maxLength: 253
+                keys:
+                  type: integer
+                  description: Keys that were recovered.
+                  minimum: 0
+                  format: int64
+              required:
+                - observedGeneration
+                - phase
+          required:
+            - spec
 ---
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
@@ -1423,8 +1648,8 @@ spec:
                         description: A `Volume`.
                         x-kubernetes-preserve-unknown-fields: true
                         x-kubernetes-validations:
-                          - rule: "!(self.name in ['data', 'config', 'access', 'auth', 'keyring', 'peer', 'issuers', 'backup', 'node-tls', 'peer-tls', 'peer-keys'])"
-                            message: "choose another name: data, config, access, auth, keyring, peer, issuers, backup, node-tls, peer-tls, peer-keys are volumes of the operator"
+                          - rule: "!(self.name in ['data', 'config', 'access', 'auth', 'keyring', 'peer', 'issuers', 'backup', 'node-tls', 'peer-tls', 'peer-keys']) && !self.name.matches('^data[0-9]+$')"
+                            message: "choose another name: data, config, access, auth, keyring, peer, issuers, backup, node-tls, peer-tls, peer-keys, and data with a number are volumes of the operator"
                         properties:
                           name:
                             type: string
@@ -1642,8 +1867,17 @@ spec:
                       - lastTransitionTime
                 clusterId:
                   type: string
-                  description: Identity of the store, written once when it was bootstrapped. Do not remove it.
+                  description: Identity of the store. Only a recovery changes it. Do not remove it.
                   maxLength: 253
+                recoveredFrom:
+                  type: string
+                  description: "`clusterId` before the last recovery."
+                  maxLength: 253
+                volumeGeneration:
+                  type: integer
+                  description: Set after a recovery. With generation 2, the volume claims are `data2-NAME-N`.
+                  minimum: 0
+                  format: int64
                 image:
                   type: string
                   description: Last image that ran. Without `spec.image`, nodes keep it.
@@ -1888,6 +2122,7 @@ rules:
       - customresourcedefinitions
     resourceNames:
       - kvclusters.kvcluster.io
+      - kvrestores.kvcluster.io
     verbs:
       - get
   - apiGroups:
@@ -1902,6 +2137,19 @@ rules:
       - kvcluster.io
     resources:
       - kvclusters/status
+    verbs:
+      - patch
+  - apiGroups:
+      - kvcluster.io
+    resources:
+      - kvrestores
+    verbs:
+      - list
+      - watch
+  - apiGroups:
+      - kvcluster.io
+    resources:
+      - kvrestores/status
     verbs:
       - patch
   - apiGroups:
@@ -2056,6 +2304,7 @@ rules:
       - kvcluster.io
     resources:
       - kvclusters
+      - kvrestores
     verbs:
       - get
       - list
@@ -2077,6 +2326,7 @@ rules:
       - kvcluster.io
     resources:
       - kvclusters
+      - kvrestores
     verbs:
       - create
       - update

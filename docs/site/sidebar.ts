@@ -25,6 +25,7 @@ const groups: readonly Group[] = [
       "operations/customize.md",
       "operations/volumes.md",
       "operations/backup.md",
+      "operations/recovery.md",
       "operations/encryption-keys.md",
       "operations/conditions.md",
       "operations/*.md",

@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/monitoring/operator.yaml
-# chart e727b5c52c32e16e6299608675eb7f38
+# chart 5196d1ea582c76678e736f789e2b8118
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule

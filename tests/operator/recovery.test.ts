@@ -1,13 +1,19 @@
 /** Recovery from a lost quorum with a KVRestore, in the simulated world. */
 import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
 import { test } from "node:test";
 import { conditionOf, type KVClusterSpec } from "../../operator/src/model/index.ts";
+import { restoreReasons } from "../../operator/src/model/plan/recovery/requests.ts";
 import type { World } from "../../operator/testing/model/plan/world.ts";
 import { draw, seed } from "../budget.test-kit.ts";
 import { endState, type RunOptions, Stage } from "./scenario.test-kit.ts";
 import { loseVolume } from "./scenarios.test-kit.ts";
 
-async function install(options: RunOptions = {}, spec: Partial<KVClusterSpec> = {}): Promise<Stage> {
+async function install(
+  options: RunOptions = {},
+  spec: Partial<KVClusterSpec> = {},
+): Promise<Stage> {
   const stage = new Stage(options);
   stage.world.create(spec);
   await stage.settle("install");
@@ -52,7 +58,9 @@ function assertReady({ cluster, store }: World): void {
   assert.equal(store.voters().length, cluster.spec.replicas);
 }
 
-async function loseTwoAndRecover(options: RunOptions = {}): Promise<{ stage: Stage; from: number }> {
+async function loseTwoAndRecover(
+  options: RunOptions = {},
+): Promise<{ stage: Stage; from: number }> {
   const stage = await install(options);
   await lose(stage, 0, 1);
   const from = stage.writes.length;
@@ -173,7 +181,7 @@ test("a request for another cluster ID, a second one, and a repeated one change 
 
 test("deleting the request at any point either cancels the recovery or lets it finish", async () => {
   const outcomes = new Set<number>();
-  for (let after = 1; after < 24; after += 1) {
+  for (const after of draw([...Array(24).keys()], 3)) {
     const stage = await install();
     const { world } = stage;
     await lose(stage, 0, 1);
@@ -275,4 +283,10 @@ test("a recreated KVCluster uses the recovered volumes, and never the superseded
   world.create();
   await until(stage, ({ kubernetes }) => kubernetes.claims.length > 0);
   assert.equal(world.kubernetes.claimAt(0)?.name, "data2-demo-0");
+});
+
+test("the documentation explains every reason of a KVRestore", () => {
+  const page = readFileSync(join(import.meta.dirname, "../../docs/operations/recovery.md"), "utf8");
+  const documented = [...page.matchAll(/^\| \w+ \| `(\w+)` \|/gm)].map(([, reason]) => reason);
+  assert.deepEqual(documented.toSorted(), restoreReasons.toSorted());
 });

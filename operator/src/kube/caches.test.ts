@@ -137,7 +137,8 @@ test("children are selected by who manages them, pods and claims by what they ar
       return [plural, list.query("labelSelector")];
     }),
   );
-  const { kvclusters, kvrestores, pods, persistentvolumeclaims, ...children } = Object.fromEntries(selectors);
+  const { kvclusters, kvrestores, pods, persistentvolumeclaims, ...children } =
+    Object.fromEntries(selectors);
   assert.deepEqual([kvclusters, kvrestores], [null, null]);
   const ofPods = "app.kubernetes.io/name in (kvcluster,kvcluster-restore)";
   assert.deepEqual([pods, persistentvolumeclaims], [ofPods, ofPods]);

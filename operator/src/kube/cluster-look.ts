@@ -73,7 +73,10 @@ export async function lookAt(
     .map((claim) => observeClaim(cluster, claim))
     .filter((claim) => claim !== null);
   const statefulSet = raw.statefulSet === null ? null : observeStatefulSet(raw.statefulSet);
-  const volumes = { known: raw.claims, generation: currentGeneration({ cluster, statefulSet, claims }) };
+  const volumes = {
+    known: raw.claims,
+    generation: currentGeneration({ cluster, statefulSet, claims }),
+  };
   const strangeClaims =
     mode === "cached" ? [] : await findStrangeClaims(connection, cluster, volumes);
   return {
@@ -200,7 +203,9 @@ async function findStrangeClaims(
   { metadata: { name, namespace }, spec }: KVCluster,
   { known, generation }: { readonly known: readonly LiveObject[]; readonly generation: number },
 ): Promise<readonly string[]> {
-  const names = Array.from({ length: spec.replicas }, (_, ordinal) => claimName(name, ordinal, generation));
+  const names = Array.from({ length: spec.replicas }, (_, ordinal) =>
+    claimName(name, ordinal, generation),
+  );
   const unknown = names.filter((one) => known.every(({ metadata }) => metadata.name !== one));
   const found = await Promise.all(
     unknown.map((one) =>

@@ -92,8 +92,8 @@ export type {
   ObservedStatefulSet,
   OperatorDefaults,
   OwnerReference,
-  RejectedPod,
   RecoveryOutcome,
+  RejectedPod,
   RestoreOutcome,
   VolumeContents,
 } from "./observed.ts";

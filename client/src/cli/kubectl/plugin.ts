@@ -33,7 +33,12 @@ NAME-auth. Without the Secret, --service-account NAME uses the rights that
 spec.auth.policies gives an account. It needs create of serviceaccounts/token.`;
 
 /** Commands that find the KVCluster by themselves. */
-const ownCommands: ReadonlySet<string> = new Set(["restart", "recover", "console", "support-bundle"]);
+const ownCommands: ReadonlySet<string> = new Set([
+  "restart",
+  "recover",
+  "console",
+  "support-bundle",
+]);
 
 /** Commands are made with the argument that `kv` doesn't have, before their own. */
 class PluginCommand extends Command {

@@ -9,7 +9,12 @@ function intact(name: string, lastTerm: number, lastIndex: number): MemberReport
   const node = { id: 1, name, role: "follower", lastTerm, lastIndex, ...progress } as const;
   return { name, isVoter: true, state: "intact", node };
 }
-const blank = (name: string): MemberReport => ({ name, isVoter: true, state: "lost", why: "blank" });
+const blank = (name: string): MemberReport => ({
+  name,
+  isVoter: true,
+  state: "lost",
+  why: "blank",
+});
 const down = (name: string): MemberReport => ({ name, isVoter: true, state: "unknown", why: "" });
 
 test("the preview names the most advanced member, and whose writes are lost", () => {

@@ -15,10 +15,17 @@ test("a CRD of the same or a newer version is good enough", () => {
 });
 
 test("an older CRD is refused, with what to do", () => {
-  const fault = judgeSchemaVersion("kvclusters.kvcluster.io", { [schemaVersionAnnotation]: "9" }, 10);
+  const fault = judgeSchemaVersion(
+    "kvclusters.kvcluster.io",
+    { [schemaVersionAnnotation]: "9" },
+    10,
+  );
   assert.equal(fault?.code, "CRD_OLD");
   assert.match(fault?.message ?? "", /has schema version 9, .* needs 10 or more: apply the CRD/);
-  assert.equal(judgeSchemaVersion("kvclusters.kvcluster.io", { [schemaVersionAnnotation]: "10" }, 9), null);
+  assert.equal(
+    judgeSchemaVersion("kvclusters.kvcluster.io", { [schemaVersionAnnotation]: "10" }, 9),
+    null,
+  );
 });
 
 test("a CRD without a version is refused", () => {
@@ -30,7 +37,10 @@ test("a CRD without a version is refused", () => {
   const development = { "kvcluster.io/schema-version": "10" };
   assert.equal(judgeSchemaVersion("kvclusters.kvcluster.io", development)?.code, "CRD_UNVERSIONED");
   assert.equal(judgeSchemaVersion("kvclusters.kvcluster.io", {})?.code, "CRD_UNVERSIONED");
-  assert.match(judgeSchemaVersion("kvclusters.kvcluster.io", {})?.message ?? "", /has no annotation .* apply the CRD/);
+  assert.match(
+    judgeSchemaVersion("kvclusters.kvcluster.io", {})?.message ?? "",
+    /has no annotation .* apply the CRD/,
+  );
 });
 
 /** The schema but for what people read. */

@@ -1,6 +1,13 @@
 /** What is mounted into a node: its volume, its configuration, its secrets. */
 import type { KVCluster } from "../api/types.ts";
-import { childNames, claimTemplate, claimTemplateName, nameVariable, paths, tlsVolume } from "../names.ts";
+import {
+  childNames,
+  claimTemplate,
+  claimTemplateName,
+  nameVariable,
+  paths,
+  tlsVolume,
+} from "../names.ts";
 import type { DesiredInputs } from "./inputs.ts";
 import { isJsonObject, type JsonObject } from "./json.ts";
 import { hidesOwn } from "./mount-fault.ts";

@@ -383,6 +383,11 @@ export class SimKubernetes {
     if (set === null) return null;
     const { revision, ...observed } = set;
     const updateRevision = set.observedGeneration === set.generation ? revision : null;
-    return { ...observed, updateRevision, volumeGeneration: this.volumeGeneration, isDeleting: false };
+    return {
+      ...observed,
+      updateRevision,
+      volumeGeneration: this.volumeGeneration,
+      isDeleting: false,
+    };
   }
 }

@@ -165,7 +165,8 @@ export class SimRecovery {
       if (source === undefined || (source.nodeName && !kubernetes.isNodeUp(source.nodeName))) {
         pod.outcome = { type: "running", problem: "Unschedulable: no node has the volume" };
       } else if (now >= pod.endsAt) {
-        pod.outcome = pod.target === null ? inspect(source.disk) : this.#salvage(source, pod.target);
+        pod.outcome =
+          pod.target === null ? inspect(source.disk) : this.#salvage(source, pod.target);
       }
     }
   }
