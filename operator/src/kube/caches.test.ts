@@ -210,9 +210,10 @@ test("a KVCluster of which only the status is new is kept, and starts no pass", 
 
 /** A watch that the test holds: silence makes the reflectors open new ones. */
 async function reopened(bench: Bench, plural: keyof typeof PLURALS): Promise<Exchange> {
-  await until(() => bench.clock.waiting.filter((ms) => ms === 150_000).length === 9);
+  const count = Object.keys(PLURALS).length;
+  await until(() => bench.clock.waiting.filter((ms) => ms === 150_000).length === count);
   bench.clock.advance(150_000);
-  await until(() => bench.clock.waiting.filter((ms) => ms === 800).length === 9);
+  await until(() => bench.clock.waiting.filter((ms) => ms === 800).length === count);
   bench.clock.advance(800);
   const watch = await bench.server.next(watchAt(`${PLURALS[plural]}/${plural}`));
   watch.open();
