@@ -153,7 +153,7 @@ test("a request beside a quorum fails, and doesn't run in a later outage", async
   assert.equal(world.kubernetes.statefulSet?.replicas, 3);
 });
 
-test("a request for another cluster ID, a second one, and a repeated one change nothing", async () => {
+test("a request for another ID, a second one and a repeated one change nothing", async () => {
   const stage = await install();
   const { world } = stage;
   await lose(stage, 0, 1);
@@ -179,7 +179,7 @@ test("a request for another cluster ID, a second one, and a repeated one change 
   assert.equal(world.cluster.status?.volumeGeneration, 3);
 });
 
-test("deleting the request at any point either cancels the recovery or lets it finish", async () => {
+test("deleting the request at any point cancels the recovery or lets it finish", async () => {
   const outcomes = new Set<number>();
   for (const after of draw([...Array(24).keys()], 3)) {
     const stage = await install();
@@ -248,7 +248,7 @@ test("without a usable volume the request fails, and the nodes start again", asy
   assert.deepEqual([world.kubernetes.pods.length, world.recovery.pods], [3, []]);
 });
 
-test("no node is stopped while its pod holds the only copy of its data or of the keys", async () => {
+test("no node stops while its pod holds the only copy of its data or of the keys", async () => {
   const hazards: readonly (readonly [RegExp, (world: World) => void])[] = [
     [/demo-keyring/, ({ secrets }) => void secrets.delete("demo-keyring")],
     [/data-demo-2 was deleted/, (w) => Object.assign(w.kubernetes.claimAt(2) ?? {}, deleted)],
@@ -267,7 +267,7 @@ test("no node is stopped while its pod holds the only copy of its data or of the
   }
 });
 
-test("a recreated KVCluster uses the recovered volumes, and never the superseded ones", async () => {
+test("a recreated KVCluster uses the recovered volumes, never the superseded ones", async () => {
   const { stage } = await loseTwoAndRecover();
   const { world } = stage;
   const { clusterId } = world.store;

@@ -312,11 +312,16 @@ test("a resource that breaks the schema is told with the field, not reconciled",
   await failed;
 });
 
+function restore(name: string, clusterName: string): object {
+  const metadata = { ...Object(wireCluster()).metadata, name };
+  return { metadata, spec: { cluster: clusterName, salvage: { clusterId: "c", skipMembers: [] } } };
+}
+
 test("a fresh look reads StatefulSet, pods and claims anew, and lists no Secret", async (t) => {
   const bench = await start(t);
   const looking = bench.port.look(cluster, "fresh");
   const paths: string[] = [];
-  for (let i = 0; i < 10; i++) {
+  for (let i = 0; i < 11; i++) {
     const request = await bench.server.next();
     paths.push(request.path);
     const selector = request.query("labelSelector");
@@ -326,6 +331,9 @@ test("a fresh look reads StatefulSet, pods and claims anew, and lists no Secret"
       assert.equal(selector, `${ofPods},app.kubernetes.io/instance=store`);
       const names = request.path.endsWith("/pods") ? ["store-1", "store-0"] : ["data-store-0"];
       const items = names.map((name) => wireObject(name, "1"));
+      request.reply(200, { metadata: { resourceVersion: "1" }, items });
+    } else if (request.path.endsWith("/kvrestores")) {
+      const items = [restore("b", "store"), restore("c", "other"), restore("a", "store")];
       request.reply(200, { metadata: { resourceVersion: "1" }, items });
     } else if (request.path.endsWith("/statefulsets/store")) {
       const metadata = { ...Object(wireStatefulSet).metadata, labels };
@@ -351,6 +359,7 @@ test("a fresh look reads StatefulSet, pods and claims anew, and lists no Secret"
     `/api/v1/${SHOP}/secrets/store-peer-certificates`,
   ]);
   assert.equal(view.statefulSet?.replicas, 2);
+  assert.equal(view.restores.map(({ metadata }) => metadata.name).join(), "a,b");
   assert.deepEqual([...view.children.keys()], ["StatefulSet/store"]);
   assert.deepEqual(
     view.pods.map(({ name }) => name),

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { live } from "../../testing/kube/kube-fixtures.ts";
 import { clusterUid, clusterWith } from "../../testing/model/desired/desired.ts";
 import type { RestoreOutcome } from "../model/index.ts";
-import { observeRestorePod } from "./observe-restore-pod.ts";
+import { observeRecoveryPods, observeRestorePod } from "./observe-restore-pod.ts";
 import { resources } from "./resources.ts";
 
 const owner = { apiVersion: "a/v1", kind: "KVCluster", name: "store", uid: clusterUid };
@@ -59,4 +59,23 @@ test("a pod that waits names its problem, and one of an earlier KVCluster is lea
   const { isLeaving, outcome } = observeRestorePod(clusterWith(), [earlier]) ?? {};
   assert.deepEqual([isLeaving, outcome?.type], [true, "running"]);
   assert.equal(observeRestorePod(clusterWith(), []), null);
+});
+
+test("a recovery's pod reports what is on a volume, and an incomplete report is a failure", () => {
+  const inspect = (result: object): unknown => {
+    const annotations = { "kvcluster.io/recovery-subject": "s" };
+    const pod = live(resources.pod, "store-0-inspect", {
+      metadata: { ownerReferences: [owner], annotations },
+      status: { phase: "Succeeded", ...ended(JSON.stringify(result)) },
+    });
+    return observeRecoveryPods(clusterWith(), [pod, live(resources.pod, "store-0", {})]).map(
+      ({ outcome }) => outcome,
+    );
+  };
+  const member = { state: "member", clusterId: "abc", lastTerm: 2, lastIndex: 9 };
+  for (const contents of [member, { state: "blank" }, { state: "damaged", reason: "a gap" }]) {
+    assert.deepEqual(inspect(contents), [{ type: "inspected", contents }]);
+  }
+  const failed = { type: "failed", why: "it ended without a result" };
+  assert.deepEqual(inspect({ ...member, lastIndex: undefined }), [failed]);
 });

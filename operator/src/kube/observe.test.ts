@@ -180,6 +180,8 @@ test("a claim is observed with its sizes and whose it is", () => {
     isOwned: true,
     isDoomed: false,
     isForRestore: false,
+    generation: 1,
+    isSuperseded: false,
     isEmpty: false,
     createdAt: Date.parse("2026-01-01T00:00:00Z"),
   });
@@ -188,6 +190,23 @@ test("a claim is observed with its sizes and whose it is", () => {
   const backup = claim({ ownerReferences: [{ ...owner, kind: "Backup", uid: "uid-of-b" }] });
   assert.equal(backup?.isDoomed, false);
   assert.equal(claim({ deletionTimestamp: "2026-01-01T01:00:00Z" })?.isDeleting, true);
+});
+
+test("a claim's name has its volume generation, and its annotations a recovery's commit", () => {
+  const claim = (name: string, annotations = {}): ReturnType<typeof observeClaim> =>
+    observeClaim(clusterWith(), live(resources.claim, name, { metadata: { annotations } }));
+  assert.deepEqual(
+    [claim("data12-store-3")?.generation, claim("data12-store-3")?.ordinal],
+    [12, 3],
+  );
+  for (const template of ["data0", "data1", "data02", "data2x", "logs", "logs2"]) {
+    assert.equal(claim(`${template}-store-0`), null, template);
+  }
+  const pending = { "kvcluster.io/recovery-subject": "s" };
+  assert.deepEqual(claim("data2-store-0", pending)?.salvage, { subject: "s", recovered: null });
+  const ids = { "kvcluster.io/recovered-from": "a", "kvcluster.io/recovered-as": "b" };
+  const committed = claim("data2-store-0", { ...pending, ...ids });
+  assert.deepEqual(committed?.salvage?.recovered, { from: "a", to: "b" });
 });
 
 test("a StatefulSet's revision counts only once its controller has seen the spec", () => {
@@ -213,6 +232,7 @@ test("a StatefulSet's revision counts only once its controller has seen the spec
     replicas: 3,
     generation: 4,
     observedGeneration: 4,
+    volumeGeneration: 1,
     updateRevision: "store-abc",
     image: "kv:2",
     claimSize: "1Gi",

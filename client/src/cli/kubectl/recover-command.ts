@@ -1,6 +1,6 @@
 /**
  * `kubectl kv recover`: shows what is left of a cluster that has lost its quorum, asks, and creates
- * a KVRestore. The operator does the work and makes the decisions, so interrupting this is harmless.
+ * a KVRestore. The operator decides and does the work, so interrupting this is harmless.
  */
 import { setTimeout as pause } from "node:timers/promises";
 import type { ClusterStatus } from "@kvcluster/protocol";

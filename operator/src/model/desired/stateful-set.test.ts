@@ -4,6 +4,7 @@ import { test } from "node:test";
 import { fullSpec } from "../../../../tests/kubernetes/specs.test-kit.ts";
 import {
   childOf,
+  clusterWith,
   container,
   inputsWith,
   templateField,
@@ -161,6 +162,15 @@ test("variables, volumes and containers of the spec are beside ours", () => {
   const [node] = field("containers", { podTemplate }) as { [field: string]: unknown[] }[];
   assert.deepEqual(node?.["env"]?.at(-1), podTemplate.env[0]);
   assert.deepEqual(node?.["volumeMounts"]?.at(-1), podTemplate.volumeMounts[0]);
+});
+
+test("after a recovery, every mount of the data volume follows the claim template", () => {
+  const volumeMounts = [{ name: "data", mountPath: "/peek" }];
+  const sidecar = { name: "sidecar", image: "example/sidecar:1", volumeMounts };
+  const podTemplate = { volumeMounts, containers: [sidecar], initContainers: [sidecar] };
+  const cluster = clusterWith({ podTemplate }, { volumeGeneration: 2 });
+  const set = JSON.stringify(childOf(inputsWith({}, { cluster }), "StatefulSet/store"));
+  assert.deepEqual(set.match(/"name":"data\d*"/g), Array(5).fill('"name":"data2"'));
 });
 
 test("no volume of the operator has a name that the schema leaves to users", () => {

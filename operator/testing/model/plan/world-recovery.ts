@@ -1,4 +1,4 @@
-/** KVRestores in a simulated world, with the pods and the claim that the operator makes for them. */
+/** KVRestores in a simulated world, with the pods and the claim of their recovery. */
 import { at, recordsOf } from "../../../src/kube/decode-json.ts";
 import {
   generationOfTemplate,

@@ -2,8 +2,8 @@
  * Which volume claims belong to the store. A recovery starts a new generation of claims under new
  * names, so the old volumes are kept and no pod mounts them again.
  *
- * The claims record the generation, and the status only follows them: it holds after the status, the
- * StatefulSet or the whole KVCluster was lost.
+ * The claims record the generation, and the status only follows them. So it is still known after
+ * the status, the StatefulSet or the whole KVCluster was lost.
  */
 import type { KVClusterStatus } from "../../api/types.ts";
 import type { Observed, ObservedClaim } from "../../observed.ts";
