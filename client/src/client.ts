@@ -357,9 +357,9 @@ export class KVStoreClient implements AsyncDisposable {
   /** A consistent copy of the whole store. The caller reads it to its end or destroys it. */
   async snapshot(options: SnapshotOptions = {}): Promise<SnapshotStream> {
     const callOptions = callOptionsOf(options, { consistency: consistencyRule });
-    const picked = this.#picker.pick({ preferLeader: false });
     const token = await this.#tokens.token();
-    const request = { picked, token, limits: this.#limits, ...options, ...callOptions };
+    const parts = { picker: this.#picker, token, limits: this.#limits };
+    const request = { ...parts, ...options, ...callOptions };
     return await openSnapshot(this.#agent, request);
   }
 

@@ -313,17 +313,21 @@ const isSettled = ({ outcome }: AttemptView): boolean => {
   return concernsData(code) && !copyCodes.has(code);
 };
 
+/** The node gives up a little earlier than this client, so that its precise error arrives. */
+export function nodeTimeoutMs(attemptMs: number): number {
+  const nodeMs = Math.max(1, Math.floor(attemptMs - Math.min(250, attemptMs / 10)));
+  return Math.min(nodeMs, defaultLimits.requestDeadlineMaxMs);
+}
+
 function requestHeaders(
   { call, idempotencyKey }: CallState,
   token: string | null,
   attemptMs: number,
 ): Record<string, string> {
-  // The node gives up a little earlier than this client, so that its precise answer arrives.
-  const nodeMs = Math.max(1, Math.floor(attemptMs - Math.min(250, attemptMs / 10)));
   return {
     ...call.headers,
     ...(idempotencyKey === null ? {} : { "idempotency-key": idempotencyKey }),
-    [headers.timeoutMs]: String(Math.min(nodeMs, defaultLimits.requestDeadlineMaxMs)),
+    [headers.timeoutMs]: String(nodeTimeoutMs(attemptMs)),
     ...(token === null ? {} : { authorization: `Bearer ${token}` }),
   };
 }

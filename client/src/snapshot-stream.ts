@@ -1,12 +1,16 @@
-/** A snapshot as a stream. It is not repeated by itself: half a snapshot is none. */
+/** A backup as a stream. Other endpoints are tried until it begins, but never after that. */
 import { Readable } from "node:stream";
-import { headers } from "@kvcluster/protocol";
+import { concernsNode, headers } from "@kvcluster/protocol";
 import type { Agent } from "undici";
+import { describeError } from "./attempt.ts";
 import { checkBackup } from "./backup-check.ts";
 import { KVClientError } from "./errors.ts";
+import { decodeCluster } from "./http/decode-documents.ts";
+import { exchange } from "./http/exchange.ts";
 import { refusalOf } from "./http/refusal.ts";
 import type { CallOptions, ClientLimits } from "./options.ts";
-import type { Picked } from "./picking/picker.ts";
+import type { Picked, Picker } from "./picking/picker.ts";
+import { nodeTimeoutMs } from "./requester.ts";
 
 export interface SnapshotStream {
   /** Ends only if the backup is complete; otherwise the stream fails. */
@@ -19,37 +23,116 @@ export interface SnapshotStream {
 }
 
 export interface SnapshotOptions extends CallOptions {
-  /** `stale`: what the answering node has, without asking the leader. */
+  /** `stale`: works without a leader, and uses the endpoint with the most advanced log. */
   readonly consistency?: "linearizable" | "stale";
 }
 
 interface SnapshotRequest extends SnapshotOptions {
-  readonly picked: Picked;
+  readonly picker: Picker;
   readonly token: string | null;
   readonly limits: ClientLimits;
 }
 
-/** `timeoutMs` and the signal bound the time until the stream begins, and the signal all of it. */
+const PATH = "/v1/maintenance/snapshot";
+
+/**
+ * Tries each endpoint at most once. `timeoutMs` limits the time until the stream begins, and the
+ * signal aborts all of it.
+ * @throws KVClientError of the last endpoint that was tried
+ */
 export async function openSnapshot(
   agent: Agent,
   request: SnapshotRequest,
 ): Promise<SnapshotStream> {
-  const { picked, token, limits, signal } = request;
+  const { picker, limits, signal } = request;
+  const deadlineMs = performance.now() + (request.timeoutMs ?? limits.timeoutMs);
+  const isStale = request.consistency === "stale";
+  const ranked = isStale ? await rankByLog(agent, request) : [];
+  const order = ranked.length > 0 ? ranked : picker.urls;
+  const tried = new Set<string>();
+  for (;;) {
+    const best = ranked[tried.size];
+    const avoid = best === undefined ? tried : new Set(picker.urls.filter((url) => url !== best));
+    const picked = picker.pick({ preferLeader: false, avoid });
+    tried.add(picked.url);
+    const endpointsLeft = order.length - tried.size;
+    // An equal share, so that an endpoint that never responds leaves time for the others. A stale
+    // backup waits for the most advanced member, because the others may have less.
+    const shares = isStale ? 1 : endpointsLeft + 1;
+    const attemptMs = Math.max(1, Math.floor((deadlineMs - performance.now()) / shares));
+    try {
+      return await openAt(agent, picked, { ...request, attemptMs });
+    } catch (error) {
+      const isOver = endpointsLeft === 0 || performance.now() >= deadlineMs || signal?.aborted;
+      if (isOver === true || !isWorthAnotherEndpoint(error)) throw error;
+    }
+  }
+}
+
+function isWorthAnotherEndpoint(error: unknown): boolean {
+  if (!(error instanceof KVClientError)) return false;
+  // This member has writes that it can't include. A backup from another would silently lack them.
+  if (error.code === "STALENESS_EXCEEDED") return false;
+  return error.retryable || concernsNode(error.code) || (error.status ?? 0) >= 500;
+}
+
+/** The endpoints that are members of a cluster, the most up-to-date log first (Raft §5.4.1). */
+async function rankByLog(agent: Agent, request: SnapshotRequest): Promise<readonly string[]> {
+  const { picker, token, limits, signal } = request;
+  if (picker.urls.length === 1) return [];
+  const timeoutMs = Math.floor((request.timeoutMs ?? limits.timeoutMs) / 2);
+  const signals = [AbortSignal.timeout(timeoutMs), ...(signal === undefined ? [] : [signal])];
+  const ask = async (origin: string) => {
+    const outcome = await exchange(agent, {
+      ...{ origin, method: "GET", path: "/v1/cluster", body: null },
+      headers: authorizationOf(token),
+      answerBytesMax: limits.answerBytesMax,
+      signal: AbortSignal.any(signals),
+    });
+    if (outcome.type !== "answer" || outcome.answer.status !== 200) return [];
+    return [{ origin, ...decodeCluster(outcome.answer).node }];
+  };
+  const members = (await Promise.all(picker.urls.map(ask))).flat();
+  return members
+    .filter(({ lastIndex }) => lastIndex > 0)
+    .sort(
+      (one, other) =>
+        other.lastTerm - one.lastTerm ||
+        other.lastIndex - one.lastIndex ||
+        other.appliedIndex - one.appliedIndex,
+    )
+    .map(({ origin }) => origin);
+}
+
+const authorizationOf = (token: string | null): Record<string, string> =>
+  token === null ? {} : { authorization: `Bearer ${token}` };
+
+async function openAt(
+  agent: Agent,
+  picked: Picked,
+  request: SnapshotRequest & { readonly attemptMs: number },
+): Promise<SnapshotStream> {
+  const { token, attemptMs, signal } = request;
   const startedMs = performance.now();
   const answer = await agent
     .request({
       origin: picked.url,
-      path: `/v1/maintenance/snapshot?consistency=${request.consistency ?? "linearizable"}`,
+      path: `${PATH}?consistency=${request.consistency ?? "linearizable"}`,
       method: "GET",
-      headers: token === null ? {} : { authorization: `Bearer ${token}` },
-      headersTimeout: request.timeoutMs ?? limits.timeoutMs,
+      headers: { ...authorizationOf(token), [headers.timeoutMs]: String(nodeTimeoutMs(attemptMs)) },
+      headersTimeout: attemptMs,
       ...(signal === undefined ? {} : { signal }),
     })
     .catch((cause: unknown) => {
-      const why = cause instanceof Error ? cause.message : String(cause);
+      const why = cause instanceof Error ? describeError(cause) : String(cause);
       picked.settle({ type: "failed", reason: why });
-      const message = `GET /v1/maintenance/snapshot at ${picked.url}: ${why}`;
-      throw new KVClientError("UNREACHABLE", { message, endpoint: picked.url, cause });
+      const message = `GET ${PATH} at ${picked.url}: ${why}`;
+      throw new KVClientError("UNREACHABLE", {
+        message,
+        endpoint: picked.url,
+        cause,
+        retryable: true,
+      });
     });
   picked.settle({ type: "answered", latencyMs: performance.now() - startedMs });
   const text = (name: string): string => String(answer.headers[name] ?? "");
@@ -63,5 +146,5 @@ export async function openSnapshot(
       node: text(headers.node),
     };
   }
-  throw await refusalOf(picked.url, "GET /v1/maintenance/snapshot", answer);
+  throw await refusalOf(picked.url, `GET ${PATH}`, answer);
 }

@@ -10,6 +10,7 @@
  *   ca.pem           whom clients must trust; only while the cluster uses TLS
  *   node-N/          config.yaml, log, pid and data/ of each node
  *   removed/         folders of nodes that are no members any more
+ *   recovering/ recovered/  only during a recovery, see recovery.ts
  */
 import { randomBytes } from "node:crypto";
 import { chmodSync, existsSync, mkdirSync, readdirSync, readFileSync, renameSync } from "node:fs";

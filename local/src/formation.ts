@@ -8,6 +8,7 @@ import { type Auth, KVClientError, KVStoreClient } from "@kvcluster/client";
 import type { ClusterMember, ClusterStatus, NodePhase } from "@kvcluster/protocol";
 import { LaunchError, messageOf } from "./launch-error.ts";
 import type { LocalNode } from "./launch-settings.ts";
+import { describeLostQuorum, findLostQuorum, type LostQuorum } from "./lost-quorum.ts";
 import { poll } from "./polling.ts";
 
 export interface FormationLimits {
@@ -105,6 +106,32 @@ export class Formation {
     throw new LaunchError(`the cluster is not complete after ${limits.settleMs / 1_000} s: ${why}`);
   }
 
+  /**
+   * Reports whether a majority of the voters has its data, and changes nothing.
+   * @throws LaunchError if a node doesn't start or respond
+   */
+  async hasQuorum(): Promise<boolean> {
+    await this.#waitForAnswers();
+    const seen = await this.#look();
+    if (seen.every(isWithoutData)) return false;
+    return (await this.#findLostQuorum(seen)) === null;
+  }
+
+  /** Returns null if the quorum is intact, or if the survivors can't report on it now. */
+  async #findLostQuorum(seen: readonly Seen[]): Promise<LostQuorum | null> {
+    const withData = seen.filter((one) => !isWithoutData(one));
+    const asked = seen
+      .filter(isFormed)
+      .map(({ process }) => this.#at(process.node, (client) => client.cluster()));
+    try {
+      const names = new Set(withData.map(({ process }) => process.node.name));
+      return findLostQuorum(await Promise.all(asked), names);
+    } catch (error) {
+      if (error instanceof KVClientError) return null;
+      throw error;
+    }
+  }
+
   /** Every process must answer, ready or not; one that dies first is told with its log. */
   async #waitForAnswers(): Promise<void> {
     const { limits, signal } = this.#parts;
@@ -141,11 +168,13 @@ export class Formation {
 
   async #nextStep(): Promise<Step> {
     const seen = await this.#look();
+    const lost = seen.some(({ isReady }) => isReady) ? null : await this.#findLostQuorum(seen);
+    if (lost !== null) throw new LaunchError(describeLostQuorum(lost));
     const damaged = seen.find(({ phase }) => phase === "corrupt");
     if (damaged !== undefined) throw damagedError(damaged.process);
     const tooNew = seen.find(({ phase }) => phase === "incompatible");
     if (tooNew !== undefined) throw new LaunchError(reasonsOf([tooNew]));
-    const formed = seen.filter(({ phase }) => phase === "serving" || phase === "draining");
+    const formed = seen.filter(isFormed);
     if (formed.length === 0) return await this.#begin(seen);
     const serving = formed.find(({ isReady }) => isReady);
     if (serving === undefined) return waitFor(`no leader yet (${reasonsOf(formed)})`);
@@ -288,6 +317,10 @@ export class Formation {
     }
   }
 }
+
+const isFormed = ({ phase }: Seen): boolean => phase === "serving" || phase === "draining";
+
+const isWithoutData = ({ phase }: Seen): boolean => phase === "blank" || phase === "corrupt";
 
 const damagedError = (process: FormationNode): LaunchError =>
   process.explainFailure(

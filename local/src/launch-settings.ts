@@ -13,6 +13,8 @@ export interface LaunchSettings {
   readonly balancerPort: number;
   /** A backup file to begin a new cluster with; null: none. */
   readonly restoreFile: string | null;
+  /** Start a new cluster from the most advanced survivor of a lost quorum. */
+  readonly recovers: boolean;
   /** TLS for clients. */
   readonly isSecure: boolean;
   /** Show the sample operations even though the store isn't new. */
@@ -33,6 +35,7 @@ const variables = {
     "clients of etcd reach the leader on this port, node N on this + N (default 2379)",
   BALANCER_PORT: "the balancer's port (default 6500)",
   RESTORE: "a backup file to begin a new cluster with; needs a KV_DATA without one",
+  RECOVER: "1: if a majority has lost its data, continue with the most advanced survivor's",
   TLS: "1: clients use TLS, with certificates made here (default 0: plain HTTP)",
   SAMPLES: "1: show the sample operations again, not only at the first start",
 } as const;
@@ -76,6 +79,7 @@ export function readLaunchSettings(env: Environment, cwd: string): LaunchSetting
     etcdPortBase: readNumber(env, "ETCD_PORT_BASE", base) ?? 2_379,
     balancerPort: readNumber(env, "BALANCER_PORT", { min: 1, max: 65_535 }) ?? 6_500,
     restoreFile: restoreFile === "" ? null : resolve(cwd, restoreFile),
+    recovers: readNumber(env, "RECOVER", { min: 0, max: 1 }) === 1,
     isSecure: readNumber(env, "TLS", { min: 0, max: 1 }) === 1,
     showsSamples: readNumber(env, "SAMPLES", { min: 0, max: 1 }) === 1,
   };

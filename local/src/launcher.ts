@@ -25,6 +25,7 @@ import { stopOrphans } from "./orphans.ts";
 import { renewPeerCertificates } from "./peer-certificates.ts";
 import { assertDistinct, assertFree, neededPorts } from "./ports.ts";
 import { writePrivateFile } from "./private-files.ts";
+import { finishRecovery, type RecoveryParts, recover } from "./recovery.ts";
 import { restoreNode } from "./restore-node.ts";
 
 const TOKEN_TTL_SECONDS = 7 * 24 * 3_600;
@@ -110,8 +111,9 @@ export class Launcher {
     this.#assertPeerPorts(folder);
     const count = settings.nodes ?? folder.record.nodes;
     this.#wanted = new Set(Array.from({ length: count }, (_, i) => i + 1));
+    await stopOrphans(this.#nodesToRun(folder), say);
+    const isRecovered = finishRecovery(this.#recoveryParts);
     const nodes = this.#nodesToRun(folder);
-    await stopOrphans(nodes, say);
     const ports = neededPorts(settings, nodes);
     assertDistinct(ports);
     await assertFree(ports);
@@ -127,7 +129,8 @@ export class Launcher {
     );
     await this.#restore(folder);
     this.#startNodes(nodes);
-    await this.#form({ deadIsFatal: true });
+    if (settings.recovers && !isRecovered) await this.#recover(folder);
+    await this.#formation({ deadIsFatal: true }).settle();
     this.#assertNotStopping();
     await this.#dropFormer();
     folder.update({ nodes: count, peerPortBase: settings.peerPortBase });
@@ -185,6 +188,24 @@ export class Launcher {
     await restoreNode(node, { restoreFile, secrets: folder.secrets, env, signal });
   }
 
+  /** The running nodes know the voters, so they decide whether a recovery is allowed. */
+  async #recover(folder: ClusterFolder): Promise<void> {
+    const isNew = folder.record.clusterId === null;
+    if (isNew || (await this.#formation({ deadIsFatal: true }).hasQuorum())) {
+      const reason = isNew ? `${folder.path} has no cluster` : "a majority of voters has its data";
+      throw new LaunchError(`there is nothing to recover: ${reason}.\nRun it without RECOVER.`);
+    }
+    await Promise.all([...this.#processes.values()].map((process) => process.stop()));
+    this.#processes.clear();
+    await recover(this.#recoveryParts);
+    this.#assertNotStopping();
+    this.#startNodes(this.#nodesToRun(folder));
+  }
+
+  get #recoveryParts(): RecoveryParts {
+    return { ...this.#parts, folder: this.#openFolder, signal: this.#stopping.signal };
+  }
+
   get #openFolder(): ClusterFolder {
     if (this.#folder === null) throw new Error("the data folder is not open");
     return this.#folder;
@@ -232,7 +253,7 @@ export class Launcher {
     this.#forming = this.#forming.then(async () => {
       if (this.#stopping.signal.aborted) return;
       try {
-        await this.#form({ deadIsFatal: false });
+        await this.#formation({ deadIsFatal: false }).settle();
         const seconds = ((performance.now() - diedAtMs) / 1_000).toFixed(1);
         if (!this.#stopping.signal.aborted) this.#parts.say(`${name} is back after ${seconds} s`);
       } catch (error) {
@@ -241,9 +262,9 @@ export class Launcher {
     });
   }
 
-  async #form({ deadIsFatal }: { deadIsFatal: boolean }): Promise<void> {
+  #formation({ deadIsFatal }: { deadIsFatal: boolean }): Formation {
     const folder = this.#openFolder;
-    const formation = new Formation({
+    return new Formation({
       running: () => [...this.#processes.values()].map((process) => this.#asFormationNode(process)),
       wanted: this.#wanted,
       auth: { tokenFile: folder.tokenFile },
@@ -254,7 +275,6 @@ export class Launcher {
       limits: defaultFormationLimits,
       signal: this.#stopping.signal,
     });
-    await formation.settle();
   }
 
   #asFormationNode(process: NodeProcess): FormationNode {

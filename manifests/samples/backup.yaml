@@ -39,7 +39,9 @@ spec:
               command: [sh, -ec]
               args:
                 - |
-                  kv snapshot save "/backups/store-$(date +%F).kvsnap"
+                  # A save that was killed leaves a partial file.
+                  find /backups -name 'store-*.partial-*' -mmin +360 -delete
+                  kv snapshot save "/backups/store-$(date -u +%Y%m%dT%H%M%SZ).kvsnap"
                   find /backups -name 'store-*.kvsnap' -mtime +14 -delete
               env:
                 - name: KV_ENDPOINTS

@@ -14,7 +14,7 @@ spec:
     restore:
       persistentVolumeClaim:
         claimName: backups
-        path: store-2026-12-18.kvsnap
+        path: store-20261218T030000Z.kvsnap
       # Or from a web server. The Secret's value is the whole header, such as `Bearer TOKEN`.
       # http:
       #   url: https://backups.example.com/store.kvsnap

@@ -187,7 +187,7 @@ export class KvNode implements NodeService {
       const detail = "a backup of a corrupt replica would be corrupt";
       return Promise.reject(new ReplicaError("CORRUPT", detail));
     }
-    return new Promise((resolve) => running.opened.storage.openSnapshot(resolve));
+    return new Promise((resolve) => running.opened.storage.openSnapshot(resolve, "backup"));
   }
 
   /** null while the node is blank. */

@@ -217,7 +217,11 @@ const restore = async (words: readonly string[]): Promise<object> => {
       revisionAfter: revisionAfter(bump, Date.now()),
       onValue: (key, sealed) => cipher.open(key, sealed),
       // Before the member exists, so that it can never start with another key ring.
-      beforeCommit: () => new KeyUse(join(folder.path, KEY_USE_FILE)).note(ring),
+      beforeCommit: () => {
+        const keyUse = new KeyUse(join(folder.path, KEY_USE_FILE));
+        keyUse.note(ring);
+        keyUse.confirm();
+      },
     });
   try {
     const { identity } = folder;

@@ -228,8 +228,9 @@ export const serverErrors = {
     retryable: true,
     meaning:
       "This node hasn't caught up with its cluster. Its data is older than maxStaleness, too " +
-      "old for a watch, or, after a restart, possibly older than what it served before.",
-    action: "Use another node, or raise maxStaleness.",
+      "old for a watch, or, after a restart, possibly older than what it served before. " +
+      "For a stale backup: its log has entries that it can't apply without a leader.",
+    action: "Use another node, or raise maxStaleness. For a backup, use kv snapshot salvage.",
   },
   DEADLINE_EXCEEDED: {
     status: 504,

@@ -41,9 +41,9 @@ export const observeStorage = (storage: Storage, observers: StorageObservers): S
         done(compacted);
       });
     },
-    openSnapshot: (done) => {
+    openSnapshot: (done, purpose) => {
       coverage.count("snapshots opened");
-      storage.openSnapshot(done);
+      storage.openSnapshot(done, purpose);
     },
     beginInstall: (metadata, done) => {
       storage.beginInstall(metadata, (sink) => done(observeSink(sink, metadata, observers)));

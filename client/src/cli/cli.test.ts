@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import { existsSync, readFileSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
 import { test } from "node:test";
 import { crc32 } from "node:zlib";
 import { encodeBackupEnd } from "@kvcluster/protocol";
@@ -301,7 +301,7 @@ test("a snapshot appears under its name only when it is whole", async () => {
     const { code: failed, err } = await kv(["snapshot", "save", incomplete], { env });
     assert.equal(failed, exitCodes.unavailable, err);
     assert.match(err, /the backup is incomplete or damaged/);
-    assert.equal(existsSync(incomplete) || existsSync(`${incomplete}.partial`), false);
+    assert.deepEqual(readdirSync(dirname(incomplete)), []);
   }
 });
 

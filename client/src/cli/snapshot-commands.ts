@@ -116,7 +116,7 @@ export function addSnapshotCommands(program: Command, streams: CliStreams): void
   group
     .command("save <file>")
     .description('write a consistent copy of the whole store to a file; "-": standard output')
-    .option("--stale", "without asking the leader; the data may be outdated")
+    .option("--stale", "without a leader, from the most advanced member; may lack writes")
     .action(actionOf(streams, saveSnapshot));
   const tools = [
     ["inspect", 'check a backup and show what it contains; "-": standard input'],

@@ -15,6 +15,7 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
+import type { SealingKey } from "../kv/index.ts";
 import { CryptoError, type CryptoErrorCode } from "./crypto-error.ts";
 import { Encryption } from "./encryption.ts";
 import { keyIdOf } from "./value-cipher.ts";
@@ -48,7 +49,11 @@ function write(path: string, active: string, keys: Record<string, number>): void
   writeFileSync(path, JSON.stringify(content), { mode: 0o600 });
 }
 
-function start({ ring, use, logs }: Place): Encryption & { timers: () => number } {
+/** @param sealingKey the key that the cluster encrypts with; default: the ring's active key */
+function start(
+  { ring, use, logs }: Place,
+  sealingKey?: SealingKey,
+): Encryption & { timers: () => number } {
   let timers = 0;
   const log = (fields: object, message: string): void => {
     logs.push(`${message} ${JSON.stringify(fields)}`);
@@ -68,7 +73,7 @@ function start({ ring, use, logs }: Place): Encryption & { timers: () => number 
     },
     log: { info: log, error: log },
   });
-  encryption.use(encryption.active());
+  encryption.use(sealingKey ?? encryption.active());
   return Object.assign(encryption, { timers: () => timers });
 }
 
@@ -231,7 +236,7 @@ test("a torn last line of the note is cut off, other damage is refused by line",
     // A damaged end of the last line looks like a torn write: then the key is noted again.
     if (at2 === whole.length - 1) continue;
     writeFileSync(at.use, damaged);
-    refuses(() => start(at), "KEY_USE_DAMAGED", /line [12] is damaged/);
+    refuses(() => start(at), "KEY_USE_DAMAGED", /line [123] is damaged/);
   }
   truncateSync(at.use, 0);
   refuses(() => start(at), "KEY_USE_DAMAGED", /empty/);
@@ -288,4 +293,26 @@ test("a node that gets the cluster's key later seals with it, whichever is activ
   encryption.poll();
   assert.equal(encryption.problem(), "");
   assert.equal(keyIdOf(encryption.seal(bytes("a"), bytes("v"))), "k2");
+});
+
+test("a node that joined with the wrong ring seals nothing, and accepts the right one", (t) => {
+  const cluster = place(t);
+  write(cluster.ring, "k1", { k1: 1 });
+  const leader = start(cluster);
+  const sealed = leader.seal(bytes("a"), bytes("v"));
+  for (const wrong of ["ring-2/k1", "k1", "k9"]) {
+    for (const isRestarted of [true, false]) {
+      const at = place(t);
+      write(at.ring, wrong, { k1: 7, k9: 9 });
+      let joiner = start(at, leader.active());
+      refuses(() => joiner.seal(bytes("a"), bytes("v")), "SEALING_KEY_MISSING", /lacks key k1/);
+      write(at.ring, "k1", { k1: 1 });
+      if (isRestarted) joiner = start(at, leader.active());
+      else joiner.poll();
+      assert.deepEqual(joiner.open(bytes("a"), sealed), bytes("v"));
+      assert.deepEqual(leader.open(bytes("b"), joiner.seal(bytes("b"), bytes("w"))), bytes("w"));
+      write(at.ring, wrong, { k1: 7, k9: 9 });
+      refuses(() => start(at), "KEY_RING_CHANGED", /ring-1/);
+    }
+  }
 });

@@ -50,8 +50,8 @@ export interface EncryptionStats extends Omit<CipherStats, "sealingKey"> {
 }
 
 export class Encryption implements SealingKeys {
-  readonly #cipher: ValueCipher;
-  readonly #fingerprints = new RequestFingerprints();
+  #cipher: ValueCipher;
+  #fingerprints = new RequestFingerprints();
   readonly #options: EncryptionOptions;
   readonly #keyUse: KeyUse;
   #ring: KeyRing;
@@ -189,7 +189,12 @@ export class Encryption implements SealingKeys {
     const { keyRingPath, wrappedKeys, log } = this.#options;
     const { ring, version } = loadKeyRing(keyRingPath, wrappedKeys);
     this.#keyUse.note(ring);
-    this.#cipher.replaceRing(ring);
+    if (this.#keyUse.isConfirmed) this.#cipher.replaceRing(ring);
+    else {
+      // The ring before may have been the wrong one, so nothing derived from it may stay.
+      this.#cipher = new ValueCipher(ring);
+      this.#fingerprints = new RequestFingerprints();
+    }
     this.#ring = ring;
     this.#active = keyOf(ring, ring.active);
     if (this.#sealingKey !== null) this.#follow(this.#sealingKey);
@@ -209,6 +214,7 @@ export class Encryption implements SealingKeys {
     if (isKnown) {
       // The ring may name another key as active by now, and this one may have been retired.
       this.#keyUse.note(this.#ring, key.id);
+      this.#keyUse.confirm();
       this.#cipher.sealWith(key.id);
     }
     this.#problem = isKnown

@@ -4,9 +4,12 @@
  * know that a key is missing. All keys of a loaded ring are noted, not only the active one, because
  * a replica stores what its peers sealed and they may have read a newer ring first.
  *
- * Lines of text, appended and synced: a header with the ring's id, then `+ id fingerprint` and
- * `- id`, each with the CRC-32 of what stands before it. A last line without its end is a torn
- * write, of which nothing was promised; any other damage is refused.
+ * The note is provisional until the ring is known to be the cluster's. Until then, a different ring
+ * replaces it: a node that has joined with the wrong ring must be able to get the right one.
+ *
+ * Lines of text, appended and synced: a header with the ring's id, then `+ id fingerprint`, `- id`
+ * and `confirmed`, each with the CRC-32 of what stands before it. A last line without its end is a
+ * torn write, of which nothing was promised; any other damage is refused.
  */
 import {
   closeSync,
@@ -25,10 +28,12 @@ import { fingerprint, type KeyRing, missingKeys } from "./key-ring.ts";
 import { syncDirectory } from "./private-file.ts";
 
 const HEADER = "kvcluster-keys-in-use 1";
+const CONFIRMED = "confirmed";
 
 export class KeyUse {
   readonly #path: string;
   #ringId: string | null = null;
+  #isConfirmed = false;
   /** Fingerprint by key id. */
   readonly #noted = new Map<string, string>();
   readonly #retired = new Set<string>();
@@ -43,19 +48,27 @@ export class KeyUse {
     return new Set(this.#noted.keys());
   }
 
-  /**
-   * Refuses a ring that cannot open everything that may be stored here.
-   * @throws CryptoError KEY_RING_CHANGED, KEY_MISSING naming all ids
-   */
-  check(ring: KeyRing): void {
-    if (this.#ringId === null) return;
+  get isConfirmed(): boolean {
+    return this.#isConfirmed;
+  }
+
+  /** Records that the noted ring is the cluster's. Durable when it returns. */
+  confirm(): void {
+    if (this.#isConfirmed) return;
+    this.#append(line(CONFIRMED));
+    this.#isConfirmed = true;
+  }
+
+  /** Why a ring can't open everything that may be stored here; null if it can. */
+  #mismatch(ring: KeyRing): CryptoError | null {
+    if (this.#ringId === null) return null;
     if (ring.id !== this.#ringId) {
       const which = `the data here is sealed with ring ${this.#ringId}, this is ring ${ring.id}`;
-      throw new CryptoError("KEY_RING_CHANGED", which);
+      return new CryptoError("KEY_RING_CHANGED", which);
     }
     const missing = missingKeys(ring, this.#noted.keys());
     if (missing.length > 0) {
-      throw new CryptoError(
+      return new CryptoError(
         "KEY_MISSING",
         `ring ${ring.id} lacks ${missing.length === 1 ? "key" : "keys"} ${missing.join(", ")}, ` +
           "which data here may be sealed with; put it back (it need not be active)",
@@ -64,18 +77,21 @@ export class KeyUse {
     for (const [id, known] of this.#noted) {
       if (fingerprint(ring, id) !== known) {
         const which = `key ${id} of ring ${ring.id} is not the key that data here is sealed with`;
-        throw new CryptoError("KEY_RING_CHANGED", which);
+        return new CryptoError("KEY_RING_CHANGED", which);
       }
     }
+    return null;
   }
 
   /**
-   * Notes all keys of a checked ring; durable when it returns, and nothing is written twice.
+   * Notes all keys of a ring; durable when it returns, and nothing is written twice.
    * @param sealing a key of the ring that values are sealed with from now on
+   * @throws CryptoError KEY_RING_CHANGED, or KEY_MISSING with all ids, once the note is confirmed
    */
   note(ring: KeyRing, sealing: string = ring.active): void {
-    this.check(ring);
-    if (this.#ringId === null) this.#create(ring.id);
+    const mismatch = this.#mismatch(ring);
+    if (mismatch !== null && this.#isConfirmed) throw mismatch;
+    if (mismatch !== null || this.#ringId === null) this.#create(ring.id);
     const present = [ring.active, sealing];
     const added = [...ring.keys.keys()].filter(
       (id) => !this.#noted.has(id) && (present.includes(id) || !this.#retired.has(id)),
@@ -114,6 +130,8 @@ export class KeyUse {
     renameSync(beside, this.#path);
     syncDirectory(dirname(this.#path));
     this.#ringId = ringId;
+    this.#noted.clear();
+    this.#retired.clear();
   }
 
   #append(text: string): void {
@@ -150,6 +168,10 @@ export class KeyUse {
       const [name, version, ringId] = words;
       if (`${name} ${version}` !== HEADER || ringId === undefined) return false;
       this.#ringId = ringId;
+      return true;
+    }
+    if (content === CONFIRMED) {
+      this.#isConfirmed = true;
       return true;
     }
     const [sign, id, print] = words;

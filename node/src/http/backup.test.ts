@@ -62,6 +62,19 @@ test("without a leader a backup fails, unless a stale one is asked for", async (
   assert.equal(stale.headers["x-kv-staleness"], "0");
 });
 
+test("a stale backup fails and names salvage rather than omitting entries of the log", async () => {
+  await using api = await makeApi("--limits.snapshotStreamsMax=1");
+  await fill(api, 1);
+  const stale = { url: `${url}?consistency=stale` };
+  api.node.memory.unappliedEntries = 2;
+  assert.equal((await api.send(stale)).statusCode, 200, "with a leader, the node catches up");
+  api.node.memory.refuse("NO_LEADER");
+  const { code, detail } = problemOf(await api.send(stale));
+  assert.equal(code, "STALENESS_EXCEEDED");
+  assert.match(detail, /would lack 2 entries .*kv snapshot salvage/);
+  assert.equal(api.node.openSnapshots, 0);
+});
+
 test("a backup that can't be finished breaks the connection instead of ending", async () => {
   await using api = await makeApi();
   await fill(api, 50);

@@ -20,7 +20,7 @@ function status(change: Partial<RaftStatus> = {}): RaftStatus {
     leader: null,
     commitIndex: at(3),
     lastIndex: at(5),
-    lastTerm: toTerm(1),
+    lastTerm: inTerm(2),
     persistedIndex: at(5),
     firstIndex: at(1),
     configuration: { members: [testMember(1), testMember(2)] },

@@ -21,6 +21,7 @@ export type {
   Runtime,
   SealingKeys,
   SettledCommand,
+  SnapshotPurpose,
   SnapshotSink,
   SnapshotSource,
   StateSummary,

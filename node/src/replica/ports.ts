@@ -107,6 +107,8 @@ export interface Applied {
   readonly divergence: Divergence | null;
 }
 
+export type SnapshotPurpose = "transfer" | "backup";
+
 /** An open, unchanging view of the whole state, streamed in checksummed chunks. */
 export interface SnapshotSource {
   readonly metadata: SnapshotMetadata;
@@ -172,7 +174,8 @@ export interface Storage {
   ): void;
   /** Keeps the history from this revision on, even if it's compacted, until the next call. */
   retainHistory(revision: number): void;
-  openSnapshot(done: (source: SnapshotSource) => void): void;
+  /** @param purpose a backup omits the history; the default is a transfer to another member */
+  openSnapshot(done: (source: SnapshotSource) => void, purpose?: SnapshotPurpose): void;
   beginInstall(metadata: SnapshotMetadata, done: (sink: SnapshotSink) => void): void;
   /** Figures for metrics; cheap. */
   stats(): StorageStats;

@@ -37,6 +37,37 @@ export async function catchUp(
   return age;
 }
 
+/**
+ * Like `catchUp`, for a backup. Entries that this node hasn't applied may be acknowledged writes,
+ * and after the loss of a quorum its log may have their only copy. So a stale backup without an age
+ * limit fails rather than omitting them.
+ * @throws ReplicaError as readBarrier, ApiError STALENESS_EXCEEDED
+ */
+export async function catchUpForBackup(
+  replica: ReplicaService,
+  stale: StaleLimit | null,
+  deadlineMs: number,
+): Promise<StateAge | null> {
+  const unapplied = (): number => {
+    const { raft, state } = replica.status();
+    return raft.lastIndex - state.appliedIndex;
+  };
+  if (stale?.maxAgeMs === null && unapplied() > 0) {
+    try {
+      await replica.readBarrier(deadlineMs);
+    } catch (cause) {
+      if (!(cause instanceof ReplicaError) || !isTemporary(cause)) throw cause;
+      const detail =
+        `a backup would lack ${unapplied()} entries of this node's log, which may be ` +
+        "acknowledged writes, and which it can't apply without a leader. If the quorum is lost " +
+        "for good, stop this node and run `kv snapshot salvage DATA_DIR FILE`, or on Kubernetes " +
+        "run `kubectl kv recover NAME`";
+      if (unapplied() > 0) throw new ApiError("STALENESS_EXCEEDED", detail, { cause });
+    }
+  }
+  return await catchUp(replica, { revision: null, stale }, deadlineMs);
+}
+
 /** Reads that need a newer state at the same time share one question to the leader. */
 async function boundAge(
   replica: ReplicaService,

@@ -4,7 +4,7 @@ import { effectiveConfig } from "../config/index.ts";
 import { FEATURE_VERSION, FIRST_SETTINGS } from "../kv/index.ts";
 import { ApiError } from "./api-error.ts";
 import { Backup } from "./backup.ts";
-import { catchUp, type StaleLimit } from "./catch-up.ts";
+import { catchUpForBackup, type StaleLimit } from "./catch-up.ts";
 import type { Caller, Gate } from "./gate.ts";
 import { identityOf } from "./membership.ts";
 import { certificatesInUse, valueEncryptionOf } from "./security.ts";
@@ -73,7 +73,7 @@ export class Maintenance {
     const onClose = this.#countBackup();
     try {
       // A follower that lags behind must not leave out writes that were acknowledged before.
-      const age = await catchUp(replica, { revision: null, stale }, caller.deadlineMs);
+      const age = await catchUpForBackup(replica, stale, caller.deadlineMs);
       const identity = identityOf(node);
       return new Backup(identity, await node.openSnapshot(), { age, onClose });
     } catch (error) {

@@ -19,6 +19,7 @@ import type {
   HashReport,
   LeaseChange,
   Recovered,
+  SnapshotPurpose,
   StateSummary,
   StorageExcess,
 } from "../replica/index.ts";
@@ -191,8 +192,9 @@ export class LogAndState {
     return { index: toLogIndex(target), term: toTerm(term) };
   }
 
-  openSnapshot(id: number): SnapshotExport {
-    const snapshot = this.#state.exportSnapshot();
+  openSnapshot(id: number, purpose: SnapshotPurpose): SnapshotExport {
+    const snapshot =
+      purpose === "backup" ? this.#state.exportBackup() : this.#state.exportSnapshot();
     this.snapshots.add(id, snapshot, this.#engine);
     return snapshot;
   }

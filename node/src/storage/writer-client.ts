@@ -8,6 +8,7 @@ import type {
   Applied,
   HashReport,
   PrefixUsage,
+  SnapshotPurpose,
   SnapshotSink,
   SnapshotSource,
   StateReader,
@@ -129,10 +130,13 @@ export class WriterClient implements Storage, UsageMeter {
     this.#ask({ type: "retainHistory", revision }, "done", () => undefined);
   }
 
-  openSnapshot(done: (source: SnapshotSource) => void): void {
+  openSnapshot(
+    done: (source: SnapshotSource) => void,
+    purpose: SnapshotPurpose = "transfer",
+  ): void {
     this.#snapshots += 1;
     const id = this.#snapshots;
-    this.#ask({ type: "openSnapshot", id }, "snapshot", ({ metadata, revision }) => {
+    this.#ask({ type: "openSnapshot", id, purpose }, "snapshot", ({ metadata, revision }) => {
       done({
         metadata,
         revision,

@@ -8,6 +8,7 @@ import type {
   Applied,
   HashReport,
   Recovered,
+  SnapshotPurpose,
   StateSummary,
   StorageExcess,
 } from "../replica/index.ts";
@@ -27,7 +28,7 @@ export type WriterRequest =
   | { readonly type: "countUsage"; readonly prefixes: readonly Uint8Array[] }
   | { readonly type: "retainHistory"; readonly revision: number }
   | { readonly type: "compactLog"; readonly index: LogIndex }
-  | { readonly type: "openSnapshot"; readonly id: number }
+  | { readonly type: "openSnapshot"; readonly id: number; readonly purpose: SnapshotPurpose }
   | { readonly type: "nextChunk"; readonly id: number }
   | { readonly type: "closeSnapshot"; readonly id: number }
   | { readonly type: "beginInstall"; readonly metadata: SnapshotMetadata }

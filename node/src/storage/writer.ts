@@ -215,7 +215,7 @@ export class Writer {
       case "compactLog":
         return { type: "compacted", ...data.compactLog(request.index) };
       case "openSnapshot": {
-        const { metadata, revision } = data.openSnapshot(request.id);
+        const { metadata, revision } = data.openSnapshot(request.id, request.purpose);
         return { type: "snapshot", metadata, revision };
       }
       case "nextChunk":

@@ -51,6 +51,7 @@ export class MemoryReplica implements ReplicaService {
   /** Every proposal, read or admin request is refused with it while it is set. */
   refusal: ReplicaError | null = null;
   ready = true;
+  unappliedEntries = 0;
   hasLeader = true;
   isRecovering = false;
   staleness: number | null = 0;
@@ -196,7 +197,7 @@ export class MemoryReplica implements ReplicaService {
       votedFor: self.id,
       leader: this.hasLeader ? self.id : null,
       commitIndex: index,
-      lastIndex: index,
+      lastIndex: toLogIndex(index + this.unappliedEntries),
       lastTerm: toTerm(1),
       persistedIndex: index,
       firstIndex: toLogIndex(1),
@@ -275,7 +276,7 @@ export class MemoryNode implements NodeService {
     this.phaseNow = "draining";
   }
   async openSnapshot(): Promise<SnapshotSource> {
-    const source = this.memory.store.exportSnapshot();
+    const source = this.memory.store.exportBackup();
     this.openSnapshots += 1;
     let chunks = 0;
     return {

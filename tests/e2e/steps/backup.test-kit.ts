@@ -69,7 +69,7 @@ async function runBackupJob(stage: Stage, store: Store): Promise<void> {
     .replace("name: store-auth", `name: ${name}-auth`)
     .replace("name: store-ca", `name: ${name}-ca`)
     .replace(/image: \S+/, `image: ${stage.images.node}`)
-    .replace(/^( *)find .*$/m, (line, indent) => [line, ...more].join(`\n${indent}`));
+    .replace(/^( *)find .*-mtime.*$/m, (line, indent) => [line, ...more].join(`\n${indent}`));
   const at = ["-n", namespace];
   await stage.kube.kubectl(["apply", ...at, "-f", "-"], { input: manifest });
   await stage.kube.kubectl(["create", "job", ...at, "--from=cronjob/store-backup", "now"]);

@@ -65,7 +65,7 @@ export function createPlugin(streams: CliStreams, forwards: PodForwards, isJson 
     .command("backup <file>")
     .description('write a consistent copy of the whole store to a file; "-": standard output')
     .summary("save a copy of the store")
-    .option("--stale", "without asking the leader; the data may be outdated")
+    .option("--stale", "without a leader, from the most advanced member; may lack writes")
     .action(actionOf(streams, saveSnapshot));
   addRestartCommand(program, parts);
   addRecoverCommand(program, parts);

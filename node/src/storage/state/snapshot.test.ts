@@ -79,6 +79,39 @@ test("an imported snapshot is the same state, history and all", () => {
   assert.deepEqual(restored.apply([next], ORIGIN), state.apply([next], ORIGIN));
 });
 
+test("a backup has no history, and applies later entries like the state that it came from", () => {
+  const engine = new MemoryEngine();
+  const state = makeState(engine, 400);
+  const deletion = { type: "delete", key: bytes("erased"), condition: { type: "none" } } as const;
+  const overwrites = Array.from({ length: 60 }, () => put("big", "old".repeat(100_000)));
+  const commands = [
+    put("erased", "x".repeat(2000)),
+    deletion,
+    ...overwrites,
+    put("big", "new".repeat(500)),
+  ];
+  state.apply(
+    commands.map((command, at) => commandEntry(402 + at, command)),
+    ORIGIN,
+  );
+  const chunks = drain(state.exportBackup());
+  const file = Buffer.concat(chunks);
+  const found = ["erased", "oldold", "newnew"].filter((text) => file.includes(text));
+  assert.deepEqual(found, ["newnew"]);
+  assert.ok(chunks.length > 3, "omitted rows must not all be read for one chunk");
+  const copy = new MemoryEngine();
+  const target = new SnapshotImport(copy, null);
+  for (const chunk of chunks) assert.ok(target.write(chunk));
+  assert.deepEqual(target.finish(), state.summary);
+  const restored = StateMachine.open(copy);
+  const draw = drawFrom(seededRandom(6));
+  for (let index = 402 + commands.length; index < 900; index += 1) {
+    const next = [drawEntry(draw, index, state.summary.revision)];
+    assert.deepEqual(restored.apply(next, ORIGIN), state.apply(next, ORIGIN));
+    restored.removeCompacted();
+  }
+});
+
 test("a snapshot passes between RocksDB folders and holds the moment it was opened", async () => {
   const folder = mkdtempSync(join(tmpdir(), "kvcluster-snapshot-"));
   const from = await RocksEngine.open(join(folder, "from"), ROCKS_DEFAULTS);

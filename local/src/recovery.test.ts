@@ -1,0 +1,64 @@
+// When a quorum counts as lost, and what a start makes of an interrupted recovery.
+import assert from "node:assert/strict";
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { type TestContext, test } from "node:test";
+import type { ClusterStatus } from "@kvcluster/protocol";
+import { openClusterFolder } from "./cluster-folder.ts";
+import { readLaunchSettings } from "./launch-settings.ts";
+import { findLostQuorum } from "./lost-quorum.ts";
+import { finishRecovery, type RecoveryParts } from "./recovery.ts";
+
+/** @param names one letter for each member; upper case: a learner */
+const viewOf = (names: string, lastTerm = 1, lastIndex = 1): ClusterStatus => {
+  const members = [...names].map((name) => ({ name, role: name < "a" ? "learner" : "voter" }));
+  return { node: { lastTerm, lastIndex }, members } as unknown as ClusterStatus;
+};
+
+test("the quorum is lost when half of the most advanced survivor's voters have no data", () => {
+  const lostOf = (views: readonly ClusterStatus[], withData: string): string | undefined =>
+    findLostQuorum(views, new Set(withData))?.lost.join("");
+  assert.equal(lostOf([viewOf("abc")], "a"), "bc");
+  assert.equal(lostOf([viewOf("ab")], "a"), "b");
+  assert.equal(lostOf([viewOf("abcD")], "aD"), "bc");
+  assert.equal(lostOf([viewOf("abc")], "ab"), undefined);
+  assert.equal(lostOf([viewOf("aBC")], "a"), undefined);
+  assert.equal(lostOf([viewOf("abcde", 1, 90), viewOf("abc", 2, 50)], "ab"), undefined);
+  assert.equal(lostOf([], ""), undefined);
+});
+
+function openWith(t: TestContext, directories: readonly string[]): RecoveryParts {
+  const path = mkdtempSync(join(tmpdir(), "kv-recovery-"));
+  const settings = readLaunchSettings({ KV_DATA: path }, path);
+  const folder = openClusterFolder(settings, 3);
+  t.after(() => {
+    folder.release();
+    rmSync(path, { recursive: true });
+  });
+  folder.update({ clusterId: "old" });
+  for (const directory of directories) mkdirSync(join(path, directory), { recursive: true });
+  return { settings, folder, env: {}, signal: t.signal, say: () => undefined };
+}
+
+test("a recovery that wasn't committed is discarded", (t) => {
+  const parts = openWith(t, ["node-2/data/old", "recovering/data/new"]);
+  const { folder } = parts;
+  assert.equal(finishRecovery(parts), false);
+  assert.deepEqual([folder.record.clusterId, folder.nodeIds()], ["old", [2]]);
+  assert.equal(existsSync(join(folder.path, "recovering")), false);
+});
+
+test("a committed recovery is finished, however many old directories were moved before", (t) => {
+  const names = ["node-1", "node-2", "node-3"];
+  for (let moved = 0; moved <= names.length; moved += 1) {
+    const old = names.map((name, at) => `${at < moved ? "removed/" : ""}${name}/data/old`);
+    const parts = openWith(t, [...old, "recovered/data/new"]);
+    const { folder } = parts;
+    writeFileSync(join(folder.path, "recovered/cluster-id"), "new");
+    assert.deepEqual([finishRecovery(parts), finishRecovery(parts)], [true, false]);
+    assert.deepEqual([folder.record.clusterId, folder.nodeIds()], ["new", [1]]);
+    assert.deepEqual(readdirSync(join(folder.path, "node-1/data")), ["new"]);
+    assert.equal(readdirSync(join(folder.path, "removed")).length, 3);
+  }
+});
