@@ -9,6 +9,7 @@
  *   restore FILE|URL|--salvage DATA_DIR [flags] [settings of the node, as main.ts takes them]
  *     --bump-revision N          how far the revision moves ahead; default: to the current time
  *     --authorization-file FILE  value of the `Authorization` header for a URL
+ *     --wait-for-key-service     retry for two minutes while the key service is unavailable
  *     --if-blank                 succeed without a change if the node already has data
  *     --result-file FILE         also write the result there
  *
@@ -17,6 +18,7 @@
 import { createReadStream, existsSync, readFileSync, realpathSync, writeFileSync } from "node:fs";
 import { stat, statfs } from "node:fs/promises";
 import { basename, dirname, join, resolve, sep } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { download, isWebAddress } from "./backup-download.ts";
 import { type Config, ConfigError, loadConfig } from "./config/index.ts";
 import {
@@ -55,12 +57,30 @@ interface CheckedBackup extends BackupSummary {
   readonly decryptedValues?: number;
 }
 
+const KEY_SERVICE_WAIT_MS = 120_000;
+const KEY_SERVICE_RETRY_MS = 1_000;
 const STANDARD_INPUT = "-";
 
 /** @param socket of the key service; empty: there is none */
 const openRing = (socket: string, load: (wrapped: WrappedKeys) => KeyRing): Promise<KeyRing> => {
   const wrapped = new WrappedKeys(socket === "" ? null : new KmsPlugin(socket));
   return wrapped.whenOpened(() => load(wrapped));
+};
+
+/** In a pod, the key service starts at the same time as this program. */
+const awaitKeyService = async (open: () => Promise<KeyRing>, waitMs: number): Promise<KeyRing> => {
+  const deadlineMs = performance.now() + waitMs;
+  for (let attempt = 0; ; attempt += 1) {
+    try {
+      return await open();
+    } catch (error) {
+      const isUnavailable =
+        error instanceof CryptoError && error.code === "KEY_SERVICE_UNAVAILABLE";
+      if (!isUnavailable || performance.now() >= deadlineMs) throw error;
+      if (attempt === 0) process.stderr.write(`waiting for the ${error.message}\n`);
+      await sleep(KEY_SERVICE_RETRY_MS);
+    }
+  }
 };
 
 /** Reads the whole file. @param cipher when given, it must open every value */
@@ -198,7 +218,9 @@ const salvage = async (words: readonly string[]): Promise<object> => {
 };
 
 const restore = async (words: readonly string[]): Promise<object> => {
-  const { value: survivor, rest } = takeFlag(words, "--salvage");
+  const isWaiting = words.includes("--wait-for-key-service");
+  const others = words.filter((word) => word !== "--wait-for-key-service");
+  const { value: survivor, rest } = takeFlag(others, "--salvage");
   const [backup = "", ...flags] = survivor === null ? rest : ["", ...rest];
   if (survivor === null && (backup === "" || backup.startsWith("--"))) {
     throw new UsageError("name a backup file first, or a data directory with --salvage");
@@ -207,7 +229,8 @@ const restore = async (words: readonly string[]): Promise<object> => {
   const config = loadConfig({ argv: settings, env: process.env, readFile: readText });
   if (survivor !== null) assertOutside(survivor, [config.dataFolder, resultFile]);
   const load = (wrapped: WrappedKeys): KeyRing => loadKeyRing(config.keyRingFile, wrapped).ring;
-  const ring = await openRing(config.keyService.socket, load);
+  const open = (): Promise<KeyRing> => openRing(config.keyService.socket, load);
+  const ring = await awaitKeyService(open, isWaiting ? KEY_SERVICE_WAIT_MS : 0);
   const cipher = new ValueCipher(ring);
   const folder = openDataFolder(config.dataFolder, { name: config.name });
   const restoreFrom = (from: StateSource): Promise<object> =>
@@ -286,6 +309,7 @@ const messageOf = (error: unknown): string => {
   if (!(error instanceof Error)) return String(error);
   if (error instanceof StorageError) return `${error.code}: ${error.message}`;
   if (!(error instanceof CryptoError)) return error.message;
+  if (error.code === "KEY_SERVICE_UNAVAILABLE") return error.message;
   return `${error.message}; use the key ring of the cluster that the data came from`;
 };
 

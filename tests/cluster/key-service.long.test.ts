@@ -1,10 +1,14 @@
 /** A real node whose key ring is encrypted by an external key service, which comes and goes. */
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
+import { execFile } from "node:child_process";
+import { once } from "node:events";
+import { readFileSync, renameSync } from "node:fs";
 import { test } from "node:test";
+import { promisify } from "node:util";
 import { KmsPlugin } from "../../node/src/crypto/index.ts";
 import { wrapKeyRing } from "../../node/src/crypto/wrap-key-ring.ts";
 import { TestKms } from "../../node/testing/crypto/kms-plugin.ts";
+import { programOf } from "../program.test-kit.ts";
 import { DEADLINE, onCluster } from "./cluster.test-kit.ts";
 import { readRing, rotate, sealWith, writeSecretly } from "./key-ring.test-kit.ts";
 import { eventually } from "./polling.test-kit.ts";
@@ -49,6 +53,35 @@ test(
       assert.equal((await client.get("k"))?.text(), "with a new key");
       const files = [node.keyRing, node.logFile].map((path) => readFileSync(path, "utf8")).join();
       for (const key of Object.values(plain.keys)) assert.ok(!files.includes(key));
+    },
+    { nodes: 1 },
+  ),
+);
+
+test(
+  "a salvage waits for a key service that starts after it",
+  DEADLINE,
+  onCluster(
+    async (cluster, t) => {
+      const node = await cluster.leader();
+      await cluster.at(node).set("k", "v");
+      await node.terminate();
+      const kms = await new TestKms(t).start();
+      writeSecretly(node.keyRing, await wrapKeyRing(node.keyRing, new KmsPlugin(kms.socket)));
+      await kms.stop();
+      const survivor = `${node.dataFolder}.old`;
+      renameSync(node.dataFolder, survivor);
+      const tool = [programOf("node/src/snapshot-tool.ts"), "restore", "--salvage", survivor];
+      const args = [...tool, "--wait-for-key-service", "--config", node.configFile];
+      const env = { KVCLUSTER_KEY_SERVICE_SOCKET: kms.socket };
+      const salvage = promisify(execFile)(process.execPath, args, { env });
+      const [notice] = await once(salvage.child.stderr ?? assert.fail(), "data");
+      assert.match(String(notice), /^waiting for the key service/);
+      await kms.start();
+      await salvage;
+      node.start({ keyService: { socket: kms.socket } });
+      await cluster.isReady(node);
+      assert.equal((await cluster.at(node).get("k"))?.text(), "v");
     },
     { nodes: 1 },
   ),

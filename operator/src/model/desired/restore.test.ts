@@ -10,7 +10,12 @@ import {
 import type { RestoreSpec } from "../api/types.ts";
 import { selectorLabels } from "../names.ts";
 import { valueAt } from "./json.ts";
-import { buildRestoreClaim, buildRestorePod } from "./restore.ts";
+import {
+  buildInspectionPod,
+  buildRestoreClaim,
+  buildRestorePod,
+  buildSalvagePod,
+} from "./restore.ts";
 
 const fromVolume: RestoreSpec = {
   persistentVolumeClaim: { claimName: "backups", path: "daily/monday.kvsnap" },
@@ -89,4 +94,43 @@ test("the backup is a file on a volume, or a URL with a Secret that is only moun
     "--authorization-file",
     "/backup/authorization",
   ]);
+});
+
+const job = { pod: "store-2-job", claim: { name: "data-store-2" }, subject: "s", generation: 2 };
+
+test("a recovery mounts the old volume read-only, and inspects it without any Secret", () => {
+  const source = { name: "backup", persistentVolumeClaim: { claimName: "data-store-2" } };
+  assert.deepEqual(valueAt(buildInspectionPod(inputs, job), "spec", "volumes"), [source]);
+  const spec = buildSalvagePod(inputs, job)["spec"];
+  const claim = named(valueAt(spec, "volumes"), "data")["persistentVolumeClaim"];
+  assert.deepEqual(claim, { claimName: "data2-store-0" });
+  for (const pod of [buildInspectionPod(inputs, job), buildSalvagePod(inputs, job)]) {
+    const tool = named(valueAt(pod, "spec", "containers"), "restore");
+    assert.equal(named(tool["volumeMounts"], "backup")["readOnly"], true);
+  }
+});
+
+test("the key service runs beside a restore and a salvage, and other containers don't", () => {
+  const socket = { name: "kms", mountPath: "/run/kms/" };
+  const plugin = { name: "plugin", volumeMounts: [socket] };
+  const withKeyService = inputsWith({
+    encryption: { keyServiceSocket: "/run/kms/socket" },
+    podTemplate: {
+      volumeMounts: [socket, { name: "logs", mountPath: "/run/k" }],
+      containers: [
+        { ...plugin, volumeMounts: [socket, { name: "node-tls", mountPath: "/tls" }] },
+        { name: "shipper", volumeMounts: [{ name: "logs", mountPath: "/logs" }] },
+      ],
+    },
+  });
+  const pods = [buildSalvagePod(withKeyService, job), buildRestorePod(withKeyService, fromVolume)];
+  for (const { spec } of pods) {
+    assert.deepEqual(valueAt(spec, "initContainers"), [{ ...plugin, restartPolicy: "Always" }]);
+    const { args } = named(valueAt(spec, "containers"), "restore");
+    assert.ok((args as string[]).includes("--wait-for-key-service"));
+  }
+  assert.equal(
+    valueAt(buildInspectionPod(withKeyService, job), "spec", "initContainers"),
+    undefined,
+  );
 });

@@ -22,12 +22,12 @@ import type { KubeObject, OwnerReference } from "../observed.ts";
 import { childMetadata, controllerRef } from "./child-metadata.ts";
 import type { DesiredInputs } from "./inputs.ts";
 import { withIntent } from "./intent.ts";
-import type { JsonObject } from "./json.ts";
+import { isJsonObject, type JsonObject } from "./json.ts";
 import { claimMetadata } from "./kept-metadata.ts";
 import { baseContainer } from "./node-container.ts";
 import { basePodSpec, podSecurityContext } from "./pod-template.ts";
 import { claimSpec } from "./stateful-set.ts";
-import { dataVolumeName, volumeMounts, volumes } from "./volumes.ts";
+import { dataVolumeName, volumeMounts, volumes, withCurrentVolume } from "./volumes.ts";
 
 /** Volumes of a node that a restore doesn't need. Those of the user may have a private CA. */
 const unusedVolumes: readonly unknown[] = [
@@ -171,6 +171,27 @@ export const buildSalvagePod = (
     target: claimName(inputs.cluster.metadata.name, 0, job.generation),
   });
 
+/**
+ * The user's containers that share a volume with the key service's socket. They run as sidecars, so
+ * that the pod ends with the tool:
+ * https://kubernetes.io/docs/concepts/workloads/pods/sidecar-containers/
+ */
+function keyServiceContainers(cluster: KVCluster): readonly JsonObject[] {
+  const { encryption, podTemplate } = cluster.spec;
+  const { initContainers = [], containers = [], volumeMounts: mounts = [] } = podTemplate;
+  const socket = `${encryption.keyServiceSocket}/`;
+  const shared: readonly unknown[] = mounts
+    .filter(({ mountPath }) => socket.startsWith(`${mountPath}/`.replace(/\/+$/, "/")))
+    .map(({ name }) => name);
+  const mountsOf = ({ volumeMounts: own }: JsonObject): readonly JsonObject[] =>
+    Array.isArray(own) ? own.filter(isJsonObject) : [];
+  const sidecars = containers.map((container) => ({ ...container, restartPolicy: "Always" }));
+  return [...initContainers, ...sidecars]
+    .filter((container) => mountsOf(container).some(({ name }) => shared.includes(name)))
+    .map((container) => ({ ...container, volumeMounts: mountsOf(container).filter(isUsed) }))
+    .map((container) => withCurrentVolume(cluster, container));
+}
+
 interface ToolPod {
   readonly name: string;
   readonly annotations?: Readonly<Record<string, string>>;
@@ -192,11 +213,17 @@ function buildToolPod(inputs: DesiredInputs, pod: ToolPod): KubeObject {
   const { source, target } = pod;
   const resultFile = "/dev/termination-log";
   const data = { name: dataVolumeName(cluster), persistentVolumeClaim: { claimName: target } };
+  const needsKeyService = target !== null && cluster.spec.encryption.keyServiceSocket !== undefined;
+  const initContainers = needsKeyService ? keyServiceContainers(cluster) : [];
   const container = {
     name: restoreContainer,
     ...baseContainer(inputs, [{ name: nameVariable, value: podName(name, 0) }]),
     command: ["node", "/app/node/dist/snapshot-tool.js", pod.command],
-    args: [...pod.args, "--result-file", resultFile],
+    args: [
+      ...pod.args,
+      ...(needsKeyService ? ["--wait-for-key-service"] : []),
+      ...["--result-file", resultFile],
+    ],
     terminationMessagePath: resultFile,
     terminationMessagePolicy: "FallbackToLogsOnError",
     volumeMounts: [
@@ -215,6 +242,7 @@ function buildToolPod(inputs: DesiredInputs, pod: ToolPod): KubeObject {
       ...basePodSpec(cluster),
       restartPolicy: "Never",
       ...pod.spec,
+      ...(initContainers.length === 0 ? {} : { initContainers }),
       containers: [container],
       volumes: [
         ...(target === null ? [] : [data, ...volumes(inputs).filter(isUsed)]),
