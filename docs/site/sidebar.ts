@@ -24,6 +24,7 @@ const groups: readonly Group[] = [
       "operations/tls.md",
       "operations/customize.md",
       "operations/volumes.md",
+      "operations/recreate.md",
       "operations/backup.md",
       "operations/recovery.md",
       "operations/encryption-keys.md",

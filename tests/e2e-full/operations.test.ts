@@ -2,8 +2,6 @@
  * Day-to-day operations, on one operator and one store. Each scenario leaves three healthy members
  * behind, except for the last ones, which delete the store. Each file also runs by itself.
  */
-// Before any `kubectl rollout restart`. Its annotation is lost when the StatefulSet is recreated,
-// and the pods then restart (docs/operations/customize.md).
 import "./operations/repair.ts";
 import "./operations/plugin.ts";
 import "./operations/roll.ts";

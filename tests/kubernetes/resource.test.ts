@@ -25,6 +25,7 @@ const status = {
   ],
   clusterId: "5f0c",
   image: "kvcluster/node:0.1.0",
+  restartedAt: "2026-11-22T10:00:00Z",
   tls: {
     mode: "Operator",
     notAfter: "2026-12-01T00:00:00Z",

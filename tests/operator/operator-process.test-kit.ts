@@ -162,8 +162,10 @@ export class OperatorProcess {
   #look(mode: ReadMode): Omit<KubeView, "cluster"> {
     const mutations = this.#mutations.of(key);
     if (mode === "fresh") return { ...this.#world.view(), mutations };
-    const { secrets, strangers, configMaps, issuer, capabilities } = this.#world.view();
+    const { secrets, strangers, configMaps, issuer, capabilities, certificates } =
+      this.#world.view();
     return {
+      ...(certificates === undefined ? {} : { certificates }),
       secrets,
       // Claims are looked for on a fresh read only.
       strangers: new Set([...strangers].filter((key) => key.startsWith("Secret/"))),

@@ -212,7 +212,7 @@ spec:
                       description: What becomes of data that is no longer served.
                       properties:
                         whenDeleted:
-                          description: Volume claims and generated Secrets when the KVCluster is deleted. A KVCluster of the same name adopts retained ones.
+                          description: Volume claims, generated Secrets and the CA when the KVCluster is deleted. A KVCluster of the same name adopts retained ones.
                           default: Retain
                           type: string
                           enum:
@@ -1616,6 +1616,10 @@ spec:
                   type: string
                   description: Last image that ran. Without `spec.image`, nodes keep it.
                   maxLength: 512
+                restartedAt:
+                  type: string
+                  description: Time of the last `kubectl rollout restart`. A recreated StatefulSet keeps it.
+                  maxLength: 64
                 tls:
                   type: object
                   description: Encryption between clients and nodes.

@@ -191,14 +191,36 @@ test("authorities that would keep a node from starting are written again", async
   }
 });
 
-test("Secrets of a KVCluster that was deleted are taken over before they go", async (t) => {
+test("the CA and the certificates have an owner only if whenDeleted is Delete", async (t) => {
+  for (const whenDeleted of ["Retain", "Delete"]) {
+    const secrets = await Secrets.start(t);
+    const storage = { retention: { whenDeleted } };
+    await renewCertificates(secrets.connection, clusterWith({ storage, tls: { mode: "Operator" } }), Date.now());
+    // Retention also applies to a certificate that is no longer used.
+    const withoutTls = clusterWith({ storage, tls: { mode: "Disabled" } });
+    const { certificates } = await readCertificates(secrets.connection, withoutTls);
+    const expected = { isOwned: whenDeleted === "Delete", isDoomed: false, lacks: [] };
+    assert.deepEqual(
+      certificates.secrets,
+      ["authority", "peer-certificates", "certificate"].map((suffix) => ({
+        name: `store-${suffix}`,
+        ...expected,
+      })),
+    );
+  }
+});
+
+test("a Secret that a deleted KVCluster still owns is recognized", async (t) => {
   const secrets = await Secrets.start(t);
   await renewCertificates(secrets.connection, cluster, Date.now());
-  assert.deepEqual((await secrets.observe()).unowned, []);
   const { metadata } = secrets.all.get("store-certificate") ?? assert.fail("there is one");
   const owner = { apiVersion: "kvcluster.io/v1alpha1", kind: "KVCluster", name: "store" };
   metadata["ownerReferences"] = [{ ...owner, uid: "earlier" }];
-  assert.deepEqual((await secrets.observe()).unowned, ["store-certificate"]);
+  const doomed = (await secrets.observe()).secrets?.filter(({ isDoomed }) => isDoomed);
+  assert.deepEqual(
+    doomed?.map(({ name }) => name),
+    ["store-certificate"],
+  );
 });
 
 test("while nodes change to the user's certificate, the operator's is renewed", async (t) => {

@@ -8,10 +8,8 @@ import {
 } from "@kvcluster/certificates";
 import {
   certificateHosts,
-  childLabels,
   childNames,
   clientsCertificate,
-  controllerRef,
   type KVCluster,
   type Lifetime,
   memberHosts,
@@ -19,6 +17,7 @@ import {
   planRenewal,
   type Renewal,
   renewalWants,
+  retainedMetadata,
 } from "../model/index.ts";
 import {
   authoritiesIn,
@@ -155,8 +154,7 @@ async function write(
     await patchObject(connection, target, { metadata: { resourceVersion }, data });
     return;
   }
-  const labels = childLabels(cluster.metadata.name);
-  const metadata = { name, namespace, labels, ownerReferences: [controllerRef(cluster)] };
+  const metadata = retainedMetadata(cluster, name);
   const { apiVersion, kind } = resources.secret;
   const secret = { apiVersion, kind, metadata, type: "Opaque", data };
   await createObject(connection, secret, { isConcealed: true });

@@ -23,16 +23,9 @@ import {
   serviceHosts,
 } from "../model/index.ts";
 import type { KubeConnection } from "./connection.ts";
-import {
-  at,
-  isOwnedBy,
-  isOwnedByEarlier,
-  type LiveObject,
-  labelOf,
-  textOf,
-  timeOf,
-} from "./decode-json.ts";
+import { at, isOwnedBy, type LiveObject, labelOf, textOf, timeOf } from "./decode-json.ts";
 import { readObject } from "./objects.ts";
+import { observeOwnership } from "./observe-ownership.ts";
 import { resources } from "./resources.ts";
 
 /** The operator's Secrets; null: there is none, or the cluster doesn't use it. */
@@ -170,10 +163,6 @@ function formerKeysOf({ authority, peers }: OwnSecrets): Pick<ObservedCertificat
 export function factsOf(cluster: KVCluster, secrets: OwnSecrets): ObservedCertificates {
   const authorities = authoritiesIn(secrets);
   const clients = { name: clientsCertificate, file: "tls", hosts: certificateHosts(cluster) };
-  const { uid } = cluster.metadata;
-  const unowned = foundOf(secrets).filter(
-    ({ metadata }) => !isOwnedBy(metadata, uid) || isOwnedByEarlier(metadata, uid),
-  );
   return {
     authorities: authorities.map(({ id, notBefore, notAfter, hasKey }) => ({
       ...{ id, notBefore, notAfter, hasKey },
@@ -186,7 +175,6 @@ export function factsOf(cluster: KVCluster, secrets: OwnSecrets): ObservedCertif
         return observe(secrets.peers, place, authorities);
       }),
     ],
-    unowned: unowned.map(({ metadata }) => metadata.name),
     ...formerKeysOf(secrets),
   };
 }
@@ -202,9 +190,16 @@ export async function readCertificates(
   cluster: KVCluster,
 ): Promise<FoundCertificates> {
   const isOperators = needsClientsCertificate(cluster);
-  const secrets = await readOwnSecrets(connection, cluster);
+  const [secrets, unused] = await Promise.all([
+    readOwnSecrets(connection, cluster),
+    readUnusedCertificate(connection, cluster),
+  ]);
   const strangers = strangersAmong(cluster, secrets);
-  const own = factsOf(cluster, secrets);
+  const generated = [...foundOf(secrets), ...unused].filter((one) => isGenerated(cluster, one));
+  const own = {
+    ...factsOf(cluster, secrets),
+    secrets: generated.map((one) => observeOwnership(one, cluster)),
+  };
   if (!hasForeignCertificate(cluster)) return { certificates: own, strangers };
   const secret = await readSecret(connection, cluster, certificateSecretName(cluster));
   const authorities = certificatesIn(textIn(secret, "ca.crt")).map(String).join("");
@@ -213,6 +208,21 @@ export async function readCertificates(
   const certificates = [...foreign, ...own.certificates];
   return { certificates: { ...own, authoritiesText, certificates }, strangers };
 }
+
+/** The operator's certificate stays when `tls.mode` changes, and retention still applies to it. */
+async function readUnusedCertificate(
+  connection: KubeConnection,
+  cluster: KVCluster,
+): Promise<readonly LiveObject[]> {
+  const name = childNames(cluster.metadata.name).certificateSecret;
+  if (needsClientsCertificate(cluster) || cluster.spec.tls.secretName === name) return [];
+  const secret = await readSecret(connection, cluster, name);
+  return secret === null ? [] : [secret];
+}
+
+/** One that lost its label counts if we own it: it has to be disowned before it can be retained. */
+const isGenerated = ({ metadata }: KVCluster, secret: LiveObject): boolean =>
+  labelOf(secret, clusterLabel) === metadata.name || isOwnedBy(secret.metadata, metadata.uid);
 
 const readSecret = (
   connection: KubeConnection,

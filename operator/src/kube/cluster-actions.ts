@@ -10,10 +10,10 @@ import {
   type KubeAction,
   type KubeObject,
   type KVCluster,
-  keptMetadata,
   type OwnerReference,
   recoveredAnnotations,
   supersededLabel,
+  patchedMetadata,
 } from "../model/index.ts";
 import type { KubeConnection } from "./connection.ts";
 import { decodeObject, isOwnedBy, type LiveObject, labelOf, ownersOf } from "./decode-json.ts";
@@ -222,7 +222,7 @@ async function setOwned(
   const others = ownersOf(live.metadata).filter(({ kind }) => kind !== resources.kvCluster.kind);
   const ownerReferences = isOwned ? [...others, ownerOf(cluster, others)] : others;
   const { resourceVersion } = live.metadata;
-  const intent = keptMetadata(cluster, live);
+  const intent = patchedMetadata(cluster, live);
   const { labels = {}, annotations } = intent.metadata;
   const metadata = { resourceVersion, ownerReferences, labels, annotations };
   const answer = await patchObject(connection, target, { metadata });

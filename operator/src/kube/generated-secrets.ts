@@ -6,26 +6,17 @@ import { randomBytes } from "node:crypto";
 import {
   type CreateSecretAction,
   controllerRef,
-  differencesFrom,
   type KubeObject,
   type KVCluster,
   keepAnnotations,
-  keptMetadata,
   type ObservedKeyRing,
   type ObservedSecret,
   parseTime,
 } from "../model/index.ts";
 import { findCertificateFault } from "./certificate-secrets.ts";
-import {
-  at,
-  isOwnedBy,
-  isOwnedByEarlier,
-  isRecord,
-  type LiveObject,
-  ownersOf,
-  textOf,
-} from "./decode-json.ts";
+import { at, isRecord, type LiveObject, ownersOf, textOf } from "./decode-json.ts";
 import { findRingFault, generateKeyRing, keyRingKey, observeKeyRing } from "./key-ring.ts";
+import { observeOwnership } from "./observe-ownership.ts";
 import { resources } from "./resources.ts";
 
 type Contents = CreateSecretAction["contents"];
@@ -80,12 +71,9 @@ export function observeSecret(secret: LiveObject, cluster: KVCluster, key: strin
   const data = at(secret, "data");
   const ring = key === secretKeys.keyRing ? observeRing(secret) : null;
   return {
-    name: secret.metadata.name,
+    ...observeOwnership(secret, cluster),
     uid: secret.metadata.uid,
     keys: isRecord(data) ? Object.keys(data).sort() : [],
-    isOwned: isOwnedBy(secret.metadata, cluster.metadata.uid),
-    isDoomed: isOwnedByEarlier(secret.metadata, cluster.metadata.uid),
-    lacks: differencesFrom(keptMetadata(cluster, secret), secret),
     ...(ring === null ? {} : { keyRing: ring }),
     fault:
       findFault(secret, key) ?? (key === "tls.crt" ? findCertificateFault(secret, cluster) : null),

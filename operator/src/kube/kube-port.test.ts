@@ -354,6 +354,7 @@ test("a fresh look reads StatefulSet, pods and claims anew, and lists no Secret"
   assert.deepEqual(paths.filter((path) => path.includes("/secrets")).sort(), [
     `/api/v1/${SHOP}/secrets/store-auth`,
     `/api/v1/${SHOP}/secrets/store-authority`,
+    `/api/v1/${SHOP}/secrets/store-certificate`,
     `/api/v1/${SHOP}/secrets/store-keyring`,
     `/api/v1/${SHOP}/secrets/store-peer`,
     `/api/v1/${SHOP}/secrets/store-peer-certificates`,

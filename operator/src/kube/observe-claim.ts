@@ -6,6 +6,7 @@ import {
   type KVCluster,
   keptMetadata,
   type ObservedClaim,
+  observeSavedStatus,
   ordinalOf,
   recoveredAnnotations,
   restoreAnnotation,
@@ -41,6 +42,7 @@ export function observeClaim(cluster: KVCluster, claim: LiveObject): ObservedCla
     ...salvageOf(claim),
     isEmpty: claim.metadata.annotations?.[contentsAnnotation] === "none",
     lacks: differencesFrom(keptMetadata(cluster, claim), claim),
+    ...observeSavedStatus(cluster, claim),
     createdAt: timeOf(creationTimestamp) ?? 0,
   };
 }

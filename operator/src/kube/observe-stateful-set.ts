@@ -1,5 +1,11 @@
 /** A live StatefulSet as `plan` sees it. */
-import { generationOfTemplate, nodeContainer, type ObservedStatefulSet } from "../model/index.ts";
+import {
+  generationOfTemplate,
+  nodeContainer,
+  type ObservedStatefulSet,
+  restartAnnotation,
+  statusLimits,
+} from "../model/index.ts";
 import { at, type LiveObject, numberOf, recordsOf, textOf } from "./decode-json.ts";
 
 export function observeStatefulSet(set: LiveObject): ObservedStatefulSet {
@@ -11,6 +17,9 @@ export function observeStatefulSet(set: LiveObject): ObservedStatefulSet {
   const generationOf = (template: unknown): number | null =>
     generationOfTemplate(textOf(at(template, "metadata", "name")) ?? "");
   const claim = claims.find((one) => generationOf(one) !== null);
+  const restartedAt = textOf(at(spec, "template", "metadata", "annotations", restartAnnotation));
+  const isRestarted =
+    restartedAt !== null && restartedAt.length <= statusLimits.restartedAtCharacters;
   return {
     uid: set.metadata.uid,
     replicas: numberOf(at(spec, "replicas")) ?? 1,
@@ -21,6 +30,7 @@ export function observeStatefulSet(set: LiveObject): ObservedStatefulSet {
     image: textOf(containers.find(({ name }) => name === nodeContainer)?.["image"]) ?? "",
     claimSize: textOf(at(claim, "spec", "resources", "requests", "storage")) ?? "",
     volumeGeneration: generationOf(claim) ?? 1,
+    ...(isRestarted ? { restartedAt } : {}),
     isDeleting: set.metadata.deletionTimestamp !== undefined,
   };
 }

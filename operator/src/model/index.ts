@@ -23,11 +23,11 @@ export type {
   TlsMode,
 } from "./api/types.ts";
 export { trustedAuthorities } from "./desired/authority-config-map.ts";
-export { controllerRef } from "./desired/child-metadata.ts";
+export { controllerRef, retainedMetadata } from "./desired/child-metadata.ts";
 export { childKey, desiredChildren, isNeededByPods } from "./desired/children.ts";
 export { differencesFrom, differsFrom } from "./desired/difference.ts";
 export type { DesiredInputs } from "./desired/inputs.ts";
-export { keptMetadata } from "./desired/kept-metadata.ts";
+export { keptMetadata, observeSavedStatus, patchedMetadata } from "./desired/kept-metadata.ts";
 export { type Alert, runbookOf } from "./desired/monitoring/alert.ts";
 export { operatorAlerts, operatorRuleGroups } from "./desired/monitoring/operator-alerts.ts";
 export { clusterAlerts, clusterRuleGroups } from "./desired/monitoring/prometheus-rule.ts";
@@ -65,6 +65,7 @@ export {
   podSelector,
   ports,
   recoveredAnnotations,
+  restartAnnotation,
   restoreAnnotation,
   restoreContainer,
   restorePodName,
@@ -85,6 +86,7 @@ export type {
   ObservedCertificates,
   ObservedClaim,
   ObservedKeyRing,
+  ObservedOwnership,
   ObservedPod,
   ObservedRecoveryPod,
   ObservedRestorePod,

@@ -23,6 +23,10 @@ export const restoreAnnotation = "kvcluster.io/restore-for";
  * new key ring may be made.
  */
 export const contentsAnnotation = "kvcluster.io/contents";
+/** On volume claims: the part of the status that has to outlive the KVCluster, as JSON. */
+export const savedStatusAnnotation = "kvcluster.io/saved-status";
+/** On the pod template: `kubectl rollout restart` sets it to the current time. */
+export const restartAnnotation = "kubectl.kubernetes.io/restartedAt";
 /** The environment variable with a node's name. */
 export const nameVariable = "KVCLUSTER_NAME";
 /** The container of the node in its pod. */

@@ -4,6 +4,7 @@
  */
 import type { ClusterStatus } from "@kvcluster/protocol";
 import type { KVCluster, KVRestore } from "./api/types.ts";
+import type { SavedStatus } from "./api/saved-status.ts";
 import type { Difference } from "./desired/difference.ts";
 import type { Scheme } from "./names.ts";
 import type { Mutation } from "./plan/mutations.ts";
@@ -48,6 +49,8 @@ export interface ObservedStatefulSet {
   readonly claimSize: string;
   /** Of its claim template. Default: 1. */
   readonly volumeGeneration?: number;
+  /** The annotation of `kubectl rollout restart` in its pod template. */
+  readonly restartedAt?: string;
   readonly isDeleting: boolean;
 }
 
@@ -174,6 +177,10 @@ export interface ObservedClaim {
   readonly isEmpty?: boolean;
   /** Labels and annotations that it should have and doesn't. */
   readonly lacks?: readonly Difference[];
+  /** The copy of the status in its annotation. */
+  readonly savedStatus?: SavedStatus;
+  /** How that annotation differs from the current status. */
+  readonly unsaved?: readonly Difference[];
   /** ms since the epoch. */
   readonly createdAt: number;
 }
@@ -263,6 +270,9 @@ export interface ObservedSecret {
   readonly fault: string | null;
 }
 
+/** What decides whether a Secret is deleted with its KVCluster. */
+export type ObservedOwnership = Pick<ObservedSecret, "name" | "isOwned" | "isDoomed" | "lacks">;
+
 /** A certificate authority that clients of a cluster trust. */
 export interface ObservedAuthority {
   /** Fingerprint. */
@@ -296,11 +306,8 @@ export interface ObservedCertificates {
   /** What clients should trust, PEM. Empty: nothing is known. */
   readonly authoritiesText: string;
   readonly certificates: readonly ObservedCertificate[];
-  /**
-   * Secrets with them that don't go with this KVCluster, but maybe with an earlier one of its name
-   * that is being deleted.
-   */
-  readonly unowned?: readonly string[];
+  /** The Secrets in which the operator stores them. */
+  readonly secrets?: readonly ObservedOwnership[];
   /**
    * Pods that were made in this time have keys of a Secret that was deleted since, so their members
    * get no other certificates. They trust the authority of the new ones. ms since the epoch.

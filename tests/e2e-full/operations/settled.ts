@@ -101,7 +101,7 @@ test("deleted under Retain and made again, it serves its data", { timeout: 360_0
   await store().delete();
   await everythingGoes();
   assert.deepEqual(await store().claimNames(), ["data-kv-0", "data-kv-1", "data-kv-2"]);
-  assert.deepEqual(await secretsLeft(), ["kv-auth", "kv-keyring", "kv-peer"]);
+  assert.deepEqual(await secretsLeft(), ["kv-auth", "kv-authority", "kv-certificate", "kv-keyring", "kv-peer", "kv-peer-certificates"]);
   await store().create();
   const { seconds } = await timed(() => store().settles());
   stage().measure(t, { "time to ready again s": seconds });
@@ -134,6 +134,7 @@ test("deleted under Delete, nothing of it is left", { timeout: 360_000 }, async 
     async () => {
       const left = [...(await store().claims()).map(({ metadata }) => metadata.name)];
       left.push(...(await secretsLeft()));
+      if ((await versions()).has("configmaps/kv-ca")) left.push("kv-ca");
       return left.length === 0 || new NotYet(left.join(", "));
     },
     { withinMs: 90_000 },
@@ -153,7 +154,7 @@ async function everythingGoes(): Promise<void> {
   await becomes(
     "the children are gone",
     async () => {
-      const kept = /^(persistentvolumeclaims|secrets|events)\//;
+      const kept = /^(persistentvolumeclaims|secrets|events)\/|^configmaps\/kv-ca$/;
       const ours = /\/kv(-|$)/;
       const left = [...(await versions()).keys()].filter(
         (name) => !kept.test(name) && ours.test(name),

@@ -47,8 +47,8 @@ const storage = Type.Object(
     retention: Type.Object(
       {
         whenDeleted: oneOf(
-          "Volume claims and generated Secrets when the KVCluster is deleted. A KVCluster of " +
-            "the same name adopts retained ones.",
+          "Volume claims, generated Secrets and the CA when the KVCluster is deleted. A " +
+            "KVCluster of the same name adopts retained ones.",
           { values: retention, default: "Retain" },
         ),
         whenScaled: oneOf("The volume claim of a member that a scale-down removed.", {

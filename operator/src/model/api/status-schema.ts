@@ -92,7 +92,12 @@ const encryption = Type.Object(
 );
 
 /** Longer lists and texts are cut. */
-export const statusLimits = { refusals: 16, mutated: 32, mutatedCharacters: 512 } as const;
+export const statusLimits = {
+  refusals: 16,
+  mutated: 32,
+  mutatedCharacters: 512,
+  restartedAtCharacters: 64,
+} as const;
 
 export const statusSchema = Type.Object(
   {
@@ -120,6 +125,12 @@ export const statusSchema = Type.Object(
       count("Set after a recovery. With generation 2, the volume claims are `data2-NAME-N`."),
     ),
     image: Type.Optional(said("Last image that ran. Without `spec.image`, nodes keep it.", 512)),
+    restartedAt: Type.Optional(
+      said(
+        "Time of the last `kubectl rollout restart`. A recreated StatefulSet keeps it.",
+        statusLimits.restartedAtCharacters,
+      ),
+    ),
     tls: Type.Optional(tls),
     encryption: Type.Optional(encryption),
     currentVersion: Type.Optional(said("Version that every node runs.")),

@@ -1,10 +1,11 @@
 /**
  * ConfigMap NAME-ca: the authorities that applications trust, so that they need no Secret. It stays
- * when TLS is switched off, because applications that mount it couldn't start without it.
+ * when TLS is switched off, because applications that mount it couldn't start without it. For the
+ * same reason it is retained with the data when the KVCluster is deleted.
  */
 import { childNames } from "../names.ts";
 import type { KubeObject, Observed } from "../observed.ts";
-import { childMetadata } from "./child-metadata.ts";
+import { retainedMetadata } from "./child-metadata.ts";
 import type { DesiredInputs } from "./inputs.ts";
 import { valueAt } from "./json.ts";
 import { certificateSecretName, hasTls } from "./tls.ts";
@@ -16,12 +17,12 @@ export function authorityConfigMaps({
   cluster,
   authorities = "",
 }: DesiredInputs): readonly KubeObject[] {
-  if (!hasTls(cluster) || authorities === "") return [];
+  if (authorities === "") return [];
   return [
     {
       apiVersion: "v1",
       kind: "ConfigMap",
-      metadata: childMetadata(cluster, childNames(cluster.metadata.name).authorityConfigMap),
+      metadata: retainedMetadata(cluster, childNames(cluster.metadata.name).authorityConfigMap),
       data: { [key]: authorities },
     },
   ];
@@ -42,13 +43,15 @@ const certificatesIn = (pem: string): readonly string[] =>
 /**
  * PEM. When a cluster changes between the operator's certificates and the user's, the former
  * authorities stay until all nodes have restarted: until then, some show the former certificate.
+ * With nothing new to publish, the ConfigMap keeps its contents, and only its metadata is updated.
  */
 export function authoritiesToPublish(observed: Observed): string {
   const { cluster, pods, certificates } = observed;
-  const next = certificates?.authoritiesText ?? "";
+  const next = hasTls(cluster) ? (certificates?.authoritiesText ?? "") : "";
+  if (next === "") return publishedAuthorities(observed);
   const name = certificateSecretName(cluster);
   const isSwitching = pods.some(({ certificateSecret = name }) => certificateSecret !== name);
-  if (next === "" || !isSwitching) return next;
+  if (!isSwitching) return next;
   const former = certificatesIn(publishedAuthorities(observed));
   return [next, ...former.filter((one) => !next.includes(one))].join("");
 }

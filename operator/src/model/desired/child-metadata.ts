@@ -2,6 +2,7 @@
 import type { KVCluster } from "../api/types.ts";
 import { apiGroup, apiVersion, childLabels } from "../names.ts";
 import type { KubeObject, OwnerReference } from "../observed.ts";
+import { keepAnnotations } from "../pruning.ts";
 
 type Metadata = KubeObject["metadata"];
 
@@ -32,3 +33,14 @@ export const childMetadata = (
   ...(Object.keys(annotations).length === 0 ? {} : { annotations }),
   ownerReferences: [controllerRef(cluster)],
 });
+
+/** Generated Secrets and the CA are deleted with the KVCluster only if its data is. */
+export const isOwnedByRetention = ({ spec }: KVCluster): boolean =>
+  spec.storage.retention.whenDeleted === "Delete";
+
+/** Metadata of an object that outlives the KVCluster if `retention.whenDeleted` is `Retain`. */
+export function retainedMetadata(cluster: KVCluster, name: string): Metadata {
+  const owned = childMetadata(cluster, name, { annotations: keepAnnotations() });
+  const { ownerReferences: _, ...unowned } = owned;
+  return isOwnedByRetention(cluster) ? owned : unowned;
+}

@@ -14,6 +14,8 @@ export interface DesiredInputs {
   readonly issuer: IssuerView;
   /** That have signed the nodes' certificates, PEM. Left out or empty: not known. */
   readonly authorities?: string;
+  /** The annotation of `kubectl rollout restart`. Without it, the pods would restart again. */
+  readonly restartedAt?: string | undefined;
   readonly defaults: OperatorDefaults;
   readonly capabilities: Capabilities;
 }

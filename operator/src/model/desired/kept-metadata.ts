@@ -2,9 +2,11 @@
  * Labels and annotations of volume claims and Secrets, which are not applied as a whole: others
  * make them, too, and what others have added stays.
  */
+import { readSavedStatus, saveStatus } from "../api/saved-status.ts";
 import type { KVCluster } from "../api/types.ts";
-import type { KubeObject } from "../observed.ts";
+import type { KubeObject, ObservedClaim } from "../observed.ts";
 import { keepAnnotations } from "../pruning.ts";
+import { differencesFrom } from "./difference.ts";
 
 type Texts = Readonly<Record<string, string>>;
 
@@ -27,4 +29,32 @@ export function keptMetadata(cluster: KVCluster, live: KubeObject): KubeObject {
       ? claimMetadata(cluster, annotations)
       : { annotations: keepAnnotations(annotations) };
   return { apiVersion, kind, metadata: { name, namespace, ...wanted } };
+}
+
+/** What the operator patches into a claim or Secret: `keptMetadata`, and a claim's saved status. */
+export function patchedMetadata(cluster: KVCluster, live: KubeObject): KubeObject {
+  const kept = keptMetadata(cluster, live);
+  if (live.kind !== "PersistentVolumeClaim") return kept;
+  const annotations = { ...kept.metadata.annotations, ...saveStatus(cluster) };
+  return { ...kept, metadata: { ...kept.metadata, annotations } };
+}
+
+/** What a live claim's annotations say about the status. */
+export function observeSavedStatus(
+  cluster: KVCluster,
+  claim: KubeObject,
+): Pick<ObservedClaim, "savedStatus" | "unsaved"> {
+  const { apiVersion, kind, metadata } = claim;
+  const { name, namespace } = metadata;
+  const wanted = {
+    apiVersion,
+    kind,
+    metadata: { name, namespace, annotations: saveStatus(cluster) },
+  };
+  const savedStatus = readSavedStatus(metadata.annotations);
+  const unsaved = differencesFrom(wanted, claim);
+  return {
+    ...(savedStatus === null ? {} : { savedStatus }),
+    ...(unsaved.length === 0 ? {} : { unsaved }),
+  };
 }

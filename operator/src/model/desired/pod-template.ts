@@ -3,7 +3,13 @@
  * the operator's own version, and what only tidies up is not worth a change.
  */
 import type { KVCluster } from "../api/types.ts";
-import { childLabels, childNames, configAnnotation, schemeAnnotation } from "../names.ts";
+import {
+  childLabels,
+  childNames,
+  configAnnotation,
+  restartAnnotation,
+  schemeAnnotation,
+} from "../names.ts";
 import type { DesiredInputs } from "./inputs.ts";
 import type { JsonObject } from "./json.ts";
 import { nodeConfig } from "./node-config.ts";
@@ -51,13 +57,14 @@ export function basePodSpec(cluster: KVCluster): JsonObject {
 }
 
 export function buildPodTemplate(inputs: DesiredInputs): JsonObject {
-  const { cluster, issuer } = inputs;
+  const { cluster, issuer, restartedAt } = inputs;
   const { labels, annotations, initContainers, containers = [] } = cluster.spec.podTemplate;
   const adapt = (container: JsonObject): JsonObject => withCurrentVolume(cluster, container);
   return {
     metadata: {
       labels: { ...labels, ...childLabels(cluster.metadata.name) },
       annotations: {
+        ...(restartedAt === undefined ? {} : { [restartAnnotation]: restartedAt }),
         ...annotations,
         [configAnnotation]: stableHash(nodeConfig(cluster, issuer)),
         ...(schemeOf(cluster) === "https" ? { [schemeAnnotation]: "https" } : {}),

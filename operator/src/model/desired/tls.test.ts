@@ -196,9 +196,6 @@ test("certificates are renewed when they are due, and the status says when they 
   const due = { ...observed, now: lifetime.notAfter * 0.7 };
   const [action] = planCertificates(due);
   assert.equal(action?.type, "renewCertificates");
-  const adopted = { ...observed, certificates: { ...certificates, unowned: ["store-authority"] } };
-  const own = { type: "setOwned", kind: "Secret", name: "store-authority", isOwned: true };
-  assert.deepEqual(planCertificates(adopted), [own]);
   assert.deepEqual(certificateFaults(observed), []);
   const missing = { ...observed, certificates: { ...certificates, certificates: [] } };
   assert.deepEqual(certificateFaults(missing), [

@@ -2,6 +2,7 @@
  * Makes the store, once: at ordinal 0, when nothing says that there ever was one and every node has
  * answered that it is blank. One node with an identity, or one that does not answer, forbids it.
  */
+import { savedStatusAnnotation } from "../names.ts";
 import type { Facts } from "./facts.ts";
 import { describePlace } from "./places.ts";
 import { event, type Step } from "./step.ts";
@@ -20,6 +21,14 @@ export const bootstrap: Step = (facts) => {
   const awaited = needed.flatMap((ordinal) => whyAwaited(facts, ordinal));
   if (awaited.length > 0) {
     return { type: "wait", reason: "Bootstrapping", message: `waits: ${awaited.join("; ")}` };
+  }
+  if (facts.inheritedId !== null) {
+    const claims = places.flatMap(({ claim }) => claim?.name ?? []).join(" ");
+    const message =
+      `all nodes are blank, but their volume claims held cluster ${facts.inheritedId}. Put the ` +
+      "volumes back or restore a backup. To start with an empty store: kubectl -n " +
+      `${cluster.metadata.namespace} annotate pvc ${claims} ${savedStatusAnnotation}-`;
+    return { type: "blocked", reason: "Bootstrapping", message, event: "DataLost" };
   }
   if (cluster.spec.bootstrap.restore !== undefined) {
     const message =

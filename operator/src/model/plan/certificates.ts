@@ -34,12 +34,7 @@ export function planCertificates(observed: Observed): readonly KubeAction[] {
   const names = [own.authoritySecret, own.certificateSecret, own.peerCertificatesSecret];
   if (names.some((name) => strangers.has(`Secret/${name}`))) return [];
   const renewal = planRenewal(certificates, wants);
-  const { unowned = [] } = certificates;
-  const adopt = { type: "setOwned", kind: "Secret", isOwned: true } as const;
-  return [
-    ...unowned.map((name) => ({ ...adopt, name })),
-    ...(renewal === null ? [] : [{ type: "renewCertificates", why: renewal.why } as const]),
-  ];
+  return renewal === null ? [] : [{ type: "renewCertificates", why: renewal.why }];
 }
 
 /** Why a pod that starts now would wait for its certificates, or show one that isn't valid. */

@@ -11,9 +11,10 @@ import { foreignChildren, mutatedChildren, planChildren } from "./children.ts";
 import { keyRotationFaults } from "./key-rotation.ts";
 import { nameConflicts } from "./name-conflicts.ts";
 import { configMapFaults } from "./named-config-maps.ts";
-import { mutatedClaims } from "./ownership.ts";
 import { planRecovery } from "./recovery/objects.ts";
 import type { Recovery } from "./recovery/state.ts";
+import { mutatedClaims, planSavedStatus } from "./ownership.ts";
+import { restartedAtOf } from "./recreation.ts";
 import { rememberedNodes } from "./replicas.ts";
 import { planRestore } from "./restore-objects.ts";
 import type { RestoreState } from "./restore-state.ts";
@@ -34,6 +35,8 @@ export interface ChildrenWants {
 
 export interface ChildrenPlan {
   readonly actions: readonly KubeAction[];
+  /** Actions that only save the status. No condition waits for them. */
+  readonly bookkeeping?: readonly KubeAction[];
   /** What the operator cannot put right, in words that say what to do. */
   readonly faults: readonly string[];
   /** Objects that a mutating webhook changed as they were applied, with what it changed. */
@@ -56,7 +59,7 @@ export const planOwnChildren: ChildrenPlanner = (observed, defaults, wants) => {
   const replicas = conflicts.length > 0 ? Math.min(wants.replicas, live) : wants.replicas;
   const authorities = authoritiesToPublish(observed);
   const known = { cluster, capabilities, issuer: knownIssuer(observed), authorities, defaults };
-  const inputs = { ...known, ...wants, replicas };
+  const inputs = { ...known, ...wants, replicas, restartedAt: restartedAtOf(observed) };
   // The nodes start when the first one has the backup's data.
   const isHeldBack = wants.restore !== null || (replicas === 0 && wants.replicas > 0);
   const isWanted = ({ kind }: KubeObject): boolean => !isHeldBack || kind !== "StatefulSet";
@@ -72,6 +75,7 @@ export const planOwnChildren: ChildrenPlanner = (observed, defaults, wants) => {
       ...planRestore(observed, { inputs, state: wants.restore }),
       ...planRecovery(observed, inputs, wants.recovery),
     ],
+    bookkeeping: planSavedStatus(observed),
     faults: [
       ...conflicts,
       ...secretFaults(observed),

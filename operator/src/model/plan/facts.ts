@@ -24,6 +24,7 @@ import { type MemberFact, membersOf } from "./member-facts.ts";
 import { appliedRetention } from "./ownership.ts";
 import { type Place, placesOf } from "./places.ts";
 import { type Recovery, recoveryOf } from "./recovery/state.ts";
+import { inheritedStatus } from "./recreation.ts";
 import { replicasOf, wantedReplicas } from "./replicas.ts";
 import { type RestoreState, restoreStateOf } from "./restore-state.ts";
 import { startFaults } from "./secrets.ts";
@@ -46,6 +47,8 @@ export interface Facts {
   readonly isSurveyed: boolean;
   /** Recorded, or found on the nodes; null: there is no store yet. */
   readonly clusterId: string | null;
+  /** ID of the cluster whose retained claims a recreated KVCluster found, until it has an ID. */
+  readonly inheritedId: string | null;
   /** Nodes tell of more than one cluster, and none is recorded. */
   readonly conflictingIds: readonly string[];
   /** The leader's own answer; null when none is known for sure. */
@@ -89,6 +92,7 @@ export function factsOf(observed: Observed): Facts {
     now: observed.now,
     isSurveyed: observed.nodes.length > 0 || observed.pods.every(({ ip }) => ip === null),
     clusterId: store.clusterId,
+    inheritedId: inheritedStatus(observed)?.clusterId ?? null,
     conflictingIds: store.conflict,
     leaderView: store.leaderView,
     members,

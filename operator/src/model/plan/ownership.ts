@@ -3,11 +3,12 @@
  * owner reference makes them go, none lets them stay. The same action sets their labels and
  * annotations, among them those that exclude them from pruning.
  */
-import type { Retention } from "../api/types.ts";
-import type { Observed, ObservedClaim } from "../observed.ts";
+import type { KVCluster, Retention } from "../api/types.ts";
+import { isOwnedByRetention } from "../desired/child-metadata.ts";
+import type { Observed, ObservedClaim, ObservedOwnership } from "../observed.ts";
 import type { KubeAction } from "./action.ts";
 import { describeMutation, explains } from "./mutations.ts";
-import { isOwnedByRetention, neededSecrets } from "./secrets.ts";
+import { neededSecrets } from "./secrets.ts";
 import { isGoing } from "./store-views.ts";
 
 /**
@@ -15,8 +16,8 @@ import { isGoing } from "./store-views.ts";
  * deletion of a KVCluster waits for it (charts/kvcluster-operator/templates/retention-policy.yaml).
  */
 export function appliedRetention(observed: Observed): Retention {
-  const { cluster, claims, secrets } = observed;
-  const owned = [...claims, ...secrets.values()]
+  const { cluster, claims } = observed;
+  const owned = [...claims, ...generatedSecrets(observed)]
     .filter(({ isOwned, isDoomed }) => isOwned || isDoomed === true)
     .map(({ name }) => name);
   const isLeft = planOwnership(observed).some(
@@ -26,37 +27,57 @@ export function appliedRetention(observed: Observed): Retention {
 }
 
 export function planOwnership(observed: Observed): readonly KubeAction[] {
-  const { cluster, claims, secrets } = observed;
+  const { cluster, claims } = observed;
   const isOwned = isOwnedByRetention(cluster);
-  // Until the backup is restored its claim goes with the KVCluster, so that another can begin anew.
-  const isClaimOwned = ({ isForRestore }: ObservedClaim): boolean =>
-    isOwned || (isForRestore === true && cluster.status?.clusterId === undefined);
-  const generated = neededSecrets(cluster).flatMap(({ name, contents }) =>
-    contents === null ? [] : [name],
-  );
   return [
-    ...generated
-      .filter((name) => {
-        const live = secrets.get(name);
-        if (live === undefined) return false;
+    ...generatedSecrets(observed)
+      .filter((live) => {
         const isRight = live.isOwned === isOwned && live.isDoomed !== true;
         return !isRight || lacksMetadata(observed, "Secret", live);
       })
-      .map((name) => ({ type: "setOwned", kind: "Secret", name, isOwned }) as const),
+      .map(({ name }) => ({ type: "setOwned", kind: "Secret", name, isOwned }) as const),
     ...claims
       .filter((claim) => !isGoing(claim))
       .filter(
         (claim) =>
-          claim.isOwned !== isClaimOwned(claim) ||
+          claim.isOwned !== isClaimOwned(cluster, claim) ||
           lacksMetadata(observed, "PersistentVolumeClaim", claim),
       )
-      .map((claim): KubeAction => {
-        const { name } = claim;
-        const kind = "PersistentVolumeClaim";
-        return { type: "setOwned", kind, name, isOwned: isClaimOwned(claim) };
-      }),
+      .map((claim) => patchClaim(cluster, claim)),
   ];
 }
+
+/** Updates the copy of the status on the claims (api/saved-status.ts). */
+export const planSavedStatus = (observed: Observed): readonly KubeAction[] =>
+  observed.claims
+    .filter((claim) => !isGoing(claim))
+    .filter(({ name, unsaved = [] }) =>
+      lacksMetadata(observed, "PersistentVolumeClaim", { name, lacks: unsaved }),
+    )
+    .map((claim) => patchClaim(observed.cluster, claim));
+
+/** The existing Secrets that the operator generated, including those with certificates. */
+const generatedSecrets = ({
+  cluster,
+  secrets,
+  certificates,
+}: Observed): readonly ObservedOwnership[] => [
+  ...neededSecrets(cluster).flatMap(({ name, contents }) =>
+    contents === null ? [] : (secrets.get(name) ?? []),
+  ),
+  ...(certificates?.secrets ?? []),
+];
+
+/** An unfinished restore's claim is deleted with the KVCluster, so that the next can start over. */
+const isClaimOwned = (cluster: KVCluster, { isForRestore }: ObservedClaim): boolean =>
+  isOwnedByRetention(cluster) || (isForRestore === true && cluster.status?.clusterId === undefined);
+
+const patchClaim = (cluster: KVCluster, claim: ObservedClaim): KubeAction => ({
+  type: "setOwned",
+  kind: "PersistentVolumeClaim",
+  name: claim.name,
+  isOwned: isClaimOwned(cluster, claim),
+});
 
 /** Claims whose labels and annotations a webhook changes. */
 export const mutatedClaims = ({ claims, mutations }: Observed): readonly string[] =>

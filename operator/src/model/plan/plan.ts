@@ -11,6 +11,7 @@ import { type Facts, factsOf, isOutdated } from "./facts.ts";
 import { requeueMs } from "./limits.ts";
 import { planRequests } from "./recovery/requests.ts";
 import { withCurrentGeneration } from "./recovery/volume-generation.ts";
+import { withInheritedStatus } from "./recreation.ts";
 import { statusOf } from "./status.ts";
 import { runSteps } from "./steps.ts";
 import { tellStory } from "./story.ts";
@@ -23,7 +24,7 @@ export function createPlanner(
   planChildren: ChildrenPlanner,
 ): (observed: Observed, defaults: OperatorDefaults) => Plan {
   return (everything, defaults) => {
-    const observed = withCurrentGeneration(everything);
+    const observed = withInheritedStatus(withCurrentGeneration(everything));
     const { cluster } = observed;
     if (cluster.metadata.deletionTimestamp !== undefined) {
       const status = cluster.status ?? {};
@@ -32,7 +33,9 @@ export function createPlanner(
     const facts = factsOf(observed);
     const image = imageOf(observed, facts, defaults);
     const { replicas, quorum, restore, recovery } = facts;
-    const wants = { replicas, image, voters: quorum.voters, restore, recovery };
+    // An inherited store has voters before any is known, and the disruption budget protects them.
+    const voters = Math.max(quorum.voters, facts.inheritedId === null ? 0 : 1);
+    const wants = { replicas, image, voters, restore, recovery };
     const children = planChildren(observed, defaults, wants);
     const current = withoutStaleRevision(facts, touchesStatefulSet(children.actions));
     const outcome = runSteps(current);
@@ -41,7 +44,8 @@ export function createPlanner(
     const story = facts.isSurveyed ? tellStory(facts, status, outcome) : [];
     const acts: readonly Action[] = outcome.act?.actions ?? [];
     const requests = planRequests(facts, observed.restores);
-    const actions = cluster.spec.paused ? [] : [...requests, ...children.actions, ...acts];
+    const { bookkeeping = [] } = children;
+    const actions = cluster.spec.paused ? [] : [...requests, ...children.actions, ...bookkeeping, ...acts];
     return {
       actions,
       events: outcome.act?.events ?? [],
@@ -58,19 +62,22 @@ export function createPlanner(
  */
 function imageOf(
   { cluster, statefulSet, restorePod }: Observed,
-  { clusterId }: Facts,
+  facts: Facts,
   defaults: OperatorDefaults,
 ): string {
-  const isNew = clusterId === null && restorePod === null;
+  const isNew = !hasStore(facts) && restorePod === null;
   const kept = isNew ? undefined : (cluster.status?.image ?? statefulSet?.image);
   return cluster.spec.image ?? kept ?? defaults.image;
 }
 
+const hasStore = ({ clusterId, inheritedId }: Facts): boolean =>
+  clusterId !== null || inheritedId !== null;
+
 /** One that never ran is forgotten when it is taken out of the spec: it may have been a typo. */
 function imageToKeep(image: string, facts: Facts): string {
-  const { clusterId, cluster, places, updateRevision } = facts;
+  const { cluster, places, updateRevision } = facts;
   const runs = places.some((place) => place.pod?.isStarted === true && !isOutdated(facts, place));
-  const isProven = clusterId === null || (updateRevision !== null && runs);
+  const isProven = !hasStore(facts) || (updateRevision !== null && runs);
   return isProven ? image : (cluster.status?.image ?? image);
 }
 

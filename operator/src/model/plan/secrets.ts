@@ -1,6 +1,7 @@
 /** Secrets that the operator generates: made where they are missing, never written again. */
 
 import type { KVCluster } from "../api/types.ts";
+import { isOwnedByRetention } from "../desired/child-metadata.ts";
 import { certificateSecretName, hasForeignCertificate } from "../desired/tls.ts";
 import { keyRingSecretName } from "../desired/volumes.ts";
 import { childLabels, childNames, paths } from "../names.ts";
@@ -55,10 +56,6 @@ function downloadSecrets({ spec, status }: KVCluster): readonly NeededSecret[] {
   if (reference === undefined || status?.clusterId !== undefined) return [];
   return [{ ...reference, contents: null, namedBy: "spec.bootstrap.restore" }];
 }
-
-/** Generated Secrets go with the KVCluster only when its data does too. */
-export const isOwnedByRetention = ({ spec }: KVCluster): boolean =>
-  spec.storage.retention.whenDeleted === "Delete";
 
 /**
  * Nodes may have begun to store values. The cluster's ID says so later, and a cache later still: a

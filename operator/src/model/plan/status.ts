@@ -12,6 +12,7 @@ import { missingOf } from "./missing.ts";
 import { findProgressing } from "./progressing.ts";
 import { findReady } from "./ready.ts";
 import type { AvailableReason } from "./reasons.ts";
+import { restartedAtOf } from "./recreation.ts";
 import { replacementsOf, replacingOf } from "./replacements.ts";
 import type { StepsOutcome } from "./steps.ts";
 
@@ -29,6 +30,7 @@ export function statusOf(facts: Facts, sources: StatusSources): KVClusterStatus 
   const progressing = findProgressing(facts, outcome, children);
   const degraded = findDegraded(facts, { available, outcome, children });
   const version = versionOf(facts);
+  const restartedAt = restartedAtOf(facts);
   const leader = leaderOf(facts);
   const replacements = replacementsOf(facts);
   const replacing = replacingOf(facts);
@@ -46,6 +48,7 @@ export function statusOf(facts: Facts, sources: StatusSources): KVClusterStatus 
     ...(clusterId === null ? {} : { clusterId }),
     ...lineageOf(told.live),
     image,
+    ...(restartedAt === undefined ? {} : { restartedAt }),
     tls: facts.tls,
     ...(facts.encryption === undefined ? {} : { encryption: facts.encryption }),
     ...(version === null ? {} : { currentVersion: version }),

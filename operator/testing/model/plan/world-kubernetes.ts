@@ -3,6 +3,7 @@
  * claims that keep to a node, a scheduler, kubelets that die and come back.
  */
 import { claimName } from "../../../src/model/names.ts";
+import type { KVCluster } from "../../../src/model/index.ts";
 import type {
   ObservedClaim,
   ObservedPod,
@@ -11,6 +12,7 @@ import type {
 } from "../../../src/model/observed.ts";
 import type { Random } from "./world-random.ts";
 import type { Disk, Live } from "./world-store.ts";
+import { observeAnnotations } from "./world-volumes.ts";
 
 export interface SimPod {
   readonly name: string;
@@ -55,6 +57,8 @@ export interface SimClaim {
   readonly generation: number;
   isSuperseded?: boolean;
   salvage?: NonNullable<ObservedClaim["salvage"]>;
+  /** Only those that the operator patches in. */
+  annotations?: Readonly<Record<string, string>>;
   disk: Disk | null;
   isDeleting: boolean;
   readonly createdAt: number;
@@ -67,6 +71,7 @@ export interface SimStatefulSet {
   /** Hash of the pod template. */
   revision: string;
   readonly claimSize: string;
+  restartedAt?: string | null;
   generation: number;
   observedGeneration: number;
 }
@@ -356,7 +361,7 @@ export class SimKubernetes {
       });
   }
 
-  observedClaims(): readonly ObservedClaim[] {
+  observedClaims(cluster: KVCluster | null): readonly ObservedClaim[] {
     return [...this.claims, ...this.inactiveClaims]
       .map(
         (claim): ObservedClaim => ({
@@ -373,6 +378,7 @@ export class SimKubernetes {
           isSuperseded: claim.isSuperseded === true,
           ...(claim.salvage === undefined ? {} : { salvage: claim.salvage }),
           createdAt: claim.createdAt,
+          ...(cluster === null ? {} : observeAnnotations(cluster, claim)),
         }),
       )
       .sort((a, b) => a.ordinal - b.ordinal);
@@ -381,12 +387,13 @@ export class SimKubernetes {
   observedStatefulSet(): ObservedStatefulSet | null {
     const set = this.statefulSet;
     if (set === null) return null;
-    const { revision, ...observed } = set;
+    const { revision, restartedAt, ...observed } = set;
     const updateRevision = set.observedGeneration === set.generation ? revision : null;
     return {
       ...observed,
-      updateRevision,
       volumeGeneration: this.volumeGeneration,
+      ...(restartedAt == null ? {} : { restartedAt }),
+      updateRevision,
       isDeleting: false,
     };
   }

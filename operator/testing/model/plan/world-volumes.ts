@@ -1,5 +1,5 @@
-/** How the simulated API server treats the sizes of volumes. */
-import { compareQuantities, type KubeObject, parseQuantity } from "../../../src/model/index.ts";
+/** How the simulated API server treats the sizes and annotations of volume claims. */
+import { compareQuantities, type KubeObject, type KVCluster, observeSavedStatus, parseQuantity } from "../../../src/model/index.ts";
 import { SimKubeError } from "./world-error.ts";
 import type { SimClaim } from "./world-kubernetes.ts";
 
@@ -28,4 +28,21 @@ export function storedQuantity(object: KubeObject): KubeObject {
     return `"storage":"${thousandths * 1_000_000n === amount ? size : `${thousandths}m`}"`;
   });
   return JSON.parse(text) as KubeObject;
+}
+
+type Observation = ReturnType<typeof observeSavedStatus>;
+
+/** Worlds are observed far more often than a KVCluster changes. */
+const observations = new WeakMap<KVCluster, Map<string, Observation>>();
+
+/** What the operator reads from a claim's annotations. */
+export function observeAnnotations(cluster: KVCluster, claim: SimClaim): Observation {
+  const { name, annotations = {} } = claim;
+  const known = observations.get(cluster) ?? new Map<string, Observation>();
+  const key = Object.values(annotations).join();
+  const metadata = { name, namespace: cluster.metadata.namespace, annotations };
+  const object = { apiVersion: "v1", kind: "PersistentVolumeClaim", metadata };
+  const observation = known.get(key) ?? observeSavedStatus(cluster, object);
+  observations.set(cluster, known.set(key, observation));
+  return observation;
 }

@@ -5,7 +5,9 @@
  * the rules.
  */
 import { createHash } from "node:crypto";
-import { at, listOf } from "../../../src/kube/decode-json.ts";
+import { at, listOf, textOf } from "../../../src/kube/decode-json.ts";
+import { saveStatus } from "../../../src/model/api/saved-status.ts";
+import { canonicalJson } from "../../../src/model/desired/stable-hash.ts";
 import type {
   Action,
   KubeAction,
@@ -15,9 +17,10 @@ import type {
   KVClusterStatus,
   ObservedSecret,
 } from "../../../src/model/index.ts";
-import { generationOfTemplate } from "../../../src/model/names.ts";
+import { generationOfTemplate, restartAnnotation } from "../../../src/model/names.ts";
 import type { KubeView } from "../../../src/reconcile/index.ts";
 import { makeCluster } from "./plan.ts";
+import { SimCertificates } from "./world-certificates.ts";
 import { SimKubeError } from "./world-error.ts";
 import { SimKubernetes } from "./world-kubernetes.ts";
 import { SimNodes } from "./world-nodes.ts";
@@ -43,6 +46,7 @@ export class World {
   readonly store: SimStore = new SimStore();
   readonly nodes: SimNodes = new SimNodes(this);
   readonly recovery: SimRecovery = new SimRecovery(this);
+  readonly certificates: SimCertificates = new SimCertificates();
   /** Objects that the operator applied, by `KIND/NAME`. */
   readonly children: Map<string, KubeObject> = new Map();
   readonly secrets: Map<string, ObservedSecret> = new Map();
@@ -144,13 +148,38 @@ export class World {
     }
     const { kubernetes } = this;
     this.#cluster = null;
-    for (const key of this.children.keys()) this.deleteChild(key);
+    for (const [key, { metadata }] of this.children) {
+      if (key === STATEFUL_SET || metadata.ownerReferences !== undefined) this.deleteChild(key);
+    }
+    this.certificates.deleteOwned();
     for (const pod of kubernetes.pods) kubernetes.deletePod(pod);
     for (const [name, { isOwned }] of this.secrets) if (isOwned) this.secrets.delete(name);
     for (const claim of kubernetes.claims.filter(({ isOwned }) => isOwned)) {
       claim.isDeleting = true;
       this.mayLoseData = true;
     }
+  }
+
+  /** `kubectl delete --cascade=orphan`: everything stays, and loses its owner. */
+  orphan(): void {
+    this.#cluster = null;
+    for (const [key, child] of this.children) {
+      const { ownerReferences: _, ...metadata } = child.metadata;
+      this.children.set(key, { ...child, metadata });
+    }
+    for (const name of [...this.secrets.keys(), ...this.certificates.secrets.keys()]) {
+      this.#setOwned({ type: "setOwned", kind: "Secret", name, isOwned: false });
+    }
+    for (const claim of this.kubernetes.claims) claim.isOwned = false;
+  }
+
+  /** `kubectl rollout restart statefulset/demo` */
+  restartPods(): void {
+    const set = structuredClone(this.children.get(STATEFUL_SET));
+    if (set === undefined) return;
+    const annotations = Object(at(set, "spec", "template", "metadata", "annotations"));
+    annotations[restartAnnotation] = new Date(this.now).toISOString();
+    this.#applyChild(set);
   }
 
   /** Deletes the child `KIND/NAME`. The pods of a StatefulSet are orphaned. */
@@ -197,12 +226,15 @@ export class World {
       statefulSet: kubernetes.observedStatefulSet(),
       pods: kubernetes.observedPods(),
       rejectedPods: kubernetes.rejectedPods(),
-      claims: kubernetes.observedClaims(),
+      claims: kubernetes.observedClaims(this.#cluster),
       restorePod: this.#restore.observe(),
       restores: this.recovery.restores,
       recoveryPods: this.recovery.observePods(),
       issuer: { type: "known", issuers: ["https://issuer"], jwks: '{"keys":[]}' },
       capabilities: { serviceMonitor: true, prometheusRule: true },
+      ...(this.#cluster?.spec.tls.mode === "Operator"
+        ? { certificates: this.certificates.observe() }
+        : {}),
     };
   }
 
@@ -271,6 +303,8 @@ export class World {
         this.#resizeClaim(action);
         break;
       case "renewCertificates":
+        this.certificates.renew(this.cluster, this.now);
+        break;
       case "rotateKey":
       case "deleteKeys":
         throw new Violation(`no simulation of ${action.type}`);
@@ -306,11 +340,13 @@ export class World {
     this.#useClaimTemplate(object, replicas);
     const template = at(object, "spec", "template");
     const image = String(at(listOf(at(template, "spec", "containers"))[0], "image"));
-    const revision = createHash("sha256").update(JSON.stringify(template)).digest("hex");
+    const revision = createHash("sha256").update(canonicalJson(template)).digest("hex");
     const claimSize = sizeOf(listOf(at(object, "spec", "volumeClaimTemplates"))[0]);
     const { kubernetes } = this;
     const set = kubernetes.statefulSet ?? { uid, claimSize, generation: 0, observedGeneration: 0 };
-    kubernetes.statefulSet = { ...set, replicas, image, revision, generation: set.generation + 1 };
+    const restartedAt = textOf(at(template, "metadata", "annotations", restartAnnotation));
+    const generation = set.generation + 1;
+    kubernetes.statefulSet = { ...set, replicas, image, revision, restartedAt, generation };
   }
 
   #useClaimTemplate(set: KubeObject, replicas: number): void {
@@ -363,11 +399,14 @@ export class World {
     if (kind === "Secret") {
       const secret = this.secrets.get(name);
       if (secret !== undefined) this.secrets.set(name, { ...secret, isOwned, lacks: [] });
+      if (this.certificates.secrets.has(name)) this.certificates.secrets.set(name, isOwned);
       return;
     }
     const { claims, inactiveClaims } = this.kubernetes;
     const claim = [...claims, ...inactiveClaims].find((one) => one.name === name);
-    if (claim !== undefined) claim.isOwned = isOwned;
+    if (claim === undefined) return;
+    claim.isOwned = isOwned;
+    claim.annotations = { ...claim.annotations, ...saveStatus(this.cluster) };
   }
 
   /**

@@ -1,0 +1,54 @@
+/**
+ * The part of the status that the operator can't observe again. Kubernetes drops the status when a
+ * KVCluster is deleted and recreated, so each volume claim has a copy in an annotation. The copy
+ * lives exactly as long as the data that it describes.
+ */
+import { Value } from "typebox/value";
+import { canonicalJson } from "../desired/stable-hash.ts";
+import { savedStatusAnnotation } from "../names.ts";
+import { statusSchema } from "./status-schema.ts";
+import type { KVCluster, KVClusterStatus } from "./types.ts";
+
+const savedFields = [
+  "clusterId",
+  "image",
+  "restartedAt",
+  "encryption",
+  "replacements",
+  "replacing",
+] as const;
+
+export type SavedStatus = Pick<KVClusterStatus, (typeof savedFields)[number]> & {
+  readonly clusterId: string;
+};
+
+type Annotations = Readonly<Record<string, string>>;
+
+const savedPartOf = (status: object): object =>
+  Object.fromEntries(
+    Object.entries(status).filter(([field]) => savedFields.some((saved) => saved === field)),
+  );
+
+/**
+ * The annotations that save a KVCluster's status on a claim. There are none until the status has a
+ * cluster ID, so a recreated KVCluster can't overwrite the copy before it has read it.
+ */
+export const saveStatus = ({ status }: KVCluster): Annotations =>
+  status?.clusterId === undefined
+    ? {}
+    : { [savedStatusAnnotation]: canonicalJson(savedPartOf(status)) };
+
+/** Returns null if the annotation is missing or invalid. Ignores the fields of newer versions. */
+export function readSavedStatus(annotations: Annotations = {}): SavedStatus | null {
+  const text = annotations[savedStatusAnnotation];
+  if (text === undefined) return null;
+  try {
+    const saved = savedPartOf(JSON.parse(text));
+    return isSavedStatus(saved) ? saved : null;
+  } catch {
+    return null;
+  }
+}
+
+const isSavedStatus = (value: object): value is SavedStatus =>
+  "clusterId" in value && Value.Check(statusSchema, value);
