@@ -195,11 +195,6 @@ spec:
                 storage:
                   type: object
                   description: The nodes' volumes.
-                  x-kubernetes-validations:
-                    - rule: has(self.storageClassName) == has(oldSelf.storageClassName) && (!has(self.storageClassName) ||
-                        self.storageClassName == oldSelf.storageClassName)
-                      message: "storageClassName is immutable: put the former value back (for another class make a new
-                        KVCluster and copy the data)"
                   properties:
                     size:
                       type: string
@@ -214,7 +209,8 @@ spec:
                           message: "must be at least 256Mi: log, state and a reserve do not fit into less"
                     storageClassName:
                       type: string
-                      description: "Storage class of the volumes. Left out: the default class. Immutable."
+                      description: "Storage class of the volumes. A change moves the members to new volumes, one at a
+                        time. Left out: existing volumes stay, and new ones get the default class."
                       minLength: 0
                       maxLength: 253
                     retention:
@@ -1909,6 +1905,25 @@ spec:
                     type: string
                     description: Name of the pod.
                     maxLength: 253
+                storageMove:
+                  type: object
+                  description: Set while members move to `spec.storage.storageClassName`.
+                  properties:
+                    remaining:
+                      type: array
+                      description: Members whose volumes still have another storage class.
+                      maxItems: 64
+                      x-kubernetes-list-type: atomic
+                      items:
+                        type: string
+                        description: Name of the pod.
+                        maxLength: 253
+                    extraMember:
+                      type: string
+                      description: The temporary member that runs in addition to `spec.replicas` during the move.
+                      maxLength: 253
+                  required:
+                    - remaining
                 blocked:
                   type: array
                   description: What can't go on until somebody acts or something changes.

@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/install.yaml
-# chart 5196d1ea582c76678e736f789e2b8118
+# chart 2057c8ce94764cb19602ac9aa69b12bf
 ---
 apiVersion: v1
 kind: Namespace
@@ -453,9 +453,6 @@ spec:
                 storage:
                   type: object
                   description: The nodes' volumes.
-                  x-kubernetes-validations:
-                    - rule: has(self.storageClassName) == has(oldSelf.storageClassName) && (!has(self.storageClassName) || self.storageClassName == oldSelf.storageClassName)
-                      message: "storageClassName is immutable: put the former value back (for another class make a new KVCluster and copy the data)"
                   properties:
                     size:
                       type: string
@@ -470,7 +467,7 @@ spec:
                           message: "must be at least 256Mi: log, state and a reserve do not fit into less"
                     storageClassName:
                       type: string
-                      description: "Storage class of the volumes. Left out: the default class. Immutable."
+                      description: "Storage class of the volumes. A change moves the members to new volumes, one at a time. Left out: existing volumes stay, and new ones get the default class."
                       minLength: 0
                       maxLength: 253
                     retention:
@@ -2066,6 +2063,25 @@ spec:
                     type: string
                     description: Name of the pod.
                     maxLength: 253
+                storageMove:
+                  type: object
+                  description: Set while members move to `spec.storage.storageClassName`.
+                  properties:
+                    remaining:
+                      type: array
+                      description: Members whose volumes still have another storage class.
+                      maxItems: 64
+                      x-kubernetes-list-type: atomic
+                      items:
+                        type: string
+                        description: Name of the pod.
+                        maxLength: 253
+                    extraMember:
+                      type: string
+                      description: The temporary member that runs in addition to `spec.replicas` during the move.
+                      maxLength: 253
+                  required:
+                    - remaining
                 blocked:
                   type: array
                   description: What can't go on until somebody acts or something changes.

@@ -54,7 +54,7 @@ const shortTitles: Readonly<Record<string, string>> = {
   "operations/install.md": "On Kubernetes",
   "operations/tls.md": "TLS",
   "operations/customize.md": "Customize",
-  "operations/volumes.md": "Existing volumes",
+  "operations/volumes.md": "Volumes",
   "operations/conditions.md": "Conditions and Events",
 };
 

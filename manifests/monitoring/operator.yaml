@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/monitoring/operator.yaml
-# chart 5196d1ea582c76678e736f789e2b8118
+# chart 2057c8ce94764cb19602ac9aa69b12bf
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule

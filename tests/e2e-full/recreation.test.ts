@@ -36,7 +36,9 @@ test("a recreated StatefulSet doesn't repeat a restart", { timeout: 480_000 }, a
   await becomes(
     "the new StatefulSet finds all pods up to date",
     async () => {
-      const set = await stage().kube.find<KubeItem & { status: { updatedReplicas?: number } }>(path);
+      const set = await stage().kube.find<KubeItem & { status: { updatedReplicas?: number } }>(
+        path,
+      );
       return set?.status.updatedReplicas === 3 || new NotYet(JSON.stringify(set?.status));
     },
     { withinMs: 60_000 },

@@ -1,4 +1,4 @@
-/** Volumes: grown while they are used, and lost. */
+/** Volumes: grown while they are used, lost, and moved to another storage class. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { KubeItem } from "../e2e/kubernetes/kube.test-kit.ts";
@@ -17,7 +17,7 @@ const stage = setStage("volumes", {
 });
 
 interface Claim extends KubeItem {
-  readonly spec: { readonly volumeName?: string };
+  readonly spec: { readonly storageClassName?: string };
   readonly status: { readonly capacity?: { readonly storage: string } };
 }
 
@@ -96,4 +96,46 @@ test("a member whose volume was lost is replaced", { timeout: 480_000 }, async (
     },
   });
   stage().measure(t, { ...figures, "replaced after s": seconds });
+});
+
+async function classes(): Promise<readonly (string | undefined)[]> {
+  const claims = (await store.claims()) as readonly Claim[];
+  return claims.map(({ spec }) => spec.storageClassName);
+}
+
+const memberIds = async (): Promise<readonly number[] | undefined> =>
+  (await store.status()).members?.map(({ nodeId }) => nodeId);
+
+test("a storage class that doesn't exist affects no member", { timeout: 480_000 }, async () => {
+  const [members, before] = [await memberIds(), await classes()];
+  await store.change({ storage: { storageClassName: "no-such-class" } });
+  await becomes(
+    "the move is blocked",
+    async () => {
+      const { reason, message = "" } = (await store.condition("Progressing")) ?? {};
+      return reason === "MoveBlocked" || new NotYet(message);
+    },
+    { withinMs: 240_000, everyMs: 2_000 },
+  );
+  await store.change({ storage: { storageClassName: null } });
+  await store.settles();
+  assert.deepEqual([await memberIds(), await classes()], [members, before]);
+});
+
+test("members move to another storage class under load", { timeout: 900_000 }, async (t) => {
+  const { kube } = stage();
+  const [former] = await classes();
+  const name = `${store.namespace}-copy`;
+  const original = await kube.get<object>(`/apis/storage.k8s.io/v1/storageclasses/${former}`);
+  await kube.apply({ ...original, metadata: { name } });
+  t.after(() => kube.kubectl(["delete", "storageclass", name]));
+  const { elections, figures } = await underLoad(stage(), store, {
+    act: async () => {
+      await store.change({ storage: { storageClassName: name } });
+      await store.settles(720_000);
+    },
+  });
+  stage().measure(t, figures);
+  assert.deepEqual(await classes(), [name, name, name]);
+  assert.equal(elections, 1);
 });

@@ -47,6 +47,7 @@ const status = {
   selector: "app.kubernetes.io/instance=shown",
   replacements: ["2026-11-22T10:00:00Z"],
   replacing: ["shown-2"],
+  storageMove: { remaining: ["shown-1"], extraMember: "shown-3" },
   blocked: ["RollPaused"],
   mutated: ["StatefulSet shown (spec.replicas is 2, wanted 3)"],
   refusals: [

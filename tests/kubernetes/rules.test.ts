@@ -324,7 +324,7 @@ test("the class of a load balancer changes only with the type", async () => {
   assert.equal((await change({ type: "ClusterIP" })).type, "accepted");
 });
 
-test("what is immutable can be neither set, nor changed, nor taken away later", async () => {
+test("the key ring's Secret can't be set, changed or removed later, but the class can", async () => {
   const given = { storage: { storageClassName: "fast" }, encryption: { secretName: "ring" } };
   await server().create({ paused: true, ...given }, "with");
   await server().create({ paused: true }, "without");
@@ -335,10 +335,7 @@ test("what is immutable can be neither set, nor changed, nor taken away later", 
   ];
   for (const [name, storageClassName, secretName] of changes) {
     const moved = { spec: { storage: { storageClassName: storageClassName || null } } };
-    assertRefused(await server().tryPatch(name, moved), {
-      field: "spec.storage",
-      says: "storageClassName is immutable",
-    });
+    assert.equal((await server().tryPatch(name, moved)).type, "accepted");
     assertRefused(await server().tryPatch(name, { spec: { encryption: { secretName } } }), {
       field: "spec.encryption",
       says: "secretName is immutable",

@@ -66,6 +66,10 @@ const situations: Readonly<Record<string, Situation>> = {
     about: "Insufficient memory",
     happens: image("huge:1"),
   },
+  "a storage class that doesn't exist": {
+    about: "moving to storage class",
+    happens: (world) => world.editSpec({ storage: { ...storage, storageClassName: "missing" } }),
+  },
   "a program that crashes": { about: "CrashLoopBackOff", happens: image("broken:1") },
   "an image that doesn't respond": { about: "does not answer", happens: image("mute:1") },
   "a rolling update that stops": { about: "the roll stops", happens: image("huge:1") },

@@ -1,5 +1,6 @@
 /** What happens to clusters in these tests. */
 import type { KubeObject } from "../../operator/src/model/index.ts";
+import { setStorageClass } from "../../operator/testing/model/plan/world-faults.ts";
 import type { Step } from "./scenario.test-kit.ts";
 
 const retainAll = { whenDeleted: "Retain", whenScaled: "Retain" } as const;
@@ -52,11 +53,13 @@ const putBackPeerSecret: Step = ({ secrets }) => {
 /** Its StatefulSet has other claim templates, which nobody may change. */
 export const makeOlder: Step = ({ children }) => {
   const set = structuredClone(children.get("StatefulSet/demo")) as OlderStatefulSet;
-  for (const { metadata } of set.spec.volumeClaimTemplates) delete metadata.annotations;
+  for (const { metadata } of set.spec.volumeClaimTemplates) {
+    delete metadata.annotations["argocd.argoproj.io/sync-options"];
+  }
   children.set("StatefulSet/demo", set);
 };
 type OlderStatefulSet = KubeObject & {
-  spec: { volumeClaimTemplates: { metadata: { annotations?: object } }[] };
+  spec: { volumeClaimTemplates: { metadata: { annotations: Record<string, string> } }[] };
 };
 const loseStatefulSet: Step = (world) => world.deleteChild("StatefulSet/demo");
 
@@ -94,6 +97,10 @@ export const scenarios: Readonly<Record<string, readonly Step[]>> = {
       makeOlder(world);
       world.editSpec({ image: "kv:2", storage: { size: "2Gi", retention: retainAll } });
     },
+  ],
+  "another storage class": [
+    (world) => world.create({ replicas: 1 }),
+    (world) => setStorageClass(world, "fast"),
   ],
   "to zero and back": [install, scaleTo(0), scaleTo(3)],
 };

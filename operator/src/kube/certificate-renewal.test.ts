@@ -195,7 +195,11 @@ test("the CA and the certificates have an owner only if whenDeleted is Delete", 
   for (const whenDeleted of ["Retain", "Delete"]) {
     const secrets = await Secrets.start(t);
     const storage = { retention: { whenDeleted } };
-    await renewCertificates(secrets.connection, clusterWith({ storage, tls: { mode: "Operator" } }), Date.now());
+    await renewCertificates(
+      secrets.connection,
+      clusterWith({ storage, tls: { mode: "Operator" } }),
+      Date.now(),
+    );
     // Retention also applies to a certificate that is no longer used.
     const withoutTls = clusterWith({ storage, tls: { mode: "Disabled" } });
     const { certificates } = await readCertificates(secrets.connection, withoutTls);

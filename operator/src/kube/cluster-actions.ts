@@ -11,9 +11,9 @@ import {
   type KubeObject,
   type KVCluster,
   type OwnerReference,
+  patchedMetadata,
   recoveredAnnotations,
   supersededLabel,
-  patchedMetadata,
 } from "../model/index.ts";
 import type { KubeConnection } from "./connection.ts";
 import { decodeObject, isOwnedBy, type LiveObject, labelOf, ownersOf } from "./decode-json.ts";

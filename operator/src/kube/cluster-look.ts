@@ -200,12 +200,12 @@ async function readSecrets(connection: KubeConnection, cluster: KVCluster): Prom
 /** Claims that nodes would mount by name though they lack our label. */
 async function findStrangeClaims(
   connection: KubeConnection,
-  { metadata: { name, namespace }, spec }: KVCluster,
+  { metadata: { name, namespace }, spec, status }: KVCluster,
   { known, generation }: { readonly known: readonly LiveObject[]; readonly generation: number },
 ): Promise<readonly string[]> {
-  const names = Array.from({ length: spec.replicas }, (_, ordinal) =>
-    claimName(name, ordinal, generation),
-  );
+  // A move to another storage class adds a member.
+  const length = spec.replicas + (status?.storageMove === undefined ? 0 : 1);
+  const names = Array.from({ length }, (_, ordinal) => claimName(name, ordinal, generation));
   const unknown = names.filter((one) => known.every(({ metadata }) => metadata.name !== one));
   const found = await Promise.all(
     unknown.map((one) =>

@@ -321,7 +321,7 @@ test("a fresh look reads StatefulSet, pods and claims anew, and lists no Secret"
   const bench = await start(t);
   const looking = bench.port.look(cluster, "fresh");
   const paths: string[] = [];
-  for (let i = 0; i < 11; i++) {
+  for (let i = 0; i < 12; i++) {
     const request = await bench.server.next();
     paths.push(request.path);
     const selector = request.query("labelSelector");
@@ -386,7 +386,7 @@ test("of ConfigMaps that the spec names the keys are read, by list: there is no 
   const issuer = { name: "dex", issuer: "https://dex", audiences: ["kv"], jwks };
   const issuers = [issuer, { ...issuer, name: "other", issuer: "https://other" }];
   const looking = bench.port.look(clusterWith({ auth: { issuers } }));
-  for (let i = 0; i < 6; i++) {
+  for (let i = 0; i < 7; i++) {
     const request = await bench.server.next();
     if (request.path.includes("/secrets/")) request.refuse(404, "NotFound");
     else {

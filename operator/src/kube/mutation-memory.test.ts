@@ -32,7 +32,7 @@ test("what a webhook made of an object is remembered until the cluster is gone",
   await applying;
   const countMutations = async (): Promise<number> => {
     const looking = port.look(clusterWith());
-    for (let secrets = 0; secrets < 5; secrets++) (await server.next()).reply(404, {});
+    for (let secrets = 0; secrets < 6; secrets++) (await server.next()).reply(404, {});
     return (await looking).mutations.size;
   };
   assert.equal(await countMutations(), 1);

@@ -1,5 +1,6 @@
 /** A live PersistentVolumeClaim as `plan` sees it. */
 import {
+  classAnnotation,
   contentsAnnotation,
   differencesFrom,
   generationOfTemplate,
@@ -25,6 +26,8 @@ export function observeClaim(cluster: KVCluster, claim: LiveObject): ObservedCla
   const ordinal = ordinalOf(cluster.metadata.name, name.slice(template.length + 1));
   if (generation === null || ordinal === null) return null;
   const status = claim["status"];
+  const requestedClass = claim.metadata.annotations?.[classAnnotation];
+  const storageClassName = textOf(at(claim, "spec", "storageClassName"));
   const owner = cluster.metadata.uid;
   return {
     name,
@@ -33,6 +36,8 @@ export function observeClaim(cluster: KVCluster, claim: LiveObject): ObservedCla
     phase: PHASES.find((phase) => phase === at(status, "phase")) ?? "Pending",
     requested: textOf(at(claim, "spec", "resources", "requests", "storage")) ?? "",
     capacity: textOf(at(status, "capacity", "storage")),
+    ...(storageClassName === null ? {} : { storageClassName }),
+    ...(requestedClass === undefined ? {} : { requestedClass }),
     isDeleting: deletionTimestamp !== undefined,
     isOwned: isOwnedBy(claim.metadata, owner),
     isDoomed: isOwnedByEarlier(claim.metadata, owner),

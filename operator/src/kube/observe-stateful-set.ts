@@ -1,5 +1,6 @@
 /** A live StatefulSet as `plan` sees it. */
 import {
+  classAnnotation,
   generationOfTemplate,
   nodeContainer,
   type ObservedStatefulSet,
@@ -17,6 +18,7 @@ export function observeStatefulSet(set: LiveObject): ObservedStatefulSet {
   const generationOf = (template: unknown): number | null =>
     generationOfTemplate(textOf(at(template, "metadata", "name")) ?? "");
   const claim = claims.find((one) => generationOf(one) !== null);
+  const requestedClass = textOf(at(claim, "metadata", "annotations", classAnnotation));
   const restartedAt = textOf(at(spec, "template", "metadata", "annotations", restartAnnotation));
   const isRestarted =
     restartedAt !== null && restartedAt.length <= statusLimits.restartedAtCharacters;
@@ -30,6 +32,7 @@ export function observeStatefulSet(set: LiveObject): ObservedStatefulSet {
     image: textOf(containers.find(({ name }) => name === nodeContainer)?.["image"]) ?? "",
     claimSize: textOf(at(claim, "spec", "resources", "requests", "storage")) ?? "",
     volumeGeneration: generationOf(claim) ?? 1,
+    ...(requestedClass === null ? {} : { requestedClass }),
     ...(isRestarted ? { restartedAt } : {}),
     isDeleting: set.metadata.deletionTimestamp !== undefined,
   };

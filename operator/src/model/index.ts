@@ -50,6 +50,7 @@ export {
   childLabels,
   childNames,
   claimName,
+  classAnnotation,
   clusterLabel,
   contentsAnnotation,
   fieldManager,

@@ -25,6 +25,11 @@ export const restoreAnnotation = "kvcluster.io/restore-for";
 export const contentsAnnotation = "kvcluster.io/contents";
 /** On volume claims: the part of the status that has to outlive the KVCluster, as JSON. */
 export const savedStatusAnnotation = "kvcluster.io/saved-status";
+/**
+ * On the claim template, and so on its claims: the storage class that the spec asked for. A claim's
+ * own field doesn't show that, because Kubernetes and webhooks fill it in or change it.
+ */
+export const classAnnotation = "kvcluster.io/requested-storage-class";
 /** On the pod template: `kubectl rollout restart` sets it to the current time. */
 export const restartAnnotation = "kubectl.kubernetes.io/restartedAt";
 /** The environment variable with a node's name. */

@@ -3,8 +3,8 @@
  * immutable value, plain JSON; `plan` reads nothing else.
  */
 import type { ClusterStatus } from "@kvcluster/protocol";
-import type { KVCluster, KVRestore } from "./api/types.ts";
 import type { SavedStatus } from "./api/saved-status.ts";
+import type { KVCluster, KVRestore } from "./api/types.ts";
 import type { Difference } from "./desired/difference.ts";
 import type { Scheme } from "./names.ts";
 import type { Mutation } from "./plan/mutations.ts";
@@ -49,6 +49,8 @@ export interface ObservedStatefulSet {
   readonly claimSize: string;
   /** Of its claim template. Default: 1. */
   readonly volumeGeneration?: number;
+  /** `classAnnotation` of its claim template. */
+  readonly requestedClass?: string;
   /** The annotation of `kubectl rollout restart` in its pod template. */
   readonly restartedAt?: string;
   readonly isDeleting: boolean;
@@ -160,6 +162,10 @@ export interface ObservedClaim {
   /** Requested and present size, quantities. */
   readonly requested: string;
   readonly capacity: string | null;
+  /** Its storage class. Left out or empty: none. */
+  readonly storageClassName?: string;
+  /** Its `classAnnotation`. Left out: the StatefulSet didn't create it. */
+  readonly requestedClass?: string;
   readonly isDeleting: boolean;
   /** It is owned by the KVCluster, so that it goes with it. */
   readonly isOwned: boolean;

@@ -101,7 +101,14 @@ test("deleted under Retain and made again, it serves its data", { timeout: 360_0
   await store().delete();
   await everythingGoes();
   assert.deepEqual(await store().claimNames(), ["data-kv-0", "data-kv-1", "data-kv-2"]);
-  assert.deepEqual(await secretsLeft(), ["kv-auth", "kv-authority", "kv-certificate", "kv-keyring", "kv-peer", "kv-peer-certificates"]);
+  assert.deepEqual(await secretsLeft(), [
+    "kv-auth",
+    "kv-authority",
+    "kv-certificate",
+    "kv-keyring",
+    "kv-peer",
+    "kv-peer-certificates",
+  ]);
   await store().create();
   const { seconds } = await timed(() => store().settles());
   stage().measure(t, { "time to ready again s": seconds });

@@ -16,6 +16,7 @@ const savedFields = [
   "encryption",
   "replacements",
   "replacing",
+  "storageMove",
 ] as const;
 
 export type SavedStatus = Pick<KVClusterStatus, (typeof savedFields)[number]> & {

@@ -39,10 +39,14 @@ const storage = Type.Object(
       ],
     }),
     storageClassName: Type.Optional(
-      text("Storage class of the volumes. Left out: the default class. Immutable.", {
-        min: 0,
-        max: 253,
-      }),
+      text(
+        "Storage class of the volumes. A change moves the members to new volumes, one at a time. " +
+          "Left out: existing volumes stay, and new ones get the default class.",
+        {
+          min: 0,
+          max: 253,
+        },
+      ),
     ),
     retention: Type.Object(
       {
@@ -65,19 +69,7 @@ const storage = Type.Object(
       annotations("Annotations of the volume claims. Removing one here doesn't remove it there."),
     ),
   },
-  {
-    description: "The nodes' volumes.",
-    ...checked([
-      {
-        rule:
-          "has(self.storageClassName) == has(oldSelf.storageClassName) && " +
-          "(!has(self.storageClassName) || self.storageClassName == oldSelf.storageClassName)",
-        message:
-          "storageClassName is immutable: put the former value back (for another class make a " +
-          "new KVCluster and copy the data)",
-      },
-    ]),
-  },
+  { description: "The nodes' volumes." },
 );
 
 const resources = Type.Object(

@@ -91,6 +91,19 @@ const encryption = Type.Object(
   { description: "Encryption keys, with `spec.encryption.rotateEvery`." },
 );
 
+const storageMove = Type.Object(
+  {
+    remaining: list(said("Name of the pod."), {
+      description: "Members whose volumes still have another storage class.",
+      max: 64,
+    }),
+    extraMember: Type.Optional(
+      said("The temporary member that runs in addition to `spec.replicas` during the move."),
+    ),
+  },
+  { description: "Set while members move to `spec.storage.storageClassName`." },
+);
+
 /** Longer lists and texts are cut. */
 export const statusLimits = {
   refusals: 16,
@@ -160,6 +173,7 @@ export const statusSchema = Type.Object(
         max: 64,
       }),
     ),
+    storageMove: Type.Optional(storageMove),
     blocked: Type.Optional(
       list(said("Reason, as in the Event."), {
         description: "What can't go on until somebody acts or something changes.",

@@ -24,6 +24,7 @@ export type MemberStatus = NonNullable<KVClusterStatus["members"]>[number];
 export type MissingStatus = NonNullable<MemberStatus["missing"]>;
 export type Refusal = NonNullable<KVClusterStatus["refusals"]>[number];
 export type EncryptionStatus = NonNullable<KVClusterStatus["encryption"]>;
+export type StorageMoveStatus = NonNullable<KVClusterStatus["storageMove"]>;
 export type TlsStatus = NonNullable<KVClusterStatus["tls"]>;
 export type TlsMode = TlsStatus["mode"];
 

@@ -81,7 +81,7 @@ test("children depend on what they are made from, not on when or by which operat
 test("the pod template of a default cluster is the one of the last release", () => {
   const spec = childOf(existing, "StatefulSet/store")["spec"];
   const { template, volumeClaimTemplates } = spec as Record<string, unknown>;
-  assert.equal(stableHash({ template, volumeClaimTemplates }), "fce0a6dd89951c40");
+  assert.equal(stableHash({ template, volumeClaimTemplates }), "a37951ab0e797314");
 });
 
 test("what is switched off is not desired", () => {

@@ -26,8 +26,8 @@ import { isJsonObject, type JsonObject } from "./json.ts";
 import { claimMetadata } from "./kept-metadata.ts";
 import { baseContainer } from "./node-container.ts";
 import { basePodSpec, podSecurityContext } from "./pod-template.ts";
-import { claimSpec } from "./stateful-set.ts";
 import { dataVolumeName, volumeMounts, volumes, withCurrentVolume } from "./volumes.ts";
+import { claimSpec, newClaimAnnotations } from "./stateful-set.ts";
 
 /** Volumes of a node that a restore doesn't need. Those of the user may have a private CA. */
 const unusedVolumes: readonly unknown[] = [
@@ -100,7 +100,8 @@ interface FirstClaim {
 function buildFirstClaim(cluster: KVCluster, claim: FirstClaim): KubeObject {
   const { name, namespace } = cluster.metadata;
   // Provisioners read some of the spec's annotations when they create the volume.
-  const { labels, annotations } = claimMetadata(cluster);
+  const annotations = newClaimAnnotations(cluster);
+  const { labels } = claimMetadata(cluster);
   return {
     apiVersion: "v1",
     kind: "PersistentVolumeClaim",

@@ -3,7 +3,7 @@
  * goes (Retain) is the planner's to decide, because only that knows the members of the store.
  */
 import type { KVCluster } from "../api/types.ts";
-import { childLabels, childNames, selectorLabels } from "../names.ts";
+import { childLabels, childNames, classAnnotation, selectorLabels } from "../names.ts";
 import type { KubeObject } from "../observed.ts";
 import { childMetadata } from "./child-metadata.ts";
 import type { DesiredInputs } from "./inputs.ts";
@@ -17,11 +17,21 @@ const claimOf = (cluster: KVCluster): JsonObject => ({
   kind: "PersistentVolumeClaim",
   metadata: {
     name: dataVolumeName(cluster),
-    ...claimMetadata(cluster),
     labels: { ...claimMetadata(cluster).labels, ...childLabels(cluster.metadata.name) },
+    annotations: newClaimAnnotations(cluster),
   },
   spec: claimSpec(cluster),
 });
+
+/** The annotations that a claim is created with. */
+export const newClaimAnnotations = (cluster: KVCluster): Readonly<Record<string, string>> => ({
+  ...claimMetadata(cluster).annotations,
+  [classAnnotation]: requestedClassOf(cluster),
+});
+
+/** The value of `classAnnotation`. Never empty, because that would compare equal to absent. */
+export const requestedClassOf = ({ spec }: KVCluster): string =>
+  (spec.storage.storageClassName ?? "(default)") || "(none)";
 
 /** Of the volume of each node. */
 export function claimSpec({ spec }: KVCluster): JsonObject {

@@ -152,7 +152,11 @@ test("a node sees the certificates of all members, and no key but its own", () =
 test("applications find the authorities in a ConfigMap", () => {
   const map = childOf(withTls({ mode: "Operator" }), "ConfigMap/store-ca");
   assert.deepEqual(map["data"], { "ca.crt": authorities });
-  assert.throws(() => childOf(withTls({ mode: "Disabled" }), "ConfigMap/store-ca"));
+  const certificates = { authorities: [], authoritiesText: authorities, certificates: [] };
+  assert.equal(
+    authoritiesToPublish(settled(inputsWith({ tls: { mode: "Disabled" } }), { certificates })),
+    "",
+  );
   assert.throws(() => childOf(inputsWith({ tls: { mode: "Operator" } }), "ConfigMap/store-ca"));
 });
 

@@ -83,7 +83,7 @@ export function certificateHosts(cluster: KVCluster): readonly string[] {
 }
 
 /** The schema's limit for `replicas`, so that no new node waits for a certificate. */
-const membersMax = 9;
+export const membersMax = 9;
 
 /** Names of all possible members. Each has a certificate for connections to its peers. */
 export const memberNames = ({ metadata }: KVCluster): readonly string[] =>

@@ -8,6 +8,7 @@ import type {
   KVCluster,
   KVClusterSpec,
   Retention,
+  StorageMoveStatus,
   TlsStatus,
 } from "../api/types.ts";
 import type {
@@ -28,6 +29,7 @@ import { inheritedStatus } from "./recreation.ts";
 import { replicasOf, wantedReplicas } from "./replicas.ts";
 import { type RestoreState, restoreStateOf } from "./restore-state.ts";
 import { startFaults } from "./secrets.ts";
+import { extraMembers, storageMoveOf } from "./storage-move.ts";
 import { storeViewsOf } from "./store-views.ts";
 
 export interface Quorum {
@@ -39,7 +41,10 @@ export interface Quorum {
 
 export interface Facts {
   readonly cluster: KVCluster;
-  /** As the user wants it; `replicas` is above 0 while stopping the nodes would lose data. */
+  /**
+   * As the user wants it; `replicas` is above 0 while stopping the nodes would lose data, and
+   * includes the extra member of a move to another storage class.
+   */
   readonly spec: KVClusterSpec;
   /** ms since the epoch. */
   readonly now: number;
@@ -69,6 +74,7 @@ export interface Facts {
   /** Replicas that the StatefulSet is to have. */
   readonly replicas: number;
   readonly whenDeleted: Retention;
+  readonly storageMove: StorageMoveStatus | null;
   readonly tls: TlsStatus;
   /** Left out: keys aren't rotated. */
   readonly encryption: EncryptionStatus | undefined;
@@ -84,8 +90,9 @@ export function factsOf(observed: Observed): Facts {
   const store = storeViewsOf(observed);
   const places = placesOf(observed, store);
   const members = membersOf(cluster, store, places);
-  const wanted = wantedReplicas(observed, store);
   const recovery = recoveryOf(observed);
+  const storageMove = storageMoveOf(observed, members);
+  const wanted = wantedReplicas(observed, store) + extraMembers(cluster, storageMove);
   return {
     cluster,
     spec: { ...cluster.spec, replicas: wanted },
@@ -105,6 +112,7 @@ export function factsOf(observed: Observed): Facts {
     startFaults: startFaults(observed),
     replicas: recovery === null ? replicasOf(observed, store, wanted) : 0,
     whenDeleted: appliedRetention(observed),
+    storageMove,
     tls: tlsStatusOf(observed),
     encryption: encryptionStatusOf(observed),
     restore: restoreStateOf(observed, store.clusterId),

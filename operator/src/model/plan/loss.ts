@@ -6,6 +6,7 @@
 import { type Facts, isWanted } from "./facts.ts";
 import type { MemberFact } from "./member-facts.ts";
 import type { Place } from "./places.ts";
+import { hasFormerClass } from "./storage-move.ts";
 
 export interface Loss {
   readonly why: string;
@@ -22,6 +23,12 @@ export function lossOf(facts: Facts, member: MemberFact): Loss | null {
   if (place === null || ordinal === null || !isWanted(facts, ordinal)) return null;
   if (isGhost) return { why: "its volume was lost", data: "gone" };
   if (place.standing === "corrupt") return { why: "its data are corrupt", data: "gone" };
+  if (hasUnboundFormerClaim(facts, place)) {
+    return {
+      why: "its volume was lost, and its new claim has a former storage class",
+      data: "gone",
+    };
+  }
   const doom = whyDoomed(place);
   if (doom !== null) return { why: doom, data: "doomed" };
   // Whoever the leader hears is not lost: perhaps only we cannot reach it.
@@ -30,6 +37,12 @@ export function lossOf(facts: Facts, member: MemberFact): Loss | null {
     ? null
     : { why, data: place.claim?.phase === "Lost" ? "gone" : "unreachable" };
 }
+
+/** A class that provisions nothing keeps the pod from starting and reporting that it is blank. */
+const hasUnboundFormerClaim = ({ cluster }: Facts, { claim }: Place): boolean =>
+  claim?.phase === "Pending" &&
+  claim.requestedClass !== undefined &&
+  hasFormerClass(cluster, claim);
 
 /**
  * A deletion can't be taken back, and Kubernetes finishes it when no pod uses the claim any more.

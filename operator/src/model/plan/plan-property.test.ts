@@ -10,7 +10,12 @@ import { isLong, seed } from "../../../../tests/budget.test-kit.ts";
 import { createWorld } from "../../../testing/model/plan/life.ts";
 import { defaults, makeSpec, planStatefulSetOnly } from "../../../testing/model/plan/plan.ts";
 import type { World } from "../../../testing/model/plan/world.ts";
-import { heal, strike } from "../../../testing/model/plan/world-faults.ts";
+import {
+  faultsWithMoves,
+  heal,
+  setStorageClass,
+  strike,
+} from "../../../testing/model/plan/world-faults.ts";
 import {
   type PassOptions,
   type Planner,
@@ -113,6 +118,33 @@ test("in random worlds no rule is broken, and each settles as specified and stay
       settle(life, planner);
     } catch (error) {
       if (worlds === 1) console.log(life.world.log.slice(-120).join("\n"));
+      throw new Error(`seed ${one}`, { cause: error });
+    }
+  }
+});
+
+test("a move to another storage class breaks no rule in random worlds, and finishes", () => {
+  for (const one of seeds.slice(0, Math.ceil(worlds / 10))) {
+    const life = begin(one, planner);
+    const { world, operator } = life;
+    try {
+      world.editSpec({ image: "kv:1" });
+      settle(life, planner);
+      // A move takes many passes, so faults are rarer than in the test above.
+      for (let step = 0; step < 3 * STEPS; step++) {
+        if (world.random.chance(0.08)) strike(world, faultsWithMoves);
+        operator.pass({ lateBy: world.random.pick([0, 0, 3, 30]), mute: 0.01, death: 0.03 });
+        for (let ticks = world.random.below(3); ticks > 0; ticks--) world.tick();
+      }
+      setStorageClass(world, "fast");
+      heal(world, world.random.pick([1, 2, 3, 3, 5]));
+      settle(life, planner);
+      const classes = world.kubernetes.pods.map(
+        ({ ordinal }) => world.kubernetes.claimAt(ordinal)?.storageClass?.storageClassName,
+      );
+      assert.deepEqual(new Set(classes), new Set(["fast"]));
+    } catch (error) {
+      if (worlds === 1) console.log(world.log.slice(-120).join("\n"));
       throw new Error(`seed ${one}`, { cause: error });
     }
   }

@@ -45,7 +45,9 @@ export function createPlanner(
     const acts: readonly Action[] = outcome.act?.actions ?? [];
     const requests = planRequests(facts, observed.restores);
     const { bookkeeping = [] } = children;
-    const actions = cluster.spec.paused ? [] : [...requests, ...children.actions, ...bookkeeping, ...acts];
+    const actions = cluster.spec.paused
+      ? []
+      : [...requests, ...children.actions, ...bookkeeping, ...acts];
     return {
       actions,
       events: outcome.act?.events ?? [],

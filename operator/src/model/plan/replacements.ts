@@ -18,7 +18,10 @@ export function replacementsOf(facts: Facts): readonly string[] {
     const at = parseTime(text);
     return at !== null && now - at < REPLACEMENTS_WINDOW_MS;
   });
-  return [...recent, ...newlyReplaced(facts).map(() => formatTime(now))];
+  // A move to another storage class must not use up the replacements that repairs may need.
+  const moved = cluster.status?.storageMove?.remaining ?? [];
+  const repaired = newlyReplaced(facts).filter((name) => !moved.includes(name));
+  return [...recent, ...repaired.map(() => formatTime(now))];
 }
 
 /** Names of wanted members that were replaced and aren't voters again yet. */

@@ -7,6 +7,7 @@ import { childKey } from "../desired/children.ts";
 import { differsFrom } from "../desired/difference.ts";
 import { immutableFields } from "../desired/intent.ts";
 import { isJsonObject, type JsonObject } from "../desired/json.ts";
+import { classAnnotation } from "../names.ts";
 import type { KubeObject, Observed } from "../observed.ts";
 
 /** The first immutable field that differs, in words; null: none. */
@@ -17,6 +18,7 @@ export function immutableDifference(intent: KubeObject, live: KubeObject): strin
 /**
  * Labels and annotations of the claim templates are no reason to make a StatefulSet anew, as after
  * each upgrade that changes them: a claim gets them as soon as it exists (ownership.ts).
+ * The exception is `classAnnotation`, which reveals that a storage class was removed from the spec.
  */
 function withoutMetadata(object: KubeObject): KubeObject {
   const identity = identityOf(object);
@@ -25,7 +27,10 @@ function withoutMetadata(object: KubeObject): KubeObject {
   if (!Array.isArray(templates)) return identity;
   const volumeClaimTemplates = templates.map((claim: KubeObject) => ({
     ...claim,
-    metadata: { name: claim.metadata.name },
+    metadata: {
+      name: claim.metadata.name,
+      annotations: { [classAnnotation]: claim.metadata.annotations?.[classAnnotation] },
+    },
   }));
   return { ...identity, spec: { ...spec, volumeClaimTemplates } };
 }

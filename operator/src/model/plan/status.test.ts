@@ -70,6 +70,8 @@ const beforeRestore: Scene = {
   ...{ pods: 0, claims: 0, statefulSet: null },
 };
 
+const fastStorage = { ...makeSpec().storage, storageClassName: "fast" };
+
 const progressing: Readonly<Record<string, Scene>> = {
   AsSpecified: {},
   Paused: { spec: { paused: true } },
@@ -81,6 +83,11 @@ const progressing: Readonly<Record<string, Scene>> = {
   ScalingDown: { spec: { replicas: 1 }, pods: 3 },
   ScaleDownBlocked: { spec: { replicas: 2 }, pods: 3, nodes: { 1: "starting" } },
   Rolling: { podChanges: { 2: old } },
+  MovingVolumes: { spec: { storage: fastStorage } },
+  MoveBlocked: {
+    spec: { replicas: 9, storage: fastStorage },
+    statefulSet: { requestedClass: "fast" },
+  },
   RollPaused: { spec: { updatePolicy: { pause: true } }, podChanges: { 2: old } },
   RollFailing: failingRoll,
   Replacing: { nodes: { 2: "blank" } },

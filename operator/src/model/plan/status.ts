@@ -67,6 +67,7 @@ export function statusOf(facts: Facts, sources: StatusSources): KVClusterStatus 
       .join(","),
     ...(replacements.length === 0 ? {} : { replacements }),
     ...(replacing.length === 0 ? {} : { replacing }),
+    ...(facts.storageMove === null ? {} : { storageMove: facts.storageMove }),
     ...(blocked.length === 0 ? {} : { blocked }),
     ...(mutated.length === 0 ? {} : { mutated }),
   };

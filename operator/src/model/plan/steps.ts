@@ -7,6 +7,7 @@ import { addresses } from "./addresses.ts";
 import { bootstrap } from "./bootstrap.ts";
 import type { Facts } from "./facts.ts";
 import { leftoverClaims } from "./leftover-claims.ts";
+import { moveVolumes } from "./move-volumes.ts";
 import { recoveryResult } from "./recovery/step.ts";
 import { removedNodes } from "./removed-nodes.ts";
 import { ghostLearners, replaceMember } from "./replace-member.ts";
@@ -25,6 +26,7 @@ export const steps: readonly { readonly name: string; readonly run: Step }[] = [
   { name: "ghost-learners", run: ghostLearners },
   { name: "replace-member", run: replaceMember },
   { name: "scale-down", run: scaleDown },
+  { name: "move-volumes", run: moveVolumes },
   { name: "scale-up", run: scaleUp },
   { name: "addresses", run: addresses },
   { name: "rolling-update", run: rollingUpdate },

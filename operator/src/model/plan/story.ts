@@ -30,12 +30,13 @@ export function tellStory(
     ...tellBlocked(before, outcome),
     ...tellMutated(before, status),
     ...tellKeys(before, status),
+    ...reportMove(before, status),
   ];
 }
 
 /** Once for each change of the spec. */
-function tellSpec({ cluster, spec }: Facts): readonly EventIntent[] {
-  const { replicas } = spec;
+function tellSpec({ cluster }: Facts): readonly EventIntent[] {
+  const { replicas } = cluster.spec;
   if (cluster.status?.observedGeneration === cluster.metadata.generation) return [];
   if (replicas === 0 || replicas % 2 === 1) return [];
   const survived = replicas / 2 - 1;
@@ -172,6 +173,18 @@ function tellKeys(
     ...(isRotated ? [event("EncryptionKeyRotated", replaced)] : []),
     ...(deleted.length > 0 ? [event("EncryptionKeysDeleted", deleted.join(", "))] : []),
   ];
+}
+
+/** When a move to another storage class starts or ends. */
+function reportMove(
+  { storageMove: before }: KVClusterStatus,
+  { storageMove: now }: KVClusterStatus,
+): readonly EventIntent[] {
+  if (before === undefined && now !== undefined) {
+    return [event("MoveStarted", `${now.remaining.join(", ")} will move to another storage class`)];
+  }
+  const isDone = before !== undefined && now === undefined;
+  return isDone ? [event("MoveDone", "no member is left to move to another storage class")] : [];
 }
 
 /** When a mutating webhook changes something new. */

@@ -1,6 +1,9 @@
 /** Values that the planner's tests start from. */
 import type { KVCluster, KVClusterSpec } from "../../../src/model/api/types.ts";
+import { requestedClassOf } from "../../../src/model/desired/stateful-set.ts";
+import { classAnnotation } from "../../../src/model/names.ts";
 import type { OperatorDefaults } from "../../../src/model/observed.ts";
+import type { KubeAction } from "../../../src/model/plan/action.ts";
 import type { ChildrenPlanner } from "../../../src/model/plan/children-planner.ts";
 
 export const defaults: OperatorDefaults = {
@@ -62,18 +65,29 @@ export function makeCluster(
   };
 }
 
-/** Applies the StatefulSet when replicas or image are not as wanted; nothing else. */
+/** Applies the StatefulSet when replicas, image or storage class are not as wanted; nothing else. */
 export const planStatefulSetOnly: ChildrenPlanner = ({ statefulSet, cluster }, _, wants) => {
-  const isRight = statefulSet?.replicas === wants.replicas && statefulSet.image === wants.image;
+  const requestedClass = requestedClassOf(cluster);
+  const hasClass = (statefulSet?.requestedClass ?? requestedClass) === requestedClass;
+  const isRight =
+    statefulSet?.replicas === wants.replicas && statefulSet.image === wants.image && hasClass;
   if (isRight) return { actions: [], faults: [], mutated: [] };
   const { name, namespace } = cluster.metadata;
   const template = { spec: { containers: [{ image: wants.image }] } };
-  const spec = { replicas: wants.replicas, template };
+  const claim = {
+    metadata: { annotations: { [classAnnotation]: requestedClass } },
+    spec: { storageClassName: cluster.spec.storage.storageClassName },
+  };
+  const spec = { replicas: wants.replicas, template, volumeClaimTemplates: [claim] };
   const object = {
     apiVersion: "apps/v1",
     kind: "StatefulSet",
     metadata: { name, namespace },
     spec,
   };
-  return { actions: [{ type: "apply", object, why: "test" }], faults: [], mutated: [] };
+  const action: KubeAction =
+    statefulSet === null || hasClass
+      ? { type: "apply", object, why: "test" }
+      : { type: "orphanStatefulSet", uid: statefulSet.uid, object, why: "test" };
+  return { actions: [action], faults: [], mutated: [] };
 };

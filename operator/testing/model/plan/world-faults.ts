@@ -45,6 +45,23 @@ const changesOfUsers: ReadonlySet<string> = new Set([
 /** What happens to a cluster without a change of its KVCluster or its StatefulSet. */
 export const accidents: Chances = faults.filter(([, name]) => !changesOfUsers.has(name));
 
+/** All faults, and frequent changes of the storage class. `missing` provisions no volumes. */
+export const faultsWithMoves: Chances = [
+  ...faults,
+  [
+    12,
+    "storage class",
+    (world) => setStorageClass(world, world.random.pick(["standard", "fast", "fast", "missing"])),
+  ],
+];
+
+export function setStorageClass(world: World, name: string | undefined): void {
+  const { storageClassName: _, ...storage } = world.cluster.spec.storage;
+  world.editSpec({
+    storage: name === undefined ? storage : { ...storage, storageClassName: name },
+  });
+}
+
 export function strike(world: World, chances: Chances = faults): void {
   let at = world.random.below(chances.reduce((sum, [weight]) => sum + weight, 0));
   for (const [weight, name, fault] of chances) {

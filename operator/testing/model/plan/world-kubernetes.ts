@@ -2,8 +2,9 @@
  * The Kubernetes of a simulated world: a StatefulSet (Parallel, OnDelete) with its controller,
  * claims that keep to a node, a scheduler, kubelets that die and come back.
  */
-import { claimName } from "../../../src/model/names.ts";
+
 import type { KVCluster } from "../../../src/model/index.ts";
+import { claimName } from "../../../src/model/names.ts";
 import type {
   ObservedClaim,
   ObservedPod,
@@ -41,6 +42,9 @@ export interface SimPod {
   problem: string | null;
 }
 
+/** What a claim has of a storage class, and inherits from its template. */
+export type SimStorageClass = Pick<ObservedClaim, "storageClassName" | "requestedClass">;
+
 export interface SimClaim {
   readonly name: string;
   readonly ordinal: number;
@@ -57,6 +61,7 @@ export interface SimClaim {
   readonly generation: number;
   isSuperseded?: boolean;
   salvage?: NonNullable<ObservedClaim["salvage"]>;
+  readonly storageClass?: SimStorageClass;
   /** Only those that the operator patches in. */
   annotations?: Readonly<Record<string, string>>;
   disk: Disk | null;
@@ -71,6 +76,7 @@ export interface SimStatefulSet {
   /** Hash of the pod template. */
   revision: string;
   readonly claimSize: string;
+  readonly storageClass?: SimStorageClass;
   restartedAt?: string | null;
   generation: number;
   observedGeneration: number;
@@ -107,6 +113,8 @@ export class SimKubernetes {
   /** Pods from this ordinal on find no Kubernetes node. */
   noRoomFrom = 100;
   now: number = Date.UTC(2026, 0, 1);
+  /** Storage classes that provision no volumes. */
+  readonly brokenClasses: Set<string> = new Set(["missing"]);
   /** A quota: no pod is created beyond so many. */
   podsMax: number = Number.POSITIVE_INFINITY;
   /** The StatefulSet has had too many: none tells why a pod is rejected. */
@@ -182,9 +190,9 @@ export class SimKubernetes {
     }
   }
 
-  #createClaim(ordinal: number, { claimSize }: SimStatefulSet): void {
+  #createClaim(ordinal: number, { claimSize, storageClass = {} }: SimStatefulSet): void {
     const isLocal = this.#random.chance(0.5);
-    this.claims.push({ ...this.#newClaim(ordinal, claimSize), isLocal });
+    this.claims.push({ ...this.#newClaim(ordinal, claimSize), isLocal, storageClass });
   }
 
   /** Creates the first claim before the StatefulSet does, to restore a backup into it. */
@@ -270,6 +278,13 @@ export class SimKubernetes {
     if (claim === undefined || claim.isDeleting) return;
     if (isBad(pod.image, "huge") || pod.ordinal >= this.noRoomFrom) {
       pod.problem = "Unschedulable: 0/6 nodes are available: 6 Insufficient memory";
+      return;
+    }
+    if (
+      claim.capacity === null &&
+      this.brokenClasses.has(claim.storageClass?.storageClassName ?? "")
+    ) {
+      pod.problem = "Unschedulable: pod has unbound immediate PersistentVolumeClaims";
       return;
     }
     const up = [...this.nodes].filter(([, since]) => since === null).map(([name]) => name);
@@ -371,6 +386,7 @@ export class SimKubernetes {
           phase: claim.capacity === null ? "Pending" : "Bound",
           requested: claim.requested,
           capacity: claim.capacity,
+          ...claim.storageClass,
           isDeleting: claim.isDeleting,
           isOwned: claim.isOwned,
           isForRestore: claim.isForRestore,
@@ -387,11 +403,14 @@ export class SimKubernetes {
   observedStatefulSet(): ObservedStatefulSet | null {
     const set = this.statefulSet;
     if (set === null) return null;
-    const { revision, restartedAt, ...observed } = set;
+    const { revision, restartedAt, storageClass, ...observed } = set;
     const updateRevision = set.observedGeneration === set.generation ? revision : null;
     return {
       ...observed,
       volumeGeneration: this.volumeGeneration,
+      ...(storageClass?.requestedClass === undefined
+        ? {}
+        : { requestedClass: storageClass.requestedClass }),
       ...(restartedAt == null ? {} : { restartedAt }),
       updateRevision,
       isDeleting: false,

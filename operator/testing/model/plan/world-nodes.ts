@@ -7,7 +7,7 @@ import type { NodeView, ObservedPod } from "../../../src/model/observed.ts";
 import type { StoreAction } from "../../../src/model/plan/action.ts";
 import type { World } from "./world.ts";
 import type { SimClaim, SimPod } from "./world-kubernetes.ts";
-import { checkReplacement, checkScaleDown, Violation } from "./world-rules.ts";
+import { checkMove, checkReplacement, checkScaleDown, isToMove, Violation } from "./world-rules.ts";
 import type { Disk } from "./world-store.ts";
 
 const CAUGHT_UP = 100;
@@ -97,7 +97,7 @@ export class SimNodes {
         this.#addMember(action.pod);
         break;
       case "removeMember":
-        this.#removeMember(action.nodeId, action.isReplacement);
+        this.#removeMember(action);
         break;
       case "transferLeadership": {
         const target = store.voters().find(({ name }) => name === action.to);
@@ -149,7 +149,11 @@ export class SimNodes {
     claim.disk = store.newDisk(id);
   }
 
-  #removeMember(id: number, isReplacement: boolean): void {
+  #removeMember({
+    nodeId: id,
+    isReplacement,
+    why,
+  }: Extract<StoreAction, { type: "removeMember" }>): void {
     const { store, kubernetes } = this.#world;
     const member = store.members.find((one) => one.id === id);
     assert.ok(member, "no such member");
@@ -159,7 +163,12 @@ export class SimNodes {
     }
     if (store.leader === id) throw new Violation(`the leader ${member.name} is removed`);
     const pod = kubernetes.pods.find(({ name }) => name === member.name);
-    if (isReplacement) checkReplacement(this.#world, member, this.#world.cluster.spec.replicas);
+    const { spec } = this.#world.cluster;
+    const isMisplaced = isToMove(this.#world, member, spec);
+    if (isReplacement && isMisplaced && why.startsWith("moving"))
+      checkMove(this.#world, member, spec);
+    else if (isReplacement)
+      checkReplacement(this.#world, member, this.#world.cluster.spec.replicas);
     else checkScaleDown(this.#world, member);
     // A wrong clock can cost clients a few errors, but never data.
     const isInService = pod?.isInService === true && this.#world.clockErrorMs === 0;
@@ -167,7 +176,7 @@ export class SimNodes {
       throw new Violation(`${member.name} is removed while the Service sends clients to it`);
     }
     store.remove(id, isReplacement);
-    if (!isReplacement) return;
+    if (!isReplacement || isMisplaced) return;
     store.replacements.push(this.#world.now);
     // By the operator's clock, which may have been wrong by an hour either way.
     const recent = store.replacements.filter(

@@ -2,6 +2,7 @@
  * What an operator must never do to the data of a simulated world, whatever people and machines do:
  * remove the last majority of it, or replace a member for what a new volume can't fix.
  */
+import type { KVClusterSpec } from "../../../src/model/index.ts";
 import type { SimKubernetes, SimPod } from "./world-kubernetes.ts";
 import { type Disk, quorumOf, type SimMember, type SimStore } from "./world-store.ts";
 
@@ -64,6 +65,28 @@ export function checkReplacement(scene: Scene, member: SimMember, replicas: numb
   const rest = store.voters().filter((one) => one.id !== member.id && isIntact(scene, one));
   if (rest.length >= store.othersNeeded(replicas)) return;
   throw new Violation(`${member.name} has data, and only ${rest.length} others would have it`);
+}
+
+/** Whether the spec names a storage class that the member's claim neither has nor asked for. */
+export function isToMove({ kubernetes }: Scene, member: SimMember, spec: KVClusterSpec): boolean {
+  const wanted = spec.storage.storageClassName;
+  const claim = kubernetes.claims.find(({ ordinal }) => member.name === `demo-${ordinal}`);
+  if (wanted === undefined || claim === undefined) return false;
+  return !Object.values(claim.storageClass ?? {}).includes(wanted);
+}
+
+/**
+ * @throws Violation if moving a voter leaves fewer than `spec.replicas` copies, or if no member
+ *   has proven that the new class works
+ */
+export function checkMove(scene: Scene, member: SimMember, spec: KVClusterSpec): void {
+  const rest = scene.store.voters().filter((one) => one.id !== member.id && isLasting(scene, one));
+  if (rest.length < spec.replicas) {
+    throw new Violation(`${member.name} moves, and only ${rest.length} others have the data`);
+  }
+  const isExtra = member.name === `demo-${spec.replicas}`;
+  if (isExtra || rest.some((one) => !isToMove(scene, one, spec))) return;
+  throw new Violation(`${member.name} moves to a storage class that no voter has`);
 }
 
 function isOnLostMachine(kubernetes: SimKubernetes, pod: SimPod | undefined): boolean {

@@ -1,7 +1,15 @@
 /** How the simulated API server treats the sizes and annotations of volume claims. */
-import { compareQuantities, type KubeObject, type KVCluster, observeSavedStatus, parseQuantity } from "../../../src/model/index.ts";
+import { at, listOf, textOf } from "../../../src/kube/decode-json.ts";
+import {
+  classAnnotation,
+  compareQuantities,
+  type KubeObject,
+  type KVCluster,
+  observeSavedStatus,
+  parseQuantity,
+} from "../../../src/model/index.ts";
 import { SimKubeError } from "./world-error.ts";
-import type { SimClaim } from "./world-kubernetes.ts";
+import type { SimClaim, SimStorageClass } from "./world-kubernetes.ts";
 
 /** What the storage class does with a larger request. `pending`: it never finishes. */
 export type VolumeGrowth = "done" | "pending" | "refused";
@@ -28,6 +36,16 @@ export function storedQuantity(object: KubeObject): KubeObject {
     return `"storage":"${thousandths * 1_000_000n === amount ? size : `${thousandths}m`}"`;
   });
   return JSON.parse(text) as KubeObject;
+}
+
+/** The class that a StatefulSet's claims get. The default class is `standard`. */
+export function storageClassOf(statefulSet: KubeObject): SimStorageClass {
+  const [template] = listOf(at(statefulSet, "spec", "volumeClaimTemplates"));
+  const requestedClass = textOf(at(template, "metadata", "annotations", classAnnotation));
+  return {
+    storageClassName: textOf(at(template, "spec", "storageClassName")) ?? "standard",
+    ...(requestedClass === null ? {} : { requestedClass }),
+  };
 }
 
 type Observation = ReturnType<typeof observeSavedStatus>;

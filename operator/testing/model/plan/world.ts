@@ -29,7 +29,7 @@ import { SimRecovery } from "./world-recovery.ts";
 import { SimRestore } from "./world-restore.ts";
 import { checkData, Violation } from "./world-rules.ts";
 import { SimStore } from "./world-store.ts";
-import { resizeClaim, storedQuantity, type VolumeGrowth } from "./world-volumes.ts";
+import { resizeClaim, storageClassOf, storedQuantity, type VolumeGrowth } from "./world-volumes.ts";
 
 type ActionOf<Type> = Extract<KubeAction, { readonly type: Type }>;
 
@@ -343,7 +343,13 @@ export class World {
     const revision = createHash("sha256").update(canonicalJson(template)).digest("hex");
     const claimSize = sizeOf(listOf(at(object, "spec", "volumeClaimTemplates"))[0]);
     const { kubernetes } = this;
-    const set = kubernetes.statefulSet ?? { uid, claimSize, generation: 0, observedGeneration: 0 };
+    const set = kubernetes.statefulSet ?? {
+      uid,
+      claimSize,
+      storageClass: storageClassOf(object),
+      generation: 0,
+      observedGeneration: 0,
+    };
     const restartedAt = textOf(at(template, "metadata", "annotations", restartAnnotation));
     const generation = set.generation + 1;
     kubernetes.statefulSet = { ...set, replicas, image, revision, restartedAt, generation };
