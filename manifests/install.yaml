@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/install.yaml
-# chart 2057c8ce94764cb19602ac9aa69b12bf
+# chart 387ceb5618af12cf5abc8928cd30d284
 ---
 apiVersion: v1
 kind: Namespace
@@ -1814,7 +1814,7 @@ spec:
                   maxLength: 253
                 conditions:
                   type: array
-                  description: Available, Progressing, Degraded and Ready.
+                  description: Available, Progressing, Degraded, Ready and Stalled.
                   maxItems: 16
                   x-kubernetes-list-type: map
                   x-kubernetes-list-map-keys:
@@ -1823,13 +1823,14 @@ spec:
                     type: object
                     properties:
                       type:
-                        description: Available, Progressing, Degraded or Ready.
+                        description: Available, Progressing, Degraded, Ready or Stalled.
                         type: string
                         enum:
                           - Available
                           - Progressing
                           - Degraded
                           - Ready
+                          - Stalled
                       status:
                         description: Whether it holds.
                         type: string
@@ -2100,6 +2101,26 @@ spec:
                     type: string
                     description: Object, and what was changed.
                     maxLength: 512
+                symptoms:
+                  type: array
+                  description: States that the conditions report only if they outlast a grace period.
+                  maxItems: 64
+                  x-kubernetes-list-type: atomic
+                  items:
+                    type: object
+                    properties:
+                      name:
+                        type: string
+                        description: Identifies the symptom. Not a stable name.
+                        maxLength: 512
+                      since:
+                        type: string
+                        description: When the operator first saw it.
+                        format: date-time
+                        maxLength: 64
+                    required:
+                      - name
+                      - since
                 refusals:
                   type: array
                   description: Actions that Kubernetes or the store refuses for now. After five minutes, the cluster is Degraded.

@@ -3089,6 +3089,27 @@ components:
         certificateNotAfter:
           type: string
           description: When the first of the node's certificates expires; omitted without TLS
+        alarms:
+          type: array
+          items:
+            type: object
+            required:
+              - code
+              - message
+            properties:
+              code:
+                anyOf:
+                  - type: string
+                    const: DISK_FULL
+                  - type: string
+                    const: DISK_LOW
+                  - type: string
+                    const: AUDIT_LOG_BLOCKED
+                  - type: string
+                    const: WRITES_FAILING
+              message:
+                type: string
+          description: Why writes fail on this node; omitted if there is no alarm
         config:
           type: object
           patternProperties:

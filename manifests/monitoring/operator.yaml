@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/monitoring/operator.yaml
-# chart 2057c8ce94764cb19602ac9aa69b12bf
+# chart 387ceb5618af12cf5abc8928cd30d284
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
@@ -43,6 +43,24 @@ spec:
             summary: The operator does not hear from the API server.
             description: The watch of {{ $labels.kind }} in {{ $labels.pod }} is silent for {{ $value | humanizeDuration }}.
             runbook: docs/operations/runbooks/KVClusterOperatorDeaf.md
+        - alert: KVClusterUnavailable
+          expr: (max by (cluster_namespace, cluster) (kvcluster_operator_cluster_condition{condition="Available"}) == 0) and (max by (cluster_namespace, cluster) (kvcluster_operator_cluster_condition{condition="Degraded"}) == 1)
+          for: 2m
+          labels:
+            severity: critical
+          annotations:
+            summary: Clients can't use {{ $labels.cluster_namespace }}/{{ $labels.cluster }}.
+            description: The condition Available of the KVCluster is False. Its message has the cause.
+            runbook: docs/operations/runbooks/KVClusterUnavailable.md
+        - alert: KVClusterStalled
+          expr: max by (cluster_namespace, cluster) (kvcluster_operator_cluster_condition{condition="Stalled"}) == 1
+          for: 5m
+          labels:
+            severity: warning
+          annotations:
+            summary: "{{ $labels.cluster_namespace }}/{{ $labels.cluster }} needs an intervention."
+            description: The condition Stalled of the KVCluster is True. Its message has the cause.
+            runbook: docs/operations/runbooks/KVClusterStalled.md
         - alert: KVClusterDegraded
           expr: max by (cluster_namespace, cluster) (kvcluster_operator_cluster_condition{condition="Degraded"}) == 1
           for: 15m

@@ -44,9 +44,15 @@ export class DiskRations {
   readonly #runtime: Pick<Runtime, "monotonicMs">;
   readonly #storedBytes = new Map<string, number>();
   #periodEndsMs = 0;
+  #rejectsUntilMs = 0;
 
   constructor(runtime: Pick<Runtime, "monotonicMs">) {
     this.#runtime = runtime;
+  }
+
+  /** Whether a writer was rejected in the current period. */
+  get isRejecting(): boolean {
+    return this.#runtime.monotonicMs() < this.#rejectsUntilMs;
   }
 
   /** Counts what `command` stores. Returns why it may not be proposed now; null when it may. */
@@ -66,6 +72,7 @@ export class DiskRations {
       this.#storedBytes.set(account, stored + bytes);
       return null;
     }
+    this.#rejectsUntilMs = this.#periodEndsMs;
     const minutes = Math.ceil((this.#periodEndsMs - nowMs) / 60_000);
     return new ReplicaError(
       "OVERLOADED",

@@ -64,6 +64,10 @@ export class HaltedNode implements NodeService, Sealer {
     return this.#reason();
   }
 
+  alarms(): readonly never[] {
+    return [];
+  }
+
   async bootstrap(): Promise<Identity> {
     throw this.#refusal();
   }

@@ -4,7 +4,9 @@
  * other.
  */
 import { statfsSync } from "node:fs";
+import type { Alarm } from "@kvcluster/protocol";
 import type { Logger } from "pino";
+import { alarmsOf, SAMPLE_MS, WriteFailures } from "./alarms.ts";
 import type { Config } from "./config/index.ts";
 import {
   DiskGuard,
@@ -76,6 +78,8 @@ interface Running {
   readonly replica: Replica;
   readonly guarded: ReplicaService;
   readonly guard: DiskGuard;
+  readonly failures: WriteFailures;
+  readonly stopSampling: () => void;
   readonly opened: OpenedStorage;
   readonly transport: TcpTransport;
 }
@@ -156,6 +160,16 @@ export class KvNode implements NodeService {
     return this.#fault?.reason ?? null;
   }
 
+  alarms(): readonly Alarm[] {
+    if (this.#running === null) return [];
+    const { guard, failures } = this.#running;
+    return alarmsOf({
+      isDiskFull: guard.isLow,
+      isLimitingWriters: guard.rationBytes() !== null && this.#rations.isRejecting,
+      areWritesFailing: failures.isFailing,
+    });
+  }
+
   async bootstrap(): Promise<Identity> {
     this.#assertBlank();
     return this.#become(this.#setup.folder.bootstrap(this.#setup.config.advertise));
@@ -212,6 +226,7 @@ export class KvNode implements NodeService {
     this.#running = null;
     if (running === null) return;
     running.guard.close();
+    running.stopSampling();
     running.replica.stop();
     await running.transport.close();
     await running.opened.close();
@@ -312,7 +327,10 @@ export class KvNode implements NodeService {
     });
     replica.start();
     log.info({ ...identity, ...opened.recovered.summary }, "recovered");
-    return { replica, guarded: new GuardedReplica(replica, guard), guard, opened, transport };
+    const failures = new WriteFailures();
+    const stopSampling = runtime.every(SAMPLE_MS, () => failures.sample(replica.status().counters));
+    const guarded = new GuardedReplica(replica, guard);
+    return { replica, guarded, guard, failures, stopSampling, opened, transport };
   }
 
   #createTransport({ clusterId, nodeId, incarnation }: Identity): TcpTransport {

@@ -130,6 +130,7 @@ export {
 export { defaultLimits, memberNamePattern } from "./limits.ts";
 export { lockKeySuffix } from "./locks.ts";
 export {
+  type Alarm,
   type EncryptionKey,
   type EncryptionStatus,
   type Health,

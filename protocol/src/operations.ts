@@ -101,6 +101,32 @@ const pendingChangesField = Type.Array(pendingChangeField, {
   description: "Upgrades and key rotations that wait for members; the leader's answer only",
 });
 
+/** A reason why a node rejects or fails writes. It clears by itself when the cause is gone. */
+export interface Alarm {
+  /**
+   * - `DISK_FULL`: less than the reserve is free. Puts are rejected, on a leader also those of
+   *   other nodes.
+   * - `DISK_LOW`: the disk is filling up, and clients that write a lot are rejected.
+   * - `AUDIT_LOG_BLOCKED`: the audit log can't be written, so audited requests are rejected.
+   * - `WRITES_FAILING`: writes keep timing out or are rejected, for any reason.
+   */
+  readonly code: "DISK_FULL" | "DISK_LOW" | "AUDIT_LOG_BLOCKED" | "WRITES_FAILING";
+  /** The effect and the remedy. Doesn't change while the alarm lasts. */
+  readonly message: string;
+}
+const alarmsField = Type.Array(
+  Type.Object({
+    code: Type.Union([
+      Type.Literal("DISK_FULL"),
+      Type.Literal("DISK_LOW"),
+      Type.Literal("AUDIT_LOG_BLOCKED"),
+      Type.Literal("WRITES_FAILING"),
+    ]),
+    message: Type.String(),
+  }),
+  { description: "Why writes fail on this node; omitted if there is no alarm" },
+);
+
 /** Answer to `GET /v1/status`: this node, with its effective configuration, secrets masked. */
 export interface NodeStatus {
   readonly name: string;
@@ -128,6 +154,8 @@ export interface NodeStatus {
   readonly encryption?: EncryptionStatus;
   /** When the first of the node's certificates expires, RFC 3339. Left out without TLS. */
   readonly certificateNotAfter?: string;
+  /** Why writes fail on this node. Omitted if there is no alarm. */
+  readonly alarms?: readonly Alarm[];
   /** Setting path → value, as the configuration reference names them. */
   readonly config: { readonly [setting: string]: unknown };
 }
@@ -157,6 +185,7 @@ export const nodeStatusSchema: JsonSchema<NodeStatus> = schemaOf<NodeStatus>()(
           description: "When the first of the node's certificates expires; omitted without TLS",
         }),
       ),
+      alarms: Type.Optional(alarmsField),
       config: Type.Record(Type.String(), Type.Unknown(), {
         description: "Effective configuration, secrets masked",
       }),

@@ -149,11 +149,15 @@ diskTest(
       }
     });
     assert.match(refusal.message, /OVERLOADED: disk almost full: .* are kept in reserve/);
+    const alarms = async (): Promise<readonly string[]> =>
+      ((await client.status()).alarms ?? []).map(({ code }) => code);
+    assert.deepEqual(await alarms(), ["DISK_FULL"]);
     assert.equal((await client.get("reserve/before"))?.text(), "x", "reads go on");
     assert.equal((await client.delete("reserve/before")).deleted, 1, "deletes go on");
     await load.progresses();
     disk.empty();
     await eventually("writes are taken again", () => client.set("reserve/after", "x"));
+    assert.deepEqual(await alarms(), []);
 
     // A writer who floods the disk is stopped while there is room for others.
     const options = { endpoints: [node.clientAddress], limits: { attemptsMax: 1 } };
@@ -162,6 +166,7 @@ diskTest(
     disk.fill(120 * MIB);
     const [puts, stopped] = await flood(greedy);
     assert.match(stopped.message, /OVERLOADED: the disk fills up, and greedy has stored/);
+    assert.deepEqual(await alarms(), ["DISK_LOW"]);
     t.diagnostic(`stopped after ${puts} puts of 64 KiB`);
     assert.equal((await greedy.get("flood/first"))?.text(), "x", "it reads");
     assert.equal((await greedy.delete("flood/first")).deleted, 1, "it makes room");

@@ -294,7 +294,9 @@ export const scenarios: readonly Scenario[] = [
 
 const store = 'cluster_namespace="shop",cluster="store"';
 const success = "kvcluster_operator_cluster_last_success_timestamp_seconds";
-const degraded = `kvcluster_operator_cluster_condition{pod="op-a",${store},condition="Degraded"}`;
+const condition = (type: string): string =>
+  `kvcluster_operator_cluster_condition{pod="op-a",${store},condition="${type}"}`;
+const degraded = condition("Degraded");
 const contact = 'kvcluster_operator_watch_contact_age_seconds{pod="op-a",kind="Pod"}';
 
 /** Two operators, of which the first leads. A pass over the KVCluster succeeds every minute. */
@@ -303,7 +305,8 @@ export const healthyOperator: SeriesMap = {
   'kvcluster_operator_leader{pod="op-b"}': steady(0),
   [`${success}{pod="op-a",${store}}`]: growing(60),
   [degraded]: steady(0),
-  [`kvcluster_operator_cluster_condition{pod="op-a",${store},condition="Available"}`]: steady(1),
+  [condition("Available")]: steady(1),
+  [condition("Stalled")]: steady(0),
   [contact]: steady(20),
 };
 
@@ -321,5 +324,13 @@ export const operatorScenarios: readonly Scenario[] = [
     firesAt: 43,
   },
   { alert: "KVClusterOperatorDeaf", ill: { [contact]: growing(60, 240) }, quietAt: 6, firesAt: 9 },
+  {
+    alert: "KVClusterUnavailable",
+    // Hibernated for ten minutes, and then its pods fail.
+    ill: { [condition("Available")]: steady(0), [degraded]: "0x9 1x50" },
+    quietAt: 11,
+    firesAt: 14,
+  },
+  { alert: "KVClusterStalled", ill: { [condition("Stalled")]: steady(1) }, quietAt: 4, firesAt: 7 },
   { alert: "KVClusterDegraded", ill: { [degraded]: steady(1) }, quietAt: 14, firesAt: 17 },
 ];

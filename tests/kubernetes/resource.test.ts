@@ -50,6 +50,7 @@ const status = {
   storageMove: { remaining: ["shown-1"], extraMember: "shown-3" },
   blocked: ["RollPaused"],
   mutated: ["StatefulSet shown (spec.replicas is 2, wanted 3)"],
+  symptoms: [{ name: "PodNotReady/shown-2", since: "2026-11-22T10:00:00Z" }],
   refusals: [
     { action: "evict pod shown-1", code: "disruptionBudget", since: "2026-11-22T10:00:00Z" },
   ],

@@ -14,6 +14,7 @@ export interface RunOptions {
   readonly lateBy?: number;
   /** Of the caches' lateness. */
   readonly seed?: number;
+  readonly worldSeed?: number;
   readonly plan?: Planner;
 }
 
@@ -30,14 +31,15 @@ const PASSES_MAX = 600;
 
 /** A world and the operator in it: a killed process is started again, fresh. */
 export class Stage {
-  readonly world: World = new World(7);
+  readonly world: World;
   wasKilled = false;
   readonly #options: ProcessOptions;
   readonly #lateBy: number;
   readonly #writes: string[] = [];
   #process: OperatorProcess;
 
-  constructor({ kill = null, lateBy = 0, seed = 11, plan }: RunOptions = {}) {
+  constructor({ kill = null, lateBy = 0, seed = 11, worldSeed = 7, plan }: RunOptions = {}) {
+    this.world = new World(worldSeed);
     const random = createRandom(seed);
     this.#lateBy = lateBy;
     this.#options = { lateBy, random, ...(plan === undefined ? {} : { plan }) };
@@ -105,7 +107,10 @@ function isAtRest(result: ReconcileResult | "killed"): boolean {
   if (result.type === "gone") return true;
   const { failures, status } = result;
   const progressing = status.conditions?.find(({ type }) => type === "Progressing");
-  return failures.length === 0 && progressing?.status === "False";
+  // A repair that never ends makes the cluster Stalled, and Progressing False.
+  return (
+    failures.length === 0 && progressing?.status === "False" && progressing.reason !== "Repairing"
+  );
 }
 
 /** What counts at the end: no ids, versions or times, which differ from run to run. */

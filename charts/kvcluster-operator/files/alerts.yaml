@@ -32,6 +32,28 @@ groups:
           description: The watch of {{ $labels.kind }} in {{ $labels.pod }} is silent for {{ $value |
             humanizeDuration }}.
           runbook: docs/operations/runbooks/KVClusterOperatorDeaf.md
+      - alert: KVClusterUnavailable
+        expr: (max by (cluster_namespace, cluster)
+          (kvcluster_operator_cluster_condition{condition="Available"}) == 0) and (max by
+          (cluster_namespace, cluster) (kvcluster_operator_cluster_condition{condition="Degraded"})
+          == 1)
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: Clients can't use {{ $labels.cluster_namespace }}/{{ $labels.cluster }}.
+          description: The condition Available of the KVCluster is False. Its message has the cause.
+          runbook: docs/operations/runbooks/KVClusterUnavailable.md
+      - alert: KVClusterStalled
+        expr: max by (cluster_namespace, cluster)
+          (kvcluster_operator_cluster_condition{condition="Stalled"}) == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.cluster_namespace }}/{{ $labels.cluster }} needs an intervention."
+          description: The condition Stalled of the KVCluster is True. Its message has the cause.
+          runbook: docs/operations/runbooks/KVClusterStalled.md
       - alert: KVClusterDegraded
         expr: max by (cluster_namespace, cluster)
           (kvcluster_operator_cluster_condition{condition="Degraded"}) == 1

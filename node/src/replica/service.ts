@@ -2,6 +2,7 @@
  * What the layers above may ask of a node: the driver implements `ReplicaService`, the composition
  * root implements `NodeService` around it (a node may be blank and have no replica yet).
  */
+import type { Alarm } from "@kvcluster/protocol";
 import type { Command, CommandResult, Revision } from "../kv/index.ts";
 import type {
   ClusterId,
@@ -189,6 +190,8 @@ export interface NodeService {
    * available yet. null when it can.
    */
   dataFault(): string | null;
+  /** Why writes fail on this node although it serves. Empty if they don't. */
+  alarms(): readonly Alarm[];
   /** Makes a one-member cluster of this blank node. @throws ReplicaError ALREADY_BOOTSTRAPPED */
   bootstrap(): Promise<Identity>;
   /**

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import type { NodeStatus } from "@kvcluster/protocol";
 import {
   DeleteRangeRequest,
   DeleteRangeResponse,
@@ -19,6 +20,7 @@ import { issuer, makeFolder } from "../../testing/access/auth.ts";
 import { makeEtcd } from "../../testing/grpc/etcd.ts";
 import { deleteOf, putOf, rangeOf } from "../../testing/grpc/requests.ts";
 import { makeApi, type TestApi } from "../../testing/http/api.ts";
+import { AuditLog } from "../audit/audit-log.ts";
 import { namedBytesMax } from "./audit.ts";
 
 type Entry = Readonly<Record<string, unknown>>;
@@ -142,6 +144,22 @@ test("what administrators do, but not what they look at", async () => {
     "backup",
     "drain",
   ]);
+});
+
+test("an audit log that blocks writes raises an alarm", async (t) => {
+  const stats = { entries: 0, lost: 0, isFailing: true, sealed: null };
+  t.mock.method(AuditLog.prototype, "stats", () => stats);
+  for (const whenFull of ["block", "drop"]) {
+    const check = async ({ send }: TestApi): Promise<void> => {
+      const { alarms = [] } = (await send({ url: "/v1/status" })).json<NodeStatus>();
+      const expected = whenFull === "block" ? ["AUDIT_LOG_BLOCKED"] : [];
+      assert.deepEqual(
+        alarms.map(({ code }) => code),
+        expected,
+      );
+    };
+    await auditOf(makeApi, check, [`--audit.whenFull=${whenFull}`]);
+  }
 });
 
 test("what another member does for an administrator", async () => {

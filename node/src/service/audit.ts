@@ -261,6 +261,7 @@ export const auditedNode = (node: NodeService, audit: Audit, actor: Actor): Node
     identity: () => node.identity(),
     incarnation: () => node.incarnation(),
     dataFault: () => node.dataFault(),
+    alarms: () => node.alarms(),
     replica: (writer) => {
       const replica = node.replica(writer);
       return replica && new AuditedReplica(replica, audit, actor);

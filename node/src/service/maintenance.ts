@@ -1,5 +1,5 @@
 /** What administrators ask of one node: its status, its state's hash, a backup. */
-import type { NodeStatus, StateHash } from "@kvcluster/protocol";
+import type { Alarm, NodeStatus, StateHash } from "@kvcluster/protocol";
 import { effectiveConfig } from "../config/index.ts";
 import { FEATURE_VERSION, FIRST_SETTINGS } from "../kv/index.ts";
 import { ApiError } from "./api-error.ts";
@@ -10,13 +10,15 @@ import { identityOf } from "./membership.ts";
 import { certificatesInUse, valueEncryptionOf } from "./security.ts";
 import type { ServicePorts } from "./service.ts";
 
+type Ports = Pick<ServicePorts, "config" | "version" | "certificates" | "audit">;
+
 /** All for administrators. @throws ApiError or ReplicaError */
 export class Maintenance {
   readonly #gate: Gate;
-  readonly #ports: Pick<ServicePorts, "config" | "version" | "certificates">;
+  readonly #ports: Ports;
   #backupsOpen = 0;
 
-  constructor(gate: Gate, ports: Pick<ServicePorts, "config" | "version" | "certificates">) {
+  constructor(gate: Gate, ports: Ports) {
     this.#gate = gate;
     this.#ports = ports;
   }
@@ -33,6 +35,7 @@ export class Maintenance {
     const [firstExpiry] = certificatesInUse(certificates)
       .map(({ notAfter }) => notAfter)
       .sort();
+    const alarms = [...node.alarms(), ...this.#auditAlarms()];
     return {
       name: node.name,
       version,
@@ -48,8 +51,17 @@ export class Maintenance {
       featureVersionSupported: FEATURE_VERSION,
       ...valueEncryptionOf(status),
       ...(firstExpiry === undefined ? {} : { certificateNotAfter: firstExpiry }),
+      ...(alarms.length === 0 ? {} : { alarms }),
       config: effectiveConfig(config),
     };
+  }
+
+  #auditAlarms(): readonly Alarm[] {
+    const { audit, config } = this.#ports;
+    if (audit?.stats().isFailing !== true || config.audit.whenFull === "drop") return [];
+    const remedy = "make room for it, or set audit.whenFull to drop";
+    const message = `the audit log can't be written, so writes are rejected: ${remedy}`;
+    return [{ code: "AUDIT_LOG_BLOCKED", message }];
   }
 
   /** Equal at equal indexes on all nodes. */

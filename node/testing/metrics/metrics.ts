@@ -212,6 +212,7 @@ const makeNode = (replica: ReplicaService | null): NodeService => ({
   incarnation: () => toIncarnation("0".repeat(32)),
   replica: () => replica,
   dataFault: () => null,
+  alarms: () => [],
   bootstrap: unused,
   join: unused,
   drain: unused,

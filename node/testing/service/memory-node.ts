@@ -258,6 +258,9 @@ export class MemoryNode implements NodeService {
   dataFault(): string | null {
     return this.phaseNow === "incompatible" ? "log entry 7 needs feature version 2" : null;
   }
+  alarms(): readonly never[] {
+    return [];
+  }
   makeBlank(): void {
     this.phaseNow = "blank";
     this.identityNow = null;

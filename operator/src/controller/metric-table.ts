@@ -77,8 +77,7 @@ export const metricTable: MetricTable = {
   condition: gauge(
     "cluster_condition",
     [...cluster, "condition"],
-    "Condition `Available`, `Progressing` or `Degraded` of the KVCluster: 1 True, 0 False, " +
-      "-1 Unknown",
+    "Each condition of the KVCluster: 1 True, 0 False, -1 Unknown",
   ),
   lastSuccess: gauge(
     "cluster_last_success_timestamp_seconds",

@@ -1,6 +1,6 @@
 /** What the operator counts, as Prometheus reads it. The only file that knows prom-client. */
 import { Counter, collectDefaultMetrics, Gauge, Histogram, Registry } from "prom-client";
-import type { KVClusterStatus } from "../model/index.ts";
+import { conditionTypes, type KVClusterStatus } from "../model/index.ts";
 import type { ClusterKey } from "../reconcile/index.ts";
 import { type MetricKey, metricTable } from "./metric-table.ts";
 
@@ -104,7 +104,7 @@ export class OperatorMetrics {
 
   forgetCluster(key: ClusterKey): void {
     const labels = labelsOf(key);
-    for (const condition of ["Available", "Progressing", "Degraded", "Ready"]) {
+    for (const condition of conditionTypes) {
       this.#gauge("condition").remove({ ...labels, condition });
     }
     this.#gauge("lastSuccess").remove(labels);

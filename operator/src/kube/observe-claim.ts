@@ -14,9 +14,27 @@ import {
   subjectAnnotation,
   supersededLabel,
 } from "../model/index.ts";
-import { at, isOwnedBy, isOwnedByEarlier, type LiveObject, textOf, timeOf } from "./decode-json.ts";
+import {
+  at,
+  isOwnedBy,
+  isOwnedByEarlier,
+  type LiveObject,
+  recordsOf,
+  textOf,
+  timeOf,
+} from "./decode-json.ts";
 
 const PHASES: readonly ObservedClaim["phase"][] = ["Pending", "Bound", "Lost"];
+/** Fields of a claim's spec that give it existing data. */
+const SOURCES = ["volumeName", "selector", "dataSource", "dataSourceRef"];
+const RESIZE_ERRORS: ReadonlySet<unknown> = new Set(["ControllerResizeError", "NodeResizeError"]);
+const MESSAGE_CHARACTERS_MAX = 300;
+
+function resizeErrorOf(status: unknown): string | null {
+  const error = recordsOf(at(status, "conditions")).find(({ type }) => RESIZE_ERRORS.has(type));
+  if (error === undefined) return null;
+  return (textOf(error["message"]) || String(error["type"])).slice(0, MESSAGE_CHARACTERS_MAX);
+}
 
 /** Null for a claim that carries the labels but is of no pod. */
 export function observeClaim(cluster: KVCluster, claim: LiveObject): ObservedClaim | null {
@@ -28,12 +46,17 @@ export function observeClaim(cluster: KVCluster, claim: LiveObject): ObservedCla
   const status = claim["status"];
   const requestedClass = claim.metadata.annotations?.[classAnnotation];
   const storageClassName = textOf(at(claim, "spec", "storageClassName"));
+  const phase = PHASES.find((one) => one === at(status, "phase")) ?? "Pending";
+  const hasSource = SOURCES.some((field) => at(claim, "spec", field) != null);
+  const resizeError = resizeErrorOf(status);
   const owner = cluster.metadata.uid;
   return {
     name,
     ordinal,
     uid,
-    phase: PHASES.find((phase) => phase === at(status, "phase")) ?? "Pending",
+    phase,
+    ...(phase === "Pending" && !hasSource ? { isUnprovisioned: true } : {}),
+    ...(resizeError === null ? {} : { resizeError }),
     requested: textOf(at(claim, "spec", "resources", "requests", "storage")) ?? "",
     capacity: textOf(at(status, "capacity", "storage")),
     ...(storageClassName === null ? {} : { storageClassName }),

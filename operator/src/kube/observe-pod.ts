@@ -33,6 +33,8 @@ export function observePod(cluster: string, pod: LiveObject): ObservedPod | null
   const status = pod["status"];
   const ready = conditionOf(status, "Ready");
   const container = named(at(status, "containerStatuses"));
+  const problem = problemOf(status, nodeContainer);
+  const isNodeRunning = container?.["started"] === true && at(status, "phase") === "Running";
   const certificates = recordsOf(at(pod, "spec", "volumes")).find(({ name }) => name === tlsVolume);
   const certificateSecret = textOf(at(certificates, "secret", "secretName"));
   return {
@@ -53,7 +55,8 @@ export function observePod(cluster: string, pod: LiveObject): ObservedPod | null
     isMachineSilent:
       ready?.["status"] === "False" &&
       conditionOf(status, "ContainersReady")?.["status"] === "True",
-    problem: problemOf(status),
+    problem,
+    ...(problem !== null && isNodeRunning ? { isSidecarProblem: true } : {}),
     image: textOf(named(at(pod, "spec", "containers"))?.["image"]) ?? "",
     ...(pod.metadata.annotations?.[schemeAnnotation] === "https" ? { scheme: "https" } : {}),
     ...(certificateSecret === null ? {} : { certificateSecret }),
@@ -67,16 +70,23 @@ const named = (containers: unknown): JsonRecord | undefined =>
 const conditionOf = (status: unknown, type: string): JsonRecord | undefined =>
   recordsOf(at(status, "conditions")).find((condition) => condition["type"] === type);
 
-/** `REASON` or `REASON: MESSAGE`: of the pod, of a container that waits or died, of scheduling. */
-export function problemOf(status: unknown): string | null {
+/**
+ * `REASON` or `REASON: MESSAGE`: of the pod, of a container that waits or died, of scheduling.
+ * @param main if given, the problem of any other container names that container
+ */
+export function problemOf(status: unknown, main?: string): string | null {
   const whole = textOf(at(status, "reason"));
   if (whole) return told(whole, at(status, "message"));
   const containers = [
     ...recordsOf(at(status, "initContainerStatuses")),
     ...recordsOf(at(status, "containerStatuses")),
   ];
-  const problem = containers.map(containerProblem).find((found) => found !== null) ?? null;
-  if (problem !== null) return problem;
+  for (const container of containers) {
+    const problem = containerProblem(container);
+    if (problem === null) continue;
+    const name = textOf(container["name"]) ?? main;
+    return main === undefined || name === main ? problem : `${problem} (container ${name})`;
+  }
   const scheduled = conditionOf(status, "PodScheduled");
   return scheduled?.["status"] === "False"
     ? told(textOf(scheduled["reason"]) ?? "Unschedulable", scheduled["message"])

@@ -81,6 +81,34 @@ test("a pod that only the node controller calls not ready is on a machine that i
   assert.equal(podWith(conditions("True", "True"))?.isMachineSilent, false);
 });
 
+test("a crashing sidecar is named, and distinguished from a crashing node", () => {
+  const state = { waiting: { reason: "CrashLoopBackOff" } };
+  const crashing = { state, lastState: { terminated: { exitCode: 1 } }, started: false };
+  const seen = (...containerStatuses: readonly object[]): unknown => {
+    const pod = podWith({ ...runningStatus, containerStatuses });
+    return [pod?.problem, pod?.isSidecarProblem];
+  };
+  assert.deepEqual(seen({ name: "sidecar", ...crashing }, ...runningStatus.containerStatuses), [
+    "CrashLoopBackOff: exit code 1 (container sidecar)",
+    true,
+  ]);
+  assert.deepEqual(seen({ name: "node", ...crashing }), [
+    "CrashLoopBackOff: exit code 1",
+    undefined,
+  ]);
+});
+
+test("a claim shows a resize error, and whether it can hold data before it is bound", () => {
+  const claimWith = (fields: Record<string, object>) =>
+    observeClaim(clusterWith(), live(resources.claim, "data-store-0", fields));
+  const conditions = [{ type: "ControllerResizeError", status: "True", message: "no capacity" }];
+  assert.equal(claimWith({ status: { phase: "Bound", conditions } })?.resizeError, "no capacity");
+  assert.equal(claimWith({ status: { phase: "Bound" } })?.isUnprovisioned, undefined);
+  assert.equal(claimWith({})?.isUnprovisioned, true);
+  const spec = { dataSource: { kind: "VolumeSnapshot", name: "monday" } };
+  assert.equal(claimWith({ spec })?.isUnprovisioned, undefined);
+});
+
 test("a pod that has just been made has neither address nor readiness", () => {
   const pod = podWith({});
   assert.deepEqual(

@@ -27,6 +27,7 @@ export async function surveyNode(pod: string, client: KVStoreClient): Promise<No
     reasons,
     status: typeof status === "string" ? null : status,
     version: own?.version ?? null,
+    ...(own?.alarms === undefined ? {} : { alarms: own.alarms }),
     ...(own?.encryption === undefined
       ? {}
       : { keys: { sealingKey: own.sealingKey, needs: own.encryption.keys } }),

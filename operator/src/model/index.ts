@@ -11,7 +11,7 @@ export {
   schemaVersion,
   schemaVersionAnnotation,
 } from "./api/schema-version.ts";
-export { statusLimits } from "./api/status-schema.ts";
+export { conditionTypes, statusLimits } from "./api/status-schema.ts";
 export type {
   Condition,
   KVCluster,
@@ -119,6 +119,7 @@ export { type EventReason, eventReasons } from "./plan/reasons.ts";
 export { currentGeneration } from "./plan/recovery/volume-generation.ts";
 export { type Lifetime, planRenewal, type Renewal } from "./plan/renewal.ts";
 export { type NeededSecret, neededSecrets } from "./plan/secrets.ts";
+export { withFailedAction } from "./plan/stalled.ts";
 export { keepAnnotations } from "./pruning.ts";
 export { bytesOf, compareQuantities, parseQuantity } from "./quantity.ts";
 export { formatTime, parseTime } from "./time.ts";

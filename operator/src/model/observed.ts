@@ -2,7 +2,7 @@
  * What one pass of the reconciler saw: Kubernetes' objects and what each node said of itself. One
  * immutable value, plain JSON; `plan` reads nothing else.
  */
-import type { ClusterStatus } from "@kvcluster/protocol";
+import type { Alarm, ClusterStatus } from "@kvcluster/protocol";
 import type { SavedStatus } from "./api/saved-status.ts";
 import type { KVCluster, KVRestore } from "./api/types.ts";
 import type { Difference } from "./desired/difference.ts";
@@ -83,6 +83,8 @@ export interface ObservedPod {
   readonly isMachineSilent: boolean;
   /** Waiting reason (`CrashLoopBackOff`, `ImagePullBackOff`, …) or why it is not scheduled. */
   readonly problem: string | null;
+  /** The problem is another container's, and the node's container runs. */
+  readonly isSidecarProblem?: boolean;
   readonly image: string;
   /** `https`: its client port takes nothing but TLS. Left out: `http`. */
   readonly scheme?: Scheme;
@@ -181,6 +183,10 @@ export interface ObservedClaim {
   readonly salvage?: { readonly subject: string; readonly recovered: RecoveredIds | null };
   /** An administrator says that its volume is empty. */
   readonly isEmpty?: boolean;
+  /** It is unbound and names no volume or data source, so it has never held data. */
+  readonly isUnprovisioned?: boolean;
+  /** Why its volume doesn't grow, as Kubernetes reports it. */
+  readonly resizeError?: string;
   /** Labels and annotations that it should have and doesn't. */
   readonly lacks?: readonly Difference[];
   /** The copy of the status in its annotation. */
@@ -216,6 +222,8 @@ export type NodeView =
       readonly version: string | null;
       /** From the leader only. */
       readonly keys?: ToldKeys;
+      /** Why writes fail on this node. Omitted: there are none. */
+      readonly alarms?: readonly Alarm[];
     };
 
 /** Encryption keys, as the leader knows them. */

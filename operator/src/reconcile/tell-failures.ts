@@ -9,6 +9,7 @@ import {
   parseTime,
   type Refusal,
   statusLimits,
+  withFailedAction,
 } from "../model/index.ts";
 import { type Failure, isRefusal, refusedEvictionCode } from "./failure.ts";
 
@@ -62,7 +63,10 @@ export function tellFailures(
     lasting === undefined
       ? appendTo(before, "Progressing", { text, ...told })
       : degrade(before, { text, ...told });
-  return { ...status, conditions, ...(refusals.length === 0 ? {} : { refusals }) };
+  const reported = { ...status, conditions, ...(refusals.length === 0 ? {} : { refusals }) };
+  return lasting === undefined || !told.isPlanned
+    ? reported
+    : withFailedAction(reported, text, told);
 }
 
 function toRefusal({ attempted, code }: Failure, { live, now }: Told): Refusal {

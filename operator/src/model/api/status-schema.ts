@@ -9,7 +9,7 @@ const count = (description: string): TInteger => Type.Integer({ description, min
 const time = (description: string): TString =>
   Type.String({ description, format: "date-time", maxLength: 64 });
 
-export const conditionTypes = ["Available", "Progressing", "Degraded", "Ready"] as const;
+export const conditionTypes = ["Available", "Progressing", "Degraded", "Ready", "Stalled"] as const;
 export const memberRoles = ["leader", "voter", "learner"] as const;
 export const memberHealths = [
   "healthy",
@@ -30,7 +30,7 @@ export const conditionFields = {
 };
 
 const condition = Type.Object({
-  type: oneOf("Available, Progressing, Degraded or Ready.", {
+  type: oneOf("Available, Progressing, Degraded, Ready or Stalled.", {
     values: conditionTypes,
   }),
   ...conditionFields,
@@ -63,6 +63,11 @@ const refusal = Type.Object({
   action: said("What the operator tries."),
   code: said("Why it is refused, in one word."),
   since: time("When it was refused first."),
+});
+
+const symptom = Type.Object({
+  name: said("Identifies the symptom. Not a stable name.", 512),
+  since: time("When the operator first saw it."),
 });
 
 const tls = Type.Object(
@@ -107,6 +112,7 @@ const storageMove = Type.Object(
 /** Longer lists and texts are cut. */
 export const statusLimits = {
   refusals: 16,
+  symptoms: 64,
   mutated: 32,
   mutatedCharacters: 512,
   restartedAtCharacters: 64,
@@ -125,7 +131,7 @@ export const statusSchema = Type.Object(
     ),
     conditions: Type.Optional(
       list(condition, {
-        description: "Available, Progressing, Degraded and Ready.",
+        description: "Available, Progressing, Degraded, Ready and Stalled.",
         max: 16,
         unique: "type",
       }),
@@ -184,6 +190,12 @@ export const statusSchema = Type.Object(
       list(said("Object, and what was changed.", statusLimits.mutatedCharacters), {
         description: "Objects that a mutating webhook has changed.",
         max: statusLimits.mutated,
+      }),
+    ),
+    symptoms: Type.Optional(
+      list(symptom, {
+        description: "States that the conditions report only if they outlast a grace period.",
+        max: statusLimits.symptoms,
       }),
     ),
     refusals: Type.Optional(

@@ -1,7 +1,10 @@
-/** Does the store serve reads and writes? The operator only reports this condition. */
+/** Can clients of the Service read and write? The operator only reports this condition. */
 import { selectorLabels } from "../names.ts";
+import type { ChildrenPlan } from "./children-planner.ts";
+import { isEndpoint, whyWritesAreRejected } from "./clients.ts";
 import { conditionOf, type Finding } from "./condition.ts";
 import { describeQuorum, type Facts, leaderOf } from "./facts.ts";
+import { whyRecoveryIsRequired } from "./lost-quorum.ts";
 import type { MemberFact } from "./member-facts.ts";
 import { describePlace } from "./places.ts";
 import type { AvailableReason } from "./reasons.ts";
@@ -15,7 +18,7 @@ const unavailable = (reason: AvailableReason, message: string): Availability => 
   message,
 });
 
-export function findAvailable(facts: Facts): Availability {
+export function findAvailable(facts: Facts, children: ChildrenPlan): Availability {
   const { spec, clusterId, conflictingIds, leaderView, quorum, restore } = facts;
   if (spec.replicas === 0) {
     return unavailable("Hibernated", "spec.replicas is 0: the nodes are stopped, data are kept");
@@ -35,9 +38,36 @@ export function findAvailable(facts: Facts): Availability {
   const leader = leaderOf(facts);
   if (leaderView !== null && leader?.isHealthy === true) {
     const message = `${leader.name} leads; ${describeQuorum(quorum)}`;
-    return { status: "True", reason: "QuorumHealthy", message };
+    return findUnserved(facts, children) ?? { status: "True", reason: "QuorumHealthy", message };
   }
-  return findWithoutLeader(facts);
+  const lost = whyRecoveryIsRequired(facts);
+  return lost === null ? findWithoutLeader(facts) : unavailable("RecoveryRequired", lost);
+}
+
+/** Why clients fail although there is a quorum. Returns null if they are served. */
+function findUnserved(facts: Facts, { whyUnroutable }: ChildrenPlan): Availability | null {
+  if (whyUnroutable != null) return unavailable("NoEndpoints", whyUnroutable);
+  if (!facts.places.some(isEndpoint)) {
+    const pods = facts.members.map(describeMember).join("; ");
+    return unavailable("NoEndpoints", `the store has a quorum, but no pod is ready: ${pods}`);
+  }
+  const rejected = whyWritesAreRejected(facts);
+  return rejected === null ? null : unavailable("WritesRejected", rejected);
+}
+
+/** Whether only a recovery or a backup can bring the store back. */
+export const isBeyondRepair = ({ reason }: Availability): boolean =>
+  reason === "RecoveryRequired" || reason === "DataLost";
+
+/** Whether a majority of the voters runs, and the operator still knows no leader. */
+export function isLeaderless({ leaderView, members, quorum }: Facts): boolean {
+  const runs = ({ takesPart, place }: MemberFact): boolean =>
+    takesPart ||
+    (place?.standing === "unreachable" &&
+      place.pod?.isStarted === true &&
+      !place.pod.isMachineSilent);
+  const running = members.filter((member) => member.isVoter && runs(member));
+  return leaderView === null && running.length >= quorum.needed;
 }
 
 const RECOVERY =
@@ -62,7 +92,7 @@ function findWithoutLeader(facts: Facts): Availability {
   if (taking.length >= needed) {
     return unavailable("NoLeader", `${count}: they have not elected a leader yet`);
   }
-  const mute = voters.filter((member) => !member.takesPart && isReadyPod(member));
+  const mute = voters.filter((member) => !member.takesPart && isEndpoint(member.place));
   if (taking.length + mute.length >= needed) {
     const names = mute.map(({ name }) => name).join(", ");
     const message = `${names}: ready for Kubernetes, and the operator cannot reach them`;
@@ -83,9 +113,6 @@ const STARTS: ReadonlySet<string> = new Set<AvailableReason>([
   "Recovering",
   "WaitingForNodes",
 ]);
-
-const isReadyPod = ({ place }: MemberFact): boolean =>
-  place?.pod?.isReady === true && place.pod.deletingUntil === null;
 
 const describeMember = ({ place, name }: MemberFact): string =>
   place === null ? `pod ${name} does not exist` : describePlace(place);

@@ -11,7 +11,9 @@ import { foreignChildren, mutatedChildren, planChildren } from "./children.ts";
 import { keyRotationFaults } from "./key-rotation.ts";
 import { nameConflicts } from "./name-conflicts.ts";
 import { configMapFaults } from "./named-config-maps.ts";
+import { findObjectProblems, whyUnroutable } from "./object-health.ts";
 import { mutatedClaims, planSavedStatus } from "./ownership.ts";
+import type { Problem } from "./problem.ts";
 import { planRecovery } from "./recovery/objects.ts";
 import type { Recovery } from "./recovery/state.ts";
 import { restartedAtOf } from "./recreation.ts";
@@ -41,6 +43,10 @@ export interface ChildrenPlan {
   readonly faults: readonly string[];
   /** Objects that a mutating webhook changed as they were applied, with what it changed. */
   readonly mutated: readonly string[];
+  /** Why the Service for clients can't reach the pods. Null or omitted: it can. */
+  readonly whyUnroutable?: string | null;
+  /** Objects that don't work, as Kubernetes reports them. */
+  readonly problems?: readonly Problem[];
 }
 
 export type ChildrenPlanner = (
@@ -89,6 +95,8 @@ export const planOwnChildren: ChildrenPlanner = (observed, defaults, wants) => {
       ...foreign,
     ],
     mutated: [...mutatedChildren(observed, desired), ...mutatedClaims(observed)],
+    whyUnroutable: whyUnroutable(observed),
+    problems: findObjectProblems(observed),
   };
 };
 

@@ -1,19 +1,16 @@
 /** What is wrong, also while the store still serves. The gravest gives the reason. */
-import { isDataLost } from "./available.ts";
 import type { ChildrenPlan } from "./children-planner.ts";
+import { findAlarms, isNodeReady } from "./clients.ts";
 import type { Finding } from "./condition.ts";
-import { type Facts, memberAt } from "./facts.ts";
-import { DEGRADED_AFTER_MS } from "./limits.ts";
-import { lossOf, whyDoomed } from "./loss.ts";
-import type { MemberFact } from "./member-facts.ts";
-import { describePlace, isStuck } from "./places.ts";
+import { type Facts, isOutdated, memberAt } from "./facts.ts";
+import { DEGRADED_AFTER_MS, stallsAfterMs } from "./limits.ts";
+import { lossOf, whyDoomed, whyUnreachable } from "./loss.ts";
+import { findVolumeProblems } from "./object-health.ts";
+import { describePlace, isFailing, isStuck, type Place } from "./places.ts";
+import type { Problem } from "./problem.ts";
 import type { AvailableReason, DegradedReason } from "./reasons.ts";
 import type { StepsOutcome } from "./steps.ts";
-
-interface Problem {
-  readonly reason: DegradedReason;
-  readonly message: string;
-}
+import { podNotReady } from "./symptoms.ts";
 
 export interface DegradedSources {
   readonly available: Finding<AvailableReason>;
@@ -21,8 +18,8 @@ export interface DegradedSources {
   readonly children: ChildrenPlan;
 }
 
-export function findDegraded(facts: Facts, sources: DegradedSources): Finding<DegradedReason> {
-  const problems = findProblems(facts, sources);
+/** @param problems those whose grace period is over, most severe first */
+export function findDegraded(problems: readonly Problem[]): Finding<DegradedReason> {
   const [first] = problems;
   if (first === undefined) {
     return { status: "False", reason: "AsExpected", message: "nothing is wrong" };
@@ -39,26 +36,40 @@ const withoutRepeats = (messages: readonly string[]): readonly string[] =>
       !messages.some((other) => other !== message && other.includes(message)),
   );
 
-function findProblems(facts: Facts, sources: DegradedSources): readonly Problem[] {
+/** All problems, including those in their grace period, most severe first. */
+export function findProblems(facts: Facts, sources: DegradedSources): readonly Problem[] {
   const { available, outcome, children } = sources;
-  const faults = children.faults.map((message) => ({ reason: "ChildrenFaulty", message }) as const);
+  const faults = children.faults.map((message) => toChildProblem(facts, message));
   if (facts.spec.replicas === 0) return faults;
   if (facts.recovery !== null) {
     return [{ reason: "Recovering", message: available.message }, ...faults];
   }
-  const isQuorumLost = available.reason === "QuorumLost";
+  const { reason, message } = available;
+  const isLost = reason === "DataLost" || reason === "RecoveryRequired";
+  const hasNoQuorum = isLost || reason === "QuorumLost";
+  const pods = facts.places.flatMap((place) => findPodProblem(facts, place) ?? []);
   return [
-    ...(isDataLost(facts) ? [{ reason: "DataLost", message: available.message } as const] : []),
+    ...(isLost ? [{ reason, message, stallsAfterMs: 0 }] : []),
     ...findForeign(facts),
-    ...(isQuorumLost ? [{ reason: "QuorumLost", message: available.message } as const] : []),
+    ...(reason === "QuorumLost" ? [{ reason, message }] : []),
     ...faults,
     ...findBraked(outcome),
     ...findIncompatible(facts),
     ...findDoomed(facts),
     ...findSickMembers(facts),
     ...findRejected(facts),
-    ...(isQuorumLost ? [] : findAway(facts)),
+    ...pods.filter((problem) => !hasNoQuorum || problem.reason === "PodFailing"),
+    ...findAlarms(facts),
+    ...findVolumeProblems(facts),
+    ...(children.problems ?? []),
   ];
+}
+
+function toChildProblem({ startFaults, tls }: Facts, message: string): Problem {
+  const problem = { reason: "ChildrenFaulty", message } as const;
+  if (!startFaults.includes(message)) return problem;
+  const isIssuing = tls.mode === "CertManager";
+  return { ...problem, stallsAfterMs: isIssuing ? stallsAfterMs.slow : stallsAfterMs.rejected };
 }
 
 function findForeign({ places, conflictingIds, clusterId }: Facts): readonly Problem[] {
@@ -68,14 +79,18 @@ function findForeign({ places, conflictingIds, clusterId }: Facts): readonly Pro
   const ours = clusterId === null ? "" : `; this one is ${clusterId}`;
   const ids = conflictingIds.length === 0 ? "another cluster" : conflictingIds.join(" and ");
   const message = `${names}: data of ${ids}${ours}; delete the claims that are not wanted`;
-  return [{ reason: "ForeignData", message }];
+  return [{ reason: "ForeignData", message, stallsAfterMs: stallsAfterMs.rejected }];
 }
 
 /** A downgrade went too far. The data is whole, so nothing of it may be replaced. */
-const findIncompatible = ({ places }: Facts): readonly Problem[] =>
-  places
+const findIncompatible = (facts: Facts): readonly Problem[] =>
+  facts.places
     .filter(({ standing }) => standing === "incompatible")
-    .map((place) => ({ reason: "MemberIncompatible", message: describePlace(place) }));
+    .map((place) => ({
+      reason: "MemberIncompatible",
+      message: describePlace(place),
+      ...stallOf(facts, place, stallsAfterMs.rejected),
+    }));
 
 /** A mistaken `kubectl delete pvc`: nothing is lost yet, and deleting a pod would lose it. */
 const findDoomed = (facts: Facts): readonly Problem[] =>
@@ -106,11 +121,8 @@ const findRejected = ({ rejectedPods, now }: Facts): readonly Problem[] =>
         why === null
           ? `pod ${name} does not exist, and no Event of the StatefulSet tells why`
           : `pod ${name} is rejected by the API server: ${why}`,
+      stallsAfterMs: why === null ? stallsAfterMs.slow : stallsAfterMs.rejected,
     }));
-
-/** A restart takes less. */
-const isLastingly = ({ now }: Facts, { place }: MemberFact): boolean =>
-  place?.pod != null && now - place.pod.readySince > DEGRADED_AFTER_MS;
 
 /** Events of blocked steps that are reasons here, too. */
 const BLOCKED = ["RestoreFailed", "ReplacementBraked", "RollFailing"] as const;
@@ -123,16 +135,42 @@ function findBraked({ pending }: StepsOutcome): readonly Problem[] {
   });
 }
 
-function findAway(facts: Facts): readonly Problem[] {
-  return facts.places.flatMap((place): readonly Problem[] => {
-    const { pod, ordinal, name } = place;
-    if (pod === null || ordinal >= facts.replicas) return [];
-    if (isStuck(pod, facts.now) && place.standing === "unreachable") {
-      return [{ reason: "PodFailing", message: describePlace(place) }];
-    }
-    const member = facts.members.find((one) => one.name === name);
-    const isAway = member?.isVoter === true && !member.isHealthy && isLastingly(facts, member);
-    if (!isAway || pod.isReady) return [];
-    return [{ reason: "MemberUnhealthy", message: describePlace(place) }];
-  });
+function findPodProblem(facts: Facts, place: Place): Problem | null {
+  const { pod, ordinal, name, standing } = place;
+  if (pod === null || ordinal >= facts.replicas) return null;
+  const message = describePlace(place);
+  if (isFailing(pod) && pod.deletingUntil === null) {
+    return { reason: "PodFailing", message, ...stallOf(facts, place, stallsAfterMs.failing) };
+  }
+  const stall = stallOf(facts, place, stallsAfterMs.slow);
+  if (isStuck(pod, facts.now) && standing === "unreachable") {
+    return { reason: "PodFailing", message, ...stall };
+  }
+  if (!pod.isReady && isNodeReady(place)) {
+    const grace = { symptom: podNotReady(name), ms: DEGRADED_AFTER_MS };
+    const hint = "check its other containers and its readiness gates";
+    return { reason: "PodFailing", message: `${message}: ${hint}`, grace, ...stall };
+  }
+  const member = memberAt(facts, place);
+  if (pod.isReady) {
+    // Probes use the metrics port, so a pod can be ready while its client port is unusable.
+    if (standing === "joined" || pod.deletingUntil !== null) return null;
+    const grace = { symptom: `EndpointFailing/${name}`, ms: DEGRADED_AFTER_MS };
+    const why = place.node?.type === "unreachable" ? ` (${place.node.why})` : "";
+    const text = `${message}${why}, although the Service sends clients to it`;
+    return { reason: "MemberUnhealthy", message: text, grace, ...stall };
+  }
+  // A restart takes less time. One that the leader hears is catching up, however long that takes.
+  const isLasting = facts.now - pod.readySince > DEGRADED_AFTER_MS;
+  const isSilent = standing === "unreachable" || standing === "starting";
+  const isDown = isLasting && (member?.isVoter === true ? !member.isHealthy : isSilent);
+  return isDown
+    ? { reason: "MemberUnhealthy", message, ...(member?.isHeard === true ? {} : stall) }
+    : null;
+}
+
+/** A pod that the operator will restart or replace doesn't stall the cluster. */
+function stallOf(facts: Facts, place: Place, ms: number): Pick<Problem, "stallsAfterMs"> {
+  const isCurrent = facts.updateRevision !== null && !isOutdated(facts, place);
+  return isCurrent && whyUnreachable(facts, place) === null ? { stallsAfterMs: ms } : {};
 }

@@ -23,6 +23,17 @@ export const ROLL_READY_WITHIN_MS = 300_000;
  * and the rules on every Kubernetes node have been updated.
  */
 export const OUT_OF_SERVICE_AFTER_MS = 5_000;
+/** Time limit for Kubernetes to provide a load balancer or a volume, or to grow a volume. */
+export const PROVISIONED_WITHIN_MS = 300_000;
+/** How long a cause has to last before the cluster is Stalled. */
+export const stallsAfterMs = {
+  /** A rejected object, or a missing Secret. Other objects of a release may still be on their way. */
+  rejected: 60_000,
+  /** A container that crashes, or an image that can't be pulled. Covers four retries. */
+  failing: 120_000,
+  /** What an autoscaler, a reboot or a certificate issuer may still solve. */
+  slow: 300_000,
+} as const;
 /** Replacements are counted over this window. */
 export const REPLACEMENTS_WINDOW_MS = 86_400_000;
 

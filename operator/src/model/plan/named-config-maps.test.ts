@@ -37,6 +37,6 @@ test("it makes the cluster Degraded, whose nodes run all the same", () => {
   const told = (type: string) => status.conditions?.find((one) => one.type === type);
   assert.equal(told("Degraded")?.reason, "ChildrenFaulty");
   assert.match(told("Degraded")?.message ?? "", /ConfigMap tokens of issuer dex/);
-  assert.equal(told("Available")?.status, "True");
+  assert.equal(status.leader, "demo-0");
   assert.ok(story.some(({ reason }) => reason === "ChildrenFaulty"));
 });

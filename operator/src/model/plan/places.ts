@@ -90,7 +90,8 @@ export const isUnscheduled = ({ phase, nodeName }: ObservedPod): boolean =>
  */
 export function isStuck(pod: ObservedPod, now: number): boolean {
   if (pod.isReady || pod.deletingUntil !== null) return false;
-  if (isFailing(pod)) return true;
+  // A node beside a crashing sidecar still votes.
+  if (isFailing(pod)) return pod.isSidecarProblem !== true;
   const waited = now - pod.readySince;
   if (isUnscheduled(pod) && pod.problem !== null) return waited > UNSCHEDULED_AFTER_MS;
   return (pod.phase !== "Running" || !pod.isStarted) && waited > STUCK_AFTER_MS;
@@ -108,6 +109,9 @@ export function describePlace({ name, pod, node, standing }: Place): string {
   if (standing === "unreachable") return `${name} does not answer`;
   if (standing === "incompatible") return `${name} needs a newer image: ${reasonsOf(node)}`;
   if (standing !== "joined") return `${name} is ${standing}`;
+  if (!pod.isReady && node?.type === "answered" && node.isReady) {
+    return `pod ${name} is not ready, although its node is`;
+  }
   const reasons = reasonsOf(node).replaceAll(/\b\d+\b/g, "N");
   return `${name} is not ready${reasons === "" ? "" : `: ${reasons}`}`;
 }

@@ -22,6 +22,7 @@ import {
   SimOperator,
 } from "../../../testing/model/plan/world-operator.ts";
 import { Violation } from "../../../testing/model/plan/world-rules.ts";
+import { conditionOf } from "./condition.ts";
 import { createPlanner } from "./plan.ts";
 
 const STEPS = 80;
@@ -48,6 +49,8 @@ function suffer({ world, operator }: Life, options: PassOptions = {}): void {
     if (random.chance(0.25)) strike(world);
     const lateBy = random.chance(0.4) ? random.below(random.pick([6, 60])) : 0;
     operator.pass({ lateBy, mute: 0.03, death: 0.03, ...options });
+    // These worlds never lose a majority of the data, so no status may advise a recovery.
+    assert.notEqual(conditionOf(world.cluster.status, "Available")?.reason, "RecoveryRequired");
     for (let ticks = random.below(5); ticks > 0; ticks--) world.tick();
   }
 }

@@ -14,8 +14,8 @@ export function deletePod({ now }: Facts, { pod }: Place, why: string): readonly
 }
 
 /**
- * An eviction while the node is well, so that it shares one budget with drains. A node that is not
- * takes part in no vote; and where the budget allows nothing, no drain can take another node, but
+ * An eviction while the node is well, so that it shares one budget with drains. A pod that isn't
+ * ready already counts against that budget; and where the budget allows nothing, no drain can take another node, but
  * the roll must go on all the same.
  */
 export function restartPod(
@@ -24,7 +24,8 @@ export function restartPod(
   why: string,
 ): readonly Action[] {
   if (place?.pod == null) return [];
-  if (!isHealthy || !isEvictionAllowed(facts)) return deletePod(facts, place, why);
+  const isServing = place.pod.isReady && (isHealthy || facts.leaderView === null);
+  if (!isServing || !isEvictionAllowed(facts)) return deletePod(facts, place, why);
   return [{ type: "evictPod", pod: place.pod.name, uid: place.pod.uid, why }];
 }
 

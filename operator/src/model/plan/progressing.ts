@@ -1,6 +1,7 @@
 /** Is the operator on its way to the spec, and what is awaited? */
-import type { ChildrenPlan } from "./children-planner.ts";
+import { isBeyondRepair } from "./available.ts";
 import { conditionOf, type Finding } from "./condition.ts";
+import type { DegradedSources } from "./degraded.ts";
 import type { Facts } from "./facts.ts";
 import { describePlace } from "./places.ts";
 import type { ProgressingReason } from "./reasons.ts";
@@ -8,12 +9,9 @@ import type { StepsOutcome } from "./steps.ts";
 
 type Progress = Finding<ProgressingReason>;
 
-export function findProgressing(
-  facts: Facts,
-  outcome: StepsOutcome,
-  children: ChildrenPlan,
-): Progress {
-  const progress = findProgress(facts, outcome, children);
+export function findProgressing(facts: Facts, sources: DegradedSources): Progress {
+  const { children } = sources;
+  const progress = findProgress(facts, sources);
   if (children.mutated.length === 0) return progress;
   return { ...progress, message: `${progress.message}; ${describeMutated(children.mutated)}` };
 }
@@ -22,17 +20,17 @@ export function findProgressing(
 export const describeMutated = (mutated: readonly string[]): string =>
   `changed by a mutating webhook: ${mutated.join(", ")}`;
 
-function findProgress(
-  facts: Facts,
-  { act, pending }: StepsOutcome,
-  children: ChildrenPlan,
-): Progress {
+function findProgress(facts: Facts, { available, outcome, children }: DegradedSources): Progress {
+  const { act, pending } = outcome;
   const { spec } = facts;
   if (spec.paused) {
     return { status: "False", reason: "Paused", message: "spec.paused is true: nothing is done" };
   }
   if (spec.replicas === 0) return findHibernation(facts);
   if (act !== null) return { status: "True", reason: act.reason, message: act.message };
+  if (isBeyondRepair(available)) {
+    return { status: "False", reason: "RecoveryRequired", message: available.message };
+  }
   const blocked = findPending("False", pending, "blocked") ?? findPending("True", pending, "wait");
   if (blocked !== null) return blocked;
   if (children.actions.length > 0) {

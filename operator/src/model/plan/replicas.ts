@@ -4,7 +4,7 @@
  */
 
 import { ordinalOf } from "../names.ts";
-import type { Observed } from "../observed.ts";
+import type { Observed, ObservedClaim } from "../observed.ts";
 import type { StoreViews } from "./store-views.ts";
 
 /**
@@ -33,13 +33,15 @@ export function replicasOf(observed: Observed, store: StoreViews, wanted: number
   const names = [...namesIn(store), ...rememberedIn(observed)];
   const floor = Math.max(wanted, firstFree(observed, names));
   const live = statefulSet?.replicas ?? 0;
+  // Bootstrap waits for every pod. One that found no room must go when the spec is corrected.
+  if (store.clusterId === null)
+    return Math.max(floor, firstFreeClaim(observed.claims.filter(mayHoldData)));
   // Whoever has a claim may be a member that nobody remembers: of a cluster that was deleted, or
-  // admitted just before the operator died. Before the store is known, and when pods are made
-  // anyway, each of them starts.
-  const isGrowing = floor > live;
-  const isForAll = store.clusterId === null || isGrowing;
-  return Math.max(floor, live, isForAll ? firstFreeClaim(observed) : 0);
+  // admitted just before the operator died. When pods are made anyway, each of them starts.
+  return Math.max(floor, live, floor > live ? firstFreeClaim(observed.claims) : 0);
 }
+
+const mayHoldData = ({ isUnprovisioned }: ObservedClaim): boolean => isUnprovisioned !== true;
 
 const rememberedIn = ({ cluster }: Observed): readonly string[] =>
   (cluster.status?.members ?? []).map(({ name }) => name);
@@ -58,5 +60,5 @@ function firstFree({ cluster }: Observed, names: readonly string[]): number {
   return Math.max(-1, ...ordinals) + 1;
 }
 
-const firstFreeClaim = ({ claims }: Observed): number =>
+const firstFreeClaim = (claims: readonly ObservedClaim[]): number =>
   Math.max(-1, ...claims.map(({ ordinal }) => ordinal)) + 1;

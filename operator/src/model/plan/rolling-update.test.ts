@@ -44,6 +44,18 @@ test("leadership goes to a voter that is updated and caught up", () => {
   );
 });
 
+test("a leader that can't hand over is restarted anyway", () => {
+  const podChanges = { 0: old };
+  const alarms = { 0: "AUDIT_LOG_BLOCKED" } as const;
+  assert.deepEqual(answer(rollingUpdate, { podChanges, alarms }), ["evictPod demo-0"]);
+  const after = (ms: number): unknown => {
+    const refusals = [{ action: "", code: "LEADER_UNCHANGED", since: formatTime(NOW - ms) }];
+    return answer(rollingUpdate, { podChanges, status: { clusterId: CLUSTER_ID, refusals } });
+  };
+  assert.deepEqual(after(300_000), ["transferLeadership demo-1"]);
+  assert.deepEqual(after(301_000), ["evictPod demo-0"]);
+});
+
 test("a single node is restarted without a hand-over", () => {
   const scene = { spec: { replicas: 1 }, podChanges: { 0: old } };
   assert.deepEqual(answer(rollingUpdate, scene), ["evictPod demo-0"]);
@@ -74,14 +86,30 @@ test("nothing restarts while another member is away, lags, is not ready or is go
   ] as const;
   for (const scene of others) {
     const said = answer(rollingUpdate, scene);
-    // A member that is down anyway comes first, and only it.
-    if (Array.isArray(said)) assert.deepEqual(said, ["deletePod demo-1"]);
+    // A member that is impaired anyway comes first, and only it.
+    if (Array.isArray(said)) assert.match(said.join(), /^(delete|evict)Pod demo-1$/);
     else
       assert.match(
         String(said),
         /^wait Rolling: . of 3 pods have an old revision; waits: .*demo-1/,
       );
   }
+});
+
+test("members that lag don't wait for each other, as long as a quorum is caught up", () => {
+  const scene = { lag: { 1: 5_000, 2: 5_000 }, podChanges: allOld };
+  assert.deepEqual(answer(rollingUpdate, { ...scene, spec: { replicas: 5 } }), ["evictPod demo-2"]);
+  assert.match(String(answer(rollingUpdate, scene)), /waits: demo-1 is up to/);
+});
+
+test("a learner that doesn't catch up holds up the roll for five minutes only", () => {
+  const roll = (readySince: number): unknown =>
+    answer(rollingUpdate, {
+      ...{ spec: { replicas: 4 }, learners: [3], lag: { 3: 5_000 } },
+      podChanges: { ...allOld, 3: { isReady: false, readySince } },
+    });
+  assert.match(String(roll(NOW - 300_000)), /^wait Rolling: .*demo-3/);
+  assert.deepEqual(roll(NOW - 300_001), ["deletePod demo-2"]);
 });
 
 test("two members that are away stop the roll", () => {

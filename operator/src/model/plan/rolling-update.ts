@@ -1,9 +1,12 @@
 /**
  * Brings pods to the revision of the template, one at a time, while every other member is ready and
  * caught up; followers first, the leader last and after it has handed over to an updated voter: one
- * election a roll. It stops when an updated pod does not become ready.
+ * election a roll. It stops when an updated pod does not become ready. `restart-order.ts` has the
+ * exceptions that let a correction reach pods that are already impaired.
  */
-import { formatTime } from "../time.ts";
+import { formatTime, parseTime } from "../time.ts";
+import { isLeaderless } from "./available.ts";
+import { alarmsOf, isNodeReady } from "./clients.ts";
 import { type Facts, isOutdated, memberAt } from "./facts.ts";
 import { ROLL_READY_WITHIN_MS } from "./limits.ts";
 import { whyDoomed } from "./loss.ts";
@@ -11,7 +14,14 @@ import { describeLag, type MemberFact } from "./member-facts.ts";
 import { describePlace, type Place } from "./places.ts";
 import { restartPod } from "./pod-actions.ts";
 import { othersNeeded } from "./replacements.ts";
+import {
+  findAwaited,
+  findAwaitedWithoutLeader,
+  inRestartOrder,
+  isOutOfService,
+} from "./restart-order.ts";
 import { event, type Step, type StepResult } from "./step.ts";
+import { hasLasted, leaderless, podNotReady } from "./symptoms.ts";
 import { transferTarget } from "./transfer-target.ts";
 
 export const rollingUpdate: Step = (facts) => {
@@ -26,50 +36,57 @@ export const rollingUpdate: Step = (facts) => {
     const message = `${task}; spec.updatePolicy.pause is true`;
     return { type: "blocked", reason: "RollPaused", message, event: "RollPaused" };
   }
-  const failing = facts.places.find((place) => isFailedUpdate(facts, place));
-  if (failing !== undefined) return failure(failing, task);
-  if (facts.startFaults.length > 0) return unstartable(facts, task);
-  if (facts.leaderView === null) {
-    return { type: "wait", reason: "Rolling", message: `${task}; waits for a leader` };
-  }
   const candidates = facts.members.filter(
     ({ place }) => place !== null && outdated.includes(place),
   );
-  const next = candidates.sort(byTurn)[0];
-  const awaited = facts.members.find((member) => member !== next && !isSteady(member));
-  if (next?.place == null || awaited !== undefined) {
-    const why = awaited === undefined ? "they are no members yet" : describeAwaited(awaited);
+  const [next] = inRestartOrder(facts, candidates);
+  const awaited = next === undefined ? null : awaitedBy(facts, next, candidates);
+  const failing = facts.places.find((place) => isFailedUpdate(facts, place));
+  // A pod that gets no clients can't do worse with the new revision.
+  const mayCure = next !== undefined && awaited === null && isOutOfService(facts, next);
+  if (failing !== undefined && !mayCure) return failure(failing, task);
+  if (facts.startFaults.length > 0) return unstartable(facts, task);
+  const history = { live: facts.cluster.status, now: facts.now };
+  const staysLeaderless = facts.isSurveyed && isLeaderless(facts) && hasLasted(history, leaderless);
+  if (facts.leaderView === null && !staysLeaderless) {
+    return { type: "wait", reason: "Rolling", message: `${task}; waits for a leader` };
+  }
+  if (next?.place == null || awaited !== null) {
+    const why = awaited === null ? "they are no members yet" : describeAwaited(awaited);
     return { type: "wait", reason: "Rolling", message: `${task}; waits: ${why}` };
   }
   const kept = whyDoomed(next.place) ?? whyIndispensable(facts, next);
   if (kept !== null) return { type: "wait", reason: "Rolling", message: `${task}; waits: ${kept}` };
-  return next.isLeader && facts.quorum.voters > 1
+  return next.isLeader && facts.quorum.voters > 1 && canHandOver(facts, next)
     ? handOver(facts, next, task)
     : restart(facts, next, task);
 };
+
+const awaitedBy = (
+  facts: Facts,
+  next: MemberFact,
+  outdated: readonly MemberFact[],
+): MemberFact | null =>
+  facts.leaderView === null
+    ? findAwaitedWithoutLeader(facts, next)
+    : findAwaited(facts, next, outdated);
 
 /** Above `replicas` the StatefulSet removes it anyway. */
 const isToStay = ({ replicas }: Facts, { pod, ordinal }: Place): boolean =>
   ordinal < replicas && pod?.deletingUntil === null;
 
-/** Members that are down anyway first, then followers by falling ordinal, the leader last. */
-function byTurn(a: MemberFact, b: MemberFact): number {
-  if (a.isLeader !== b.isLeader) return a.isLeader ? 1 : -1;
-  if (a.isHealthy !== b.isHealthy) return a.isHealthy ? 1 : -1;
-  return (b.ordinal ?? 0) - (a.ordinal ?? 0);
-}
-
 /** With too few others, a new revision that doesn't start would take the store down. */
-function whyIndispensable(facts: Facts, { name, isVoter }: MemberFact): string | null {
+function whyIndispensable(facts: Facts, member: MemberFact): string | null {
+  const { name, isVoter, isHeard, place } = member;
   const { quorum, spec } = facts;
+  // A voter that contributes nothing can't be missed.
+  const isIdle = !isHeard && !isNodeReady(place) && isOutOfService(facts, member);
+  if (isIdle) return null;
   const others = quorum.voters - 1;
   const needed = Math.max(othersNeeded(facts), Math.min(spec.replicas, 3) - 1);
   if (!isVoter || others >= needed) return null;
   return `${name} restarts when there are ${needed} other voters, and there are ${others}`;
 }
-
-const isSteady = ({ isCaughtUp, place }: MemberFact): boolean =>
-  isCaughtUp && place?.pod?.isReady === true;
 
 function describeAwaited({ place, name, lag, isHealthy }: MemberFact): string {
   if (isHealthy && lag !== null && place?.pod?.isReady === true) {
@@ -83,7 +100,12 @@ function isFailedUpdate(facts: Facts, place: Place): boolean {
   if (pod === null || isOutdated(facts, place) || !isToStay(facts, place)) return false;
   // A pod of a scale-up that finds no room says nothing about the revision.
   if (memberAt(facts, place) === null) return false;
-  if (pod.isReady || place.standing === "blank" || place.standing === "joined") return false;
+  if (pod.isReady || place.standing === "blank") return false;
+  if (place.standing === "joined") {
+    // Time in which the node was catching up, or had no leader, doesn't count.
+    const grace = { symptom: podNotReady(place.name), ms: ROLL_READY_WITHIN_MS };
+    return hasLasted({ live: facts.cluster.status, now: facts.now }, grace);
+  }
   return facts.now - pod.readySince > ROLL_READY_WITHIN_MS;
 }
 
@@ -98,6 +120,14 @@ function failure(place: Place, task: string): StepResult {
 function unstartable({ startFaults }: Facts, task: string): StepResult {
   const message = `${task}; the roll stops: a pod would not start: ${startFaults.join("; ")}`;
   return { type: "blocked", reason: "RollFailing", message, event: "RollFailing" };
+}
+
+/** If it can't, the restart costs an election, and the other voters are caught up for that. */
+function canHandOver({ cluster, now }: Facts, { place }: MemberFact): boolean {
+  // A blocked audit log rejects the operator's requests, too.
+  if (alarmsOf(place).some(({ code }) => code === "AUDIT_LOG_BLOCKED")) return false;
+  const refusal = cluster.status?.refusals?.find(({ code }) => code === "LEADER_UNCHANGED");
+  return now - (parseTime(refusal?.since ?? "") ?? now) <= ROLL_READY_WITHIN_MS;
 }
 
 function handOver(facts: Facts, leader: MemberFact, task: string): StepResult {

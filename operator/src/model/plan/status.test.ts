@@ -49,9 +49,19 @@ const lost: Scene = { status: remembered, nodes: all("unreachable"), podChanges:
 const foreign: Scene = { status: {}, clusterIds: { 1: "b".repeat(32) } };
 const failingRoll: Scene = { nodes: { 2: "unreachable" }, podChanges: { 0: old, 2: crashing } };
 
+const blankMajority: Scene = {
+  status: remembered,
+  leader: null,
+  nodes: { 1: "blank", 2: "blank" },
+};
+const fullLeader: Scene = { alarms: { 0: "DISK_FULL" } };
+
 const available: Readonly<Record<string, Scene>> = {
   QuorumHealthy: {},
   QuorumLost: lost,
+  RecoveryRequired: blankMajority,
+  NoEndpoints: { podChanges: noPodReady },
+  WritesRejected: fullLeader,
   NoLeader: { leader: null },
   StoreUnreachable: { status: remembered, nodes: all("unreachable"), podChanges: ready },
   NotBootstrapped: { status: {}, nodes: all("blank") },
@@ -93,6 +103,7 @@ const progressing: Readonly<Record<string, Scene>> = {
   Replacing: { nodes: { 2: "blank" } },
   Repairing: { statefulSet: { image: "kv:0" }, spec: { image: "kv:1" } },
   WaitingForNodes: { nodes: { 2: "starting" } },
+  RecoveryRequired: blankMajority,
 };
 
 const degraded: Readonly<Record<string, Scene>> = {
@@ -109,26 +120,39 @@ const degraded: Readonly<Record<string, Scene>> = {
   RollFailing: failingRoll,
   PodFailing: { nodes: { 2: "unreachable" }, podChanges: { 2: crashing } },
   MemberUnhealthy: { nodes: { 2: "starting" } },
+  RecoveryRequired: blankMajority,
+  DiskFull: fullLeader,
+  WritesFailing: { alarms: { 1: "WRITES_FAILING" } },
+  VolumeFailing: { claimChanges: { 1: { phase: "Lost" } } },
 };
 
+/** tests/operator/recovery.test.ts covers it. */
+const RECOVERING = "Recovering";
+
 test("each reason of Available has its cause", () => {
-  assert.deepEqual(Object.keys(available).sort(), [...conditionReasons.Available].sort());
+  assert.deepEqual(
+    [...Object.keys(available), RECOVERING].sort(),
+    [...conditionReasons.Available].sort(),
+  );
   for (const [reason, scene] of Object.entries(available)) {
     assert.equal(conditionsOf(scene)[0]?.reason, reason);
   }
 });
 
 test("each reason of Progressing has its cause", () => {
-  assert.deepEqual(Object.keys(progressing).sort(), [...conditionReasons.Progressing].sort());
+  assert.deepEqual(
+    [...Object.keys(progressing), RECOVERING].sort(),
+    [...conditionReasons.Progressing].sort(),
+  );
   for (const [reason, scene] of Object.entries(progressing)) {
     assert.equal(conditionsOf(scene)[1]?.reason, reason);
   }
 });
 
 test("each reason of Degraded has its cause", () => {
-  // The first needs faults of children, the second is the reconciler's.
-  const elsewhere = ["ChildrenFaulty", "ActionFailed"];
-  const known = [...Object.keys(degraded), ...elsewhere];
+  // The first two need children, and the last is the reconciler's.
+  const elsewhere = ["ChildrenFaulty", "ObjectFailing", "ActionFailed"];
+  const known = [...Object.keys(degraded), ...elsewhere, RECOVERING];
   assert.deepEqual(known.sort(), [...conditionReasons.Degraded].sort());
   for (const [reason, scene] of Object.entries(degraded)) {
     assert.equal(conditionsOf(scene)[2]?.reason, reason);
@@ -181,6 +205,56 @@ test("a lost quorum is told with the numbers, the members that are away, and a c
       "demo-2 does not answer. See: kubectl -n test get pods -o wide -l " +
       "app.kubernetes.io/name=kvcluster,app.kubernetes.io/instance=demo",
   );
+});
+
+test("the status says whether waiting can bring a quorum back", () => {
+  const verdict = (changes: Scene): readonly string[] => {
+    const [available, progressing, , , stalled] = conditionsOf({ ...blankMajority, ...changes });
+    return [
+      `${available?.reason} ${progressing?.status} ${stalled?.status}`,
+      `${stalled?.message}`,
+    ];
+  };
+  const down = { 1: "unreachable", 2: "unreachable" } as const;
+  const unbound = { phase: "Pending", isUnprovisioned: true } as const;
+  const waiting: readonly Scene[] = [
+    { nodes: down },
+    { nodes: { 1: "blank", 2: "unreachable" } },
+    { nodes: { 1: "incompatible", 2: "incompatible" } },
+    { nodes: { 1: "blank", 2: "removed" } },
+    { nodes: down, claimChanges: { 1: unbound, 2: { ...unbound, createdAt: NOW } } },
+  ];
+  // The status lists demo-2 as a learner, but it has been promoted since.
+  const learner = { name: "demo-2", nodeId: 12, role: "learner", health: "healthy" } as const;
+  const status = { ...remembered, members: [...members.slice(0, 2), learner] };
+  assert.equal(verdict({ status, nodes: { 1: "blank" } })[0], "QuorumLost True False");
+  const stillLearner = { status, learners: [2], nodes: { 1: "blank" } } as const;
+  assert.equal(verdict(stillLearner)[0], "RecoveryRequired False True");
+  for (const scene of waiting) assert.equal(verdict(scene)[0], "QuorumLost True False");
+  const hopeless: readonly Scene[] = [
+    {},
+    { nodes: { 1: "blank", 2: "corrupt" } },
+    { nodes: { 0: "unreachable", 1: "blank", 2: "blank" } },
+    { nodes: down, claimChanges: { 1: { phase: "Lost" }, 2: unbound } },
+  ];
+  for (const scene of hopeless) {
+    const [summary, message = ""] = verdict(scene);
+    assert.equal(summary, "RecoveryRequired False True");
+    assert.match(message, /volumes of demo-0\. .* kubectl kv recover demo -n test$/);
+  }
+  const [, message = ""] = verdict({ nodes: { 0: "corrupt", 1: "blank", 2: "blank" } });
+  assert.match(message, /No member has usable data: restore a backup/);
+  assert.equal(verdict({ nodes: all("blank") })[0], "DataLost False True");
+});
+
+test("a grace period survives the operator, and a clock that was ahead doesn't extend it", () => {
+  const scene = { podChanges: { 2: notReady } };
+  const statusAt = (now: number, status: KVClusterStatus): KVClusterStatus =>
+    planner({ ...observe({ ...scene, status }), now }, defaults).status;
+  const ahead = statusAt(NOW + 3_600_000, remembered);
+  const first = statusAt(NOW, ahead);
+  assert.deepEqual(statusAt(NOW + 59_000, first), first);
+  assert.equal(statusAt(NOW + 60_000, first).conditions?.[2]?.reason, "PodFailing");
 });
 
 test("a node that restarts does not make the cluster Degraded", () => {

@@ -2,10 +2,10 @@
 import { statusLimits } from "../api/status-schema.ts";
 import type { KVClusterStatus, MemberStatus } from "../api/types.ts";
 import { selectorLabels } from "../names.ts";
-import { findAvailable } from "./available.ts";
+import { findAvailable, isLeaderless } from "./available.ts";
 import type { ChildrenPlan } from "./children-planner.ts";
 import { type Finding, toCondition } from "./condition.ts";
-import { findDegraded } from "./degraded.ts";
+import { type DegradedSources, findDegraded, findProblems } from "./degraded.ts";
 import { type Facts, leaderOf } from "./facts.ts";
 import type { MemberFact } from "./member-facts.ts";
 import { missingOf } from "./missing.ts";
@@ -14,7 +14,9 @@ import { findReady } from "./ready.ts";
 import type { AvailableReason } from "./reasons.ts";
 import { restartedAtOf } from "./recreation.ts";
 import { replacementsOf, replacingOf } from "./replacements.ts";
+import { findObstacles, findStalled } from "./stalled.ts";
 import type { StepsOutcome } from "./steps.ts";
+import { hasLasted, leaderless, recordSymptoms } from "./symptoms.ts";
 
 export interface StatusSources {
   readonly outcome: StepsOutcome;
@@ -23,12 +25,9 @@ export interface StatusSources {
 }
 
 export function statusOf(facts: Facts, sources: StatusSources): KVClusterStatus {
-  const { cluster, clusterId, members, now, spec, statefulSet, places } = facts;
-  const told = { live: cluster.status ?? {}, generation: cluster.metadata.generation, now };
+  const { cluster, clusterId, members, spec, statefulSet, places } = facts;
   const { outcome, children, image } = sources;
-  const available = findAvailable(facts);
-  const progressing = findProgressing(facts, outcome, children);
-  const degraded = findDegraded(facts, { available, outcome, children });
+  const available = findAvailable(facts, children);
   const version = versionOf(facts);
   const restartedAt = restartedAtOf(facts);
   const leader = leaderOf(facts);
@@ -38,15 +37,10 @@ export function statusOf(facts: Facts, sources: StatusSources): KVClusterStatus 
   const mutated = mutatedOf(children);
   const readyReplicas = places.filter(({ pod }) => pod?.isReady === true).length;
   return {
-    observedGeneration: told.generation,
-    conditions: [
-      toCondition("Available", available, told),
-      toCondition("Progressing", progressing, told),
-      toCondition("Degraded", degraded, told),
-      toCondition("Ready", findReady(available, progressing), told),
-    ],
+    observedGeneration: cluster.metadata.generation,
+    ...conditionsOf(facts, { available, outcome, children }),
     ...(clusterId === null ? {} : { clusterId }),
-    ...lineageOf(told.live),
+    ...lineageOf(cluster.status ?? {}),
     image,
     ...(restartedAt === undefined ? {} : { restartedAt }),
     tls: facts.tls,
@@ -79,6 +73,42 @@ const lineageOf = ({ recoveredFrom, volumeGeneration }: KVClusterStatus): KVClus
   ...(volumeGeneration === undefined ? {} : { volumeGeneration }),
 });
 
+function conditionsOf(
+  facts: Facts,
+  sources: DegradedSources,
+): Pick<KVClusterStatus, "conditions" | "symptoms"> {
+  const { cluster, now } = facts;
+  const { available, outcome } = sources;
+  const history = { live: cluster.status ?? {}, generation: cluster.metadata.generation, now };
+  const suspected = findProblems(facts, sources);
+  const problems = suspected.filter(
+    ({ grace }) => grace === undefined || hasLasted(history, grace),
+  );
+  const progressing = findProgressing(facts, sources);
+  const ready = findReady(available, progressing);
+  const obstacles = ready.status === "True" ? [] : findObstacles(problems, outcome);
+  const stalled = findStalled(obstacles, history);
+  const isStalled = stalled.finding.status === "True";
+  return {
+    conditions: [
+      toCondition("Available", available, history),
+      toCondition(
+        "Progressing",
+        isStalled ? { ...progressing, status: "False" } : progressing,
+        history,
+      ),
+      toCondition("Degraded", findDegraded(problems), history),
+      toCondition("Ready", ready, history),
+      toCondition("Stalled", stalled.finding, history),
+    ],
+    ...recordSymptoms(history, [
+      ...stalled.symptoms,
+      ...(isLeaderless(facts) ? [leaderless.symptom] : []),
+      ...suspected.flatMap(({ grace }) => grace?.symptom ?? []),
+    ]),
+  };
+}
+
 const blockedOf = ({ pending }: StepsOutcome): readonly string[] => [
   ...new Set(pending.flatMap((result) => (result.type === "blocked" ? [result.event] : []))),
 ];
@@ -108,7 +138,8 @@ function toMissing(
   member: MemberFact,
   { reason }: Finding<AvailableReason>,
 ): Pick<MemberStatus, "missing"> {
-  const missing = reason === "QuorumLost" ? null : missingOf(facts, member);
+  const hasNoQuorum = reason === "QuorumLost" || reason === "RecoveryRequired";
+  const missing = hasNoQuorum ? null : missingOf(facts, member);
   return missing === null ? {} : { missing };
 }
 

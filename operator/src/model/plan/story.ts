@@ -26,6 +26,7 @@ export function tellStory(
     ...(facts.leaderView === null ? [] : tellMembers(facts, before, status)),
     ...tellAvailable(before, status),
     ...tellDegraded(before, status),
+    ...reportStalled(before, status),
     ...tellProgress(before, status),
     ...tellBlocked(before, outcome),
     ...tellMutated(before, status),
@@ -106,13 +107,16 @@ function tellAvailable(before: KVClusterStatus, status: KVClusterStatus): readon
   const is = conditionOf(status, "Available");
   if (is === null || was?.reason === is.reason) return [];
   if (is.reason === "QuorumLost") return [event("QuorumLost", is.message)];
+  if (is.reason === "RecoveryRequired") return [event("RecoveryRequired", is.message)];
   if (is.reason === "DataLost") return [event("DataLost", is.message)];
   if (is.reason === "Hibernated") return [event("Hibernated", is.message)];
-  const isBack = is.status === "True" || is.reason === "NoLeader";
-  if (was?.reason === "QuorumLost" && isBack) return [event("QuorumRegained", is.message)];
+  const hasLeader = ["QuorumHealthy", "NoEndpoints", "WritesRejected"].includes(is.reason);
+  const wasLost = was?.reason === "QuorumLost" || was?.reason === "RecoveryRequired";
+  const isBack = hasLeader || is.reason === "NoLeader";
+  if (wasLost && isBack) return [event("QuorumRegained", is.message)];
   const isFirst = was === null || was.reason === "NotBootstrapped";
-  if (is.status !== "True" || !isFirst) return [];
-  return [event("Bootstrapped", `cluster ${status.clusterId}: ${is.message}`)];
+  if (!hasLeader || !isFirst) return [];
+  return [event("Bootstrapped", `cluster ${status.clusterId}: ${status.leader} leads`)];
 }
 
 /** What is told by no other Event. */
@@ -124,6 +128,10 @@ const FAULTS: readonly EventReason[] = [
   "MemberIncompatible",
   "MemberLost",
   "PodFailing",
+  "DiskFull",
+  "WritesFailing",
+  "VolumeFailing",
+  "ObjectFailing",
 ];
 
 function tellDegraded(before: KVClusterStatus, status: KVClusterStatus): readonly EventIntent[] {
@@ -131,6 +139,12 @@ function tellDegraded(before: KVClusterStatus, status: KVClusterStatus): readonl
   const is = conditionOf(status, "Degraded");
   const fault = FAULTS.find((reason) => reason === is?.reason);
   return fault === undefined || fault === was ? [] : [event(fault, is?.message ?? "")];
+}
+
+function reportStalled(before: KVClusterStatus, status: KVClusterStatus): readonly EventIntent[] {
+  const stalled = conditionOf(status, "Stalled");
+  const isNew = stalled?.status === "True" && conditionOf(before, "Stalled")?.status !== "True";
+  return isNew ? [event("Stalled", stalled.message)] : [];
 }
 
 const ROLLS: ReadonlySet<string> = new Set(["Rolling", "RollPaused", "RollFailing"]);

@@ -31,6 +31,11 @@ test("a node that runs keeps its vote: it is not stuck, however long it is not r
   assert.equal(answer(stuckPods, { leader: null, podChanges: { 2: crashing } }), null);
 });
 
+test("a node beside a crashing sidecar isn't stuck, even if the operator can't reach it", () => {
+  const podChanges = { 2: { ...crashing, isSidecarProblem: true } };
+  assert.equal(answer(stuckPods, { nodes, podChanges }), null);
+});
+
 test("a program that has never responded is stuck, though it runs", () => {
   const mute = { revision: "old", isReady: false, isStarted: false } as const;
   const scenes: readonly Scene[] = [
@@ -48,6 +53,17 @@ test("pods stay when a member runs no better with the new revision", () => {
     String(answer(stuckPods, { nodes, podChanges })),
     /^blocked RollFailing: .*demo-1.* they stay, because the new one doesn't run either: .*demo-2/,
   );
+});
+
+test("a pod that crashes doesn't wait for a new one that finds no room", () => {
+  const pending = {
+    isReady: false,
+    phase: "Pending",
+    nodeName: null,
+    problem: "Unschedulable",
+  } as const;
+  const podChanges = { 1: crashing, 2: pending };
+  assert.deepEqual(answer(stuckPods, { nodes, podChanges }), ["deletePod demo-1"]);
 });
 
 test("after a downgrade that went too far the newer image comes back at once", () => {

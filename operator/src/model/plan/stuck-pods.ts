@@ -5,8 +5,9 @@
  * controller itself never replaces a pod that is broken at an old revision.)
  */
 import { type Facts, isOutdated, memberAt } from "./facts.ts";
+import { STUCK_AFTER_MS } from "./limits.ts";
 import { whyDoomed } from "./loss.ts";
-import { describePlace, isStuck, type Place } from "./places.ts";
+import { describePlace, isFailing, isStuck, isUnscheduled, type Place } from "./places.ts";
 import { deletePod } from "./pod-actions.ts";
 import { event, type Step, type StepResult } from "./step.ts";
 
@@ -17,28 +18,48 @@ export const stuckPods: Step = (facts) => {
   const stuck = idle.filter((place) => !kept.includes(place));
   if (stuck.length === 0) return kept.length === 0 ? null : keep(facts, kept);
   const failing = facts.places.find((place) => isFailedCure(facts, place));
-  if (failing !== undefined) return uncured(stuck, failing);
-  const actions = stuck.flatMap((place) => deletePod(facts, place, whyDeleted(place)));
+  const due = stuck.filter((place) => failing === undefined || isBeyondHarm(facts, place));
+  if (failing !== undefined && due.length === 0) return uncured(stuck, failing);
+  const actions = due.flatMap((place) => deletePod(facts, place, whyDeleted(place)));
   if (actions.length === 0) return null;
   return {
     type: "act",
     reason: "Rolling",
-    message: `replaces pods of an old revision: ${stuck.map(describePlace).join("; ")}`,
+    message: `replaces pods of an old revision: ${due.map(describePlace).join("; ")}`,
     actions,
-    events: stuck.map((place) => event("DeletingStuckPod", whyDeleted(place))),
+    events: due.map((place) => event("DeletingStuckPod", whyDeleted(place))),
   };
 };
 
-function isIdle({ now }: Facts, { pod, standing }: Place): boolean {
+function isIdle(facts: Facts, place: Place): boolean {
+  const { pod, standing } = place;
   if (pod === null || pod.deletingUntil !== null) return false;
   if (standing === "blank" || standing === "removed" || standing === "incompatible") return true;
-  return standing === "unreachable" && isStuck(pod, now);
+  const isLasting = !pod.isReady && facts.now - pod.readySince > STUCK_AFTER_MS;
+  const isMember = memberAt(facts, place) !== null;
+  // With a leader, the rolling update gets to members that have halted.
+  if (standing === "starting" || standing === "corrupt") {
+    return isLasting && (facts.leaderView === null || !isMember);
+  }
+  return standing === "unreachable" && (isStuck(pod, facts.now) || (isLasting && !isMember));
+}
+
+/**
+ * Whether an old pod is replaced although a pod of the new revision is stuck. One that is too old
+ * for its data never recovers. One that crashes may hold the room that the new pod is waiting for.
+ */
+function isBeyondHarm(facts: Facts, { pod, standing }: Place): boolean {
+  if (standing === "incompatible") return true;
+  const stuck = facts.places.filter((place) => isFailedCure(facts, place));
+  const lackRoom = stuck.every((place) => place.pod !== null && isUnscheduled(place.pod));
+  return standing === "unreachable" && pod !== null && isFailing(pod) && lackRoom;
 }
 
 /** Its pod is all that keeps the data of a member: the volume claim is being deleted. */
 const isLastHold = (facts: Facts, place: Place): boolean =>
   whyDoomed(place) !== null &&
-  (place.standing === "unreachable" || place.standing === "incompatible") &&
+  place.standing !== "blank" &&
+  place.standing !== "removed" &&
   (facts.leaderView === null || memberAt(facts, place) !== null);
 
 /** With a quorum, the members are replaced one at a time. */

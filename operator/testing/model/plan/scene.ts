@@ -1,5 +1,5 @@
 /** One observation, described by what is special about it. Everything else is well. */
-import type { ClusterStatus } from "@kvcluster/protocol";
+import type { Alarm, ClusterStatus } from "@kvcluster/protocol";
 import type { KVCluster, KVClusterSpec, KVClusterStatus } from "../../../src/model/api/types.ts";
 import type {
   NodeView,
@@ -46,6 +46,7 @@ export interface Scene {
   /** Ordinals that the leader hears though they do not answer us. */
   readonly heard?: readonly number[];
   readonly lag?: Readonly<Record<number, number>>;
+  readonly alarms?: Readonly<Record<number, Alarm["code"]>>;
   readonly podChanges?: Readonly<Record<number, Partial<ObservedPod>>>;
   readonly claimChanges?: Readonly<Record<number, Partial<ObservedClaim>>>;
   /** Claims 0 … n-1. Default: as many as pods. */
@@ -162,7 +163,9 @@ function nodeOf(scene: Scene, ordinal: number, pods: number): NodeView {
   }
   const isReady = special === undefined && scene.leader !== null;
   const status = statusOf(scene, ordinal, pods);
-  return { ...base, phase: special ?? "serving", isReady, status };
+  const code = scene.alarms?.[ordinal];
+  const alarms = code === undefined ? {} : { alarms: [{ code, message: code }] };
+  return { ...base, ...alarms, phase: special ?? "serving", isReady, status };
 }
 
 const isHeard = (scene: Scene, ordinal: number): boolean =>

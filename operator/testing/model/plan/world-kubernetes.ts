@@ -40,6 +40,8 @@ export interface SimPod {
   drainingUntil: number;
   deletingUntil: number | null;
   problem: string | null;
+  /** What broke after the pod had started. */
+  defect?: BadImage;
 }
 
 /** What a claim has of a storage class, and inherits from its template. */
@@ -64,6 +66,8 @@ export interface SimClaim {
   readonly storageClass?: SimStorageClass;
   /** Only those that the operator patches in. */
   annotations?: Readonly<Record<string, string>>;
+  /** Its PersistentVolume was deleted. The pod that uses it keeps its mount. */
+  isLost?: boolean;
   disk: Disk | null;
   isDeleting: boolean;
   readonly createdAt: number;
@@ -89,9 +93,20 @@ export type BadImage =
   /** Asks for more memory than any Kubernetes node has. */
   | "huge"
   /** Runs and never responds. */
-  | "mute";
+  | "mute"
+  /** The node works, and a sidecar crashes. */
+  | "sidecar"
+  /** The node works, and a readiness gate stays closed. */
+  | "gated"
+  /** The node waits for its encryption keys forever. */
+  | "keyless"
+  /** The node can't reach its peers. */
+  | "isolated"
+  /** The node works, and neither the operator nor clients can reach it. */
+  | "hidden";
 
-const isBad = (image: string, what: BadImage): boolean => image.startsWith(what);
+export const isBad = (pod: SimPod, what: BadImage): boolean =>
+  pod.image.startsWith(what) || pod.defect === what;
 
 const NAME = "demo";
 const GRACE_MS = 30_000;
@@ -112,6 +127,8 @@ export class SimKubernetes {
   readonly nodes: Map<string, number | null> = new Map();
   /** Pods from this ordinal on find no Kubernetes node. */
   noRoomFrom = 100;
+  /** False: new claims stay unbound. */
+  isProvisioning = true;
   now: number = Date.UTC(2026, 0, 1);
   /** Storage classes that provision no volumes. */
   readonly brokenClasses: Set<string> = new Set(["missing"]);
@@ -149,6 +166,7 @@ export class SimKubernetes {
   live(): readonly Live[] {
     return this.pods
       .filter(({ isUp, nodeName }) => isUp && this.isNodeUp(nodeName))
+      .filter((pod) => !isBad(pod, "keyless") && !isBad(pod, "isolated"))
       .map((pod) => ({ pod: pod.name, disk: this.claimAt(pod.ordinal)?.disk ?? null }));
   }
 
@@ -269,14 +287,21 @@ export class SimKubernetes {
     }
     this.#startPod(pod);
     pod.isStarted = pod.isUp;
-    pod.wasReady = pod.isUp && this.now >= pod.drainingUntil && isReady(pod);
+    const isCrashing = pod.isUp && isBad(pod, "sidecar");
+    if (pod.isUp) pod.problem = isCrashing ? "CrashLoopBackOff: exit code 1 (container log)" : null;
+    const areOthersReady = !isCrashing && !isBad(pod, "gated");
+    pod.wasReady = pod.isUp && this.now >= pod.drainingUntil && isReady(pod) && areOthersReady;
     this.#setReady(pod, pod.wasReady);
   }
 
   #schedule(pod: SimPod): void {
     const claim = this.claimAt(pod.ordinal);
     if (claim === undefined || claim.isDeleting) return;
-    if (isBad(pod.image, "huge") || pod.ordinal >= this.noRoomFrom) {
+    if (claim.capacity === null && !this.isProvisioning) {
+      pod.problem = "Unschedulable: pod has unbound immediate PersistentVolumeClaims";
+      return;
+    }
+    if (isBad(pod, "huge") || pod.ordinal >= this.noRoomFrom) {
       pod.problem = "Unschedulable: 0/6 nodes are available: 6 Insufficient memory";
       return;
     }
@@ -317,9 +342,9 @@ export class SimKubernetes {
 
   #startPod(pod: SimPod): void {
     if (pod.isUp || pod.nodeName === null) return;
-    if (isBad(pod.image, "broken") || isBad(pod.image, "mute")) {
+    if (isBad(pod, "broken") || isBad(pod, "mute")) {
       pod.isRunning = true;
-      pod.problem = isBad(pod.image, "broken") ? "CrashLoopBackOff: exit code 1" : null;
+      pod.problem = isBad(pod, "broken") ? "CrashLoopBackOff: exit code 1" : null;
       return;
     }
     pod.startsIn = (pod.startsIn ?? 1) - 1;
@@ -360,6 +385,7 @@ export class SimKubernetes {
           isStarted: pod.isStarted,
           isMachineSilent: pod.wasReady && !pod.isReady,
           problem: pod.problem,
+          ...(pod.isStarted && pod.problem !== null ? { isSidecarProblem: true } : {}),
           image: pod.image,
         }),
       )
@@ -383,7 +409,8 @@ export class SimKubernetes {
           name: claim.name,
           ordinal: claim.ordinal,
           uid: claim.uid,
-          phase: claim.capacity === null ? "Pending" : "Bound",
+          phase: claim.isLost === true ? "Lost" : claim.capacity === null ? "Pending" : "Bound",
+          ...(claim.capacity === null ? { isUnprovisioned: true } : {}),
           requested: claim.requested,
           capacity: claim.capacity,
           ...claim.storageClass,

@@ -6,9 +6,9 @@ import assert from "node:assert/strict";
 import type { NodeView, ObservedPod } from "../../../src/model/observed.ts";
 import type { StoreAction } from "../../../src/model/plan/action.ts";
 import type { World } from "./world.ts";
-import type { SimClaim, SimPod } from "./world-kubernetes.ts";
+import { isBad, type SimClaim, type SimPod } from "./world-kubernetes.ts";
 import { checkMove, checkReplacement, checkScaleDown, isToMove, Violation } from "./world-rules.ts";
-import type { Disk } from "./world-store.ts";
+import { type Disk, quorumOf } from "./world-store.ts";
 
 const CAUGHT_UP = 100;
 const DRAIN_MS = 30_000;
@@ -31,6 +31,7 @@ export class SimNodes {
     const disk = this.diskOf(pod);
     const { store } = this.#world;
     if (disk === null || disk.isCorrupt || disk.clusterId !== store.clusterId) return false;
+    if (isBad(pod, "keyless") || isBad(pod, "isolated")) return false;
     const isMember = store.members.some(({ id }) => id === disk.nodeId);
     return isMember && store.leader !== null && store.commitIndex - disk.matchIndex <= CAUGHT_UP;
   }
@@ -42,7 +43,7 @@ export class SimNodes {
       .map(({ name, uid }): NodeView => {
         const pod = this.#world.kubernetes.pods.find((one) => one.uid === uid);
         const isUp = pod?.isUp === true && this.#world.kubernetes.isNodeUp(pod.nodeName);
-        if (!isUp || this.#world.random.chance(mute)) {
+        if (!isUp || isBad(pod, "hidden") || this.#world.random.chance(mute)) {
           return { pod: name, type: "unreachable", why: "timeout" };
         }
         return this.#answer(pod);
@@ -53,38 +54,48 @@ export class SimNodes {
     const disk = this.diskOf(pod);
     const base = { pod: pod.name, type: "answered", version: pod.image, reasons: [] } as const;
     const silent = { isReady: false, status: null };
+    if (isBad(pod, "keyless")) return { ...base, ...silent, phase: "starting" };
     if (disk === null) return { ...base, ...silent, phase: "blank" };
     if (disk.isCorrupt) return { ...base, ...silent, phase: "corrupt" };
     if (disk.isRemoved) return { ...base, ...silent, phase: "removed" };
     const status = this.#world.store.statusOf(pod.name, disk, this.#world.kubernetes.live());
     const isGoing = pod.deletingUntil !== null || this.#world.now < pod.drainingUntil;
     const isReady = !isGoing && this.isServing(pod);
-    return { ...base, phase: isGoing ? "draining" : "serving", isReady, status };
+    const alarms =
+      disk.alarm == null ? {} : { alarms: [{ code: disk.alarm, message: disk.alarm }] };
+    return { ...base, ...alarms, phase: isGoing ? "draining" : "serving", isReady, status };
   }
 
-  /** Never two voters down by our hand: whoever else votes must be up, staying and caught up. */
+  /**
+   * Never two voters down by our hand: whoever else votes must be up, staying and caught up. For a
+   * pod that clients can't use anyway, a majority of such voters is enough.
+   */
   checkRestart(pod: SimPod): void {
     const live = this.#world.kubernetes.live();
     const disk = this.diskOf(pod);
     const voter = this.#world.store.voters().find(({ id }) => id === disk?.nodeId);
     if (voter === undefined || disk === null || !this.#world.store.isUp(voter.id, live)) return;
     if (!this.isServing(pod) && !pod.isUp) return;
+    // There is no quorum to lose, and a restart may be what brings one back.
+    if (!this.#world.store.hasQuorum(this.#world.store.members, live) && !pod.isReady) return;
     this.#world.restartsByUs += 1;
     const others = this.#world.store.voters().length - 1;
     const { replicas } = this.#world.cluster.spec;
     if (others < Math.max(this.#world.store.othersNeeded(replicas), Math.min(replicas, 3) - 1)) {
       throw new Violation(`${pod.name} is restarted, and only ${others} other voters exist`);
     }
-    for (const other of this.#world.store.voters()) {
-      if (other.id === voter.id) continue;
+    const away = this.#world.store.voters().filter((other) => {
       const podOfOther = this.#world.kubernetes.pods.find(({ name }) => name === other.name);
       const isFine =
-        podOfOther !== undefined &&
-        podOfOther.deletingUntil === null &&
+        podOfOther?.deletingUntil === null &&
         this.#world.store.isUp(other.id, live) &&
         this.isServing(podOfOther);
-      if (!isFine) throw new Violation(`${pod.name} is restarted while ${other.name} is away`);
-    }
+      return other.id !== voter.id && !isFine;
+    });
+    const isUsable = pod.isReady && this.isServing(pod) && !isBad(pod, "hidden");
+    const keepsQuorum = others - away.length >= quorumOf(others + 1);
+    if (away.length === 0 || (!isUsable && keepsQuorum)) return;
+    throw new Violation(`${pod.name} is restarted while ${away[0]?.name} is away`);
   }
 
   execute(action: StoreAction): void {

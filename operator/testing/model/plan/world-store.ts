@@ -2,7 +2,7 @@
  * The store of a simulated world: one agreed configuration, a leader while a majority of voters is
  * up, learners that catch up and are promoted by the leader. The disks belong to the claims.
  */
-import type { ClusterStatus } from "@kvcluster/protocol";
+import type { Alarm, ClusterStatus } from "@kvcluster/protocol";
 
 export interface Disk {
   clusterId: string;
@@ -12,6 +12,8 @@ export interface Disk {
   /** The configuration as this node last heard of it. */
   members: readonly SimMember[];
   isRemoved: boolean;
+  /** Why its node rejects writes. */
+  alarm?: Alarm["code"] | null;
 }
 
 export interface SimMember {

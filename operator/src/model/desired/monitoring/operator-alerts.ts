@@ -4,6 +4,9 @@ import { type Alert, ruleGroups } from "./alert.ts";
 
 const named = "{{ $labels.cluster_namespace }}/{{ $labels.cluster }}";
 
+const condition = (type: string): string =>
+  `max by (cluster_namespace, cluster) (kvcluster_operator_cluster_condition{condition="${type}"})`;
+
 export const operatorAlerts: readonly Alert[] = [
   {
     name: "KVClusterOperatorAbsent",
@@ -36,11 +39,26 @@ export const operatorAlerts: readonly Alert[] = [
       "{{ $value | humanizeDuration }}.",
   },
   {
+    name: "KVClusterUnavailable",
+    severity: "critical",
+    // A cluster that is hibernated or still starting isn't Available either, but it isn't Degraded.
+    expression: `(${condition("Available")} == 0) and (${condition("Degraded")} == 1)`,
+    after: "2m",
+    summary: `Clients can't use ${named}.`,
+    description: "The condition Available of the KVCluster is False. Its message has the cause.",
+  },
+  {
+    name: "KVClusterStalled",
+    severity: "warning",
+    expression: `${condition("Stalled")} == 1`,
+    after: "5m",
+    summary: `${named} needs an intervention.`,
+    description: "The condition Stalled of the KVCluster is True. Its message has the cause.",
+  },
+  {
     name: "KVClusterDegraded",
     severity: "warning",
-    expression:
-      "max by (cluster_namespace, cluster) " +
-      '(kvcluster_operator_cluster_condition{condition="Degraded"}) == 1',
+    expression: `${condition("Degraded")} == 1`,
     after: "15m",
     summary: `${named} is degraded.`,
     description: "The condition Degraded of the KVCluster is True; its message says why.",

@@ -1,0 +1,130 @@
+/**
+ * A correction never waits for the problem that it would cure. Whatever a bad edit has done, the
+ * cluster converges once it is reverted, and the world checks that no restart costs a quorum.
+ */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { isLong, seed } from "../../../../tests/budget.test-kit.ts";
+import { begin, condition, createWorld, type Life } from "../../../testing/model/plan/life.ts";
+import { planStatefulSetOnly } from "../../../testing/model/plan/plan.ts";
+import { SimOperator } from "../../../testing/model/plan/world-operator.ts";
+import { badImages, breakPods, defects } from "../../../testing/model/plan/world-outages.ts";
+import { createPlanner } from "./plan.ts";
+
+const planner = createPlanner(planStatefulSetOnly);
+const PASSES_MAX = 400;
+
+function runFor({ world, operator }: Life, passes: number, mute = 0): void {
+  for (let pass = 0; pass < passes; pass++) {
+    operator.pass({ mute });
+    world.tick();
+  }
+}
+
+/** A pipeline that deploys the correction must never see Stalled. */
+function converge(life: Life, mute = 0): void {
+  const { world } = life;
+  for (let pass = 0; pass < PASSES_MAX; pass++) {
+    runFor(life, 1, mute);
+    assert.equal(condition(life, "Stalled"), "False AsExpected");
+    if (condition(life, "Ready") !== "True AsSpecified") continue;
+    const { image, replicas } = world.cluster.spec;
+    const pods = world.kubernetes.pods.filter((pod) => pod.isReady && pod.image === image);
+    if (pods.length === replicas) return;
+  }
+  assert.fail(`doesn't converge: ${JSON.stringify(world.cluster.status?.conditions, null, 1)}`);
+}
+
+const claimsOf = ({ world }: Life): readonly string[] =>
+  world.kubernetes.claims.map(({ uid }) => uid);
+
+for (const replicas of [1, 2, 3, 5]) {
+  test(`a cluster of ${replicas} converges after any bad edit is reverted`, () => {
+    for (const bad of badImages) {
+      const life = begin({ replicas, image: "kv:1" });
+      const claims = claimsOf(life);
+      life.world.editSpec({ image: `${bad}:1` });
+      runFor(life, 40);
+      if (replicas >= 3) assert.equal(condition(life, "Available"), "True QuorumHealthy", bad);
+      life.world.editSpec({ image: "kv:1" });
+      assert.doesNotThrow(() => converge(life), bad);
+      assert.deepEqual(claimsOf(life), claims, bad);
+    }
+  });
+
+  test(`a correction reaches a cluster of ${replicas} in which every pod has broken`, () => {
+    for (const defect of defects) {
+      const life = begin({ replicas, image: "kv:1" });
+      breakPods(life.world, life.world.kubernetes.pods, defect);
+      runFor(life, 10);
+      life.world.editSpec({ image: "kv:2" });
+      assert.doesNotThrow(() => converge(life), defect);
+    }
+  });
+}
+
+test("every bad edit stalls the cluster in the end", () => {
+  for (const bad of badImages) {
+    const life = begin({ image: "kv:1" });
+    life.world.editSpec({ image: `${bad}:1` });
+    runFor(life, 20);
+    assert.equal(condition(life, "Stalled"), "False AsExpected", bad);
+    runFor(life, 80);
+    assert.match(condition(life, "Stalled"), /^True/, bad);
+    assert.match(condition(life, "Progressing"), /^False/, bad);
+  }
+});
+
+test("a new cluster that is too large for its machines starts once it is made smaller", () => {
+  const world = createWorld(1, { replicas: 5, image: "kv:1" });
+  const life = { world, operator: new SimOperator(world, planner) };
+  world.kubernetes.noRoomFrom = 3;
+  runFor(life, 80);
+  assert.equal(condition(life, "Stalled"), "True PodFailing");
+  world.editSpec({ replicas: 3 });
+  converge(life);
+});
+
+test("without endpoints, a correction passes a voter that is down only if a quorum remains", () => {
+  for (const replicas of [3, 5]) {
+    const life = begin({ replicas, image: "kv:1" });
+    const { world } = life;
+    world.kubernetes.noRoomFrom = replicas - 1;
+    world.kubernetes.deletePod(world.kubernetes.podAt(replicas - 1) ?? assert.fail());
+    breakPods(world, world.kubernetes.pods, "sidecar");
+    runFor(life, 10);
+    world.editSpec({ image: "kv:2" });
+    for (let pass = 0; pass < 80; pass++) {
+      runFor(life, 1);
+      assert.notEqual(world.store.leader, null);
+    }
+    const expected = replicas === 5 ? "True QuorumHealthy" : "False NoEndpoints";
+    assert.equal(condition(life, "Available"), expected);
+  }
+});
+
+/** `SEED=132 WORLDS=1 node …` replays one world and prints it. */
+const worlds = Number(process.env["WORLDS"] || (isLong ? 1_500 : 40));
+
+test("in random worlds, the cluster converges after bad edits and broken pods", () => {
+  for (let one = seed; one < seed + worlds; one++) {
+    const world = createWorld(one, { replicas: [3, 1, 3, 5, 2, 4][one % 6] ?? 3, image: "kv:1" });
+    const life = { world, operator: new SimOperator(world, planner) };
+    const { random, kubernetes } = world;
+    try {
+      runFor(life, random.pick([0, 8, 50, 50]));
+      for (let edit = 0; edit < 3; edit++) {
+        const pods = kubernetes.pods.filter(() => random.chance(0.6));
+        if (random.chance(0.4)) breakPods(world, pods, random.pick(defects));
+        else world.editSpec({ image: `${random.pick(badImages)}:${edit}` });
+        if (random.chance(0.2)) world.editSpec({ replicas: random.pick([1, 3, 5]) });
+        runFor(life, random.below(70), 0.02);
+      }
+      world.editSpec({ image: "kv:2" });
+      converge(life);
+    } catch (error) {
+      if (worlds === 1) console.log(world.log.slice(-40).join("\n"), world.cluster.status);
+      throw new Error(`seed ${one}`, { cause: error });
+    }
+  }
+});
