@@ -12,13 +12,16 @@ const run = promisify(execFile);
 /** Runs `etcdctl` as somebody with a token for everything. */
 type Etcdctl = (...args: readonly string[]) => Promise<string>;
 
+/** The name of a Kubernetes service account has colons, and etcdctl splits at the first one. */
+const ACCOUNT = "system:serviceaccount:shop:app";
+
 async function environmentOf(cluster: TestCluster): Promise<NodeJS.ProcessEnv> {
   const secret = await readSecret(cluster.secrets.tokenSecret);
   const grants = [{ prefix: "", verbs: ["read", "write", "admin"] as const }];
-  const token = mintToken({ secret, subject: "anna", ttlSeconds: 3_600, grants });
+  const token = mintToken({ secret, subject: ACCOUNT, ttlSeconds: 3_600, grants });
   const endpoints = cluster.nodes.map(({ etcdAddress }) => etcdAddress).join(",");
   const { PATH } = process.env;
-  return { PATH, ETCDCTL_ENDPOINTS: endpoints, ETCDCTL_USER: `anna:${token}` };
+  return { PATH, ETCDCTL_ENDPOINTS: endpoints, ETCDCTL_USER: `${ACCOUNT}:${token}` };
 }
 
 const etcdctlWith =
@@ -49,6 +52,13 @@ test(
         await etcdctl("put", "app/ping", "1");
         return seen.includes("app/ping");
       });
+
+      const token = env["ETCDCTL_USER"]?.slice(ACCOUNT.length + 1);
+      await etcdctlWith({ ...env, ETCDCTL_USER: ACCOUNT, ETCDCTL_PASSWORD: token })("get", "app/");
+      for (const name of ["system", "system:serviceaccount:shop:other"]) {
+        const impostor = etcdctlWith({ ...env, ETCDCTL_USER: `${name}:${token}` });
+        await assert.rejects(impostor("get", "app/"), /authentication failed/);
+      }
 
       const written: string[] = [];
       for (const node of cluster.nodes) {

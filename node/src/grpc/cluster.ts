@@ -97,11 +97,16 @@ function hash({ revision }: HashKVRequest, call: Call): HashKVResponse {
   };
 }
 
-/** The password is a token, which the client then sends with each call. */
+/**
+ * The name is a token's subject, and the password is the token, which the client then sends with
+ * each call. etcdctl splits `NAME:TOKEN` at the first colon, but a subject can contain colons, as
+ * that of a service account does. A JWT can't, so the token starts after the last one.
+ */
 function authenticate({ name, password }: AuthenticateRequest, call: Call): AuthenticateResponse {
-  const { subject } = call.service.gate.authenticate(`Bearer ${password}`, null, call.peer);
-  if (subject !== name) throw etcdError(etcdErrors.authFailed);
-  return { header: undefined, token: password };
+  const token = password.slice(password.lastIndexOf(":") + 1);
+  const { subject } = call.service.gate.authenticate(`Bearer ${token}`, null, call.peer);
+  if (`${name}:${password}` !== `${subject}:${token}`) throw etcdError(etcdErrors.authFailed);
+  return { header: undefined, token };
 }
 
 export const clusterMethods: Readonly<Record<string, Method>> = {
