@@ -89,7 +89,10 @@ export class Operator {
   async forgetRights(): Promise<void> {
     const policies = "validatingadmissionpolicies,validatingadmissionpolicybindings";
     const kinds = `clusterroles,clusterrolebindings,${policies}`;
-    await this.#kube.kubectl(["delete", kinds, "-l", `${SELECTOR}`]);
+    const listed = await this.#kube.kubectl(["get", kinds, "-l", SELECTOR, "-o", "name"]);
+    // Releases of the same name in other namespaces have the same labels.
+    const own = listed.split("\n").filter((name) => name.includes(`/${this.namespace}-${RELEASE}`));
+    if (own.length > 0) await this.#kube.kubectl(["delete", ...own]);
   }
 
   /** Removes the definition that came with it, and so every KVCluster; leaves others' alone. */
