@@ -102,6 +102,14 @@ export const suites: readonly Suite[] = [
     fileMinutesMax: 70,
   },
   {
+    name: "e2e-docs",
+    tier: "test-long",
+    lane: "kubernetes",
+    isExclusive: true,
+    fileMinutesMax: 70,
+    findObstacle: needs("etcd", "etcdctl", "openssl"),
+  },
+  {
     name: "conformance",
     tier: "test-long",
     isExclusive: true,

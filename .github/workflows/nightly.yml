@@ -31,6 +31,7 @@ jobs:
           - local console etcd
           - security
           - e2e kubernetes
+          - e2e-docs
           - kubernetes-on-kvcluster/api-server
           - ordinary-clients
           - slow-links

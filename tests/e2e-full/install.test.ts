@@ -40,8 +40,8 @@ test("helm install, the unchanged sample, and it serves", { timeout: 600_000 }, 
 test("the sample application reads and writes with its own token", {
   timeout: 180_000,
 }, async () => {
-  const [apply = assert.fail(), follow = assert.fail()] = application;
-  await reader.type([apply, "kubectl rollout status deployment/app --timeout=90s"]);
+  const follow = application.at(-1) ?? assert.fail();
+  await reader.type(application.slice(0, -1));
   await becomes(
     "it has read what it wrote",
     async () => {

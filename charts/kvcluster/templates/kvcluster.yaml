@@ -1,7 +1,24 @@
+{{- $name := default .Release.Name .Values.name }}
+{{- $annotations := deepCopy (default (dict) .Values.annotations) }}
+{{- /*
+A scale to 0 leaves spec.replicas without a field manager, so Helm would start the pods again without
+a conflict. The annotation distinguishes that from a store that Helm itself has stopped.
+*/}}
+{{- if hasKey .Values.spec "replicas" }}
+{{- $key := "kvcluster.io/helm-replicas" }}
+{{- $replicas := int .Values.spec.replicas }}
+{{- $_ := set $annotations $key (toString $replicas) }}
+{{- if and .Release.IsUpgrade (gt $replicas 0) }}
+{{- $live := lookup "kvcluster.io/v1alpha1" "KVCluster" .Release.Namespace $name }}
+{{- if and (eq (int (dig "spec" "replicas" 1 $live)) 0) (ne (dig "metadata" "annotations" $key "" $live) "0") }}
+{{- fail (printf "KVCluster %s was scaled to 0 outside of Helm, and this upgrade would start it. To keep it stopped, add --set spec.replicas=0. To start it, first run: kubectl -n %s scale kvc/%s --replicas=%d" $name .Release.Namespace $name $replicas) }}
+{{- end }}
+{{- end }}
+{{- end }}
 apiVersion: kvcluster.io/v1alpha1
 kind: KVCluster
 metadata:
-  name: {{ default .Release.Name .Values.name }}
+  name: {{ $name }}
   namespace: {{ .Release.Namespace }}
   labels:
     {{- $labels := dict
@@ -10,7 +27,7 @@ metadata:
       "app.kubernetes.io/managed-by" .Release.Service
       "helm.sh/chart" (printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_") }}
     {{- merge $labels .Values.labels | toYaml | nindent 4 }}
-  {{- with .Values.annotations }}
+  {{- with $annotations }}
   annotations:
     {{- toYaml . | nindent 4 }}
   {{- end }}

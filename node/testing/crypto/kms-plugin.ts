@@ -20,10 +20,16 @@ export class TestKms {
   refusal = "";
   /** Calls answered. */
   calls = 0;
-  readonly #key = randomBytes(32);
+  readonly #key: Buffer;
   #server: Http2Server | null = null;
 
-  constructor(t: Pick<TestContext, "after">) {
+  /** @param fixed Without it, the socket is in a temporary directory and the key is random. */
+  constructor(t: Pick<TestContext, "after">, fixed?: { socket: string; key: Buffer }) {
+    this.#key = fixed?.key ?? randomBytes(32);
+    if (fixed !== undefined) {
+      this.socket = fixed.socket;
+      return;
+    }
     const folder = mkdtempSync(join(tmpdir(), "kv-kms-"));
     this.socket = join(folder, "socket");
     t.after(async () => {

@@ -1,0 +1,34 @@
+/** The pages pass only if their commands do, so the terminal must not miss a failure. */
+import assert from "node:assert/strict";
+import { tmpdir } from "node:os";
+import { type TestContext, test } from "node:test";
+import { Terminal } from "./terminal.test-kit.ts";
+
+function open(t: TestContext): Terminal {
+  const terminal = new Terminal(tmpdir(), process.env);
+  t.after(() => terminal.close());
+  return terminal;
+}
+
+test("a failure in any part of a command is reported", async (t) => {
+  const terminal = open(t);
+  for (const command of [
+    "false && true",
+    "false | cat",
+    "export A=$(false)",
+    "for i in 1 2; do [ $i = 2 ]; done",
+    "echo a | grep b",
+    "cat /missing/audit.log | grep b",
+  ]) {
+    await assert.rejects(terminal.run(command), /the command failed/, command);
+  }
+  await assert.rejects(terminal.run("echo $UNSET_BY_THE_PAGE"), /unbound variable/);
+});
+
+test("variables outlast a Ctrl-C and a search of a log that finds nothing", async (t) => {
+  const terminal = open(t);
+  await terminal.run("read A", { input: "it's" });
+  await terminal.run("echo logs pod | grep error");
+  await terminal.run("sh -c 'echo started; exec sleep 600'", { interrupt: /started/ });
+  assert.equal(await terminal.run("echo $A"), "it's\n");
+});

@@ -1,0 +1,79 @@
+/** Every command in docs/operations is run by tests/e2e-docs, or says why it can't be. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { metricsSearchedBy, parsePage, variantsOf } from "../e2e-docs/page.test-kit.ts";
+import { steps } from "../e2e-docs/steps.test-kit.ts";
+import { assertNone, listFiles, readText } from "./source-files.test-kit.ts";
+
+const SKIPPED_BLOCKS_MAX = 8;
+const pages = listFiles("docs/operations/*.md").map((path) => ({
+  path,
+  ...parsePage(readText(path)),
+}));
+const actions = pages.flatMap(({ path, actions }) => actions.map((one) => ({ path, ...one })));
+
+const sh = (text: string): string => `\`\`\`sh\n${text}\n\`\`\`\n`;
+
+test("every block of commands in docs/operations is run, or is skipped for a stated reason", () => {
+  assert.ok(actions.some(({ path }) => path.includes("/runbooks/")));
+  assertNone(pages.flatMap(({ path, problems }) => problems.map((one) => `${path}:${one}`)));
+  assert.ok(actions.filter(({ type }) => type === "skip").length <= SKIPPED_BLOCKS_MAX);
+});
+
+test("the pages use exactly the steps that exist", () => {
+  const used = new Set(actions.flatMap((action) => (action.type === "step" ? action.name : [])));
+  assert.deepEqual([...used].sort(), Object.keys(steps).sort());
+});
+
+test("no documented command selects a store's objects by a label that others share", () => {
+  const shared = /(-l|--selector)[ =]["']?app\.kubernetes\.io\/(instance=|name=kvcluster(?![-,]))/;
+  const advice = "select a store's objects by kvcluster.io/cluster";
+  assertNone(
+    listFiles("*.md", "manifests/samples/*", "charts/*/NOTES.txt").flatMap((path) =>
+      readText(path)
+        .split("\n")
+        .flatMap((line, i) => (shared.test(line) ? [`${path}:${i + 1} ${advice}`] : [])),
+    ),
+  );
+});
+
+test("a block is split where bash ends a command", () => {
+  const texts = ["A=1 # one", "a \\\n  b &&\nc", "for i in 1; do\n  d\ndone", "e <<X\n# f\nX"];
+  const [block] = parsePage(`Text\n${sh(`# comment\n${texts.join("\n\n")}`)}`).actions;
+  assert.deepEqual(block?.type === "shell" && block.commands, texts);
+});
+
+test("a block in a list is found, and each variant gets the common actions", () => {
+  const indented = "1. Item\n\n   ```sh\n   a\n   ```\n";
+  const page = `${indented}<!-- test: only x -->\n${sh("b")}<!-- test: only y -->\n${sh("c")}`;
+  const lines = [...variantsOf(parsePage(page))].map(([name, own]) => [
+    name,
+    ...own.map(({ line }) => line),
+  ]);
+  assert.deepEqual(lines, [
+    ["x", 3, 7],
+    ["y", 3, 11],
+  ]);
+});
+
+test("blocks that wouldn't be run and markers that wouldn't take effect are reported", () => {
+  for (const markdown of [
+    "```bash\nls\n```\n",
+    "```\nkubectl get pods\n```\n",
+    sh("echo 'unfinished"),
+    `<!-- test: skip -->\n${sh("a")}`,
+    `<!-- test: expect ( -->\n${sh("a")}`,
+    `<!-- test: expect a -->\nText\n${sh("a")}`,
+    "<!-- test: skip It has a good reason. -->\n",
+    "<!-- test: start somewhere -->\n",
+    "<!-- test: stpe settle -->\n",
+  ]) {
+    assert.equal(parsePage(markdown).problems.length, 1, markdown);
+  }
+});
+
+test("each metric that a command searches for is checked separately", () => {
+  const command = "curl host/metrics |\n grep -E 'a_(b|c)|d'";
+  assert.deepEqual(metricsSearchedBy(command).toSorted(), ["a_b", "a_c", "d"]);
+  assert.deepEqual(metricsSearchedBy("kubectl logs pod | grep -E 'a|b'"), []);
+});
