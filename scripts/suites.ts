@@ -107,7 +107,7 @@ export const suites: readonly Suite[] = [
     lane: "kubernetes",
     isExclusive: true,
     fileMinutesMax: 70,
-    findObstacle: needs("etcd", "etcdctl", "openssl"),
+    findObstacle: needs("etcd", "etcdctl", "openssl", "script"),
   },
   {
     name: "conformance",

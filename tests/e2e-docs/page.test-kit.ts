@@ -14,7 +14,7 @@ export interface ShellBlock {
   readonly expect: RegExp | null;
   /** The last command gets a Ctrl-C once its output matches it. */
   readonly interrupt: RegExp | null;
-  /** A line for the standard input of each command. */
+  /** A line that is typed in reply to each command's question. */
   readonly input: string | null;
 }
 

@@ -3,13 +3,12 @@ import assert from "node:assert/strict";
 import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import type { KubeItem } from "../e2e/kubernetes/kube.test-kit.ts";
 import { setStage } from "../e2e/kubernetes/stage.test-kit.ts";
 import { API } from "../e2e/kubernetes/store.test-kit.ts";
 import type { Application } from "./application.test-kit.ts";
 import { type Action, parsePage, type Start, variantsOf } from "./page.test-kit.ts";
 import { PageRun } from "./page-run.test-kit.ts";
-import { createStore } from "./steps.test-kit.ts";
+import { createStore, requireNoOtherStores } from "./steps.test-kit.ts";
 
 const directory = join(import.meta.dirname, "../../docs/operations");
 const PAGE_MS = 30 * 60_000;
@@ -34,11 +33,9 @@ async function emptyNamespace(): Promise<void> {
 }
 
 /** Removes the operator and its CRDs, for a page that installs them for all namespaces. */
-async function removeOperator(): Promise<void> {
+async function removeOperator(run: PageRun): Promise<void> {
   const { kube, operator } = stage();
-  const { items = [] } = (await kube.find<{ items: KubeItem[] }>(`${API}/kvclusters`)) ?? {};
-  const others = items.map(({ metadata }) => `${metadata.namespace}/${metadata.name}`);
-  assert.deepEqual(others, [], "this page would delete KVClusters that aren't the test's");
+  await requireNoOtherStores(run);
   hasOperator = false;
   await operator.removeRelease();
   await operator.forgetRights();
@@ -51,7 +48,7 @@ async function prepare(run: PageRun, start: Start): Promise<void> {
   reusable = null;
   if (run.application !== null) return;
   await emptyNamespace();
-  if (start === "nothing") return await removeOperator();
+  if (start === "nothing") return await removeOperator(run);
   if (!hasOperator) {
     const { operator, namespace } = stage();
     await operator.install(["--set", `watchNamespaces={${namespace}}`]);

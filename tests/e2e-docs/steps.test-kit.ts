@@ -7,9 +7,10 @@ import { join } from "node:path";
 import { buildSync } from "esbuild";
 import { parse, stringify } from "yaml";
 import { choosePort } from "../cluster/ports.test-kit.ts";
+import type { KubeItem } from "../e2e/kubernetes/kube.test-kit.ts";
 import { Prometheus } from "../e2e/kubernetes/prometheus.test-kit.ts";
 import type { Stage } from "../e2e/kubernetes/stage.test-kit.ts";
-import { describeStatus } from "../e2e/kubernetes/store.test-kit.ts";
+import { API, describeStatus } from "../e2e/kubernetes/store.test-kit.ts";
 import { becomes, NotYet } from "../e2e/kubernetes/waiting.test-kit.ts";
 import { chooseClusterPorts } from "../local/launched.test-kit.ts";
 import { Application } from "./application.test-kit.ts";
@@ -45,6 +46,15 @@ async function watchApplication(context: StepContext): Promise<void> {
 async function stopWatchingApplication(context: StepContext): Promise<void> {
   await context.checkApplication();
   context.application = null;
+}
+
+/** Guards commands that act on all namespaces, in case somebody else uses the same cluster. */
+export async function requireNoOtherStores({ stage }: StepContext): Promise<void> {
+  const { items = [] } = (await stage.kube.find<{ items: KubeItem[] }>(`${API}/kvclusters`)) ?? {};
+  const others = items
+    .filter(({ metadata }) => metadata.namespace !== stage.namespace)
+    .map(({ metadata }) => `${metadata.namespace}/${metadata.name}`);
+  assert.deepEqual(others, [], "this page would delete KVClusters that aren't the test's");
 }
 
 async function settle({ stage }: StepContext): Promise<void> {
@@ -94,7 +104,7 @@ async function runBackupJob({ stage, terminal, workspace }: StepContext): Promis
   const { restore } = parse(workspace.read(`${SAMPLES}/restored.yaml`)).spec.bootstrap;
   const rename = `mv /backups/store-*.kvsnap /backups/${restore.persistentVolumeClaim.path}`;
   const sample = workspace.read(`${SAMPLES}/backup.yaml`).replace("10Gi", "512Mi");
-  const input = sample.replace(/^( *)find .*$/m, `$&\n$1${rename}`);
+  const input = sample.replace(/^( *)kv snapshot save .*$/m, `$&\n$1${rename}`);
   await stage.kube.kubectl(["apply", "-n", stage.namespace, "-f", "-"], { input });
   // As in a Helm release or an Argo CD application that has the store's name.
   await terminal.run(
@@ -148,17 +158,27 @@ async function addMonitoring(context: StepContext): Promise<void> {
   );
 }
 
-/** Runs `make run` with one node, and points `kv` at it. Returns the port of its etcd API. */
+/** Runs `make run` and points `kv` at it. Returns the port of its etcd API. */
 async function startLocalCluster(
   { terminal, workspace }: StepContext,
   env: Readonly<Record<string, string>> = {},
 ): Promise<number> {
   const ports = await chooseClusterPorts();
-  const local = workspace.openTerminal({ ...ports, ...env, NODES: "1", SAMPLES: "1" });
-  await local.serve("make run", /Ctrl-C stops everything/);
+  await workspace.serve("make run", /Ctrl-C stops everything/, { NODES: "1", ...ports, ...env });
   const scheme = env["TLS"] === "1" ? "https" : "http";
   await terminal.run(`export KV_ENDPOINTS=${scheme}://127.0.0.1:${ports["BALANCER_PORT"]}`);
   return Number(ports["ETCD_PORT_BASE"]);
+}
+
+async function stopLocalCluster({ workspace }: StepContext): Promise<void> {
+  await workspace.stopServers();
+  workspace.placeholders.set("DATA_DIR", ".data/node-1/data");
+}
+
+async function loseLocalQuorum(context: StepContext): Promise<void> {
+  await startLocalCluster(context, { NODES: "3" });
+  await context.workspace.stopServers();
+  await context.terminal.run("rm -r .data/node-[12]/data");
 }
 
 /** Writes `node-1.yaml`: the local cluster's configuration, with a blank data directory. */
@@ -178,7 +198,7 @@ async function startNodes({ workspace }: StepContext): Promise<void> {
   );
   for (const name of ["node-1", "node-2"]) {
     const command = `node node/src/main.ts --config ${name}.yaml`;
-    await workspace.openTerminal().serve(command, /"serving"/);
+    await workspace.serve(command, /"serving"/);
   }
 }
 
@@ -192,7 +212,7 @@ async function startEtcdAndTarget(context: StepContext): Promise<void> {
     cp client.pem etcd-ca.pem`,
   );
   const url = `https://127.0.0.1:${await choosePort()}`;
-  await workspace.openTerminal().serve(
+  await workspace.serve(
     `etcd --listen-client-urls ${url} --advertise-client-urls ${url} \\
       --listen-peer-urls http://127.0.0.1:${await choosePort()} --client-cert-auth \\
       --cert-file client.pem --key-file client-key.pem --trusted-ca-file etcd-ca.pem`,
@@ -222,6 +242,7 @@ export const steps: Readonly<Record<string, Step>> = {
   "create-store": createStore,
   "watch-application": watchApplication,
   "stop-watching-application": stopWatchingApplication,
+  "require-no-other-stores": requireNoOtherStores,
   settle,
   "await-degraded": awaitDegraded,
   "lose-volumes": loseVolumes,
@@ -241,6 +262,8 @@ export const steps: Readonly<Record<string, Step>> = {
     context.workspace.placeholders.set("/var/log/kvcluster/node-1-audit.log", log);
     await startLocalCluster(context, { KVCLUSTER_AUDIT_FILE: log });
   },
+  "stop-local-cluster": stopLocalCluster,
+  "lose-local-quorum": loseLocalQuorum,
   "configure-blank-node": configureBlankNode,
   "start-nodes": startNodes,
   "start-etcd-and-target": startEtcdAndTarget,

@@ -20,10 +20,16 @@ trap 'echo "[failed with $?]" >&2' ERR
 grep() { command grep "$@" || (($? == 1 && searches_log)); }
 `;
 
+const quote = (text: string): string => `'${text.replaceAll("'", "'\\''")}'`;
+
+/** Programs ask questions only on a terminal, which `script` provides in another shell. */
+const withInput = (command: string, input: string): string =>
+  `(export $(compgen -v); SHELL=$BASH script -qec ${quote(command)} /dev/null <<<${quote(input)})`;
+
 export interface RunOptions {
   /** Sends a Ctrl-C once the output matches it. */
   readonly interrupt?: RegExp | null;
-  /** A line for the command's standard input. */
+  /** A line that is typed in reply to the command's question. */
   readonly input?: string | null;
 }
 
@@ -100,9 +106,9 @@ export class Terminal {
     this.#output = "";
     this.#command = command;
     const searchesLog = Number(/ logs |\.log\b/.test(command));
-    const stdin = input === null ? "</dev/null" : `<<<'${input.replaceAll("'", "'\\''")}'`;
+    const typed = input === null ? command : withInput(command, input);
     this.#bash.stdin.write(
-      `searches_log=${searchesLog}\n{ ${command}\n} ${stdin}\necho "[ended with $?]"\n`,
+      `searches_log=${searchesLog}\n{ ${typed}\n} </dev/null\necho "[ended with $?]"\n`,
     );
   }
 

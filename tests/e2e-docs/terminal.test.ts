@@ -27,8 +27,15 @@ test("a failure in any part of a command is reported", async (t) => {
 
 test("variables outlast a Ctrl-C and a search of a log that finds nothing", async (t) => {
   const terminal = open(t);
-  await terminal.run("read A", { input: "it's" });
+  await terminal.run("A=1");
   await terminal.run("echo logs pod | grep error");
   await terminal.run("sh -c 'echo started; exec sleep 600'", { interrupt: /started/ });
-  assert.equal(await terminal.run("echo $A"), "it's\n");
+  assert.equal(await terminal.run("echo $A"), "1\n");
+});
+
+test("a command with input runs on a terminal, with the page's variables", async (t) => {
+  const terminal = open(t);
+  await terminal.run("A=1");
+  assert.match(await terminal.run('[ -t 0 ] && read B && echo "$A$B"', { input: "it's" }), /1it's/);
+  await assert.rejects(terminal.run("false", { input: "y" }), /the command failed/);
 });

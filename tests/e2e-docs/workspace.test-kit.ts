@@ -36,6 +36,7 @@ export class Workspace {
   readonly placeholders: Map<string | RegExp, string>;
   readonly #env: NodeJS.ProcessEnv;
   readonly #terminals: Terminal[] = [];
+  readonly #servers: Terminal[] = [];
 
   /** @param kubeconfig The contents of a kubeconfig with one context. */
   constructor({ namespace, operator, images }: Stage, kubeconfig: string) {
@@ -87,6 +88,17 @@ export class Workspace {
     const terminal = new Terminal(this.directory, { ...this.#env, ...env });
     this.#terminals.push(terminal);
     return terminal;
+  }
+
+  /** Starts a server in a terminal of its own, and waits for it to print `ready`. */
+  async serve(command: string, ready: RegExp, env: NodeJS.ProcessEnv = {}): Promise<void> {
+    const terminal = this.openTerminal(env);
+    this.#servers.push(terminal);
+    await terminal.serve(command, ready);
+  }
+
+  async stopServers(): Promise<void> {
+    await Promise.all(this.#servers.map((terminal) => terminal.close()));
   }
 
   async close(): Promise<void> {
