@@ -93,7 +93,8 @@ export class PageRun implements StepContext {
 
   /** Has the API server validate a manifest or a KVCluster's `spec`. Ignores other YAML. */
   async #validate(text: string): Promise<void> {
-    const object = parse(text);
+    // An ellipsis on a line of its own stands for the contents of a PEM file.
+    const object = parse(text.replaceAll(/^( *)….*$/gm, "$1AAAA"));
     if (object.kind === undefined && object.spec === undefined) return;
     const manifest = {
       apiVersion: "kvcluster.io/v1alpha1",
