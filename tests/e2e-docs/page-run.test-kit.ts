@@ -29,8 +29,8 @@ export class PageRun implements StepContext {
 
   static async open(stage: Stage): Promise<PageRun> {
     const kubeconfig = await stage.kube.kubectl(["config", "view", "--minify", "--flatten"]);
-    const workspace = new Workspace(stage, kubeconfig);
-    return new PageRun(stage, workspace, workspace.openTerminal(await chooseClusterPorts()));
+    const workspace = new Workspace(stage, kubeconfig, await chooseClusterPorts());
+    return new PageRun(stage, workspace, workspace.openTerminal());
   }
 
   async perform(action: Action): Promise<void> {

@@ -12,7 +12,6 @@ import { Prometheus } from "../e2e/kubernetes/prometheus.test-kit.ts";
 import type { Stage } from "../e2e/kubernetes/stage.test-kit.ts";
 import { API, describeStatus } from "../e2e/kubernetes/store.test-kit.ts";
 import { becomes, NotYet } from "../e2e/kubernetes/waiting.test-kit.ts";
-import { chooseClusterPorts } from "../local/launched.test-kit.ts";
 import { Application } from "./application.test-kit.ts";
 import type { Terminal } from "./terminal.test-kit.ts";
 import type { Workspace } from "./workspace.test-kit.ts";
@@ -163,8 +162,8 @@ async function startLocalCluster(
   { terminal, workspace }: StepContext,
   env: Readonly<Record<string, string>> = {},
 ): Promise<number> {
-  const ports = await chooseClusterPorts();
-  await workspace.serve("make run", /Ctrl-C stops everything/, { NODES: "1", ...ports, ...env });
+  const { ports } = workspace;
+  await workspace.serve("make run", /Ctrl-C stops everything/, { NODES: "1", ...env });
   const scheme = env["TLS"] === "1" ? "https" : "http";
   await terminal.run(`export KV_ENDPOINTS=${scheme}://127.0.0.1:${ports["BALANCER_PORT"]}`);
   return Number(ports["ETCD_PORT_BASE"]);

@@ -17,6 +17,7 @@ import { join } from "node:path";
 import { parse, stringify } from "yaml";
 import type { Stage } from "../e2e/kubernetes/stage.test-kit.ts";
 import { TEST_SPEC } from "../e2e/kubernetes/store.test-kit.ts";
+import type { Environment } from "../local/launched.test-kit.ts";
 import { environment } from "../newcomer/newcomer.test-kit.ts";
 import { Terminal } from "./terminal.test-kit.ts";
 
@@ -34,12 +35,15 @@ export class Workspace {
   readonly directory: string = mkdtempSync(join(tmpdir(), "kvcluster-docs-"));
   /** Examples in the pages, such as the namespace `shop`, and what they stand for in this run. */
   readonly placeholders: Map<string | RegExp, string>;
+  /** The variables that choose the ports of `make run`. */
+  readonly ports: Environment;
   readonly #env: NodeJS.ProcessEnv;
   readonly #terminals: Terminal[] = [];
   readonly #servers: Terminal[] = [];
 
   /** @param kubeconfig The contents of a kubeconfig with one context. */
-  constructor({ namespace, operator, images }: Stage, kubeconfig: string) {
+  constructor({ namespace, operator, images }: Stage, kubeconfig: string, ports: Environment) {
+    this.ports = ports;
     this.placeholders = new Map<string | RegExp, string>([
       [/\bshop\b|\bdefault(?=\/store)/g, namespace],
       ["kvcluster-system", operator.namespace],
@@ -60,6 +64,7 @@ export class Workspace {
     const env = environment();
     this.#env = {
       ...env,
+      ...ports,
       PATH: `${this.path(".bin")}:${env["PATH"]}`,
       KUBECONFIG: this.path(".kubeconfig"),
       // The contexts of whoever runs the tests must not redirect `kv` to a real store.
