@@ -218,7 +218,8 @@ async function startEtcdAndTarget(context: StepContext): Promise<void> {
     /serving client traffic/,
   );
   await terminal.run(
-    `etcdctl --endpoints ${url} --cacert etcd-ca.pem --cert client.pem --key client-key.pem put a 1`,
+    `etcdctl --endpoints ${url} --cacert etcd-ca.pem --cert client.pem --key client-key.pem \\
+      put a 1`,
   );
   const port = await startLocalCluster(context, { TLS: "1", SAMPLES: "0", KV_DATA: "target" });
   await terminal.run(
