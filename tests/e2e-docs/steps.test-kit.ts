@@ -75,6 +75,25 @@ async function createEmptyClaims({ stage }: StepContext): Promise<void> {
   await stage.kube.apply(...claims);
 }
 
+/** Makes the name `fast` stand for a copy of the default storage class. */
+async function createStorageClass({ stage, workspace }: StepContext): Promise<void> {
+  const { kube, namespace } = stage;
+  const isDefault = ({ metadata }: KubeItem): boolean =>
+    metadata.annotations?.["storageclass.kubernetes.io/is-default-class"] === "true";
+  const original = (await kube.list("/apis/storage.k8s.io/v1/storageclasses")).find(isDefault);
+  // Kubernetes deletes it with the namespace.
+  const { uid } = (await kube.get(`/api/v1/namespaces/${namespace}`)).metadata;
+  const ownerReferences = [{ apiVersion: "v1", kind: "Namespace", name: namespace, uid }];
+  const name = `${namespace}-fast`;
+  await kube.apply({
+    ...original,
+    apiVersion: "storage.k8s.io/v1",
+    kind: "StorageClass",
+    metadata: { name, ownerReferences },
+  });
+  workspace.placeholders.set('"fast"', `"${name}"`);
+}
+
 /** Destroys the volumes and pods with the given ordinals, which must be a majority. */
 async function loseVolumes(context: StepContext, ordinals: readonly string[]): Promise<void> {
   const pods = ordinals.map((ordinal) => `store-${ordinal}`);
@@ -221,11 +240,8 @@ async function startEtcdAndTarget(context: StepContext): Promise<void> {
     `etcdctl --endpoints ${url} --cacert etcd-ca.pem --cert client.pem --key client-key.pem \\
       put a 1`,
   );
-  const port = await startLocalCluster(context, { TLS: "1", SAMPLES: "0", KV_DATA: "target" });
-  await terminal.run(
-    `kv delete --prefix "" --yes --token-file target/token --ca-file target/ca.pem &&
-    unset KV_ENDPOINTS && cp target/token token && cp target/ca.pem store-ca.pem`,
-  );
+  const port = await startLocalCluster(context, { TLS: "1", KV_DATA: "target" });
+  await terminal.run("unset KV_ENDPOINTS; cp target/token token; cp target/ca.pem store-ca.pem");
   workspace.placeholders.set(/https:\/\/etcd-\d:2379/g, url);
   workspace.placeholders.set("https://store:2379", `https://127.0.0.1:${port}`);
 }
@@ -247,6 +263,7 @@ export const steps: Readonly<Record<string, Step>> = {
   "await-degraded": awaitDegraded,
   "lose-volumes": loseVolumes,
   "create-empty-claims": createEmptyClaims,
+  "create-storage-class": createStorageClass,
   "run-backup-job": runBackupJob,
   "adopt-with-helm": adoptWithHelm,
   "add-key-service": addKeyService,
@@ -255,7 +272,7 @@ export const steps: Readonly<Record<string, Step>> = {
   "delete-secret": shellStep((name) => `kubectl delete secret ${name}`),
   "delete-store": shellStep(
     (name) =>
-      `kubectl delete kvc ${name} && kubectl delete pvc,secret -l kvcluster.io/cluster=${name}`,
+      `kubectl delete kvc ${name} && kubectl delete pvc,secret,cm -l kvcluster.io/cluster=${name}`,
   ),
   "start-local-cluster": async (context) => {
     const log = context.workspace.path("node-1-audit.log");
