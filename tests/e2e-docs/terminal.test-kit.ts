@@ -9,7 +9,7 @@ const CLOSE_MS = 30_000;
 const INTERRUPTED_CODE = 130;
 
 /**
- * `set -e` misses failures in `export A=$(…)`, so the ERR trap reports them instead. A search of a
+ * `set -e` misses a failure in `export A=$(…)`, so the ERR trap reports it instead. A search of a
  * log may find nothing, because the runbooks search for errors and the store is healthy.
  */
 const PRELUDE = `
