@@ -11,6 +11,7 @@ import type { KVCluster, KVClusterStatus } from "./types.ts";
 
 const savedFields = [
   "clusterId",
+  "recoveredFrom",
   "image",
   "restartedAt",
   "encryption",
