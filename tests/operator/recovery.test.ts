@@ -285,6 +285,130 @@ test("a recreated KVCluster uses the recovered volumes, never the superseded one
   assert.equal(world.kubernetes.claimAt(0)?.name, "data2-demo-0");
 });
 
+test("a request that is older than the KVCluster's status doesn't run while nodes start", async () => {
+  const stage = await install();
+  const { world } = stage;
+  const clusterId = world.store.clusterId ?? "";
+  world.delete();
+  await stage.settle("the deletion");
+  // A namespace is restored from a backup, without statuses, and one node starts first.
+  world.kubernetes.podsMax = 1;
+  world.create();
+  world.recovery.request("recovery", { clusterId });
+  await passes(stage, 30);
+  assert.equal(stateOf(world), "Failed ClusterIdMismatch");
+  assert.equal(world.recovery.commits, 0);
+});
+
+test("a request beside ready nodes that reject the operator never runs", async () => {
+  const stage = await install();
+  const { world } = stage;
+  world.nodes.rejectsOperator = true;
+  world.recovery.request();
+  await passes(stage, 3);
+  assert.equal(stateOf(world), "Pending WaitingForCluster");
+  world.tick(300_000);
+  await passes(stage, 2);
+  assert.equal(stateOf(world), "Failed QuorumAvailable");
+  assert.equal(world.kubernetes.statefulSet?.replicas, 3);
+});
+
+test("an accepted request doesn't stop a quorum that returned during a pause", async () => {
+  const stage = await install();
+  const { world } = stage;
+  const { kubernetes } = world;
+  const machines = [0, 1].map((ordinal) => kubernetes.podAt(ordinal)?.nodeName ?? "");
+  for (const machine of machines) kubernetes.nodes.set(machine, world.now);
+  await passes(stage, 6);
+  world.recovery.request();
+  await until(stage, () => stateOf(world) === "Running Stopping");
+  world.editSpec({ paused: true });
+  for (const machine of machines) kubernetes.nodes.set(machine, null);
+  await until(stage, () => kubernetes.pods.every(({ isReady }) => isReady));
+  world.editSpec({ paused: false });
+  await passes(stage, 3);
+  assert.equal(stateOf(world), "Failed QuorumAvailable");
+  assert.equal(kubernetes.statefulSet?.generation, 1);
+});
+
+test("the volume that a scale-down left long ago is no survivor", async () => {
+  const retention = { whenDeleted: "Retain", whenScaled: "Retain" } as const;
+  const stage = await install({}, { replicas: 5, storage: { size: "1Gi", retention } });
+  const { world } = stage;
+  world.editSpec({ replicas: 3 });
+  await stage.settle("the scale-down");
+  await lose(stage, 0, 1, 2);
+  world.recovery.request();
+  await passes(stage, 30);
+  assert.equal(stateOf(world), "Failed NoSurvivor");
+  assert.match(messageOf(world), /demo-3, demo-4 .*no longer members/);
+});
+
+test("old members that somebody starts around the commit are stopped", async () => {
+  const stage = await install();
+  const { world } = stage;
+  const { kubernetes } = world;
+  await lose(stage, 0, 1);
+  world.recovery.request();
+  await until(stage, () => world.recovery.commits === 1);
+  Object.assign(kubernetes.statefulSet ?? {}, { replicas: 3 });
+  world.tick();
+  const old = kubernetes.pods.map(({ uid }) => uid);
+  assert.equal(old.length, 3);
+  await until(stage, isRecovered);
+  assert.ok(kubernetes.pods.every(({ uid }) => !old.includes(uid)));
+});
+
+test("a recovery continues when the machine of its own pod dies", async () => {
+  const stage = await install();
+  const { world } = stage;
+  await lose(stage, 0, 1);
+  world.recovery.request();
+  await until(stage, ({ recovery }) => recovery.pods.some(({ target }) => target !== null));
+  world.recovery.loseMachines();
+  await until(stage, isRecovered);
+});
+
+test("a recovery says so when a quota rejects its volume claim", async () => {
+  const stage = await install();
+  const { world } = stage;
+  await lose(stage, 0, 1);
+  world.forbid = ({ kind }) => (kind === "PersistentVolumeClaim" ? "exceeded quota" : null);
+  world.recovery.request();
+  await passes(stage, 20);
+  assert.match(messageOf(world), /waiting for pod demo-2-salvage to be created.*KVCluster/);
+  world.forbid = () => null;
+  await until(stage, isRecovered);
+});
+
+test("a finished request that is applied again succeeds, in an outage or a new KVCluster", async () => {
+  const { stage } = await loseTwoAndRecover();
+  const { world } = stage;
+  const { salvage } = world.recovery.get().spec;
+  world.delete();
+  await stage.settle("the deletion");
+  world.create();
+  world.recovery.request("recovery", salvage);
+  await stage.settle("the recreation");
+  assert.equal(stateOf(world), "Succeeded Recovered");
+  // If it stayed Running, `kubectl kv recover` would follow it instead of creating another.
+  await lose(stage, 0, 1);
+  world.recovery.request("recovery", salvage);
+  await passes(stage, 2);
+  assert.equal(stateOf(world), "Succeeded Recovered");
+});
+
+test("losing the new volume before its node starts stalls the request", async () => {
+  const stage = await install();
+  const { world } = stage;
+  await lose(stage, 0, 1);
+  world.recovery.request();
+  await until(stage, ({ kubernetes }) => kubernetes.volumeGeneration === 2);
+  await lose(stage, 0);
+  assert.equal(world.recovery.get().status?.conditions?.[1]?.status, "True");
+  assert.match(messageOf(world), /demo-0 is blank.*old volume claims/);
+});
+
 test("the documentation explains every reason of a KVRestore", () => {
   const page = readFileSync(join(import.meta.dirname, "../../docs/operations/recovery.md"), "utf8");
   const documented = [...page.matchAll(/^\| \w+ \| `(\w+)` \|/gm)].map(([, reason]) => reason);

@@ -16,9 +16,9 @@ const outcomeOf = (status: object): RestoreOutcome | undefined => {
   return observeRestorePod(clusterWith(), [pod])?.outcome;
 };
 
-const ended = (message: string): object => ({
+const ended = (message: string, exitCode = 1): object => ({
   containerStatuses: [
-    { name: "restore", state: { terminated: { exitCode: 1, reason: "Error", message } } },
+    { name: "restore", state: { terminated: { exitCode, reason: "Error", message } } },
   ],
 });
 
@@ -47,12 +47,19 @@ test("a failure has the program's reason, or the kubelet's when that ended it", 
   assert.deepEqual(outcomeOf({ phase: "Failed", conditions, ...ended("") }), { type: "disrupted" });
 });
 
+test("the result counts although an injected sidecar keeps the pod running", () => {
+  const done = outcomeOf({ phase: "Running", ...ended('{"identity":{"clusterId":"abc"}}', 0) });
+  assert.equal(done?.type, "restored");
+  const failed = { phase: "Running", ...ended("the file is cut off") };
+  assert.deepEqual(outcomeOf(failed), { type: "failed", why: "the file is cut off" });
+  const conditions = [{ type: "DisruptionTarget", status: "True" }];
+  assert.deepEqual(outcomeOf({ ...failed, conditions }), { type: "disrupted" });
+});
+
 test("a pod that waits names its problem, and one of an earlier KVCluster is leaving", () => {
   const waiting = { reason: "ImagePullBackOff" };
   const status = { phase: "Pending", containerStatuses: [{ state: { waiting } }] };
   assert.deepEqual(outcomeOf(status), { type: "running", problem: "ImagePullBackOff" });
-  const ending = outcomeOf({ phase: "Running", ...ended("the file is cut off") });
-  assert.deepEqual(ending, { type: "running", problem: null });
   const metadata = { ownerReferences: [{ ...owner, uid: "uid-of-an-earlier-store" }] };
   const done = { phase: "Succeeded", ...ended('{"identity":{"clusterId":"abc"}}') };
   const earlier = live(resources.pod, "store-restore", { metadata, status: done });

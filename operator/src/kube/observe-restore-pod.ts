@@ -11,7 +11,15 @@ import {
   subjectAnnotation,
   type VolumeContents,
 } from "../model/index.ts";
-import { at, isOwnedBy, type LiveObject, numberOf, recordsOf, textOf } from "./decode-json.ts";
+import {
+  at,
+  isOwnedBy,
+  type LiveObject,
+  numberOf,
+  recordsOf,
+  textOf,
+  timeOf,
+} from "./decode-json.ts";
 import { problemOf } from "./observe-pod.ts";
 
 const MESSAGE_CHARACTERS_MAX = 1_000;
@@ -31,7 +39,9 @@ export const observeRecoveryPods = (
 ): readonly ObservedRecoveryPod[] =>
   pods.flatMap((pod) => {
     const subject = pod.metadata.annotations?.[subjectAnnotation];
-    return subject === undefined ? [] : [{ ...observe(cluster, pod, recoveredFrom), subject }];
+    if (subject === undefined) return [];
+    const deletingUntil = timeOf(pod.metadata.deletionTimestamp);
+    return [{ ...observe(cluster, pod, recoveredFrom), subject, deletingUntil }];
   });
 
 /** @param decode turns the termination message of a pod that succeeded into its outcome */
@@ -63,12 +73,13 @@ function outcomeOf<Result>(
   const message = textOf(at(ended, "message"))?.trim() ?? "";
   if (phase === "Succeeded") return decode(message);
   const problem = problemOf(status);
-  // The phase follows a moment after the container's end.
-  if (phase !== "Failed") return { type: "running", problem: ended === undefined ? problem : null };
+  // An injected sidecar, such as a service mesh's proxy, keeps the pod running after the program.
+  if (phase !== "Failed" && ended === undefined) return { type: "running", problem };
   const isDisrupted = recordsOf(at(status, "conditions")).some(
     (condition) => condition["type"] === "DisruptionTarget" && condition["status"] === "True",
   );
   if (isDisrupted) return { type: "disrupted" };
+  if (at(ended, "exitCode") === 0) return decode(message);
   // The kubelet's reason, such as DeadlineExceeded, explains more than what the program said last.
   const why = textOf(at(status, "reason")) || message === "" ? problem : message;
   return { type: "failed", why: (why ?? "it failed").slice(0, MESSAGE_CHARACTERS_MAX) };

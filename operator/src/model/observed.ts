@@ -147,6 +147,8 @@ export type RecoveryOutcome =
 export interface ObservedRecoveryPod extends Omit<ObservedRestorePod, "outcome"> {
   /** See `subjectAnnotation`. */
   readonly subject: string;
+  /** The end of its grace period, in ms since the epoch. Null unless it is being deleted. */
+  readonly deletingUntil: number | null;
   readonly outcome: RecoveryOutcome;
 }
 

@@ -28,11 +28,11 @@ export function isRepair(action: Action): action is KubeAction {
   switch (action.type) {
     case "createSecret":
     case "renewCertificates":
-    case "deleteChild":
     case "resizeClaim":
     case "setOwned":
       return true;
     case "apply":
+    case "deleteChild":
       return !decidedFresh.has(action.object.kind);
     default:
       return false;

@@ -101,11 +101,12 @@ function planReplacement(
     const why = immutableDifference(object, live);
     const { uid } = live.metadata;
     if (why === null || uid === undefined) return null;
+    // After a recovery, any pods that it has are old members. Its successor must not adopt them.
+    if ((observed.statefulSet?.volumeGeneration ?? 1) < currentGeneration(observed)) {
+      return [{ type: "deleteChild", object: live, why: "a recovery replaced its volumes" }];
+    }
     // A quota or a policy may forbid it forever: whatever can be changed in place comes first.
-    // But after a recovery, that would start the old members.
-    const isSuperseded =
-      (observed.statefulSet?.volumeGeneration ?? 1) < currentGeneration(observed);
-    const changes = isSuperseded ? [] : planChild(observed, withIdentityOf(live, object));
+    const changes = planChild(observed, withIdentityOf(live, object));
     return changes.length > 0 ? changes : [{ type: "orphanStatefulSet", uid, object, why }];
   }
   const address = valueAt(live, "spec", "clusterIP");

@@ -90,7 +90,9 @@ export function factsOf(observed: Observed): Facts {
   const store = storeViewsOf(observed);
   const places = placesOf(observed, store);
   const members = membersOf(cluster, store, places);
-  const recovery = recoveryOf(observed);
+  // A quorum can return after a request was accepted, for example while the KVCluster is paused.
+  const isServing = (statefulSet?.replicas ?? 0) > 0 && hasRespondingQuorum(members);
+  const recovery = isServing ? null : recoveryOf(observed);
   const storageMove = storageMoveOf(observed, members);
   const wanted = wantedReplicas(observed, store) + extraMembers(cluster, storageMove);
   return {
@@ -126,6 +128,11 @@ export function countQuorum(members: readonly MemberFact[]): Quorum {
   const voters = members.filter(({ isVoter }) => isVoter);
   const healthy = voters.filter(({ isHealthy }) => isHealthy).length;
   return { voters: voters.length, healthy, needed: quorumOf(voters.length) };
+}
+
+function hasRespondingQuorum(members: readonly MemberFact[]): boolean {
+  const voters = members.filter(({ isVoter }) => isVoter);
+  return voters.filter(({ takesPart }) => takesPart).length >= quorumOf(voters.length);
 }
 
 /** Whether the voters that stay are a healthy majority of themselves without this member. */

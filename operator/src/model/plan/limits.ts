@@ -34,6 +34,11 @@ export const stallsAfterMs = {
   /** What an autoscaler, a reboot or a certificate issuer may still solve. */
   slow: 300_000,
 } as const;
+/**
+ * A KVRestore waits this long for pods that are ready but don't respond to the operator. Kubernetes
+ * notices a lost machine well within that time, so pods that are still ready have a quorum.
+ */
+export const READY_PODS_WAIT_MS = 300_000;
 /** Replacements are counted over this window. */
 export const REPLACEMENTS_WINDOW_MS = 86_400_000;
 

@@ -16,6 +16,8 @@ const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;
 
 export class SimNodes {
+  /** They don't accept its token, so it learns nothing but their readiness. */
+  rejectsOperator = false;
   readonly #world: World;
 
   constructor(world: World) {
@@ -46,7 +48,8 @@ export class SimNodes {
         if (!isUp || isBad(pod, "hidden") || this.#world.random.chance(mute)) {
           return { pod: name, type: "unreachable", why: "timeout" };
         }
-        return this.#answer(pod);
+        const view = this.#answer(pod);
+        return this.rejectsOperator && view.type === "answered" ? { ...view, status: null } : view;
       });
   }
 

@@ -101,7 +101,7 @@ export class SimRecovery {
         .map((volume) => at(volume, "persistentVolumeClaim", "claimName"))
         .find((claim) => typeof claim === "string") ?? null;
     this.pods.push({
-      ...{ name, subject, uid: kubernetes.newUid(), isLeaving: false },
+      ...{ name, subject, uid: kubernetes.newUid(), isLeaving: false, deletingUntil: null },
       intent: annotations[intentAnnotation] ?? null,
       ...{ source: claimOf(true) ?? "", target: claimOf(false) },
       endsAt: now + RUNS_MS,
@@ -111,10 +111,16 @@ export class SimRecovery {
   }
 
   /** @returns false if the pod isn't a recovery's */
-  deletePod(uid: string): boolean {
-    const before = this.pods.length;
-    this.pods = this.pods.filter((pod) => pod.uid !== uid);
-    return this.pods.length < before;
+  deletePod(uid: string, force: boolean): boolean {
+    const pod = this.pods.find((one) => one.uid === uid);
+    if (force || pod?.isLeaving === false) this.pods = this.pods.filter((one) => one !== pod);
+    return pod !== undefined;
+  }
+
+  /** The machines of its pods die. The pods are evicted, and no kubelet confirms it. */
+  loseMachines(): void {
+    const deletingUntil = this.#world.now + RUNS_MS;
+    this.pods = this.pods.map((pod) => ({ ...pod, isLeaving: true, deletingUntil }));
   }
 
   execute(action: RecoveryAction): void {

@@ -277,6 +277,8 @@ export class World {
         break;
       case "deleteChild":
         this.deleteChild(keyOf(action.object));
+        if (action.object.kind !== "StatefulSet") break;
+        for (const pod of this.kubernetes.pods) this.kubernetes.deletePod(pod);
         break;
       case "orphanStatefulSet":
         this.#orphanStatefulSet(action.uid);
@@ -285,7 +287,8 @@ export class World {
         this.#setOwned(action);
         break;
       case "deletePod":
-        if (this.#restore.deletePod(action.uid) || this.recovery.deletePod(action.uid)) break;
+        if (this.#restore.deletePod(action.uid)) break;
+        if (this.recovery.deletePod(action.uid, action.force)) break;
         this.#deletePod(action.uid, action.force);
         break;
       case "writeRestoreStatus":

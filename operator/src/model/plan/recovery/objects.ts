@@ -34,8 +34,8 @@ export function planRecovery(
 }
 
 /** A pod on a machine that is gone stays Terminating, and keeps its volume attached. */
-const forceStop = ({ pods, now }: Observed): readonly KubeAction[] =>
-  pods
+const forceStop = ({ pods, recoveryPods, now }: Observed): readonly KubeAction[] =>
+  [...pods, ...recoveryPods]
     .filter(({ deletingUntil }) => deletingUntil !== null && now > deletingUntil)
     .map(({ name, uid }) => {
       const why = "its kubelet doesn't respond";

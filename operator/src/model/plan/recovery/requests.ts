@@ -4,10 +4,12 @@
  */
 import type { KVRestore, KVRestoreStatus } from "../../api/types.ts";
 import { canonicalJson } from "../../desired/stable-hash.ts";
-import { formatTime } from "../../time.ts";
+import { formatTime, parseTime } from "../../time.ts";
 import type { KubeAction } from "../action.ts";
 import type { Facts } from "../facts.ts";
+import { READY_PODS_WAIT_MS } from "../limits.ts";
 import type { MemberFact } from "../member-facts.ts";
+import { describePlace } from "../places.ts";
 import type { Recovery } from "./state.ts";
 
 /** Reasons of a KVRestore's conditions. `docs/operations/recovery.md` explains each one. */
@@ -52,10 +54,12 @@ function judge(facts: Facts, request: KVRestore, running: KVRestore | null): Ver
   const { recovery, clusterId, cluster } = facts;
   if (recovery?.request === request) return reportProgress(recovery);
   const wanted = request.spec.salvage.clusterId;
-  if (wanted === cluster.status?.recoveredFrom) return reportStart(facts, request);
+  if (isRecoveredFrom(facts, wanted)) return reportStart(facts, request);
+  // The request is from an earlier KVCluster, restored or applied along with this one. If it waited
+  // for the ID, it would run as soon as the first node reports it, before the others have started.
   if (cluster.status?.clusterId === undefined) {
-    const message = "the KVCluster has no status.clusterId yet";
-    return { phase: "Pending", reason: "WaitingForCluster", message };
+    const message = "the KVCluster had no status.clusterId yet; nothing was changed";
+    return { phase: "Failed", reason: "ClusterIdMismatch", message };
   }
   if (wanted !== clusterId) {
     const message = `the KVCluster has the ID ${clusterId}, not ${wanted}; nothing was changed`;
@@ -67,6 +71,11 @@ function judge(facts: Facts, request: KVRestore, running: KVRestore | null): Ver
   }
   return admit(facts, request);
 }
+
+/** The claim remembers it for a KVCluster that was recreated. */
+const isRecoveredFrom = ({ cluster, places }: Facts, clusterId: string): boolean =>
+  cluster.status?.recoveredFrom === clusterId ||
+  places.some(({ claim }) => claim?.salvage?.recovered?.from === clusterId);
 
 function admit(facts: Facts, request: KVRestore): Verdict {
   if (facts.cluster.spec.replicas === 0) {
@@ -84,8 +93,10 @@ function admit(facts: Facts, request: KVRestore): Verdict {
   const unreachable = voters.filter(isReadyButUnreachable);
   if (responding.length + unreachable.length >= needed) {
     const names = unreachable.map(({ name }) => name).join(", ");
-    const message = `there may be a quorum: the operator can't reach the ready pods ${names}`;
-    return { phase: "Pending", reason: "WaitingForCluster", message };
+    const message = `there may be a quorum: the operator can't query the ready pods ${names}`;
+    return pendingMs(request, facts.now) < READY_PODS_WAIT_MS
+      ? { phase: "Pending", reason: "WaitingForCluster", message }
+      : { phase: "Failed", reason: "QuorumAvailable", message: `${message}; nothing was changed` };
   }
   const risks = risksOfStopping(facts, request);
   if (risks.length > 0) {
@@ -94,8 +105,16 @@ function admit(facts: Facts, request: KVRestore): Verdict {
   return { phase: "Running", reason: "Stopping", message: "stopping the nodes" };
 }
 
+/** A silent node may be overloaded, or reject the operator's token after its Secret changed. */
 const isReadyButUnreachable = ({ place }: MemberFact): boolean =>
-  place?.standing === "unreachable" && place.pod?.isReady === true;
+  (place?.standing === "unreachable" || place?.standing === "silent") &&
+  place.pod?.isReady === true;
+
+/** Time since the operator first saw the request. */
+function pendingMs({ status }: KVRestore, now: number): number {
+  const since = status?.conditions?.find(({ type }) => type === "Ready")?.lastTransitionTime;
+  return now - (parseTime(since ?? "") ?? now);
+}
 
 /** A running pod can hold the only copy of a deleted volume claim or Secret. */
 function risksOfStopping(facts: Facts, { spec }: KVRestore): readonly string[] {
@@ -126,7 +145,8 @@ function reportProgress({ stage, message, isBlocked, volumes, salvage }: Recover
 }
 
 /** After the commit. The other nodes join as in any scale-up, so the request doesn't wait. */
-function reportStart({ leaderView, clusterId }: Facts, { status }: KVRestore): Verdict {
+function reportStart(facts: Facts, { status }: KVRestore): Verdict {
+  const { leaderView, clusterId, members } = facts;
   const { volumes, source, keys } = status ?? {};
   const details = {
     ...(volumes === undefined ? {} : { volumes }),
@@ -134,12 +154,23 @@ function reportStart({ leaderView, clusterId }: Facts, { status }: KVRestore): V
     ...(clusterId === null ? {} : { clusterId }),
     ...(keys === undefined ? {} : { keys }),
   };
-  if (leaderView === null) {
-    const message = "waiting for the first node of the new cluster";
-    return { phase: "Running", reason: "Starting", message, details };
+  // Only a leader adds members. If there is none now, that is another outage.
+  if (leaderView === null && members.length <= 1) {
+    return { phase: "Running", reason: "Starting", ...describeStart(facts), details };
   }
-  const message = `the store is serving as cluster ${clusterId}; the old volume claims were kept`;
+  const message = `the store was recovered as cluster ${clusterId}; the old volume claims were kept`;
   return { phase: "Succeeded", reason: "Recovered", message, details };
+}
+
+function describeStart({ places }: Facts): Pick<Verdict, "message" | "isBlocked"> {
+  const waiting = "waiting for the first node of the new cluster";
+  const first = places.find(({ ordinal }) => ordinal === 0);
+  if (first?.pod?.deletingUntil !== null) return { message: waiting };
+  const state = describePlace(first);
+  const isLost = first.standing === "blank" || first.standing === "corrupt";
+  if (!isLost) return { message: `${waiting}: ${state}` };
+  const remedy = "keep the old volume claims, and salvage one (docs/operations/recovery.md)";
+  return { message: `the recovered volume was lost (${state}): ${remedy}`, isBlocked: true };
 }
 
 function toStatus({ metadata, status }: KVRestore, verdict: Verdict, now: number): KVRestoreStatus {

@@ -85,11 +85,11 @@ function inspect(observed: Observed, request: KVRestore): Recovery {
   if (unread.length > 0) {
     return { ...known, stage: "Inspecting", ...describeJobs(observed, request, unread) };
   }
-  const [best] = volumes.filter(({ state }) => state === "Intact").sort(byLastEntry);
+  const intact = volumes.filter(({ state }) => state === "Intact");
+  const [best] = intact.toSorted(byLastEntry);
   const source = jobs.find(({ member }) => member === best?.name);
-  if (best === undefined || source === undefined) {
-    const message = "no volume has usable data: restore a backup (docs/operations/backup.md)";
-    return { ...known, stage: "NoSurvivor", message, isBlocked: true };
+  if (best === undefined || source === undefined || !hasMember(observed, intact)) {
+    return { ...known, stage: "NoSurvivor", message: describeNoSurvivor(intact), isBlocked: true };
   }
   const salvage = salvageOf(observed, source, best);
   if (salvage.result === null) {
@@ -97,6 +97,22 @@ function inspect(observed: Observed, request: KVRestore): Recovery {
   }
   const message = `switching to the data of ${source.member}`;
   return { ...known, salvage, stage: "Committing", message, isBlocked: false };
+}
+
+/**
+ * A volume that a scale-down retained can be arbitrarily old, so it is no survivor. Beside a
+ * member's volume it is still compared, because the status may lack a member that has just joined.
+ */
+function hasMember({ cluster }: Observed, volumes: readonly VolumeReport[]): boolean {
+  const members = (cluster.status?.members ?? []).map(({ name }) => name);
+  return members.length === 0 || volumes.some(({ name }) => members.includes(name));
+}
+
+function describeNoSurvivor(retained: readonly VolumeReport[]): string {
+  const message = "no member has usable data: restore a backup (docs/operations/backup.md)";
+  if (retained.length === 0) return message;
+  const names = retained.map(({ name }) => name).join(", ");
+  return `${message}. The volumes of ${names} have older data, but they are no longer members`;
 }
 
 /** The most up-to-date log first, as in an election (Raft §5.4.1). */
@@ -157,6 +173,9 @@ function describeJobs(
       metadata.name;
     if (outcome.type === "failed") {
       return `pod ${pod} failed: ${outcome.why}. To retry, delete the pod. ${skip}`;
+    }
+    if (observed.recoveryPods.every(({ name }) => name !== pod)) {
+      return `waiting for pod ${pod} to be created; if that fails, the KVCluster's status says why`;
     }
     const problem = outcome.type === "running" ? outcome.problem : null;
     return problem === null
