@@ -409,6 +409,33 @@ test("losing the new volume before its node starts stalls the request", async ()
   assert.match(messageOf(world), /demo-0 is blank.*old volume claims/);
 });
 
+test("a recovery during a move to another class needs no extra member afterwards", async () => {
+  const stage = await install();
+  const { world } = stage;
+  world.editSpec({ storage: { ...world.cluster.spec.storage, storageClassName: "fast" } });
+  await until(stage, ({ store }) => store.voters().length === 4);
+  await lose(stage, 0, 1, 3);
+  world.recovery.request();
+  await until(stage, isRecovered);
+  assert.equal(world.kubernetes.statefulSet?.replicas, 3);
+  assert.equal(conditionOf(world.cluster.status, "Stalled")?.status, "False");
+  await stage.settle("the recovery");
+  assertReady(world);
+});
+
+test("a recovery continues once a storage class that provisions nothing is corrected", async () => {
+  const stage = await install();
+  const { world } = stage;
+  const { storage } = world.cluster.spec;
+  await lose(stage, 0, 1);
+  world.editSpec({ storage: { ...storage, storageClassName: "missing" } });
+  world.recovery.request();
+  await passes(stage, 25);
+  assert.match(messageOf(world), /demo-2-salvage can't start.*unbound/);
+  world.editSpec({ storage });
+  await until(stage, isRecovered);
+});
+
 test("the documentation explains every reason of a KVRestore", () => {
   const page = readFileSync(join(import.meta.dirname, "../../docs/operations/recovery.md"), "utf8");
   const documented = [...page.matchAll(/^\| \w+ \| `(\w+)` \|/gm)].map(([, reason]) => reason);

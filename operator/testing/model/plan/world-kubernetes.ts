@@ -219,10 +219,15 @@ export class SimKubernetes {
     this.claims.push({ ...claim, capacity: size, isOwned: true, isForRestore: true });
   }
 
-  createSalvageClaim(size: string, target: { generation: number; subject: string }): void {
+  createSalvageClaim(
+    size: string,
+    target: { generation: number; subject: string; storageClass: SimStorageClass },
+  ): void {
     const claim = this.#newClaim(0, size, target.generation);
     const salvage = { subject: target.subject, recovered: null };
-    this.inactiveClaims.push({ ...claim, capacity: size, salvage });
+    const { storageClass } = target;
+    const capacity = this.brokenClasses.has(storageClass.storageClassName ?? "") ? null : size;
+    this.inactiveClaims.push({ ...claim, capacity, salvage, storageClass });
   }
 
   useGeneration(generation: number): void {

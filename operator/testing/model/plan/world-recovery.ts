@@ -15,6 +15,7 @@ import { SimKubeError } from "./world-error.ts";
 import type { SimClaim } from "./world-kubernetes.ts";
 import { Violation } from "./world-rules.ts";
 import type { Disk } from "./world-store.ts";
+import { storageClassOf } from "./world-volumes.ts";
 
 type RecoveryAction = Extract<
   KubeAction,
@@ -83,7 +84,8 @@ export class SimRecovery {
   }
 
   /** @returns false if the object isn't a recovery's */
-  apply({ kind, metadata, spec }: KubeObject): boolean {
+  apply(object: KubeObject): boolean {
+    const { kind, metadata, spec } = object;
     const { name, annotations = {} } = metadata;
     const subject = annotations[subjectAnnotation];
     if (subject === undefined) return false;
@@ -92,7 +94,11 @@ export class SimRecovery {
     if (kind === "PersistentVolumeClaim") {
       const generation = generationOfTemplate(name.split("-")[0] ?? "") ?? 1;
       const size = String(at(spec, "resources", "requests", "storage"));
-      kubernetes.createSalvageClaim(size, { generation, subject });
+      kubernetes.createSalvageClaim(size, {
+        generation,
+        subject,
+        storageClass: storageClassOf(object),
+      });
       return true;
     }
     const claimOf = (isSource: boolean): string | null =>
@@ -170,6 +176,8 @@ export class SimRecovery {
       const source = this.#claim(pod.source);
       if (source === undefined || (source.nodeName && !kubernetes.isNodeUp(source.nodeName))) {
         pod.outcome = { type: "running", problem: "Unschedulable: no node has the volume" };
+      } else if (this.#claim(pod.target)?.capacity === null) {
+        pod.outcome = { type: "running", problem: "Unschedulable: it has an unbound claim" };
       } else if (now >= pod.endsAt) {
         pod.outcome =
           pod.target === null ? inspect(source.disk) : this.#salvage(source, pod.target);

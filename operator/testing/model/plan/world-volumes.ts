@@ -38,9 +38,9 @@ export function storedQuantity(object: KubeObject): KubeObject {
   return JSON.parse(text) as KubeObject;
 }
 
-/** The class that a StatefulSet's claims get. The default class is `standard`. */
-export function storageClassOf(statefulSet: KubeObject): SimStorageClass {
-  const [template] = listOf(at(statefulSet, "spec", "volumeClaimTemplates"));
+/** The class of a claim, or of a StatefulSet's claims. The default class is `standard`. */
+export function storageClassOf(object: KubeObject): SimStorageClass {
+  const [template = object] = listOf(at(object, "spec", "volumeClaimTemplates"));
   const requestedClass = textOf(at(template, "metadata", "annotations", classAnnotation));
   return {
     storageClassName: textOf(at(template, "spec", "storageClassName")) ?? "standard",

@@ -13,6 +13,7 @@ import { volumeMessageCharactersMax } from "../../api/restore-schema.ts";
 import type { KVRestore, VolumeReport } from "../../api/types.ts";
 import { inspectionPodName, podName, salvagePodName } from "../../names.ts";
 import type { Observed, ObservedClaim, RecoveryOutcome } from "../../observed.ts";
+import { hasFormerClass } from "../storage-move.ts";
 import { currentGeneration, generationOf } from "./volume-generation.ts";
 
 /** A pod that reads a member's volume. */
@@ -145,11 +146,13 @@ function toReport(
 
 /** Each source gets a claim of its own: an earlier attempt may have filled another. */
 function salvageOf(observed: Observed, source: RecoveryJob, report: VolumeReport): Salvage {
-  const { inactiveClaims = [] } = observed;
+  const { cluster, inactiveClaims = [] } = observed;
   const data = `${source.subject}/${report.lastTerm}/${report.lastIndex}`;
   const target =
-    inactiveClaims.find(({ salvage, isDeleting }) => salvage?.subject === data && !isDeleting) ??
-    null;
+    inactiveClaims
+      .filter(({ salvage, isDeleting }) => salvage?.subject === data && !isDeleting)
+      // A claim's class can't be changed, and the former one may provision nothing.
+      .find((claim) => claim.phase !== "Pending" || !hasFormerClass(cluster, claim)) ?? null;
   const unused = Math.max(currentGeneration(observed), ...inactiveClaims.map(generationOf)) + 1;
   const generation = target === null ? unused : generationOf(target);
   // A pod's result only counts for the claim that it wrote to.
