@@ -54,7 +54,7 @@ function judge(facts: Facts, request: KVRestore, running: KVRestore | null): Ver
   const { recovery, clusterId, cluster } = facts;
   if (recovery?.request === request) return reportProgress(recovery);
   const wanted = request.spec.salvage.clusterId;
-  if (isRecoveredFrom(facts, wanted)) return reportStart(facts, request);
+  if (wanted === cluster.status?.recoveredFrom) return reportStart(facts, request);
   // The request is from an earlier KVCluster, restored or applied along with this one. If it waited
   // for the ID, it would run as soon as the first node reports it, before the others have started.
   if (cluster.status?.clusterId === undefined) {
@@ -71,11 +71,6 @@ function judge(facts: Facts, request: KVRestore, running: KVRestore | null): Ver
   }
   return admit(facts, request);
 }
-
-/** The claim remembers it for a KVCluster that was recreated. */
-const isRecoveredFrom = ({ cluster, places }: Facts, clusterId: string): boolean =>
-  cluster.status?.recoveredFrom === clusterId ||
-  places.some(({ claim }) => claim?.salvage?.recovered?.from === clusterId);
 
 function admit(facts: Facts, request: KVRestore): Verdict {
   if (facts.cluster.spec.replicas === 0) {

@@ -46,9 +46,8 @@ export function withCurrentGeneration(observed: Observed): Observed {
 function withRecovery(status: KVClusterStatus, claims: readonly ObservedClaim[]): KVClusterStatus {
   const recovered = claims
     .map(({ salvage }) => salvage?.recovered ?? null)
-    .find((ids) => ids !== null && [ids.from, ids.to].includes(status.clusterId ?? ""));
+    .find((ids) => ids !== null && ids.from === status.clusterId);
   if (recovered == null) return status;
-  if (recovered.to === status.clusterId) return { ...status, recoveredFrom: recovered.from };
   // These describe the old members.
   const { members: _m, leader: _l, replacing: _r, storageMove: _s, ...kept } = status;
   return { ...kept, clusterId: recovered.to, recoveredFrom: recovered.from };
