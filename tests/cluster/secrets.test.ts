@@ -180,12 +180,15 @@ test(
     for (let i = 0; i < 50; i += 1) await client.set(`plain/key-${i}`, PLAINTEXT);
     await client.batch([{ type: "put", key: "plain/batch", value: PLAINTEXT }]);
     assert.equal((await client.get("plain/batch"))?.text(), PLAINTEXT);
+    await client.set("plain/erased", PLAINTEXT);
+    await client.delete("plain/erased");
     const snapshots = await Promise.all(
       cluster.nodes.map(async (node) => bytesOf((await cluster.at(node).snapshot()).body)),
     );
     for (const snapshot of snapshots) {
       assert.ok(snapshot.includes("plain/key-7"), "the snapshot holds the keys");
       assert.ok(!snapshot.includes(PLAINTEXT), "the snapshot holds a value");
+      assert.ok(!snapshot.includes("plain/erased"), "the snapshot holds a deleted key");
     }
     for (const node of cluster.nodes) await node.terminate();
     const files = cluster.nodes.flatMap((node) => filesBelow(node.dataFolder));

@@ -92,7 +92,7 @@ test("a backup begins a new cluster that is ahead of everything clients have see
 
   const stranger = run({ ...env, KV_DATA: join(folder, "stranger"), RESTORE: file });
   assert.equal(await stranger.ended(), 1);
-  assert.match(stranger.output, /use the key ring of the cluster that the backup came from/);
+  assert.match(stranger.output, /use the key ring of the cluster that the data came from/);
   assert.equal(existsSync(join(folder, "stranger/node-1/data/member")), false);
 
   cpSync(join(old, "secrets"), join(restored, "secrets"), { recursive: true });

@@ -5,7 +5,7 @@
  */
 import type { HardState } from "../../raft/index.ts";
 import { corrupt } from "../errors.ts";
-import type { Files } from "../files.ts";
+import type { Files, OpenFile } from "../files.ts";
 import type { FrameHeader } from "./frame.ts";
 import type { FoundSegment } from "./log-recovery.ts";
 import { LogView } from "./log-view.ts";
@@ -41,7 +41,8 @@ export const scanSegments = (
   if (first === undefined) throw new Error("a log has at least one segment");
   const scan = new LogScan(files, options, first.header.hardState);
   for (const segment of found) scan.read(segment, segment === found.at(-1));
-  return scan;
+  const { segments, view, hardState, tornBytes } = scan;
+  return { segments, view, hardState, tornBytes };
 };
 
 class LogScan implements LogContents {
@@ -49,6 +50,8 @@ class LogScan implements LogContents {
   readonly view: LogView = new LogView();
   hardState: HardState;
   tornBytes = 0;
+  /** Reused, because the garbage collector would let many segments pile up. */
+  #buffer: Uint8Array = new Uint8Array(0);
   readonly #files: Files;
   readonly #options: SegmentOptions;
 
@@ -60,9 +63,7 @@ class LogScan implements LogContents {
 
   read({ path, header }: FoundSegment, isLast: boolean): void {
     const file = this.#files.open(path);
-    // Not filled with zeros first: half the time of a scan would go there.
-    const bytes = new Uint8Array(Buffer.allocUnsafeSlow(file.size()).buffer);
-    file.read(bytes, 0);
+    const bytes = this.#readWhole(file);
     this.#enter(path, header);
     const scan = scanSegment({ path, bytes, salt: header.salt }, (frame, payload) => {
       this.#enterFrame(`${path} at byte ${frame.position}`, header, { frame, payload });
@@ -72,6 +73,15 @@ class LogScan implements LogContents {
     if (scan.tornBytes === 0) return;
     if (!isLast) throw corrupt(`${path} at byte ${scan.end}`, "a damaged frame at the end");
     this.tornBytes = scan.tornBytes;
+  }
+
+  /** The result is valid until the next call. */
+  #readWhole(file: OpenFile): Uint8Array {
+    const size = file.size();
+    // Not filled with zeros first: half the time of a scan would go there.
+    if (size > this.#buffer.length)
+      this.#buffer = new Uint8Array(Buffer.allocUnsafeSlow(size).buffer);
+    return this.#buffer.subarray(0, file.read(this.#buffer.subarray(0, size), 0));
   }
 
   /** Checks that a segment continues the ones before. */
