@@ -57,5 +57,5 @@ test("a changed schema has a new version", () => {
   const told =
     "The schema changed. If a release has had the former one, raise schemaVersion in " +
     "schema-version.ts; then put the new pair here, so that operators refuse the older CRD.";
-  assert.deepEqual([schemaVersion, digest], [1, "b5b414dfc9b94cd6"], told);
+  assert.deepEqual([schemaVersion, digest], [1, "61b13fb76ac9fec4"], told);
 });

@@ -16,8 +16,11 @@ export const isEndpoint = (place: Place | null): boolean =>
 export const isNodeReady = (place: Place | null): boolean =>
   place?.node?.type === "answered" && place.node.isReady;
 
-export const alarmsOf = (place: Place | null): readonly Alarm[] =>
+const alarmsOf = (place: Place | null): readonly Alarm[] =>
   place?.node?.type === "answered" ? (place.node.alarms ?? []) : [];
+
+export const isAuditBlocked = (place: Place | null): boolean =>
+  alarmsOf(place).some(({ code }) => code === "AUDIT_LOG_BLOCKED");
 
 const describeAlarm = (name: string, { message }: Alarm): string => `${name}: ${message}`;
 

@@ -3,7 +3,9 @@
  * new volume can't fix is no reason: a pod that crashes, finds no Kubernetes node or misses a
  * Secret, an image that is wrong, a learner that is catching up.
  */
+import { compareQuantities } from "../quantity.ts";
 import { type Facts, isWanted } from "./facts.ts";
+import { STUCK_AFTER_MS } from "./limits.ts";
 import type { MemberFact } from "./member-facts.ts";
 import type { Place } from "./places.ts";
 import { hasFormerClass } from "./storage-move.ts";
@@ -29,6 +31,9 @@ export function lossOf(facts: Facts, member: MemberFact): Loss | null {
       data: "gone",
     };
   }
+  if (hasOversizedClaim(facts, place)) {
+    return { why: "its volume was lost, and its new claim has a former size", data: "gone" };
+  }
   const doom = whyDoomed(place);
   if (doom !== null) return { why: doom, data: "doomed" };
   // Whoever the leader hears is not lost: perhaps only we cannot reach it.
@@ -36,6 +41,16 @@ export function lossOf(facts: Facts, member: MemberFact): Loss | null {
   return why === null
     ? null
     : { why, data: place.claim?.phase === "Lost" ? "gone" : "unreachable" };
+}
+
+/**
+ * Whether a claim gets no volume and asks for more than new claims do. Kubernetes doesn't let an
+ * unbound claim be changed, so a corrected `spec.storage.size` needs a new one.
+ */
+export function hasOversizedClaim({ statefulSet, now }: Facts, { claim }: Place): boolean {
+  if (claim?.isUnprovisioned !== true || statefulSet === null) return false;
+  const isLarger = (compareQuantities(claim.requested, statefulSet.claimSize) ?? 0) > 0;
+  return isLarger && now - claim.createdAt > STUCK_AFTER_MS;
 }
 
 /** A class that provisions nothing keeps the pod from starting and reporting that it is blank. */

@@ -52,6 +52,20 @@ test("a new pod that finds no room keeps its volume: another one wouldn't help",
   assert.equal(answer(removedNodes, { ...scene, nodes: { 3: "unreachable" } }), null);
 });
 
+test("an unbound claim that is too large is recreated once the size is corrected", () => {
+  const huge = {
+    phase: "Pending",
+    isUnprovisioned: true,
+    requested: "1Pi",
+    capacity: null,
+  } as const;
+  const scene = { voters: [0, 1], nodes: { 2: "unreachable" }, claimChanges: { 2: huge } } as const;
+  assert.deepEqual(answer(removedNodes, scene), both);
+  assert.equal(answer(removedNodes, { ...scene, statefulSet: { claimSize: "1Pi" } }), null);
+  const prepared = { 2: { ...huge, isUnprovisioned: false } };
+  assert.equal(answer(removedNodes, { ...scene, claimChanges: prepared }), null);
+});
+
 test("what is going already is not deleted again", () => {
   const scene = { voters: [0, 1], nodes: { 2: "removed" } } as const;
   const claimChanges = { 2: { isDeleting: true } };

@@ -4,7 +4,7 @@
  * comes back blank.
  */
 import { type Facts, isWanted, memberAt } from "./facts.ts";
-import { whyUnreachable } from "./loss.ts";
+import { hasOversizedClaim, whyUnreachable } from "./loss.ts";
 import type { Place } from "./places.ts";
 import { deleteClaim, deletePod } from "./pod-actions.ts";
 import { event, type Step } from "./step.ts";
@@ -36,6 +36,7 @@ function whyDiscarded(facts: Facts, place: Place): string | null {
   if (standing === "corrupt") return "its data are corrupt";
   // Begun by a pass that was stopped, or by a person: no member may ever stand on it.
   if (claim?.isDeleting === true) return "its claim is being deleted";
+  if (hasOversizedClaim(facts, place)) return "its unbound claim is larger than the spec";
   // A claim that is not bound yet is in nobody's way.
   if (claim === null || claim.phase === "Pending") return null;
   const why = whyUnreachable(facts, place);

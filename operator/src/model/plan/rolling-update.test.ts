@@ -1,11 +1,18 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { CLUSTER_ID, NOW, observe, type Scene } from "../../../testing/model/plan/scene.ts";
+import {
+  CLUSTER_ID,
+  factsIn,
+  NOW,
+  observe,
+  type Scene,
+} from "../../../testing/model/plan/scene.ts";
 import { answer } from "../../../testing/model/plan/steps.ts";
 import type { ObservedPod } from "../observed.ts";
 import { formatTime } from "../time.ts";
 import { factsOf } from "./facts.ts";
 import { rollingUpdate } from "./rolling-update.ts";
+import { runSteps } from "./steps.ts";
 
 const old = { revision: "old" };
 const allOld = { 0: old, 1: old, 2: old };
@@ -54,6 +61,18 @@ test("a leader that can't hand over is restarted anyway", () => {
   };
   assert.deepEqual(after(300_000), ["transferLeadership demo-1"]);
   assert.deepEqual(after(301_000), ["evictPod demo-0"]);
+});
+
+test("a step that the leader would reject doesn't starve the roll", () => {
+  const scene = {
+    spec: { replicas: 4 },
+    voters: [0, 1, 2],
+    nodes: { 3: "blank" },
+    podChanges: allOld,
+  } as const;
+  assert.equal(runSteps(factsIn(scene)).act?.reason, "ScalingUp");
+  const alarms = { 0: "AUDIT_LOG_BLOCKED" } as const;
+  assert.equal(runSteps(factsIn({ ...scene, alarms })).act?.reason, "Rolling");
 });
 
 test("a single node is restarted without a hand-over", () => {

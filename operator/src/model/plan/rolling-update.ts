@@ -6,7 +6,7 @@
  */
 import { formatTime, parseTime } from "../time.ts";
 import { isLeaderless } from "./available.ts";
-import { alarmsOf, isNodeReady } from "./clients.ts";
+import { isAuditBlocked, isNodeReady } from "./clients.ts";
 import { type Facts, isOutdated, memberAt } from "./facts.ts";
 import { ROLL_READY_WITHIN_MS } from "./limits.ts";
 import { whyDoomed } from "./loss.ts";
@@ -125,7 +125,7 @@ function unstartable({ startFaults }: Facts, task: string): StepResult {
 /** If it can't, the restart costs an election, and the other voters are caught up for that. */
 function canHandOver({ cluster, now }: Facts, { place }: MemberFact): boolean {
   // A blocked audit log rejects the operator's requests, too.
-  if (alarmsOf(place).some(({ code }) => code === "AUDIT_LOG_BLOCKED")) return false;
+  if (isAuditBlocked(place)) return false;
   const refusal = cluster.status?.refusals?.find(({ code }) => code === "LEADER_UNCHANGED");
   return now - (parseTime(refusal?.since ?? "") ?? now) <= ROLL_READY_WITHIN_MS;
 }

@@ -3,9 +3,12 @@
  * does; the others wait for the next pass, which sees its effect. `docs/operations/conditions.md`
  * shares this list.
  */
+
+import type { StoreAction } from "./action.ts";
 import { addresses } from "./addresses.ts";
 import { bootstrap } from "./bootstrap.ts";
-import type { Facts } from "./facts.ts";
+import { isAuditBlocked } from "./clients.ts";
+import { type Facts, leaderOf } from "./facts.ts";
 import { leftoverClaims } from "./leftover-claims.ts";
 import { moveVolumes } from "./move-volumes.ts";
 import { recoveryResult } from "./recovery/step.ts";
@@ -39,12 +42,28 @@ export interface StepsOutcome {
   readonly pending: readonly Exclude<StepResult, { readonly type: "act" }>[];
 }
 
+/**
+ * A leader whose audit log is blocked rejects the operator's requests, too. A step that kept trying
+ * would starve the rolling update that brings the correction.
+ */
+function unlessRejected(facts: Facts, result: StepResult | null): StepResult | null {
+  if (result?.type !== "act" || !isAuditBlocked(leaderOf(facts)?.place ?? null)) return result;
+  const needsLeader = result.actions.some(({ type }) => LEADER_REQUESTS.has(type));
+  const message = `${result.message}; waits: the leader's audit log is blocked`;
+  return needsLeader ? { type: "wait", reason: result.reason, message } : result;
+}
+
+const LEADER_REQUESTS: ReadonlySet<string> = new Set<StoreAction["type"]>([
+  ...(["addMember", "removeMember", "updateAddresses"] as const),
+  ...(["transferLeadership", "drainNode"] as const),
+]);
+
 export function runSteps(facts: Facts): StepsOutcome {
   const pending: Exclude<StepResult, { readonly type: "act" }>[] = [];
   if (facts.spec.replicas === 0 || facts.spec.paused) return { act: null, pending };
   if (facts.recovery !== null) return { act: null, pending: [recoveryResult(facts.recovery)] };
   for (const { run } of steps) {
-    const result = run(facts);
+    const result = unlessRejected(facts, run(facts));
     if (result?.type === "act") return { act: result, pending };
     if (result !== null) pending.push(result);
   }

@@ -170,7 +170,12 @@ export class SimStore {
       const next = this.members.map((m) => (m.id === id ? { ...m, role: "voter" as const } : m));
       if (!this.hasQuorum(next, live)) continue;
       this.commitIndex += 1;
+      const before = this.members;
       this.members = next;
+      // It is committed, so it outlives the leader.
+      for (const { disk: other } of live) {
+        if (other?.members === before) other.members = next;
+      }
       this.#size = Math.max(this.#size, this.voters().length);
       return;
     }
