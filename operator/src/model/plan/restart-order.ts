@@ -4,12 +4,24 @@
  */
 import { isEndpoint, isNodeReady } from "./clients.ts";
 import type { Facts } from "./facts.ts";
-import { DEGRADED_AFTER_MS, ROLL_READY_WITHIN_MS, STUCK_AFTER_MS } from "./limits.ts";
+import {
+  CAUGHT_UP_LAG_MAX,
+  DEGRADED_AFTER_MS,
+  ROLL_READY_WITHIN_MS,
+  STUCK_AFTER_MS,
+} from "./limits.ts";
 import type { MemberFact } from "./member-facts.ts";
 import { isFailing, type Place } from "./places.ts";
 
 /** The member counts toward a quorum and serves, even if a sidecar keeps its pod from being ready. */
 const isSound = ({ isCaughtUp, place }: MemberFact): boolean => isCaughtUp && isNodeReady(place);
+
+/** Sound, or the operator can't reach it while the leader and its readiness probe vouch for it. */
+function isReliable(member: MemberFact): boolean {
+  const { place, isHeard, lag } = member;
+  if (place?.standing !== "unreachable") return isSound(member);
+  return isHeard && lag !== null && lag <= CAUGHT_UP_LAG_MAX && isEndpoint(place);
+}
 
 const isSteady = (member: MemberFact): boolean => isSound(member) && isEndpoint(member.place);
 
@@ -49,8 +61,8 @@ export function findAwaited(
   const unsteady = others.filter((member) => !isSteady(member) && !isSlowLearner(facts, member));
   const isUseless = isOutOfService(facts, next);
   if (isSound(next) && !isUseless) return unsteady[0] ?? null;
-  const soundVoters = others.filter((member) => member.isVoter && isSound(member)).length;
-  const keepsQuorum = !next.isVoter || soundVoters >= facts.quorum.needed;
+  const reliable = others.filter((member) => member.isVoter && isReliable(member)).length;
+  const keepsQuorum = !next.isVoter || reliable >= facts.quorum.needed;
   // While no client is served, the spare voter of a large cluster is worth less than a cure.
   const isOutage = isUseless && !facts.places.some(isEndpoint);
   const isExcused = (member: MemberFact): boolean => {
