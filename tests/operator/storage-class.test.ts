@@ -107,6 +107,20 @@ test("a volume that is lost under a missing class is replaced after the correcti
   await until(stage, () => classesOf(stage) === "standard standard standard");
 });
 
+test("without room for the extra member, deleting one claim at a time moves them", async () => {
+  const stage = await install();
+  const { kubernetes, store } = stage.world;
+  kubernetes.noRoomFrom = 3;
+  setStorageClass(stage.world, "fast");
+  await until(stage, () => isBlocked(stage));
+  for (const ordinal of [2, 1, 0]) {
+    const claim = kubernetes.claimAt(ordinal) ?? assert.fail("no claim");
+    claim.isDeleting = true;
+    await until(stage, () => kubernetes.claimAt(ordinal) !== claim && store.voters().length === 3);
+  }
+  await until(stage, () => classesOf(stage) === "fast fast fast");
+});
+
 test("a paused update starts no move, and finishes only the current member", async () => {
   const stage = await install({ updatePolicy: { pause: true } });
   const { world } = stage;
