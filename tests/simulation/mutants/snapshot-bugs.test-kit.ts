@@ -99,10 +99,10 @@ export const snapshotBugs: readonly Mutant[] = [
     seenIn: "thesis §6.3",
     edits: [
       {
-        file: "storage/state/snapshot-export.ts",
-        find: "      end: Uint8Array.of(TAG_END),",
+        file: "storage/state/exported-rows.ts",
+        find: "end: Uint8Array.of(TAG_END),",
         // TAG_IDEMPOTENCY: the snapshot ends before these records.
-        replace: "      end: Uint8Array.of(0x09),",
+        replace: "end: Uint8Array.of(0x09),",
       },
     ],
     caughtBy: {
