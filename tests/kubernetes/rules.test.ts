@@ -324,7 +324,7 @@ test("the class of a load balancer changes only with the type", async () => {
   assert.equal((await change({ type: "ClusterIP" })).type, "accepted");
 });
 
-test("the key ring's Secret can't be set, changed or removed later, but the class can", async () => {
+test("the key ring's Secret is immutable, and the storage class isn't", async () => {
   const given = { storage: { storageClassName: "fast" }, encryption: { secretName: "ring" } };
   await server().create({ paused: true, ...given }, "with");
   await server().create({ paused: true }, "without");

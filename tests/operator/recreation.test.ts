@@ -92,7 +92,7 @@ for (const deletion of ["delete", "orphan"] as const) {
   });
 }
 
-test("an orphaned cluster is adopted without a restart, and stays protected from drains", async () => {
+test("an orphaned cluster is adopted without a restart, and keeps its budget", async () => {
   const stage = await install({});
   const { world } = stage;
   world.restartPods();

@@ -65,7 +65,7 @@ export function makeCluster(
   };
 }
 
-/** Applies the StatefulSet when replicas, image or storage class are not as wanted; nothing else. */
+/** Applies the StatefulSet if its replicas, image or storage class differ; nothing else. */
 export const planStatefulSetOnly: ChildrenPlanner = ({ statefulSet, cluster }, _, wants) => {
   const requestedClass = requestedClassOf(cluster);
   const hasClass = (statefulSet?.requestedClass ?? requestedClass) === requestedClass;
