@@ -4,6 +4,7 @@
  */
 import type { KVRestore, KVRestoreStatus } from "../../api/types.ts";
 import { canonicalJson } from "../../desired/stable-hash.ts";
+import { paths } from "../../names.ts";
 import { formatTime, parseTime } from "../../time.ts";
 import type { KubeAction } from "../action.ts";
 import type { Facts } from "../facts.ts";
@@ -113,7 +114,6 @@ function pendingMs({ status }: KVRestore, now: number): number {
 
 /** A running pod can hold the only copy of a deleted volume claim or Secret. */
 function risksOfStopping(facts: Facts, { spec }: KVRestore): readonly string[] {
-  const { name: cluster } = facts.cluster.metadata;
   const doomed = facts.places
     .filter(({ name }) => !spec.salvage.skipMembers.includes(name))
     .filter(({ claim, pod }) => claim?.isDeleting === true && pod?.nodeName != null)
@@ -121,8 +121,8 @@ function risksOfStopping(facts: Facts, { spec }: KVRestore): readonly string[] {
     .map(
       ({ name, claim }) =>
         `volume claim ${claim?.name} was deleted, so stopping ${name} would destroy its data: ` +
-        `save it with "kubectl kv backup ${cluster} FILE --stale", then add ${name} to ` +
-        "spec.salvage.skipMembers",
+        `copy ${paths.dataFolder} from the pod for "kv snapshot salvage", or add ${name} to ` +
+        "spec.salvage.skipMembers to give the data up",
     );
   return [...doomed, ...facts.startFaults];
 }
