@@ -285,7 +285,7 @@ test("a recreated KVCluster uses the recovered volumes, never the superseded one
   assert.equal(world.kubernetes.claimAt(0)?.name, "data2-demo-0");
 });
 
-test("a request that is older than the KVCluster's status doesn't run while nodes start", async () => {
+test("a request older than the KVCluster's status doesn't run while nodes start", async () => {
   const stage = await install();
   const { world } = stage;
   const clusterId = world.store.clusterId ?? "";
@@ -381,7 +381,7 @@ test("a recovery says so when a quota rejects its volume claim", async () => {
   await until(stage, isRecovered);
 });
 
-test("a finished request that is applied again succeeds, in an outage or a new KVCluster", async () => {
+test("a finished request applied again succeeds, in an outage or a new KVCluster", async () => {
   const { stage } = await loseTwoAndRecover();
   const { world } = stage;
   const { salvage } = world.recovery.get().spec;

@@ -153,7 +153,7 @@ function reportStart(facts: Facts, { status }: KVRestore): Verdict {
   if (leaderView === null && members.length <= 1) {
     return { phase: "Running", reason: "Starting", ...describeStart(facts), details };
   }
-  const message = `the store was recovered as cluster ${clusterId}; the old volume claims were kept`;
+  const message = `the store was recovered as cluster ${clusterId}; the old claims were kept`;
   return { phase: "Succeeded", reason: "Recovered", message, details };
 }
 
