@@ -11,7 +11,7 @@ a conflict. The annotation distinguishes that from a store that Helm itself has 
 {{- if and .Release.IsUpgrade (gt $replicas 0) }}
 {{- $live := lookup "kvcluster.io/v1alpha1" "KVCluster" .Release.Namespace $name }}
 {{- if and (eq (int (dig "spec" "replicas" 1 $live)) 0) (ne (dig "metadata" "annotations" $key "" $live) "0") }}
-{{- fail (printf "KVCluster %s was scaled to 0 outside of Helm, and this upgrade would start it. To keep it stopped, add --set spec.replicas=0. To start it, first run: kubectl -n %s scale kvc/%s --replicas=%d" $name .Release.Namespace $name $replicas) }}
+{{- fail (printf "KVCluster %s was scaled to 0 outside of Helm, and this upgrade could start it. To keep it stopped, add --set spec.replicas=0. To start it, first run: kubectl -n %s scale kvc/%s --replicas=%d" $name .Release.Namespace $name $replicas) }}
 {{- end }}
 {{- end }}
 {{- end }}
