@@ -137,7 +137,9 @@ async function runBackupJob({ stage, terminal, workspace }: StepContext): Promis
 async function adoptWithHelm({ terminal, workspace }: StepContext): Promise<void> {
   const { spec } = parse(workspace.read(`${SAMPLES}/kvcluster.yaml`));
   workspace.write("values.yaml", stringify({ spec: { ...spec, updatePolicy: { pause: false } } }));
-  await terminal.run("helm install store charts/kvcluster -f values.yaml --take-ownership");
+  await terminal.run(
+    "helm install store charts/kvcluster -f values.yaml --take-ownership --force-conflicts",
+  );
 }
 
 /** Applies the page's `kms.yaml`, with the test plugin in place of the example image. */
