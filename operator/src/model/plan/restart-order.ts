@@ -16,11 +16,12 @@ import { isFailing, type Place } from "./places.ts";
 /** The member counts toward a quorum and serves, even if a sidecar keeps its pod from being ready. */
 const isSound = ({ isCaughtUp, place }: MemberFact): boolean => isCaughtUp && isNodeReady(place);
 
-/** Sound, or the operator can't reach it while the leader and its readiness probe vouch for it. */
+/** Sound, or the operator can't reach it while the leader reports that it is caught up. */
 function isReliable(member: MemberFact): boolean {
   const { place, isHeard, lag } = member;
   if (place?.standing !== "unreachable") return isSound(member);
-  return isHeard && lag !== null && lag <= CAUGHT_UP_LAG_MAX && isEndpoint(place);
+  const isStaying = place.pod?.deletingUntil === null;
+  return isStaying && isHeard && lag !== null && lag <= CAUGHT_UP_LAG_MAX;
 }
 
 const isSteady = (member: MemberFact): boolean => isSound(member) && isEndpoint(member.place);
@@ -32,9 +33,20 @@ const isUnreadyFor = ({ now }: Facts, place: Place | null, ms: number): boolean 
 export const isOutOfService = (facts: Facts, { place }: MemberFact): boolean =>
   (place?.pod != null && isFailing(place.pod)) || isUnreadyFor(facts, place, DEGRADED_AFTER_MS);
 
+/** By its own report, or else by its readiness probe. */
+const serves = (place: Place | null): boolean =>
+  place?.node?.type === "answered" ? isNodeReady(place) : isEndpoint(place);
+
+/** Such a member isn't part of any working quorum. */
+const knowsNoLeader = ({ place }: MemberFact): boolean =>
+  place?.node?.type === "answered" && place.node.status?.leader === null;
+
 /** The less a member contributes, the lower its rank. */
 function rankOf(facts: Facts, member: MemberFact): number {
-  if (facts.leaderView === null) return Number(isEndpoint(member.place)) + Number(member.takesPart);
+  if (facts.leaderView === null) {
+    if (knowsNoLeader(member) && facts.places.some(serves)) return 0;
+    return 1 + Number(isEndpoint(member.place)) + Number(member.takesPart);
+  }
   if (member.isLeader) return isOutOfService(facts, member) ? 4 : 6;
   if (!member.isHeard) return 0;
   if (member.isHealthy && !member.isCaughtUp) return 1;
@@ -83,15 +95,24 @@ const isLongGone = (facts: Facts, { place }: MemberFact): boolean =>
 
 /**
  * Like `findAwaited`, when the operator has known no leader for a long time. Either the store works
- * and the operator can't reach it: then readiness is the only evidence, and all others must be
- * ready. Or the voters can't elect a leader: then there is no quorum to lose.
+ * and the operator can't reach it: then readiness is the only evidence of a quorum. Or the voters
+ * can't elect a leader: then there is no quorum to lose.
  */
-export function findAwaitedWithoutLeader(facts: Facts, next: MemberFact): MemberFact | null {
-  const serves = ({ place }: MemberFact): boolean =>
-    place?.node?.type === "answered" ? isNodeReady(place) : isEndpoint(place);
-  const isBack = (member: MemberFact): boolean =>
-    member.place?.pod?.deletingUntil === null && (member.takesPart || isLongGone(facts, member));
-  const others = facts.members.filter((member) => member !== next && member.isVoter);
-  const isFine = facts.members.some(serves) ? serves : isBack;
-  return others.find((member) => !isFine(member)) ?? null;
+export function findAwaitedWithoutLeader(
+  facts: Facts,
+  next: MemberFact,
+  outdated: readonly MemberFact[],
+): MemberFact | null {
+  // The list of members is old, so a learner may have become a voter.
+  const others = facts.members.filter((member) => member !== next);
+  const voters = others.filter(({ isVoter }) => isVoter);
+  if (!facts.places.some(serves)) {
+    const isBack = (member: MemberFact): boolean =>
+      member.place?.pod?.deletingUntil === null && (member.takesPart || isLongGone(facts, member));
+    return voters.find((member) => !isBack(member)) ?? null;
+  }
+  const hasQuorum = voters.filter(({ place }) => serves(place)).length >= facts.quorum.needed;
+  const isSpare = knowsNoLeader(next) || (!serves(next.place) && hasQuorum);
+  const isExcused = (member: MemberFact): boolean => isSpare && outdated.includes(member);
+  return others.find((member) => !serves(member.place) && !isExcused(member)) ?? null;
 }

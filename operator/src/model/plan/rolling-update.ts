@@ -68,7 +68,7 @@ const awaitedBy = (
   outdated: readonly MemberFact[],
 ): MemberFact | null =>
   facts.leaderView === null
-    ? findAwaitedWithoutLeader(facts, next)
+    ? findAwaitedWithoutLeader(facts, next, outdated)
     : findAwaited(facts, next, outdated);
 
 /** Above `replicas` the StatefulSet removes it anyway. */
@@ -79,9 +79,9 @@ const isToStay = ({ replicas }: Facts, { pod, ordinal }: Place): boolean =>
 function whyIndispensable(facts: Facts, member: MemberFact): string | null {
   const { name, isVoter, isHeard, place } = member;
   const { quorum, spec } = facts;
-  // A voter that contributes nothing can't be missed.
+  // No voter can be added without a leader, and one that contributes nothing can't be missed.
   const isIdle = !isHeard && !isNodeReady(place) && isOutOfService(facts, member);
-  if (isIdle) return null;
+  if (facts.leaderView === null || isIdle) return null;
   const others = quorum.voters - 1;
   const needed = Math.max(othersNeeded(facts), Math.min(spec.replicas, 3) - 1);
   if (!isVoter || others >= needed) return null;

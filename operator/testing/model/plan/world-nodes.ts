@@ -61,7 +61,8 @@ export class SimNodes {
     if (disk === null) return { ...base, ...silent, phase: "blank" };
     if (disk.isCorrupt) return { ...base, ...silent, phase: "corrupt" };
     if (disk.isRemoved) return { ...base, ...silent, phase: "removed" };
-    const status = this.#world.store.statusOf(pod.name, disk, this.#world.kubernetes.live());
+    const known = this.#world.store.statusOf(pod.name, disk, this.#world.kubernetes.live());
+    const status = isBad(pod, "isolated") ? { ...known, leader: null } : known;
     const isGoing = pod.deletingUntil !== null || this.#world.now < pod.drainingUntil;
     const isReady = !isGoing && this.isServing(pod);
     const alarms =
@@ -84,7 +85,9 @@ export class SimNodes {
     this.#world.restartsByUs += 1;
     const others = this.#world.store.voters().length - 1;
     const { replicas } = this.#world.cluster.spec;
-    if (others < Math.max(this.#world.store.othersNeeded(replicas), Math.min(replicas, 3) - 1)) {
+    const needed = Math.max(this.#world.store.othersNeeded(replicas), Math.min(replicas, 3) - 1);
+    // The operator can't add voters through a node that it can't reach.
+    if (others < needed && !isBad(pod, "hidden")) {
       throw new Violation(`${pod.name} is restarted, and only ${others} other voters exist`);
     }
     const away = this.#world.store.voters().filter((other) => {
