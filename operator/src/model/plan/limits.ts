@@ -27,7 +27,7 @@ export const OUT_OF_SERVICE_AFTER_MS = 5_000;
 export const PROVISIONED_WITHIN_MS = 300_000;
 /** How long a cause has to last before the cluster is Stalled. */
 export const stallsAfterMs = {
-  /** A rejected object, or a missing Secret. Other objects of a release may still be on their way. */
+  /** A rejected object, or a missing Secret. The rest of a release may be on its way. */
   rejected: 60_000,
   /** A container that crashes, or an image that can't be pulled. Covers four retries. */
   failing: 120_000,

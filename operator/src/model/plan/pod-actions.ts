@@ -15,8 +15,8 @@ export function deletePod({ now }: Facts, { pod }: Place, why: string): readonly
 
 /**
  * An eviction while the node is well, so that it shares one budget with drains. A pod that isn't
- * ready already counts against that budget; and where the budget allows nothing, no drain can take another node, but
- * the roll must go on all the same.
+ * ready already counts against that budget. Where the budget allows nothing, no drain can take
+ * another node, but the roll must go on all the same.
  */
 export function restartPod(
   facts: Facts,

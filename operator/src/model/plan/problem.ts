@@ -8,8 +8,8 @@ export interface Problem {
   /** The problem is reported only after this grace period. Omitted: at once. */
   readonly grace?: Grace;
   /**
-   * Once reported for so long, the problem makes a cluster that isn't Ready Stalled. Omitted: never,
-   * because the operator or Kubernetes will solve it, or because it doesn't hold up the spec.
+   * Once reported for so long, the problem makes a cluster that isn't Ready Stalled. Omitted:
+   * never, because the operator or Kubernetes will solve it, or it doesn't hold up the spec.
    */
   readonly stallsAfterMs?: number;
 }

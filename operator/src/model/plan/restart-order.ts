@@ -13,7 +13,7 @@ import {
 import type { MemberFact } from "./member-facts.ts";
 import { isFailing, type Place } from "./places.ts";
 
-/** The member counts toward a quorum and serves, even if a sidecar keeps its pod from being ready. */
+/** The member counts toward a quorum and serves, even if its pod isn't ready. */
 const isSound = ({ isCaughtUp, place }: MemberFact): boolean => isCaughtUp && isNodeReady(place);
 
 /** Sound, or the operator can't reach it while the leader reports that it is caught up. */
@@ -111,6 +111,11 @@ export function findAwaitedWithoutLeader(
       member.place?.pod?.deletingUntil === null && (member.takesPart || isLongGone(facts, member));
     return voters.find((member) => !isBack(member)) ?? null;
   }
+  // The new revision may be what hides a pod from the operator.
+  const hidden = others.find(
+    (member) => !outdated.includes(member) && member.place?.standing === "unreachable",
+  );
+  if (hidden !== undefined) return hidden;
   const hasQuorum = voters.filter(({ place }) => serves(place)).length >= facts.quorum.needed;
   const isSpare = knowsNoLeader(next) || (!serves(next.place) && hasQuorum);
   const isExcused = (member: MemberFact): boolean => isSpare && outdated.includes(member);
