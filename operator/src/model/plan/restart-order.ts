@@ -103,8 +103,9 @@ export function findAwaitedWithoutLeader(
   next: MemberFact,
   outdated: readonly MemberFact[],
 ): MemberFact | null {
-  // The list of members is old, so a learner may have become a voter.
-  const others = facts.members.filter((member) => member !== next);
+  // The list of members is old, so a learner may have become a voter, unless it never joined.
+  const mayVote = ({ isVoter, isGhost }: MemberFact): boolean => isVoter || !isGhost;
+  const others = facts.members.filter((member) => member !== next && mayVote(member));
   const voters = others.filter(({ isVoter }) => isVoter);
   if (!facts.places.some(serves)) {
     const isBack = (member: MemberFact): boolean =>
