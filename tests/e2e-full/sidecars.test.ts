@@ -16,6 +16,7 @@ const podTemplate = {
       command: ["sh", "-c", script],
       // Without a probe, the pod would be ready for a moment after each restart.
       readinessProbe: { exec: { command: ["grep", "-q", "good", "/c/state"] }, periodSeconds: 2 },
+      securityContext: { allowPrivilegeEscalation: false, capabilities: { drop: ["ALL"] } },
       volumeMounts: [{ name: "shipper", mountPath: "/c" }],
     },
   ],
