@@ -168,7 +168,7 @@ export class ValueCipher {
     try {
       decipher.final();
     } catch (cause) {
-      const why = "a sealed value is damaged, was moved, or is of another key ring";
+      const why = "a value can't be decrypted: the key ring is wrong, or the value is damaged";
       throw new CryptoError("RECORD_REJECTED", why, { cause });
     }
     return new Uint8Array(value.buffer, value.byteOffset, value.length);

@@ -46,7 +46,9 @@ class ByteStream {
     let length = this.#held.length;
     while (length < count) {
       const { done, value } = await this.#source.next();
-      if (done === true) throw new BackupError(`the file is cut off after ${this.bytes} bytes`);
+      if (done === true) {
+        throw new BackupError(`the file is cut off after ${this.bytes + length} bytes`);
+      }
       pieces.push(value);
       length += value.length;
     }

@@ -240,6 +240,9 @@ export const hasMember = (path: string): boolean => {
   if (!readOnlyFiles.exists(path) && readOnlyFiles.exists(dirname(path))) return false;
   const names = readOnlyFiles.list(path);
   if (!names.includes(MEMBER_FOLDER)) {
+    if (readOnlyFiles.exists(`${path}/data/${MEMBER_FOLDER}`)) {
+      throw new StorageError("FOREIGN_FOLDER", `${path} isn't a data directory: use ${path}/data`);
+    }
     assertOurs(path);
     return false;
   }

@@ -163,6 +163,8 @@ test("a directory without a member is blank, unless it has foreign files", (t) =
   assert.deepEqual(inspectDataDirectory(path), { state: "blank" });
   fs.writeFileSync(join(path, "config.yaml"), "");
   assert.throws(() => inspectDataDirectory(path), { code: "FOREIGN_FOLDER" });
+  fs.mkdirSync(join(path, "data/member"), { recursive: true });
+  assert.throws(() => inspectDataDirectory(path), { message: /: use .*\/data$/ });
 });
 
 test("a restore from a stopped member checks every value, or leaves the node blank", async (t) => {
