@@ -52,7 +52,7 @@ test: install ## Unit tests, simulations and a smoke test with three nodes
 test-integration: install ## Real processes: crashes, disks, memory, TLS, etcdctl, the console
 	@exec node scripts/test.ts --tier test-integration $(SUITE)
 
-e2e: install ## The operator and a store on Kubernetes (kind, or see tests/e2e/README.md)
+e2e: install ## The operator and a store on Kubernetes (kind, or see tests/kubernetes/e2e/README.md)
 	@exec node scripts/test.ts --tier e2e $(SUITE)
 
 test-long: install ## Everything, with every case and a new seed (hours; SUITE, SEED, MINUTES)

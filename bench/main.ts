@@ -3,7 +3,7 @@
  * on the same disk with fsync on, driven in turns with the same load, part by part; at the end the
  * table of the goals. `--only peak,pages` runs some parts, `--quick` shows in seconds that each
  * works, `--write` puts the sections that ran, and their rows of the table, into
- * docs/benchmarks.md.
+ * docs/reports/benchmarks.md.
  */
 import { mkdtempSync, rmSync } from "node:fs";
 import { cpus, tmpdir, totalmem } from "node:os";

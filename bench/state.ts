@@ -8,9 +8,9 @@ import { spawnSync } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { EngineReader, StateMachine } from "../node/src/mvcc/index.ts";
 import type { Entry } from "../node/src/raft/index.ts";
-import { ROCKS_DEFAULTS, RocksEngine } from "../node/src/storage/rocksdb.ts";
-import { EngineReader, StateMachine } from "../node/src/storage/state/index.ts";
+import { ROCKS_DEFAULTS, RocksEngine } from "../node/src/storage/engine/rocksdb.ts";
 import { compactEntry, keyOf, putEntries } from "./state-entries.ts";
 
 const ENTRIES_PER_APPLY = 64;

@@ -5,7 +5,7 @@
 # Seen: a 300 kB PUT behind a large response raises the clientError HPE_PAUSED over TLS, and succeeds
 # over plain HTTP. The client here doesn't read until it has sent the PUT, to make that repeatable.
 # A keep-alive client that waits for each response hits it too, now and then, as ECONNRESET.
-# node/src/http/listener.ts works around it. Needs micromamba and openssl.
+# node/src/api/http/connections/listener.ts works around it. Needs micromamba and openssl.
 set -euo pipefail
 directory=$(mktemp -d)
 trap 'rm -rf "$directory"' EXIT

@@ -16,7 +16,12 @@ const root = join(import.meta.dirname, "..");
 const entries = {
   protocol: ["index.ts"],
   client: ["index.ts", "cli/kv.ts"],
-  node: ["main.ts", "pre-stop.ts", "snapshot-tool.ts", "storage/writer-thread.ts"],
+  node: [
+    "bin/main.ts",
+    "bin/pre-stop.ts",
+    "bin/snapshot-tool.ts",
+    "storage/writer/writer-thread.ts",
+  ],
   local: ["main.ts"],
   console: ["index.ts"],
   operator: ["main.ts"],

@@ -1,7 +1,7 @@
 /**
  * Lists what ships beside our own code, from the lock file and without a network:
  * each production package with version, licence and who asked for it. Fails on what the rules below
- * do not allow. tests/security/dependencies.test.ts asks the same of every commit.
+ * do not allow. tests/integration/security/dependencies.test.ts asks the same of every commit.
  */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { isInTier, isNamedBy, nextRun, planRuns, type Run, suiteOf, TIERS } from "./suites.ts";
 
 test("a file belongs to its directory under tests/, or to the suite in its name", () => {
-  assert.equal(suiteOf("tests/cluster/kill-leader.test.ts").name, "cluster");
+  assert.equal(suiteOf("tests/integration/cluster/kill-leader.test.ts").name, "cluster");
   assert.equal(suiteOf("tests/tidy/paper.test.ts").name, "tidy");
   assert.equal(suiteOf("node/src/raft/paper.test.ts").name, "paper");
   assert.equal(suiteOf("node/src/transport/frame-fuzz.test.ts").name, "fuzz");
@@ -18,22 +18,22 @@ test("a directory that is in no tier is an error, so that no test is forgotten",
 test("a file runs in its own tier and in the long one", () => {
   const tiersOf = (path: string): string[] => TIERS.filter((tier) => isInTier(path, tier));
   assert.deepEqual(tiersOf("node/src/kv/a.test.ts"), ["test", "test-long"]);
-  assert.deepEqual(tiersOf("tests/cluster/a.test.ts"), ["test-integration", "test-long"]);
-  assert.deepEqual(tiersOf("tests/cluster/a.long.test.ts"), ["test-long"]);
-  assert.deepEqual(tiersOf("tests/arm64/a.test.ts"), ["test-long"]);
+  assert.deepEqual(tiersOf("tests/integration/cluster/a.test.ts"), ["test-integration", "test-long"]);
+  assert.deepEqual(tiersOf("tests/integration/cluster/a.long.test.ts"), ["test-long"]);
+  assert.deepEqual(tiersOf("tests/integration/arm64/a.test.ts"), ["test-long"]);
   assert.deepEqual(tiersOf("tests/tidy/a.test.ts"), ["check"]);
 });
 
 test("a word selects a suite by its name, and otherwise files by their path", () => {
-  assert.ok(isNamedBy("tests/operator/a.test.ts", "operator"));
+  assert.ok(isNamedBy("tests/simulation/operator/a.test.ts", "operator"));
   assert.ok(!isNamedBy("operator/src/a.test.ts", "operator"));
   assert.ok(isNamedBy("operator/src/a.test.ts", "operator/src"));
 });
 
 test("unit tests of one directory share a process, and other tests don't", () => {
   const groups = [
-    ["tests/cluster/a.test.ts"],
-    ["tests/cluster/b.test.ts"],
+    ["tests/integration/cluster/a.test.ts"],
+    ["tests/integration/cluster/b.test.ts"],
     ["client/src/cli/a.test.ts"],
     ["client/src/cli/b.test.ts"],
     ["node/src/kv/a.test.ts"],
@@ -48,8 +48,8 @@ test("unit tests of one directory share a process, and other tests don't", () =>
 
 test("one file of a lane runs at a time, and exclusive files run last and alone", () => {
   const runOf = (path: string): Run => ({ paths: [path], suite: suiteOf(path) });
-  const exclusive = runOf("tests/slow-links/a.test.ts");
-  const journey = runOf("tests/e2e/a.test.ts");
+  const exclusive = runOf("tests/integration/slow-links/a.test.ts");
+  const journey = runOf("tests/kubernetes/e2e/a.test.ts");
   const charts = runOf("tests/kubernetes/a.test.ts");
   const locks = runOf("tests/simulation/a.test.ts");
   assert.equal(nextRun([exclusive, journey, charts, locks], []), journey);

@@ -1,7 +1,8 @@
 /**
  * Assigns each test file to a suite and a tier, and decides which files may run at the same time.
  *
- * A suite is a directory under tests/. Tests beside the code are the suite `unit`, unless their
+ * A suite is a directory under tests/, such as tests/conformance or tests/integration/cluster.
+ * Tests beside the code are the suite `unit`, unless their
  * name says otherwise (`paper`, `fuzz`). A file is in its suite's tier, except that
  * `*.long.test.ts` is always in the long tier.
  */
@@ -145,8 +146,10 @@ const SUITE_BY_FILE_NAME: readonly (readonly [RegExp, string])[] = [
  */
 export function suiteOf(path: string): Suite {
   const fileName = path.slice(path.lastIndexOf("/") + 1);
+  const [, directory, subdirectory] = /^tests\/([^/]+)\/(?:([^/]+)\/)?/.exec(path) ?? [];
   const name =
-    /^tests\/([^/]+)\//.exec(path)?.[1] ??
+    suites.find((one) => one.name === subdirectory)?.name ??
+    directory ??
     SUITE_BY_FILE_NAME.find(([pattern]) => pattern.test(fileName))?.[1] ??
     "unit";
   const suite = suites.find((one) => one.name === name);

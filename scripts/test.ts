@@ -151,9 +151,10 @@ async function bundlePrograms(): Promise<void> {
 
 /** Starts a Kubernetes if there is none, and gives it the images of this checkout. */
 function prepareKubernetes(): void {
-  const script = join(root, "tests/e2e/kubernetes/prepare.ts");
+  const script = join(root, "tests/kubernetes/harness/prepare.ts");
   const { status } = spawnSync(process.execPath, [script], { cwd: root, stdio: "inherit" });
-  if (status !== 0) throw new UsageError("no Kubernetes for the tests: see tests/e2e/README.md");
+  if (status !== 0)
+    throw new UsageError("no Kubernetes for the tests: see tests/kubernetes/e2e/README.md");
 }
 
 /** Caches what Node compiles, for all processes of this run. */

@@ -9,7 +9,7 @@ const root = join(import.meta.dirname, "..");
 /** The test runner bundles them: hundreds are started, each in a third of the time. */
 const isBundled = process.env["KVCLUSTER_TEST_BUNDLES"] !== undefined;
 
-/** @param source `node/src/main.ts` */
+/** @param source `node/src/bin/main.ts` */
 export function programOf(source: string): string {
   const bundled = source.replace(/^(\w+)\/src\/(?:.*\/)?(\w[\w-]*)\.ts$/, "$1/dist/$2.js");
   return join(root, isBundled ? bundled : source);

@@ -17,7 +17,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        # Every suite of scripts/suites.ts, except for what needs the lab (tests/e2e/README.md):
+        # Every suite of scripts/suites.ts, except for what needs the lab (tests/kubernetes/e2e/README.md):
         # e2e-full, and the whole Kubernetes of kubernetes-on-kvcluster.
         suite:
           - unit paper golden auth-matrix smoke

@@ -20,7 +20,7 @@ interface Profile {
 
 const IDLE: ReadonlySet<string> = new Set(["(idle)", "(root)"]);
 
-/** `node/src/raft/log.ts` → `node/raft`; packages and Node's own modules by name. */
+/** `node/src/raft/log/log.ts` → `node/raft`; packages and Node's own modules by name. */
 const folderOf = (url: string): string => {
   const ours = /\/(node|client|protocol)\/(?:dist|src)\/(?:([\w-]+)\/)?/.exec(url);
   if (ours !== null) return `${ours[1]}/${ours[2] ?? ""}`;

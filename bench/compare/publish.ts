@@ -1,9 +1,9 @@
-/** Puts what was measured into docs/benchmarks.md, each part between marks of its own. */
+/** Puts what was measured into docs/reports/benchmarks.md, each part between marks of its own. */
 import { execFileSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 
-const DOCUMENT = fileURLToPath(new URL("../../docs/benchmarks.md", import.meta.url));
+const DOCUMENT = fileURLToPath(new URL("../../docs/reports/benchmarks.md", import.meta.url));
 
 /** The part that is simulated has a command of its own. */
 const commandOf = (name: string): string =>
@@ -25,7 +25,7 @@ export const publish = (name: string, text: string): void => {
   const from = document.indexOf(begin(name));
   const to = document.indexOf(end(name));
   if (from === -1 || to < from) {
-    throw new Error(`docs/benchmarks.md has no "${begin(name)}" before "${end(name)}"`);
+    throw new Error(`docs/reports/benchmarks.md has no "${begin(name)}" before "${end(name)}"`);
   }
   const head = document.slice(0, from + begin(name).length);
   writeFileSync(DOCUMENT, `${head}\n\n${text.trim()}\n\n${document.slice(to)}`);

@@ -1,4 +1,4 @@
-/** Tables of the comparison, as Markdown, for the terminal and docs/benchmarks.md alike. */
+/** Tables of the comparison, as Markdown, for the terminal and docs/reports/benchmarks.md alike. */
 import type { Mix } from "./load-order.ts";
 import type { Measured } from "./run-load.ts";
 

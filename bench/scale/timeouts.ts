@@ -1,6 +1,6 @@
 /** The driver's options as a node of `make run` has them, with other times for elections. */
 import { loadConfig } from "../../node/src/config/index.ts";
-import { replicaOptions } from "../../node/src/replica-settings.ts";
+import { replicaOptions } from "../../node/src/server/replica-settings.ts";
 import type { Model } from "./model.ts";
 
 export interface Timeouts {

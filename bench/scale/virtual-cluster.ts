@@ -16,9 +16,9 @@ import {
   toTerm,
 } from "../../node/src/raft/index.ts";
 import { Replica, type Runtime, type SealingKeys } from "../../node/src/replica/index.ts";
-import { createMember } from "../../node/src/storage/member-files.ts";
+import { createMember } from "../../node/src/storage/data-dir/member-files.ts";
 import type { StorageOptions } from "../../node/src/storage/options.ts";
-import type { WriterAnswer } from "../../node/src/storage/writer-messages.ts";
+import type { WriterAnswer } from "../../node/src/storage/writer/messages.ts";
 import {
   openSimulatedStorage,
   SIMULATED_ROOT,

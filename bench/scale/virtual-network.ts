@@ -12,7 +12,7 @@ import type {
   TransportHandlers,
 } from "../../node/src/replica/index.ts";
 import { writePeerMessage } from "../../node/src/transport/codec/peer-message.ts";
-import { encodeFrame, route } from "../../node/src/transport/frame.ts";
+import { encodeFrame, route } from "../../node/src/transport/connection/frame.ts";
 import type { EventQueue } from "./event-queue.ts";
 import { BYTES_PER_US, JITTER } from "./model.ts";
 

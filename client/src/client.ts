@@ -23,9 +23,19 @@ import {
   functionRule,
   revisionRule,
 } from "./argument-checks.ts";
-import { type BarrierOptions, waitAtBarrier } from "./barrier.ts";
 import { ClusterAdmin } from "./cluster-admin.ts";
-import { type IncrementOptions, incrementChecks, incrementKey } from "./counter.ts";
+import { type BarrierOptions, waitAtBarrier } from "./concurrency/barrier.ts";
+import { type IncrementOptions, incrementChecks, incrementKey } from "./concurrency/counter.ts";
+import {
+  type ElectionOptions,
+  electionChecks,
+  followLeader,
+  type Lock,
+  type LockOptions,
+  lockChecks,
+  takeLock,
+} from "./concurrency/lock.ts";
+import { type CacheOptions, openCache, type RangeCache } from "./concurrency/range-cache.ts";
 import { createTokenSource, type TokenSource } from "./credentials.ts";
 import { type Bytes, type Entry, toBytes, toKey } from "./entries.ts";
 import { KVClientError } from "./errors.ts";
@@ -50,15 +60,6 @@ import { LeaderTracker } from "./leader-tracker.ts";
 import { grantLease, Lease, type LeaseOptions } from "./lease.ts";
 import { Leases } from "./leases.ts";
 import {
-  type ElectionOptions,
-  electionChecks,
-  followLeader,
-  type Lock,
-  type LockOptions,
-  lockChecks,
-  takeLock,
-} from "./lock.ts";
-import {
   type CallOptions,
   type ClientLimits,
   checkTls,
@@ -69,7 +70,6 @@ import {
 } from "./options.ts";
 import type { EndpointView } from "./picking/endpoint.ts";
 import { defaultPickerSettings, Picker } from "./picking/picker.ts";
-import { type CacheOptions, openCache, type RangeCache } from "./range-cache.ts";
 import { Requester } from "./requester.ts";
 import {
   type BatchItem,

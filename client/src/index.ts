@@ -1,8 +1,11 @@
 /** Exports of @kvcluster/client: what other packages may use is exported here by name. */
-export type { BarrierOptions } from "./barrier.ts";
+
 export { KVStoreClient } from "./client.ts";
 export { type AccessQuestion, ClusterAdmin, type MemberRef } from "./cluster-admin.ts";
-export type { IncrementOptions } from "./counter.ts";
+export type { BarrierOptions } from "./concurrency/barrier.ts";
+export type { IncrementOptions } from "./concurrency/counter.ts";
+export type { ElectionOptions, Lock, LockOptions } from "./concurrency/lock.ts";
+export { type CacheOptions, RangeCache } from "./concurrency/range-cache.ts";
 export { type Auth, readSecret } from "./credentials.ts";
 export { type Bytes, Entry } from "./entries.ts";
 export {
@@ -23,7 +26,6 @@ export { normalizeEndpoint, type ProbeOutcome, probeReadiness } from "./http/pro
 export { leaderAmong, type ProbedEndpoint } from "./leader-tracker.ts";
 export { Lease, type LeaseOptions } from "./lease.ts";
 export type { Leases } from "./leases.ts";
-export type { ElectionOptions, Lock, LockOptions } from "./lock.ts";
 export {
   type CallOptions,
   type ClientLimits,
@@ -47,7 +49,6 @@ export {
   RetryBudget,
   type RetryVerdict,
 } from "./picking/retry-policy.ts";
-export { type CacheOptions, RangeCache } from "./range-cache.ts";
 export type {
   BatchItem,
   CompareAndSetResult,

@@ -10,7 +10,7 @@ export const version = (): string => {
 /** The node's program for backup files, source or built as this file is. */
 export function snapshotToolCommand(): readonly string[] {
   const isSource = import.meta.filename.endsWith(".ts");
-  const program = isSource ? "src/snapshot-tool.ts" : "dist/snapshot-tool.js";
+  const program = isSource ? "src/bin/snapshot-tool.ts" : "dist/snapshot-tool.js";
   const path = join(import.meta.dirname, "../../node", program);
   if (existsSync(path)) return [...process.execArgv, path];
   throw new Error("this needs the program of a node: run it with the kv of its image");

@@ -1,4 +1,4 @@
-# Made by scripts/generators/openapi.ts from node/src/http. Do not edit.
+# Made by scripts/generators/openapi.ts from node/src/api/http. Do not edit.
 openapi: 3.1.0
 info:
   title: KVCluster

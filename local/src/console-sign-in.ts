@@ -4,7 +4,7 @@
  */
 import { randomBytes, timingSafeEqual } from "node:crypto";
 import type { IncomingMessage, ServerResponse } from "node:http";
-import { sendJson, sendProblem } from "./balancer-answers.ts";
+import { sendJson, sendProblem } from "./balancer/responses.ts";
 
 export const signInPath = "/balancer/sign-in";
 

@@ -7,4 +7,4 @@ export {
   type Validity,
   validForDays,
 } from "@kvcluster/certificates";
-export { Balancer } from "./balancer.ts";
+export { Balancer } from "./balancer/balancer.ts";

@@ -5,10 +5,10 @@
 import { readFileSync } from "node:fs";
 import type { CertificatePair } from "@kvcluster/certificates";
 import { KVStoreClient, mintToken, readSecret } from "@kvcluster/client";
-import { Balancer } from "./balancer.ts";
+import { Balancer } from "./balancer/balancer.ts";
+import { EtcdRelay } from "./balancer/etcd-relay.ts";
 import { type ClusterFolder, openClusterFolder } from "./cluster-folder.ts";
 import { ConsoleSignIn } from "./console-sign-in.ts";
-import { EtcdRelay } from "./etcd-relay.ts";
 import { defaultFormationLimits, Formation, type FormationNode } from "./formation.ts";
 import { LaunchError, messageOf, systemCodeOf } from "./launch-error.ts";
 import {

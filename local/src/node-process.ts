@@ -45,7 +45,7 @@ const LOG_TAIL_LINES = 12;
 export function nodeCommand(name: "main" | "snapshot-tool"): readonly string[] {
   const root = join(import.meta.dirname, "../../node");
   const isSource = import.meta.filename.endsWith(".ts");
-  const program = join(root, isSource ? `src/${name}.ts` : `dist/${name}.js`);
+  const program = join(root, isSource ? `src/bin/${name}.ts` : `dist/${name}.js`);
   return [...process.execArgv, program];
 }
 

@@ -4,8 +4,8 @@
 import assert from "node:assert/strict";
 import { after } from "node:test";
 import { type Backend, startBackend } from "../../client/testing/http/backend.ts";
-import { Balancer } from "../src/balancer.ts";
-import type { BalancerLimits } from "../src/balancer-settings.ts";
+import { Balancer } from "../src/balancer/balancer.ts";
+import type { BalancerLimits } from "../src/balancer/settings.ts";
 
 const quick: Partial<BalancerLimits> = {
   checkIntervalMs: 50,

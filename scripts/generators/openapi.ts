@@ -1,10 +1,10 @@
 /** Makes docs/reference/openapi.yaml, the contract of the HTTP API, from the routes of a node. */
 import { stringify } from "yaml";
-import { apiRoutes, renderOpenApi } from "../../node/src/http/index.ts";
-import { version } from "../../node/src/version.ts";
+import { apiRoutes, renderOpenApi } from "../../node/src/api/http/index.ts";
+import { version } from "../../node/src/server/version.ts";
 import type { Generator } from "../generator.ts";
 
-const origin = "# Made by scripts/generators/openapi.ts from node/src/http. Do not edit.\n";
+const origin = "# Made by scripts/generators/openapi.ts from node/src/api/http. Do not edit.\n";
 
 export const generator: Generator = {
   name: "openapi",

@@ -6,11 +6,11 @@ import assert from "node:assert/strict";
 import { loadKeyRing, ValueCipher } from "../../node/src/crypto/index.ts";
 import { decodeCommand, type KvRecord } from "../../node/src/kv/index.ts";
 import type { Entry } from "../../node/src/raft/index.ts";
+import { readMember } from "../../node/src/storage/data-dir/member-files.ts";
 import { realFiles } from "../../node/src/storage/files.ts";
 import { entriesIn } from "../../node/src/storage/log/entry-block.ts";
 import { SegmentedLog } from "../../node/src/storage/log/log.ts";
-import { readMember } from "../../node/src/storage/member-files.ts";
-import type { TestNode } from "../cluster/node.test-kit.ts";
+import type { TestNode } from "../integration/harness/node.test-kit.ts";
 import { Model } from "../simulation/model.test-kit.ts";
 
 /** The judges' own form keeps longer values as hashes. */

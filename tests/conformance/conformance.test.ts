@@ -1,5 +1,5 @@
 /**
- * Tests that others wrote for etcd. WRITE=1 rewrites docs/conformance.md. To run one of them:
+ * Tests that others wrote for etcd. WRITE=1 rewrites docs/reports/conformance.md. To run one of them:
  * `node tests/conformance/main.ts storage --only TestWatch`.
  */
 import { test } from "node:test";

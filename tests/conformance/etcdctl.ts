@@ -3,7 +3,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { startEtcd } from "../etcd/etcd-server.test-kit.ts";
+import { startEtcd } from "../integration/etcd/etcd-server.test-kit.ts";
 import type { Result } from "./go-tests.ts";
 import { endpointsOf, formOne, tokenFor } from "./stores.ts";
 

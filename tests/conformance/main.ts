@@ -1,6 +1,6 @@
 /**
  * Runs tests that others wrote for etcd against three nodes. With --write, their results go to
- * docs/conformance.md. Needs Go, which fetches and builds them once, and etcd and etcdctl.
+ * docs/reports/conformance.md. Needs Go, which fetches and builds them once, and etcd and etcdctl.
  */
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -12,7 +12,7 @@ import { recipesSuite, runRecipeTests } from "./recipes.ts";
 import { robustnessSuite, runRobustnessTests } from "./robustness.ts";
 import { runStorageTests, storageSuite } from "./storage.ts";
 
-const reportFile = join(import.meta.dirname, "../../docs/conformance.md");
+const reportFile = join(import.meta.dirname, "../../docs/reports/conformance.md");
 
 interface Suite {
   readonly name: string;

@@ -6,9 +6,9 @@
 import { once } from "node:events";
 import { createServer, type IncomingMessage } from "node:http";
 import { setTimeout } from "node:timers/promises";
-import { TestCluster } from "../cluster/cluster.test-kit.ts";
-import type { TestNode } from "../cluster/node.test-kit.ts";
-import { FaultNetwork } from "../linearizability/fault-network.test-kit.ts";
+import { TestCluster } from "../integration/harness/cluster.test-kit.ts";
+import type { TestNode } from "../integration/harness/node.test-kit.ts";
+import { FaultNetwork } from "../integration/linearizability/fault-network.test-kit.ts";
 import { readAppliedCommands } from "./applied-commands.ts";
 import { tokenFor } from "./stores.ts";
 

@@ -5,7 +5,7 @@
 import { once } from "node:events";
 import { createServer, type Server } from "node:http";
 import { mintToken, readSecret } from "@kvcluster/client";
-import { TestCluster } from "../cluster/cluster.test-kit.ts";
+import { TestCluster } from "../integration/harness/cluster.test-kit.ts";
 import { type Result, type Run, runTests } from "./go-tests.ts";
 
 export async function formOne(): Promise<TestCluster> {

@@ -18,7 +18,7 @@ test(`tests take ${PERCENT_MIN} % of the branches of the core`, () => {
   ];
   const files = [
     ...globSync("node/src/raft/*.test.ts", { cwd: root }),
-    "tests/golden/golden.test.ts",
+    "tests/simulation/golden/golden.test.ts",
   ];
   // Cached code has no counters for its blocks.
   const run = spawnSync(process.execPath, [...options, ...files], {

@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { VirtualCluster } from "../../bench/scale/virtual-cluster.ts";
+import { decodeFigures, encodeFigures, FIGURES_KEY } from "../../node/src/mvcc/meta.ts";
 import { toNodeId } from "../../node/src/raft/index.ts";
-import { decodeFigures, encodeFigures, FIGURES_KEY } from "../../node/src/storage/state/meta.ts";
 import { startTrio, WITHIN_US } from "./calm-trio.test-kit.ts";
 
 /** More than lie between two checkpoints. */

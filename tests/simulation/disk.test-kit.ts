@@ -6,7 +6,7 @@
 import type { EventQueue } from "../../bench/scale/event-queue.ts";
 import type { Member, NodeId } from "../../node/src/raft/index.ts";
 import type { Identity } from "../../node/src/replica/index.ts";
-import type { BootstrapRequest } from "../../node/src/storage/bootstrap.ts";
+import type { BootstrapRequest } from "../../node/src/storage/data-dir/bootstrap.ts";
 import type { StorageOptions } from "../../node/src/storage/options.ts";
 import type { SimulatedDisk, SimulatedStorage } from "../../node/testing/storage/simulated.ts";
 import { type Life, ProcessEnded } from "./life.test-kit.ts";

@@ -14,7 +14,7 @@ import {
   keyText,
   ReferenceState,
   type Version,
-} from "../../node/testing/storage/state/reference-state.ts";
+} from "../../node/testing/mvcc/reference-state.ts";
 
 export { keyText };
 

@@ -8,7 +8,7 @@ import type { EventQueue } from "../../bench/scale/event-queue.ts";
 import type { Member, Message, NodeId } from "../../node/src/raft/index.ts";
 import type { PeerMessage, Transport, TransportHandlers } from "../../node/src/replica/index.ts";
 import type { SegmentWriter } from "../../node/src/transport/codec/segment-writer.ts";
-import type { SnapshotBegin } from "../../node/src/transport/snapshot-frames.ts";
+import type { SnapshotBegin } from "../../node/src/transport/snapshot/frames.ts";
 import type { Coverage } from "./coverage.test-kit.ts";
 import type { Random } from "./random.test-kit.ts";
 import { SnapshotStream } from "./snapshot-stream.test-kit.ts";

@@ -7,7 +7,7 @@ import {
   type ModelFigures,
   type ModelOptions,
   runModel,
-} from "../../node/testing/storage/state/model-run.ts";
+} from "../../node/testing/mvcc/model-run.ts";
 
 const readArguments = (): { readonly commands: number; readonly seed: number } => {
   const { values } = parseArgs({

@@ -8,7 +8,7 @@ type ReplicaModule = typeof import("../../node/src/replica/index.ts");
 type StorageModule = typeof import("../../node/testing/storage/simulated.ts");
 type PeerCodecModule = typeof import("../../node/src/transport/codec/peer-message.ts");
 type SegmentModule = typeof import("../../node/src/transport/codec/segment-writer.ts");
-type SnapshotFramesModule = typeof import("../../node/src/transport/snapshot-frames.ts");
+type SnapshotFramesModule = typeof import("../../node/src/transport/snapshot/frames.ts");
 export type PeerCodec = PeerCodecModule & SegmentModule & SnapshotFramesModule;
 
 export interface System {
@@ -34,7 +34,7 @@ export const loadSystem = async (source: string): Promise<System> => {
     codec: {
       ...(await load<PeerCodecModule>("transport/codec/peer-message.ts")),
       ...(await load<SegmentModule>("transport/codec/segment-writer.ts")),
-      ...(await load<SnapshotFramesModule>("transport/snapshot-frames.ts")),
+      ...(await load<SnapshotFramesModule>("transport/snapshot/frames.ts")),
     },
   };
 };

@@ -7,7 +7,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parse, parseAllDocuments } from "yaml";
 import { settingsTable } from "../../operator/src/controller/settings.ts";
-import { resources } from "../../operator/src/kube/resources.ts";
+import { resources } from "../../operator/src/kube/client/resources.ts";
 import { chartHash, hashIn, manifestPaths } from "../../scripts/charts/manifests.ts";
 import { readValues, valuesOf } from "../../scripts/charts/values-reference.ts";
 import { assertNone, listFiles, readText } from "./source-files.test-kit.ts";

@@ -132,7 +132,7 @@ const testsAreSeeded: Rule = (file) =>
 
 const repository = parseRepository();
 
-function count(rule: Rule, text: string, path = "node/src/raft/election.ts"): number {
+function count(rule: Rule, text: string, path = "node/src/raft/election/election.ts"): number {
   return rule(parse(path, text)).length;
 }
 
@@ -190,7 +190,7 @@ test("pure layers see neither clock nor randomness", () => {
   assertNone(repository.flatMap(pureLayersArePure));
   for (const bad of ["Math.random();", "Date.now();", "new Date();"]) {
     assert.equal(count(pureLayersArePure, bad), 1, bad);
-    assert.equal(count(pureLayersArePure, bad, "node/src/http/route.ts"), 0, bad);
+    assert.equal(count(pureLayersArePure, bad, "node/src/api/http/route.ts"), 0, bad);
   }
   assert.equal(count(pureLayersArePure, "Math.max(1, 2);"), 0);
 });

@@ -34,24 +34,26 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   "node/raft": ["node/codec"],
   "node/kv": below.l0,
   "node/replica": below.l1,
-  "node/storage": below.l2,
+  "node/mvcc": below.l2,
+  "node/storage": [...below.l2, "node/mvcc"],
   "node/transport": [...below.l2, "node/tls"],
   "node/crypto": below.l2,
   "node/config": below.l2,
   "node/service": [...below.l2, "node/config"],
-  "node/access": ["protocol", "node/tls", "node/config", "node/service"],
-  "node/audit": ["protocol", "node/config", "node/service"],
+  "node/auth": ["protocol", "node/tls", "node/config", "node/service"],
   // No node and no encryption: an API can't get around the service.
-  "node/http": ["protocol", "node/codec", "node/tls", "node/kv", "node/config", "node/service"],
-  "node/grpc": ["protocol", "node/tls", "node/kv", "node/config", "node/service"],
+  "node/api/http": ["protocol", "node/codec", "node/tls", "node/kv", "node/config", "node/service"],
+  "node/api/etcd": ["protocol", "node/kv", "node/config", "node/service"],
+  "node/api/grpc": ["protocol", "node/tls", "node/config", "node/service", "node/api/etcd"],
   "node/metrics": [
     ...below.l2,
-    ...["node/transport", "node/crypto", "node/service", "node/access", "node/http"],
+    ...["node/transport", "node/crypto", "node/service", "node/auth", "node/api/http"],
   ],
   node: [
     ...below.l2,
     ...["node/storage", "node/transport", "node/crypto", "node/config"],
-    ...["node/service", "node/access", "node/audit", "node/http", "node/grpc", "node/metrics"],
+    ...["node/service", "node/auth", "node/api/http", "node/api/etcd", "node/api/grpc"],
+    "node/metrics",
   ],
   client: ["certificates", "protocol"],
   certificates: [],
@@ -81,22 +83,22 @@ const PURE_PACKAGES: ReadonlySet<string> = new Set(["typebox", "typebox/value"])
 /** Packages that shape the architecture, and the only folders that may import them. */
 const homes: Readonly<Record<string, RegExp>> = {
   rocksdb: /^node\/src\/storage\//,
-  fastify: /^node\/src\/http\//,
-  jsonwebtoken: /^(node\/src\/access|client\/src)\//,
+  fastify: /^node\/src\/api\/http\//,
+  jsonwebtoken: /^(node\/src\/auth|client\/src)\//,
   "prom-client": /^(node\/src\/metrics|operator\/src\/controller)\//,
   "@kubernetes/client-node": /^operator\/src\/kube\//,
 };
 
 /** The layer of a path: its folder under src/, or the workspace for what lies above the layers. */
 function layerOf(path: string): string | undefined {
-  const [, workspace = "", folder] = /^(\w+)\/src\/(?:([^/]+)\/)?/.exec(path) ?? [];
+  const [, workspace = "", folder] = /^(\w+)\/src\/(?:((?:api\/)?[^/]+)\/)?/.exec(path) ?? [];
   const inFolder = folder === undefined ? workspace : `${workspace}/${folder}`;
   if (inFolder in layers) return inFolder;
   return workspace in layers && workspace !== "node" ? workspace : layerOfNodeRoot(path);
 }
 
 function layerOfNodeRoot(path: string): string | undefined {
-  return /^node\/src\/[^/]+$/.test(path) ? "node" : undefined;
+  return /^node\/src\/(bin|server|lifecycle|backup)\//.test(path) ? "node" : undefined;
 }
 
 interface Import {
@@ -172,8 +174,7 @@ const packagesHaveHomes: Rule = (file) =>
       );
 
 function folderOf(layer: string): string {
-  const [workspace, folder] = layer.split("/");
-  return folder === undefined ? layer : `${workspace}/src/${folder}`;
+  return layer.replace("/", "/src/");
 }
 
 /** The layers that the compiler project of a layer refers to. */
@@ -202,7 +203,8 @@ test("the compiler's projects see exactly the layers listed here", () => {
 
 test("each layer has one door", () => {
   for (const layer of Object.keys(layers)) {
-    const folder = layer.includes("/") ? folderOf(layer) : `${layer}/src`;
+    const top = layer === "node" ? "node/src/server" : `${layer}/src`;
+    const folder = layer.includes("/") ? folderOf(layer) : top;
     assert.ok(existsSync(join(root, folder, "index.ts")), `${folder}/index.ts`);
   }
 });
@@ -215,10 +217,10 @@ test("an import that breaks the layers is found", () => {
     ["node/src/raft/a.ts", 'import { readFileSync } from "node:fs";'],
     ["node/src/kv/a.ts", 'export { b } from "../codec/byte-reader.ts";'],
     ["node/src/storage/a.ts", 'import { b } from "../transport/index.ts";'],
-    ["node/src/storage/a.ts", 'const b = await import("../http/index.ts");'],
-    ["node/src/replica/a.ts", 'import { b } from "../main.ts";'],
-    ["node/src/http/a.ts", 'import { b } from "@kvcluster/client";'],
-    ["node/src/http/a.ts", 'import type { b } from "../replica/index.ts";'],
+    ["node/src/storage/a.ts", 'const b = await import("../api/http/index.ts");'],
+    ["node/src/replica/a.ts", 'import { b } from "../bin/main.ts";'],
+    ["node/src/api/http/a.ts", 'import { b } from "@kvcluster/client";'],
+    ["node/src/api/http/a.ts", 'import type { b } from "../../replica/index.ts";'],
     ["client/src/a.ts", 'import { b } from "../../node/src/raft/index.ts";'],
     ["client/src/a.ts", 'import { b } from "@kvcluster/local";'],
     ["protocol/src/a.ts", 'import { b } from "@kvcluster/node";'],
@@ -231,8 +233,8 @@ test("an import that keeps to the layers is not", () => {
   const good: readonly (readonly [string, string])[] = [
     ["node/src/raft/a.ts", 'import { b } from "../codec/index.ts"; import "./c.ts";'],
     ["node/src/raft/tracker/a.ts", 'import { b } from "../types.ts";'],
-    ["node/src/http/a.ts", 'import { b } from "../service/index.ts"; import "fastify";'],
-    ["node/src/main.ts", 'import { b } from "./http/index.ts"; import "node:fs";'],
+    ["node/src/api/http/a.ts", 'import { b } from "../../service/index.ts"; import "fastify";'],
+    ["node/src/bin/main.ts", 'import { b } from "../api/http/index.ts"; import "node:fs";'],
     ["client/src/cli/a.ts", 'import { b } from "../index.ts";'],
     ["local/src/a.ts", 'import { b } from "@kvcluster/client";'],
     ["node/src/raft/a.test.ts", 'import { b } from "../kv/types.ts";'],
@@ -257,6 +259,6 @@ test("a package that is imported outside of its home is found", () => {
   const count = (path: string, name: string): number =>
     packagesHaveHomes(parse(path, `import * as it from "${name}";`)).length;
   for (const name of Object.keys(homes)) assert.equal(count("node/src/a.ts", name), 1, name);
-  assert.equal(count("node/src/http/a.ts", "fastify"), 0);
+  assert.equal(count("node/src/api/http/a.ts", "fastify"), 0);
   assert.equal(count("node/src/raft/a.test.ts", "fastify"), 0);
 });

@@ -39,7 +39,7 @@ test("files and folders are kebab-case and no name is a drawer for everything", 
 
 test("bad names are found", () => {
   assert.deepEqual(checkName("node/src/raft/log-matching.test.ts"), []);
-  for (const good of ["node/src/pure-globals.d.ts", "scripts/test.ts"]) {
+  for (const good of ["node/types/pure-globals.d.ts", "scripts/test.ts"]) {
     assert.deepEqual(checkName(good), []);
   }
   for (const bad of [

@@ -1,8 +1,8 @@
-/** Every command in docs/operations is run by tests/e2e-docs, or says why it can't be. */
+/** Every command in docs/operations is run by tests/kubernetes/e2e-docs, or says why it can't be. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { metricsSearchedBy, parsePage, variantsOf } from "../e2e-docs/page.test-kit.ts";
-import { steps } from "../e2e-docs/steps.test-kit.ts";
+import { metricsSearchedBy, parsePage, variantsOf } from "../kubernetes/e2e-docs/page.test-kit.ts";
+import { steps } from "../kubernetes/e2e-docs/steps.test-kit.ts";
 import { assertNone, listFiles, readText } from "./source-files.test-kit.ts";
 
 const SKIPPED_BLOCKS_MAX = 8;

@@ -1,6 +1,6 @@
 {{/*
 What the operator may do where KVClusters live: one rule for each kind, with the verbs that it uses
-and no other (operator/src/kube makes these calls; tests/kubernetes/rights.test.ts compares). A
+and no other (operator/src/kube makes these calls; tests/kubernetes/api/rights.test.ts compares). A
 server-side apply needs patch, and create when there is nothing yet.
 */}}
 {{- define "kvcluster-operator.rules" -}}

@@ -2,8 +2,8 @@
 import { hostname } from "node:os";
 import type { Command } from "commander";
 import type { KVStoreClient } from "../client.ts";
+import type { ElectionOptions, Lock } from "../concurrency/lock.ts";
 import type { Entry } from "../entries.ts";
-import type { ElectionOptions, Lock } from "../lock.ts";
 import { pause } from "../pause.ts";
 import { CommandFailedError, UsageError } from "./exit-codes.ts";
 import { actionOf, jsonBytes, type Session, show } from "./session.ts";

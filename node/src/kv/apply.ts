@@ -3,6 +3,8 @@
  * Deterministic; it must never see a clock, a random number or the outcome of I/O. A command emits
  * nothing before everything that could refuse it has been checked, so a refusal changes nothing.
  */
+
+import { recordBytes } from "./codec/record.ts";
 import {
   DELETION_BYTES_MAX,
   isDue,
@@ -12,7 +14,6 @@ import {
   leaseRefusal,
 } from "./leases.ts";
 import type { OwnWrite, Row, Rows } from "./own-writes.ts";
-import { recordBytes } from "./record-codec.ts";
 import {
   isSealedForNow,
   type ReencryptCommand,

@@ -7,7 +7,7 @@ import {
   settingsAfter,
   writeClusterSettings,
 } from "./cluster-settings.ts";
-import { decodeCommand, encodeCommand, readHeader, stampTimestamp } from "./command-codec.ts";
+import { decodeCommand, encodeCommand, readHeader, stampTimestamp } from "./codec/command.ts";
 import { type ClusterSettings, type Command, toRevision } from "./types.ts";
 
 const sealingKey = { id: "k1", fingerprint: "ab".repeat(16) };

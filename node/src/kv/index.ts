@@ -11,9 +11,8 @@ export {
   writeClusterSettings,
   writeSealingKey,
 } from "./cluster-settings.ts";
-export { decodeCommand, encodeCommand, readHeader, stampTimestamp } from "./command-codec.ts";
-export { isOnceCommand, neededFeatureVersion } from "./command-numbers.ts";
-export { keysRead, readsRange } from "./command-reads.ts";
+export { decodeCommand, encodeCommand, readHeader, stampTimestamp } from "./codec/command.ts";
+export { isOnceCommand, neededFeatureVersion } from "./codec/command-numbers.ts";
 export {
   decodeEventBlock,
   EVENT_BLOCK_FORMAT,
@@ -21,13 +20,35 @@ export {
   eventBytes,
   type StoredEvent,
   writeEvent,
-} from "./event-codec.ts";
+} from "./codec/event.ts";
 export {
   decodeRecordBlock,
   decodeRecordInBlock,
   encodeIdempotencyRecord,
   encodeRecordBlock,
-} from "./idempotency-codec.ts";
+} from "./codec/idempotency.ts";
+export { decodeLease, encodeLease } from "./codec/lease.ts";
+export {
+  findPackedRecord,
+  type PackedRecord,
+  writePackedRecord,
+} from "./codec/packed-history.ts";
+export {
+  ATTACHED_VALUE_BYTES_MAX,
+  decodeRecord,
+  decodeVersion,
+  detach,
+  encodeRecord,
+  readRecord,
+  recordBytes,
+  type Scratch,
+  TOMBSTONE,
+  valueBytes,
+  writeRecord,
+} from "./codec/record.ts";
+export { fromNumbers, isFailure, toNumbers } from "./codec/result-numbers.ts";
+export { transactionBytes } from "./codec/transaction.ts";
+export { keysRead, readsRange } from "./command-reads.ts";
 export {
   currentKey,
   currentRange,
@@ -74,7 +95,6 @@ export {
   writeEventKey,
   writeHistoryKey,
 } from "./key-space.ts";
-export { decodeLease, encodeLease } from "./lease-codec.ts";
 export {
   DELETION_BYTES_MAX,
   LEASE_ID_MAX,
@@ -83,26 +103,7 @@ export {
   NO_LEASE,
 } from "./leases.ts";
 export type { Row, Rows, SeenKey } from "./own-writes.ts";
-export {
-  findPackedRecord,
-  type PackedRecord,
-  writePackedRecord,
-} from "./packed-history.ts";
-export {
-  ATTACHED_VALUE_BYTES_MAX,
-  decodeRecord,
-  decodeVersion,
-  detach,
-  encodeRecord,
-  readRecord,
-  recordBytes,
-  type Scratch,
-  TOMBSTONE,
-  valueBytes,
-  writeRecord,
-} from "./record-codec.ts";
 export { readReencryption, withValue, writeReencryption } from "./reencryption.ts";
-export { fromNumbers, isFailure, toNumbers } from "./result-numbers.ts";
 export {
   allComparisons,
   allOperations,
@@ -116,7 +117,6 @@ export {
   satisfies,
   TRANSACTION_DEPTH_MAX,
 } from "./transaction.ts";
-export { transactionBytes } from "./transaction-codec.ts";
 export type {
   ClusterSettings,
   Command,

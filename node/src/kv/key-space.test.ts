@@ -3,7 +3,8 @@ import { test } from "node:test";
 import { encodeEventBlock } from "../../testing/kv/event-block.ts";
 import { HARD_KEYS } from "../../testing/kv/random-command.ts";
 import { DecodeError } from "../codec/index.ts";
-import { decodeEvent, decodeEventBlock, writeEvent } from "./event-codec.ts";
+import { decodeEvent, decodeEventBlock, writeEvent } from "./codec/event.ts";
+import { decodeRecord, decodeVersion, encodeRecord, TOMBSTONE } from "./codec/record.ts";
 import {
   currentKey,
   currentRange,
@@ -16,7 +17,6 @@ import {
   historyRange,
   prefixEnd,
 } from "./key-space.ts";
-import { decodeRecord, decodeVersion, encodeRecord, TOMBSTONE } from "./record-codec.ts";
 import { toRevision } from "./types.ts";
 
 const REVISIONS = [0, 1, 2, 2 ** 32 - 1, 2 ** 32, 2 ** 53 - 1].map(toRevision);

@@ -18,7 +18,7 @@
  *                                          (packed-history.ts)
  */
 import { DecodeError } from "../codec/index.ts";
-import { readU64, type Scratch, writeU64 } from "./record-codec.ts";
+import { readU64, type Scratch, writeU64 } from "./codec/record.ts";
 import type { Revision } from "./types.ts";
 import { toRevision } from "./types.ts";
 

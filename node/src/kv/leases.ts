@@ -2,7 +2,7 @@
  * What commands do to leases, and which keys a lease takes. Ending a lease deletes all of its keys
  * in one revision, so it must never have more of them than one command can delete.
  */
-import { ATTACHED_VALUE_BYTES_MAX, RECORD_HEADER_BYTES } from "./record-codec.ts";
+import { ATTACHED_VALUE_BYTES_MAX, RECORD_HEADER_BYTES } from "./codec/record.ts";
 import type {
   Command,
   CommandFailure,

@@ -6,6 +6,8 @@
  * machine runs it in log order to decide what changes. The node that received the request runs it
  * again on the history, at the revision before the commit, to build the response. Pure.
  */
+
+import { valueBytes } from "./codec/record.ts";
 import {
   type OwnWrite,
   OwnWrites,
@@ -14,7 +16,6 @@ import {
   type Rows,
   type SeenKey,
 } from "./own-writes.ts";
-import { valueBytes } from "./record-codec.ts";
 import type {
   CommandFailure,
   Comparison,

@@ -5,7 +5,7 @@
  */
 
 import type { ClientLimitName } from "@kvcluster/protocol";
-import type { AuthStats } from "../access/index.ts";
+import type { AuthStats } from "../auth/index.ts";
 import type { EncryptionStats } from "../crypto/index.ts";
 import type { Identity, NodePhase, ReplicaStatus, StorageStats } from "../replica/index.ts";
 import type { AuditStats, WatchStats } from "../service/index.ts";

@@ -4,9 +4,9 @@
  */
 import type { MemberHistory } from "@kvcluster/protocol";
 import { Counter, collectDefaultMetrics, Gauge, Registry } from "prom-client";
-import type { AuthStats } from "../access/index.ts";
+import type { RequestMetrics } from "../api/http/index.ts";
+import type { AuthStats } from "../auth/index.ts";
 import type { EncryptionStats } from "../crypto/index.ts";
-import type { RequestMetrics } from "../http/index.ts";
 import type { NodeService } from "../replica/index.ts";
 import type { WatchStats } from "../service/index.ts";
 import type { TransportStats } from "../transport/index.ts";

@@ -2,7 +2,7 @@
  * Counts finished HTTP requests by route, method and code. On the hot path: after the first request
  * of a kind, recording one is three look-ups and a few additions.
  */
-import type { RequestMetrics } from "../http/index.ts";
+import type { RequestMetrics } from "../api/http/index.ts";
 import type { MetricDoc, Sample } from "./definition.ts";
 import {
   createDurationHistogram,

@@ -3,12 +3,13 @@
  * one since this log ends. Its term (§5.1): a later one is adopted, an earlier one is answered so
  * that its sender catches up. Pre-votes never change a term (§9.6).
  */
-import { answerStaleLeader } from "./append.ts";
+
+import { isLeaderAlive } from "./election/vote.ts";
 import type { Message } from "./messages.ts";
 import type { NodeState } from "./node-state.ts";
+import { answerStaleLeader } from "./replication/append.ts";
 import { becomeFollower } from "./roles.ts";
 import type { Input, NodeId, RaftStatus, Term } from "./types.ts";
-import { isLeaderAlive } from "./vote.ts";
 
 /**
  * How far ahead the term of a message may be. With an election every second, a node would have to

@@ -2,12 +2,13 @@
 
 export { whyImpossible } from "./admission.ts";
 export { InvariantViolation } from "./assertion.ts";
+export { ClusterInvariants, checkInvariants, type RaftView } from "./invariants.ts";
+export type { TermRun } from "./log/term-runs.ts";
 export {
   decodeConfiguration,
   encodeConfiguration,
   readIncarnation,
-} from "./configuration-codec.ts";
-export { ClusterInvariants, checkInvariants, type RaftView } from "./invariants.ts";
+} from "./membership/configuration-codec.ts";
 export type {
   AppendEntries,
   AppendEntriesResponse,
@@ -17,7 +18,6 @@ export type {
 } from "./messages.ts";
 export type { RaftOptions } from "./options.ts";
 export { createRaft, type Raft } from "./raft.ts";
-export type { TermRun } from "./term-runs.ts";
 export type {
   Acceptance,
   ClusterId,

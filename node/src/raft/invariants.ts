@@ -3,7 +3,7 @@
  * It only looks: nothing here is called by the core itself.
  */
 import { assertInvariant } from "./assertion.ts";
-import type { TermRun } from "./term-runs.ts";
+import type { TermRun } from "./log/term-runs.ts";
 import {
   type Entry,
   type LogIndex,

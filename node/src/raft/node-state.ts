@@ -3,13 +3,13 @@
  * holds the state and answers questions about it; each rule that changes it has a file of its own.
  */
 import { assertInvariant } from "./assertion.ts";
-import type { ConfigurationHistory } from "./configuration-history.ts";
-import type { RaftLog } from "./log.ts";
+import type { RaftLog } from "./log/log.ts";
+import type { UncommittedBytes } from "./log/uncommitted-bytes.ts";
+import type { ConfigurationHistory } from "./membership/configuration-history.ts";
 import type { RaftOptions } from "./options.ts";
 import type { Outbox } from "./outbox.ts";
-import type { PeerProgress } from "./progress.ts";
+import type { PeerProgress } from "./replication/progress.ts";
 import type { LogIndex, NodeId, Role, Term } from "./types.ts";
-import type { UncommittedBytes } from "./uncommitted-bytes.ts";
 
 /** A read that waits at the leader: its own, or a batch of a follower's. */
 export type WaitingRead =

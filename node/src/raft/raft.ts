@@ -4,7 +4,6 @@
  * give the same effects.
  */
 import { admit, isLie } from "./admission.ts";
-import { handleAppendEntries, handleHeartbeat } from "./append.ts";
 import { assertInvariant } from "./assertion.ts";
 import {
   barFromLeading,
@@ -12,20 +11,24 @@ import {
   handleRequestVoteResponse,
   handleTimeoutNow,
   resumeTimeoutNow,
-} from "./election.ts";
-import { higherIndex } from "./log-index.ts";
-import { changeMembership, stepDownIfRemoved } from "./membership.ts";
+} from "./election/election.ts";
+import { transferLeadership } from "./election/transfer.ts";
+import { handleRequestPreVote, handleRequestVote } from "./election/vote.ts";
+import { higherIndex } from "./log/log-index.ts";
+import { propose } from "./log/own-log.ts";
+import type { TermRun } from "./log/term-runs.ts";
+import { changeMembership, stepDownIfRemoved } from "./membership/membership.ts";
 import type { Message } from "./messages.ts";
 import type { NodeState } from "./node-state.ts";
 import type { RaftOptions } from "./options.ts";
-import { propose } from "./own-log.ts";
 import {
   forwardReads,
   handleReadIndexRequest,
   handleReadIndexResponse,
   readIndex,
-} from "./read-forwarding.ts";
-import { startReadRound } from "./read-index.ts";
+} from "./reads/read-forwarding.ts";
+import { startReadRound } from "./reads/read-index.ts";
+import { handleAppendEntries, handleHeartbeat } from "./replication/append.ts";
 import {
   advanceCommit,
   entriesRead,
@@ -33,13 +36,11 @@ import {
   handleHeartbeatResponse,
   peerUnreachable,
   replicate,
-} from "./replication.ts";
+} from "./replication/replication.ts";
+import { handleInstallSnapshot, snapshotInstalled, snapshotSent } from "./replication/snapshot.ts";
 import { restoreNode } from "./restore.ts";
-import { handleInstallSnapshot, snapshotInstalled, snapshotSent } from "./snapshot.ts";
 import { statusOf } from "./status.ts";
-import type { TermRun } from "./term-runs.ts";
 import { tick } from "./tick.ts";
-import { transferLeadership } from "./transfer.ts";
 import type {
   Effects,
   HardState,
@@ -49,7 +50,6 @@ import type {
   RaftStatus,
   Term,
 } from "./types.ts";
-import { handleRequestPreVote, handleRequestVote } from "./vote.ts";
 
 /**
  * One member of a cluster, from what its disk has.

@@ -1,9 +1,9 @@
 /** Builds a member's state from what its disk has, and refuses what contradicts itself. */
 import { assertInvariant } from "./assertion.ts";
-import { decodeConfiguration } from "./configuration-codec.ts";
-import { ConfigurationHistory } from "./configuration-history.ts";
-import { RaftLog } from "./log.ts";
-import { higherIndex } from "./log-index.ts";
+import { RaftLog } from "./log/log.ts";
+import { higherIndex } from "./log/log-index.ts";
+import { decodeConfiguration } from "./membership/configuration-codec.ts";
+import { ConfigurationHistory } from "./membership/configuration-history.ts";
 import type { NodeState } from "./node-state.ts";
 import type { RaftOptions } from "./options.ts";
 import { Outbox } from "./outbox.ts";

@@ -3,16 +3,16 @@
  * forgotten only when the term changes: stepping down within a term keeps it (CCF #8094).
  */
 import { assertInvariant } from "./assertion.ts";
-import { dropOwnRemoval } from "./election-standing.ts";
-import { indexAfter, termAfter } from "./log-index.ts";
+import { dropOwnRemoval } from "./election/candidacy.ts";
+import { settleTransfer } from "./election/transfer.ts";
+import { indexAfter, termAfter } from "./log/log-index.ts";
+import { appendOwn, refreshPeers } from "./log/own-log.ts";
+import { UncommittedBytes } from "./log/uncommitted-bytes.ts";
 import type { Leadership, NodeState } from "./node-state.ts";
-import { appendOwn, refreshPeers } from "./own-log.ts";
-import { newProgress } from "./progress.ts";
-import { dropForwardedReads } from "./read-forwarding.ts";
-import { dropReads } from "./read-index.ts";
-import { settleTransfer } from "./transfer.ts";
+import { dropForwardedReads } from "./reads/read-forwarding.ts";
+import { dropReads } from "./reads/read-index.ts";
+import { newProgress } from "./replication/progress.ts";
 import type { NodeId, Term } from "./types.ts";
-import { UncommittedBytes } from "./uncommitted-bytes.ts";
 
 const NO_DATA = new Uint8Array(0);
 

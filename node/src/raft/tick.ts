@@ -1,12 +1,12 @@
 /** What the passing of time means for each role. All times are counts of ticks. */
-import { mayCampaign, startPreVote } from "./election.ts";
-import { broadcastHeartbeat } from "./heartbeat.ts";
-import { tickLeaving, tickPromotion } from "./membership.ts";
+import { mayCampaign, startPreVote } from "./election/election.ts";
+import { continueTransfer, tickTransfer } from "./election/transfer.ts";
+import { tickLeaving, tickPromotion } from "./membership/membership.ts";
+import { hasQuorum } from "./membership/quorum.ts";
 import { isLive, type Leadership, type NodeState } from "./node-state.ts";
-import { hasQuorum } from "./quorum.ts";
-import { tickForwardedReads } from "./read-forwarding.ts";
+import { tickForwardedReads } from "./reads/read-forwarding.ts";
+import { broadcastHeartbeat } from "./replication/heartbeat.ts";
 import { becomeFollower, forgetLeader } from "./roles.ts";
-import { continueTransfer, tickTransfer } from "./transfer.ts";
 
 export function tick(node: NodeState): void {
   node.ticks += 1;

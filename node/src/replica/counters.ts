@@ -2,12 +2,12 @@
 import type { Applier } from "./applier.ts";
 import type { CoreLoop } from "./core-loop.ts";
 import type { Housekeeping } from "./housekeeping.ts";
-import type { LeaseRequests } from "./lease-requests.ts";
-import type { ProposalTable } from "./proposals.ts";
-import type { ReadBarriers } from "./read-barriers.ts";
+import type { LeaseRequests } from "./leases/requests.ts";
+import type { ProposalTable } from "./requests/proposals.ts";
+import type { ReadBarriers } from "./requests/read-barriers.ts";
 import type { ReplicaCounters } from "./service.ts";
-import type { SnapshotReceiver } from "./snapshot-receiver.ts";
-import type { SnapshotSender } from "./snapshot-sender.ts";
+import type { SnapshotReceiver } from "./snapshots/receiver.ts";
+import type { SnapshotSender } from "./snapshots/sender.ts";
 
 export interface CountedParts {
   readonly proposals: ProposalTable;

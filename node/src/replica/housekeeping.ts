@@ -4,10 +4,10 @@
  */
 import { type Command, toRevision } from "../kv/index.ts";
 import type { LogIndex, NodeId, Term } from "../raft/index.ts";
-import { CatchingUp } from "./catching-up.ts";
-import { HashCheck, type HashCheckPorts } from "./hash-check.ts";
-import { type TrimLimits, trimTarget } from "./log-trimming.ts";
+import { HashCheck, type HashCheckPorts } from "./checks/hash-check.ts";
 import type { StateSummary, Storage } from "./ports.ts";
+import { CatchingUp } from "./snapshots/catching-up.ts";
+import { type TrimLimits, trimTarget } from "./snapshots/log-trimming.ts";
 
 export interface HousekeepingLimits extends TrimLimits {
   readonly hashCheckMs: number;

@@ -1,5 +1,5 @@
 /** The driver's door. */
-export type { HashComparison } from "./hash-comparison.ts";
+export type { HashComparison } from "./checks/hash-comparison.ts";
 export type { ReplicaOptions } from "./options.ts";
 export type {
   AdminOutcome,
@@ -44,7 +44,7 @@ export type {
   ReplicaStatus,
 } from "./service.ts";
 export { ReplicaError } from "./service.ts";
-export type { PendingChange } from "./settings-plan.ts";
+export type { PendingChange } from "./settings/plan.ts";
 export type {
   EventsResult,
   GetResult,

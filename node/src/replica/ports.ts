@@ -30,9 +30,9 @@ import type {
   SnapshotMetadata,
   Term,
 } from "../raft/index.ts";
-import type { HashComparison } from "./hash-comparison.ts";
+import type { HashComparison } from "./checks/hash-comparison.ts";
 import type { ReplicaOptions } from "./options.ts";
-import type { PendingChange } from "./settings-plan.ts";
+import type { PendingChange } from "./settings/plan.ts";
 import type { StateReader } from "./state-reader.ts";
 
 /** Who this node is; absent on a blank node. Written once, atomically, before anything else. */

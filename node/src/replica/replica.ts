@@ -12,16 +12,13 @@ import {
   type RaftStatus,
   type SnapshotMetadata,
 } from "../raft/index.ts";
-import { AdminRequests } from "./admin-requests.ts";
 import { Applier } from "./applier.ts";
+import { Health } from "./checks/health.ts";
 import { CoreLoop } from "./core-loop.ts";
 import { type CountedParts, countersOf } from "./counters.ts";
-import { Forwarding } from "./forwarding.ts";
-import { Health } from "./health.ts";
 import { Housekeeping } from "./housekeeping.ts";
-import { createLeases, type LeaseRequests } from "./lease-requests.ts";
+import { createLeases, type LeaseRequests } from "./leases/requests.ts";
 import { PeerIntake } from "./peer-intake.ts";
-import type { PendingRequests, Survived } from "./pending-requests.ts";
 import type {
   AdminRequest,
   Applied,
@@ -32,14 +29,17 @@ import type {
   StateSummary,
   StorageStats,
 } from "./ports.ts";
-import { ProposalTable } from "./proposals.ts";
-import { ReadBarriers } from "./read-barriers.ts";
-import { KeyRetirement } from "./reencryption.ts";
+import { AdminRequests } from "./requests/admin-requests.ts";
+import { Forwarding } from "./requests/forwarding.ts";
+import type { PendingRequests, Survived } from "./requests/pending-requests.ts";
+import { ProposalTable } from "./requests/proposals.ts";
+import { ReadBarriers } from "./requests/read-barriers.ts";
 import type { ReplicaService, ReplicaStatus } from "./service.ts";
-import { SettingsAgreement } from "./settings-agreement.ts";
-import { isSnapshotWanted } from "./snapshot-offer.ts";
-import { SnapshotReceiver } from "./snapshot-receiver.ts";
-import { SnapshotSender } from "./snapshot-sender.ts";
+import { SettingsAgreement } from "./settings/agreement.ts";
+import { KeyRetirement } from "./settings/reencryption.ts";
+import { isSnapshotWanted } from "./snapshots/offer.ts";
+import { SnapshotReceiver } from "./snapshots/receiver.ts";
+import { SnapshotSender } from "./snapshots/sender.ts";
 import { Standing } from "./standing.ts";
 import type { StateReader } from "./state-reader.ts";
 

@@ -22,8 +22,8 @@ import type {
   StateSummary,
   StorageStats,
 } from "./ports.ts";
-import type { UnreadableValue } from "./reencryption.ts";
-import type { KeyNeed, PendingChange } from "./settings-plan.ts";
+import type { KeyNeed, PendingChange } from "./settings/plan.ts";
+import type { UnreadableValue } from "./settings/reencryption.ts";
 import type { StateReader } from "./state-reader.ts";
 
 /** Why a request was not carried out. Codes are those of the protocol's error table. */

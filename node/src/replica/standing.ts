@@ -3,7 +3,7 @@
  * whether it is ready, in words.
  */
 import type { NodeId, RaftStatus } from "../raft/index.ts";
-import type { Health } from "./health.ts";
+import type { Health } from "./checks/health.ts";
 import type { Divergence } from "./ports.ts";
 import { ReplicaError } from "./service.ts";
 

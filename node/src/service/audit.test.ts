@@ -16,11 +16,11 @@ import {
   RangeRequest,
   RangeResponse,
 } from "@kvcluster/protocol/etcd";
-import { issuer, makeFolder } from "../../testing/access/auth.ts";
-import { makeEtcd } from "../../testing/grpc/etcd.ts";
-import { deleteOf, putOf, rangeOf } from "../../testing/grpc/requests.ts";
-import { makeApi, type TestApi } from "../../testing/http/api.ts";
-import { AuditLog } from "../audit/audit-log.ts";
+import { makeEtcd } from "../../testing/api/grpc/etcd.ts";
+import { deleteOf, putOf, rangeOf } from "../../testing/api/grpc/requests.ts";
+import { makeApi, type TestApi } from "../../testing/api/http/api.ts";
+import { issuer, makeFolder } from "../../testing/auth/auth.ts";
+import { AuditLog } from "../auth/audit/audit-log.ts";
 import { namedBytesMax } from "./audit.ts";
 
 type Entry = Readonly<Record<string, unknown>>;

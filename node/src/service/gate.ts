@@ -4,6 +4,7 @@
  */
 import type { AccessAnswer, AccessRules, Verb } from "@kvcluster/protocol";
 import type { NodeService, ReplicaService } from "../replica/index.ts";
+import { identityOf } from "./admin/membership.ts";
 import { ApiError } from "./api-error.ts";
 import {
   type Audit,
@@ -26,10 +27,9 @@ import type {
   MemberQuestion,
   Need,
 } from "./authorization.ts";
-import { type Consistency, catchUp } from "./catch-up.ts";
-import { identityOf } from "./membership.ts";
-import type { IdempotentRequest } from "./once.ts";
-import { refusalOf } from "./writes.ts";
+import { type Consistency, catchUp } from "./kv/catch-up.ts";
+import type { IdempotentRequest } from "./kv/idempotency.ts";
+import { refusalOf } from "./kv/writes.ts";
 
 /** Who asks, and how long they wait. */
 export interface Caller {

@@ -1,4 +1,9 @@
 /** Exports of the service: typed calls for every API, and the ports that it needs. */
+
+export { type Backup, encodeBackup } from "./admin/backup.ts";
+export type { OwnHistory } from "./admin/cluster.ts";
+export { type Health, type HealthPath, isHealthPath } from "./admin/health.ts";
+export type { MemberAddress } from "./admin/other-members.ts";
 export { ApiError } from "./api-error.ts";
 export type { Actor, Audit, AuditEntry, AuditStats, Peer } from "./audit.ts";
 export type {
@@ -11,26 +16,26 @@ export type {
   KeyRange,
   Need,
 } from "./authorization.ts";
-export { type Backup, encodeBackup } from "./backup.ts";
-export type { Consistency, StaleLimit, StateAge } from "./catch-up.ts";
-export type { Change } from "./changes.ts";
-export type { ClientUsage } from "./clients.ts";
-export type { OwnHistory } from "./cluster.ts";
 export type { Caller, Position } from "./gate.ts";
-export { type Health, type HealthPath, isHealthPath } from "./health.ts";
-export { keyToJson } from "./json-key.ts";
-export type { GetResult, KeyOfRange, RangePage, StoredKey } from "./keys.ts";
-export { type ApiLog, LineLimit, limitErrorLines } from "./line-limit.ts";
-export { type Holder, ifCreatedAt, type Waiter } from "./locks.ts";
-export type { MemberAddress } from "./other-members.ts";
-export { PageSlots } from "./page-slots.ts";
-export { ReadTurns } from "./read-turns.ts";
+export type { Consistency, StaleLimit, StateAge } from "./kv/catch-up.ts";
+export { keyToJson } from "./kv/json-key.ts";
+export type { GetResult, KeyOfRange, RangePage, StoredKey } from "./kv/keys.ts";
+export type {
+  ClientComparison,
+  ClientOperation,
+  ClientTransaction,
+} from "./kv/transaction-shape.ts";
+export type { TransactionResult } from "./kv/transactions.ts";
+export { batchTooLarge } from "./kv/writes.ts";
+export { type Holder, ifCreatedAt, type Waiter } from "./lease/locks.ts";
+export type { ClientUsage } from "./limits/clients.ts";
+export { type ApiLog, LineLimit, limitErrorLines } from "./limits/log-limit.ts";
+export { PageSlots } from "./limits/page-slots.ts";
+export { ReadTurns } from "./limits/read-turns.ts";
+export { UploadBudget } from "./limits/upload-budget.ts";
+export type { WatchRoom } from "./limits/watch-room.ts";
 export type { Sealer } from "./sealer.ts";
 export { type PublicFacts, Service } from "./service.ts";
 export { codeOf, toApiError } from "./to-api-error.ts";
-export type { ClientComparison, ClientOperation, ClientTransaction } from "./transaction-shape.ts";
-export type { TransactionResult } from "./transactions.ts";
-export { UploadBudget } from "./upload-budget.ts";
-export type { WatchRoom } from "./watch-room.ts";
-export type { Watch, WatchRequest, WatchStats } from "./watches.ts";
-export { batchTooLarge } from "./writes.ts";
+export type { Change } from "./watch/changes.ts";
+export type { Watch, WatchRequest, WatchStats } from "./watch/watches.ts";

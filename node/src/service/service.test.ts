@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { makeApi } from "../../testing/http/api.ts";
+import { makeApi } from "../../testing/api/http/api.ts";
 import { ApiError } from "./api-error.ts";
 import type { Caller } from "./gate.ts";
 import type { Service } from "./service.ts";

@@ -6,27 +6,27 @@
 import type { SignInIssuer } from "@kvcluster/protocol";
 import type { Config } from "../config/index.ts";
 import type { NodePhase, NodeService, UsageMeter } from "../replica/index.ts";
+import { Cluster, type OwnHistory } from "./admin/cluster.ts";
+import { Health } from "./admin/health.ts";
+import { Maintenance } from "./admin/maintenance.ts";
+import { type PortCertificates, Security } from "./admin/security.ts";
 import type { Audit } from "./audit.ts";
 import type { Authorizer } from "./authorization.ts";
-import { Clients, type ClientsPorts } from "./clients.ts";
-import { Cluster, type OwnHistory } from "./cluster.ts";
-import { Freshness } from "./freshness.ts";
 import { Gate } from "./gate.ts";
-import { Health } from "./health.ts";
-import { Keys } from "./keys.ts";
-import { Leases } from "./leases.ts";
-import { Locks } from "./locks.ts";
-import { Maintenance } from "./maintenance.ts";
-import { OnceWriter } from "./once.ts";
-import { PageSlots, pageSlotsFor } from "./page-slots.ts";
-import { Quotas } from "./quotas.ts";
-import { ReadTurns } from "./read-turns.ts";
+import { OnceWriter } from "./kv/idempotency.ts";
+import { Keys } from "./kv/keys.ts";
+import { Transactions } from "./kv/transactions.ts";
+import { Leases } from "./lease/leases.ts";
+import { Locks } from "./lease/locks.ts";
+import { Clients, type ClientsPorts } from "./limits/clients.ts";
+import { PageSlots, pageSlotsFor } from "./limits/page-slots.ts";
+import { Quotas } from "./limits/quotas.ts";
+import { ReadTurns } from "./limits/read-turns.ts";
+import { UploadBudget } from "./limits/upload-budget.ts";
+import { WatchRoom } from "./limits/watch-room.ts";
 import type { Sealer } from "./sealer.ts";
-import { type PortCertificates, Security } from "./security.ts";
-import { Transactions } from "./transactions.ts";
-import { UploadBudget } from "./upload-budget.ts";
-import { WatchRoom } from "./watch-room.ts";
-import { Watches } from "./watches.ts";
+import { Freshness } from "./watch/freshness.ts";
+import { Watches } from "./watch/watches.ts";
 
 /** What a service is made of. */
 export interface ServicePorts {

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { MemoryEngine } from "../../testing/storage/state/memory-engine.ts";
-import { bytes, EVERYTHING, readerOf } from "../../testing/storage/state/state.ts";
+import { MemoryEngine } from "../../testing/mvcc/memory-engine.ts";
+import { bytes, EVERYTHING, readerOf } from "../../testing/mvcc/state.ts";
+import { StorageError, type StorageErrorCode } from "../mvcc/errors.ts";
 import { CurrentReader } from "./current-reader.ts";
-import { StorageError, type StorageErrorCode } from "./errors.ts";
 
 /** What the node is told when reads fail with an error of this code. */
 async function reportedAfter(code: StorageErrorCode): Promise<readonly StorageErrorCode[]> {

@@ -5,6 +5,7 @@
  * stops serving.
  */
 import type { IdempotencyRecord, KvRecord, Revision } from "../kv/index.ts";
+import { StorageError } from "../mvcc/index.ts";
 import type {
   EventsResult,
   GetResult,
@@ -14,7 +15,6 @@ import type {
   ScanResult,
   StateReader,
 } from "../replica/index.ts";
-import { StorageError } from "./errors.ts";
 
 interface Source {
   readonly reader: StateReader;

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { describe, it } from "node:test";
 import { seededRandom } from "../../../tests/seeded-random.test-kit.ts";
 import { SimulatedCrash, SimulatedFiles } from "../../testing/storage/simulated-files.ts";
-import { StorageError } from "./errors.ts";
+import { StorageError } from "../mvcc/errors.ts";
 import { type Files, readWhole, realFiles, writeAtomically } from "./files.ts";
 
 const bytesOf = (text: string): Uint8Array => new TextEncoder().encode(text);

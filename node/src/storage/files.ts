@@ -23,7 +23,7 @@ import {
   unlinkSync,
   writevSync,
 } from "node:fs";
-import { ioError } from "./errors.ts";
+import { ioError } from "../mvcc/index.ts";
 
 /** An open file, readable and writable. */
 export interface OpenFile {

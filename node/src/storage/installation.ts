@@ -3,10 +3,10 @@
  * needs disk space for a second state. When there is too little, it is refused, and the member goes
  * on with the state that it has. A full disk would end the process, again at each new attempt.
  */
+
+import { type Engine, SnapshotImport, StorageError } from "../mvcc/index.ts";
 import type { SnapshotMetadata } from "../raft/index.ts";
 import type { StateSummary } from "../replica/index.ts";
-import { StorageError } from "./errors.ts";
-import { type Engine, SnapshotImport } from "./state/index.ts";
 import type { StateFolders } from "./state-folders.ts";
 
 export interface InstallationSetup {

@@ -18,10 +18,10 @@ import {
   type TestStorage,
 } from "../../testing/storage/storage.ts";
 import { encodeCommand, toRevision } from "../kv/index.ts";
+import { ioError, type StorageError } from "../mvcc/errors.ts";
 import { type Entry, toLogIndex, toTerm } from "../raft/index.ts";
-import { ioError, type StorageError } from "./errors.ts";
 import type { StorageOptions } from "./options.ts";
-import type { StorageTiming } from "./writer-client.ts";
+import type { StorageTiming } from "./writer/client.ts";
 
 /** A store whose timings and fatal errors are kept. */
 const watchedOn = (

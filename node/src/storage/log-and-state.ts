@@ -7,6 +7,13 @@
  * before the log entries that could repeat it are dropped. A snapshot is complete and synced before
  * CURRENT names it, and CURRENT names it before the log is reset to it.
  */
+
+import {
+  type Engine,
+  type SnapshotExport,
+  STATE_MACHINE_DEFAULTS,
+  StateMachine,
+} from "../mvcc/index.ts";
 import {
   type LogIndex,
   type SnapshotMetadata,
@@ -23,11 +30,7 @@ import type {
   StateSummary,
   StorageExcess,
 } from "../replica/index.ts";
-import { CorruptionRecord } from "./corruption-record.ts";
-import type { Files } from "./files.ts";
-import { Installation } from "./installation.ts";
-import { entriesIn } from "./log/entry-block.ts";
-import { SegmentedLog } from "./log/log.ts";
+import { CorruptionRecord } from "./data-dir/corruption-record.ts";
 import {
   type CurrentState,
   logFolder,
@@ -38,16 +41,14 @@ import {
   stateName,
   stateNumber,
   writeCurrent,
-} from "./member-files.ts";
+} from "./data-dir/member-files.ts";
+import type { Files } from "./files.ts";
+import { Installation } from "./installation.ts";
+import { entriesIn } from "./log/entry-block.ts";
+import { SegmentedLog } from "./log/log.ts";
 import { OpenSnapshots } from "./open-snapshots.ts";
 import type { StorageOptions } from "./options.ts";
 import { checkAgreement, finishInstall, toRestore } from "./recovery.ts";
-import {
-  type Engine,
-  type SnapshotExport,
-  STATE_MACHINE_DEFAULTS,
-  StateMachine,
-} from "./state/index.ts";
 import type { StateFolders } from "./state-folders.ts";
 
 export interface LogAndStateSetup {

@@ -1,7 +1,7 @@
 // What happens to a snapshot that is being read when another one takes the place of the state.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { MemoryEngine } from "../../testing/storage/state/memory-engine.ts";
+import { MemoryEngine } from "../../testing/mvcc/memory-engine.ts";
 import {
   append,
   apply,
@@ -12,8 +12,8 @@ import {
   putEntries,
   type TestStorage,
 } from "../../testing/storage/storage.ts";
+import { SnapshotImport } from "../mvcc/index.ts";
 import type { SnapshotSource } from "../replica/index.ts";
-import { SnapshotImport } from "./state/index.ts";
 
 const storeWith = (entries: number): TestStorage => {
   const store = openOn(newDisk(1));

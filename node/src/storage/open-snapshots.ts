@@ -3,7 +3,7 @@
  * stays while anything reads from it, at most until the next install needs its space. So the disk
  * never holds more than two states.
  */
-import type { Engine, SnapshotExport } from "./state/index.ts";
+import type { Engine, SnapshotExport } from "../mvcc/index.ts";
 import type { StateFolders } from "./state-folders.ts";
 
 interface OpenExport {

@@ -6,6 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { bytesOf, ORIGIN, putEntries, putEntry } from "../../testing/storage/storage.ts";
+import type { StorageError } from "../mvcc/errors.ts";
 import { type Entry, type SnapshotMetadata, toLogIndex } from "../raft/index.ts";
 import type {
   Applied,
@@ -15,10 +16,9 @@ import type {
   StateSummary,
   Storage,
 } from "../replica/index.ts";
-import { type DataFolder, openDataFolder } from "./data-folder.ts";
-import type { StorageError } from "./errors.ts";
+import { type DataFolder, openDataFolder } from "./data-dir/data-dir.ts";
 import { type OpenedStorage, openStorage } from "./open-storage.ts";
-import type { StorageTiming } from "./writer-client.ts";
+import type { StorageTiming } from "./writer/client.ts";
 
 const ADDRESSES = { peerAddress: "127.0.0.1:5101", clientAddress: "http://127.0.0.1:5001" };
 

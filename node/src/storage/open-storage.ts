@@ -5,15 +5,14 @@
  */
 import { setFlagsFromString } from "node:v8";
 import { Worker, type WorkerOptions } from "node:worker_threads";
+import { EngineReader, ioError, StorageError } from "../mvcc/index.ts";
 import type { Recovered, StateReader, Storage, UsageMeter } from "../replica/index.ts";
-import type { DataFolder } from "./data-folder.ts";
-import { ioError, StorageError } from "./errors.ts";
+import type { DataFolder } from "./data-dir/data-dir.ts";
+import { ROCKS_DEFAULTS, RocksEngine, type RocksOptions } from "./engine/rocksdb.ts";
 import { STORAGE_DEFAULTS, type StorageOptions } from "./options.ts";
-import { ROCKS_DEFAULTS, RocksEngine, type RocksOptions } from "./rocksdb.ts";
-import { EngineReader } from "./state/index.ts";
-import { type StorageListeners, WriterClient } from "./writer-client.ts";
-import type { StateAccess, WriterAnswer, WriterRequest } from "./writer-messages.ts";
-import type { WriterThreadSetup } from "./writer-thread.ts";
+import { type StorageListeners, WriterClient } from "./writer/client.ts";
+import type { StateAccess, WriterAnswer, WriterRequest } from "./writer/messages.ts";
+import type { WriterThreadSetup } from "./writer/writer-thread.ts";
 
 export interface OpenStorageOptions extends StorageListeners {
   /** Must have an identity. */
@@ -36,7 +35,7 @@ export interface OpenedStorage {
 
 /** The source when run from source, the compiled file when run from dist. */
 const THREAD_URL = new URL(
-  import.meta.url.endsWith(".ts") ? "./writer-thread.ts" : "./writer-thread.js",
+  import.meta.url.endsWith(".ts") ? "./writer/writer-thread.ts" : "./writer-thread.js",
   import.meta.url,
 );
 

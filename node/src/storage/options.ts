@@ -2,7 +2,7 @@
  * Limits and sizes of the storage layer, with their defaults; the configuration may change
  * them.
  */
-import { ERA_DEFAULTS, type EraLimits, type HashSecret } from "./state/index.ts";
+import { ERA_DEFAULTS, type EraLimits, type HashSecret } from "../mvcc/index.ts";
 
 export interface StorageOptions extends EraLimits {
   /** A log segment is closed at this size and the next one begun. */

@@ -3,12 +3,13 @@
  * written without a sync and applied again) and, right after a snapshot was installed, ahead of a
  * log that was not reset yet. Everything else is damage, and refused with both names.
  */
+
+import type { StateMachine } from "../mvcc/index.ts";
+import { corrupt } from "../mvcc/index.ts";
 import { type RaftRestore, toLogIndex, toTerm } from "../raft/index.ts";
-import { corrupt } from "./errors.ts";
+import { type CurrentState, type MemberRecord, writeCurrent } from "./data-dir/member-files.ts";
 import type { Files } from "./files.ts";
 import type { ReadOnlyLog, SegmentedLog } from "./log/log.ts";
-import { type CurrentState, type MemberRecord, writeCurrent } from "./member-files.ts";
-import type { StateMachine } from "./state/index.ts";
 
 export interface FoundOnDisk {
   readonly member: string;

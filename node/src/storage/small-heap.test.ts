@@ -9,7 +9,7 @@ import { test } from "node:test";
 import { bytesOf, ORIGIN } from "../../testing/storage/storage.ts";
 import { type Command, encodeCommand } from "../kv/index.ts";
 import { type Entry, toLogIndex, toTerm } from "../raft/index.ts";
-import { openDataFolder } from "./data-folder.ts";
+import { openDataFolder } from "./data-dir/data-dir.ts";
 import { openStorage } from "./open-storage.ts";
 
 /** The least that can be set. */

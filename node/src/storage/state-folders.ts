@@ -2,7 +2,7 @@
  * Where states live: one engine per `state-<n>`. Callbacks instead of promises, so that the
  * simulator's twin answers within the call and a simulated store needs no event loop.
  */
-import type { Engine } from "./state/index.ts";
+import type { Engine } from "../mvcc/index.ts";
 
 export interface StateFolders {
   /** Opens a state for writing, made when missing. Errors go to the owner's fatal handler. */

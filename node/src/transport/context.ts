@@ -9,18 +9,18 @@ import { DecodeError } from "../codec/index.ts";
 import type { NodeId } from "../raft/index.ts";
 import type { PeerMessage, TransportHandlers } from "../replica/index.ts";
 import { readPeerMessage } from "./codec/peer-message.ts";
-import { Connection, type ConnectionHandlers } from "./connection.ts";
-import { type FrameType, route } from "./frame.ts";
-import { type Credentials, type RefusalReason, SECRET_BYTES_MIN } from "./handshake.ts";
+import { Connection, type ConnectionHandlers } from "./connection/connection.ts";
+import { type FrameType, route } from "./connection/frame.ts";
+import { type Credentials, type RefusalReason, SECRET_BYTES_MIN } from "./connection/handshake.ts";
 import {
   type DialRequest,
   dial,
   type HandshakeOutcome,
   type ProvedSocket,
   type RefusedSocket,
-} from "./handshake-socket.ts";
+} from "./connection/handshake-socket.ts";
+import { SecureSockets } from "./connection/secure-sockets.ts";
 import type { TransportOptions } from "./options.ts";
-import { SecureSockets } from "./secure-sockets.ts";
 import { newPeerCounters, type PeerCounters } from "./stats.ts";
 
 /** Refusals told in the log between two beats; a flood is only counted. */

@@ -1,6 +1,6 @@
 // Exports of the transport layer: everything other layers may use of it is exported here by name.
 
-export { SECRET_BYTES_MIN } from "./handshake.ts";
+export { SECRET_BYTES_MIN } from "./connection/handshake.ts";
 export {
   type CertificateSource,
   defaultTransportLimits,

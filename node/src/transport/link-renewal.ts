@@ -3,9 +3,9 @@
  * new connection can be made, and that it would use another certificate. So whatever is wrong with
  * new files, the connection in use stays.
  */
-import type { HandshakeOutcome, RefusedSocket } from "./handshake-socket.ts";
+import type { HandshakeOutcome, RefusedSocket } from "./connection/handshake-socket.ts";
+import type { Secured } from "./connection/secure-sockets.ts";
 import type { TransportLimits, TransportRuntime } from "./options.ts";
-import type { Secured } from "./secure-sockets.ts";
 
 export interface LinkRenewalOptions {
   /** The certificates of the connection. */

@@ -6,7 +6,7 @@
 import type { NodeId } from "../raft/index.ts";
 import type { PeerMessage } from "../replica/index.ts";
 import { queuedBytes, writePeerMessage } from "./codec/peer-message.ts";
-import type { Connection } from "./connection.ts";
+import type { Connection } from "./connection/connection.ts";
 import type { TransportLimits, TransportLog } from "./options.ts";
 import type { PeerCounters } from "./stats.ts";
 

@@ -5,9 +5,13 @@
  */
 import type { Incarnation, NodeId } from "../raft/index.ts";
 import type { PeerMessage } from "../replica/index.ts";
-import type { Connection } from "./connection.ts";
-import type { Purpose, RefusalReason } from "./handshake.ts";
-import type { HandshakeOutcome, ProvedSocket, RefusedSocket } from "./handshake-socket.ts";
+import type { Connection } from "./connection/connection.ts";
+import type { Purpose, RefusalReason } from "./connection/handshake.ts";
+import type {
+  HandshakeOutcome,
+  ProvedSocket,
+  RefusedSocket,
+} from "./connection/handshake-socket.ts";
 import { LinkRenewal } from "./link-renewal.ts";
 import {
   type HostPort,

@@ -3,7 +3,7 @@
  * grow while their peer is known.
  */
 import type { NodeId } from "../raft/index.ts";
-import type { RefusalReason } from "./handshake.ts";
+import type { RefusalReason } from "./connection/handshake.ts";
 
 /** Traffic with one peer, both directions, all of its connections, since it became known. */
 export interface PeerStats {

@@ -5,15 +5,15 @@
  */
 import type { Member, NodeId } from "../raft/index.ts";
 import type { PeerMessage, Transport, TransportHandlers } from "../replica/index.ts";
-import { Acceptor } from "./acceptor.ts";
-import type { Connection } from "./connection.ts";
+import { Acceptor } from "./connection/acceptor.ts";
+import type { Connection } from "./connection/connection.ts";
+import type { RefusalReason } from "./connection/handshake.ts";
+import type { ProvedSocket } from "./connection/handshake-socket.ts";
+import { InboundConnections } from "./connection/inbound-connections.ts";
 import { TransportContext } from "./context.ts";
-import type { RefusalReason } from "./handshake.ts";
-import type { ProvedSocket } from "./handshake-socket.ts";
-import { InboundConnections } from "./inbound-connections.ts";
 import type { TransportOptions } from "./options.ts";
 import { PeerLink } from "./peer-link.ts";
-import { SnapshotStreams } from "./snapshot-streams.ts";
+import { SnapshotStreams } from "./snapshot/streams.ts";
 import type { PeerStats, TransportStats } from "./stats.ts";
 import { isUrgent, type UrgentLink } from "./urgent-link.ts";
 

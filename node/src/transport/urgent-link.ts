@@ -5,8 +5,12 @@
  * being established, urgent messages use the first connection.
  */
 import type { PeerMessage } from "../replica/index.ts";
-import type { Connection } from "./connection.ts";
-import type { HandshakeOutcome, ProvedSocket, RefusedSocket } from "./handshake-socket.ts";
+import type { Connection } from "./connection/connection.ts";
+import type {
+  HandshakeOutcome,
+  ProvedSocket,
+  RefusedSocket,
+} from "./connection/handshake-socket.ts";
 import { Outbox, type OutboxOptions } from "./outbox.ts";
 
 export interface UrgentLinkOptions extends OutboxOptions {

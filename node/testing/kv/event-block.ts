@@ -5,7 +5,7 @@ import {
   eventBytes,
   type StoredEvent,
   writeEvent,
-} from "../../src/kv/event-codec.ts";
+} from "../../src/kv/codec/event.ts";
 import { EVENT_KEY_BYTES, type EventPlace, writeEventKey } from "../../src/kv/key-space.ts";
 
 export const encodeEventBlock = (events: readonly (EventPlace & StoredEvent)[]): Uint8Array => {

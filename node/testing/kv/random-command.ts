@@ -1,6 +1,6 @@
 /** Commands drawn from a seed, over few keys that are chosen to collide and to be hard to order. */
-import { isOnceCommand } from "../../src/kv/command-numbers.ts";
-import { ATTACHED_VALUE_BYTES_MAX } from "../../src/kv/record-codec.ts";
+import { isOnceCommand } from "../../src/kv/codec/command-numbers.ts";
+import { ATTACHED_VALUE_BYTES_MAX } from "../../src/kv/codec/record.ts";
 import type {
   Command,
   Comparison,

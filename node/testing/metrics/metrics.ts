@@ -7,7 +7,7 @@ import {
   type AuthFailureReason,
   type AuthStats,
   authFailureReasons,
-} from "../../src/access/index.ts";
+} from "../../src/auth/index.ts";
 import type { EncryptionStats } from "../../src/crypto/index.ts";
 import { toRevision } from "../../src/kv/index.ts";
 import type { MetricsSources } from "../../src/metrics/metrics.ts";

@@ -10,8 +10,8 @@ import {
   toNodeId,
   toTerm,
 } from "../../src/raft/index.ts";
-import type { Accepted } from "../../src/replica/pending-requests.ts";
 import type { Applied, SealingKeys, StateSummary } from "../../src/replica/ports.ts";
+import type { Accepted } from "../../src/replica/requests/pending-requests.ts";
 import { ReplicaError } from "../../src/replica/service.ts";
 
 export const at = (index: number): LogIndex => toLogIndex(index);

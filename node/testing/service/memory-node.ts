@@ -6,6 +6,7 @@
 import assert from "node:assert/strict";
 import { setImmediate } from "node:timers/promises";
 import { type Command, type CommandResult, encodeCommand } from "../../src/kv/index.ts";
+import { EngineReader, StateMachine } from "../../src/mvcc/index.ts";
 import {
   type ClusterId,
   type Configuration,
@@ -38,8 +39,7 @@ import {
   type ReplicaStatus,
   type SnapshotSource,
 } from "../../src/replica/index.ts";
-import { EngineReader, StateMachine } from "../../src/storage/state/index.ts";
-import { MemoryEngine } from "../storage/state/memory-engine.ts";
+import { MemoryEngine } from "../mvcc/memory-engine.ts";
 
 export const clusterId: string = "0123456789abcdef0123456789abcdef";
 const origin = 7;

@@ -2,25 +2,26 @@
  * The disk of one simulated node: files and states that outlive its processes. Power cuts lose what
  * was not synced in both; a killed process loses nothing that it had written.
  */
+
+import type { Engine } from "../../src/mvcc/index.ts";
 import type { Identity } from "../../src/replica/index.ts";
 import {
   type BootstrapRequest,
   bootstrapMember,
   type JoinRecord,
   joinMember,
-} from "../../src/storage/bootstrap.ts";
-import type { LogOptions } from "../../src/storage/log/log.ts";
+} from "../../src/storage/data-dir/bootstrap.ts";
 import {
   logFolder,
   MEMBER_FOLDER,
   readMember,
   UNFINISHED_MEMBER_FOLDER,
-} from "../../src/storage/member-files.ts";
+} from "../../src/storage/data-dir/member-files.ts";
+import type { LogOptions } from "../../src/storage/log/log.ts";
 import type { StorageOptions } from "../../src/storage/options.ts";
-import type { Engine } from "../../src/storage/state/index.ts";
 import type { StateFolders } from "../../src/storage/state-folders.ts";
+import { MemoryEngine } from "../mvcc/memory-engine.ts";
 import { SimulatedFiles } from "./simulated-files.ts";
-import { MemoryEngine } from "./state/memory-engine.ts";
 
 export const SIMULATED_ROOT = "/data";
 

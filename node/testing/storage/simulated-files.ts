@@ -3,7 +3,7 @@
  * part, names included; writes and syncs fail on demand; bits flip. Everything random comes from
  * the generator it is given, so one seed replays one history.
  */
-import { ioError } from "../../src/storage/errors.ts";
+import { ioError } from "../../src/mvcc/errors.ts";
 import type { Files, OpenFile } from "../../src/storage/files.ts";
 import { SECTOR_BYTES, SimulatedInode } from "./simulated-file.ts";
 

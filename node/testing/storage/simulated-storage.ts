@@ -4,17 +4,14 @@
  * of requests at a time and answers when the disk would be done. Whatever the disk loses or breaks,
  * the code that has to cope with it is the code that ships.
  */
+
+import { EngineReader, READER_DEFAULTS, type ReaderOptions } from "../../src/mvcc/index.ts";
 import type { Recovered, Runtime, Storage } from "../../src/replica/index.ts";
 import { LogAndState } from "../../src/storage/log-and-state.ts";
 import type { StorageOptions } from "../../src/storage/options.ts";
-import {
-  EngineReader,
-  READER_DEFAULTS,
-  type ReaderOptions,
-} from "../../src/storage/state/index.ts";
-import { Writer } from "../../src/storage/writer.ts";
-import { type StorageListeners, WriterClient } from "../../src/storage/writer-client.ts";
-import type { WriterAnswer } from "../../src/storage/writer-messages.ts";
+import { type StorageListeners, WriterClient } from "../../src/storage/writer/client.ts";
+import type { WriterAnswer } from "../../src/storage/writer/messages.ts";
+import { Writer } from "../../src/storage/writer/writer.ts";
 import { SIMULATED_ROOT, SIMULATED_STORAGE, type SimulatedDisk } from "./simulated-disk.ts";
 
 /** The time in which the writer thread lives. */

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { seededRandom } from "../../../tests/seeded-random.test-kit.ts";
 import { type Command, encodeCommand } from "../../src/kv/index.ts";
+import { StateMachine } from "../../src/mvcc/index.ts";
 import {
   type Configuration,
   type Entry,
@@ -14,11 +15,10 @@ import {
   toTerm,
 } from "../../src/raft/index.ts";
 import type { Applied, SnapshotSink, Storage } from "../../src/replica/index.ts";
-import type { BootstrapRequest } from "../../src/storage/bootstrap.ts";
-import { StateMachine } from "../../src/storage/state/index.ts";
+import type { BootstrapRequest } from "../../src/storage/data-dir/bootstrap.ts";
+import { MemoryEngine } from "../mvcc/memory-engine.ts";
 import { SimulatedDisk } from "./simulated-disk.ts";
 import { openSimulatedStorage, type SimulatedStorage, steadyTime } from "./simulated-storage.ts";
-import { MemoryEngine } from "./state/memory-engine.ts";
 
 export const ORIGIN = 77;
 export const REQUEST: BootstrapRequest = {

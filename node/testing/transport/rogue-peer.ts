@@ -7,16 +7,16 @@ import { createServer, type Socket } from "node:net";
 import type { TestContext } from "node:test";
 import { type Member, type NodeId, toNodeId } from "../../src/raft/index.ts";
 import type { SegmentWriter } from "../../src/transport/codec/segment-writer.ts";
-import { encodeFrame, type FrameType, route } from "../../src/transport/frame.ts";
-import type { Credentials, Purpose } from "../../src/transport/handshake.ts";
+import { encodeFrame, type FrameType, route } from "../../src/transport/connection/frame.ts";
+import type { Credentials, Purpose } from "../../src/transport/connection/handshake.ts";
 import {
   accept,
   dial,
   type HandshakeOutcome,
   type ProvedSocket,
-} from "../../src/transport/handshake-socket.ts";
+} from "../../src/transport/connection/handshake-socket.ts";
+import { SecureSockets } from "../../src/transport/connection/secure-sockets.ts";
 import { boundPort } from "../../src/transport/options.ts";
-import { SecureSockets } from "../../src/transport/secure-sockets.ts";
 import {
   CLUSTER,
   certificateOf,

@@ -7,8 +7,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { clusterWith } from "../../testing/kube/kube-fixtures.ts";
 import { childLabels, desiredChildren, type KubeObject, keepAnnotations } from "../model/index.ts";
-import { recordsOf } from "./decode-json.ts";
-import { secretObject } from "./generated-secrets.ts";
+import { recordsOf } from "./client/decode-json.ts";
+import { secretObject } from "./secrets/generated-secrets.ts";
 
 type Metadata = Pick<KubeObject["metadata"], "labels" | "annotations" | "ownerReferences">;
 

@@ -15,10 +15,15 @@ import {
   recoveredAnnotations,
   supersededLabel,
 } from "../model/index.ts";
-import type { KubeConnection } from "./connection.ts";
-import { decodeObject, isOwnedBy, type LiveObject, labelOf, ownersOf } from "./decode-json.ts";
-import { secretObject } from "./generated-secrets.ts";
-import { isKubeError, KubeError } from "./kube-error.ts";
+import type { KubeConnection } from "./client/connection.ts";
+import {
+  decodeObject,
+  isOwnedBy,
+  type LiveObject,
+  labelOf,
+  ownersOf,
+} from "./client/decode-json.ts";
+import { isKubeError, KubeError } from "./client/kube-error.ts";
 import {
   applyObject,
   createObject,
@@ -28,9 +33,10 @@ import {
   readObject,
   type Target,
   validateObject,
-} from "./objects.ts";
-import { listObjects } from "./page-list.ts";
-import { type Resource, resourceOf, resources } from "./resources.ts";
+} from "./client/objects.ts";
+import { listObjects } from "./client/page-list.ts";
+import { type Resource, resourceOf, resources } from "./client/resources.ts";
+import { secretObject } from "./secrets/generated-secrets.ts";
 
 /** What is done here. Keys and certificates have files of their own. */
 type OwnAction = Exclude<

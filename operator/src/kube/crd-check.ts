@@ -1,9 +1,9 @@
 /** Whether the API server has our CRDs, in versions that this operator may work with. */
 import { apiGroup, judgeSchemaVersion, type SchemaFault } from "../model/index.ts";
-import type { KubeConnection } from "./connection.ts";
-import { at, isRecord } from "./decode-json.ts";
-import { isKubeError } from "./kube-error.ts";
-import { resources } from "./resources.ts";
+import type { KubeConnection } from "./client/connection.ts";
+import { at, isRecord } from "./client/decode-json.ts";
+import { isKubeError } from "./client/kube-error.ts";
+import { resources } from "./client/resources.ts";
 
 /** `CRD_ABSENT`, or as the schema's own judgement; `message` says what to do. */
 export interface CrdFault {

@@ -5,12 +5,12 @@
  */
 import { createHash } from "node:crypto";
 import { apiGroup, apiVersion, type EventIntent, type KVCluster } from "../model/index.ts";
+import type { KubeConnection } from "./client/connection.ts";
+import { isKubeError } from "./client/kube-error.ts";
+import { microTime } from "./client/micro-time.ts";
+import { createObject, patchObject } from "./client/objects.ts";
+import { resources } from "./client/resources.ts";
 import type { KubeClock } from "./clock.ts";
-import type { KubeConnection } from "./connection.ts";
-import { isKubeError } from "./kube-error.ts";
-import { microTime } from "./micro-time.ts";
-import { createObject, patchObject } from "./objects.ts";
-import { resources } from "./resources.ts";
 
 export interface EventRecorderOptions {
   readonly connection: KubeConnection;

@@ -1,13 +1,13 @@
 /** Exports of everything that speaks to the API server. */
-export { Caches } from "./caches.ts";
+export { Caches } from "./cache/caches.ts";
+export { MutationMemory } from "./cache/mutation-memory.ts";
+export type { ReflectorHooks } from "./cache/reflector.ts";
+export { type ConnectionOptions, KubeConnection } from "./client/connection.ts";
+export { loadKubeConfig } from "./client/credentials.ts";
+export { isKubeError, KubeError } from "./client/kube-error.ts";
 export { type KubeClock, systemClock } from "./clock.ts";
-export { type ConnectionOptions, KubeConnection } from "./connection.ts";
 export { type CrdFault, checkCrd } from "./crd-check.ts";
-export { loadKubeConfig } from "./credentials.ts";
 export { EventRecorder } from "./event-recorder.ts";
-export { isKubeError, KubeError } from "./kube-error.ts";
 export { createKubePort } from "./kube-port.ts";
 export { LeaseElector } from "./lease-elector.ts";
-export { MutationMemory } from "./mutation-memory.ts";
-export type { ReflectorHooks } from "./reflector.ts";
-export { TokenIssuer } from "./token-issuer.ts";
+export { TokenIssuer } from "./secrets/token-issuer.ts";

@@ -9,11 +9,11 @@ import {
 } from "../../testing/kube/scripted-api-server.ts";
 import { controllerRef, type KubeAction } from "../model/index.ts";
 import type { KubePort } from "../reconcile/index.ts";
-import { Caches } from "./caches.ts";
+import { Caches } from "./cache/caches.ts";
+import { OwnWrites } from "./cache/own-writes.ts";
 import { EventRecorder } from "./event-recorder.ts";
 import { createKubePort } from "./kube-port.ts";
-import { OwnWrites } from "./own-writes.ts";
-import { TokenIssuer } from "./token-issuer.ts";
+import { TokenIssuer } from "./secrets/token-issuer.ts";
 
 const KEY = { namespace: "shop", name: "store" };
 const SHOP = "namespaces/shop";

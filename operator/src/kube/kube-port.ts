@@ -10,23 +10,23 @@ import {
   type KVClusterStatus,
 } from "../model/index.ts";
 import type { ClusterKey, KubePort, KubeView, ReadMode } from "../reconcile/index.ts";
-import { AbsenceMemory } from "./absence-memory.ts";
-import type { Caches } from "./caches.ts";
-import { renewCertificates } from "./certificate-renewal.ts";
+import { AbsenceMemory } from "./cache/absence-memory.ts";
+import type { Caches } from "./cache/caches.ts";
+import { MutationMemory } from "./cache/mutation-memory.ts";
+import { OwnWrites } from "./cache/own-writes.ts";
+import type { KubeConnection } from "./client/connection.ts";
+import type { LiveObject } from "./client/decode-json.ts";
+import { KubeError } from "./client/kube-error.ts";
+import { applyObject, readObject } from "./client/objects.ts";
+import { resources } from "./client/resources.ts";
 import type { KubeClock } from "./clock.ts";
 import { carryOut } from "./cluster-actions.ts";
-import { type LookParts, lookAt } from "./cluster-look.ts";
-import type { KubeConnection } from "./connection.ts";
-import type { LiveObject } from "./decode-json.ts";
 import type { EventRecorder } from "./event-recorder.ts";
-import { secretBytes, secretKeys } from "./generated-secrets.ts";
-import { changeKeyRing } from "./key-ring.ts";
-import { KubeError } from "./kube-error.ts";
-import { MutationMemory } from "./mutation-memory.ts";
-import { applyObject, readObject } from "./objects.ts";
-import { OwnWrites } from "./own-writes.ts";
-import { resources } from "./resources.ts";
-import type { TokenIssuer } from "./token-issuer.ts";
+import { type LookParts, lookAt } from "./observe/cluster.ts";
+import { renewCertificates } from "./secrets/certificate-renewal.ts";
+import { secretBytes, secretKeys } from "./secrets/generated-secrets.ts";
+import { changeKeyRing } from "./secrets/key-ring.ts";
+import type { TokenIssuer } from "./secrets/token-issuer.ts";
 
 export interface KubePortOptions {
   readonly connection: KubeConnection;

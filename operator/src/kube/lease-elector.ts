@@ -4,13 +4,20 @@
  * expiry 15 s, own limit 10 s, a try every 2 s. Others' clocks are never believed: a Lease expires
  * by our own monotonic time since it was last seen to change.
  */
+
+import type { KubeConnection } from "./client/connection.ts";
+import { at, type LiveObject, numberOf, recordOf, textOf } from "./client/decode-json.ts";
+import { isKubeError, KubeError } from "./client/kube-error.ts";
+import { microTime } from "./client/micro-time.ts";
+import {
+  createObject,
+  type ObjectKey,
+  readObject,
+  replaceObject,
+  type Target,
+} from "./client/objects.ts";
+import { resources } from "./client/resources.ts";
 import { Deadline, type KubeClock, pause } from "./clock.ts";
-import type { KubeConnection } from "./connection.ts";
-import { at, type LiveObject, numberOf, recordOf, textOf } from "./decode-json.ts";
-import { isKubeError, KubeError } from "./kube-error.ts";
-import { microTime } from "./micro-time.ts";
-import { createObject, type ObjectKey, readObject, replaceObject, type Target } from "./objects.ts";
-import { resources } from "./resources.ts";
 
 export interface LeaseElectorOptions {
   readonly connection: KubeConnection;

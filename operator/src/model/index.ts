@@ -22,9 +22,9 @@ export type {
   Refusal,
   TlsMode,
 } from "./api/types.ts";
-export { trustedAuthorities } from "./desired/authority-config-map.ts";
 export { controllerRef, retainedMetadata } from "./desired/child-metadata.ts";
 export { childKey, desiredChildren, isNeededByPods } from "./desired/children.ts";
+export { trustedAuthorities } from "./desired/config/authority-config-map.ts";
 export { differencesFrom, differsFrom } from "./desired/difference.ts";
 export type { DesiredInputs } from "./desired/inputs.ts";
 export { keptMetadata, observeSavedStatus, patchedMetadata } from "./desired/kept-metadata.ts";
@@ -109,17 +109,17 @@ export type {
   Plan,
   StoreAction,
 } from "./plan/action.ts";
-export { renewalWants } from "./plan/certificates.ts";
-export { planChildren } from "./plan/children.ts";
-export { conditionOf } from "./plan/condition.ts";
-export { type Mutation, mutationOf } from "./plan/mutations.ts";
-export { namedConfigMaps } from "./plan/named-config-maps.ts";
+export { planChildren } from "./plan/children/children.ts";
+export { type Mutation, mutationOf } from "./plan/children/mutations.ts";
+export { namedConfigMaps } from "./plan/children/named-config-maps.ts";
 export { plan } from "./plan/plan.ts";
-export { type EventReason, eventReasons } from "./plan/reasons.ts";
 export { currentGeneration } from "./plan/recovery/volume-generation.ts";
-export { type Lifetime, planRenewal, type Renewal } from "./plan/renewal.ts";
-export { type NeededSecret, neededSecrets } from "./plan/secrets.ts";
-export { withFailedAction } from "./plan/stalled.ts";
+export { renewalWants } from "./plan/secrets/certificates.ts";
+export { type Lifetime, planRenewal, type Renewal } from "./plan/secrets/renewal.ts";
+export { type NeededSecret, neededSecrets } from "./plan/secrets/secrets.ts";
+export { conditionOf } from "./plan/status/condition.ts";
+export { type EventReason, eventReasons } from "./plan/status/reasons.ts";
+export { withFailedAction } from "./plan/status/stalled.ts";
 export { keepAnnotations } from "./pruning.ts";
 export { bytesOf, compareQuantities, parseQuantity } from "./quantity.ts";
 export { formatTime, parseTime } from "./time.ts";

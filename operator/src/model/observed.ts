@@ -7,7 +7,7 @@ import type { SavedStatus } from "./api/saved-status.ts";
 import type { KVCluster, KVRestore } from "./api/types.ts";
 import type { Difference } from "./desired/difference.ts";
 import type { Scheme } from "./names.ts";
-import type { Mutation } from "./plan/mutations.ts";
+import type { Mutation } from "./plan/children/mutations.ts";
 
 /** A Kubernetes object as JSON, kind known. */
 export interface KubeObject {

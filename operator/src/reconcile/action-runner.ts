@@ -5,7 +5,7 @@ import type { Attempts } from "./attempts.ts";
 import type { Decision } from "./decision.ts";
 import { describeAction, type Failure } from "./failure.ts";
 import type { KubePort, MembersPort, StoreAccess } from "./ports.ts";
-import type { StatusTeller } from "./status-teller.ts";
+import type { StatusTeller } from "./status-writer.ts";
 
 export interface ActionRunnerParts {
   readonly kube: KubePort;

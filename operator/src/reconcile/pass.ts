@@ -15,7 +15,7 @@ import { Decision } from "./decision.ts";
 import { type Failure, isRefusal } from "./failure.ts";
 import type { KubeView, StoreAccess } from "./ports.ts";
 import type { ReconcileParts, ReconcileResult } from "./reconcile.ts";
-import { StatusTeller } from "./status-teller.ts";
+import { StatusTeller } from "./status-writer.ts";
 
 /** After something that cannot be taken back, its outcome is looked at soon. */
 const REQUEUE_AFTER_CHANGE_MS = 1_000;

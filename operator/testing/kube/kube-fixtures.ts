@@ -1,7 +1,7 @@
 /** Objects as the API server hands them out, for tests of this folder. */
 
-import { decodeObject, type LiveObject } from "../../src/kube/decode-json.ts";
-import type { Resource } from "../../src/kube/resources.ts";
+import { decodeObject, type LiveObject } from "../../src/kube/client/decode-json.ts";
+import type { Resource } from "../../src/kube/client/resources.ts";
 import { decodeKVCluster, type KVCluster } from "../../src/model/index.ts";
 
 export const clusterUid = "uid-store";

@@ -8,9 +8,9 @@ import { createServer, type IncomingMessage, type Server, type ServerResponse } 
 import type { AddressInfo, Socket } from "node:net";
 import type { TestContext } from "node:test";
 import { KubeConfig } from "@kubernetes/client-node";
+import { KubeConnection } from "../../src/kube/client/connection.ts";
+import { at, isRecord } from "../../src/kube/client/decode-json.ts";
 import type { KubeClock } from "../../src/kube/clock.ts";
-import { KubeConnection } from "../../src/kube/connection.ts";
-import { at, isRecord } from "../../src/kube/decode-json.ts";
 
 /** A test that would wait for ever says for what. */
 async function soon<T>(promise: Promise<T>, what: () => string): Promise<T> {

@@ -1,11 +1,12 @@
 /** Historic bugs of tokens and of what they grant. */
 import type { ByTests, Mutant } from "./mutant.test-kit.ts";
 
-const AUTH = "node/src/access";
+const AUTH = "node/src/auth";
 const byAuth = (file: string, test: string): ByTests => ({ suite: "auth", files: [file], test });
 const byVerifier = (test: string): ByTests => byAuth(`${AUTH}/verifier.test.ts`, test);
 const byForgery = (test: string): ByTests => byAuth(`${AUTH}/verifier-forgery.test.ts`, test);
-const byShapes = (test: string): ByTests => byAuth("tests/auth-matrix/shapes.test.ts", test);
+const byShapes = (test: string): ByTests =>
+  byAuth("tests/integration/auth-matrix/shapes.test.ts", test);
 
 export const authBugs: readonly Mutant[] = [
   {
@@ -13,7 +14,7 @@ export const authBugs: readonly Mutant[] = [
     seenIn: "RFC 7519 §4.1.4",
     edits: [
       {
-        file: "access/claims.ts",
+        file: "auth/tokens/claims.ts",
         find:
           "  if (nowMs >= window.notAfterMs) return " +
           'refuse("tokenExpired", "exp has passed");\n',
@@ -27,7 +28,7 @@ export const authBugs: readonly Mutant[] = [
     seenIn: "caches of verified tokens",
     edits: [
       {
-        file: "access/verifier.ts",
+        file: "auth/tokens/verifier.ts",
         find: "    if (known !== undefined) return checkWindow(known, nowMs) ?? known;",
         replace: "    if (known !== undefined) return known;",
       },
@@ -39,7 +40,7 @@ export const authBugs: readonly Mutant[] = [
     seenIn: "RFC 8725 §3.9",
     edits: [
       {
-        file: "access/claims.ts",
+        file: "auth/tokens/claims.ts",
         find:
           '  return named.some((name) => typeof name === "string" && ' +
           "audiences.includes(name));",
@@ -53,7 +54,7 @@ export const authBugs: readonly Mutant[] = [
     seenIn: "RFC 8725 §2.1",
     edits: [
       {
-        file: "access/signature.ts",
+        file: "auth/tokens/signature.ts",
         find: "  const candidates = candidatesOf(token, keys);\n",
         replace:
           "  const [first] = keys;\n" +
@@ -69,12 +70,12 @@ export const authBugs: readonly Mutant[] = [
     seenIn: "RFC 8725 §2.1, algorithm confusion",
     edits: [
       {
-        file: "access/signature.ts",
+        file: "auth/tokens/signature.ts",
         find: "  const pinned = ofIssuer.filter((key) => key.algorithm === token.algorithm);\n",
         replace: "  const pinned = ofIssuer;\n",
       },
       {
-        file: "access/signature.ts",
+        file: "auth/tokens/signature.ts",
         find:
           "  // jsonwebtoken throws a TypeError at an ECDSA signature of another length.\n" +
           "  if (token.signature.length !== signatureBytes(key.algorithm, key.key)) " +
@@ -88,7 +89,7 @@ export const authBugs: readonly Mutant[] = [
           "return false;\n",
       },
       {
-        file: "access/signature.ts",
+        file: "auth/tokens/signature.ts",
         find: 'import { verify as verifyBytes } from "node:crypto";',
         replace: 'import { createHmac, verify as verifyBytes } from "node:crypto";',
       },
@@ -100,7 +101,7 @@ export const authBugs: readonly Mutant[] = [
     seenIn: "GHSA-xg4h-6gfc-h4m8 and its kind",
     edits: [
       {
-        file: "access/grants.ts",
+        file: "auth/policies/grants.ts",
         find: "Buffer.compare(key, grant.end) < 0),",
         replace: "Buffer.compare(key, grant.end) <= 0),",
       },
@@ -112,7 +113,7 @@ export const authBugs: readonly Mutant[] = [
     seenIn: "CVE-2026-33343, CVE-2026-33413, GHSA-xg4h-6gfc-h4m8",
     edits: [
       {
-        file: "access/grants.ts",
+        file: "auth/policies/grants.ts",
         find: "  end.length === 0 || (rangeEnd.length > 0 && Buffer.compare(rangeEnd, end) <= 0);",
         replace: "  end.length === 0 || rangeEnd.length >= 0;",
       },
@@ -126,7 +127,7 @@ export const authBugs: readonly Mutant[] = [
     seenIn: "CVE-2026-33343, CVE-2026-33413, GHSA-xg4h-6gfc-h4m8",
     edits: [
       {
-        file: "service/writes.ts",
+        file: "service/kv/writes.ts",
         find: "ranges: write.operations.map(({ key }) => one(key))",
         replace: "ranges: write.operations.slice(0, 1).map(({ key }) => one(key))",
       },
@@ -138,7 +139,7 @@ export const authBugs: readonly Mutant[] = [
     seenIn: "this repository's design",
     edits: [
       {
-        file: "access/verifier.ts",
+        file: "auth/tokens/verifier.ts",
         find: '  if (key.grants !== "trusted" || claim === undefined) return [];',
         replace: "  if (claim === undefined) return [];",
       },
@@ -152,7 +153,7 @@ export const authBugs: readonly Mutant[] = [
     seenIn: "etcd #14571 and its kind",
     edits: [
       {
-        file: "access/verifier.ts",
+        file: "auth/tokens/verifier.ts",
         find: "      memory.forgetAll();\n",
         replace: "",
       },

@@ -9,7 +9,7 @@ export const clientBugs: readonly Mutant[] = [
     seenIn: "jetcd, TiDB (Jepsen)",
     edits: [
       {
-        file: "replica/proposals.ts",
+        file: "replica/requests/proposals.ts",
         find: "    this.#parked = [];\n    for",
         replace: "    this.#parked = parked;\n    for",
       },
@@ -26,7 +26,7 @@ export const clientBugs: readonly Mutant[] = [
     seenIn: "jetcd, TiDB (Jepsen)",
     edits: [
       {
-        file: "replica/proposals.ts",
+        file: "replica/requests/proposals.ts",
         find: "      if (routedTerm !== null && routedTerm < term) this.park(sequence);",
         replace: "      if (routedTerm !== null && routedTerm <= term) this.park(sequence);",
       },
@@ -43,7 +43,7 @@ export const clientBugs: readonly Mutant[] = [
     seenIn: "jetcd, TiDB (Jepsen)",
     edits: [
       {
-        file: "replica/proposals.ts",
+        file: "replica/requests/proposals.ts",
         find: '      if (routedTerm !== null) this.fail(sequence, "OUTCOME_UNKNOWN", detail);',
         replace: "      if (routedTerm !== null && detail.length > 0) this.park(sequence);",
       },
@@ -67,7 +67,7 @@ export const clientBugs: readonly Mutant[] = [
     seenIn: "jetcd, TiDB (Jepsen)",
     edits: [
       {
-        file: "replica/proposals.ts",
+        file: "replica/requests/proposals.ts",
         find: 'this.fail(sequence, "OUTCOME_UNKNOWN", "the deadline passed',
         replace: 'this.fail(sequence, "NO_LEADER", "the deadline passed',
       },
@@ -84,7 +84,7 @@ export const clientBugs: readonly Mutant[] = [
     seenIn: "this repository's design",
     edits: [
       {
-        file: "storage/state/state-machine.ts",
+        file: "mvcc/apply/state-machine.ts",
         find: "        if (header.origin === origin) settled",
         replace: "        if (header.origin === origin || origin > 0) settled",
       },

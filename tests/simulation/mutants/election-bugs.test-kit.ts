@@ -57,7 +57,7 @@ export const electionBugs: readonly Mutant[] = [
     seenIn: "Raft §5.4.1",
     edits: [
       {
-        file: "raft/vote.ts",
+        file: "raft/election/vote.ts",
         find: "  const voteGranted = isVoteFree(node, message) && isUpToDate(node, message);\n",
         replace: "  const voteGranted = isVoteFree(node, message);\n",
       },
@@ -69,7 +69,7 @@ export const electionBugs: readonly Mutant[] = [
     seenIn: "Raft §5.4.1, Figure 8",
     edits: [
       {
-        file: "raft/election-standing.ts",
+        file: "raft/election/candidacy.ts",
         find:
           "  if (candidate.lastLogTerm !== own.lastLogTerm) " +
           "return candidate.lastLogTerm > own.lastLogTerm;\n",
@@ -107,7 +107,7 @@ export const electionBugs: readonly Mutant[] = [
     seenIn: "thesis §9.6",
     edits: [
       {
-        file: "raft/vote.ts",
+        file: "raft/election/vote.ts",
         find: "    !isLeaderAlive(node) &&\n",
         replace: "",
       },
@@ -131,7 +131,7 @@ export const electionBugs: readonly Mutant[] = [
     seenIn: "this repository",
     edits: [
       {
-        file: "raft/heartbeat.ts",
+        file: "raft/replication/heartbeat.ts",
         find: "if (leadershipOf(node).isVoteDurable) node",
         replace: "if (leadershipOf(node).isVoteDurable || node.id > 0) node",
       },
@@ -143,7 +143,7 @@ export const electionBugs: readonly Mutant[] = [
     seenIn: "thesis §3.10",
     edits: [
       {
-        file: "raft/transfer.ts",
+        file: "raft/election/transfer.ts",
         find: "  if (peer.matchIndex === node.log.lastIndex) sendTimeoutNow(node, peer.id);",
         replace: "  if (peer.matchIndex >= 0) sendTimeoutNow(node, peer.id);",
       },
@@ -155,7 +155,7 @@ export const electionBugs: readonly Mutant[] = [
     seenIn: "thesis §3.10",
     edits: [
       {
-        file: "raft/own-log.ts",
+        file: "raft/log/own-log.ts",
         find: "  if (node.transfer !== null) {",
         replace: "  if (node.transfer !== null && node.ticks < 0) {",
       },
@@ -167,20 +167,20 @@ export const electionBugs: readonly Mutant[] = [
     seenIn: "this repository, seed 5095",
     edits: [
       {
-        file: "replica/snapshot-sender.ts",
+        file: "replica/snapshots/sender.ts",
         find: "    if (this.#ports.leadingTerm() !== term) ended(false);\n    else this",
         replace:
           "    const now = this.#ports.leadingTerm() ?? ((term + 1) as Term);\n" +
           "    if (now < term) ended(false);\n    else this",
       },
       {
-        file: "replica/snapshot-sender.ts",
+        file: "replica/snapshots/sender.ts",
         find: ".sendSnapshot(to, term, source, ended);",
         replace: ".sendSnapshot(to, now, source, ended);",
       },
     ],
     caughtBy: byUnit(
-      "node/src/replica/snapshot-transfer.test.ts",
+      "node/src/replica/snapshots/transfer.test.ts",
       "a snapshot that was opened too late for its leader never leaves (seed 5095)",
     ),
   },

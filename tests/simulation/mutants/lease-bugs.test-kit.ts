@@ -1,9 +1,9 @@
 /** Historic bugs of leases: who may renew them, and who may end them. */
 import { byUnit, type Mutant } from "./mutant.test-kit.ts";
 
-const KEEPER = "replica/lease-keeper.ts";
+const KEEPER = "replica/leases/lessor.ts";
 const byKeeper = byUnit(
-  "node/src/replica/lease-keeper.test.ts",
+  "node/src/replica/leases/lessor.test.ts",
   "a renewal counts once the leader has proved that it still leads",
 );
 
@@ -20,7 +20,7 @@ export const leaseBugs: readonly Mutant[] = [
     ],
     caughtBy: {
       suite: "storage",
-      files: ["node/src/storage/state/leases.test.ts"],
+      files: ["node/src/mvcc/apply/leases.test.ts"],
       test: "an expiry does nothing in a later term than that of the leader which decided it",
     },
   },
@@ -30,7 +30,7 @@ export const leaseBugs: readonly Mutant[] = [
     edits: [{ file: "kv/leases.ts", find: " && command.grantedAt === grantedAt", replace: "" }],
     caughtBy: {
       suite: "storage",
-      files: ["node/src/storage/state/leases.test.ts"],
+      files: ["node/src/mvcc/apply/leases.test.ts"],
       test: "the end of a lease doesn't end a later one with the same ID",
     },
   },

@@ -62,7 +62,7 @@ export const ROUGH = {
   chunkDamage: 0,
 };
 
-const GOLDEN = "tests/golden/golden.test.ts";
+const GOLDEN = "tests/simulation/golden/golden.test.ts";
 const PAPER = "node/src/raft/paper.test.ts";
 
 /** @param test the script, as golden.test.ts names it */

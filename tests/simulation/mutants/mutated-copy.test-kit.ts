@@ -18,8 +18,8 @@ const TESTED = [
   "node/testing",
   "node/package.json",
   "tsconfig.base.json",
-  "tests/golden",
-  "tests/auth-matrix",
+  "tests/simulation/golden",
+  "tests/integration/auth-matrix",
   "tests/budget.test-kit.ts",
   "tests/seeded-random.test-kit.ts",
 ];

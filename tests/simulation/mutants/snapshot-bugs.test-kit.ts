@@ -11,7 +11,7 @@ const SNAPSHOTS = {
   faultEveryUs: 600_000,
 } as const;
 
-const INSTALL_RACE = "node/src/replica/install-race.test.ts";
+const INSTALL_RACE = "node/src/replica/snapshots/install-race.test.ts";
 
 export const snapshotBugs: readonly Mutant[] = [
   {
@@ -19,7 +19,7 @@ export const snapshotBugs: readonly Mutant[] = [
     seenIn: "etcd #9087, #10864",
     edits: [
       {
-        file: "storage/state/snapshot-export.ts",
+        file: "mvcc/snapshot/export.ts",
         find: "      configuration: options.configuration,",
         replace:
           "      configuration: { members: options.configuration.members.filter(" +
@@ -84,7 +84,7 @@ export const snapshotBugs: readonly Mutant[] = [
     seenIn: "Raft §7",
     edits: [
       {
-        file: "raft/snapshot.ts",
+        file: "raft/replication/snapshot.ts",
         find: "  if (node.log.term(index) === term) {\n",
         replace: "  if (node.log.term(index) === term && node.ticks < 0) {\n",
       },
@@ -99,7 +99,7 @@ export const snapshotBugs: readonly Mutant[] = [
     seenIn: "thesis §6.3",
     edits: [
       {
-        file: "storage/state/exported-rows.ts",
+        file: "mvcc/snapshot/exported-rows.ts",
         find: "end: Uint8Array.of(TAG_END),",
         // TAG_IDEMPOTENCY: the snapshot ends before these records.
         replace: "end: Uint8Array.of(0x09),",
@@ -107,7 +107,7 @@ export const snapshotBugs: readonly Mutant[] = [
     ],
     caughtBy: {
       suite: "storage",
-      files: ["node/src/storage/state/idempotency.test.ts"],
+      files: ["node/src/mvcc/apply/idempotency.test.ts"],
       test: "a retry after a snapshot is not applied again",
     },
   },
@@ -116,7 +116,7 @@ export const snapshotBugs: readonly Mutant[] = [
     seenIn: "etcd-io/raft",
     edits: [
       {
-        file: "raft/snapshot.ts",
+        file: "raft/replication/snapshot.ts",
         find: "  if (report.delivered) {",
         replace: "  if (report.index > 0) {",
       },
@@ -128,7 +128,7 @@ export const snapshotBugs: readonly Mutant[] = [
     seenIn: "thesis §5.1",
     edits: [
       {
-        file: "storage/state/snapshot-import.ts",
+        file: "mvcc/snapshot/import.ts",
         find: "    this.#engine.write(this.#batch, { sync: true });",
         replace: "    this.#engine.write(this.#batch, { sync: false });",
       },

@@ -9,7 +9,7 @@ const CRASHES = {
 } as const;
 
 const REMOVES_EVENT_OF_COMPACT_REVISION = {
-  file: "storage/state/compaction.ts",
+  file: "mvcc/history/compaction.ts",
   find: "keyOf({ revision: target, sub: 0 })",
   replace: "keyOf({ revision: (target + 1) as never, sub: 0 })",
 };
@@ -20,7 +20,7 @@ export const stateBugs: readonly Mutant[] = [
     seenIn: "etcd 3.5, #13766",
     edits: [
       {
-        file: "storage/state/pending-effects.ts",
+        file: "mvcc/apply/pending-effects.ts",
         find:
           "    this.#batch.put(FIGURES_KEY, encodeFigures(this.figures));\n" +
           "    this.#engine.write(this.#batch, options);",
@@ -42,7 +42,7 @@ export const stateBugs: readonly Mutant[] = [
     seenIn: "etcd #17780 and its kind",
     edits: [
       {
-        file: "storage/state/history-eras.ts",
+        file: "mvcc/history/segments.ts",
         find: "eras.findIndex((era) => era <= compactRevision + 1);",
         replace: "eras.findIndex((era) => era <= revision + 1);",
       },
@@ -60,7 +60,7 @@ export const stateBugs: readonly Mutant[] = [
     edits: [REMOVES_EVENT_OF_COMPACT_REVISION],
     caughtBy: {
       suite: "storage",
-      files: ["node/src/storage/state/compaction.test.ts"],
+      files: ["node/src/mvcc/history/compaction.test.ts"],
       test: "compaction removes everything that no read can reach",
     },
   },
@@ -70,7 +70,7 @@ export const stateBugs: readonly Mutant[] = [
     edits: [
       REMOVES_EVENT_OF_COMPACT_REVISION,
       {
-        file: "storage/state/state-machine.ts",
+        file: "mvcc/apply/state-machine.ts",
         find: "    if (revision === figures.revision) return;\n",
         replace:
           "    figures.revision = revision as typeof figures.revision;\n" +
@@ -79,7 +79,7 @@ export const stateBugs: readonly Mutant[] = [
     ],
     caughtBy: {
       suite: "storage",
-      files: ["node/src/storage/state/compaction.test.ts"],
+      files: ["node/src/mvcc/history/compaction.test.ts"],
       test: "a compaction takes the eras that hold nothing it leaves to be read",
     },
   },
@@ -88,14 +88,14 @@ export const stateBugs: readonly Mutant[] = [
     seenIn: "this repository's design",
     edits: [
       {
-        file: "storage/state/pending-effects.ts",
+        file: "mvcc/apply/pending-effects.ts",
         find: "      this.#sub += 1;\n",
         replace: "      this.#sub += 1;\n      this.#era.advance(this.figures);\n",
       },
     ],
     caughtBy: {
       suite: "storage",
-      files: ["node/src/storage/state/compaction.test.ts"],
+      files: ["node/src/mvcc/history/compaction.test.ts"],
       test: "an era ends by its bytes, goes on after a restart, and holds revisions whole",
     },
   },
@@ -104,7 +104,7 @@ export const stateBugs: readonly Mutant[] = [
     seenIn: "this repository's design",
     edits: [
       {
-        file: "storage/state/history-eras.ts",
+        file: "mvcc/history/segments.ts",
         find: "    if (era <= revision + 1) return;\n",
         replace: "    if (era > 0) return;\n",
       },
@@ -121,7 +121,7 @@ export const stateBugs: readonly Mutant[] = [
     seenIn: "etcd #18667, PR 21432",
     edits: [
       {
-        file: "storage/state/state-machine.ts",
+        file: "mvcc/apply/state-machine.ts",
         find: "    if (readsRange(command) && this.#effects.operations > 0) this.#write();\n",
         replace: "",
       },
@@ -138,7 +138,7 @@ export const stateBugs: readonly Mutant[] = [
     seenIn: "etcd 3.5, #13766",
     edits: [
       {
-        file: "storage/state/state-machine.ts",
+        file: "mvcc/apply/state-machine.ts",
         find: "    assertLastEvent(engine, figures);\n    const configuration",
         replace:
           "    if (figures.appliedIndex > 1) {\n" +
@@ -158,14 +158,14 @@ export const stateBugs: readonly Mutant[] = [
     seenIn: "etcd 3.5, #13766 (no corruption check by default)",
     edits: [
       {
-        file: "storage/state/state-machine.ts",
+        file: "mvcc/apply/state-machine.ts",
         find: "    if (actual === undefined) return null;\n",
         replace: "    if (actual === undefined || actual >= 0) return null;\n",
       },
     ],
     caughtBy: {
       suite: "storage",
-      files: ["node/src/storage/state/state-machine.test.ts"],
+      files: ["node/src/mvcc/apply/state-machine.test.ts"],
       test: "every replica notes its hash at the same entries, and the last ones are kept",
     },
   },
@@ -174,7 +174,7 @@ export const stateBugs: readonly Mutant[] = [
     seenIn: "this repository, until December 2026",
     edits: [
       {
-        file: "replica/hash-check.ts",
+        file: "replica/checks/hash-check.ts",
         find: 'this.#ports.propose({ type: "verifyHash", index, hash: majority })',
         replace:
           'this.#ports.propose({\n      type: "verifyHash",\n      index,\n' +
@@ -182,7 +182,7 @@ export const stateBugs: readonly Mutant[] = [
       },
     ],
     caughtBy: byUnit(
-      "node/src/replica/hash-check.test.ts",
+      "node/src/replica/checks/hash-check.test.ts",
       "the leader proposes the majority's hash, not its own",
     ),
   },
@@ -191,13 +191,13 @@ export const stateBugs: readonly Mutant[] = [
     seenIn: "this repository's design",
     edits: [
       {
-        file: "replica/hash-comparison.ts",
+        file: "replica/checks/hash-comparison.ts",
         find: "if (report?.isCopy === false) proofs",
         replace: "if (report !== undefined) proofs",
       },
     ],
     caughtBy: byUnit(
-      "node/src/replica/hash-comparison.test.ts",
+      "node/src/replica/checks/hash-comparison.test.ts",
       "a corrupt leader and the copy that it sent can't outvote a healthy replica",
     ),
   },

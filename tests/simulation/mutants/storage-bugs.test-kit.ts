@@ -115,14 +115,14 @@ export const storageBugs: readonly Mutant[] = [
     seenIn: "this repository, until December 2026",
     edits: [
       {
-        file: "storage/rocksdb-folders.ts",
+        file: "storage/engine/rocksdb-folders.ts",
         find: "    removeUnprovenLog(realFiles, path);\n",
         replace: "",
       },
     ],
     caughtBy: {
       suite: "storage",
-      files: ["node/src/storage/rocksdb-wal.test.ts"],
+      files: ["node/src/storage/engine/rocksdb-wal.test.ts"],
       test: "a power cut that loses the end of an older log leaves no gap",
     },
   },
@@ -131,7 +131,7 @@ export const storageBugs: readonly Mutant[] = [
     seenIn: "Protocol-Aware Recovery (FAST 2018)",
     edits: [
       {
-        file: "storage/state/state-reader.ts",
+        file: "mvcc/read/state-reader.ts",
         find:
           "    const values = this.#engine.getMany(stored, READ_MS_MAX);\n" +
           "    const records = values.map(",
@@ -144,7 +144,7 @@ export const storageBugs: readonly Mutant[] = [
     ],
     caughtBy: {
       suite: "storage",
-      files: ["node/src/storage/state/rot.test.ts"],
+      files: ["node/src/mvcc/rot.test.ts"],
       test: "with any one row rotten every read is right or refused",
     },
   },

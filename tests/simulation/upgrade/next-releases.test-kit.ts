@@ -7,11 +7,11 @@ import { FEATURE_VERSION } from "../../../node/src/kv/index.ts";
 import type { Edit } from "../mutants/mutant.test-kit.ts";
 
 const SETTINGS = "kv/cluster-settings.ts";
-const COMMAND = "kv/command-codec.ts";
+const COMMAND = "kv/codec/command.ts";
 const REPLICA = "replica/replica.ts";
-const RECORD = "kv/record-codec.ts";
+const RECORD = "kv/codec/record.ts";
 const SEGMENT = "storage/log/segment-header.ts";
-const MEMBER = "storage/member-files.ts";
+const MEMBER = "storage/data-dir/member-files.ts";
 
 /** The feature version of the next release. */
 export const nextVersion: number = FEATURE_VERSION + 1;
@@ -81,7 +81,7 @@ export const nextCommands: readonly Edit[] = [
 
 /** Stands for a command that the next release introduces. */
 export const nextDeleteRange: Edit = {
-  file: "kv/command-numbers.ts",
+  file: "kv/codec/command-numbers.ts",
   find: "  deleteRange: 1,",
   replace: `  deleteRange: ${nextVersion},`,
 };

@@ -12,7 +12,7 @@ import {
   readAll,
 } from "../../../testing/storage/log/log.ts";
 import { DecodeError } from "../../codec/index.ts";
-import { StorageError } from "../errors.ts";
+import { StorageError } from "../../mvcc/errors.ts";
 import { packEntries, unpackEntries, visitEntries } from "./entry-block.ts";
 import { decodeFrameHeader } from "./frame.ts";
 import { decodeSegmentHeader, SEGMENT_HEADER_BYTES } from "./segment-header.ts";

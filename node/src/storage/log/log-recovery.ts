@@ -3,8 +3,9 @@
  * a crash are told apart from damage: unfinished segments end in `.tmp`, segments before the latest
  * reset are void, everything else must be whole.
  */
+
+import { corrupt, StorageError } from "../../mvcc/index.ts";
 import type { ClusterId } from "../../raft/index.ts";
-import { corrupt, StorageError } from "../errors.ts";
 import type { Files } from "../files.ts";
 import {
   decodeSegmentHeader,

@@ -3,8 +3,9 @@
  * before. It reports a write that a power cut left incomplete, rejects any other disagreement, and
  * changes nothing.
  */
+
+import { corrupt } from "../../mvcc/index.ts";
 import type { HardState } from "../../raft/index.ts";
-import { corrupt } from "../errors.ts";
 import type { Files, OpenFile } from "../files.ts";
 import type { FrameHeader } from "./frame.ts";
 import type { FoundSegment } from "./log-recovery.ts";

@@ -7,8 +7,9 @@
  *
  * A failed write or sync is final: nothing is tried again, every later call throws the same error.
  */
+
+import { corrupt } from "../../mvcc/index.ts";
 import type { ClusterId, Entry, HardState } from "../../raft/index.ts";
-import { corrupt } from "../errors.ts";
 import type { Files } from "../files.ts";
 import { type EntryBlock, limitBlock, sliceBlock } from "./entry-block.ts";
 import type { TermRun } from "./log-facts.ts";

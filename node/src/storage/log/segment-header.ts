@@ -5,6 +5,7 @@
  */
 import { crc32 } from "node:zlib";
 import { ByteReader, ByteWriter, DecodeError } from "../../codec/index.ts";
+import { checkGroup, corrupt, StorageError, unknownFormat } from "../../mvcc/index.ts";
 import {
   type ClusterId,
   type HardState,
@@ -13,7 +14,6 @@ import {
   toNodeId,
   toTerm,
 } from "../../raft/index.ts";
-import { checkGroup, corrupt, StorageError, unknownFormat } from "../errors.ts";
 
 /** Frames begin here. */
 export const SEGMENT_HEADER_BYTES = 512;

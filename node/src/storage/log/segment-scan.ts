@@ -5,7 +5,7 @@
  * whole sectors of zeros. What is bad without such a sector was once whole: corruption, too (the
  * rule of etcd's WAL). Only the rest is a torn tail, which never was acknowledged.
  */
-import { corrupt } from "../errors.ts";
+import { corrupt } from "../../mvcc/index.ts";
 import {
   decodeFrameHeader,
   FRAME_ALIGNMENT,

@@ -2,8 +2,9 @@
  * One open segment file: appends frames at its end and reads them back with their checksums. It
  * never decides what belongs into the log; `log.ts` does.
  */
+
+import { corrupt } from "../../mvcc/index.ts";
 import type { HardState } from "../../raft/index.ts";
-import { corrupt } from "../errors.ts";
 import type { Files, OpenFile } from "../files.ts";
 import type { EntryBlock } from "./entry-block.ts";
 import {

@@ -10,7 +10,7 @@ import {
   readResult,
   readSnapshotBegin,
   writeSnapshotBegin,
-} from "../snapshot-frames.ts";
+} from "../snapshot/frames.ts";
 import { queuedBytes, readPeerMessage, writePeerMessage } from "./peer-message.ts";
 import { SegmentWriter } from "./segment-writer.ts";
 

@@ -6,7 +6,7 @@ import {
   randomSnapshotBegin,
 } from "../../../testing/transport/codec/random-message.ts";
 import { toNodeId } from "../../raft/index.ts";
-import { readSnapshotBegin, writeSnapshotBegin } from "../snapshot-frames.ts";
+import { readSnapshotBegin, writeSnapshotBegin } from "../snapshot/frames.ts";
 import { readPeerMessage, writePeerMessage } from "./peer-message.ts";
 import { SegmentWriter } from "./segment-writer.ts";
 

@@ -19,7 +19,7 @@ import {
 } from "../../../src/raft/index.ts";
 import type { ForwardedProposal, PeerMessage } from "../../../src/replica/index.ts";
 import type { Direction } from "../../../src/transport/codec/peer-message.ts";
-import type { SnapshotBegin } from "../../../src/transport/snapshot-frames.ts";
+import type { SnapshotBegin } from "../../../src/transport/snapshot/frames.ts";
 
 /** The same values in every run. */
 const draw = seededRandom(1);

@@ -7,8 +7,8 @@ import {
   templateField,
 } from "../../../testing/model/desired/desired.ts";
 import type { KubeObject, Observed } from "../observed.ts";
-import { certManagerFaults } from "../plan/certificates.ts";
-import { secretFaults } from "../plan/secrets.ts";
+import { certManagerFaults } from "../plan/secrets/certificates.ts";
+import { secretFaults } from "../plan/secrets/secrets.ts";
 import type { DesiredInputs } from "./inputs.ts";
 import { valueAt } from "./json.ts";
 import { certificateSecretName } from "./tls.ts";

@@ -4,7 +4,7 @@
  */
 import type { KVCluster } from "../api/types.ts";
 import type { KubeObject } from "../observed.ts";
-import { durationMs } from "../plan/renewal.ts";
+import { durationMs } from "../plan/secrets/renewal.ts";
 import { childMetadata } from "./child-metadata.ts";
 import type { DesiredInputs } from "./inputs.ts";
 import { certificateHosts, certificateSecretName } from "./tls.ts";

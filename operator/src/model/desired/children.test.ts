@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { fullSpec } from "../../../../tests/kubernetes/specs.test-kit.ts";
+import { fullSpec } from "../../../../tests/kubernetes/api/specs.test-kit.ts";
 import {
   childOf,
   clusterWith,

@@ -1,11 +1,11 @@
 /** All children of a KVCluster, in the order in which they are made: what pods need comes first. */
 import { childNames } from "../names.ts";
 import type { KubeObject } from "../observed.ts";
-import { buildAccessConfigMap } from "./access-config-map.ts";
-import { authorityConfigMaps } from "./authority-config-map.ts";
 import { certificates } from "./certificate.ts";
 import { buildClientService } from "./client-service.ts";
-import { buildConfigMap } from "./config-map.ts";
+import { buildAccessConfigMap } from "./config/access-config-map.ts";
+import { authorityConfigMaps } from "./config/authority-config-map.ts";
+import { buildConfigMap } from "./config/config-map.ts";
 import { buildHeadlessService } from "./headless-service.ts";
 import type { DesiredInputs } from "./inputs.ts";
 import { withIntent } from "./intent.ts";

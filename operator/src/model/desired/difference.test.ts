@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { KubeObject } from "../observed.ts";
-import { additionsTo } from "./additions.ts";
 import { differsFrom } from "./difference.ts";
 import { withIntent } from "./intent.ts";
+import { additionsTo } from "./pod/additions.ts";
 
 const thing = (spec: object, others: object = {}): KubeObject => ({
   apiVersion: "v1",

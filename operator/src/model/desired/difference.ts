@@ -6,9 +6,9 @@
 import { intentAnnotation } from "../names.ts";
 import type { KubeObject } from "../observed.ts";
 import { compareQuantities } from "../quantity.ts";
-import { additionsTo } from "./additions.ts";
 import { isJsonObject, type JsonObject, valueAt } from "./json.ts";
 import { itemKey, mergeKeys } from "./merge-keys.ts";
+import { additionsTo } from "./pod/additions.ts";
 
 /** A field of an intent that the live object doesn't have as wanted. */
 export interface Difference {

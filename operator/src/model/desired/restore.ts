@@ -24,10 +24,10 @@ import type { DesiredInputs } from "./inputs.ts";
 import { withIntent } from "./intent.ts";
 import { isJsonObject, type JsonObject } from "./json.ts";
 import { claimMetadata } from "./kept-metadata.ts";
-import { baseContainer } from "./node-container.ts";
-import { basePodSpec, podSecurityContext } from "./pod-template.ts";
+import { baseContainer } from "./pod/node-container.ts";
+import { basePodSpec, podSecurityContext } from "./pod/pod-template.ts";
+import { dataVolumeName, volumeMounts, volumes, withCurrentVolume } from "./pod/volumes.ts";
 import { claimSpec, newClaimAnnotations } from "./stateful-set.ts";
-import { dataVolumeName, volumeMounts, volumes, withCurrentVolume } from "./volumes.ts";
 
 /** Volumes of a node that a restore doesn't need. Those of the user may have a private CA. */
 const unusedVolumes: readonly unknown[] = [

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { test } from "node:test";
-import { fullSpec } from "../../../../tests/kubernetes/specs.test-kit.ts";
+import { fullSpec } from "../../../../tests/kubernetes/api/specs.test-kit.ts";
 import {
   childOf,
   clusterWith,
@@ -10,8 +10,8 @@ import {
   templateField,
 } from "../../../testing/model/desired/desired.ts";
 import { configAnnotation, ownVolumes } from "../names.ts";
+import { shutdownGraceMs } from "./config/node-config.ts";
 import { valueAt } from "./json.ts";
-import { shutdownGraceMs } from "./node-config.ts";
 
 const names = (list: unknown): unknown[] => (list as { name: string }[]).map(({ name }) => name);
 const env = (spec: object): Record<string, unknown> =>

@@ -9,8 +9,8 @@ import { childMetadata } from "./child-metadata.ts";
 import type { DesiredInputs } from "./inputs.ts";
 import type { JsonObject } from "./json.ts";
 import { claimMetadata } from "./kept-metadata.ts";
-import { buildPodTemplate } from "./pod-template.ts";
-import { dataVolumeName } from "./volumes.ts";
+import { buildPodTemplate } from "./pod/pod-template.ts";
+import { dataVolumeName } from "./pod/volumes.ts";
 
 const claimOf = (cluster: KVCluster): JsonObject => ({
   apiVersion: "v1",

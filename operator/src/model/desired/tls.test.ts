@@ -15,8 +15,8 @@ import {
   planCertificates,
   renewalWants,
   tlsStatusOf,
-} from "../plan/certificates.ts";
-import { authoritiesToPublish, trustedAuthorities } from "./authority-config-map.ts";
+} from "../plan/secrets/certificates.ts";
+import { authoritiesToPublish, trustedAuthorities } from "./config/authority-config-map.ts";
 import type { DesiredInputs } from "./inputs.ts";
 import { valueAt } from "./json.ts";
 import { memberNames, tlsModeOf } from "./tls.ts";

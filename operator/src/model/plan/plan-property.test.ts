@@ -22,8 +22,8 @@ import {
   SimOperator,
 } from "../../../testing/model/plan/world-operator.ts";
 import { Violation } from "../../../testing/model/plan/world-rules.ts";
-import { conditionOf } from "./condition.ts";
 import { createPlanner } from "./plan.ts";
+import { conditionOf } from "./status/condition.ts";
 
 const STEPS = 80;
 const SETTLE_PASSES_MAX = 1000;

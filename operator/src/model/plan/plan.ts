@@ -5,16 +5,20 @@
  */
 import type { Observed, OperatorDefaults } from "../observed.ts";
 import type { Action, Plan } from "./action.ts";
-import { type ChildrenPlanner, planOwnChildren, touchesStatefulSet } from "./children-planner.ts";
-import { conditionOf } from "./condition.ts";
-import { type Facts, factsOf, isOutdated } from "./facts.ts";
+import {
+  type ChildrenPlanner,
+  planOwnChildren,
+  touchesStatefulSet,
+} from "./children/children-planner.ts";
+import { type Facts, factsOf, isOutdated } from "./facts/facts.ts";
+import { withInheritedStatus } from "./facts/recreation.ts";
 import { requeueMs } from "./limits.ts";
 import { planRequests } from "./recovery/requests.ts";
 import { withCurrentGeneration } from "./recovery/volume-generation.ts";
-import { withInheritedStatus } from "./recreation.ts";
-import { statusOf } from "./status.ts";
-import { runSteps } from "./steps.ts";
-import { tellStory } from "./story.ts";
+import { conditionOf } from "./status/condition.ts";
+import { tellStory } from "./status/events.ts";
+import { statusOf } from "./status/status.ts";
+import { runSteps } from "./steps/steps.ts";
 
 export const plan = (observed: Observed, defaults: OperatorDefaults): Plan =>
   createPlanner(planOwnChildren)(observed, defaults);

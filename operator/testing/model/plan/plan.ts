@@ -4,7 +4,7 @@ import { requestedClassOf } from "../../../src/model/desired/stateful-set.ts";
 import { classAnnotation } from "../../../src/model/names.ts";
 import type { OperatorDefaults } from "../../../src/model/observed.ts";
 import type { KubeAction } from "../../../src/model/plan/action.ts";
-import type { ChildrenPlanner } from "../../../src/model/plan/children-planner.ts";
+import type { ChildrenPlanner } from "../../../src/model/plan/children/children-planner.ts";
 
 export const defaults: OperatorDefaults = {
   image: "kv:1",

@@ -10,8 +10,8 @@ import type {
   ObservedSecret,
   ObservedStatefulSet,
 } from "../../../src/model/observed.ts";
-import { type Facts, factsOf } from "../../../src/model/plan/facts.ts";
-import { neededSecrets } from "../../../src/model/plan/secrets.ts";
+import { type Facts, factsOf } from "../../../src/model/plan/facts/facts.ts";
+import { neededSecrets } from "../../../src/model/plan/secrets/secrets.ts";
 import { makeCluster } from "./plan.ts";
 
 export const NOW: number = Date.UTC(2026, 0, 2);

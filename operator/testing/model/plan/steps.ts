@@ -1,6 +1,6 @@
 /** Short forms of what a step answers, for comparison. */
 import type { Action } from "../../../src/model/plan/action.ts";
-import type { Step } from "../../../src/model/plan/step.ts";
+import type { Step } from "../../../src/model/plan/steps/step.ts";
 import { factsIn, type Scene } from "./scene.ts";
 
 /** `deletePod demo-1`, `removeMember demo-2`, …; null: nothing; `wait: …` or `blocked: …`. */

@@ -1,5 +1,5 @@
 /** Failures that Raft doesn't notice, and clients that do: they write through the Service. */
-import { at, listOf, recordOf } from "../../../src/kube/decode-json.ts";
+import { at, listOf, recordOf } from "../../../src/kube/client/decode-json.ts";
 import { childLabels, type KubeObject } from "../../../src/model/index.ts";
 import type { World } from "./world.ts";
 import { type BadImage, isBad, type SimPod } from "./world-kubernetes.ts";

@@ -1,5 +1,5 @@
 /** KVRestores in a simulated world, with the pods and the claim of their recovery. */
-import { at, recordsOf } from "../../../src/kube/decode-json.ts";
+import { at, recordsOf } from "../../../src/kube/client/decode-json.ts";
 import {
   generationOfTemplate,
   intentAnnotation,

@@ -1,5 +1,5 @@
 /** How the simulated API server treats the sizes and annotations of volume claims. */
-import { at, listOf, textOf } from "../../../src/kube/decode-json.ts";
+import { at, listOf, textOf } from "../../../src/kube/client/decode-json.ts";
 import {
   classAnnotation,
   compareQuantities,

@@ -5,7 +5,7 @@
  * the rules.
  */
 import { createHash } from "node:crypto";
-import { at, listOf, textOf } from "../../../src/kube/decode-json.ts";
+import { at, listOf, textOf } from "../../../src/kube/client/decode-json.ts";
 import { saveStatus } from "../../../src/model/api/saved-status.ts";
 import { canonicalJson } from "../../../src/model/desired/stable-hash.ts";
 import type {

@@ -7,10 +7,10 @@ import { canonicalJson } from "../../desired/stable-hash.ts";
 import { paths } from "../../names.ts";
 import { formatTime, parseTime } from "../../time.ts";
 import type { KubeAction } from "../action.ts";
-import type { Facts } from "../facts.ts";
+import type { Facts } from "../facts/facts.ts";
+import { describePlace } from "../facts/instances.ts";
+import type { MemberFact } from "../facts/member-facts.ts";
 import { READY_PODS_WAIT_MS } from "../limits.ts";
-import type { MemberFact } from "../member-facts.ts";
-import { describePlace } from "../places.ts";
 import type { Recovery } from "./state.ts";
 
 /** Reasons of a KVRestore's conditions. `docs/operations/recovery.md` explains each one. */

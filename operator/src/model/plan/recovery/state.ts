@@ -13,7 +13,7 @@ import { volumeMessageCharactersMax } from "../../api/restore-schema.ts";
 import type { KVRestore, VolumeReport } from "../../api/types.ts";
 import { inspectionPodName, podName, salvagePodName } from "../../names.ts";
 import type { Observed, ObservedClaim, RecoveryOutcome } from "../../observed.ts";
-import { hasFormerClass } from "../storage-move.ts";
+import { hasFormerClass } from "../facts/storage-move.ts";
 import { currentGeneration, generationOf } from "./volume-generation.ts";
 
 /** A pod that reads a member's volume. */

@@ -1,8 +1,8 @@
 /** Reports a running recovery in the KVCluster's status. No other step runs meanwhile. */
 import type { EventIntent } from "../action.ts";
-import { conditionOf } from "../condition.ts";
-import type { Facts } from "../facts.ts";
-import { event, type StepResult } from "../step.ts";
+import type { Facts } from "../facts/facts.ts";
+import { conditionOf } from "../status/condition.ts";
+import { event, type StepResult } from "../steps/step.ts";
 import type { Recovery } from "./state.ts";
 
 export const describeRecovery = ({ request, message }: Recovery): string =>

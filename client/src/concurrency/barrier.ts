@@ -1,0 +1,60 @@
+/**
+ * A barrier that opens when enough participants wait at it. Whoever sees that first writes down
+ * that it has opened, so a participant that goes on and leaves keeps nobody else waiting. Only
+ * those that came after the last opening count, so the same barrier can be used again.
+ */
+import { type Checks, callOptionsOf, check, countRule } from "../argument-checks.ts";
+import type { KVStoreClient } from "../client.ts";
+import { type LeaseOptions, leaseChecks } from "../lease.ts";
+import { leave, queue, queueRange } from "./queue.ts";
+import { followRange } from "./range-follower.ts";
+
+export interface BarrierOptions extends LeaseOptions {
+  /** How many have to wait before all go on. */
+  readonly count: number;
+  /** Ends the wait. */
+  readonly signal?: AbortSignal;
+}
+
+const barrierChecks: Checks<BarrierOptions> = { ...leaseChecks, count: countRule };
+
+/** @throws KVClientError; the signal's reason when it fires before the barrier opens */
+export async function waitAtBarrier(
+  client: KVStoreClient,
+  name: string,
+  options: BarrierOptions,
+): Promise<void> {
+  const callOptions = callOptionsOf(options, barrierChecks);
+  const { ttlMs, count } = options;
+  check("count", count, countRule);
+  const { lease } = await queue(client, {
+    ...callOptions,
+    name,
+    ttlMs,
+    wait: ({ token }, signal) => waitUntilOpen(client, name, { token, count, signal }),
+  });
+  await leave(lease);
+}
+
+interface Wait {
+  readonly token: number;
+  readonly count: number;
+  readonly signal: AbortSignal;
+}
+
+async function waitUntilOpen(
+  client: KVStoreClient,
+  name: string,
+  { token, count, signal }: Wait,
+): Promise<void> {
+  // No lease has the ID 0, so this key is nobody's place.
+  const key = `${name}/0`;
+  for await (const { entries } of followRange(client, queueRange(name), { signal })) {
+    const all = [...entries.values()];
+    const openedAt = all.find((entry) => entry.keyText() === key)?.modRevision ?? null;
+    if (openedAt !== null && openedAt > token) return;
+    const waiting = all.filter(({ createRevision }) => createRevision > (openedAt ?? 0));
+    // Only one opening can follow the last one, however many participants write it.
+    if (waiting.length >= count) await client.compareAndSet(key, openedAt, { value: "", signal });
+  }
+}

@@ -1,0 +1,43 @@
+/** A counter: a key with a whole number as text, which `kv get` shows and `kv put` resets. */
+import { type Check, type Checks, invalidArgument } from "../argument-checks.ts";
+import type { KVStoreClient } from "../client.ts";
+import type { Bytes } from "../entries.ts";
+import type { CallOptions } from "../options.ts";
+import { pause } from "../pause.ts";
+
+export interface IncrementOptions extends CallOptions {
+  /** 1 by default; negative to count down. */
+  readonly by?: number;
+}
+
+const wholeRule: Check = (value) => (Number.isSafeInteger(value) ? null : "a whole number");
+export const incrementChecks: Checks<IncrementOptions> = { by: wholeRule };
+
+/** Pause after an attempt that others were faster than: up to this, at random. */
+const PAUSE_MS_MAX = 50;
+
+/** @throws KVClientError INVALID_ARGUMENT unless the key has a whole number, before and after */
+function add(text: string, by: number): number {
+  const sum = /^-?\d+$/.test(text) ? Number(text) + by : Number.NaN;
+  if (Number.isSafeInteger(sum)) return sum;
+  throw invalidArgument(`can't add ${by}: the key must have a whole number below 2^53`);
+}
+
+/** @throws UnknownOutcomeError when it may or may not have been counted */
+export async function incrementKey(
+  client: KVStoreClient,
+  key: Bytes,
+  options: { readonly by: number; readonly timeoutMs: number; readonly signal?: AbortSignal },
+): Promise<number> {
+  const { by, timeoutMs, signal = new AbortController().signal } = options;
+  const deadlineMs = performance.now() + timeoutMs;
+  for (;;) {
+    const call = { signal, timeoutMs: Math.max(1, deadlineMs - performance.now()) };
+    const entry = await client.get(key, call);
+    const sum = add(entry?.text() ?? "0", by);
+    const change = { value: String(sum), ...call };
+    const { type } = await client.compareAndSet(key, entry?.modRevision ?? null, change);
+    if (type === "set") return sum;
+    await pause(Math.random() * PAUSE_MS_MAX, signal);
+  }
+}

@@ -1,0 +1,131 @@
+/**
+ * A copy of a range that stays what the store has: it's listed once, and a watch goes on from that
+ * revision. When the watch has missed what the store has forgotten, or the cluster was replaced,
+ * the range is listed again, and the differences count as changes.
+ */
+import type { KVStoreClient } from "../client.ts";
+import { toBase64 } from "../encoding.ts";
+import type { Entry } from "../entries.ts";
+import { KVClientError } from "../errors.ts";
+import type { EntryPage } from "../http/decode-documents.ts";
+import type { CallOptions } from "../options.ts";
+import { pause } from "../pause.ts";
+import type { KeyRange, ListOptions } from "../requests.ts";
+import { type KeyChange, type RevisionChanges, resumeAfter, type WatchOptions } from "../watch.ts";
+
+/** By key, see `idOf`. */
+export type Entries = ReadonlyMap<string, Entry>;
+
+/** The range at a revision, and what has changed since the one before. */
+export interface RangeView extends RevisionChanges {
+  readonly entries: Entries;
+}
+
+/** Pause before a range is listed again. */
+const RELIST_MS = 500;
+
+/** Bytes have no equality of their own, so a map needs text. */
+export const idOf = (key: Uint8Array): string => toBase64(key);
+
+/**
+ * Yields the range, then again after each change, until the signal fires. The map of entries is
+ * always the same one, so whoever keeps it keeps the present. `timeoutMs` is for the first list.
+ * @throws KVClientError when the first list fails, or the caller loses its permission
+ */
+export async function* followRange(
+  client: KVStoreClient,
+  range: KeyRange,
+  { onStatus = () => undefined, ...options }: CallOptions & Pick<WatchOptions, "onStatus">,
+): AsyncGenerator<RangeView, void, void> {
+  const { signal = new AbortController().signal } = options;
+  const entries = new Map<string, Entry>();
+  let listed = await listRange(client, range, options);
+  while (!signal.aborted) {
+    let { revision } = listed;
+    const changes = differences(entries, listed.entries);
+    for (const change of changes) apply(entries, change);
+    yield { revision, changes, entries };
+    try {
+      for await (const told of client.watch({
+        ...range,
+        ...resumeAfter(listed),
+        onStatus,
+        signal,
+      })) {
+        revision = told.revision;
+        yield { revision, changes: told.changes.map((one) => apply(entries, one)), entries };
+      }
+    } catch (error) {
+      if (!isCompacted(error)) throw error;
+      listed = await listAgain(client, range, signal);
+    }
+  }
+}
+
+const isCompacted = (error: unknown): boolean =>
+  error instanceof KVClientError && error.code === "REVISION_COMPACTED";
+
+export interface Listed extends Pick<EntryPage, "revision" | "clusterId"> {
+  readonly entries: Entries;
+}
+
+/** All pages of a range, at one revision. */
+export async function listRange(
+  client: KVStoreClient,
+  range: KeyRange,
+  options: ListOptions,
+): Promise<Listed> {
+  const entries = new Map<string, Entry>();
+  let listed: Listed = { revision: 0, clusterId: null, entries };
+  for await (const page of client.pages({ ...range, ...options })) {
+    listed = { revision: page.revision, clusterId: page.clusterId, entries };
+    for (const entry of page.entries) entries.set(idOf(entry.key), entry);
+  }
+  return listed;
+}
+
+/** As a watch does, this waits for as long as the cluster is away. */
+async function listAgain(
+  client: KVStoreClient,
+  range: KeyRange,
+  signal: AbortSignal,
+): Promise<Listed> {
+  for (;;) {
+    try {
+      return await listRange(client, range, { signal });
+    } catch (error) {
+      const mayGoOn = error instanceof KVClientError && error.retryable;
+      if (signal.aborted || !(mayGoOn || isCompacted(error))) throw error;
+      await pause(RELIST_MS, signal);
+    }
+  }
+}
+
+/** Carries a change out. @returns the same change, with what was there before */
+function apply(entries: Map<string, Entry>, change: KeyChange): KeyChange {
+  const id = idOf(change.key);
+  const previous = entries.get(id) ?? null;
+  if (change.entry === null) entries.delete(id);
+  else entries.set(id, change.entry);
+  return { ...change, previous };
+}
+
+/** What leads from one state to another. */
+export function differences(from: Entries, to: Entries): readonly KeyChange[] {
+  const changes: KeyChange[] = [];
+  for (const [id, previous] of from) {
+    if (to.has(id)) continue;
+    changes.push({ type: "delete", key: previous.key, entry: null, created: false, previous });
+  }
+  for (const [id, entry] of to) {
+    const previous = from.get(id) ?? null;
+    if (previous !== null && isSame(previous, entry)) continue;
+    const created = previous?.createRevision !== entry.createRevision;
+    changes.push({ type: "put", key: entry.key, entry, created, previous });
+  }
+  return changes;
+}
+
+/** In a cluster that has replaced another, the same revision can have another value. */
+const isSame = (one: Entry, other: Entry): boolean =>
+  one.modRevision === other.modRevision && toBase64(one.value) === toBase64(other.value);

@@ -1,0 +1,150 @@
+/** What ordinary clients see that repeat nothing themselves. */
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { connect } from "node:net";
+import { test } from "node:test";
+import { closeAfterUpload } from "@kvcluster/protocol";
+import {
+  answerOk,
+  type Backend,
+  refuse,
+  startBackend,
+  until,
+} from "../../../client/testing/http/backend.ts";
+import { lead, startBalancer, startPair } from "../../testing/balancer.ts";
+import type { Balancer } from "./balancer.ts";
+import { upstreamConnections } from "./settings.ts";
+
+const healthOf = (balancer: Balancer, { url }: Backend): string | undefined =>
+  balancer.status().nodes.find((node) => node.url === url)?.health;
+
+test("a node that takes no new connections finishes its requests", async () => {
+  // It refuses connections. On a busy machine, it might seem silent before.
+  const { a, b, balancer } = await startPair({ silentChecksMax: 1_000 });
+  lead(a, [a, b]);
+  await until("a leads", () => balancer.status().leader === a.url);
+  const { promise: finished, resolve: finish } = Promise.withResolvers<void>();
+  a.behaviour = (...exchange) => void finished.then(() => answerOk(...exchange));
+  const write = fetch(`${balancer.address}/v1/kv/k`, { method: "PUT", body: "1" });
+  await a.gotRequests(1);
+  a.server.close();
+  a.server.closeIdleConnections();
+  await until("a is seen going", () => healthOf(balancer, a) === "unreachable");
+  finish();
+  assert.equal(await (await write).text(), "PUT /v1/kv/k 1");
+});
+
+test("a node that is about to stop gets no more requests after its first answer", async () => {
+  const { a, b, balancer } = await startPair({ checkIntervalMs: 60_000, checkTimeoutMs: 60_000 });
+  a.readiness = "unready";
+  a.behaviour = (request, response, body) => {
+    response.setHeader("connection", "close");
+    answerOk(request, response, body);
+  };
+  const get = async (): Promise<string> => (await fetch(`${balancer.address}/v1/kv/k`)).text();
+  while (a.received.length === 0) await get();
+  await until("a is left alone", () => healthOf(balancer, a) === "unready");
+  const before = b.received.length;
+  for (let i = 0; i < 10; i += 1) await get();
+  assert.deepEqual([a.received.length, b.received.length], [1, before + 10]);
+});
+
+test("a leader that misses a check gets no more writes", async () => {
+  const { a, b, balancer } = await startPair({ silentChecksMax: 1_000 });
+  lead(a, [a, b]);
+  await until("a leads", () => balancer.status().leader === a.url);
+  a.readiness = "silent";
+  await until("a missed a check", () => healthOf(balancer, a) === "unready");
+  await fetch(`${balancer.address}/v1/kv/k`, { method: "PUT" });
+  assert.deepEqual([a.received, b.received], [[], ["PUT /v1/kv/k"]]);
+  a.readiness = "ready";
+  await until("a is back", () => healthOf(balancer, a) === "ready");
+});
+
+test("a node whose connections are all in use is not taken for a silent one", async () => {
+  const a = await startBackend("a");
+  const { promise: finished, resolve: finish } = Promise.withResolvers<void>();
+  a.behaviour = (...exchange) => void finished.then(() => answerOk(...exchange));
+  const balancer = await startBalancer([a], { checkTimeoutMs: 1_000, silentChecksMax: 1 });
+  const count = upstreamConnections.connectionsPerEndpointMax;
+  const answers: Promise<Response>[] = [];
+  while (answers.length < count) {
+    // Not all at once: a busy machine would take too long to accept them.
+    for (let i = 0; i < 64; i += 1) answers.push(fetch(`${balancer.address}/v1/kv/k`));
+    await a.gotRequests(answers.length);
+  }
+  const before = a.checks;
+  await until("it was checked again", () => a.checks > before + 2);
+  assert.equal(healthOf(balancer, a), "ready");
+  finish();
+  for (const answer of await Promise.all(answers)) assert.equal(answer.status, 200);
+});
+
+test("HEAD is tried elsewhere where GET would be", async () => {
+  const { a, b, balancer } = await startPair();
+  a.behaviour = refuse("OVERLOADED");
+  b.behaviour = answerOk;
+  for (let i = 0; i < 10; i += 1) {
+    const answer = await fetch(`${balancer.address}/v1/kv/k`, { method: "HEAD" });
+    assert.equal(answer.status, 200);
+  }
+  assert.ok(a.received.length > 0);
+});
+
+test("writes that a client pipelines reach the nodes one after the other", async () => {
+  const { a, b, balancer } = await startPair();
+  const finish: (() => void)[] = [];
+  for (const node of [a, b]) {
+    node.behaviour = (...exchange) => void finish.push(() => answerOk(...exchange));
+  }
+  const { hostname, port } = new URL(balancer.address);
+  const socket = connect(Number(port), hostname).setEncoding("latin1");
+  const put = (body: string): string =>
+    `PUT /v1/kv/k HTTP/1.1\r\nHost: x\r\nContent-Length: ${body.length}\r\n\r\n${body}`;
+  let received = "";
+  socket.on("data", (text) => {
+    received += String(text);
+  });
+  socket.write(put("1") + put("22"));
+  await until("the first arrived", () => finish.length === 1);
+  const { requests } = balancer.status().totals;
+  await until("the second arrived too", () => requests === 2);
+  assert.equal(a.received.length + b.received.length, 1);
+  finish[0]?.();
+  await until("the second was passed on", () => finish.length === 2);
+  finish[1]?.();
+  await until("both are answered", () => /k 1.*k 2/s.test(received));
+  socket.destroy();
+});
+
+test("requests that a client sends ahead count as under way", async () => {
+  const a = await startBackend("a");
+  a.behaviour = () => undefined;
+  const balancer = await startBalancer([a], { requestsMax: 10 });
+  const { hostname, port } = new URL(balancer.address);
+  const socket = connect(Number(port), hostname);
+  socket.write("GET /v1/kv/k HTTP/1.1\r\nHost: x\r\n\r\n".repeat(50));
+  await until("all arrived", () => balancer.status().totals.requests === 50);
+  assert.equal(balancer.status().totals.refusedOverloaded, 40);
+  assert.equal(balancer.status().requestsUnderWay, 10);
+  socket.destroy();
+  await until("they are forgotten", () => balancer.status().requestsUnderWay === 0);
+});
+
+test("a client that sends a refused upload to its end learns why it was refused", async () => {
+  const a = await startBackend("a");
+  const balancer = await startBalancer([a], { checkIntervalMs: 60_000 });
+  a.server.removeAllListeners("request").on("request", (request, response) => {
+    closeAfterUpload(request);
+    response.writeHead(413, { connection: "close", "content-length": 3 }).end("no!");
+  });
+  const { hostname, port } = new URL(balancer.address);
+  const socket = connect(Number(port), hostname).setEncoding("latin1");
+  socket.pause();
+  const length = 8_000_000;
+  socket.write(`PUT /v1/kv/k HTTP/1.1\r\nHost: x\r\nContent-Length: ${length}\r\n\r\n`);
+  if (!socket.write(Buffer.alloc(length))) await once(socket, "drain");
+  let received = "";
+  for await (const text of socket) received += String(text);
+  assert.match(received, /^HTTP\/1\.1 413 /);
+});

@@ -1,0 +1,14 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { MemberListRequest, MemberListResponse } from "@kvcluster/protocol/etcd";
+import { makeEtcd } from "../../../testing/api/grpc/etcd.ts";
+
+test("members are listed with the addresses that clients of etcd can use", async () => {
+  await using etcd = await makeEtcd();
+  const call = etcd.call("etcdserverpb.Cluster/MemberList", [
+    MemberListRequest,
+    MemberListResponse,
+  ]);
+  const { members } = await etcd.ask(call, { linearizable: true });
+  assert.deepEqual(members[0]?.clientURLs, ["http://127.0.0.1:2380"]);
+});

@@ -1,0 +1,153 @@
+/** Cluster, Maintenance, Auth and gRPC's health checks: what they ask, KVCluster has elsewhere. */
+
+import {
+  AlarmRequest,
+  AlarmResponse,
+  AuthenticateRequest,
+  AuthenticateResponse,
+  AuthStatusRequest,
+  AuthStatusResponse,
+  DefragmentRequest,
+  DefragmentResponse,
+  HashKVRequest,
+  HashKVResponse,
+  HashRequest,
+  HashResponse,
+  HealthCheckRequest,
+  HealthCheckResponse,
+  MemberListRequest,
+  MemberListResponse,
+  MoveLeaderRequest,
+  MoveLeaderResponse,
+  HealthCheckResponse_ServingStatus as Serving,
+  StatusRequest,
+  StatusResponse,
+} from "@kvcluster/protocol/etcd";
+import { ApiError } from "../../service/index.ts";
+import { toHeader } from "./keys.ts";
+import { type Call, callerOf, type Method, unary } from "./method.ts";
+import { etcdError, etcdErrors } from "./status.ts";
+
+/** Of etcd, whose API this is: clients use what this version has. */
+const apiVersion = "3.7.0";
+
+const headerOf = (call: Call) => toHeader(call.service.gate.positionFor(callerOf(call)));
+
+function status(_: StatusRequest, call: Call): StatusResponse {
+  const position = call.service.gate.positionFor(callerOf(call));
+  const { stateBytes, leaderId, commitIndex, appliedIndex, term, isLearner } = position;
+  const bytes = BigInt(stateBytes);
+  return {
+    header: toHeader(position),
+    version: apiVersion,
+    dbSize: bytes,
+    dbSizeInUse: bytes,
+    dbSizeQuota: 0n,
+    leader: BigInt(leaderId),
+    raftIndex: BigInt(commitIndex),
+    raftAppliedIndex: BigInt(appliedIndex),
+    raftTerm: BigInt(term),
+    errors: leaderId === 0 ? [etcdErrors.noLeader[1]] : [],
+    isLearner,
+    storageVersion: apiVersion,
+  };
+}
+
+/** Members only know each other's HTTP address. All have their two ports equally far apart. */
+function etcdUrlsOf(clientAddress: string, portDistance: number): string[] {
+  const url = URL.parse(clientAddress);
+  if (url === null || url.port === "") return [];
+  return [`${url.protocol}//${url.hostname}:${Number(url.port) + portDistance}`];
+}
+
+async function listMembers(request: MemberListRequest, call: Call): Promise<MemberListResponse> {
+  if (request.linearizable) await call.service.gate.newestPositionFor(callerOf(call));
+  const { members } = call.service.cluster.status(callerOf(call));
+  return {
+    header: headerOf(call),
+    members: members.map(({ id, name, role, peerAddress, clientAddress }) => ({
+      ID: BigInt(id),
+      name,
+      peerURLs: [`kvcluster://${peerAddress}`],
+      clientURLs: etcdUrlsOf(clientAddress, call.portDistance),
+      isLearner: role === "learner",
+    })),
+  };
+}
+
+async function moveLeader(
+  { targetID }: MoveLeaderRequest,
+  call: Call,
+): Promise<MoveLeaderResponse> {
+  await call.service.cluster.transfer(callerOf(call), String(targetID));
+  return { header: headerOf(call) };
+}
+
+/** Of everything that this node has applied. */
+function hash({ revision }: HashKVRequest, call: Call): HashKVResponse {
+  const found = call.service.maintenance.hash(callerOf(call));
+  if (revision > BigInt(found.revision)) {
+    throw new ApiError("REVISION_IN_FUTURE", `the store is at revision ${found.revision}`);
+  }
+  return {
+    header: headerOf(call),
+    hash: Number.parseInt(found.hash, 16),
+    compactRevision: BigInt(found.compactRevision),
+    hashRevision: BigInt(found.revision),
+  };
+}
+
+/**
+ * The name is a token's subject, and the password is the token, which the client then sends with
+ * each call. etcdctl splits `NAME:TOKEN` at the first colon, but a subject can contain colons, as
+ * that of a service account does. A JWT can't, so the token starts after the last one.
+ */
+function authenticate({ name, password }: AuthenticateRequest, call: Call): AuthenticateResponse {
+  const token = password.slice(password.lastIndexOf(":") + 1);
+  const { subject } = call.service.gate.authenticate(`Bearer ${token}`, null, call.peer);
+  if (`${name}:${password}` !== `${subject}:${token}`) throw etcdError(etcdErrors.authFailed);
+  return { header: undefined, token };
+}
+
+export const clusterMethods: Readonly<Record<string, Method>> = {
+  "/etcdserverpb.Maintenance/Status": unary([StatusRequest, StatusResponse], status),
+  "/etcdserverpb.Maintenance/Alarm": unary([AlarmRequest, AlarmResponse], (_, call) => ({
+    header: headerOf(call),
+    alarms: [],
+  })),
+  // RocksDB merges its files by itself.
+  "/etcdserverpb.Maintenance/Defragment": unary(
+    [DefragmentRequest, DefragmentResponse],
+    (_, call) => ({ header: headerOf(call) }),
+  ),
+  "/etcdserverpb.Maintenance/Hash": unary([HashRequest, HashResponse], (_, call) =>
+    hash({ revision: 0n }, call),
+  ),
+  "/etcdserverpb.Maintenance/HashKV": unary([HashKVRequest, HashKVResponse], hash),
+  "/etcdserverpb.Maintenance/MoveLeader": unary(
+    [MoveLeaderRequest, MoveLeaderResponse],
+    moveLeader,
+    { mutates: true },
+  ),
+  "/etcdserverpb.Cluster/MemberList": unary([MemberListRequest, MemberListResponse], listMembers),
+  "/etcdserverpb.Auth/AuthStatus": unary([AuthStatusRequest, AuthStatusResponse], (_, call) => ({
+    header: headerOf(call),
+    enabled: true,
+    authRevision: 1n,
+  })),
+  "/etcdserverpb.Auth/Authenticate": unary(
+    [AuthenticateRequest, AuthenticateResponse],
+    authenticate,
+    { isPublic: true },
+  ),
+  "/grpc.health.v1.Health/Check": unary(
+    [HealthCheckRequest, HealthCheckResponse],
+    (_, { service }) => ({
+      status:
+        service.health.check("/readyz", false).status === 200
+          ? Serving.SERVING
+          : Serving.NOT_SERVING,
+    }),
+    { isPublic: true },
+  ),
+};

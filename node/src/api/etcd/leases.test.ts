@@ -1,0 +1,96 @@
+/** Leases of clients of etcd, where other clients write at the same time. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import {
+  LeaseGrantRequest,
+  LeaseGrantResponse,
+  LeaseKeepAliveRequest,
+  LeaseKeepAliveResponse,
+  LeaseLeasesRequest,
+  LeaseLeasesResponse,
+  LeaseRevokeRequest,
+  LeaseRevokeResponse,
+  PutRequest,
+  PutResponse,
+} from "@kvcluster/protocol/etcd";
+import { makeEtcd, type TestEtcd } from "../../../testing/api/grpc/etcd.ts";
+import { putOf } from "../../../testing/api/grpc/requests.ts";
+
+const ID = 7n;
+const grant = (etcd: TestEtcd) =>
+  etcd.ask(etcd.call("etcdserverpb.Lease/LeaseGrant", [LeaseGrantRequest, LeaseGrantResponse]), {
+    TTL: 60n,
+    ID,
+  });
+
+/** @returns the revision */
+async function put(etcd: TestEtcd, key: string, lease: bigint): Promise<bigint> {
+  const call = etcd.call("etcdserverpb.KV/Put", [PutRequest, PutResponse]);
+  const { header } = await etcd.ask(call, putOf(key, "", { lease }));
+  return header?.revision ?? 0n;
+}
+
+test("a revoked lease is answered with the revision that deleted its keys", async (t) => {
+  await using etcd = await makeEtcd();
+  await grant(etcd);
+  const revision = await put(etcd, "a", ID);
+  const { leases } = etcd.service;
+  const revoke = leases.revoke.bind(leases);
+  t.mock.method(leases, "revoke", async (...call: Parameters<typeof revoke>) => {
+    const result = await revoke(...call);
+    await put(etcd, "b", 0n);
+    return result;
+  });
+  const revocation = [LeaseRevokeRequest, LeaseRevokeResponse] as const;
+  const { header } = await etcd.ask(etcd.call("etcdserverpb.Lease/LeaseRevoke", revocation), {
+    ID,
+  });
+  assert.equal(header?.revision, revision + 1n);
+});
+
+test("a renewed lease is answered with a revision at which it existed", async (t) => {
+  await using etcd = await makeEtcd();
+  await grant(etcd);
+  const revision = await put(etcd, "a", ID);
+  const { memory } = etcd.node;
+  const renew = memory.lease.bind(memory);
+  t.mock.method(memory, "lease", async (...call: Parameters<typeof renew>) => {
+    const remainingMs = await renew(...call);
+    await memory.propose({ type: "revokeLease", lease: ID }, 1000);
+    return remainingMs;
+  });
+  const renewal = [LeaseKeepAliveRequest, LeaseKeepAliveResponse] as const;
+  const { header, TTL } = await etcd.ask(etcd.call("etcdserverpb.Lease/LeaseKeepAlive", renewal), {
+    ID,
+  });
+  assert.deepEqual([TTL, header?.revision], [60n, revision]);
+});
+
+test("renewals on one stream share their rounds, and keep their order", async () => {
+  await using etcd = await makeEtcd();
+  await grant(etcd);
+  const renewal = [LeaseKeepAliveRequest, LeaseKeepAliveResponse] as const;
+  const stream = etcd.call("etcdserverpb.Lease/LeaseKeepAlive", renewal);
+  const ids = Array.from({ length: 1000 }, (_, n) => BigInt(1 + (n % 10)));
+  for (const id of ids) stream.send({ ID: id });
+  for (const id of ids) {
+    const response = await stream.next();
+    assert.deepEqual([response?.ID, response?.TTL], [id, id === ID ? 60n : 0n]);
+  }
+  assert.equal(await stream.end().next(), null);
+  const { barriers } = etcd.node.memory;
+  assert.ok(barriers < 100, `${barriers} rounds`);
+});
+
+test("the list of leases ends, also when a page ends with the highest ID", async () => {
+  await using etcd = await makeEtcd();
+  const lease = { type: "grantLease", ttlMs: 60_000, owner: "", leasesMax: 1000 } as const;
+  for (let id = 2n ** 64n - 1000n; id < 2n ** 64n; id += 1n) {
+    await etcd.node.memory.propose({ ...lease, lease: id }, 1000);
+  }
+  const list = etcd.call("etcdserverpb.Lease/LeaseLeases", [
+    LeaseLeasesRequest,
+    LeaseLeasesResponse,
+  ]);
+  assert.equal((await etcd.ask(list, {})).leases.length, 1000);
+});

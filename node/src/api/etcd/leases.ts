@@ -1,0 +1,134 @@
+/** Lease: etcd counts in seconds, and asking about a lease that doesn't exist is no error. */
+
+import {
+  LeaseGrantRequest,
+  LeaseGrantResponse,
+  LeaseKeepAliveRequest,
+  LeaseKeepAliveResponse,
+  LeaseLeasesRequest,
+  LeaseLeasesResponse,
+  LeaseRevokeRequest,
+  LeaseRevokeResponse,
+  LeaseTimeToLiveRequest,
+  LeaseTimeToLiveResponse,
+} from "@kvcluster/protocol/etcd";
+import { ApiError, type Position } from "../../service/index.ts";
+import { inBatches } from "./batches.ts";
+import { fromInt64, toHeader, toInt64 } from "./keys.ts";
+import { type Call, callerOf, type Method, streaming, unary } from "./method.ts";
+import { GrpcError, statusCodes } from "./status.ts";
+
+/** As etcd. */
+const secondsMin = 2n;
+const secondsMax = 9_000_000_000n;
+const leasesPerPage = 1000;
+/** Takes some 10 ms of the event loop. */
+const renewalsPerBatchMax = 2048;
+
+const positionOf = (call: Call): Position => call.service.gate.positionFor(callerOf(call));
+
+const toSeconds = (ms: number): bigint => BigInt(Math.floor(ms / 1000));
+
+async function grant(request: LeaseGrantRequest, call: Call): Promise<LeaseGrantResponse> {
+  if (request.TTL > secondsMax) {
+    throw new GrpcError(statusCodes.outOfRange, "etcdserver: too large lease TTL");
+  }
+  const seconds = request.TTL < secondsMin ? secondsMin : request.TTL;
+  const wanted = request.ID === 0n ? null : fromInt64(request.ID);
+  const id = await call.service.leases.grant(callerOf(call), wanted, Number(seconds) * 1000);
+  return { header: toHeader(positionOf(call)), ID: toInt64(id), TTL: seconds, error: "" };
+}
+
+async function revoke({ ID }: LeaseRevokeRequest, call: Call): Promise<LeaseRevokeResponse> {
+  const { revision } = await call.service.leases.revoke(callerOf(call), fromInt64(ID));
+  // The one that deleted its keys, though others may have followed.
+  return { header: toHeader({ ...positionOf(call), revision }) };
+}
+
+const isMissing = (error: unknown): boolean =>
+  error instanceof ApiError && error.code === "LEASE_NOT_FOUND";
+
+/**
+ * A client renews all its leases on one stream. Whatever arrives while one batch is under way forms
+ * the next one, so the rate doesn't depend on the latency between the nodes. Responses keep the
+ * order of the requests. A lease of another owner counts as missing: an error would end the stream,
+ * and with it the renewals of the client's own leases.
+ */
+async function keepAlive(
+  requests: AsyncIterable<LeaseKeepAliveRequest>,
+  send: (answer: LeaseKeepAliveResponse) => Promise<void>,
+  call: Call,
+): Promise<void> {
+  for await (const batch of inBatches(requests, renewalsPerBatchMax)) {
+    const caller = callerOf(call);
+    const ids = batch.map(({ ID }) => fromInt64(ID));
+    const { remainingMs, revision } = await call.service.leases
+      .renewAll(caller, ids)
+      .catch(async (error: unknown) => {
+        // Whoever may not write has no leases.
+        if (!(error instanceof ApiError && error.code === "FORBIDDEN")) throw error;
+        return { ...(await call.service.gate.newestPositionFor(caller)), remainingMs: [] };
+      });
+    const header = toHeader({ ...call.service.gate.positionFor(caller), revision });
+    for (const [at, { ID }] of batch.entries()) {
+      await send({ header, ID, TTL: toSeconds(remainingMs[at] ?? 0) });
+    }
+  }
+}
+
+async function timeToLive(
+  { ID, keys: withKeys }: LeaseTimeToLiveRequest,
+  call: Call,
+): Promise<LeaseTimeToLiveResponse> {
+  const about = { ID, keys: [] };
+  try {
+    const { ttlMs, remainingMs, keys } = await call.service.leases.get(
+      callerOf(call),
+      fromInt64(ID),
+    );
+    return {
+      ...about,
+      header: toHeader(positionOf(call)),
+      // Some time has always passed: etcd never reports the whole TTL.
+      TTL: toSeconds(Math.min(remainingMs, ttlMs - 1)),
+      grantedTTL: toSeconds(ttlMs),
+      keys: withKeys ? keys : [],
+    };
+  } catch (error) {
+    if (!isMissing(error)) throw error;
+    return { ...about, header: toHeader(positionOf(call)), TTL: -1n, grantedTTL: 0n };
+  }
+}
+
+async function list(_: LeaseLeasesRequest, call: Call): Promise<LeaseLeasesResponse> {
+  const leases: { readonly ID: bigint }[] = [];
+  let from = 1n;
+  while (!call.client.destroyed) {
+    const page = await call.service.leases.list(callerOf(call), from, leasesPerPage);
+    for (const { id } of page) leases.push({ ID: toInt64(id) });
+    const last = page.at(-1);
+    if (last === undefined || page.length < leasesPerPage) break;
+    from = last.id + 1n;
+  }
+  return { header: toHeader(positionOf(call)), leases };
+}
+
+const mutates = { mutates: true };
+
+export const leaseMethods: Readonly<Record<string, Method>> = {
+  "/etcdserverpb.Lease/LeaseGrant": unary([LeaseGrantRequest, LeaseGrantResponse], grant, mutates),
+  "/etcdserverpb.Lease/LeaseRevoke": unary(
+    [LeaseRevokeRequest, LeaseRevokeResponse],
+    revoke,
+    mutates,
+  ),
+  "/etcdserverpb.Lease/LeaseKeepAlive": streaming(
+    [LeaseKeepAliveRequest, LeaseKeepAliveResponse],
+    keepAlive,
+  ),
+  "/etcdserverpb.Lease/LeaseTimeToLive": unary(
+    [LeaseTimeToLiveRequest, LeaseTimeToLiveResponse],
+    timeToLive,
+  ),
+  "/etcdserverpb.Lease/LeaseLeases": unary([LeaseLeasesRequest, LeaseLeasesResponse], list),
+};

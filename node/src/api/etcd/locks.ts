@@ -1,0 +1,144 @@
+/** etcd's Lock and Election services, for clients that don't run the recipes themselves. */
+import type { ResponseHeader } from "@kvcluster/protocol/etcd";
+import {
+  CampaignRequest,
+  CampaignResponse,
+  type LeaderKey,
+  LeaderRequest,
+  LeaderResponse,
+  LockRequest,
+  LockResponse,
+  ProclaimRequest,
+  ProclaimResponse,
+  ResignRequest,
+  ResignResponse,
+  UnlockRequest,
+  UnlockResponse,
+} from "@kvcluster/protocol/etcd-locks";
+import {
+  type ClientOperation,
+  type Holder,
+  ifCreatedAt,
+  type Waiter,
+} from "../../service/index.ts";
+import { fromInt64, toHeader, toInt64, toKeyValue } from "./keys.ts";
+import { type Call, callerOf, type Method, streaming, unary } from "./method.ts";
+import { GrpcError, hasLeft, statusCodes } from "./status.ts";
+
+/** Time to live of the lease for a contender that brings none, as in etcd. */
+const defaultTtlMs = 60_000;
+
+/** The returned function doesn't check the token again: the call has taken effect by then. */
+function headersOf(call: Call): (revision: number) => ResponseHeader {
+  const caller = callerOf(call);
+  return (revision) => toHeader({ ...call.service.gate.positionFor(caller), revision });
+}
+
+function waiterOf(call: Call): Waiter {
+  const left = new AbortController();
+  void call.client.whenClosed().then(() => left.abort(hasLeft()));
+  return { caller: () => callerOf(call), signal: left.signal };
+}
+
+async function acquire({ name, lease: given }: LockRequest, value: Uint8Array | null, call: Call) {
+  const { leases, locks } = call.service;
+  const headerAt = headersOf(call);
+  const lease = fromInt64(given) || (await leases.grant(callerOf(call), null, defaultTtlMs));
+  const { revision, ...entry } = await locks.acquire(waiterOf(call), { name, lease, value });
+  return { ...entry, lease: toInt64(lease), header: headerAt(revision) };
+}
+
+async function lock(request: LockRequest, call: Call): Promise<LockResponse> {
+  const { header, key } = await acquire(request, null, call);
+  return { header, key };
+}
+
+async function unlock({ key }: UnlockRequest, call: Call): Promise<UnlockResponse> {
+  const headerAt = headersOf(call);
+  const write = { type: "delete", key, condition: { type: "none" } } as const;
+  return { header: headerAt((await call.service.keys.write(callerOf(call), write)).revision) };
+}
+
+async function campaign(request: CampaignRequest, call: Call): Promise<CampaignResponse> {
+  const { header, key, lease, createRevision } = await acquire(request, request.value, call);
+  return { header, leader: { name: request.name, lease, key, rev: BigInt(createRevision) } };
+}
+
+function toLeader({ holder, revision }: Holder, call: Call): LeaderResponse {
+  if (holder === null) throw new GrpcError(statusCodes.unknown, "election: no leader");
+  return { header: headersOf(call)(revision), kv: toKeyValue(holder) };
+}
+
+const findLeader = async ({ name }: LeaderRequest, call: Call): Promise<LeaderResponse> =>
+  toLeader(await call.service.locks.holderOf(callerOf(call), name, null), call);
+
+/** Runs an operation if the key is still that of this leader. */
+async function asLeader(
+  leader: LeaderKey | undefined,
+  operation: (key: Uint8Array) => ClientOperation,
+  call: Call,
+): Promise<{ readonly succeeded: boolean; readonly header: ResponseHeader }> {
+  if (leader === undefined) {
+    throw new GrpcError(statusCodes.invalidArgument, '"leader" field must be provided');
+  }
+  const { key, rev } = leader;
+  const headerAt = headersOf(call);
+  const transaction = {
+    ...ifCreatedAt({ key, createRevision: Number(rev) }),
+    success: [operation(key)],
+  };
+  return await call.service.transactions.run(
+    callerOf(call),
+    transaction,
+    async ({ succeeded, revision }) => ({ succeeded, header: headerAt(revision) }),
+  );
+}
+
+async function observe(
+  requests: AsyncIterable<LeaderRequest>,
+  send: (response: LeaderResponse) => Promise<void>,
+  call: Call,
+): Promise<void> {
+  for await (const { name } of requests) {
+    for await (const leader of call.service.locks.observe(waiterOf(call), name)) {
+      await send(toLeader(leader, call));
+    }
+  }
+}
+
+/** They wait for their turn as long as it takes. */
+const waits = { mutates: true, isStream: true };
+const mutates = { mutates: true };
+
+export const lockMethods: Readonly<Record<string, Method>> = {
+  "/v3lockpb.Lock/Lock": unary([LockRequest, LockResponse], lock, waits),
+  "/v3lockpb.Lock/Unlock": unary([UnlockRequest, UnlockResponse], unlock, mutates),
+  "/v3electionpb.Election/Campaign": unary([CampaignRequest, CampaignResponse], campaign, waits),
+  "/v3electionpb.Election/Leader": unary([LeaderRequest, LeaderResponse], findLeader),
+  "/v3electionpb.Election/Observe": streaming([LeaderRequest, LeaderResponse], observe, {
+    streams: "answers",
+  }),
+  "/v3electionpb.Election/Proclaim": unary(
+    [ProclaimRequest, ProclaimResponse],
+    async ({ leader, value }, call) => {
+      const lease = "kept" as const;
+      const put = (key: Uint8Array) =>
+        ({ type: "put", key, value, lease, returnsPrevious: false }) as const;
+      const { succeeded, header } = await asLeader(leader, put, call);
+      if (!succeeded) throw new GrpcError(statusCodes.unknown, "election: not leader");
+      return { header };
+    },
+    mutates,
+  ),
+  "/v3electionpb.Election/Resign": unary(
+    [ResignRequest, ResignResponse],
+    async ({ leader }, call) => {
+      const remove = (start: Uint8Array) =>
+        ({ type: "delete", range: { start, end: null }, returnsPrevious: false }) as const;
+      // Whoever doesn't lead any more has resigned already.
+      const { header } = await asLeader(leader, remove, call);
+      return { header };
+    },
+    mutates,
+  ),
+};

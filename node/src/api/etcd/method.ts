@@ -1,0 +1,164 @@
+/** What a procedure of the API is: it reads messages, calls the service and sends messages. */
+import type { Message } from "@kvcluster/protocol/etcd";
+import type { Signature } from "@kvcluster/protocol/etcd-reflection";
+import type { LimitsConfig } from "../../config/index.ts";
+import {
+  ApiError,
+  type Caller,
+  type Identity,
+  type ReadTurns,
+  type Service,
+} from "../../service/index.ts";
+import type { Counts } from "./counts.ts";
+import { GrpcError, statusCodes } from "./status.ts";
+
+/** The stream of a call. */
+export interface Client {
+  /** The client has left, or was cut off. */
+  readonly destroyed: boolean;
+  destroy(): unknown;
+  /** Resolves when the client has left, or when this node has ended the call. */
+  whenClosed(): Promise<void>;
+  /** Begins an answer whose bytes follow in any number of writes. */
+  beginMessage(bytes: number): void;
+  /** Returns a promise to wait for if the client doesn't keep up. */
+  write(part: Uint8Array): Promise<void> | undefined;
+}
+
+/** One call of a client. */
+export interface Call {
+  readonly service: Service;
+  readonly limits: LimitsConfig;
+  /** This API's port minus that of HTTP. */
+  readonly portDistance: number;
+  /** Checks the client's token again: a stream may outlast it. @throws ApiError */
+  identify(): Identity;
+  readonly peer: Caller["peer"];
+  /** The client wants to hear of it when there's no leader. */
+  readonly needsLeader: boolean;
+  /** Of one request. */
+  readonly deadlineMs: number;
+  readonly client: Client;
+  readonly counts: Counts;
+  /** For requests on streams. Renewals of leases must not wait behind the events of watches. */
+  readonly requestTurns: ReadTurns;
+  /** Counts what the answer takes, until the call ends. @throws ApiError OVERLOADED */
+  hold(bytes: number): void;
+  release(bytes: number): void;
+}
+
+/** The requests and answers of a call. The methods know no more of the transport. */
+export interface Messages {
+  /** Resolves with null after the last request. One read at a time. */
+  read(): Promise<Uint8Array | null>;
+  /** Returns a promise to wait for if the client doesn't keep up. */
+  send(message: Uint8Array): Promise<void> | undefined;
+}
+
+export interface Method extends Signature {
+  /** The call changes something: if it fails unexpectedly, its outcome is unknown. */
+  readonly mutates: boolean;
+  /** Anybody may call it. */
+  readonly isPublic: boolean;
+  /** Its requests and answers may go on for as long as the client likes. */
+  readonly isStream: boolean;
+  readonly serve: (messages: Messages, call: Call) => Promise<void>;
+}
+
+/** Two for each of 40,000 operations: settings allow 10,000 on each of four levels. */
+const partsMax = 80_001;
+
+/** @throws GrpcError for bytes that aren't such a message */
+function decode<T>(codec: Message<T>, bytes: Uint8Array): T {
+  try {
+    return codec.decode(bytes, partsMax);
+  } catch {
+    const detail = "kvcluster: the request is too long, or isn't a message of this method";
+    throw new GrpcError(statusCodes.invalidArgument, detail);
+  }
+}
+
+export const callerOf = (call: Call): Caller => ({
+  identity: call.identify(),
+  peer: call.peer,
+  deadlineMs: call.deadlineMs,
+});
+
+/** Answers up to this are bounded by the number of calls alone. */
+const smallBytes = 8_192;
+
+/** Until its client has read it. @throws ApiError when there's no room for it */
+function holdAnswer({ length }: Uint8Array, call: Call, mutates: boolean): void {
+  if (length <= smallBytes) return;
+  try {
+    call.hold(length);
+  } catch (error) {
+    if (!mutates) throw error;
+    const why = "the answer doesn't fit in the memory for answers";
+    throw new ApiError("OUTCOME_UNKNOWN", why, { cause: error, outcome: "unknown" });
+  }
+}
+
+interface UnaryOptions<Answer> extends Pick<Method, "mutates" | "isPublic" | "isStream"> {
+  /** For answers that would take too long in one turn of the event loop. */
+  readonly encode: (answer: Answer, call: Call) => Promise<Uint8Array>;
+}
+
+/** One request, one answer. */
+export const unary = <Request, Answer>(
+  codecs: readonly [Message<Request>, Message<Answer>],
+  answer: (request: Request, call: Call) => Promise<Answer> | Answer,
+  { encode, ...options }: Partial<UnaryOptions<Answer>> = {},
+): Method => ({
+  mutates: false,
+  isPublic: false,
+  isStream: false,
+  codecs,
+  streams: "nothing",
+  ...options,
+  serve: async (messages, call) => {
+    const bytes = await messages.read();
+    if (bytes === null) {
+      throw new GrpcError(statusCodes.invalidArgument, "kvcluster: the call has no message");
+    }
+    const request = decode(codecs[0], bytes);
+    const message = await answer(request, call);
+    const encoded = encode ? await encode(message, call) : codecs[1].encode(message);
+    holdAnswer(encoded, call, options.mutates === true);
+    await messages.send(encoded);
+  },
+});
+
+/** Any number of requests and answers. */
+export const streaming = <Request, Answer>(
+  codecs: readonly [Message<Request>, Message<Answer>],
+  serve: (
+    requests: AsyncIterable<Request>,
+    send: (answer: Answer) => Promise<void>,
+    call: Call,
+  ) => Promise<void>,
+  options: Partial<Pick<Method, "isStream" | "streams">> = {},
+): Method => ({
+  mutates: false,
+  isPublic: false,
+  isStream: true,
+  codecs,
+  streams: "both",
+  ...options,
+  serve: (messages, call) =>
+    serve(
+      decodeAll(codecs[0], messages, call),
+      async (answer) => await messages.send(codecs[1].encode(answer)),
+      call,
+    ),
+});
+
+async function* decodeAll<T>(codec: Message<T>, messages: Messages, call: Call): AsyncGenerator<T> {
+  for (;;) {
+    const bytes = await messages.read();
+    if (bytes === null) return;
+    // A copy, because a watch keeps its key, and with it all memory that the key is a view of.
+    // In turns, because one read from a socket can hold thousands of messages.
+    yield await call.requestTurns.run(() => decode(codec, new Uint8Array(bytes)));
+  }
+}

@@ -1,0 +1,23 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { RangeResponse } from "@kvcluster/protocol/etcd";
+import { bytes } from "../../../testing/api/grpc/requests.ts";
+import { ReadTurns } from "../../service/limits/read-turns.ts";
+import { encodeRange } from "./ranges.ts";
+
+test("a long list is encoded piece by piece, and is one message", async (t) => {
+  const numbers = { createRevision: 1n, modRevision: 2n, version: 3n, lease: 0n };
+  const kvs = Array.from({ length: 5_000 }, (_, i) => ({
+    key: bytes(`${i}`),
+    value: bytes("1"),
+    ...numbers,
+  }));
+  const header = { clusterId: 1n, memberId: 2n, revision: 3n, raftTerm: 4n };
+  const answer = { header, kvs, more: true, count: 9_000n };
+  const turns = new ReadTurns();
+  const pieces = t.mock.method(turns, "run").mock;
+  const encoded = await encodeRange(answer, turns);
+  assert.equal(pieces.callCount(), 3);
+  const read = RangeResponse.encode(RangeResponse.decode(encoded));
+  assert.ok(Buffer.compare(read, RangeResponse.encode(answer)) === 0);
+});

@@ -1,0 +1,133 @@
+/**
+ * Errors as etcd's clients expect them. They compare texts, so these are etcd's, letter by letter.
+ * An error that etcd doesn't have keeps our own code and text.
+ */
+import type { ErrorCode } from "@kvcluster/protocol";
+import { type ApiError, toApiError } from "../../service/index.ts";
+
+/** Those of gRPC. */
+export const statusCodes = {
+  ok: 0,
+  canceled: 1,
+  unknown: 2,
+  invalidArgument: 3,
+  deadlineExceeded: 4,
+  notFound: 5,
+  permissionDenied: 7,
+  resourceExhausted: 8,
+  failedPrecondition: 9,
+  outOfRange: 11,
+  unimplemented: 12,
+  internal: 13,
+  unavailable: 14,
+  dataLoss: 15,
+  unauthenticated: 16,
+} as const;
+
+/** How a call ends when it fails. */
+export class GrpcError extends Error {
+  override readonly name = "GrpcError";
+  readonly status: number;
+
+  constructor(status: number, detail: string) {
+    super(detail);
+    this.status = status;
+  }
+}
+
+type Row = readonly [status: number, text: string];
+
+const {
+  invalidArgument,
+  notFound,
+  permissionDenied,
+  resourceExhausted,
+  failedPrecondition,
+  outOfRange,
+  unavailable,
+  dataLoss,
+  unauthenticated,
+} = statusCodes;
+
+const noLeader: Row = [unavailable, "etcdserver: no leader"];
+const stopped: Row = [unavailable, "etcdserver: server stopped"];
+const timedOut: Row = [unavailable, "etcdserver: request timed out"];
+const corrupt: Row = [dataLoss, "etcdserver: corrupt cluster"];
+const invalidToken: Row = [unauthenticated, "etcdserver: invalid auth token"];
+const tooLarge: Row = [invalidArgument, "etcdserver: request is too large"];
+const tooMany: Row = [resourceExhausted, "etcdserver: too many requests"];
+
+type Named =
+  | "emptyKey"
+  | "keyNotFound"
+  | "unknownOrder"
+  | "valueProvided"
+  | "leaseProvided"
+  | "authFailed"
+  | "memberNotFound"
+  | "noLeader";
+
+export const etcdErrors: Readonly<Record<Named, Row>> = {
+  emptyKey: [invalidArgument, "etcdserver: key is not provided"],
+  keyNotFound: [invalidArgument, "etcdserver: key not found"],
+  unknownOrder: [invalidArgument, "etcdserver: invalid sort option"],
+  valueProvided: [invalidArgument, "etcdserver: value is provided"],
+  leaseProvided: [invalidArgument, "etcdserver: lease is provided"],
+  authFailed: [invalidArgument, "etcdserver: authentication failed, invalid user ID or password"],
+  memberNotFound: [notFound, "etcdserver: member not found"],
+  noLeader,
+};
+
+const rows: Partial<Record<ErrorCode, Row>> = {
+  INVALID_KEY: etcdErrors.emptyKey,
+  KEY_NOT_FOUND: etcdErrors.keyNotFound,
+  KEY_TOO_LARGE: tooLarge,
+  VALUE_TOO_LARGE: tooLarge,
+  BODY_TOO_LARGE: tooLarge,
+  BATCH_TOO_LARGE: [invalidArgument, "etcdserver: too many operations in txn request"],
+  DUPLICATE_KEY: [invalidArgument, "etcdserver: duplicate key given in txn request"],
+  REVISION_COMPACTED: [outOfRange, "etcdserver: mvcc: required revision has been compacted"],
+  REVISION_IN_FUTURE: [outOfRange, "etcdserver: mvcc: required revision is a future revision"],
+  LEASE_NOT_FOUND: [notFound, "etcdserver: requested lease not found"],
+  LEASE_EXISTS: [failedPrecondition, "etcdserver: lease already exists"],
+  QUOTA_EXCEEDED: [resourceExhausted, "etcdserver: mvcc: database space exceeded"],
+  OVERLOADED: tooMany,
+  LIMIT_REACHED: tooMany,
+  MEMBER_NOT_FOUND: etcdErrors.memberNotFound,
+  // A client without a token tries `invalid auth token` a hundred times.
+  UNAUTHENTICATED: [invalidArgument, "etcdserver: user name is empty"],
+  TOKEN_INVALID: invalidToken,
+  TOKEN_EXPIRED: invalidToken,
+  TOKEN_NOT_YET_VALID: invalidToken,
+  FORBIDDEN: [permissionDenied, "etcdserver: permission denied"],
+  NO_LEADER: noLeader,
+  OUTCOME_UNKNOWN: timedOut,
+  DEADLINE_EXCEEDED: timedOut,
+  SHUTTING_DOWN: stopped,
+  STARTING: stopped,
+  NOT_BOOTSTRAPPED: stopped,
+  REMOVED: stopped,
+  CORRUPT: corrupt,
+  VALUE_UNREADABLE: corrupt,
+};
+
+/** For errors that keep their own text. After UNAVAILABLE, clients resume watches elsewhere. */
+const ownStatuses: Partial<Record<ErrorCode, number>> = {
+  INTERNAL: statusCodes.internal,
+  STALENESS_EXCEEDED: unavailable,
+};
+
+/** Nobody hears of it, but it ends the work for that client. */
+export const hasLeft = (): GrpcError => new GrpcError(statusCodes.canceled, "the client has left");
+
+export const etcdError = ([status, text]: Row): GrpcError => new GrpcError(status, text);
+
+const fromApi = ({ code, message }: ApiError): GrpcError => {
+  const row = rows[code];
+  if (row !== undefined) return etcdError(row);
+  return new GrpcError(ownStatuses[code] ?? failedPrecondition, `kvcluster: ${code}: ${message}`);
+};
+
+/** @param mutates the call changes something: an unexpected failure leaves its outcome unknown */
+export const toGrpcError = (error: unknown, mutates: boolean): GrpcError =>
+  error instanceof GrpcError ? error : fromApi(toApiError(error, mutates));

@@ -1,0 +1,125 @@
+/** What each operation of a transaction sees and answers. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import {
+  LeaseGrantRequest,
+  LeaseGrantResponse,
+  type PutRequest,
+  type RangeRequest,
+  TxnRequest,
+  TxnResponse,
+} from "@kvcluster/protocol/etcd";
+import { makeEtcd, type TestEtcd } from "../../../testing/api/grpc/etcd.ts";
+import { bytes, changedAt, deleteOf, putOf, rangeOf } from "../../../testing/api/grpc/requests.ts";
+
+const put = (key: string, value: string, more: Partial<PutRequest> = {}) =>
+  ({ request: { $case: "requestPut", value: putOf(key, value, more) } }) as const;
+const read = (key: string, more: Partial<RangeRequest> = {}) =>
+  ({ request: { $case: "requestRange", value: rangeOf(key, more) } }) as const;
+const remove = (key: string) =>
+  ({ request: { $case: "requestDeleteRange", value: deleteOf(key) } }) as const;
+
+const transact = (etcd: TestEtcd, parts: Partial<TxnRequest>): Promise<TxnResponse> =>
+  etcd.ask(etcd.call("etcdserverpb.KV/Txn", [TxnRequest, TxnResponse]), {
+    compare: [],
+    success: [],
+    failure: [],
+    ...parts,
+  });
+
+/** Keys from `a` on, each with its value and lease. */
+async function readAll(etcd: TestEtcd): Promise<readonly string[]> {
+  const { responses } = await transact(etcd, { success: [read("a", { rangeEnd: bytes("\0") })] });
+  const [found] = responses.map(({ response }) => response);
+  assert.ok(found?.$case === "responseRange");
+  return found.value.kvs.map(
+    ({ key, value, lease }) => `${Buffer.from(key)}=${Buffer.from(value)}, lease ${lease}`,
+  );
+}
+
+test("until the first change, the answers of a transaction have the revision before", async () => {
+  await using etcd = await makeEtcd();
+  const { header: first } = await transact(etcd, { success: [put("a", "1")] });
+  const old = first?.revision ?? 0n;
+  const inner = { compare: [], success: [read("a"), put("a", "2"), read("a")], failure: [] };
+  const nested = { request: { $case: "requestTxn", value: inner } } as const;
+  const success = [read("a"), remove("none"), nested, remove("none"), read("a")];
+  const { header, responses } = await transact(etcd, { success });
+  assert.equal(header?.revision, old + 1n);
+  const revisionsOf = (answers: TxnResponse["responses"]) =>
+    answers.map(({ response }) => (response?.value.header?.revision ?? 0n) - old);
+  assert.deepEqual(revisionsOf(responses), [0n, 0n, 1n, 1n, 1n]);
+  const within = responses[2]?.response;
+  assert.ok(within?.$case === "responseTxn");
+  assert.deepEqual(revisionsOf(within.value.responses), [0n, 1n, 1n]);
+});
+
+test("a put in a transaction keeps the value or the lease of a key that exists", async () => {
+  await using etcd = await makeEtcd();
+  const grant = etcd.call("etcdserverpb.Lease/LeaseGrant", [LeaseGrantRequest, LeaseGrantResponse]);
+  await etcd.ask(grant, { TTL: 60n, ID: 7n });
+  const lease = { lease: 7n };
+  await transact(etcd, { success: [put("a", "1", lease), put("b", "1", lease)] });
+  const kept = [put("a", "", { ignoreValue: true }), put("b", "2", { ignoreLease: true })];
+  await transact(etcd, { success: kept });
+  const before = ["a=1, lease 0", "b=2, lease 7"];
+  assert.deepEqual(await readAll(etcd), before);
+  for (const more of [{ ignoreValue: true }, { ignoreLease: true }]) {
+    await assert.rejects(
+      transact(etcd, { success: [put("a", "3"), put("c", "", more)] }),
+      /^Error: 3: etcdserver: key not found$/,
+    );
+  }
+  assert.deepEqual(await readAll(etcd), before);
+});
+
+test("a put keeps a value that its node had not seen when it proposed", async () => {
+  await using etcd = await makeEtcd();
+  const { memory } = etcd.node;
+  const large = "x".repeat(5000);
+  const propose = memory.propose.bind(memory);
+  memory.propose = async (...proposal) => {
+    memory.propose = propose;
+    await transact(etcd, { success: [put("a", large)] });
+    return await propose(...proposal);
+  };
+  await transact(etcd, { success: [put("a", "", { ignoreValue: true })] });
+  assert.deepEqual(await readAll(etcd), [`a=${large}, lease 0`]);
+  assert.equal(memory.proposals, 2);
+});
+
+test("a transaction needs only the leases of the branch that is carried out", async () => {
+  await using etcd = await makeEtcd();
+  await transact(etcd, { success: [put("a", "1")] });
+  const success = [put("a", "2", { lease: 9n })];
+  const other = await transact(etcd, { compare: [changedAt("a", 0n)], success });
+  assert.equal(other.succeeded, false);
+  await assert.rejects(
+    transact(etcd, { success }),
+    /^Error: 5: etcdserver: requested lease not found$/,
+  );
+});
+
+test("an earlier revision isn't mistaken for the present one in any branch", async () => {
+  await using etcd = await makeEtcd();
+  const { header } = await transact(etcd, { success: [put("a", "1")] });
+  const failure = [read("a", { revision: header?.revision ?? 0n })];
+  await assert.rejects(
+    transact(etcd, { compare: [changedAt("a", 0n)], failure }),
+    /^Error: 12: .* only if it does nothing else$/,
+  );
+});
+
+test("only serializable reads go without the leader, also for an empty range", async () => {
+  await using etcd = await makeEtcd();
+  const { memory } = etcd.node;
+  memory.refuse("DEADLINE_EXCEEDED");
+  const nothing = { rangeEnd: bytes("0") };
+  for (const more of [{}, nothing]) {
+    await transact(etcd, { success: [read("a", { ...more, serializable: true })] });
+    await assert.rejects(transact(etcd, { success: [read("a", more)] }), /timed out/);
+  }
+  const mixed = { success: [read("a", { serializable: true })], failure: [read("a")] };
+  await assert.rejects(transact(etcd, mixed), /timed out/);
+  await assert.rejects(transact(etcd, {}), /timed out/);
+});

@@ -1,0 +1,146 @@
+/** Watches, as etcd's clients expect them. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { setImmediate as turn } from "node:timers/promises";
+import {
+  CompactionRequest,
+  CompactionResponse,
+  DeleteRangeRequest,
+  DeleteRangeResponse,
+  PutRequest,
+  PutResponse,
+  WatchRequest,
+  WatchResponse,
+} from "@kvcluster/protocol/etcd";
+import { makeEtcd, type TestEtcd } from "../../../testing/api/grpc/etcd.ts";
+import { deleteOf, putOf, watchOf } from "../../../testing/api/grpc/requests.ts";
+
+const put = (etcd: TestEtcd, key: string, value: string) =>
+  etcd.ask(etcd.call("etcdserverpb.KV/Put", [PutRequest, PutResponse]), putOf(key, value));
+const watch = (etcd: TestEtcd) =>
+  etcd.call("etcdserverpb.Watch/Watch", [WatchRequest, WatchResponse]);
+
+test("a client that asks for nothing more still hears of what it watches", async () => {
+  await using etcd = await makeEtcd();
+  const call = watch(etcd).send(watchOf("a", "")).end();
+  assert.equal((await call.next())?.created, true);
+  for (const value of ["1", "2"]) {
+    await put(etcd, "a", value);
+    const [event] = (await call.next())?.events ?? [];
+    assert.equal(`${Buffer.from(event?.kv?.value ?? "")}`, value);
+  }
+  call.cancel();
+  while (etcd.service.watches.count > 0) await turn();
+});
+
+test("a watch that can't be is refused, and the others go on", async () => {
+  await using etcd = await makeEtcd();
+  const call = watch(etcd);
+  const refused = async (request: WatchRequest) => {
+    const answer = await call.send(request).next();
+    assert.deepEqual([answer?.watchId, answer?.created, answer?.canceled], [-1n, true, true]);
+    return answer?.cancelReason;
+  };
+  assert.equal(await refused(watchOf("b", "a")), "mvcc: watcher range is empty");
+  const own = watchOf("a", "", { watchId: 7n });
+  assert.equal((await call.send(own).next())?.watchId, 7n);
+  assert.equal(await refused(own), "mvcc: duplicate watch ID provided on the WatchStream");
+  assert.equal((await call.send(watchOf("a", "")).next())?.watchId, 0n);
+});
+
+// Clients put the parts together, and begin anew when they hear of another watch.
+test("no other watch begins between the parts of a revision", async () => {
+  await using etcd = await makeEtcd("--timeouts.shutdownGraceMs=0");
+  for (const key of ["a1", "a2", "a3"]) await put(etcd, key, "1".repeat(700_000));
+  const removal = etcd.call("etcdserverpb.KV/DeleteRange", [
+    DeleteRangeRequest,
+    DeleteRangeResponse,
+  ]);
+  const { header } = await etcd.ask(removal, deleteOf("a", "b"));
+  const parts = { startRevision: header?.revision ?? 0n, prevKv: true, fragment: true };
+  const call = watch(etcd);
+  await call.send(watchOf("a", "b", parts)).next();
+  while (etcd.service.watchRoom.bytes < 1_400_000) await turn();
+  call.send(watchOf("b", ""));
+  while (etcd.service.watches.count < 2) await turn();
+  for (let i = 0; i < 10; i += 1) await turn();
+  const answers = [await call.next(), await call.next(), await call.next()];
+  assert.deepEqual(
+    answers.map((answer) => [answer?.events.length, answer?.fragment, answer?.created]),
+    [
+      [2, true, false],
+      [1, false, false],
+      [0, false, true],
+    ],
+  );
+});
+
+test("a watch that is canceled between the parts of a revision gets the rest", async (t) => {
+  await using etcd = await makeEtcd("--timeouts.shutdownGraceMs=0");
+  for (const key of ["a1", "a2", "a3"]) await put(etcd, key, "1".repeat(700_000));
+  const codecs = [DeleteRangeRequest, DeleteRangeResponse] as const;
+  const removal = etcd.call("etcdserverpb.KV/DeleteRange", codecs);
+  const { header } = await etcd.ask(removal, deleteOf("a", "b"));
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  const call = watch(etcd);
+  await call.send(watchOf("z", "", { progressNotify: true })).next();
+  const parts = { startRevision: header?.revision ?? 0n, prevKv: true, fragment: true };
+  await call.send(watchOf("a", "b", parts)).next();
+  while (etcd.service.watchRoom.bytes < 1_400_000) await turn();
+  for (let i = 0; i < 10; i += 1) await turn();
+  // The quiet watch would report its progress now.
+  t.mock.timers.tick(6_000);
+  t.mock.timers.reset();
+  await put(etcd, "z", "1");
+  call.send({ requestUnion: { $case: "cancelRequest", value: { watchId: 1n } } });
+  while (etcd.service.watches.count > 1) await turn();
+  const answers = [await call.next(), await call.next(), await call.next()];
+  const seen = answers.map((one) => `${one?.watchId} ${one?.events.length} ${one?.fragment}`);
+  assert.deepEqual(seen, ["1 2 true", "1 1 false", "0 1 false"]);
+});
+
+test("a watch that begins later hears of no progress before", async () => {
+  await using etcd = await makeEtcd();
+  const call = watch(etcd);
+  await call.send(watchOf("a", "", { startRevision: 100n })).next();
+  call.send({ requestUnion: { $case: "progressRequest", value: {} } });
+  for (let i = 0; i < 10; i += 1) await put(etcd, "b", "");
+  assert.equal((await call.send(watchOf("b", "")).next())?.created, true);
+});
+
+test("a compaction also applies to changes that are still in memory", async () => {
+  await using etcd = await makeEtcd("--timeouts.shutdownGraceMs=0");
+  const earlier = watch(etcd).send(watchOf("a", "z", { prevKv: true }));
+  await earlier.next();
+  let revision = 0n;
+  for (const key of "aba") {
+    revision = (await put(etcd, key, "1")).header?.revision ?? 0n;
+    await earlier.next();
+  }
+  const compact = etcd.call("etcdserverpb.KV/Compact", [CompactionRequest, CompactionResponse]);
+  await etcd.ask(compact, { revision, physical: false });
+  const firstAnswerFrom = async (startRevision: bigint) => {
+    const call = watch(etcd).send(watchOf("a", "", { startRevision, prevKv: true }));
+    assert.equal((await call.next())?.created, true);
+    return await call.next();
+  };
+  const [event] = (await firstAnswerFrom(revision))?.events ?? [];
+  assert.deepEqual([event?.kv?.modRevision, event?.prevKv], [revision, undefined]);
+  const below = await firstAnswerFrom(revision - 1n);
+  assert.deepEqual([below?.canceled, below?.compactRevision], [true, revision]);
+});
+
+test("a small value is read once for all of its watches", async (t) => {
+  await using etcd = await makeEtcd("--timeouts.shutdownGraceMs=0");
+  await put(etcd, "a", "old");
+  const call = watch(etcd);
+  const wantsPrevious = [false, true, false, true, false, true];
+  for (const prevKv of wantsPrevious) await call.send(watchOf("a", "", { prevKv })).next();
+  const reads = t.mock.method(etcd.node.memory.reader, "getAt").mock;
+  await put(etcd, "a", "new");
+  for (const _ of wantsPrevious) {
+    const { watchId, events } = (await call.next()) ?? assert.fail("the stream ended");
+    assert.equal(events[0]?.prevKv !== undefined, wantsPrevious[Number(watchId)]);
+  }
+  assert.equal(reads.callCount(), 3, "the new value for both kinds of watches, and the old one");
+});

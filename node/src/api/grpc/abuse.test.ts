@@ -1,0 +1,316 @@
+/** Requests that no well-behaved client sends, and clients that leave at the wrong moment. */
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { connect } from "node:http2";
+import { test } from "node:test";
+import { setImmediate as turn } from "node:timers/promises";
+import {
+  CompactionRequest,
+  CompactionResponse,
+  LeaseGrantRequest,
+  LeaseGrantResponse,
+  PutRequest,
+  PutResponse,
+  RangeRequest,
+  RangeResponse,
+  RangeStreamResponse,
+  TxnRequest,
+  TxnResponse,
+  WatchRequest,
+  WatchResponse,
+} from "@kvcluster/protocol/etcd";
+import {
+  LockRequest,
+  LockResponse,
+  UnlockRequest,
+  UnlockResponse,
+} from "@kvcluster/protocol/etcd-locks";
+import { makeEtcd, makeServer, type TestEtcd } from "../../../testing/api/grpc/etcd.ts";
+import { bytes, putOf, rangeOf, watchOf } from "../../../testing/api/grpc/requests.ts";
+import { makeApi } from "../../../testing/api/http/api.ts";
+import { makeFolder } from "../../../testing/auth/auth.ts";
+import { ReadTurns } from "../../service/index.ts";
+
+const kv = "etcdserverpb.KV";
+const ranges = [RangeRequest, RangeResponse] as const;
+
+const put = (etcd: TestEtcd, key: string, value: string) =>
+  etcd.ask(etcd.call(`${kv}/Put`, [PutRequest, PutResponse]), putOf(key, value));
+
+/** Sends bytes as they are. */
+const unread = {
+  encode: (message: Uint8Array) => message,
+  decode: (message: Uint8Array) => message,
+};
+
+const errorsOf = ({ logged }: TestEtcd): readonly string[] =>
+  logged.filter((line) => line.includes('"level":50'));
+
+test("what no client should send is refused, and leaves nothing in the log", async () => {
+  await using etcd = await makeEtcd();
+  for (const key of ["a", "b"]) await put(etcd, key, "1");
+  const send = (method: string, message: Uint8Array) =>
+    etcd.ask(etcd.call(`${kv}/${method}`, [unread, unread]), message);
+  await assert.rejects(send("Range", Buffer.from([0x0a, 0x7f])), /^Error: 3: kvcluster: /);
+  // Each takes four bytes, and hundreds in memory.
+  const emptyTransactions = Buffer.alloc(400_000, Buffer.from([0x12, 0x02, 0x22, 0x00]));
+  await assert.rejects(send("Txn", emptyTransactions), /^Error: 3: kvcluster: .* too long/);
+  const ask = (more: Partial<RangeRequest>) =>
+    etcd.ask(etcd.call(`${kv}/Range`, ranges), rangeOf("a", { rangeEnd: bytes("\0"), ...more }));
+  const unknown = { sortTarget: 9 } as unknown as Partial<RangeRequest>;
+  await assert.rejects(ask(unknown), /^Error: 3: etcdserver: invalid sort option$/);
+  await assert.rejects(ask({ revision: 2n ** 62n }), /^Error: 11: .* future revision$/);
+  const compact = etcd.call(`${kv}/Compact`, [CompactionRequest, CompactionResponse]);
+  const past = { revision: -1n, physical: false };
+  await assert.rejects(etcd.ask(compact, past), /^Error: 11: .* has been compacted$/);
+  assert.deepEqual(errorsOf(etcd), []);
+});
+
+test("a client that cancels a call has left, and that is no error", async () => {
+  await using etcd = await makeEtcd();
+  const hold = Promise.withResolvers<void>();
+  etcd.node.memory.gate = hold.promise;
+  const call = etcd.call(`${kv}/Put`, [PutRequest, PutResponse]).send(putOf("a", "1"));
+  while (etcd.node.memory.waiting === 0) await turn();
+  // Nobody reads it.
+  call.send(putOf("a", "2")).cancel();
+  await call.ended;
+  // The server hears of it before it hears of another call.
+  await etcd.ask(etcd.call("grpc.health.v1.Health/Check", [unread, unread], null), bytes(""));
+  hold.resolve();
+  await put(etcd, "b", "1");
+  assert.deepEqual(errorsOf(etcd), []);
+});
+
+test("a contender that gives up makes room, but not for itself", async () => {
+  await using etcd = await makeEtcd();
+  const lockAs = (lease: bigint) => {
+    const call = etcd.call("v3lockpb.Lock/Lock", [LockRequest, LockResponse]);
+    return call.send({ name: bytes("job"), lease }).end();
+  };
+  const versionOf = async (key: string) =>
+    (await etcd.ask(etcd.call(`${kv}/Range`, ranges), rangeOf(key))).kvs[0]?.version ?? 0n;
+  const grants = [LeaseGrantRequest, LeaseGrantResponse] as const;
+  for (const ID of [10n, 11n, 12n]) {
+    await etcd.ask(etcd.call("etcdserverpb.Lease/LeaseGrant", grants), { TTL: 60n, ID });
+  }
+  await lockAs(10n).next();
+  const givenUp = lockAs(11n);
+  while ((await versionOf("job/b")) < 1n) await turn();
+  givenUp.cancel();
+  const again = lockAs(11n);
+  const unlock = etcd.call("v3lockpb.Lock/Unlock", [UnlockRequest, UnlockResponse]);
+  await etcd.ask(unlock, { key: bytes("job/a") });
+  assert.equal(`${Buffer.from((await again.next())?.key ?? "")}`, "job/b");
+  const third = lockAs(12n);
+  while ((await versionOf("job/c")) < 1n) await turn();
+  third.cancel();
+  while ((await versionOf("job/c")) > 0n) await turn();
+  await etcd.service.locks.idle();
+  assert.equal(await versionOf("job/b"), 1n);
+});
+
+test("a contender that loses its connection makes room, also with an audit log", async () => {
+  using folder = makeFolder();
+  await using etcd = await makeEtcd(`--audit.file=${folder.path}/audit.log`);
+  const locks = [LockRequest, LockResponse] as const;
+  const lock = { name: bytes("job"), lease: 0n };
+  const { key } = await etcd.ask(etcd.call("v3lockpb.Lock/Lock", locks), lock);
+  const contenders = async () => {
+    const line = rangeOf("job/", { rangeEnd: bytes("job0") });
+    return (await etcd.ask(etcd.call(`${kv}/Range`, ranges), line)).kvs.length;
+  };
+  const other = etcd.connect();
+  const waiting = other.call("v3lockpb.Lock/Lock", locks).send(lock).end();
+  // Its answers end with an error.
+  const lost = waiting.next().catch(() => null);
+  while ((await contenders()) < 2) await turn();
+  other.disconnect();
+  await lost;
+  while ((await contenders()) > 1) await turn();
+  const unlock = etcd.call("v3lockpb.Lock/Unlock", [UnlockRequest, UnlockResponse]);
+  await etcd.ask(unlock, { key });
+  assert.equal(await contenders(), 0);
+});
+
+test("answers that nobody reads take no more memory than they may", async () => {
+  await using etcd = await makeEtcd(
+    "--limits.answerBytesMax=1048576",
+    "--timeouts.shutdownGraceMs=0",
+  );
+  await put(etcd, "a", "1".repeat(500_000));
+  const read = { request: { $case: "requestRange", value: rangeOf("a") } } as const;
+  const unreadAnswers = Array.from({ length: 5 }, () => [
+    etcd
+      .call(`${kv}/RangeStream`, [RangeRequest, RangeStreamResponse])
+      .send(rangeOf("a", { rangeEnd: bytes("b") }))
+      .end(),
+    etcd
+      .call(`${kv}/Txn`, [TxnRequest, TxnResponse])
+      .send({ compare: [], success: [read], failure: [] })
+      .end(),
+  ]).flat();
+  const refused = new Set<number>();
+  for (const { ended } of unreadAnswers) ended.then(({ status }) => refused.add(status));
+  while (refused.size < 2) await turn();
+  assert.deepEqual([...refused].sort(), [14, 8]);
+});
+
+test("strangers take no memory from those who have a token", async () => {
+  await using etcd = await makeEtcd();
+  const login = etcd.call("etcdserverpb.Auth/Authenticate", [unread, unread], null);
+  login.send(Buffer.alloc(1_000_000)).end();
+  assert.equal((await login.ended).status, 3);
+});
+
+test("requests on a stream take turns, but not behind the events of watches", async (t) => {
+  await using etcd = await makeEtcd("--timeouts.shutdownGraceMs=0");
+  t.mock.method(etcd.service.writeTurns, "run", () => new Promise(() => undefined));
+  const turns = t.mock.method(ReadTurns.prototype, "run").mock;
+  const call = etcd.call("etcdserverpb.Watch/Watch", [unread, unread]);
+  for (let i = 0; i < 100; i += 1) call.send(Buffer.alloc(0));
+  await call.end().next();
+  assert.equal(turns.callCount(), 100);
+});
+
+test("whoever locks without a lease gets one", async () => {
+  await using etcd = await makeEtcd();
+  const lock = etcd.call("v3lockpb.Lock/Lock", [LockRequest, LockResponse]);
+  const { key } = await etcd.ask(lock, { name: bytes("job"), lease: 0n });
+  const found = await etcd.ask(etcd.call(`${kv}/Range`, ranges), rangeOf(`${Buffer.from(key)}`));
+  assert.notEqual(found.kvs[0]?.lease ?? 0n, 0n);
+});
+
+const watches = [WatchRequest, WatchResponse] as const;
+
+test("a watch that opens after its stream has failed is closed again", async () => {
+  await using etcd = await makeEtcd();
+  const { node, service } = etcd;
+  const call = etcd.call("etcdserverpb.Watch/Watch", watches);
+  await call.send(watchOf("a", "")).next();
+  const barriers = node.memory.barriers;
+  const hold = Promise.withResolvers<void>();
+  node.memory.gate = hold.promise;
+  call.send(watchOf("b", ""));
+  while (node.memory.barriers === barriers) await turn();
+  node.memory.gate = Promise.resolve();
+  node.phaseNow = "removed";
+  const lease = { type: "put", key: bytes("a"), value: bytes(""), condition: { type: "none" } };
+  await node.memory.propose(lease as Parameters<typeof node.memory.propose>[0], 1);
+  assert.equal(await call.next(), null);
+  node.phaseNow = "serving";
+  hold.resolve();
+  call.cancel();
+  await call.ended;
+  for (let i = 0; i < 100 && service.watches.count > 0; i += 1) await turn();
+  assert.equal(service.watches.count, 0);
+});
+
+test("a watch keeps little of the bytes that it arrived in", async (t) => {
+  await using etcd = await makeEtcd();
+  const opened = t.mock.method(etcd.service.watches, "open").mock;
+  const request = WatchRequest.encode(watchOf("a", ""));
+  const call = etcd.call("etcdserverpb.Watch/Watch", [unread, unread]);
+  await call.send(request).next();
+  assert.equal(opened.calls[0]?.arguments[1].range.start.buffer.byteLength, request.length);
+  const unknownFields = Buffer.alloc(100_000, Buffer.from([0x78, 0]));
+  assert.equal(
+    await call
+      .send(Buffer.concat([request, unknownFields]))
+      .end()
+      .next(),
+    null,
+  );
+  assert.deepEqual(await call.ended, { status: 3, text: "etcdserver: request is too large" });
+});
+
+test("after the end of a watch, none of its events follow", async () => {
+  await using etcd = await makeEtcd();
+  for (const value of "123") await put(etcd, "a", value.repeat(1_048_576));
+  const call = etcd.call("etcdserverpb.Watch/Watch", watches);
+  await call.send(watchOf("a", "", { startRevision: 1n })).next();
+  for (let i = 0; i < 10; i += 1) await put(etcd, "b", "");
+  call.send({ requestUnion: { $case: "cancelRequest", value: { watchId: 0n } } }).end();
+  const told: boolean[] = [];
+  for (let answer = await call.next(); answer !== null; answer = await call.next()) {
+    told.push(answer.canceled);
+  }
+  assert.equal(told.at(-1), true);
+});
+
+test("a thousand questions for the progress at once have two answers", async () => {
+  await using etcd = await makeEtcd();
+  const call = etcd.call("etcdserverpb.Watch/Watch", watches);
+  await call.send(watchOf("a", "")).next();
+  const barrier = Promise.withResolvers<void>();
+  etcd.node.memory.gate = barrier.promise;
+  for (let i = 0; i < 1000; i += 1) {
+    call.send({ requestUnion: { $case: "progressRequest", value: {} } });
+  }
+  // Its rejection shows that all questions were read.
+  assert.ok((await call.send(watchOf("b", "a")).next())?.canceled);
+  barrier.resolve();
+  assert.deepEqual([(await call.next())?.watchId, (await call.next())?.watchId], [-1n, -1n]);
+  await put(etcd, "a", "");
+  assert.equal((await call.next())?.events.length, 1);
+  call.end();
+});
+
+test("a quiet watch outlasts an election, and hears nothing of the future", async (t) => {
+  await using etcd = await makeEtcd("--timeouts.shutdownGraceMs=0");
+  await put(etcd, "b", "");
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  const call = etcd.call("etcdserverpb.Watch/Watch", watches);
+  await call.send(watchOf("a", "", { startRevision: 100n, progressNotify: true })).next();
+  t.mock.timers.tick(6_000);
+  const second = await call.send(watchOf("b", "")).next();
+  assert.ok(second?.created && (second.header?.revision ?? 0n) < 99n);
+  etcd.node.memory.hasLeader = false;
+  t.mock.timers.tick(6_000);
+  etcd.node.memory.hasLeader = true;
+  await put(etcd, "b", "");
+  assert.equal((await call.next())?.events.length, 1);
+  call.cancel();
+});
+
+test("a node that serves nothing any more sends its clients elsewhere", async () => {
+  await using etcd = await makeEtcd();
+  await put(etcd, "a", "");
+  etcd.node.phaseNow = "removed";
+  await assert.rejects(put(etcd, "a", ""), /^Error: 14: etcdserver: server stopped$/);
+  for (let i = 0; i < 100; i += 1) await turn();
+  etcd.node.phaseNow = "serving";
+  // The connection takes no more calls.
+  await assert.rejects(async () => await put(etcd, "a", ""), { code: /^ERR_HTTP2_/ });
+});
+
+test("nobody can connect before the node has been ready, and everybody afterwards", async (t) => {
+  await using api = await makeApi();
+  const server = makeServer(api);
+  t.after(() => server.close());
+  const address = await server.listen("127.0.0.1", 0);
+  const isLetIn = async (): Promise<boolean> => {
+    const session = connect(`http://${address}`).on("error", () => undefined);
+    const answers = new Promise<boolean>((resolve) => {
+      session.once("remoteSettings", () => resolve(true)).once("close", () => resolve(false));
+    });
+    const letIn = await answers;
+    session.destroy();
+    return letIn;
+  };
+  api.node.memory.ready = false;
+  assert.equal(await isLetIn(), false);
+  api.node.memory.ready = true;
+  assert.equal(await isLetIn(), true);
+  api.node.memory.ready = false;
+  assert.equal(await isLetIn(), true);
+});
+
+test("a request that any website could make a browser send is refused", async () => {
+  await using etcd = await makeEtcd();
+  const session = connect(`http://${etcd.address}`);
+  const form = { ":path": `/${kv}/Put`, ":method": "POST", "content-type": "text/plain" };
+  const [headers] = await once(session.request(form).end(), "response");
+  assert.equal(headers[":status"], 415);
+  session.destroy();
+});

@@ -1,0 +1,165 @@
+/** The messages of one call, on its HTTP/2 stream. */
+import type { UploadBudget } from "../../service/index.ts";
+import type { Client, Messages } from "../etcd/index.ts";
+import { hasLeft, statusCodes } from "../etcd/index.ts";
+import { MessageReader, prefixOf } from "./framing.ts";
+import { encodeHeaders, type ServerStream, type StreamListener } from "./http2/index.ts";
+
+const answerFields = { ":status": "200", "content-type": "application/grpc" };
+const answerHeaders = encodeHeaders(answerFields);
+const okTrailers = encodeHeaders({ "grpc-status": "0" });
+
+/** Clients accept 8 KiB of trailers, and a byte can take three. */
+const textBytesMax = 2_048;
+
+const percentEncode = (text: string): string =>
+  Buffer.from(text)
+    .toString("latin1", 0, textBytesMax)
+    .replace(/[^\x20-\x24\x26-\x7e]/g, (byte) => `%${Buffer.from(byte, "latin1").toString("hex")}`);
+
+export interface Intake {
+  readonly messageBytesMax: number;
+  /** A message counts from its arrival until the next one is read, or the call is released. */
+  readonly budget: UploadBudget;
+}
+
+export class CallStream implements StreamListener, Messages, Client {
+  destroyed = false;
+  /** Bytes of the messages that were read and sent. */
+  bytes = 0;
+  readonly #stream: ServerStream;
+  readonly #budget: UploadBudget;
+  readonly #reader: MessageReader;
+  readonly #onClosed: () => void;
+  #heldBytes = 0;
+  /** Why no more can be read. */
+  #failure: unknown = null;
+  #isRequestComplete = false;
+  #isReleased = false;
+  #hasResponded = false;
+  #isEnded = false;
+  #reading: PromiseWithResolvers<Uint8Array | null> | null = null;
+  /** Hundreds of watches may wait for it. */
+  #draining: PromiseWithResolvers<void> | null = null;
+  #leaving: PromiseWithResolvers<void> | null = null;
+
+  constructor(stream: ServerStream, { messageBytesMax, budget }: Intake, onClosed: () => void) {
+    this.#onClosed = onClosed;
+    this.#stream = stream;
+    this.#budget = budget;
+    this.#reader = new MessageReader(messageBytesMax);
+  }
+
+  read(): Promise<Uint8Array | null> {
+    this.#keepOnly(this.#reader.pendingBytes);
+    const reading = Promise.withResolvers<Uint8Array | null>();
+    this.#reading = reading;
+    this.#deliver();
+    return reading.promise;
+  }
+
+  send(message: Uint8Array): Promise<void> | undefined {
+    this.beginMessage(message.length);
+    return this.write(message);
+  }
+
+  beginMessage(bytes: number): void {
+    if (!this.#hasResponded) this.#stream.respond(answerHeaders);
+    this.#hasResponded = true;
+    this.bytes += bytes;
+    this.#stream.write(prefixOf(bytes));
+  }
+
+  /** Does nothing after the call's end, which comes first when this node stops. */
+  write(part: Uint8Array): Promise<void> | undefined {
+    this.#stream.write(part);
+    if (!this.#stream.isFull) return undefined;
+    this.#draining ??= Promise.withResolvers();
+    return this.#draining.promise;
+  }
+
+  /** Frees the memory of the requests. Whatever the client still sends is dropped. */
+  release(): void {
+    this.#isReleased = true;
+    this.#reader.clear();
+    this.#keepOnly(0);
+    this.#deliver();
+  }
+
+  /** Only the first call has an effect. */
+  end(status: number, text: string): void {
+    if (this.#isEnded) return;
+    this.#isEnded = true;
+    this.#leaving?.resolve();
+    if (status === statusCodes.ok && this.#hasResponded) {
+      this.#stream.end(okTrailers);
+      return;
+    }
+    const outcome = { "grpc-status": String(status), "grpc-message": percentEncode(text) };
+    this.#stream.end(encodeHeaders(this.#hasResponded ? outcome : { ...answerFields, ...outcome }));
+  }
+
+  destroy(): void {
+    this.#stream.abort();
+  }
+
+  whenClosed(): Promise<void> {
+    this.#leaving ??= Promise.withResolvers();
+    if (this.destroyed || this.#isEnded) this.#leaving.resolve();
+    return this.#leaving.promise;
+  }
+
+  received(piece: Buffer): void {
+    if (this.#isReleased || this.#failure !== null) return;
+    try {
+      this.#budget.reserve(this.#heldBytes, piece.length);
+      this.#heldBytes += piece.length;
+      this.#reader.append(piece);
+    } catch (error) {
+      this.#failure = error;
+    }
+    this.#deliver();
+  }
+
+  ended(): void {
+    this.#isRequestComplete = true;
+    this.#deliver();
+  }
+
+  drained(): void {
+    this.#draining?.resolve();
+    this.#draining = null;
+  }
+
+  closed(): void {
+    this.destroyed = true;
+    this.#onClosed();
+    this.#deliver();
+    this.drained();
+    this.#leaving?.resolve();
+  }
+
+  #deliver(): void {
+    const reading = this.#reading;
+    if (reading === null) return;
+    try {
+      if (this.destroyed || this.#isReleased) throw hasLeft();
+      if (this.#failure !== null) throw this.#failure;
+      const message = this.#reader.take();
+      if (message === null && !this.#isRequestComplete) {
+        this.#stream.requestMore();
+        return;
+      }
+      this.bytes += message?.length ?? 0;
+      reading.resolve(message);
+    } catch (error) {
+      reading.reject(error);
+    }
+    this.#reading = null;
+  }
+
+  #keepOnly(bytes: number): void {
+    this.#budget.release(this.#heldBytes - bytes);
+    this.#heldBytes = bytes;
+  }
+}

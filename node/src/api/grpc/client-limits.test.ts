@@ -1,0 +1,85 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { ClientLimits } from "@kvcluster/protocol";
+import {
+  LeaseGrantRequest,
+  LeaseGrantResponse,
+  LeaseKeepAliveRequest,
+  LeaseKeepAliveResponse,
+  RangeRequest,
+  RangeResponse,
+  WatchRequest,
+  WatchResponse,
+} from "@kvcluster/protocol/etcd";
+import { LockRequest, LockResponse } from "@kvcluster/protocol/etcd-locks";
+import { useLoopClock } from "../../../../tests/loop-clock.test-kit.ts";
+import { makeEtcd } from "../../../testing/api/grpc/etcd.ts";
+import { bytes, rangeOf, watchOf } from "../../../testing/api/grpc/requests.ts";
+import { issuer, makeFolder } from "../../../testing/auth/auth.ts";
+import { refusalsPerSecond } from "../../service/limits/clients.ts";
+
+/** An API with a policy that limits the subject of all test tokens. */
+async function makeLimited(limits: ClientLimits) {
+  useLoopClock();
+  const folder = makeFolder();
+  const policies = [{ name: "p", match: { iss: issuer, sub: "test" }, limits, grants: [] }];
+  const path = folder.write("policies.json", JSON.stringify({ policies }));
+  try {
+    return await makeEtcd(`--auth.policiesFile=${path}`);
+  } finally {
+    folder[Symbol.dispose]();
+  }
+}
+
+test("a client of etcd over its rate gets etcd's error for it", async () => {
+  await using etcd = await makeLimited({ requestsPerSecond: 1 });
+  const range = () => etcd.call("etcdserverpb.KV/Range", [RangeRequest, RangeResponse]);
+  await etcd.ask(range(), rangeOf("a"));
+  const refused = range().send(rangeOf("a")).end();
+  assert.deepEqual(await refused.ended, { status: 8, text: "etcdserver: too many requests" });
+});
+
+test("a client of etcd that retries at once is slowed down", async () => {
+  await using etcd = await makeLimited({ requestsPerSecond: 1 });
+  const startedMs = performance.now();
+  for (let refused = 0; refused < 2 * refusalsPerSecond; ) {
+    const range = etcd.call("etcdserverpb.KV/Range", [RangeRequest, RangeResponse]);
+    await range.send(rangeOf("a")).end().next();
+    if ((await range.ended).status === 8) refused += 1;
+  }
+  assert.ok(performance.now() - startedMs > 900);
+});
+
+test("one watch too many is canceled, and the others of its stream go on", async () => {
+  await using etcd = await makeLimited({ watches: 1 });
+  const watch = etcd.call("etcdserverpb.Watch/Watch", [WatchRequest, WatchResponse]);
+  watch.send(watchOf("a", "")).send(watchOf("b", ""));
+  const [first, second] = [await watch.next(), await watch.next()];
+  assert.deepEqual([first?.created, first?.canceled], [true, false]);
+  assert.deepEqual(
+    [second?.canceled, second?.cancelReason],
+    [true, "etcdserver: too many requests"],
+  );
+  watch.cancel();
+});
+
+test("whoever waits for a lock has sent a request, and has none in flight", async () => {
+  await using etcd = await makeLimited({ requestsPerSecond: 1, requestsInFlight: 1 });
+  const lock = (name: string) => {
+    const call = etcd.call("v3lockpb.Lock/Lock", [LockRequest, LockResponse]);
+    return call.send({ name: bytes(name), lease: 0n }).end();
+  };
+  assert.notEqual(await lock("a").next(), null);
+  assert.deepEqual(await lock("b").ended, { status: 8, text: "etcdserver: too many requests" });
+});
+
+test("renewals over the rate are late, and their stream lives on", async () => {
+  await using etcd = await makeLimited({ requestsPerSecond: 20 });
+  const grant = etcd.call("etcdserverpb.Lease/LeaseGrant", [LeaseGrantRequest, LeaseGrantResponse]);
+  const { ID } = await etcd.ask(grant, { ID: 0n, TTL: 60n });
+  const codecs = [LeaseKeepAliveRequest, LeaseKeepAliveResponse] as const;
+  const renewals = etcd.call("etcdserverpb.Lease/LeaseKeepAlive", codecs);
+  for (let i = 0; i < 25; i += 1) renewals.send({ ID });
+  for (let i = 0; i < 25; i += 1) assert.equal((await renewals.next())?.TTL, 60n);
+  renewals.cancel();
+});

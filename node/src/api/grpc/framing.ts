@@ -1,0 +1,78 @@
+/**
+ * How gRPC packs messages into the body of an HTTP/2 request or answer: each with a flag and its
+ * length in front.
+ */
+import { GrpcError, statusCodes } from "../etcd/index.ts";
+
+const prefixBytes = 5;
+const noBytes = Buffer.alloc(0);
+
+export const prefixOf = (length: number): Uint8Array =>
+  Uint8Array.of(0, length >>> 24, length >>> 16, length >>> 8, length);
+
+/** Joins the pieces of a body into messages. */
+export class MessageReader {
+  readonly #bytesMax: number;
+  /** Its first `#bytes` have arrived. */
+  #buffer: Buffer = noBytes;
+  #bytes = 0;
+  /** Size of the next message with its prefix, or 0 until that is known. */
+  #wanted = 0;
+
+  /** @param bytesMax of one message */
+  constructor(bytesMax: number) {
+    this.#bytesMax = bytesMax;
+  }
+
+  /** Bytes that have arrived and weren't taken yet. */
+  get pendingBytes(): number {
+    return this.#bytes;
+  }
+
+  /** Copies the piece, which is a view of a larger buffer. Clients can send bytes one by one. */
+  append(piece: Buffer): void {
+    const bytes = this.#bytes + piece.length;
+    if (bytes > this.#buffer.length) {
+      const doubled = Math.max(bytes, 2 * this.#bytes);
+      this.#resize(this.#wanted >= bytes ? Math.min(doubled, this.#wanted) : doubled);
+    }
+    this.#buffer.set(piece, this.#bytes);
+    this.#bytes = bytes;
+  }
+
+  /** Returns null until the next message is complete. @throws GrpcError */
+  take(): Buffer | null {
+    if (this.#bytes < prefixBytes) return null;
+    this.#wanted ||= prefixBytes + this.#readLength();
+    if (this.#bytes < this.#wanted) return null;
+    const message = this.#buffer.subarray(prefixBytes, this.#wanted);
+    this.#bytes -= this.#wanted;
+    this.#buffer = this.#bytes === 0 ? noBytes : this.#buffer.subarray(this.#wanted);
+    this.#wanted = 0;
+    // Only the pending bytes are counted, so they must not keep much more memory alive.
+    if (this.#bytes > 0 && 4 * this.#bytes < this.#buffer.buffer.byteLength)
+      this.#resize(this.#bytes);
+    return message;
+  }
+
+  clear(): void {
+    [this.#buffer, this.#bytes, this.#wanted] = [noBytes, 0, 0];
+  }
+
+  #resize(bytes: number): void {
+    // Not from Node's pool, where one byte would keep 64 KiB alive.
+    const resized = Buffer.allocUnsafeSlow(bytes);
+    if (this.#bytes > 0) this.#buffer.copy(resized, 0, 0, this.#bytes);
+    this.#buffer = resized;
+  }
+
+  #readLength(): number {
+    if (this.#buffer[0] !== 0) {
+      const detail = "this server reads no compressed messages: send grpc-encoding identity";
+      throw new GrpcError(statusCodes.unimplemented, detail);
+    }
+    const length = this.#buffer.readUInt32BE(1);
+    if (length <= this.#bytesMax) return length;
+    throw new GrpcError(statusCodes.invalidArgument, "etcdserver: request is too large");
+  }
+}

@@ -1,0 +1,284 @@
+/**
+ * gRPC over HTTP/2. Each call is one stream: the path names the method, the body holds the
+ * messages, and the trailers say how it ended.
+ */
+import {
+  ApiError,
+  type ApiLog,
+  type Identity,
+  limitErrorLines,
+  ReadTurns,
+  type Service,
+  UploadBudget,
+} from "../../service/index.ts";
+import type { Call, Messages, Method } from "../etcd/index.ts";
+import {
+  Counts,
+  etcdError,
+  etcdErrors,
+  GrpcError,
+  statusCodes,
+  toGrpcError,
+} from "../etcd/index.ts";
+import { CallStream, type Intake } from "./call-stream.ts";
+import { encodeHeaders, type ServerStream } from "./http2/index.ts";
+import { Listener, type ListenerSetup, type Origin } from "./listener.ts";
+import { headerNames, NodeCall, type Shared } from "./node-call.ts";
+import { OpenStreams, streamBytes } from "./open-streams.ts";
+
+/** Counts finished calls. Implemented by metrics/. */
+interface RequestMetrics {
+  finished(request: {
+    readonly method: string;
+    readonly route: string;
+    readonly status: number;
+    readonly code: string;
+    readonly seconds: number;
+  }): void;
+}
+
+export interface GrpcServerSetup extends ListenerSetup, Pick<Call, "portDistance"> {
+  /** By path, `/package.Service/Method`. */
+  readonly methods: ReadonlyMap<string, Method>;
+  readonly service: Service;
+  readonly log: ApiLog;
+  readonly metrics: RequestMetrics;
+}
+
+/** This node serves nothing, and may never do again. */
+const servesNothing: ReadonlySet<string> = new Set(["REMOVED", "CORRUPT", "NEWER_VERSION"]);
+/** Beside the longest value, for keys and the fields of a message. */
+const messageOverheadBytes = 256 * 1024;
+/** A request on a stream has two keys at most, and a watch keeps all of it in memory. */
+const streamOverheadBytes = 8 * 1024;
+/** Tokens and names of all who log in at the same time. */
+const strangersBytesMax = 1024 * 1024;
+
+/** What people use here, by the beginning of a path that only etcd has. */
+const insteadOf: readonly (readonly [string, string])[] = [
+  ["/etcdserverpb.Maintenance/Snapshot", "`kv snapshot save FILE` makes a backup"],
+  ["/etcdserverpb.Maintenance/Downgrade", "KVCluster has its own versions"],
+  ["/etcdserverpb.Cluster/", "`kv members` shows, adds and removes members"],
+  ["/etcdserverpb.Auth/", "Tokens and policies say who may do what"],
+];
+
+const notGrpc = {
+  headers: encodeHeaders({ ":status": "415", "content-type": "text/plain" }),
+  body: Buffer.from("This port serves only gRPC. The HTTP API has a port of its own.\n"),
+  trailers: encodeHeaders({ "grpc-status": String(statusCodes.invalidArgument) }),
+};
+
+function unknownMethod(path: string): GrpcError {
+  const instead = insteadOf.find(([start]) => path.startsWith(start))?.[1];
+  const advice = instead === undefined ? "" : `. ${instead}`;
+  const what = `unknown method: this server has no ${path}`;
+  return new GrpcError(statusCodes.unimplemented, `${what}${advice}`);
+}
+
+/** Rejecting one request of a stream would end the others, so it waits for its client's rate. */
+function pace(messages: Messages, call: Call, identity: Identity): Messages {
+  return {
+    read: async () => {
+      const message = await messages.read();
+      if (message !== null) await call.service.clients.pace(identity, message.length);
+      return message;
+    },
+    send: (message) => messages.send(message),
+  };
+}
+
+/** @throws ApiError LIMIT_REACHED, OVERLOADED, or what the method throws */
+async function serveWithinLimits(
+  method: Method,
+  messages: CallStream,
+  { call, identity }: { readonly call: Call; readonly identity: Identity },
+): Promise<void> {
+  if (method.isStream && !method.mutates) {
+    return await method.serve(pace(messages, call, identity), call);
+  }
+  const { clients } = call.service;
+  const client = clients.enter(identity);
+  if (method.isStream) {
+    // It writes a key and then waits for its turn, which isn't a request in flight any more.
+    clients.leave(client, 0);
+    return await method.serve(messages, call);
+  }
+  try {
+    await method.serve(messages, call);
+  } finally {
+    clients.leave(client, messages.bytes);
+  }
+}
+
+/** Both are null if the method needs no identity. */
+interface Identified {
+  readonly identity: Identity | null;
+  readonly refusal: unknown;
+}
+
+function identify(method: Method | undefined, call: Call): Identified {
+  try {
+    return { identity: method?.isPublic === false ? call.identify() : null, refusal: null };
+  } catch (error) {
+    return { identity: null, refusal: error };
+  }
+}
+
+interface Request extends Identified {
+  readonly path: string;
+  readonly method: Method | undefined;
+  readonly origin: Origin;
+  readonly needsLeader: boolean;
+}
+
+export class GrpcServer {
+  readonly #setup: GrpcServerSetup;
+  readonly #listener: Listener;
+  readonly #shared: Shared;
+  readonly #intake: Intake;
+  readonly #streamsIntake: Intake;
+  /** For clients that have shown no token yet, so that they can't use up the node's memory. */
+  readonly #strangersIntake: Intake;
+  readonly #open: OpenStreams;
+  /** Calls that take as long as their clients like. */
+  readonly #streams = new Map<CallStream, Request>();
+  readonly #stopMonitor: () => void;
+  /** This node has been ready since it started. It may have no leader by now, and says so. */
+  #hasBegun = false;
+
+  constructor(setup: GrpcServerSetup) {
+    const { service, limits } = setup;
+    this.#setup = { ...setup, log: limitErrorLines(setup.log) };
+    const answers = new UploadBudget(limits.answerBytesMax);
+    this.#shared = { ...setup, answers, counts: new Counts(), requestTurns: new ReadTurns() };
+    this.#intake = {
+      messageBytesMax: Math.max(limits.bodyBytesMax, limits.valueBytesMax) + messageOverheadBytes,
+      budget: service.uploads,
+    };
+    this.#streamsIntake = {
+      messageBytesMax: 2 * limits.keyBytesMax + streamOverheadBytes,
+      budget: service.uploads,
+    };
+    this.#strangersIntake = {
+      messageBytesMax: limits.headerBytesMax,
+      budget: new UploadBudget(strangersBytesMax),
+    };
+    this.#open = new OpenStreams(limits.answerBytesMax + 2 * streamBytes * limits.watchesMax);
+    this.#stopMonitor = service.freshness.monitor((problem) => {
+      // Only a node that has been up to date can become stale. It still serves serializable reads.
+      this.#hasBegun = true;
+      for (const [messages, request] of this.#streams) this.#refuse(problem, messages, request);
+    });
+    this.#listener = new Listener(setup, {
+      headerNames,
+      // As with etcd: clients send a share of their calls to any node that accepts connections.
+      acceptsConnections: () => {
+        this.#hasBegun ||= service.health.check("/readyz", false).status === 200;
+        return this.#hasBegun;
+      },
+      handle: (stream, origin) => this.#handle(stream, origin),
+    });
+  }
+
+  /** Resolves with `host:port`, where the port is the real one. */
+  listen(host: string, port: number): Promise<string> {
+    return this.#listener.listen(host, port);
+  }
+
+  /** Takes no more calls, and cuts those that take longer than the grace period. */
+  close(): Promise<void> {
+    // Their clients continue at another node.
+    this.#stopMonitor();
+    for (const one of this.#streams.keys()) {
+      one.end(statusCodes.unavailable, "etcdserver: server stopped");
+    }
+    return this.#listener.close();
+  }
+
+  #handle(stream: ServerStream, origin: Origin): CallStream | null {
+    const { headers } = stream;
+    // Any website can make browsers send other types, with the certificate of whoever visits it.
+    const isGrpc = headers.get("content-type")?.startsWith("application/grpc") === true;
+    const path = headers.get(":path") ?? "";
+    const method = isGrpc ? this.#setup.methods.get(path) : undefined;
+    const messages = new CallStream(stream, this.#intakeOf(method), () =>
+      this.#open.close(messages),
+    );
+    const isStream = method?.isStream === true;
+    const call = new NodeCall(this.#shared, { headers, origin, client: messages, isStream });
+    const { identity, refusal } = identify(method, call);
+    origin.connection.isKnown ||= identity !== null;
+    if (!this.#open.open(messages, headers, identity)) return null;
+    if (!isGrpc) {
+      stream.respond(notGrpc.headers);
+      stream.write(notGrpc.body);
+      stream.end(notGrpc.trailers);
+      return messages;
+    }
+    if (isStream) stream.idleMsMax = Number.POSITIVE_INFINITY;
+    const request = { path, method, origin, identity, refusal, needsLeader: call.needsLeader };
+    this.#answer(messages, call, request).catch((error: unknown) => {
+      this.#setup.log.error({ err: error }, "a call of the etcd API ended in an unexpected way");
+      messages.end(statusCodes.internal, "kvcluster: INTERNAL: see the node's log");
+    });
+    return messages;
+  }
+
+  #intakeOf(method: Method | undefined): Intake {
+    if (method?.isPublic) return this.#strangersIntake;
+    return method?.isStream && !method.mutates ? this.#streamsIntake : this.#intake;
+  }
+
+  async #answer(messages: CallStream, call: NodeCall, request: Request): Promise<void> {
+    const { path, method, identity, refusal } = request;
+    const startedAt = performance.now();
+    const isStream = method?.isStream === true;
+    let code = "OK";
+    try {
+      if (method === undefined) throw unknownMethod(path);
+      if (refusal !== null) throw refusal;
+      if (this.#lacksLeader(request)) throw etcdError(etcdErrors.noLeader);
+      if (isStream) this.#streams.set(messages, request);
+      if (identity === null) await method.serve(messages, call);
+      else await serveWithinLimits(method, messages, { call, identity });
+      messages.end(statusCodes.ok, "");
+    } catch (error) {
+      if (messages.destroyed) messages.end(statusCodes.canceled, "");
+      else code = this.#refuse(error, messages, request);
+    } finally {
+      if (isStream) this.#streams.delete(messages);
+      messages.release();
+      call.release();
+      this.#setup.metrics.finished({
+        method: "POST",
+        route: method === undefined ? "unknown" : path,
+        status: 200,
+        code,
+        seconds: (performance.now() - startedAt) / 1000,
+      });
+    }
+  }
+
+  /** Whether the client sent `hasleader` to a node that knows no leader. */
+  #lacksLeader({ needsLeader }: Request): boolean {
+    return needsLeader && this.#setup.service.freshness.isLeaderless;
+  }
+
+  /** Ends a call that has failed. Returns the code for the metrics. */
+  #refuse(error: unknown, messages: CallStream, request: Request): string {
+    const { path, method, origin } = request;
+    const isStale = error instanceof ApiError && error.code === "STALENESS_EXCEEDED";
+    const { status, message } =
+      isStale && this.#lacksLeader(request)
+        ? etcdError(etcdErrors.noLeader)
+        : toGrpcError(error, method?.mutates === true);
+    const code = error instanceof ApiError ? error.code : `GRPC_${status}`;
+    if (status === statusCodes.internal) this.#setup.log.error({ err: error }, `${path} failed`);
+    // Clients look for another node only when their connection ends.
+    if (servesNothing.has(code)) origin.connection.drain();
+    const delay = error instanceof ApiError ? error.extras.delay : undefined;
+    if (delay === undefined) messages.end(status, message);
+    else void delay.then(() => messages.end(status, message));
+    return code;
+  }
+}

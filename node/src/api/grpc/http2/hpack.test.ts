@@ -1,0 +1,72 @@
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { connect } from "node:http2";
+import { type AddressInfo, createServer } from "node:net";
+import { test } from "node:test";
+import { seededRandom } from "../../../../../tests/seeded-random.test-kit.ts";
+import { Connection } from "./connection.ts";
+import { encodeHeaders, fieldsMax, HeaderDecoder } from "./hpack.ts";
+import { decodeHuffman } from "./huffman.ts";
+import { Turns } from "./turns.ts";
+
+const hex = (text: string): Buffer => Buffer.from(text, "hex");
+
+test("the requests of RFC 7541, C.4 are decoded", () => {
+  const decoder = new HeaderDecoder(4096);
+  const blocks = [
+    "828684418cf1e3c2e5f23a6ba0ab90f4ff",
+    "828684be5886a8eb10649cbf",
+    "828785bf408825a849e95ba97d7f8925a849e95bb8e8b4bf",
+  ].map((block) => decoder.decode(hex(block)).map(({ name, value }) => `${name} ${value}`));
+  assert.deepEqual(blocks[2], [
+    ":method GET",
+    ":scheme https",
+    ":path /index.html",
+    ":authority www.example.com",
+    "custom-key custom-value",
+  ]);
+});
+
+test("a block has a maximum number of fields", () => {
+  const decoder = new HeaderDecoder(65_536);
+  assert.equal(decoder.decode(Buffer.alloc(fieldsMax, 0x82)).length, fieldsMax);
+  assert.throws(() => decoder.decode(Buffer.alloc(fieldsMax + 1, 0x82)), /over 128 headers/);
+});
+
+test("Huffman padding is a short run of ones, and EOS is no symbol", () => {
+  assert.equal(decodeHuffman(hex("1f")), "a");
+  assert.equal(decodeHuffman(hex("fffffff3")), "\n");
+  for (const text of ["18", "1fff", "ffffffff"]) assert.throws(() => decodeHuffman(hex(text)));
+});
+
+test("node:http2 and this server understand each other's headers", async (t) => {
+  const names = ["accept", "etag", "via", "www-authenticate", "token", "x-other"];
+  const server = createServer((socket) => {
+    const connection = new Connection(socket, {
+      ...{ headerBytesMax: 65_536, prefaceMs: 1, keepAliveMs: 1, stalledMs: 1 },
+      headerNames: new Set(names),
+      turns: new Turns(),
+      handle: (stream) => {
+        const echoed = [...stream.headers].filter(([name]) => name[0] !== ":");
+        stream.end(encodeHeaders({ ":status": "200", ...Object.fromEntries(echoed) }));
+        return { received() {}, ended() {}, drained() {}, closed() {} };
+      },
+    });
+    socket.on("data", (bytes: Buffer) => connection.receive(bytes));
+  });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  const session = connect(`http://127.0.0.1:${(server.address() as AddressInfo).port}`);
+  t.after(() => session.close(() => server.close()));
+  const random = seededRandom(1);
+  const below = (limit: number): number => Math.floor(random() * limit);
+  // Mostly short code words, or the client wouldn't compress the value.
+  const character = (): number => (below(12) === 0 ? 0x20 + below(0xe0) : 0x61);
+  const values = Array.from({ length: 300 }, (_, length) =>
+    `<${String.fromCharCode(...Array.from({ length }, character))}>`.replaceAll("\x7f", "a"),
+  );
+  for (let i = 0; i < 500; i += 1) {
+    const sent = Object.fromEntries(names.map((name) => [name, values[below(values.length)]]));
+    const [answer] = await once(session.request(sent), "response");
+    for (const name of names) assert.equal(answer[name], sent[name]);
+  }
+});

@@ -1,0 +1,75 @@
+/** Clients that connect with TLS. */
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { connect } from "node:http2";
+import { connect as connectPlain } from "node:net";
+import { test } from "node:test";
+import { createAuthority, issueCertificate, validForDays } from "../../../../local/src/index.ts";
+import { makeApi } from "../../../testing/api/http/api.ts";
+import { ApiError } from "../../service/index.ts";
+import { createEtcdServer } from "./index.ts";
+
+const day = validForDays(1);
+const authority = await createAuthority("Everybody", day);
+const certificate = await issueCertificate(authority, ["127.0.0.1"], day);
+
+/** A server that takes certificates for tokens. */
+async function listen(...flags: readonly string[]) {
+  const api = await makeApi(...flags);
+  const current = () => ({
+    cert: certificate.cert,
+    key: Buffer.from(certificate.key),
+    identityCa: authority.cert,
+  });
+  const { service, limits, timeouts, tlsMode, logger: log, metrics } = api.setup;
+  const source = { current, start: () => undefined };
+  const setup = { service, limits, timeouts, tlsMode, log, metrics, certificate: source };
+  const server = createEtcdServer({ ...setup, portDistance: 0 });
+  const port = Number((await server.listen("127.0.0.1", 0)).split(":")[1]);
+  return {
+    port,
+    service,
+    [Symbol.asyncDispose]: async () => {
+      await server.close();
+      await api[Symbol.asyncDispose]();
+    },
+  };
+}
+
+test("while clients switch to TLS, plain ones are served on the same port", async () => {
+  const files = ["--tls.certificateFile=x", "--tls.keyFile=x"];
+  await using server = await listen("--tls.mode=accepted", ...files);
+  for (const scheme of ["http", "https"]) {
+    const session = connect(`${scheme}://127.0.0.1:${server.port}`, { ca: authority.cert });
+    const headers = { ":method": "POST", "content-type": "text/plain" };
+    const [answer] = await once(session.request(headers).end().resume(), "response");
+    assert.equal(answer[":status"], 415);
+    session.close();
+  }
+});
+
+test("a client whose certificate has expired connects again and shows its new one", async (t) => {
+  await using server = await listen();
+  const options = { ca: authority.cert, ...certificate };
+  const session = connect(`https://127.0.0.1:${server.port}`, options);
+  const ask = async () => {
+    const path = "/etcdserverpb.Auth/AuthStatus";
+    const headers = { ":path": path, ":method": "POST", "content-type": "application/grpc" };
+    const [answer] = await once(session.request(headers).end(Buffer.alloc(5)), "response");
+    return answer["grpc-status"];
+  };
+  assert.equal(await ask(), undefined);
+  t.mock.method(server.service.gate, "authenticateCertificate", () => {
+    throw new ApiError("TOKEN_EXPIRED", "the certificate has expired");
+  });
+  const closed = once(session, "close");
+  assert.equal(await ask(), "14");
+  await closed;
+});
+
+test("who connects and says nothing is cut off", { timeout: 60_000 }, async () => {
+  await using server = await listen("--timeouts.headersMs=100");
+  const socket = connectPlain(server.port, "127.0.0.1");
+  await once(socket, "connect");
+  await once(socket.resume(), "close");
+});

@@ -1,0 +1,115 @@
+/** A call as its method sees it: who calls, how long they wait, and the memory of its answer. */
+import type { LimitsConfig, TimeoutsConfig } from "../../config/index.ts";
+import { ApiError, type Identity, type Service, type UploadBudget } from "../../service/index.ts";
+import type { Call, Client, Counts } from "../etcd/index.ts";
+import { GrpcError, statusCodes } from "../etcd/index.ts";
+import type { RequestHeaders } from "./http2/index.ts";
+import type { Origin } from "./listener.ts";
+
+export const headerNames: ReadonlySet<string> = new Set([
+  "content-type",
+  "token",
+  "authorization",
+  "grpc-timeout",
+  "hasleader",
+]);
+
+const unitsMs: Readonly<Record<string, number>> = {
+  H: 3_600_000,
+  M: 60_000,
+  S: 1000,
+  m: 1,
+  u: 1e-3,
+  n: 1e-6,
+};
+
+/** Milliseconds from now, or null if the client names no deadline. */
+function readTimeout(headers: RequestHeaders): number | null {
+  const found = /^(\d{1,8})([HMSmun])$/.exec(headers.get("grpc-timeout") ?? "");
+  return found === null ? null : Number(found[1]) * (unitsMs[found[2] ?? ""] ?? 1);
+}
+
+/** Clients of etcd send a bare token. Others send it as HTTP clients do. */
+function authorizationOf(headers: RequestHeaders): string | undefined {
+  const token = headers.get("token");
+  if (token) return `Bearer ${token}`;
+  const authorization = headers.get("authorization");
+  if (authorization === undefined || /^bearer /i.test(authorization)) return authorization;
+  return `Bearer ${authorization}`;
+}
+
+/** What all calls of a server share. */
+export interface Shared
+  extends Pick<Call, "service" | "limits" | "portDistance" | "counts" | "requestTurns"> {
+  readonly timeouts: TimeoutsConfig;
+  /** Long answers that are being made or sent. */
+  readonly answers: UploadBudget;
+}
+
+interface Request {
+  readonly headers: RequestHeaders;
+  readonly origin: Origin;
+  readonly client: Client;
+  /** Its deadline is for the whole stream, not for each of its requests. */
+  readonly isStream: boolean;
+}
+
+export class NodeCall implements Call {
+  readonly service: Service;
+  readonly limits: LimitsConfig;
+  readonly portDistance: number;
+  readonly counts: Counts;
+  readonly requestTurns: Call["requestTurns"];
+  readonly peer: Call["peer"];
+  readonly client: Client;
+  readonly needsLeader: boolean;
+  readonly deadlineMs: number;
+  readonly #answers: UploadBudget;
+  readonly #origin: Origin;
+  readonly #authorization: string | undefined;
+  #heldBytes = 0;
+
+  constructor(shared: Shared, { headers, origin, client, isStream }: Request) {
+    const { requestDefaultMs, requestMaxMs } = shared.timeouts;
+    const askedMs = isStream ? null : readTimeout(headers);
+    this.service = shared.service;
+    this.limits = shared.limits;
+    this.portDistance = shared.portDistance;
+    this.counts = shared.counts;
+    this.requestTurns = shared.requestTurns;
+    this.peer = origin.peer;
+    this.client = client;
+    this.needsLeader = headers.get("hasleader") === "true";
+    this.deadlineMs = Math.max(1, Math.min(askedMs ?? requestDefaultMs, requestMaxMs));
+    this.#answers = shared.answers;
+    this.#origin = origin;
+    this.#authorization = authorizationOf(headers);
+  }
+
+  identify(): Identity {
+    const { gate } = this.service;
+    const { certificate } = this.#origin;
+    if (this.#authorization !== undefined || certificate === null) {
+      return gate.authenticate(this.#authorization, null, this.peer);
+    }
+    try {
+      return gate.authenticateCertificate(certificate, this.peer);
+    } catch (error) {
+      if (!(error instanceof ApiError && error.code === "TOKEN_EXPIRED")) throw error;
+      // Clients show a new one only when they connect again, and stay for as long as they can.
+      this.#origin.connection.drain();
+      const detail = "kvcluster: the client's certificate has expired";
+      throw new GrpcError(statusCodes.unavailable, detail);
+    }
+  }
+
+  hold(bytes: number): void {
+    this.#answers.reserve(this.#heldBytes, bytes);
+    this.#heldBytes += bytes;
+  }
+
+  release(bytes: number = this.#heldBytes): void {
+    this.#answers.release(bytes);
+    this.#heldBytes -= bytes;
+  }
+}

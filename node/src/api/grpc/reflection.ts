@@ -1,0 +1,66 @@
+/** gRPC reflection, with which tools such as grpcurl learn the API. Any valid token may use it. */
+import {
+  describeApi,
+  type FileDescriptor,
+  ReflectionRequest,
+  ReflectionResponse,
+} from "@kvcluster/protocol/etcd-reflection";
+import { GrpcError, type Method, statusCodes, streaming } from "../etcd/index.ts";
+
+const nameCharsMax = 256;
+
+/** Methods, fields and inner enumerations are found by what contains them. */
+const hasSymbol = (file: FileDescriptor, symbol: string): boolean =>
+  [...file.services, ...file.types, ...file.enums].some(({ name }) =>
+    `${symbol}.`.startsWith(`${file.package}.${name}.`),
+  );
+
+function answer(
+  { request }: ReflectionRequest,
+  all: readonly FileDescriptor[],
+): ReflectionResponse["response"] {
+  if ((request?.value.length ?? 0) > nameCharsMax) {
+    throw new GrpcError(
+      statusCodes.invalidArgument,
+      `a name has at most ${nameCharsMax} characters`,
+    );
+  }
+  if (request?.$case === "services") {
+    const services = all.flatMap((file) =>
+      file.services.map(({ name }) => ({ name: `${file.package}.${name}` })),
+    );
+    return { $case: "services", value: { services } };
+  }
+  const found = all.find((file) =>
+    request?.$case === "symbol" ? hasSymbol(file, request.value) : file.name === request?.value,
+  );
+  if (found === undefined) {
+    return { $case: "failure", value: { code: statusCodes.notFound, text: "not found" } };
+  }
+  // A set's iterator also visits what is added meanwhile: the imports of imports.
+  const files = new Set([found]);
+  for (const { imports } of files) {
+    for (const file of all) if (imports.includes(file.name)) files.add(file);
+  }
+  return { $case: "files", value: { files: [...files] } };
+}
+
+type Methods = Readonly<Record<string, Method>>;
+
+/** Adds the methods that describe the given ones. */
+export function withReflection(methods: Methods): Methods {
+  const files = describeApi(methods);
+  const reflect = streaming(
+    [ReflectionRequest, ReflectionResponse],
+    async (requests, send, { service }) => {
+      for await (const request of requests) {
+        await service.writeTurns.run(() => send({ request, response: answer(request, files) }));
+      }
+    },
+  );
+  return {
+    ...methods,
+    "/grpc.reflection.v1.ServerReflection/ServerReflectionInfo": reflect,
+    "/grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo": reflect,
+  };
+}

@@ -1,0 +1,140 @@
+/** Clients that take their time to read what they asked for. */
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { connect } from "node:net";
+import { test } from "node:test";
+import { setImmediate as turn } from "node:timers/promises";
+import {
+  PutRequest,
+  PutResponse,
+  RangeRequest,
+  RangeStreamResponse,
+  WatchRequest,
+  WatchResponse,
+} from "@kvcluster/protocol/etcd";
+import { makeEtcd, type TestEtcd } from "../../../testing/api/grpc/etcd.ts";
+import { bytes, putOf, rangeOf, watchOf } from "../../../testing/api/grpc/requests.ts";
+
+const BOUNDED = { timeout: 60_000 };
+const kv = "etcdserverpb.KV";
+
+const put = (etcd: TestEtcd, key: string, value: string) =>
+  etcd.ask(etcd.call(`${kv}/Put`, [PutRequest, PutResponse]), putOf(key, value));
+
+test("a connection takes calls while long answers wait to be read", async () => {
+  await using etcd = await makeEtcd("--timeouts.shutdownGraceMs=0");
+  for (const key of ["a", "b", "c"]) await put(etcd, key, "1".repeat(1_000_000));
+  for (let i = 0; i < 5; i += 1) {
+    const call = etcd.call(`${kv}/RangeStream`, [RangeRequest, RangeStreamResponse]);
+    call.send(rangeOf("a", { rangeEnd: bytes("d") })).end();
+  }
+  for (let i = 0; i < 200; i += 1) await turn();
+  await assert.rejects(put(etcd, "", ""), /^Error: 3: etcdserver: key is not provided$/);
+});
+
+test("what came before the end of a call waits for a slow client", async (t) => {
+  await using etcd = await makeEtcd("--timeouts.shutdownGraceMs=0");
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  const call = etcd.call("etcdserverpb.Watch/Watch", [WatchRequest, WatchResponse]);
+  for (const key of ["a", "quiet"]) await call.send(watchOf(key, "")).next();
+  // More than the client's window takes.
+  for (let i = 0; i < 6; i += 1) await put(etcd, "a", "1".repeat(40_000));
+  // The node is cut off, which ends the call.
+  Object.assign(etcd.node.memory, { hasLeader: false, staleness: 60_000 });
+  for (let i = 0; i < 2; i += 1) {
+    t.mock.timers.tick(6_000);
+    for (let j = 0; j < 200; j += 1) await turn();
+  }
+  t.mock.timers.reset();
+  let answer = await call.next();
+  while (answer !== null) answer = await call.next();
+  assert.deepEqual(await call.ended, { status: 14, text: "etcdserver: no leader" });
+});
+
+test("what a node has sent before it ends arrives, and its clients go elsewhere", async () => {
+  const etcd = await makeEtcd();
+  const call = etcd.call("etcdserverpb.Watch/Watch", [WatchRequest, WatchResponse]);
+  await call.send(watchOf("a", "")).next();
+  for (let i = 0; i < 6; i += 1) await put(etcd, "a", "1".repeat(40_000));
+  const closed = etcd[Symbol.asyncDispose]();
+  // It has an answer, which comes after the end.
+  call.send({ requestUnion: { $case: "cancelRequest", value: { watchId: 0n } } }).end();
+  for (let i = 0; i < 200; i += 1) await turn();
+  let answer = await call.next();
+  while (answer !== null) answer = await call.next();
+  assert.deepEqual(await call.ended, { status: 14, text: "etcdserver: server stopped" });
+  await closed;
+});
+
+test("nothing is read for a client that has left", async (t) => {
+  await using etcd = await makeEtcd(
+    "--limits.pageItemsMax=1",
+    "--limits.pageItemsDefault=1",
+    "--timeouts.shutdownGraceMs=0",
+  );
+  for (const key of "abcdefghij") await put(etcd, key, "1".repeat(100_000));
+  const pages = t.mock.method(etcd.service.keys, "range").mock;
+  const call = etcd.call(`${kv}/RangeStream`, [RangeRequest, RangeStreamResponse]);
+  call.send(rangeOf("a", { rangeEnd: bytes("\0") })).end();
+  while (pages.callCount() < 2) await turn();
+  for (let i = 0; i < 100; i += 1) await turn();
+  call.cancel();
+  // The server hears of it before it hears of another call.
+  await assert.rejects(put(etcd, "", ""));
+  for (let i = 0; i < 100; i += 1) await turn();
+  assert.ok(pages.callCount() < 10, `${pages.callCount()} pages`);
+});
+
+// Without the end of the grace period, it would wait for the client.
+test("a client that never closes its connection doesn't keep a node", BOUNDED, async () => {
+  const etcd = await makeEtcd("--timeouts.shutdownGraceMs=100");
+  const port = Number(etcd.address.split(":")[1]);
+  const socket = connect({ port, host: "127.0.0.1", allowHalfOpen: true });
+  await once(socket.resume(), "data");
+  await etcd[Symbol.asyncDispose]();
+  socket.destroy();
+});
+
+test("events that wait for room take none: they are read again", async (t) => {
+  await using etcd = await makeEtcd();
+  const keys = ["a1", "a2", "a3"];
+  for (const key of keys) await put(etcd, key, "1".repeat(5_000));
+  const { watchRoom } = etcd.service;
+  const other = { destroyed: false, destroy: () => undefined };
+  watchRoom.enter(other, 2 ** 40);
+  const waiting = t.mock.method(watchRoom, "await").mock;
+  const reads = t.mock.method(etcd.node.memory.reader, "getAt").mock;
+  const call = etcd.call("etcdserverpb.Watch/Watch", [WatchRequest, WatchResponse]);
+  await call.send(watchOf("a", "b", { startRevision: 1n })).next();
+  while (waiting.callCount() === 0) await turn();
+  const before = reads.callCount();
+  watchRoom.leave(other);
+  const told = [];
+  while (told.length < keys.length) told.push(...((await call.next())?.events ?? []));
+  assert.deepEqual(
+    told.map(({ kv }) => `${Buffer.from(kv?.key ?? "")}`),
+    keys,
+  );
+  assert.equal(reads.callCount() - before, keys.length);
+  call.end();
+});
+
+test("many watches can wait for one slow client", async (t) => {
+  await using etcd = await makeEtcd("--timeouts.shutdownGraceMs=0");
+  const warnings: string[] = [];
+  const note = ({ message }: Error) => warnings.push(message);
+  process.on("warning", note);
+  t.after(() => process.off("warning", note));
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  const call = etcd.call("etcdserverpb.Watch/Watch", [WatchRequest, WatchResponse]);
+  await call.send(watchOf("a", "")).next();
+  for (let i = 0; i < 20; i += 1) {
+    await call.send(watchOf("b", "", { progressNotify: true })).next();
+  }
+  for (let i = 0; i < 6; i += 1) await put(etcd, "a", "1".repeat(60_000));
+  for (let i = 0; i < 100; i += 1) await turn();
+  t.mock.timers.tick(6_000);
+  for (let i = 0; i < 100; i += 1) await turn();
+  t.mock.timers.reset();
+  assert.deepEqual(warnings, []);
+});

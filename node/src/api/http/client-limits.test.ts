@@ -1,0 +1,80 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { ClientLimits } from "@kvcluster/protocol";
+import { useLoopClock } from "../../../../tests/loop-clock.test-kit.ts";
+import { makeApi, type TestApi, until } from "../../../testing/api/http/api.ts";
+import { issuer, makeFolder } from "../../../testing/auth/auth.ts";
+
+interface Limited extends AsyncDisposable {
+  readonly api: TestApi;
+  readonly ask: (path: string, options?: RequestInit) => Promise<Response>;
+}
+
+/** An API with a policy that limits the subject of all test tokens. */
+async function makeLimited(limits: ClientLimits): Promise<Limited> {
+  useLoopClock();
+  const folder = makeFolder();
+  const policies = [{ name: "p", match: { iss: issuer, sub: "test" }, limits, grants: [] }];
+  const path = folder.write("policies.json", JSON.stringify({ policies }));
+  const api = await makeApi(`--auth.policiesFile=${path}`);
+  const address = await api.server.listen("127.0.0.1:0");
+  const headers = { authorization: api.bearer() };
+  return {
+    api,
+    ask: (path, options) => fetch(`http://${address}${path}`, { headers, ...options }),
+    [Symbol.asyncDispose]: async () => {
+      await api[Symbol.asyncDispose]();
+      folder[Symbol.dispose]();
+    },
+  };
+}
+
+test("a client over its rate gets 429 with Retry-After on every route", async () => {
+  await using on = await makeLimited({ requestsPerSecond: 1 });
+  const status = async (path: string): Promise<number> => (await on.ask(path)).status;
+  assert.equal(await status("/v1/access"), 200);
+  for (const path of ["/v1/kv/a", "/v1/kv?prefix=a", "/v1/watch?prefix=a", "/v1/status"]) {
+    const answer = await on.ask(path);
+    assert.equal(answer.status, 429, path);
+    assert.equal(answer.headers.get("retry-after"), "1");
+    const { code, retryable, detail } = await answer.json();
+    assert.deepEqual([code, retryable], ["LIMIT_REACHED", true]);
+    assert.equal(detail, "test may use 1 requests a second on each node");
+  }
+  assert.equal(await status("/livez"), 200);
+});
+
+test("what a client may not have counts, too", async () => {
+  await using on = await makeLimited({ requestsPerSecond: 1 });
+  const headers = { authorization: on.api.bearer([{ prefix: "a/", verbs: ["read"] }]) };
+  const put = { method: "PUT", body: "v", headers };
+  assert.equal((await on.ask("/v1/kv/a", put)).status, 403);
+  assert.equal((await on.ask("/v1/kv/a", put)).status, 429);
+});
+
+test("values count in both directions", async () => {
+  await using on = await makeLimited({ bytesPerSecond: 1000 });
+  assert.equal((await on.ask("/v1/kv/a", { method: "PUT", body: "v".repeat(900) })).status, 201);
+  assert.equal((await on.ask("/v1/kv/a")).status, 200);
+  assert.equal((await on.ask("/v1/kv/a")).status, 429);
+});
+
+test("a watch counts as a watch, and no longer as a request in flight", async () => {
+  await using on = await makeLimited({ requestsInFlight: 1, watches: 1 });
+  const leaving = new AbortController();
+  const watch = await on.ask("/v1/watch?prefix=a", { signal: leaving.signal });
+  assert.equal(watch.status, 200);
+  assert.equal((await on.ask("/v1/kv/a")).status, 404);
+  assert.equal((await on.ask("/v1/watch?prefix=a")).status, 429);
+  leaving.abort();
+  await until(() => on.api.setup.service.watches.count === 0);
+  const next = await on.ask("/v1/watch?prefix=a");
+  assert.equal(next.status, 200);
+  await next.body?.cancel();
+});
+
+test("a client sees its limits", async () => {
+  const limits = { requestsPerSecond: 100, watches: 7 };
+  await using on = await makeLimited(limits);
+  assert.deepEqual((await (await on.ask("/v1/access")).json()).limits, limits);
+});

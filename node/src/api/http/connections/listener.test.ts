@@ -1,0 +1,220 @@
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { type AddressInfo, connect as connectPlain, type Socket } from "node:net";
+import { test } from "node:test";
+import { type ConnectionOptions, connect, type TLSSocket } from "node:tls";
+import {
+  type CertificatePair,
+  createAuthority,
+  issueCertificate,
+  validForDays,
+} from "../../../../../local/src/index.ts";
+import { makeApiWith, until } from "../../../../testing/api/http/api.ts";
+import { createListener, readyEvent } from "./listener.ts";
+
+const day = validForDays(1);
+const authority = await createAuthority("Servers", day);
+const clients = await createAuthority("Clients", day);
+const issue = (from: CertificatePair): Promise<CertificatePair> =>
+  issueCertificate(from, ["127.0.0.1"], day);
+
+interface Listening extends AsyncDisposable {
+  connectPlain(): Promise<Socket>;
+  connect(options: ConnectionOptions): Promise<TLSSocket>;
+}
+
+/** A server that asks clients for certificates. */
+async function listen(...flags: readonly string[]): Promise<Listening> {
+  const certificate = { ...(await issue(authority)), ca: clients.cert };
+  const source = { current: () => certificate, start: () => undefined };
+  const api = await makeApiWith(flags, source);
+  const port = Number((await api.server.listen("127.0.0.1:0")).split(":")[1]);
+  return {
+    connectPlain: async () => {
+      const socket = connectPlain(port, "127.0.0.1");
+      await once(socket, "connect");
+      return socket;
+    },
+    connect: async (options) => {
+      const socket = connect({ host: "127.0.0.1", port, ca: authority.cert, ...options });
+      await once(socket, "secureConnect");
+      return socket;
+    },
+    [Symbol.asyncDispose]: () => api[Symbol.asyncDispose](),
+  };
+}
+
+for (const maxVersion of ["TLSv1.3", "TLSv1.2"] as const) {
+  test(`a client shows its certificate on each connection, ${maxVersion}`, async () => {
+    await using server = await listen();
+    const options = { maxVersion, ...(await issue(clients)) };
+    const first = await server.connect(options);
+    // TLS 1.3 has a session only once the server has sent a ticket, which comes before an answer.
+    first.write("GET /livez HTTP/1.1\r\nHost: x\r\n\r\n");
+    const [answer] = await once(first, "data");
+    assert.match(String(answer), /^HTTP\/1\.1 200 /);
+    const second = await server.connect({ ...options, session: first.getSession() });
+    assert.equal(second.isSessionReused(), false);
+    first.destroy();
+    second.destroy();
+  });
+}
+
+// Without the limit, the connection would stay.
+const BOUNDED = { timeout: 60_000 };
+
+test("a client without a certificate can't keep its connection by sending", BOUNDED, async () => {
+  await using server = await listen("--timeouts.headersMs=1000");
+  // It doesn't read the answer, and so never sees the end.
+  const socket = await server.connect({});
+  const drip = setInterval(() => socket.write("x"), 20);
+  // Writing to a connection that is gone.
+  socket.on("error", () => undefined);
+  await new Promise((resolve) => socket.once("close", resolve));
+  clearInterval(drip);
+});
+
+const accepted = ["--tls.mode=accepted", "--tls.certificateFile=x", "--tls.keyFile=x"];
+
+test("while clients switch to TLS, plain ones are served on the same port", async () => {
+  await using server = await listen(...accepted);
+  const encrypted = await server.connect(await issue(clients));
+  const request = "GET /livez HTTP/1.1\r\nHost: x\r\n\r\n";
+  for (const socket of [await server.connectPlain(), encrypted, await server.connectPlain()]) {
+    for (let sent = 0; sent < 2; sent += 1) {
+      socket.write(request);
+      const [answer] = await once(socket, "data");
+      assert.match(String(answer), /^HTTP\/1\.1 200 /);
+    }
+    socket.destroy();
+  }
+});
+
+test("a connection without a first byte is cut, a broken one harms nobody", BOUNDED, async () => {
+  await using server = await listen(...accepted, "--timeouts.headersMs=1000");
+  const silent = await server.connectPlain();
+  const leaving = await server.connectPlain();
+  const broken = await server.connectPlain();
+  leaving.end();
+  broken.resetAndDestroy();
+  await Promise.all([silent, leaving].map((socket) => once(socket.resume(), "close")));
+});
+
+test("a large request behind an undrained response doesn't reset TLS", BOUNDED, async (t) => {
+  const certificate = await issue(authority);
+  await using api = await makeApiWith([], { current: () => certificate, start: () => undefined });
+  const upload = "x".repeat(300_000);
+  const server = createListener(api.server.setup, (request, response) => {
+    // More than the kernel buffers, so it can't drain until the client reads.
+    if (request.method === "GET") response.end(Buffer.alloc(32 * 1_048_576));
+    else request.resume().once("end", () => response.end("uploaded"));
+  });
+  const errors: Error[] = [];
+  server.on("clientError", (error, socket) => {
+    errors.push(error);
+    socket.destroy();
+  });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  t.after(() => server.close());
+  const { port } = server.address() as AddressInfo;
+  const socket = connect({ host: "127.0.0.1", port, ca: authority.cert });
+  socket.write("GET / HTTP/1.1\r\nHost: x\r\n\r\n");
+  await once(server, "request");
+  const head = `PUT / HTTP/1.1\r\nHost: x\r\nConnection: close\r\nContent-Length: ${upload.length}`;
+  socket.write(`${head}\r\n\r\n${upload}`);
+  await once(server, "request");
+  let last = "";
+  for await (const chunk of socket) last = `${last}${chunk.subarray(-8)}`.slice(-8);
+  assert.deepEqual([errors, last], [[], "uploaded"]);
+});
+
+interface Undrained extends AsyncDisposable {
+  /** It doesn't read until it is resumed. */
+  readonly client: Socket;
+  /** Requests that node:http has parsed. */
+  readonly parsed: () => number;
+  readonly errors: readonly unknown[];
+  /** Resolves when the server has had the chance to read `text`. */
+  send(text: string): Promise<void>;
+}
+
+const livez = "GET /livez HTTP/1.1\r\nHost: x\r\n\r\n";
+
+/** A connection that node:http takes over with the next request, because its output is stuck. */
+async function connectUndrained(scheme: "http" | "https"): Promise<Undrained> {
+  const certificate = await issue(authority);
+  const source = { current: () => certificate, start: () => undefined };
+  const api = await makeApiWith([], scheme === "https" ? source : null);
+  const port = Number((await api.server.listen("127.0.0.1:0")).split(":")[1]);
+  const { server } = api.server.app;
+  const open = (): Socket =>
+    scheme === "https"
+      ? connect({ host: "127.0.0.1", port, ca: authority.cert })
+      : connectPlain(port, "127.0.0.1");
+  const client = open().on("error", () => undefined);
+  const [socket] = (await once(server, readyEvent(server))) as [Socket];
+  // Stands for earlier responses. It is more than the kernel buffers.
+  socket.write(Buffer.alloc(32 * 1_048_576));
+  const errors: unknown[] = [];
+  let parsed = 0;
+  server.on("clientError", (error) => errors.push(Reflect.get(error, "code")));
+  for (const event of ["request", "checkExpectation"]) {
+    server.on(event, (request) => {
+      if (request.socket === socket) parsed += 1;
+    });
+  }
+  return {
+    client,
+    parsed: () => parsed,
+    errors,
+    send: async (text) => {
+      await new Promise((resolve) => client.write(text, resolve));
+      const other = open();
+      other.write(livez);
+      await once(other, "data");
+      other.destroy();
+    },
+    [Symbol.asyncDispose]: async () => {
+      client.destroy();
+      socket.destroy();
+      await api[Symbol.asyncDispose]();
+    },
+  };
+}
+
+for (const scheme of ["http", "https"] as const) {
+  test(`requests wait while their client reads no responses, ${scheme}`, BOUNDED, async () => {
+    await using connection = await connectUndrained(scheme);
+    const { client, parsed, errors } = connection;
+    // They fit into one TLS record, and their responses exceed the socket's high-water mark.
+    const count = 400;
+    await connection.send(livez.repeat(count));
+    await until(() => parsed() === count || errors.length > 0);
+    await connection.send(livez);
+    assert.deepEqual([errors, parsed()], [[], count]);
+    client.resume();
+    await until(() => parsed() > count || client.destroyed);
+    assert.deepEqual([errors, parsed()], [[], count + 1]);
+  });
+
+  for (const [expect, status] of [
+    ["100-continue", 401],
+    ["unknown", 417],
+  ] as const) {
+    const name = `an upload behind an undrained response gets its ${status}, ${scheme}`;
+    test(name, BOUNDED, async () => {
+      await using connection = await connectUndrained(scheme);
+      const { client, parsed, errors } = connection;
+      const upload = "x".repeat(300_000);
+      const head = `PUT /v1/kv/a HTTP/1.1\r\nHost: x\r\nExpect: ${expect}`;
+      client.write(`${head}\r\nContent-Length: ${upload.length}\r\n\r\n${upload}`);
+      await until(() => parsed() === 1);
+      let last = "";
+      for await (const chunk of client) {
+        last = `${last}${chunk}`.slice(-4096);
+        if (last.includes(`HTTP/1.1 ${status} `)) break;
+      }
+      assert.deepEqual([errors, last.includes(`HTTP/1.1 ${status} `)], [[], true]);
+    });
+  }
+}

@@ -1,0 +1,116 @@
+/**
+ * The server under the API: plain TCP or, with a certificate, TLS. What is above it gets sockets of
+ * either kind and treats them alike.
+ */
+import { createServer, type RequestListener, type Server, type ServerOptions } from "node:http";
+import { createServer as createSecureServer } from "node:https";
+import type { Socket } from "node:net";
+import { TLSSocket, Server as TlsServer } from "node:tls";
+import type { LimitsConfig, TimeoutsConfig, TlsMode } from "../../../config/index.ts";
+import { ApiError } from "../../../service/index.ts";
+import {
+  type CertificateSource,
+  contextOf,
+  describeFault,
+  takePlainToo,
+} from "../../../tls/index.ts";
+
+export interface ListenerSetup {
+  readonly limits: LimitsConfig;
+  readonly timeouts: TimeoutsConfig;
+  /** null: plain HTTP. */
+  readonly certificate: CertificateSource | null;
+  /** Of no consequence without a certificate. */
+  readonly tlsMode: TlsMode;
+}
+
+/**
+ * A connection on which nothing moved for so long is cut: its client reads no answer and holds the
+ * memory of one, or a backup. Longer than any request may wait for the cluster.
+ */
+export const stalledMs = ({ requestMaxMs, bodyMs, keepAliveMs }: TimeoutsConfig): number =>
+  Math.max(requestMaxMs, keepAliveMs) + bodyMs;
+
+const httpOptions = ({ limits, timeouts }: ListenerSetup): ServerOptions => ({
+  maxHeaderSize: limits.headerBytesMax,
+  headersTimeout: timeouts.headersMs,
+  requestTimeout: timeouts.bodyMs,
+  keepAliveTimeout: timeouts.keepAliveMs,
+  connectionsCheckingInterval: Math.min(1000, timeouts.headersMs),
+});
+
+/**
+ * If a request arrives before the previous response has drained, node:http stops reading and pauses
+ * its parser. TLS still delivers the records that it has already read, and the paused parser then
+ * fails the connection with HPE_PAUSED (findings/node-https-paused-parser.sh). So the parser keeps
+ * running. The socket still stops reading, which limits the extra input to one read.
+ */
+function keepParserRunning(socket: Socket): void {
+  const parser: unknown = Reflect.get(socket, "parser");
+  if (typeof parser !== "object" || parser === null) return;
+  const pause = (): void => undefined;
+  Reflect.set(parser, "pause", pause);
+  // Node reuses parsers for other connections, after a CONNECT even before this one has closed.
+  socket.once("close", () => {
+    if (Reflect.get(parser, "pause") === pause) Reflect.deleteProperty(parser, "pause");
+  });
+}
+
+/** Open connections keep the certificate that they began with. */
+function createTlsServer(
+  setup: ListenerSetup,
+  certificate: CertificateSource,
+  handler: RequestListener,
+): Server {
+  const first = contextOf(certificate);
+  const options = {
+    ...httpOptions(setup),
+    ...first,
+    handshakeTimeout: setup.timeouts.headersMs,
+    requestCert: first.ca !== undefined,
+    // Node would close the connection without a word, and the client would have to guess what
+    // became of its request. `refuseCertificate` says why.
+    rejectUnauthorized: false,
+  };
+  const server = createSecureServer(options, handler);
+  // It follows node:http's listener, which creates the parser. Not every request emits `request`.
+  server.on("secureConnection", keepParserRunning);
+  if (setup.tlsMode === "accepted") takePlainToo(server, setup.timeouts.headersMs);
+  return server;
+}
+
+export function createListener(setup: ListenerSetup, handler: RequestListener): Server {
+  const { limits, timeouts, certificate } = setup;
+  const server =
+    certificate === null
+      ? createServer(httpOptions(setup), handler)
+      : createTlsServer(setup, certificate, handler);
+  server.setTimeout(stalledMs(timeouts));
+  server.maxConnections = limits.connectionsMax;
+  return server;
+}
+
+/** What a server emits for a connection that is ready for HTTP. */
+export const readyEvent = (server: Server): "connection" | "secureConnection" =>
+  server instanceof TlsServer ? "secureConnection" : "connection";
+
+/**
+ * Ends a connection whose client needs another certificate. False: nothing is wrong with it, or it
+ * is a plain one, which only `tls.mode: accepted` lets through.
+ */
+export function refuseCertificate(server: Server, socket: Socket): boolean {
+  // Node sets it only if it has asked for a certificate.
+  if (!(socket instanceof TLSSocket) || socket.authorizationError == null) return false;
+  const fault = describeFault(String(socket.authorizationError));
+  const detail = `this node accepts no such client certificate: ${fault}`;
+  socket.on("error", () => undefined).resume();
+  // Whatever the client still sends.
+  const cut = setTimeout(() => socket.destroy(), server.headersTimeout).unref();
+  socket.once("close", () => clearTimeout(cut));
+  server.emit("clientError", new ApiError("FORBIDDEN", detail), socket);
+  return true;
+}
+
+/** Whether there is no TLS yet, and so no way to answer. */
+export const isShakingHands = (socket: Socket): boolean =>
+  socket instanceof TLSSocket && Reflect.get(socket, "secureConnecting") === true;

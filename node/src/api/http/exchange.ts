@@ -1,0 +1,231 @@
+/**
+ * One request and its answer: carries what is known of the request, sends exactly one answer, and
+ * tells log and metrics about it. Owns the headers that every answer has.
+ */
+import type { IncomingMessage, ServerResponse } from "node:http";
+import type { Socket } from "node:net";
+import { closeAfterUpload, concernsNode, headers } from "@kvcluster/protocol";
+import {
+  ApiError,
+  type ApiLog,
+  type ClientUsage,
+  type Identity,
+  type PublicFacts,
+} from "../../service/index.ts";
+import type { PlainRequest } from "./fast-path/request.ts";
+import { PlainResponse } from "./fast-path/response.ts";
+import type { RequestMetrics } from "./ports.ts";
+import type { Target } from "./request/target.ts";
+import type { AnswerLimits } from "./response/answer-limits.ts";
+import { errorOf, problemAnswer } from "./response/problem.ts";
+import type { Answer, PiecesAnswer, Route, StreamAnswer } from "./route.ts";
+
+/** What all exchanges of a server share. */
+export interface ExchangePorts {
+  readonly facts: PublicFacts;
+  readonly logger: ApiLog;
+  readonly metrics: RequestMetrics;
+  readonly answers: AnswerLimits;
+  /** Of answers without a token: strangers must not use up the room of others. */
+  readonly publicAnswers: AnswerLimits;
+  /** The longest time that a request read at `nowMs` may have waited. */
+  readonly waitedMs: (nowMs: number) => number;
+  /** True while the server closes or its node leaves the Service: connections are not kept. */
+  readonly closing: () => boolean;
+  /** The answer begins, and may go on for as long as the client likes. */
+  readonly streams: (exchange: Exchange) => void;
+  readonly ended: (exchange: Exchange) => void;
+}
+
+/** A request and its answer, as node:http or `PlainConnections` provide them. */
+export interface RawExchange {
+  readonly socket: Socket;
+  readonly request: IncomingMessage | PlainRequest;
+  readonly response: ServerResponse | PlainResponse;
+}
+
+/** A refused upload of up to so many bytes is read to its end, so that its connection can stay. */
+const drainBytesMax = 65_536;
+
+/** True when the rest of the body is too long, or of unknown length, to wait for. */
+function leavesLongBody(request: RawExchange["request"]): boolean {
+  if (request.complete) return false;
+  if (request.headers["transfer-encoding"] !== undefined) return true;
+  return Number(request.headers["content-length"] ?? 0) > drainBytesMax;
+}
+
+/** The call has taken effect: a refusal of its answer must not invite to repeat it. */
+const unanswered = (cause: unknown): ApiError => {
+  const why = "the request may have taken effect, but its answer could not be sent";
+  return new ApiError("OUTCOME_UNKNOWN", why, { cause, outcome: "unknown" });
+};
+
+export class Exchange {
+  readonly requestId: string;
+  readonly target: Target;
+  /** null when no route has this path and method. */
+  readonly route: Route | null;
+  /** Where it is among the open ones; theirs to set. */
+  place = -1;
+  /** Memory reserved for its body; the server's to set. */
+  bodyBytes = 0;
+  answerBytes = 0;
+  /** Set once the token was verified. */
+  identity: Identity | null = null;
+  /** While the request counts as one of its client's; the server's to set. */
+  client: ClientUsage | null = null;
+  readonly socket: Socket;
+  readonly #ports: ExchangePorts;
+  readonly #request: RawExchange["request"];
+  readonly #response: RawExchange["response"];
+  #startedAt = performance.now();
+  readonly #waitedMs: number;
+  #ended = false;
+  /** Whether its connection ends with it. */
+  #isLast = false;
+
+  constructor(
+    ports: ExchangePorts,
+    about: { readonly requestId: string; readonly target: Target; readonly route: Route | null },
+    raw: RawExchange,
+  ) {
+    this.#ports = ports;
+    this.requestId = about.requestId;
+    this.target = about.target;
+    this.route = about.route;
+    this.socket = raw.socket;
+    this.#request = raw.request;
+    this.#response = raw.response;
+    this.#waitedMs = ports.waitedMs(this.#startedAt);
+  }
+
+  /** The longest time since the first bytes of the request reached this machine. */
+  sinceArrivalMs(): number {
+    return performance.now() - this.#startedAt + this.#waitedMs;
+  }
+
+  /** The connection will end with the answer. */
+  endConnection(): void {
+    this.#isLast = true;
+  }
+
+  /** Sends an answer. Never throws. */
+  send(answer: Answer): void {
+    if (this.#ended) return;
+    try {
+      if (answer.type === "stream") this.#stream(answer);
+      else if (answer.type === "pieces") this.#writePieces(answer);
+      else this.#write(answer.status, answer.headers, answer.body);
+    } catch (error) {
+      // An answer that cannot be written, such as one with a bad header, is a fault of this server.
+      this.fail(this.route?.mutates === true ? unanswered(error) : error);
+      return;
+    }
+    if (answer.type !== "stream") this.#end("status" in answer ? answer.status : 200, "OK", null);
+  }
+
+  /** Answers with the problem document of an error. */
+  fail(error: unknown): void {
+    if (this.#ended) return;
+    const apiError = errorOf(error, this.route);
+    const { delay } = apiError.extras;
+    if (delay === undefined) {
+      this.#refuse(apiError);
+      return;
+    }
+    this.#ended = true;
+    void delay.then((delayMs) => {
+      // The node wasn't slow, so no alert must fire.
+      this.#startedAt = Math.min(this.#startedAt + delayMs, performance.now());
+      this.#refuse(apiError);
+    });
+  }
+
+  #refuse(apiError: ApiError): void {
+    const answer = problemAnswer(apiError, this.requestId, this.#ports.facts.clusterId());
+    // Behind a Service, a new connection leads to another node.
+    this.#isLast ||= concernsNode(apiError.code);
+    this.#end(answer.status, apiError.code, apiError);
+    // Too late for a status: cutting the connection is the only way to say that it failed.
+    if (this.#response.headersSent) this.#response.destroy();
+    else this.#write(answer.status, answer.headers, answer.body);
+  }
+
+  #write(status: number, list: readonly string[], body: string | Uint8Array): void {
+    const response = this.#response;
+    // The client is gone: there is nobody to answer.
+    if (response.destroyed) return;
+    const length = typeof body === "string" ? Buffer.byteLength(body) : body.length;
+    const lengthHeader = status === 304 ? [] : this.#hold(length);
+    response.writeHead(status, [...list, ...this.#commonHeaders(), ...lengthHeader]);
+    response.end(body);
+  }
+
+  #writePieces({ headers: list, pieces }: PiecesAnswer): void {
+    const response = this.#response;
+    if (response.destroyed) return;
+    const length = pieces.reduce((sum, piece) => sum + piece.length, 0);
+    response.writeHead(200, [...list, ...this.#commonHeaders(), ...this.#hold(length)]);
+    for (const piece of pieces.slice(0, -1)) response.write(piece);
+    response.end(pieces.at(-1) ?? "");
+  }
+
+  /** Takes room for a body. @returns its header @throws ApiError OVERLOADED */
+  #hold(length: number): readonly string[] {
+    const { answers, publicAnswers } = this.#ports;
+    const room = this.route?.access === "public" ? publicAnswers : answers;
+    room.hold(this.socket, this.#response, length);
+    this.answerBytes = length;
+    return ["content-length", String(length)];
+  }
+
+  #commonHeaders(): string[] {
+    const { facts, closing } = this.#ports;
+    const common = [headers.node, facts.nodeName, headers.requestId, this.requestId];
+    if (this.#isLast || closing() || leavesLongBody(this.#request)) {
+      if (!this.#request.complete) closeAfterUpload(this.#request);
+      common.push("connection", "close");
+    }
+    return common;
+  }
+
+  #stream(answer: StreamAnswer): void {
+    const response = this.#response;
+    if (response instanceof PlainResponse) throw new Error("a stream needs node:http");
+    response.writeHead(200, [...answer.headers, ...this.#commonHeaders()]);
+    this.#ports.streams(this);
+    answer.write(response).then(
+      () => this.#end(200, "OK", null),
+      (error: unknown) => this.fail(error),
+    );
+  }
+
+  #end(status: number, code: string, error: ApiError | null): void {
+    this.#ended = true;
+    const seconds = (performance.now() - this.#startedAt) / 1000;
+    const route = this.route?.path ?? "unknown";
+    const method = this.#request.method ?? "";
+    this.#ports.metrics.finished({ method, route, status, code, seconds });
+    this.#log({ status, code, error, seconds });
+    this.#ports.ended(this);
+  }
+
+  #log(end: { status: number; code: string; error: ApiError | null; seconds: number }): void {
+    const { logger } = this.#ports;
+    const failed = end.code === "INTERNAL" || end.code === "VALUE_UNREADABLE";
+    const level = failed ? "error" : "debug";
+    if (!logger.isLevelEnabled(level)) return;
+    // Never a key or a value: neither is anybody's business but the caller's.
+    const about = {
+      requestId: this.requestId,
+      method: this.#request.method,
+      route: this.route?.path ?? "unknown",
+      status: end.status,
+      code: end.code,
+      milliseconds: Math.round(end.seconds * 1e6) / 1000,
+      subject: this.identity?.subject ?? null,
+      ...(failed ? { err: end.error?.extras.cause } : {}),
+    };
+    logger[level](about, failed ? "request failed" : "request");
+  }
+}

@@ -1,0 +1,199 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { setImmediate } from "node:timers/promises";
+import { until } from "../../../../testing/api/http/api.ts";
+import { host, type Listening, listen, type Wire } from "../../../../testing/api/http/wire.ts";
+
+/** No deadline passes, however busy this machine is. */
+const patient = ["--timeouts.requestDefaultMs=60000", "--timeouts.requestMaxMs=60000"];
+
+interface Rest {
+  readonly body?: string;
+  readonly field?: string;
+}
+
+/** A request as text. Its ID is given, so that equal requests get equal answers. */
+const write = (auth: string, line: string, { body, field }: Rest = {}): string => {
+  const length = body === undefined ? [] : [`Content-Length: ${body.length}`];
+  const more = field === undefined ? length : [...length, field];
+  const head = [`${line} HTTP/1.1`, host, auth, "X-Request-Id: test", ...more];
+  return `${head.join("\r\n")}\r\n\r\n${body ?? ""}`;
+};
+
+const json = (body: object): Rest => ({
+  body: JSON.stringify(body),
+  field: "Content-Type: application/json",
+});
+const getOfA = { type: "get", key: "a" };
+const getOfLarge = { type: "get", key: "large" };
+const putOfA = { type: "put", key: "a", value: "MQ==" };
+
+const last = `GET /livez HTTP/1.1\r\n${host}\r\nX-Request-Id: last\r\nConnection: close\r\n\r\n`;
+
+/** A connection that already belongs to node:http, since probes aren't plain. */
+async function openWithNode(on: Listening): Promise<Wire> {
+  const wire = await on.open();
+  wire.send("GET /livez HTTP/1.1", host);
+  await wire.until(1);
+  wire.received = "";
+  return wire;
+}
+
+/** All answers until the connection ends, without what depends on the time. */
+async function answersOn(wire: Wire): Promise<string> {
+  wire.socket.write(last);
+  await wire.untilClosed();
+  return wire.received.replaceAll(/^Date: .*$/gm, "Date");
+}
+
+/** The server reads what was sent in one of the next turns of the event loop. */
+async function arrival(): Promise<void> {
+  for (let turn = 0; turn < 20; turn += 1) await setImmediate();
+}
+
+test("answers to plain requests are the same bytes as those of node:http", async () => {
+  const flags = ["--limits.valueBytesMax=200000", "--limits.keyBytesMax=64", ...patient];
+  await using plain = await listen(...flags);
+  await using other = await listen(...flags);
+  const large = "v".repeat(60_000);
+  const requests: readonly ((auth: string) => string)[] = [
+    (auth) => write(auth, "PUT /v1/kv/a", { body: "1" }),
+    (auth) => write(auth, "PUT /v1/kv/a", { body: "" }),
+    (auth) =>
+      write(auth, "PUT /v1/kv/a?timeout=1000", { body: "3", field: "Content-Type: text/plain" }),
+    (auth) => write(auth, "PUT /v1/kv/a", { body: "4", field: "If-None-Match: *" }),
+    (auth) => write(auth, "PUT /v1/kv/a", { body: "5", field: "Content-Encoding: gzip" }),
+    (auth) => write(auth, `PUT /v1/kv/${"a".repeat(65)}`, { body: "6" }),
+    (auth) => write(auth, "PUT /v1/kv/%FF", { body: "\x00\xff\r\n\r\n" }),
+    (auth) => write(auth, "PUT /v1/kv/large", { body: large }),
+    (auth) => write(auth, "GET /v1/kv/a"),
+    (auth) => write(auth, "GET /v1/kv/%ff"),
+    (auth) => write(auth, "GET /v1/kv/large"),
+    (auth) => write(auth, "GET /v1/kv/a", { field: "If-None-Match: *" }),
+    (auth) => write(auth, "GET /v1/kv/a", { field: 'If-Match: "9"' }),
+    (auth) => write(auth, "GET /v1/kv/a?consistency=stale"),
+    (auth) => write(auth, "GET /v1/kv/a?nonsense=%C3%A9"),
+    (auth) => write(auth, "GET /v1/kv/none"),
+    (auth) => write(auth, "GET /v1/kv/"),
+    (auth) => write(auth, "POST /v1/txn", json({ success: [{ ...putOfA, returnPrevious: true }] })),
+    (auth) => write(auth, "POST /v1/txn?timeout=9999", json({ success: [getOfA, putOfA] })),
+    (auth) => write(auth, "POST /v1/txn", json({ success: [putOfA, putOfA] })),
+    (auth) => write(auth, "POST /v1/txn", json({ success: [{ ...putOfA, value: "?" }] })),
+    // An answer in several pieces.
+    (auth) => write(auth, "POST /v1/txn", json({ success: Array(6).fill(getOfLarge) })),
+    (auth) => write(auth, "POST /v1/txn", json({ success: [] })),
+    (auth) => write(auth, "POST /v1/txn", { body: "{", field: "Content-Type: application/json" }),
+    (auth) => write(auth, "POST /v1/txn", { body: "{}" }),
+    (auth) => write(auth, "POST /v1/txn", { body: "" }),
+    (auth) => write(auth, "POST /v1/txn?nonsense=1", json({ success: [putOfA] })),
+    (auth) => write(auth, "POST /v1/batch", json({ operations: [putOfA] })),
+    () => write("X-A: b", "POST /v1/txn", json({ success: [putOfA] })),
+    () => write("X-A: b", "GET /v1/kv/a"),
+    () => write("Authorization: Bearer a.b.c", "PUT /v1/kv/a", { body: "7" }),
+  ];
+  await using fast = await plain.open();
+  await using slow = await openWithNode(other);
+  for (const [n, request] of requests.entries()) {
+    fast.socket.write(request(plain.auth), "latin1");
+    slow.socket.write(request(other.auth), "latin1");
+    await Promise.all([fast.until(n + 1), slow.until(n + 1)]);
+  }
+  assert.equal(await answersOn(fast), await answersOn(slow));
+  assert.deepEqual(plain.api.finished, other.api.finished.slice(1), "metrics");
+});
+
+test("wherever a stream of requests is cut, its answers are those of node:http", async () => {
+  await using on = await listen(...patient);
+  await on.api.send({ method: "PUT", url: "/v1/kv/a", payload: "value" });
+  // Nothing changes, so that all connections can be used at once.
+  const refused = { body: "1", field: "If-None-Match: *" };
+  const text =
+    write(on.auth, "PUT /v1/kv/a", refused) +
+    write(on.auth, "GET /v1/kv/a") +
+    write(on.auth, "PUT /v1/kv/a", refused);
+  const slow = await openWithNode(on);
+  slow.socket.write(text);
+  const expected = await answersOn(slow);
+  assert.deepEqual(slow.statuses, [412, 200, 412, 200]);
+  // A token counts as one piece.
+  const cuts = Array.from(text.matchAll(/Bearer \S+|./gs), async ({ index }) => {
+    const fast = await on.open();
+    fast.socket.write(text.slice(0, index));
+    await arrival();
+    fast.socket.write(text.slice(index));
+    assert.equal(await answersOn(fast), expected, `cut at ${index}`);
+  });
+  assert.ok(cuts.length > 200);
+  await Promise.all(cuts);
+});
+
+test("what is sent ahead of an answer is served after it, and its wait counts", async () => {
+  await using on = await listen();
+  const { memory } = on.api.node;
+  const { promise, resolve } = Promise.withResolvers<void>();
+  memory.gate = promise;
+  await using wire = await on.open();
+  wire.socket.write(write(on.auth, "PUT /v1/kv/a", { body: "1" }));
+  await until(() => memory.waiting === 1);
+  wire.socket.write(write(on.auth, "PUT /v1/kv/b", { body: "1", field: "X-KV-Timeout-Ms: 50" }));
+  wire.socket.write(write(on.auth, "PUT /v1/kv/c", { body: "1" }));
+  await arrival();
+  const arrivedMs = performance.now();
+  await until(() => performance.now() > arrivedMs + 100);
+  assert.ok(on.api.server.uploadBytes > 500, "it takes memory");
+  resolve();
+  await wire.until(3);
+  assert.equal(on.api.server.uploadBytes, 0);
+  assert.match(wire.received, /201 Created.*"code":"DEADLINE_EXCEEDED".*201 Created/s);
+  assert.equal(memory.proposals, 2);
+});
+
+test("a client that sends too far ahead is told that its connection ends", async () => {
+  await using on = await listen();
+  const { memory } = on.api.node;
+  const { promise, resolve } = Promise.withResolvers<void>();
+  memory.gate = promise;
+  await using wire = await on.open();
+  wire.socket.write(write(on.auth, "PUT /v1/kv/a", { body: "1" }));
+  await until(() => memory.waiting === 1);
+  await new Promise<void>((sent) => {
+    wire.socket.write(write(on.auth, "PUT /v1/kv/b", { body: "1" }).repeat(2_000), () => sent());
+  });
+  await arrival();
+  resolve();
+  await wire.untilClosed();
+  assert.deepEqual(wire.statuses, [201]);
+  assert.match(wire.received, /connection: close/i);
+  assert.equal(memory.proposals, 1);
+});
+
+test("what clients send ahead shares the memory for uploads", async () => {
+  const bytesMax = 8_000_000;
+  await using on = await listen(`--limits.uploadBytesMax=${bytesMax}`, ...patient);
+  const { memory } = on.api.node;
+  const { promise, resolve } = Promise.withResolvers<void>();
+  memory.gate = promise;
+  const wires = await Promise.all(Array.from({ length: 100 }, () => on.open()));
+  for (const wire of wires) wire.socket.write(write(on.auth, "PUT /v1/kv/a", { body: "1" }));
+  await until(() => memory.waiting === wires.length);
+  const ahead = write(on.auth, "PUT /v1/kv/b", { body: "1".repeat(100_000) });
+  await Promise.all(
+    wires.map((wire) => new Promise<void>((sent) => wire.socket.write(ahead, () => sent()))),
+  );
+  await arrival();
+  assert.ok(on.api.server.uploadBytes <= bytesMax);
+  resolve();
+  await until(() => wires.every((wire) => wire.closed || wire.statuses.length === 2));
+  const ended = wires.filter((wire) => wire.closed);
+  assert.ok(ended.length > 0 && ended.length < wires.length, `${ended.length} connections ended`);
+  for (const wire of ended) assert.match(wire.received, /connection: close/i);
+  for (const wire of wires) wire.socket.destroy();
+  assert.equal(on.api.server.uploadBytes, 0);
+});
+
+test("a client that sends nothing is told so", async () => {
+  await using on = await listen("--timeouts.headersMs=100");
+  await using wire = await on.open();
+  await wire.untilClosed();
+  assert.match(wire.received, /^HTTP\/1\.1 408 .*"code":"REQUEST_TIMEOUT"/s);
+});

@@ -1,0 +1,214 @@
+/**
+ * Serves plain requests without node:http, whose objects and events cost more CPU than everything
+ * else that a get or put does on this thread. As soon as anything else arrives, node:http takes the
+ * connection over for good. That happens only between two requests, and with all bytes since the
+ * last one. So no bytes are ever read in two ways.
+ */
+import type { Server } from "node:http";
+import type { Socket } from "node:net";
+import { readyEvent, refuseCertificate } from "../connections/listener.ts";
+import type { Exchange } from "../exchange.ts";
+import { KnownHeaders, type PlainRequest, plainHeadBytesMax, readPlainRequest } from "./request.ts";
+import { PlainResponse } from "./response.ts";
+
+/** What a client may send ahead of an answer. */
+const heldBytesMax = 131_072;
+/** Memory that each piece takes beside its bytes. */
+const pieceBytes = 256;
+
+export interface PlainPorts {
+  /** Whether every client needs a certificate. */
+  readonly needsCertificate: boolean;
+  readonly headBytesMax: number;
+  /** Answers a request, now or later. */
+  readonly serve: (request: PlainRequest, response: PlainResponse, socket: Socket) => Exchange;
+  /** Takes memory until the exchange ends. False when there is none left. */
+  readonly reserve: (exchange: Exchange, bytes: number) => boolean;
+}
+
+export class PlainConnections {
+  readonly server: Server;
+  readonly headBytesMax: number;
+  readonly serve: PlainPorts["serve"];
+  readonly reserve: PlainPorts["reserve"];
+  /** Lines of answers after which the connection stays open. */
+  readonly keepAliveHeaders: string;
+  /** An unused connection is closed after so long. */
+  readonly idleMs: number;
+  readonly knownHeaders: KnownHeaders = new KnownHeaders();
+  readonly #listeners: readonly unknown[];
+  #heldMs = 0;
+
+  /** Takes the place of node:http's own listener. Those that are added later aren't affected. */
+  constructor(server: Server, { needsCertificate, headBytesMax, serve, reserve }: PlainPorts) {
+    this.server = server;
+    this.headBytesMax = Math.min(headBytesMax, plainHeadBytesMax);
+    this.serve = serve;
+    this.reserve = reserve;
+    const { keepAliveTimeout, keepAliveTimeoutBuffer, timeout } = server;
+    const seconds = Math.floor(keepAliveTimeout / 1000);
+    const limit = keepAliveTimeout === 0 ? "" : `Keep-Alive: timeout=${seconds}\r\n`;
+    this.keepAliveHeaders = `Connection: keep-alive\r\n${limit}`;
+    this.idleMs = keepAliveTimeout === 0 ? timeout : keepAliveTimeout + keepAliveTimeoutBuffer;
+    const event = readyEvent(server);
+    this.#listeners = server.listeners(event);
+    server.removeAllListeners(event);
+    server.on(event, (socket: Socket) => {
+      // Node keeps it from now on. A client can reset the connection right after its request.
+      Reflect.get(socket, "remoteAddress");
+      if (needsCertificate && refuseCertificate(server, socket)) return;
+      new PlainConnection(this, socket).listen();
+    });
+  }
+
+  /** How long the bytes that are being read right now have waited for an earlier answer. */
+  get heldMs(): number {
+    return this.#heldMs;
+  }
+
+  /** Lets node:http serve a connection, which begins with `bytes`. */
+  handOver(socket: Socket, bytes: Buffer, heldMs: number): void {
+    // A stream that has just emitted data starts its next read on the next tick, even if it is
+    // paused. That would undo node:http's pause for a client that doesn't read its responses. So
+    // start that read now. It stays pending, because the parser takes all further input.
+    socket.read(0);
+    for (const listener of this.#listeners) {
+      if (typeof listener === "function") listener.call(this.server, socket);
+    }
+    this.#heldMs = heldMs;
+    socket.emit("data", bytes);
+    this.#heldMs = 0;
+  }
+}
+
+/** A connection on which only plain requests have arrived so far. */
+export class PlainConnection {
+  readonly socket: Socket;
+  readonly #all: PlainConnections;
+  /** A request has no answer yet, or the connection ends. */
+  #isBusy = false;
+  #isLast = false;
+  /** Set while it is busy with a request that waits. */
+  #exchange: Exchange | null = null;
+  /** What arrived in the meantime. */
+  #held: Buffer[] = [];
+  #heldBytes = 0;
+  #heldSinceMs = 0;
+  #hasDiscarded = false;
+  /** The connection is cut when nothing moves on it for so long. */
+  #silentMsMax = 0;
+
+  constructor(all: PlainConnections, socket: Socket) {
+    this.#all = all;
+    this.socket = socket;
+  }
+
+  /** What the client is told of its connection after the next answer. */
+  get headers(): string {
+    return this.#isLast ? "Connection: close\r\n" : this.#all.keepAliveHeaders;
+  }
+
+  listen(): void {
+    this.#limitSilence(this.#all.server.headersTimeout);
+    this.socket.on("data", this.#onData).on("end", this.#onEnd);
+    this.socket.on("timeout", this.#onTimeout).on("error", this.#onError);
+  }
+
+  /** The answer to the last request is written. @param isLast it told the client to leave */
+  finish(isLast: boolean): void {
+    this.#exchange = null;
+    if (isLast || this.#isLast) {
+      this.#close();
+      return;
+    }
+    this.#limitSilence(this.#all.idleMs);
+    if (this.#held.length === 0) this.#isBusy = false;
+    // The server has yet to note the end of the exchange.
+    else process.nextTick(() => this.#handOver(Buffer.concat(this.#held), this.#heldSinceMs));
+  }
+
+  readonly #onData = (bytes: Buffer): void => {
+    if (this.#isBusy) {
+      this.#hold(bytes);
+      return;
+    }
+    // It follows the last request that this connection was for: nobody would read an answer.
+    if (!this.socket.writable) return;
+    const request = readPlainRequest(bytes, this.#all.headBytesMax, this.#all.knownHeaders);
+    // node:http takes care of clients that don't read their answers.
+    if (request === null || this.socket.writableNeedDrain) {
+      this.#handOver(bytes, performance.now());
+      return;
+    }
+    this.#isBusy = true;
+    const response = new PlainResponse(this);
+    const exchange = this.#all.serve(request, response, this.socket);
+    if (!response.headersSent) this.#exchange = exchange;
+  };
+
+  /** Bytes beyond the limit are discarded, and with them the connection after its next answer. */
+  #hold(bytes: Buffer): void {
+    if (this.#isLast) return;
+    if (this.#held.length === 0) this.#heldSinceMs = performance.now();
+    this.#held.push(bytes);
+    const size = bytes.length + pieceBytes;
+    this.#heldBytes += size;
+    const exchange = this.#exchange;
+    if (exchange !== null && this.#heldBytes <= heldBytesMax && this.#all.reserve(exchange, size)) {
+      return;
+    }
+    this.#isLast = true;
+    this.#hasDiscarded = true;
+    this.#held = [];
+  }
+
+  #close(): void {
+    const { socket } = this;
+    this.#isLast = true;
+    if (!this.#hasDiscarded) {
+      socket.destroySoon();
+      return;
+    }
+    // The client is still sending. If the connection were closed now, the system would reset it,
+    // and the client might never see its answer (RFC 9112, 9.6).
+    socket.end();
+    setTimeout(() => socket.destroy(), this.#all.server.requestTimeout).unref();
+  }
+
+  #handOver(bytes: Buffer, sinceMs: number): void {
+    const { socket } = this;
+    // The client has left: nobody would read an answer.
+    if (!socket.writable) return;
+    socket.off("data", this.#onData).off("end", this.#onEnd);
+    socket.off("timeout", this.#onTimeout).off("error", this.#onError);
+    this.#all.handOver(socket, bytes, performance.now() - sinceMs);
+  }
+
+  #limitSilence(milliseconds: number): void {
+    if (this.#silentMsMax === milliseconds) return;
+    this.#silentMsMax = milliseconds;
+    this.socket.setTimeout(milliseconds);
+  }
+
+  readonly #onTimeout = (): void => {
+    const { socket } = this;
+    const { server } = this.#all;
+    const isWaiting = this.#isBusy || socket.writableLength > 0;
+    if (isWaiting && this.#silentMsMax < server.timeout) {
+      this.#limitSilence(server.timeout);
+    } else if (socket.bytesRead === 0) {
+      const error = Object.assign(new Error("no request"), { code: "ERR_HTTP_REQUEST_TIMEOUT" });
+      server.emit("clientError", error, socket);
+    } else {
+      socket.destroy();
+    }
+  };
+
+  /** As node:http does with `httpAllowHalfOpen: false`. */
+  readonly #onEnd = (): void => {
+    this.socket.end();
+  };
+
+  /** The socket destroys itself. */
+  readonly #onError = (): void => {};
+}

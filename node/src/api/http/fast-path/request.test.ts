@@ -1,0 +1,181 @@
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { createServer } from "node:http";
+import { type Duplex, duplexPair } from "node:stream";
+import { buffer } from "node:stream/consumers";
+import { test } from "node:test";
+import {
+  KnownHeaders,
+  knownHeadersMax,
+  knownHeadersMs,
+  type PlainRequest,
+  plainHeadBytesMax,
+  readPlainRequest,
+} from "./request.ts";
+
+const get = "GET /v1/kv/a?x=1 HTTP/1.1\r\nHost: x\r\nAccept: */*\r\n\r\n";
+const put =
+  "PUT /v1/kv/a HTTP/1.1\r\nHost: x\r\nContent-Length: 2\r\nConnection: keep-alive\r\n\r\nab";
+
+const json = "Content-Type: application/json\r\nContent-Length: 2";
+const post = `POST /v1/txn HTTP/1.1\r\nHost: x\r\n${json}\r\n\r\n{}`;
+
+const known = new KnownHeaders();
+
+const read = (text: string): PlainRequest | null =>
+  readPlainRequest(Buffer.from(text, "latin1"), plainHeadBytesMax, known);
+
+/** A request as both readers describe it. */
+interface Seen {
+  readonly method: string | undefined;
+  readonly url: string | undefined;
+  readonly headers: object;
+  readonly body: string;
+  readonly keepsAlive: boolean;
+}
+
+const seen: Seen[] = [];
+const reference = createServer(async (request, response) => {
+  const { method, url, headers } = request;
+  const one = { method, url, headers, body: "", keepsAlive: response.shouldKeepAlive };
+  seen.push(one);
+  one.body = (await buffer(request)).toString("latin1");
+  response.end();
+});
+
+/** Shows where the bytes before it end. */
+const last = "GET /last HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n";
+
+/** All requests that node:http finds in these bytes before `last`. */
+async function readByNode(text: string): Promise<readonly Seen[]> {
+  seen.length = 0;
+  const [client, server]: readonly [Duplex, Duplex] = duplexPair();
+  reference.emit("connection", server);
+  client.resume().write(Buffer.from(text + last, "latin1"));
+  await Promise.race([once(client, "end"), once(client, "close")]);
+  assert.equal(seen.pop()?.url, "/last", JSON.stringify(text));
+  return [...seen];
+}
+
+/** Fails when node:http would read a plain request differently. */
+async function compare(text: string): Promise<boolean> {
+  const request = read(text);
+  if (request === null) return false;
+  const { method, url, headers } = request;
+  const body = Buffer.from(request.body).toString("latin1");
+  const expected = [{ method, url, headers, body, keepsAlive: true }];
+  assert.deepEqual(await readByNode(text), expected, JSON.stringify(text));
+  return true;
+}
+
+test("gets, puts, transactions and batches of ordinary clients are plain", async () => {
+  for (const text of [
+    get,
+    put,
+    post,
+    post.replace("txn", "txn?timeout=5"),
+    post.replace("txn", "batch"),
+    put.replace("keep-alive", "Keep-Alive").replace("2", "0").replace("ab", ""),
+    put.replace("Host", "Content-Type: text/plain;charset=UTF-8\r\nhost"),
+    get.replace("/a", "/%00%FF/'(b)*+,;=:@~"),
+  ]) {
+    assert.ok(await compare(text), text);
+  }
+});
+
+test("what is not plain is left to node:http", () => {
+  const header = (line: string): string => put.replace("Host: x", `Host: x\r\n${line}`);
+  const others: readonly string[] = [
+    "",
+    "\r\n\r\n",
+    `\r\n${get}`,
+    get + get,
+    put + get,
+    `${put}c`,
+    put.slice(0, -1),
+    get.replace("GET", "HEAD"),
+    get.replace("GET", "get"),
+    get.replace("/v1/kv/a", "/v1/kv"),
+    get.replace("/v1/kv/a", "/v1/txn"),
+    put.replace("/v1/kv/a", "/v1/txn"),
+    post.replace("/v1/txn", "/v1/kv/a"),
+    post.replace("txn", "txn/"),
+    post.replace("txn", "txns"),
+    post.replace("txn", "leases"),
+    post.replace("Content-Length: 2\r\n", ""),
+    get.replace("/v1/kv/a", "http://x/v1/kv/a"),
+    get.replace("/a", "/a#b"),
+    get.replace("1.1", "1.0"),
+    get.replace("Host: x\r\n", ""),
+    get.replace("Accept", "Content-Length: 0\r\nAccept"),
+    put.replace("Content-Length: 2\r\n", ""),
+    put.replace(": 2", ": 02"),
+    put.replace(": 2", ": +2"),
+    put.replace(": 2", ": 2, 2"),
+    put.replace("keep-alive", "close"),
+    put.replace("keep-alive", "keep-alive, close"),
+    put.replaceAll("\r\n", "\n"),
+    header("Host: y"),
+    header("Content-Length: 2"),
+    header("Transfer-Encoding: chunked"),
+    header("Transfer-Encoding: identity"),
+    header("Expect: 100-continue"),
+    header("Upgrade: h2c"),
+    header("Proxy-Connection: close"),
+    header("Content-Type: text"),
+    header("X-A: b\r\n c"),
+    header("X-A: b\rX-B: c"),
+    header("X-A: b\nX-B: c"),
+    header("X-A : b"),
+    header("X-A:b"),
+    header("X-A: "),
+    header("X-A: b "),
+    header("X-A: \xe9"),
+    header("X-A: \0"),
+    header("__proto__: b"),
+    header("constructor: b"),
+    header(": b"),
+    header(`X-A: ${"b".repeat(plainHeadBytesMax)}`),
+  ];
+  for (const text of others) assert.equal(read(text), null, JSON.stringify(text));
+});
+
+test("no change of one byte makes a plain request that node:http reads differently", async () => {
+  let plain = 0;
+  for (const text of [get, put, post]) {
+    for (let at = 0; at <= text.length; at += 1) {
+      const [before, after] = [text.slice(0, at), text.slice(at + 1)];
+      if (await compare(before + after)) plain += 1;
+      for (let code = 0; code < 256; code += 1) {
+        const byte = String.fromCharCode(code);
+        // Of letters and digits, a few stand for all.
+        if (/[b-ln-y3-9]/i.test(byte)) continue;
+        if (await compare(before + byte + after)) plain += 1;
+        if (await compare(before + byte + text.slice(at))) plain += 1;
+      }
+    }
+  }
+  assert.ok(plain > 1_000, `only ${plain} of them were plain`);
+});
+
+test("headers are remembered for a moment, and only so many", (t) => {
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  const headers = new KnownHeaders();
+  const readNumber = (n: number): unknown => headers.read(`Host: ${n}\r\n\r\n`);
+  const first = Array.from({ length: knownHeadersMax + 1 }, (_, n) => readNumber(n));
+  assert.equal(readNumber(knownHeadersMax - 1), first[knownHeadersMax - 1]);
+  assert.notEqual(readNumber(knownHeadersMax), first[knownHeadersMax]);
+  t.mock.timers.tick(knownHeadersMs);
+  const again = readNumber(0);
+  assert.notEqual(again, first[0]);
+  t.mock.timers.tick(knownHeadersMs);
+  assert.notEqual(readNumber(0), again);
+});
+
+test("remembered headers don't make a request with another body or method plain", () => {
+  const headers = new KnownHeaders();
+  const isPlain = (text: string): boolean =>
+    readPlainRequest(Buffer.from(text, "latin1"), plainHeadBytesMax, headers) !== null;
+  const texts = [put, put.slice(0, -1), `${put}c`, put.replace("PUT", "GET")];
+  assert.deepEqual(texts.map(isPlain), [true, false, false, false]);
+});

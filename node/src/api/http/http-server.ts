@@ -1,0 +1,398 @@
+/**
+ * The HTTP server: registers routes with fastify, and takes each request through the same steps:
+ * headers, token, verb, body, answer.
+ */
+import { once } from "node:events";
+import type { IncomingMessage, ServerResponse } from "node:http";
+import { Server as NetServer, type Socket } from "node:net";
+import { Server as TlsServer } from "node:tls";
+import { ArrivalClock, arrivalBeatMs } from "@kvcluster/protocol";
+import fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest } from "fastify";
+import { ApiError, type ApiLog, limitErrorLines, type Service } from "../../service/index.ts";
+import { followCertificate } from "../../tls/index.ts";
+import { awaitLastConnection } from "./connections/accept-queue.ts";
+import { ConnectionDrain } from "./connections/drain.ts";
+import { answerConnectionError } from "./connections/errors.ts";
+import {
+  createListener,
+  type ListenerSetup,
+  readyEvent,
+  stalledMs,
+} from "./connections/listener.ts";
+import { Exchange, type ExchangePorts, type RawExchange } from "./exchange.ts";
+import { PlainConnections } from "./fast-path/connections.ts";
+import type { PlainRequest } from "./fast-path/request.ts";
+import { admit, identify } from "./gate.ts";
+import { OpenExchanges } from "./open-exchanges.ts";
+import type { RequestMetrics } from "./ports.ts";
+import { bodyBytesMax, tooLong } from "./request/body-limits.ts";
+import { readBody } from "./request/body-reader.ts";
+import { readDeadline, remainingDeadline } from "./request/deadline.ts";
+import { readIdempotency } from "./request/idempotency.ts";
+import { Query } from "./request/query.ts";
+import { requestIds } from "./request/request-ids.ts";
+import { splitTarget, type Target } from "./request/target.ts";
+import { AnswerLimits } from "./response/answer-limits.ts";
+import type { Call, Route } from "./route.ts";
+import { frameworkPath, RouteTable, withoutSchemas } from "./router.ts";
+
+declare module "fastify" {
+  interface FastifyRequest {
+    /** Set when the request is admitted, before its body is read. */
+    exchange: Exchange;
+  }
+}
+
+/** What a server is made of. */
+export interface ServerSetup extends ListenerSetup {
+  readonly routes: readonly Route[];
+  readonly service: Service;
+  readonly metrics: RequestMetrics;
+  readonly logger: ApiLog;
+}
+
+/** Longest path parameter, for example a member's id. */
+const parameterCharsMax = 128;
+const noBody = new Uint8Array(0);
+/** Answers without a token have this part of the room that others have, beside it. */
+const publicPart = 8;
+
+/** What routes read of a request. */
+type Input = Pick<FastifyRequest, "headers" | "params" | "body">;
+
+export class ApiServer {
+  readonly app: FastifyInstance;
+  readonly setup: ServerSetup;
+  readonly #table: RouteTable;
+  readonly #ports: ExchangePorts;
+  /** All connections, also those whose TLS handshake isn't over. */
+  readonly #accepted = new Set<Socket>();
+  /** Connections that are ready for HTTP. */
+  readonly #sockets = new Set<Socket>();
+  readonly #inFlight = new OpenExchanges<Exchange>();
+  readonly #drain: ConnectionDrain;
+  readonly #arrivals = new ArrivalClock();
+  readonly #newRequestId = requestIds();
+  readonly #plain: PlainConnections;
+  #arrivalBeat: NodeJS.Timeout | null = null;
+
+  constructor(setup: ServerSetup) {
+    this.setup = setup;
+    this.#table = new RouteTable(setup.routes);
+    this.#drain = new ConnectionDrain({
+      phase: setup.service.facts.phase,
+      unused: () => this.#unusedConnections(),
+    });
+    const { answerBytesMax } = setup.limits;
+    this.#ports = {
+      facts: setup.service.facts,
+      logger: limitErrorLines(setup.logger),
+      metrics: setup.metrics,
+      answers: new AnswerLimits(answerBytesMax, stalledMs(setup.timeouts)),
+      publicAnswers: new AnswerLimits(answerBytesMax / publicPart, stalledMs(setup.timeouts)),
+      waitedMs: (nowMs) => Math.max(this.#arrivals.waitedMs(nowMs), this.#plain.heldMs),
+      closing: () => this.#drain.isActive,
+      streams: (exchange) => this.#leave(exchange),
+      ended: (exchange) => {
+        this.#inFlight.delete(exchange);
+        this.setup.service.uploads.release(exchange.bodyBytes);
+        this.#leave(exchange);
+      },
+    };
+    this.app = this.#createApp();
+    this.#plain = new PlainConnections(this.app.server, {
+      needsCertificate: setup.certificate?.current().ca !== undefined,
+      headBytesMax: setup.limits.headerBytesMax,
+      serve: (request, response, socket) =>
+        this.#servePlain(request, { socket, request, response }),
+      reserve: (exchange, bytes) => this.#tryReserve(exchange, bytes),
+    });
+    const { server } = this.app;
+    server.on("connection", (socket: Socket) => {
+      this.#arrivals.accept();
+      keepWhileOpen(this.#accepted, socket);
+    });
+    server.on(readyEvent(server), (socket: Socket) => keepWhileOpen(this.#sockets, socket));
+    if (server instanceof TlsServer && setup.certificate !== null) {
+      followCertificate(server, setup.certificate, setup.timeouts.headersMs);
+    }
+    this.#register();
+  }
+
+  /** Requests that have no answer yet. */
+  get inFlight(): number {
+    return this.#inFlight.size;
+  }
+
+  /** Memory that bodies of unanswered requests take. */
+  get uploadBytes(): number {
+    return this.setup.service.uploads.bytes;
+  }
+
+  /** Listens; resolves with `host:port`, where the port is the real one. */
+  async listen(hostPort: string): Promise<string> {
+    const at = hostPort.lastIndexOf(":");
+    const host = hostPort.slice(0, at).replace(/^\[(.*)\]$/, "$1");
+    const beat = (): void => this.#arrivals.beat(performance.now(), setImmediate);
+    this.#arrivalBeat = setInterval(beat, arrivalBeatMs).unref();
+    await this.app.listen({ host, port: Number(hostPort.slice(at + 1)) });
+    this.#drain.start();
+    const address = this.app.server.address();
+    if (address === null || typeof address === "string") throw new Error("no port was bound");
+    return `${hostPort.slice(0, at)}:${address.port}`;
+  }
+
+  /**
+   * Stops accepting once clients have stopped connecting, and ends each connection with its next
+   * answer or when it is idle. Cuts what is left after the grace period.
+   */
+  async close(): Promise<void> {
+    this.#drain.hurry();
+    this.setup.service.watches.close();
+    const { server } = this.app;
+    const { shutdownGraceMs } = this.setup.timeouts;
+    const cut = setTimeout(() => {
+      for (const socket of this.#accepted) socket.destroy();
+    }, shutdownGraceMs);
+    try {
+      if (server.listening) await this.#closeConnections();
+      await this.app.close();
+    } finally {
+      clearTimeout(cut);
+      this.#drain.stop();
+      if (this.#arrivalBeat !== null) clearInterval(this.#arrivalBeat);
+    }
+  }
+
+  /**
+   * Stops accepting, and resolves when the last connection is gone. This is not left to the server
+   * of node:http: it cuts an answer whose last bytes still wait for a slow reader, and it waits for
+   * connections that never sent a whole request, such as those a client opened in advance.
+   */
+  async #closeConnections(): Promise<void> {
+    const { server } = this.app;
+    await awaitLastConnection(server, this.setup.timeouts.shutdownGraceMs);
+    const closed = once(server, "close");
+    NetServer.prototype.close.call(server);
+    await closed;
+  }
+
+  #unusedConnections(): readonly Socket[] {
+    const busy = new Set(Array.from(this.#inFlight.values(), ({ socket }) => socket));
+    return [...this.#sockets].filter((socket) => !busy.has(socket));
+  }
+
+  #createApp(): FastifyInstance {
+    const { metrics, logger } = this.setup;
+    const app = fastify({
+      logger: false,
+      genReqId: this.#newRequestId,
+      requestIdHeader: false,
+      exposeHeadRoutes: false,
+      return503OnClosing: false,
+      rewriteUrl: (request) => splitTarget(request.url ?? "/").route,
+      routerOptions: { maxParamLength: parameterCharsMax, querystringParser: () => ({}) },
+      schemaController: withoutSchemas,
+      serverFactory: (handler) => createListener(this.setup, handler),
+      clientErrorHandler: (error, socket) =>
+        answerConnectionError(error, socket, { metrics, logger }),
+      frameworkErrors: (error, request, reply) => {
+        this.#openFrom(null, request, reply).fail(error);
+      },
+    });
+    app.server.on("checkExpectation", (request: IncomingMessage, response: ServerResponse) => {
+      const target = splitTarget(request.url ?? "/");
+      const about = { requestId: this.#newRequestId(request), target };
+      const exchange = this.#open(null, about, { socket: request.socket, request, response });
+      exchange.fail(new ApiError("EXPECTATION_FAILED", "only Expect: 100-continue is understood"));
+    });
+    return app;
+  }
+
+  #register(): void {
+    const { app } = this;
+    app.decorateRequest("exchange");
+    app.removeAllContentTypeParsers();
+    app.addContentTypeParser("*", (request, payload, done) => {
+      this.#readBody(request.exchange, payload, done);
+    });
+    app.setErrorHandler((error, request, reply) => {
+      reply.hijack();
+      request.exchange.fail(error);
+    });
+    app.addHook("onRequest", (request, reply, done) => {
+      // Where no route matched, none has admitted it.
+      if (!request.is404 || this.#admit(null, request, reply)) done();
+    });
+    app.setNotFoundHandler((request, reply) => {
+      reply.hijack();
+      request.exchange.fail(this.#notFound(request));
+    });
+    for (const route of this.#table.routes) this.#registerOne(route);
+  }
+
+  #registerOne(route: Route): void {
+    this.app.route({
+      method: route.method,
+      url: frameworkPath(route.path),
+      // One for each route: to ask fastify for a request's route builds an object each time.
+      onRequest: (request, reply, done) => {
+        if (this.#admit(route, request, reply)) done();
+      },
+      handler: (request, reply) => {
+        reply.hijack();
+        this.#serve(route, request.exchange, request);
+      },
+    });
+  }
+
+  /** The steps of every request, without fastify's part in them. */
+  #servePlain(request: PlainRequest, raw: RawExchange): Exchange {
+    const target = splitTarget(request.url);
+    const route = this.#table.find(request.method, target.route);
+    const about = { requestId: this.#newRequestId(request), target };
+    const exchange = this.#open(route, about, raw);
+    try {
+      if (route === null) throw new ApiError("NOT_FOUND", "no route has this path");
+      admit(this.setup, exchange, request);
+      const { headers, body } = request;
+      const bytesMax = bodyBytesMax(route, this.setup.limits);
+      if (body.length > bytesMax) throw tooLong(route, bytesMax);
+      if (body.length > 0) this.#reserve(exchange, body.length);
+      this.#serve(route, exchange, { headers, params: null, body });
+    } catch (error) {
+      exchange.fail(error);
+    }
+    return exchange;
+  }
+
+  #open(
+    route: Route | null,
+    { requestId, target }: { readonly requestId: string; readonly target: Target },
+    raw: RawExchange,
+  ): Exchange {
+    const exchange = new Exchange(this.#ports, { requestId, target, route }, raw);
+    this.#inFlight.add(exchange);
+    return exchange;
+  }
+
+  #openFrom(route: Route | null, request: FastifyRequest, reply: FastifyReply): Exchange {
+    const about = { requestId: request.id, target: splitTarget(request.originalUrl) };
+    const { socket } = request.raw;
+    return this.#open(route, about, { socket, request: request.raw, response: reply.raw });
+  }
+
+  /** Everything that can be decided from the headers. False: the request was answered. */
+  #admit(route: Route | null, request: FastifyRequest, reply: FastifyReply): boolean {
+    if (request.raw.socket.writableEnded) {
+      // It follows the last request that this connection was for: nobody would read an answer.
+      reply.hijack();
+      return false;
+    }
+    const exchange = this.#openFrom(route, request, reply);
+    request.exchange = exchange;
+    try {
+      this.#ports.answers.admit(request.raw.socket, reply.raw);
+      admit(this.setup, exchange, request.raw);
+      return true;
+    } catch (error) {
+      reply.hijack();
+      exchange.fail(error);
+      return false;
+    }
+  }
+
+  #leave(exchange: Exchange): void {
+    const { client, bodyBytes, answerBytes } = exchange;
+    if (client !== null) this.setup.service.clients.leave(client, bodyBytes + answerBytes);
+    exchange.client = null;
+  }
+
+  #readBody(
+    exchange: Exchange,
+    request: IncomingMessage,
+    done: Parameters<typeof readBody>[2],
+  ): void {
+    const { route } = exchange;
+    const bytesMax = bodyBytesMax(route, this.setup.limits);
+    const announced = request.headers["content-length"];
+    const lengthHint = announced === undefined ? null : Number(announced);
+    if (lengthHint !== null && lengthHint > bytesMax) {
+      done(tooLong(route, bytesMax));
+      return;
+    }
+    const limits = {
+      bytesMax,
+      lengthHint,
+      reserve: (bytes: number) => this.#reserve(exchange, bytes),
+      tooLong: () => tooLong(route, bytesMax),
+    };
+    readBody(request, limits, done);
+  }
+
+  #reserve(exchange: Exchange, bytes: number): void {
+    this.setup.service.uploads.reserve(exchange.bodyBytes, bytes);
+    exchange.bodyBytes += bytes;
+  }
+
+  /** For what its client sends ahead of its answer. */
+  #tryReserve(exchange: Exchange, bytes: number): boolean {
+    const isReserved = this.setup.service.uploads.tryReserve(exchange.bodyBytes, bytes);
+    if (isReserved) exchange.bodyBytes += bytes;
+    return isReserved;
+  }
+
+  #serve(route: Route, exchange: Exchange, input: Input): void {
+    try {
+      route.answer(this.#toCall(route, exchange, input)).then(
+        (answer) => exchange.send(answer),
+        (error: unknown) => exchange.fail(error),
+      );
+    } catch (error) {
+      exchange.fail(error);
+    }
+  }
+
+  #toCall(route: Route, exchange: Exchange, { params, body, headers }: Input): Call {
+    const { target, identity, socket } = exchange;
+    const query = new Query(target.query, [...route.query, "timeout"]);
+    const isBodyless = route.method !== "GET" && route.body === "none";
+    if (isBodyless && body instanceof Uint8Array && body.length > 0) {
+      throw new ApiError("INVALID_BODY", "this route takes no body");
+    }
+    const deadlineMs = readDeadline(query, headers, this.setup.timeouts);
+    const remainingMs = route.mutates
+      ? remainingDeadline(deadlineMs, exchange.sinceArrivalMs(), headers)
+      : deadlineMs;
+    const { service, limits } = this.setup;
+    const bytes = body instanceof Uint8Array ? body : noBody;
+    const idempotency = readIdempotency(route.method, target, { headers, body: bytes });
+    return {
+      caller: { identity, peer: socket, deadlineMs: remainingMs, ...idempotency },
+      identify: () => identify(this.setup, exchange, headers),
+      service,
+      limits,
+      headers,
+      key: target.key,
+      params: isParams(params) ? params : {},
+      query,
+      body: bytes,
+    };
+  }
+
+  #notFound(request: FastifyRequest): ApiError {
+    const { target } = request.exchange;
+    const methods = this.#table.methodsOf(target.route);
+    if (methods.length === 0) return new ApiError("NOT_FOUND", "no route has this path");
+    const allow = methods.join(", ");
+    return new ApiError("METHOD_NOT_ALLOWED", `the path allows ${allow}`, { allow });
+  }
+}
+
+function keepWhileOpen(sockets: Set<Socket>, socket: Socket): void {
+  sockets.add(socket);
+  socket.once("close", () => sockets.delete(socket));
+}
+
+const isParams = (params: unknown): params is Readonly<Record<string, string>> =>
+  typeof params === "object" && params !== null;

@@ -1,0 +1,68 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { Validator } from "@seriousme/openapi-schema-validator";
+import { makeApi, problemOf } from "../../../testing/api/http/api.ts";
+import { apiRoutes } from "./create.ts";
+import { ApiServer } from "./http-server.ts";
+import { renderOpenApi } from "./openapi.ts";
+import { jsonAnswer, type Route } from "./route.ts";
+import { frameworkPath } from "./router.ts";
+
+const document = JSON.parse(renderOpenApi(apiRoutes, "1.2.3"));
+
+test("the document is valid OpenAPI 3.1", async () => {
+  const outcome = await new Validator().validate(structuredClone(document));
+  assert.deepEqual(outcome.errors ?? [], []);
+  assert.equal(outcome.valid, true);
+});
+
+test("the document has every registered route and no other", async () => {
+  await using api = await makeApi();
+  const documented = Object.entries(document.paths).flatMap(([path, operations]) =>
+    Object.keys(Object(operations)).map((method) => `${method.toUpperCase()} ${path}`),
+  );
+  const declared = apiRoutes.map(({ method, path }) => `${method} ${path}`);
+  assert.deepEqual(documented.sort(), declared.sort());
+  for (const { method, path } of apiRoutes) {
+    assert.ok(api.server.app.hasRoute({ method, url: frameworkPath(path) }), `${method} ${path}`);
+  }
+});
+
+test("operation ids are unique, references resolve, every parameter is described", () => {
+  const text = JSON.stringify(document);
+  for (const [, name = ""] of text.matchAll(/"#\/components\/schemas\/([A-Za-z]+)"/g)) {
+    assert.ok(name in document.components.schemas, name);
+  }
+  const ids = [...text.matchAll(/"operationId":"([^"]+)"/g)].map(([, id]) => id);
+  assert.equal(new Set(ids).size, ids.length);
+  assert.equal(ids.length, apiRoutes.length);
+  for (const { path, method, doc, query } of apiRoutes) {
+    const named = (doc.parameters ?? []).filter((one) => one.in === "path").map(({ name }) => name);
+    const inPath = [...path.matchAll(/\{([a-zA-Z]+)\}/g)].map(([, name]) => name);
+    assert.deepEqual(named, inPath, `${method} ${path}`);
+    const queries = (doc.parameters ?? []).filter((one) => one.in === "query");
+    const known = queries.map(({ name }) => name).filter((name) => name !== "timeout");
+    assert.deepEqual(known.sort(), [...query].sort(), `${method} ${path}`);
+  }
+});
+
+test("a public route gets no data, and no route is declared twice", async () => {
+  await using api = await makeApi();
+  const route: Route = {
+    method: "GET",
+    path: "/v1/open",
+    access: "public",
+    body: "none",
+    mutates: false,
+    query: [],
+    conditions: [],
+    doc: { summary: "", answers: {} },
+    answer: async ({ caller, service }) => jsonAnswer(service.cluster.status(caller)),
+  };
+  const server = new ApiServer({ ...api.setup, routes: [route] });
+  const headers = { authorization: api.bearer() };
+  const response = await server.app.inject({ url: "/v1/open", headers });
+  assert.equal(problemOf(response).code, "UNAUTHENTICATED");
+  await server.close();
+  assert.throws(() => new ApiServer({ ...api.setup, routes: [route, route] }), /declared twice/);
+});

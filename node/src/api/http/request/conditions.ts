@@ -1,0 +1,93 @@
+/** Conditional requests (RFC 9110 §13): from headers to the condition of a command or a read. */
+
+import type { IncomingHttpHeaders } from "node:http";
+import { formatEtag, parseEtag } from "@kvcluster/protocol";
+import { type Condition, toRevision } from "../../../kv/index.ts";
+import { ApiError } from "../../../service/index.ts";
+
+const none: Condition = { type: "none" };
+const absent: Condition = { type: "absent" };
+const exists: Condition = { type: "exists" };
+
+const refuse = (header: string, why: string): ApiError =>
+  new ApiError("INVALID_HEADER", `${header}: ${why}`);
+
+/** No key has it. */
+const neverRevision = toRevision(0);
+
+/** The condition of one ETag of ours. @throws ApiError INVALID_HEADER for anything else */
+function readEtag(value: string, clusterId: string | null): Condition {
+  const etag = parseEtag(value);
+  if (etag === null || etag.modRevision === 0) {
+    throw refuse("If-Match", 'must be * or one ETag of this API, such as "1a2b3c4d-42"');
+  }
+  const { modRevision } = etag;
+  const isOurs = etag.clusterId === null || value === formatEtag(clusterId, modRevision);
+  // It is proposed all the same: the answer to a condition that fails has the key's revision.
+  return { type: "modRevision", revision: isOurs ? toRevision(modRevision) : neverRevision };
+}
+
+/**
+ * The guard of a write.
+ * @param clusterId null on a node without a cluster, which rejects the write anyway
+ * @throws ApiError INVALID_HEADER
+ */
+export function writeCondition(headers: IncomingHttpHeaders, clusterId: string | null): Condition {
+  const ifMatch = headers["if-match"];
+  const ifNoneMatch = headers["if-none-match"];
+  if (ifMatch === undefined && ifNoneMatch === undefined) return none;
+  if (ifMatch !== undefined && ifNoneMatch !== undefined) {
+    throw refuse("If-Match", "cannot be combined with If-None-Match");
+  }
+  if (ifMatch !== undefined) return ifMatch === "*" ? exists : readEtag(ifMatch, clusterId);
+  if (ifNoneMatch === "*") return absent;
+  throw refuse("If-None-Match", "only * is supported for a write");
+}
+
+/** `*`, or ETags as they were sent. Never empty. */
+type EtagList = "*" | readonly string[];
+
+/** What a read is conditional on. */
+export interface ReadConditions {
+  readonly ifMatch: EtagList | null;
+  readonly ifNoneMatch: EtagList | null;
+}
+
+const etagPattern = /(?:W\/)?"[\x21\x23-\x7e\x80-\xff]*"/;
+const etagListPattern = new RegExp(
+  `^${etagPattern.source}(?:[ \\t]*,[ \\t]*${etagPattern.source})*$`,
+);
+
+/** @throws ApiError INVALID_HEADER for what is neither `*` nor a list of ETags */
+function readEtagList(header: string, value: string | undefined): EtagList | null {
+  if (value === undefined) return null;
+  if (value === "*") return value;
+  if (!etagListPattern.test(value)) throw refuse(header, "must be * or ETags in quotes");
+  return value.match(new RegExp(etagPattern, "g")) ?? [];
+}
+
+/** null when the read is unconditional. @throws ApiError INVALID_HEADER */
+export function readConditions(headers: IncomingHttpHeaders): ReadConditions | null {
+  const ifMatch = readEtagList("If-Match", headers["if-match"]);
+  const ifNoneMatch = readEtagList("If-None-Match", headers["if-none-match"]);
+  return ifMatch === null && ifNoneMatch === null ? null : { ifMatch, ifNoneMatch };
+}
+
+/** A weak ETag never matches `If-Match` (§13.1.1): it doesn't name exactly these bytes. */
+const matchesStrongly = (list: EtagList, etags: readonly string[]): boolean =>
+  list === "*" || etags.some((etag) => list.includes(etag));
+
+const matchesWeakly = (list: EtagList, etags: readonly string[]): boolean =>
+  matchesStrongly(list, etags) || etags.some((etag) => list.includes(`W/${etag}`));
+
+/** §13.2.2, for a key that exists at `modRevision`. */
+export function evaluateRead(
+  { ifMatch, ifNoneMatch }: ReadConditions,
+  clusterId: string | null,
+  modRevision: number,
+): "proceed" | "notModified" | "failed" {
+  const etags = [formatEtag(clusterId, modRevision), formatEtag(null, modRevision)];
+  if (ifMatch !== null && !matchesStrongly(ifMatch, etags)) return "failed";
+  if (ifNoneMatch !== null && matchesWeakly(ifNoneMatch, etags)) return "notModified";
+  return "proceed";
+}

@@ -1,0 +1,143 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { headers } from "@kvcluster/protocol";
+import type { InjectOptions } from "fastify";
+import { makeApi, problemOf } from "../../../../testing/api/http/api.ts";
+
+const KEY = { "idempotency-key": '"8e03978e-40d5-43e8-bc93-6894a57f9324"' };
+
+const once = (request: InjectOptions): InjectOptions => ({
+  ...request,
+  headers: { ...request.headers, ...KEY },
+});
+
+test("each kind of write takes effect once, and its copies get the same answer", async () => {
+  const requests: readonly InjectOptions[] = [
+    { method: "PUT", url: "/v1/kv/new", payload: "1" },
+    { method: "PUT", url: "/v1/kv/new", payload: "1", headers: { "if-none-match": "*" } },
+    { method: "PUT", url: "/v1/kv/new?ttl=60000", payload: "1" },
+    { method: "DELETE", url: "/v1/kv/old" },
+    { method: "DELETE", url: "/v1/kv?prefix=o" },
+    {
+      method: "POST",
+      url: "/v1/batch",
+      payload: { operations: [{ type: "delete", key: "old" }] },
+    },
+    { method: "POST", url: "/v1/leases", payload: { ttlMs: 60_000 } },
+  ];
+  for (const request of requests) {
+    await using api = await makeApi();
+    await api.send({ method: "PUT", url: "/v1/kv/old", payload: "1" });
+    const first = await api.send(once(request));
+    assert.ok(first.statusCode < 300, first.body);
+    const { revision } = api.node.memory.store.summary;
+    await api.send({ method: "PUT", url: "/v1/kv/other", payload: "1" });
+    const second = await api.send(once(request));
+    assert.deepEqual([second.statusCode, second.body], [first.statusCode, first.body]);
+    assert.equal(second.headers[headers.lease], first.headers[headers.lease]);
+    assert.equal(api.node.memory.store.summary.revision, revision + 1);
+  }
+});
+
+test("a transaction is answered as its first copy, with what that has read", async () => {
+  await using api = await makeApi();
+  await api.send({ method: "PUT", url: "/v1/kv/a", payload: "1" });
+  const request = once({
+    method: "POST",
+    url: "/v1/txn",
+    payload: {
+      compare: [{ key: "a", target: "version", operator: "=", operand: 1 }],
+      success: [{ type: "put", key: "a", value: "Mg==", returnPrevious: true }],
+      failure: [{ type: "put", key: "b", value: "Mg==" }],
+    },
+  });
+  const first = await api.send(request);
+  assert.match(first.body, /"succeeded":true.*"value":"MQ=="/);
+  await api.send({ method: "PUT", url: "/v1/kv/a", payload: "3" });
+  assert.equal((await api.send(request)).body, first.body);
+  assert.equal((await api.send({ url: "/v1/kv/a" })).body, "3");
+});
+
+test("a transaction without effect has none later", async () => {
+  await using api = await makeApi();
+  const request = once({
+    method: "POST",
+    url: "/v1/txn",
+    payload: {
+      compare: [{ key: "a", target: "exists", operator: "=", operand: true }],
+      success: [{ type: "put", key: "b", value: "Mg==" }],
+    },
+  });
+  const first = await api.send(request);
+  assert.match(first.body, /"succeeded":false/);
+  await api.send({ method: "PUT", url: "/v1/kv/a", payload: "1" });
+  assert.equal((await api.send(request)).body, first.body);
+  assert.equal((await api.send({ url: "/v1/kv/b" })).statusCode, 404);
+});
+
+test("a refusal is repeated, although the condition would hold now", async () => {
+  await using api = await makeApi();
+  await api.send({ method: "PUT", url: "/v1/kv/a", payload: "1" });
+  const condition = { "if-none-match": "*" };
+  const request = once({ method: "PUT", url: "/v1/kv/a", payload: "2", headers: condition });
+  assert.equal((await api.send(request)).statusCode, 412);
+  await api.send({ method: "DELETE", url: "/v1/kv/a" });
+  assert.equal((await api.send(request)).statusCode, 412);
+});
+
+test("a copy of a write succeeds after the end of its lease", async () => {
+  await using api = await makeApi();
+  const lease = { method: "POST", url: "/v1/leases", payload: { ttlMs: 60_000 } } as const;
+  const { id } = (await api.send(lease)).json();
+  const request = once({ method: "PUT", url: `/v1/kv/a?lease=${id}`, payload: "1" });
+  const first = await api.send(request);
+  await api.send({ method: "DELETE", url: `/v1/leases/${id}` });
+  assert.equal((await api.send(request)).body, first.body);
+});
+
+test("a copy of a write with a ttl succeeds while its lease ends", async () => {
+  await using api = await makeApi();
+  const request = once({ method: "PUT", url: "/v1/kv/a?ttl=5000", payload: "1" });
+  const first = await api.send(request);
+  // The time of the lease is over, but it isn't deleted yet.
+  api.node.memory.lease = () => Promise.resolve(0);
+  const second = await api.send(request);
+  assert.deepEqual([second.statusCode, second.body], [first.statusCode, first.body]);
+  assert.equal(second.headers[headers.lease], first.headers[headers.lease]);
+});
+
+test("nobody can foresee the lease of a request, and take its ID first", async () => {
+  for (const request of [
+    once({ method: "PUT", url: "/v1/kv/a?ttl=5000", payload: "1" }),
+    once({ method: "POST", url: "/v1/leases", payload: { ttlMs: 5000 } }),
+  ]) {
+    await using api = await makeApi();
+    await using other = await makeApi();
+    const answers = [await api.send(request), await other.send(request)];
+    const [one, two] = answers.map((answer) => answer.headers[headers.lease] ?? answer.json().id);
+    assert.match(one, /^\d+$/);
+    assert.notEqual(one, two);
+  }
+});
+
+test("a transaction that a quota refuses gets the figures", async () => {
+  await using api = await makeApi();
+  api.setup.service.quotas.follow([{ prefix: "", keys: 0 }]);
+  const payload = { success: [{ type: "put", key: "a", value: "Mg==" }] };
+  const answer = await api.send(once({ method: "POST", url: "/v1/txn", payload }));
+  assert.match(problemOf(answer).detail ?? "", /has 0 of 0 keys, and this write adds 1$/);
+});
+
+test("an idempotency key means one request, whatever its deadline", async () => {
+  await using api = await makeApi();
+  const request = once({ method: "PUT", url: "/v1/kv/a?timeout=2000", payload: "1" });
+  await api.send(request);
+  assert.equal((await api.send({ ...request, url: "/v1/kv/a?timeout=900" })).statusCode, 201);
+  for (const other of [{ payload: "2" }, { url: "/v1/kv/b" }, { url: "/v1/kv/a?lease=kept" }]) {
+    const answer = await api.send({ ...request, ...other });
+    assert.equal(answer.statusCode, 422);
+    assert.equal(problemOf(answer).code, "IDEMPOTENCY_KEY_REUSED");
+  }
+  const bad = { ...request, headers: { "idempotency-key": "two words" } };
+  assert.equal(problemOf(await api.send(bad)).code, "INVALID_HEADER");
+});

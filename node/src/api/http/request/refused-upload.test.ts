@@ -1,0 +1,53 @@
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { test } from "node:test";
+import { setImmediate } from "node:timers/promises";
+import { promisify } from "node:util";
+import { host, listen } from "../../../../testing/api/http/wire.ts";
+
+const uploadBytes = 8_000_000;
+
+for (const [what, expected] of [
+  ["too large", 413],
+  ["without a token", 401],
+] as const) {
+  test(`a client that reads no answer before its upload ends learns why: ${what}`, async () => {
+    await using on = await listen("--limits.valueBytesMax=10");
+    await using wire = await on.open();
+    wire.socket.pause();
+    const token = expected === 401 ? [] : [on.auth];
+    wire.send("PUT /v1/kv/a HTTP/1.1", host, ...token, `Content-Length: ${uploadBytes}`);
+    if (!wire.socket.write(Buffer.alloc(uploadBytes))) await once(wire.socket, "drain");
+    wire.socket.resume();
+    await wire.untilClosed();
+    assert.deepEqual(wire.statuses, [expected]);
+  });
+}
+
+test("nothing is done for a request that follows a refused upload", async () => {
+  await using on = await listen("--limits.valueBytesMax=10");
+  await using wire = await on.open();
+  wire.send("PUT /v1/kv/a HTTP/1.1", host, on.auth, "Content-Length: 100000");
+  await wire.until(1);
+  wire.socket.write(Buffer.alloc(100_000));
+  wire.send("PUT /v1/kv/a HTTP/1.1", host, on.auth, "Content-Length: 0");
+  await wire.untilClosed();
+  assert.deepEqual(wire.statuses, [413]);
+  assert.equal(on.api.node.memory.proposals, 0);
+});
+
+test("a refused upload that never ends is cut", async () => {
+  await using on = await listen();
+  await using wire = await on.open();
+  // Such a client doesn't close its side when the server has closed its own.
+  wire.socket.allowHalfOpen = true;
+  wire.send("PUT /v1/kv/a HTTP/1.1", host, "Content-Length: 100000");
+  await wire.until(1);
+  assert.deepEqual(wire.statuses, [401]);
+  const { server } = on.api.server.app;
+  // Shortened only now, so that the headers can't be late on a busy machine.
+  server.headersTimeout = 100;
+  server.requestTimeout = 100;
+  const countConnections = promisify(server.getConnections.bind(server));
+  while ((await countConnections()) > 0) await setImmediate();
+});

@@ -1,0 +1,75 @@
+import assert from "node:assert/strict";
+import { PassThrough } from "node:stream";
+import { test } from "node:test";
+import { makeApi } from "../../../../testing/api/http/api.ts";
+import { UploadBudget } from "../../../service/index.ts";
+import { type BodyLimits, readBody } from "./body-reader.ts";
+
+const overloaded = { code: "OVERLOADED" };
+
+test("uploads share a budget, of which the last quarter is for small ones", () => {
+  const budget = new UploadBudget(1_000_000);
+  budget.reserve(0, 5_000_000);
+  assert.equal(budget.bytes, 5_000_000, "one upload fits, whatever its size");
+  assert.throws(() => budget.reserve(0, 1), overloaded);
+  budget.release(5_000_000);
+  budget.reserve(0, 700_000);
+  assert.throws(() => budget.reserve(0, 65_537), overloaded);
+  budget.reserve(0, 65_536);
+  assert.throws(() => budget.reserve(65_536, 1), overloaded);
+  assert.equal(budget.bytes, 765_536, "a rejected reservation takes nothing");
+});
+
+interface Outcome {
+  readonly error: Error | null;
+  readonly body: Uint8Array | undefined;
+  readonly reserved: readonly number[];
+}
+
+async function read(chunks: readonly string[], limits: Partial<BodyLimits>): Promise<Outcome> {
+  const source = new PassThrough();
+  const reserved: number[] = [];
+  const outcome = new Promise<Outcome>((resolve) => {
+    const all: BodyLimits = {
+      bytesMax: 100,
+      lengthHint: null,
+      reserve: (bytes) => reserved.push(bytes),
+      tooLong: () => new Error("too long"),
+      ...limits,
+    };
+    readBody(source, all, (error, body) => resolve({ error, body, reserved }));
+  });
+  for (const chunk of chunks) source.write(chunk);
+  source.end();
+  return outcome;
+}
+
+test("a body takes the memory of its length, however many chunks it has", async () => {
+  const whole = await read(["x".repeat(60)], { lengthHint: 60 });
+  assert.deepEqual(whole.reserved, [60]);
+  const drip = await read(Array.from("0123456789"), { lengthHint: 10 });
+  assert.equal(Buffer.from(drip.body ?? []).toString(), "0123456789");
+  assert.deepEqual(drip.reserved, [1, 1, 2, 4, 2]);
+});
+
+test("a body ends at its limit, or when there is no memory for it", async () => {
+  assert.equal((await read(["x".repeat(100), "x"], {})).error?.message, "too long");
+  const reserve = (): void => {
+    throw new Error("no memory");
+  };
+  const refused = await read(["x", "y"], { reserve });
+  assert.equal(refused.error?.message, "no memory");
+  assert.equal(refused.body, undefined);
+});
+
+test("a body counts until its request is answered", async () => {
+  await using api = await makeApi();
+  const { promise, resolve } = Promise.withResolvers<void>();
+  api.node.memory.gate = promise;
+  const answer = api.send({ method: "PUT", url: "/v1/kv/a", payload: "x".repeat(1_000) });
+  while (api.server.uploadBytes === 0) await new Promise((next) => setImmediate(next));
+  assert.equal(api.server.uploadBytes, 1_000);
+  resolve();
+  assert.equal((await answer).statusCode, 201);
+  assert.equal(api.server.uploadBytes, 0);
+});

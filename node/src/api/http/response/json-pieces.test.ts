@@ -1,0 +1,58 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { ListPage } from "@kvcluster/protocol";
+import { makeApi } from "../../../../testing/api/http/api.ts";
+import { ReadTurns } from "../../../service/limits/read-turns.ts";
+import { jsonPieces } from "./json-pieces.ts";
+
+const item = (n: number, value: string) => {
+  return { key: `clé "${n}"`, value, modRevision: n, createRevision: 1, version: 1 };
+};
+
+test("a document in pieces is the same JSON text", async () => {
+  for (const count of [0, 1, 300]) {
+    const items = Array.from({ length: count }, (_, n) => item(n, "v".repeat(n * 10)));
+    const prefixes = [{ key: "a/" }, { key: "b/" }];
+    const rest = { continue: "a/b", countTruncated: true };
+    const page: ListPage = { revision: 7, items, prefixes, ...rest };
+    const later = <T>(values: readonly T[]) => values.map((one) => () => one);
+    const lazy = { revision: 7, items: later(items), prefixes: later(prefixes), ...rest };
+    const pieces = await jsonPieces<ListPage>(lazy, new ReadTurns());
+    assert.equal(Buffer.concat(pieces).toString(), JSON.stringify(page));
+  }
+});
+
+test("other work runs before a large document is complete", async () => {
+  let made = 0;
+  const makeItem = () => {
+    made += 1;
+    return item(made, "v".repeat(1_000_000));
+  };
+  // Each look at the clock takes 10 ms: a whole turn.
+  let nowMs = 0;
+  const turns = new ReadTurns(() => (nowMs += 10));
+  const document = { revision: 1, items: Array.from({ length: 4 }, () => makeItem) };
+  const making = jsonPieces<ListPage>(document, turns);
+  const seen: number[] = [];
+  for (let turn = 0; turn < 3; turn += 1) {
+    seen.push(made);
+    await new Promise((resolve) => setImmediate(resolve));
+  }
+  assert.deepEqual(seen, [1, 2, 3]);
+  assert.equal((await making).length, 5);
+});
+
+test("lists, transactions and batches don't wait for busy watches", async (t) => {
+  await using api = await makeApi();
+  t.mock.method(api.setup.service.writeTurns, "run", () => new Promise(() => undefined));
+  const put = { type: "put", key: "a", value: "" };
+  const answers = await Promise.all([
+    api.send({ url: "/v1/kv?prefix=" }),
+    api.send({ method: "POST", url: "/v1/txn", payload: { success: [put] } }),
+    api.send({ method: "POST", url: "/v1/batch", payload: { operations: [put] } }),
+  ]);
+  assert.deepEqual(
+    answers.map(({ statusCode }) => statusCode),
+    [200, 200, 200],
+  );
+});

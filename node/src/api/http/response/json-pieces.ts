@@ -1,0 +1,62 @@
+/**
+ * JSON documents with many or large values. Their text is made in pieces, in turns with other work:
+ * a page of 4 MiB would otherwise hold up the event loop while it's decrypted and encoded.
+ */
+import type { JsonKey } from "@kvcluster/protocol";
+import type { ReadTurns } from "../../../service/index.ts";
+
+/** The same document, whose items and keys are made when it's their turn. */
+export type Lazy<T> = T extends JsonKey
+  ? () => T
+  : T extends object
+    ? { readonly [K in keyof T]: Lazy<T[K]> }
+    : T;
+
+/** A piece is complete with so many characters. */
+const pieceChars = 131_072;
+
+function* textsOf(part: unknown): Generator<string, void> {
+  if (typeof part === "function") {
+    yield JSON.stringify(part());
+  } else if (Array.isArray(part)) {
+    yield "[";
+    for (const [at, one] of part.entries()) {
+      if (at > 0) yield ",";
+      yield* textsOf(one);
+    }
+    yield "]";
+  } else if (typeof part === "object" && part !== null) {
+    let before = "{";
+    for (const [name, value] of Object.entries(part)) {
+      yield `${before}${JSON.stringify(name)}:`;
+      yield* textsOf(value);
+      before = ",";
+    }
+    yield before === "{" ? "{}" : "}";
+  } else {
+    yield JSON.stringify(part);
+  }
+}
+
+/** The text of `document`, encoded. */
+export async function jsonPieces<T>(
+  document: Lazy<T>,
+  turns: ReadTurns,
+): Promise<readonly Uint8Array[]> {
+  const texts = textsOf(document);
+  const pieces: Uint8Array[] = [];
+  let isLast = false;
+  while (!isLast) {
+    const piece = await turns.run(() => {
+      let text = "";
+      while (!isLast && text.length < pieceChars) {
+        const next = texts.next();
+        if (next.done === true) isLast = true;
+        else text += next.value;
+      }
+      return Buffer.from(text);
+    });
+    pieces.push(piece);
+  }
+  return pieces;
+}

@@ -1,0 +1,83 @@
+/** From any error to a problem document (RFC 9457). */
+import {
+  type ErrorCode,
+  errorInfo,
+  formatEtag,
+  type Problem,
+  problemMediaType,
+  problemType,
+} from "@kvcluster/protocol";
+import { ApiError, codeOf, toApiError } from "../../../service/index.ts";
+import { ageHeaders } from "../request/consistency.ts";
+import type { PlainAnswer, Route } from "../route.ts";
+import { challengeFor } from "./challenge.ts";
+
+/** Errors of fastify and of connections that aren't faults of this server. */
+const knownCodes: Readonly<Record<string, ErrorCode>> = {
+  FST_ERR_BAD_URL: "BAD_REQUEST",
+  FST_ERR_CTP_INVALID_MEDIA_TYPE: "UNSUPPORTED_MEDIA_TYPE",
+  FST_ERR_CTP_INVALID_TYPE: "UNSUPPORTED_MEDIA_TYPE",
+  FST_ERR_MAX_PARAM_LENGTH: "INVALID_PARAMETER",
+  // The client went away while it sent its body.
+  ECONNRESET: "BAD_REQUEST",
+  ECONNABORTED: "BAD_REQUEST",
+};
+
+/** Errors of fastify have a status. One below 500 is the client's fault. */
+const isClientFault = (error: unknown): boolean =>
+  codeOf(error).startsWith("FST_ERR_") && Number(Reflect.get(Object(error), "statusCode")) < 500;
+
+/** The error as one of the table. @param route null when none was found. */
+export function errorOf(error: unknown, route: Route | null): ApiError {
+  const known = knownCodes[codeOf(error)] ?? (isClientFault(error) ? "BAD_REQUEST" : undefined);
+  if (known === undefined || !(error instanceof Error)) {
+    return toApiError(error, route?.mutates === true);
+  }
+  return new ApiError(known, error.message, { cause: error });
+}
+
+/** After which a 503 is worth another try: about an election. */
+const retryAfterMs = 1000;
+
+function problemHeaders({ code, extras }: ApiError, clusterId: string | null): string[] {
+  const { status } = errorInfo(code);
+  const list = ["content-type", problemMediaType, "cache-control", "no-store"];
+  if (status === 503 || status === 429) {
+    list.push("retry-after", String(Math.ceil((extras.waitMs ?? retryAfterMs) / 1000)));
+  }
+  const challenge = challengeFor(code);
+  if (challenge !== null) list.push("www-authenticate", challenge);
+  if (extras.allow !== undefined) list.push("allow", extras.allow);
+  if (code === "CONDITION_FAILED" && extras.revision !== undefined && extras.revision > 0) {
+    list.push("etag", formatEtag(clusterId, extras.revision));
+  }
+  return [...list, ...ageHeaders(extras.age ?? null)];
+}
+
+/** The answer to an error. @param clusterId of this node, null while it has none */
+export function problemAnswer(
+  error: ApiError,
+  requestId: string,
+  clusterId: string | null,
+): PlainAnswer {
+  const { code, extras } = error;
+  const { status, title, retryable } = errorInfo(code);
+  const problem: Problem = {
+    type: problemType(code),
+    title,
+    status,
+    detail: error.message,
+    code,
+    retryable,
+    ...(extras.outcome === undefined ? {} : { outcome: extras.outcome }),
+    ...(extras.reason === undefined ? {} : { reason: extras.reason }),
+    ...(extras.revision === undefined ? {} : { revision: extras.revision }),
+    requestId,
+  };
+  return {
+    type: "plain",
+    status,
+    headers: problemHeaders(error, clusterId),
+    body: JSON.stringify(problem),
+  };
+}

@@ -1,0 +1,126 @@
+/** The rules in force, as administrators are told. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { AccessRules } from "@kvcluster/protocol";
+import { makeApi, problemOf, type TestApi } from "../../../../testing/api/http/api.ts";
+import { issuer, makeFolder } from "../../../../testing/auth/auth.ts";
+
+const policies = [
+  {
+    name: "shop",
+    match: { iss: issuer, sub: "shop:*" },
+    grants: [
+      { prefix: "shop/", verbs: ["read", "write"] },
+      { prefix: "config/", verbs: ["read"] },
+    ],
+  },
+  {
+    name: "operators",
+    match: { iss: issuer, groups: ["sre", "db"] },
+    grants: [{ prefix: "", verbs: ["read", "write", "admin"] }],
+  },
+];
+
+const query = (parameters: Readonly<Record<string, string>>): string =>
+  `/v1/access/rules?${new URLSearchParams(parameters)}`;
+
+async function rulesOf(
+  api: TestApi,
+  parameters: Readonly<Record<string, string>>,
+): Promise<AccessRules> {
+  const answer = await api.send({ url: query(parameters) });
+  assert.equal(answer.statusCode, 200, answer.body);
+  return answer.json();
+}
+
+const namesOf = ({ policies: found }: AccessRules): readonly string[] =>
+  found.map(({ name, grants }) => `${name} ${grants.map(({ prefix }) => prefix).join("|")}`);
+
+test("rules can be asked for by what they allow, and to whom", async () => {
+  using folder = makeFolder();
+  const file = folder.write("policies.yaml", JSON.stringify({ policies }));
+  await using api = await makeApi(`--auth.policiesFile=${file}`);
+  const everything = await rulesOf(api, {});
+  assert.deepEqual(namesOf(everything), ["shop shop/|config/", "operators "]);
+  assert.deepEqual(Object.keys(everything.keys[0] ?? {}).sort(), [
+    ...["algorithm", "audiences", "fingerprint", "grants", "issuer", "name"],
+  ]);
+  const web = JSON.stringify({ sub: "shop:web" });
+  const lena = JSON.stringify({ sub: "lena", groups: ["dev", "sre"] });
+  for (const [parameters, names] of [
+    [{ verb: "read", key: "config/a" }, ["shop config/", "operators "]],
+    [{ verb: "write", key: "config/a" }, ["operators "]],
+    [{ verb: "admin" }, ["operators "]],
+    [{ verb: "read", key: "config/a", as: web }, ["shop config/"]],
+    [{ verb: "write", key: "config/a", as: web }, []],
+    [{ as: web }, ["shop shop/|config/"]],
+    [{ as: lena }, ["operators "]],
+  ] as const) {
+    assert.deepEqual(namesOf(await rulesOf(api, parameters)), names, JSON.stringify(parameters));
+  }
+});
+
+test("a question that is half asked is refused", async () => {
+  await using api = await makeApi();
+  for (const parameters of [
+    { key: "a" },
+    { verb: "read" },
+    { verb: "admin", key: "a" },
+    { verb: "delete", key: "a" },
+    { as: "anna" },
+    { as: "{}" },
+    { as: '{"sub":7}' },
+    { as: '{"iss":["a","b"],"sub":"anna"}' },
+    { as: '{"iss":"a","sub":["anna","bob"]}' },
+  ]) {
+    const answer = await api.send({ url: query(parameters) });
+    assert.equal(problemOf(answer).code, "INVALID_PARAMETER", JSON.stringify(parameters));
+  }
+});
+
+test("a subject without an issuer is refused where it could be of several", async () => {
+  using folder = makeFolder();
+  const [shop] = policies;
+  const other = { ...shop, name: "other", match: { iss: "https://other.test" } };
+  const file = folder.write("policies.yaml", JSON.stringify({ policies: [shop, other] }));
+  await using api = await makeApi(`--auth.policiesFile=${file}`);
+  const answer = await api.send({ url: query({ as: '{"sub":"anna"}' }) });
+  assert.match(problemOf(answer).detail ?? "", /need iss, as policies name/);
+});
+
+test("tokens of an issuer without a key may do nothing, whatever policies say", async () => {
+  using folder = makeFolder();
+  const gone = "https://gone.test";
+  const both = { ...policies[0], match: { iss: [issuer, gone] } };
+  const file = folder.write("policies.yaml", JSON.stringify({ policies: [both] }));
+  await using api = await makeApi(`--auth.policiesFile=${file}`);
+  const warningFor = async (iss: string): Promise<string | undefined> =>
+    (await rulesOf(api, { as: JSON.stringify({ iss }) })).policies[0]?.warning;
+  assert.equal(await warningFor(issuer), undefined);
+  assert.match((await warningFor(gone)) ?? "", /no key for tokens of https:\/\/gone\.test/);
+});
+
+test("a policy that matches nobody is named in the log and in the answer", async () => {
+  using folder = makeFolder();
+  const stray = { ...policies[0], match: { iss: "https://elsewhere.test" } };
+  const unproven = { ...stray, name: "unproven", match: { iss: "client-certificate" } };
+  const certified = { iss: "client-certificate", groups: "ops" };
+  const nobody = {
+    ...stray,
+    name: "nobody",
+    match: { iss: "i", sub: "system:serviceaccount:web" },
+  };
+  const file = folder.write(
+    "policies.yaml",
+    JSON.stringify({
+      policies: [stray, unproven, { ...stray, name: "certified", match: certified }, nobody],
+    }),
+  );
+  await using api = await makeApi(`--auth.policiesFile=${file}`);
+  const [first, second, third, fourth] = (await rulesOf(api, {})).policies;
+  assert.match(third?.warning ?? "", /a certificate has no claim groups, only iss and sub/);
+  assert.match(fourth?.warning ?? "", /is system:serviceaccount:NAMESPACE:NAME, not system:servic/);
+  assert.match(first?.warning ?? "", /no key for tokens of https:\/\/elsewhere\.test is loaded/);
+  assert.match(second?.warning ?? "", /tls\.identityCaFile is empty/);
+  assert.match(api.logged.join(""), /a policy matches nobody: no key/);
+});

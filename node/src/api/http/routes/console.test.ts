@@ -1,0 +1,111 @@
+/** The files of the web console, as a browser and a proxy get them. */
+import assert from "node:assert/strict";
+import { readdirSync } from "node:fs";
+import { connect } from "node:net";
+import { join } from "node:path";
+import { before, test } from "node:test";
+import { gunzipSync } from "node:zlib";
+import type { SignInIssuer } from "@kvcluster/protocol";
+import { bundleAnew } from "../../../../../scripts/bundle.ts";
+import { makeApi } from "../../../../testing/api/http/api.ts";
+import type { Call, PlainAnswer } from "../route.ts";
+import { consoleRoutes } from "./console.ts";
+
+before(async () => {
+  // `make test` has made them.
+  if (process.env["KVCLUSTER_TEST_BUNDLES"] === undefined) await bundleAnew("console");
+});
+
+const browser = { authorization: "", "accept-encoding": "gzip, deflate, br" };
+
+/** What the route answers by itself. */
+async function askFor(key: string, issuers: readonly SignInIssuer[]): Promise<PlainAnswer> {
+  const call = { key, headers: {}, service: { facts: { issuers } } } as unknown as Call;
+  const answer = await consoleRoutes[0]?.answer(call);
+  assert.ok(answer?.type === "plain");
+  return answer;
+}
+
+test("each address below /console is the page, whatever follows it", async () => {
+  await using api = await makeApi();
+  const pages = ["/console", "/console/", "/console/data?key=a%2Fb&unknown=1", "/console/%ff"];
+  for (const url of pages) {
+    const answer = await api.send({ url, headers: browser });
+    assert.equal(answer.statusCode, 200, url);
+    assert.match(gunzipSync(answer.rawPayload).toString(), /<div id="console">/);
+    assert.equal(answer.headers["cache-control"], "no-cache");
+  }
+  assert.equal((await api.send({ url: "/consoles" })).statusCode, 404);
+  assert.equal((await api.send({ method: "PUT", url: "/console/a" })).statusCode, 405);
+});
+
+test("the page may run its own files and nothing else, in no frame", async () => {
+  await using api = await makeApi();
+  const { headers } = await api.send({ url: "/console", headers: browser });
+  const policy = String(headers["content-security-policy"]);
+  assert.match(policy, /default-src 'none'.*connect-src 'self'.*frame-ancestors 'none'/);
+  assert.doesNotMatch(policy, /unsafe|\*|data:/);
+  assert.equal(headers["x-content-type-options"], "nosniff");
+  assert.equal(headers["referrer-policy"], "no-referrer");
+});
+
+test("strangers learn where to sign in, and the page may ask there", async () => {
+  const issuer = "https://id.example:8443/realms/shop";
+  const issuers = [{ name: "people", issuer, clientId: "console" }];
+  const told = await askFor("issuers.json", issuers);
+  assert.deepEqual(JSON.parse(String(told.body)), issuers);
+  const { headers } = await askFor("access", issuers);
+  const policy = headers[headers.indexOf("content-security-policy") + 1];
+  assert.match(policy ?? "", /; connect-src 'self' https:\/\/id\.example:8443; /);
+});
+
+test("other files keep for ever, and one of another release is not found", async () => {
+  await using api = await makeApi();
+  const page = (await api.send({ url: "/console" })).body;
+  const [, script = ""] = /<script type="module" src="([^"]+)"/.exec(page) ?? [];
+  const answer = await api.send({ url: script, headers: browser });
+  assert.equal(answer.statusCode, 200);
+  assert.equal(answer.headers["content-type"], "text/javascript; charset=utf-8");
+  assert.match(String(answer.headers["cache-control"]), /immutable/);
+  const plain = await api.send({ url: script, headers: { "accept-encoding": "identity" } });
+  assert.equal(plain.headers["content-encoding"], undefined);
+  assert.equal(plain.body, gunzipSync(answer.rawPayload).toString());
+  for (const url of ["/console/files/console-OLD.js", "/console/files/..%2findex.html"]) {
+    assert.equal((await api.send({ url, headers: browser })).statusCode, 404, url);
+  }
+});
+
+/** The path of the largest file, below /console. */
+const largestFile = (): string => {
+  const names = readdirSync(join(import.meta.dirname, "../../../../../console/dist/files"));
+  return `files/${names.find((name) => name.startsWith("code-editor-"))}`;
+};
+
+test("a file is in memory once, however many ask for it", async () => {
+  const [first, second] = await Promise.all([0, 1].map(() => askFor(largestFile(), [])));
+  assert.ok(first !== undefined && first.body.length > 65_536);
+  assert.equal(first.body, second?.body);
+});
+
+test("files that strangers don't read leave the room of other answers alone", async () => {
+  await using api = await makeApi("--limits.answerBytesMax=1048576");
+  const { hostname, port } = new URL(`http://${await api.server.listen("127.0.0.1:0")}`);
+  await api.send({ method: "PUT", url: "/v1/kv/a", payload: "v".repeat(500_000) });
+  const request = `GET /console/${largestFile()} HTTP/1.1\r\nHost: x\r\n\r\n`;
+  const deaf = Array.from({ length: 4 }, () =>
+    connect(Number(port), hostname)
+      .on("error", () => undefined)
+      .pause(),
+  );
+  const headers = { authorization: api.bearer() };
+  const statuses = new Set<number>();
+  // At first, the system takes what nobody reads.
+  for (let round = 0; round < 50; round += 1) {
+    for (const socket of deaf) socket.write(request);
+    const answer = await fetch(`http://${hostname}:${port}/v1/kv/a`, { headers });
+    await answer.arrayBuffer();
+    statuses.add(answer.status);
+  }
+  for (const socket of deaf) socket.destroy();
+  assert.deepEqual([...statuses], [200]);
+});

@@ -1,0 +1,141 @@
+/**
+ * The web console: files that the build made, as they are. Everybody may have them, since they hold
+ * nothing of the cluster: what the page shows, it asks the API for, with the token of its user.
+ */
+import { readdir, readFile } from "node:fs/promises";
+import { extname, join } from "node:path";
+import { promisify } from "node:util";
+import { gunzip } from "node:zlib";
+import type { SignInIssuer } from "@kvcluster/protocol";
+import { ApiError } from "../../../service/index.ts";
+import { consolePath } from "../request/target.ts";
+import { type Answer, type Call, jsonAnswer, type Route } from "../route.ts";
+
+/** `scripts/console-bundle.ts` writes it: beside the bundles of a node, or beside its sources. */
+const folder = join(
+  import.meta.dirname,
+  import.meta.dirname.endsWith("routes") ? "../../../../.." : "../..",
+  "console/dist/files",
+);
+
+const mediaTypes: Readonly<Record<string, string>> = {
+  ".css": "text/css; charset=utf-8",
+  ".html": "text/html; charset=utf-8",
+  ".js": "text/javascript; charset=utf-8",
+  ".svg": "image/svg+xml",
+};
+
+/**
+ * The page runs its own files, and talks to the node that it came from and to the issuers that
+ * people sign in at: nothing else.
+ */
+const contentSecurityPolicy = (issuers: readonly SignInIssuer[]): string =>
+  [
+    "default-src 'none'",
+    "script-src 'self'",
+    "style-src 'self'",
+    "img-src 'self'",
+    ["connect-src 'self'", ...issuers.map(({ issuer }) => new URL(issuer).origin)].join(" "),
+    "base-uri 'none'",
+    "form-action 'none'",
+    "frame-ancestors 'none'",
+  ].join("; ");
+
+const securityHeaders = [
+  "x-content-type-options",
+  "nosniff",
+  "referrer-policy",
+  "no-referrer",
+  "cross-origin-opener-policy",
+  "same-origin",
+  "vary",
+  "accept-encoding",
+] as const;
+
+interface StoredFile {
+  readonly compressed: Buffer;
+  readonly plain: Buffer;
+}
+
+/** By name. */
+type Files = ReadonlyMap<string, StoredFile>;
+
+const decompress = promisify(gunzip);
+
+/** Both forms, once: strangers may ask for files as often as they like. */
+async function readStored(name: string): Promise<StoredFile> {
+  const compressed = await readFile(join(folder, name));
+  return { compressed, plain: await decompress(compressed) };
+}
+
+async function readFiles(): Promise<Files> {
+  try {
+    const names = await readdir(folder);
+    const read = async (name: string) => [name, await readStored(name)] as const;
+    return new Map(await Promise.all(names.map(read)));
+  } catch (cause) {
+    // The next request tries again: the process may only have been short of file descriptors.
+    files = null;
+    const why = "this node was built without the console: run `make build` and restart it";
+    throw new ApiError("NOT_FOUND", why, { cause });
+  }
+}
+
+/** They are small and never change while a node runs. */
+let files: Promise<Files> | null = null;
+
+/**
+ * The file with this name. Each other path is a page, which the browser's part looks up; but a file
+ * of another release is none, and a page in its place would be taken for a script.
+ */
+function choose(known: Files, path: string): readonly [string, StoredFile] {
+  const name = path.startsWith("files/") ? path.slice("files/".length) : "index.html";
+  const file = known.get(name);
+  if (file === undefined) throw new ApiError("NOT_FOUND", `the console has no file ${path}`);
+  return [name, file];
+}
+
+/** Where the page learns at which issuers people can sign in. */
+const issuersName = "issuers.json";
+
+async function answerFile({ key, headers, service }: Call): Promise<Answer> {
+  const { issuers } = service.facts;
+  if (key === issuersName) return jsonAnswer(issuers, 200, securityHeaders);
+  files ??= readFiles();
+  const [name, file] = choose(await files, key ?? "");
+  const takesGzip = /\bgzip\b/.test(String(headers["accept-encoding"] ?? ""));
+  const isPage = name === "index.html";
+  return {
+    type: "plain",
+    status: 200,
+    headers: [
+      "content-type",
+      mediaTypes[extname(name)] ?? "application/octet-stream",
+      "cache-control",
+      // The names of other files change with what is in them.
+      isPage ? "no-cache" : "public, max-age=31536000, immutable",
+      ...(takesGzip ? ["content-encoding", "gzip"] : []),
+      "content-security-policy",
+      contentSecurityPolicy(issuers),
+      ...securityHeaders,
+    ],
+    body: takesGzip ? file.compressed : file.plain,
+  };
+}
+
+export const consoleRoutes: readonly Route[] = [
+  {
+    method: "GET",
+    path: consolePath,
+    access: "public",
+    body: "none",
+    mutates: false,
+    query: [],
+    conditions: [],
+    doc: {
+      summary: "The web console: this and every path below it",
+      answers: { 200: "text" },
+    },
+    answer: answerFile,
+  },
+];

@@ -1,0 +1,120 @@
+/**
+ * The recent past of the cluster, who watches it and how it's secured. A browser often reaches one
+ * node only, so that node asks the others. It proves to them that a member asks, and keeps the
+ * token of whoever asked.
+ */
+import {
+  clusterHistorySchema,
+  clusterSecuritySchema,
+  clusterWatchesSchema,
+  type MemberHistory,
+  type MemberSecurity,
+  type MemberWatches,
+} from "@kvcluster/protocol";
+import type { MemberAddress } from "../../../service/index.ts";
+import { memberQuestion } from "../ask-member.ts";
+import { timeoutParameters } from "../parameter-docs.ts";
+import { type Answer, type Call, jsonAnswer, type ParameterDoc, type Route } from "../route.ts";
+
+const historyPath = "/v1/cluster/history";
+
+const askMember = memberQuestion(clusterHistorySchema);
+
+async function answerHistory({ caller, service, query }: Call): Promise<Answer> {
+  const everyMs = query.integer("every", 0, Number.MAX_SAFE_INTEGER) ?? 0;
+  const sinceMs = query.integer("since", 0, Number.MAX_SAFE_INTEGER) ?? 0;
+  const isOwn = query.flag("own");
+  const path = `${historyPath}?own=true&every=${everyMs}&since=${sinceMs}`;
+  const ask = async (member: MemberAddress): Promise<readonly MemberHistory[]> =>
+    (await askMember(member, { path })).members;
+  const request = { everyMs, sinceMs, ask: isOwn ? null : ask };
+  return jsonAnswer(await service.cluster.history(caller, request));
+}
+
+const watchesPath = "/v1/cluster/watches";
+const askWatches = memberQuestion(clusterWatchesSchema);
+
+async function answerWatches({ caller, service, query }: Call): Promise<Answer> {
+  const ask = async (member: MemberAddress): Promise<readonly MemberWatches[]> =>
+    (await askWatches(member, { path: `${watchesPath}?own=true` })).members;
+  return jsonAnswer(await service.cluster.watches(caller, query.flag("own") ? null : ask));
+}
+
+const securityPath = "/v1/cluster/security";
+const askSecurity = memberQuestion(clusterSecuritySchema);
+
+async function answerSecurity({ caller, service, query }: Call): Promise<Answer> {
+  const ask = async (member: MemberAddress): Promise<readonly MemberSecurity[]> =>
+    (await askSecurity(member, { path: `${securityPath}?own=true` })).members;
+  return jsonAnswer(await service.security.members(caller, query.flag("own") ? null : ask));
+}
+
+const ownParameter: ParameterDoc = {
+  name: "own",
+  in: "query",
+  description: "Only those of the answering node",
+  type: "boolean",
+};
+
+export const historyRoutes: readonly Route[] = [
+  {
+    method: "GET",
+    path: watchesPath,
+    access: "member",
+    body: "none",
+    mutates: false,
+    query: ["own"],
+    conditions: [],
+    doc: {
+      summary: "Who watches which keys on each member, and how far behind they are",
+      parameters: [ownParameter, ...timeoutParameters],
+      answers: { 200: clusterWatchesSchema },
+    },
+    answer: answerWatches,
+  },
+  {
+    method: "GET",
+    path: securityPath,
+    access: "member",
+    body: "none",
+    mutates: false,
+    query: ["own"],
+    conditions: [],
+    doc: {
+      summary: "Certificates, encryption, audit log and clients with limits of each member",
+      parameters: [ownParameter, ...timeoutParameters],
+      answers: { 200: clusterSecuritySchema },
+    },
+    answer: answerSecurity,
+  },
+  {
+    method: "GET",
+    path: historyPath,
+    access: "member",
+    body: "none",
+    mutates: false,
+    query: ["every", "since", "own"],
+    conditions: [],
+    doc: {
+      summary: "The members' own figures of the last hour, day or two weeks",
+      parameters: [
+        {
+          name: "every",
+          in: "query",
+          description: "Shortest spans that are of use, in ms: the next longer ones are answered",
+          type: "integer",
+        },
+        {
+          name: "since",
+          in: "query",
+          description: "Only spans that ended later, in ms since 1970",
+          type: "integer",
+        },
+        ownParameter,
+        ...timeoutParameters,
+      ],
+      answers: { 200: clusterHistorySchema },
+    },
+    answer: answerHistory,
+  },
+];

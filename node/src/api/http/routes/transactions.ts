@@ -1,0 +1,186 @@
+/** `POST /v1/txn`: compares, then carries out one of two lists of operations, in one revision. */
+import {
+  headers,
+  type JsonRange,
+  type ListItem,
+  prefixEnd,
+  type TransactionComparison,
+  type TransactionRequest,
+  type TransactionStep,
+  type TransactionStepResult,
+  transactionAnswerSchema,
+  transactionRequestSchema,
+} from "@kvcluster/protocol";
+import type { OperationResult } from "../../../kv/index.ts";
+import {
+  ApiError,
+  batchTooLarge,
+  type ClientComparison,
+  type ClientOperation,
+  type ClientTransaction,
+  type KeyOfRange,
+  type KeyRange,
+} from "../../../service/index.ts";
+import { timeoutParameters } from "../parameter-docs.ts";
+import { jsonReader } from "../request/json-body.ts";
+import { decodeBase64, keyFromJson } from "../request/key-input.ts";
+import { jsonPieces, type Lazy } from "../response/json-pieces.ts";
+import { type Answer, type Call, jsonHeaders, type Route } from "../route.ts";
+import { leaseOfPut } from "./leases.ts";
+import { toItem } from "./ranges.ts";
+
+const readTransaction = jsonReader(transactionRequestSchema);
+
+/** The object of an operation with its fields, of which the largest kind has eight. */
+const partsOfOperation = 9;
+
+function toRange(json: JsonRange, where: string): KeyRange {
+  const { end, endBase64, prefix = false } = json;
+  const given = [end !== undefined, endBase64 !== undefined, prefix].filter((one) => one).length;
+  if (given > 1) {
+    throw new ApiError("INVALID_BODY", `${where} can have one of end, endBase64 and prefix`);
+  }
+  if (prefix) {
+    const start = keyFromJson(json, where);
+    return { start, end: prefixEnd(start) };
+  }
+  const start = keyFromJson(json, where);
+  if (given === 0) return { start, end: null };
+  if (end === "" || endBase64 === "") return { start, end: new Uint8Array(0) };
+  const key = end === undefined ? { keyBase64: endBase64 ?? "" } : { key: end };
+  return { start, end: keyFromJson(key, `${where}, end`) };
+}
+
+function toBytes(base64: string, where: string): Uint8Array {
+  const bytes = decodeBase64(base64);
+  if (bytes === null) throw new ApiError("INVALID_BODY", `${where} is not base64`);
+  return bytes;
+}
+
+function toComparison(json: TransactionComparison, where: string): ClientComparison {
+  const range = toRange(json, where);
+  switch (json.target) {
+    case "exists": {
+      const isWanted = json.operand === (json.operator === "=");
+      return { range, target: "version", operator: isWanted ? ">" : "=", operand: 0 };
+    }
+    case "value": {
+      const operand = toBytes(json.operand, `${where}.operand`);
+      return { range, target: "value", operator: json.operator, operand };
+    }
+    case "lease":
+      return { range, target: "lease", operator: json.operator, operand: BigInt(json.operand) };
+    default:
+      return { range, target: json.target, operator: json.operator, operand: json.operand };
+  }
+}
+
+function toOperation(json: TransactionStep, where: string): ClientOperation {
+  switch (json.type) {
+    case "put": {
+      const { returnPrevious: returnsPrevious = false } = json;
+      const value = toBytes(json.value, `${where}.value`);
+      const lease = leaseOfPut(json.lease, `${where}.lease`);
+      return { type: "put", key: keyFromJson(json, where), value, ...lease, returnsPrevious };
+    }
+    case "delete": {
+      const { returnPrevious: returnsPrevious = false } = json;
+      const range = toRange(json, where);
+      // An unset variable in a script must not delete the store.
+      if (range.start.length > 0 && (range.end === null || json.prefix || range.end.length > 0)) {
+        return { type: "delete", range, returnsPrevious };
+      }
+      throw new ApiError(
+        "INVALID_BODY",
+        `${where}: a delete needs a range with a start and an end`,
+      );
+    }
+    case "get": {
+      const { limit = null, keysOnly = false } = json;
+      return { type: "range", range: toRange(json, where), limit, keysOnly };
+    }
+    case "txn":
+      return { type: "transaction", ...toTransaction(json, `${where}.`) };
+  }
+}
+
+/** @param where with a full stop, or empty */
+const toTransaction = (json: TransactionRequest, where: string): ClientTransaction => ({
+  comparisons: (json.compare ?? []).map((one, at) => toComparison(one, `${where}compare[${at}]`)),
+  success: (json.success ?? []).map((one, at) => toOperation(one, `${where}success[${at}]`)),
+  failure: (json.failure ?? []).map((one, at) => toOperation(one, `${where}failure[${at}]`)),
+});
+
+function toResult(
+  result: OperationResult<KeyOfRange>,
+  operation: ClientOperation | undefined,
+): Lazy<TransactionStepResult> {
+  const items = (keys: readonly KeyOfRange[], keysOnly = false): readonly (() => ListItem)[] =>
+    keys.map((key) => () => toItem(key, keysOnly));
+  switch (result.type) {
+    case "put": {
+      const { previous } = result;
+      return {
+        type: "put",
+        ...(previous === null ? {} : { previous: () => toItem(previous, false) }),
+      };
+    }
+    case "delete": {
+      const { deleted, previous } = result;
+      const isWanted = operation?.type === "delete" && operation.returnsPrevious;
+      return { type: "delete", deleted, ...(isWanted ? { previous: items(previous) } : {}) };
+    }
+    case "range": {
+      const keysOnly = operation?.type === "range" && operation.keysOnly;
+      const more = result.more ? { more: true as const } : {};
+      return { type: "get", items: items(result.keys, keysOnly), ...more };
+    }
+    case "transaction": {
+      const { succeeded, results } = result;
+      const inner = operation?.type === "transaction" ? operation : null;
+      const branch = (succeeded ? inner?.success : inner?.failure) ?? [];
+      return {
+        type: "txn",
+        succeeded,
+        results: results.map((one, at) => toResult(one, branch[at])),
+      };
+    }
+  }
+}
+
+async function answerTransaction(call: Call): Promise<Answer> {
+  const { batchOperationsMax } = call.limits;
+  const json = readTransaction(call, {
+    // As many operations as the service takes at all levels.
+    partsMax: 8 + 4 * batchOperationsMax * partsOfOperation,
+    tooMany: () => batchTooLarge(batchOperationsMax),
+  });
+  const transaction = toTransaction(json, "");
+  const { caller, service } = call;
+  return await service.transactions.run(caller, transaction, async ({ revision, ...outcome }) => {
+    const whole = { type: "transaction", ...transaction } as const;
+    const { type: _, ...answer } = toResult({ type: "transaction", ...outcome }, whole);
+    const pieces = await jsonPieces({ revision, ...answer }, service.jsonTurns);
+    const about = [...jsonHeaders, headers.revision, String(revision)];
+    return { type: "pieces", headers: about, pieces };
+  });
+}
+
+export const transactionRoutes: readonly Route[] = [
+  {
+    method: "POST",
+    path: "/v1/txn",
+    access: "token",
+    body: "json",
+    mutates: true,
+    query: [],
+    conditions: ["idempotency-key"],
+    doc: {
+      summary: "Compare, then carry out one of two lists of operations, in one revision",
+      parameters: timeoutParameters,
+      requestBody: transactionRequestSchema,
+      answers: { 200: transactionAnswerSchema },
+    },
+    answer: answerTransaction,
+  },
+];

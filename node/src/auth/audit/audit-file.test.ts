@@ -1,0 +1,118 @@
+import assert from "node:assert/strict";
+import { appendFileSync, readFileSync, unlinkSync } from "node:fs";
+import { basename, dirname } from "node:path";
+import { test } from "node:test";
+import { auditFullNames, auditStart } from "@kvcluster/protocol";
+import { checkAuditFiles, filesOf } from "../../../../client/src/cli/audit-files.ts";
+import { actor, makeAudit, putOf } from "../../../testing/auth/audit-log.ts";
+import { AuditFile } from "./audit-file.ts";
+import { piecesOf } from "./audit-stdout.ts";
+
+const small = { fileBytesMax: 300, filesMax: 3 };
+
+test("a full file is followed by another one, and the oldest are deleted", async () => {
+  using audit = makeAudit();
+  for (let i = 0; i < 3; i += 1) await audit.write(["a", "b"], small);
+  assert.deepEqual(audit.files(), [
+    "audit.log",
+    "audit.log.000001",
+    "audit.log.000002",
+    "audit.log.head",
+  ]);
+  assert.deepEqual(await audit.faults(), []);
+  for (let i = 0; i < 4; i += 1) await audit.write(["a", "b"], small);
+  assert.deepEqual(audit.files(), [
+    "audit.log",
+    "audit.log.000005",
+    "audit.log.000006",
+    "audit.log.head",
+  ]);
+  assert.deepEqual(await audit.faults(), []);
+  assert.equal((await checkAuditFiles(audit.path)).deleted, 12);
+  await audit.write(["a"], { ...small, filesMax: 9 });
+  unlinkSync(`${audit.path}.000006`);
+  const [fault = ""] = await audit.faults();
+  assert.match(fault, /^audit\.log\.000007:1: the log goes on after line/);
+});
+
+test("full files have their own names, however the path is written", async () => {
+  using audit = makeAudit();
+  const path = `${dirname(audit.path)}/./././././${basename(audit.path)}`;
+  for (let i = 0; i < 4; i += 1) await audit.write(["a", "b"], { ...small, path, filesMax: 9 });
+  assert.equal(audit.files().length, 5);
+  assert.deepEqual(await audit.faults(), []);
+});
+
+test("full files are in the order of their numbers", () => {
+  const names = ["log.1000000", "log.999999", "log.head", "log.000001", "log.1", "logs.000001"];
+  assert.deepEqual(auditFullNames("log", names), ["log.000001", "log.999999", "log.1000000"]);
+});
+
+test("a log whose file was removed goes on, and shows the gap", async () => {
+  using audit = makeAudit();
+  for (let i = 0; i < 2; i += 1) await audit.write(["a", "b"], small);
+  const log = await audit.open(small);
+  unlinkSync(audit.path);
+  log.record(actor, putOf("c"));
+  await log.close();
+  assert.deepEqual(audit.errors, []);
+  assert.deepEqual(await audit.faults(), [
+    "audit.log:1: the log goes on after line 6, but ended with line 3",
+  ]);
+});
+
+test("a file that was removed while it is written is replaced", async () => {
+  using audit = makeAudit();
+  const { path } = audit;
+  const setup = { path, fileBytesMax: 2 ** 20, filesMax: 9, freeBytesMin: () => 0 };
+  const file = await AuditFile.open(setup);
+  await file.write(Buffer.from("1\n"));
+  await file.sync(auditStart);
+  assert.equal(file.isFull, false);
+  unlinkSync(path);
+  await file.sync(auditStart);
+  assert.equal(file.isFull, true);
+  await file.beginAnother();
+  await file.write(Buffer.from("2\n"));
+  await file.sync(auditStart);
+  assert.deepEqual([file.isFull, audit.text()], [false, "2\n"]);
+  await file.close();
+});
+
+test("the log leaves the last room on a volume to the store", async () => {
+  using audit = makeAudit();
+  await audit.write(["a"], { freeBytesMin: () => Number.POSITIVE_INFINITY });
+  assert.equal(audit.text(), "");
+  assert.deepEqual(audit.errors, [
+    "the audit log can't be written",
+    "the end of the audit log couldn't be written",
+  ]);
+});
+
+test("a log can be checked while it is written", async () => {
+  using audit = makeAudit();
+  const more = { ...small, filesMax: 9 };
+  for (let i = 0; i < 3; i += 1) await audit.write(["a", "b"], more);
+  const before = [`${audit.path}.000001`, `${audit.path}.000002`, audit.path];
+  const texts = before.map((path) => readFileSync(path, "utf8"));
+  const found: string[] = [];
+  for await (const { file } of filesOf(audit.path)) {
+    // It gets another name.
+    if (found.length === 0) await audit.write(["c"], more);
+    found.push(await file.readFile("utf8"));
+  }
+  assert.deepEqual(found, texts);
+  appendFileSync(audit.path, '{"audit":"request"');
+  const { faults, unsealed } = await checkAuditFiles(audit.path);
+  assert.deepEqual([faults, unsealed], [[], 1]);
+});
+
+test("lines for standard output are written in pieces that a pipe never cuts", () => {
+  const lines = [10, 4000, 85, 1, 4095, 9000, 3].map((length) => `${"x".repeat(length)}\n`);
+  const pieces = [...piecesOf(Buffer.from(lines.join("")))].map((piece) => `${piece}`);
+  assert.equal(pieces.join(""), lines.join(""));
+  assert.deepEqual(
+    pieces.map(({ length }) => length),
+    [4012, 88, 4096, 9001, 4],
+  );
+});

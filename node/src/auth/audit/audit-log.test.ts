@@ -1,0 +1,215 @@
+import assert from "node:assert/strict";
+import { rmSync, truncateSync, writeFileSync } from "node:fs";
+import { test } from "node:test";
+import { auditStart } from "@kvcluster/protocol";
+import { actor, makeAudit, putOf } from "../../../testing/auth/audit-log.ts";
+import { AuditFileError } from "./audit-file.ts";
+import type { AuditOutput } from "./audit-log.ts";
+import { refusalsMax, refusedClientsMax, waitingCharsMax } from "./audit-log.ts";
+
+const entriesOf = (text: string): readonly Record<string, unknown>[] =>
+  text
+    .trimEnd()
+    .split("\n")
+    .map((line) => JSON.parse(line))
+    .filter(({ audit }) => audit === "request");
+
+test("an entry says who did what from where, and what came of it", async () => {
+  using audit = makeAudit();
+  const log = await audit.open({}, { nowMs: () => Date.UTC(2026, 0, 2) });
+  log.record(actor, { ...putOf("a/\n"), about: { keys: ["a/\n"], revision: 7 } });
+  await log.close();
+  const [entry] = entriesOf(audit.text());
+  assert.deepEqual(entry, {
+    audit: "request",
+    time: "2026-01-02T00:00:00.000Z",
+    issuer: "here",
+    subject: "anna",
+    address: "10.0.0.1",
+    action: "put",
+    keys: ["a/\n"],
+    revision: 7,
+    outcome: "OK",
+  });
+  assert.deepEqual(await audit.faults(), []);
+});
+
+test("whoever changes, removes, adds, moves or cuts off lines is noticed", async () => {
+  using audit = makeAudit();
+  for (const keys of [["a", "b", "c"], ["d"], ["e", "f"]]) await audit.write(keys);
+  assert.deepEqual(await audit.faults(), []);
+  const whole = audit.text();
+  const lines = whole.split("\n");
+  const at = lines.findIndex((line) => line.includes('"b"'));
+  const [b = "", c = ""] = lines.slice(at, at + 2);
+  const withLines = (changed: readonly string[]): string =>
+    [...lines.slice(0, at), ...changed, ...lines.slice(at + 2)].join("\n");
+  const lastSeal = whole.lastIndexOf('{"audit":"seal"');
+  const lastBatch = whole.lastIndexOf('{"audit":"start"');
+  const damaged: readonly (readonly [string, RegExp])[] = [
+    [whole.replace('"b"', '"x"'), /^audit\.log:5: the 4 lines before this seal were changed/],
+    [withLines([c]), /^audit\.log:4: 1 lines are missing before this seal/],
+    [withLines([b, b, c]), /1 lines are too many before this seal/],
+    [withLines([c, b]), /the 4 lines before this seal were changed, or moved/],
+    // Whoever takes the last of two equal names would read it as an entry.
+    [whole.replace('"seal"', '"seal","audit":"request"'), /goes on after line 4, but ended with/],
+    [whole.slice(0, lastSeal), /the last 3 lines have no seal/],
+    [whole.slice(0, -9), /the last \d lines have no seal/],
+    [whole.slice(0, lastBatch), /the end is missing: the log had 9 lines, and has 6/],
+    [whole.slice(whole.indexOf("\n") + 1), /the beginning is missing/],
+    ["", /the end is missing/],
+  ];
+  for (const [text, fault] of damaged) {
+    writeFileSync(audit.path, text);
+    const faults = await audit.faults();
+    assert.match(faults[0] ?? "", fault);
+  }
+  writeFileSync(audit.path, whole.replace('"a"', '"x"').replace('"e"', '"x"'));
+  assert.equal((await audit.faults()).length, 2, "each fault is found");
+});
+
+test("a node that was killed while it wrote goes on with the same chain", async () => {
+  using audit = makeAudit();
+  await audit.write(["a", "b"]);
+  const whole = audit.text();
+  const next = `${whole.split("\n")[1]}\n`;
+  for (const torn of [next, `${next}{"audit":"requ`, "{", `${next}{"audit":"seal","lines":9`]) {
+    rmSync(`${audit.path}.head`);
+    writeFileSync(audit.path, whole + torn);
+    await audit.write(["c"]);
+    assert.deepEqual(await audit.faults(), [], JSON.stringify(torn));
+    assert.ok(audit.text().startsWith(whole + torn), "nothing is removed");
+  }
+});
+
+test("a node that was killed before the first seal goes on, too", async () => {
+  using audit = makeAudit();
+  writeFileSync(audit.path, '{"audit":"sta');
+  await audit.write(["a"]);
+  assert.deepEqual(await audit.faults(), []);
+});
+
+test("what was cut off while the node was down stays known", async () => {
+  using audit = makeAudit();
+  await audit.write(["a"]);
+  const { length } = audit.text();
+  await audit.write(["b", "c"]);
+  truncateSync(audit.path, length);
+  await audit.write(["d"]);
+  assert.deepEqual(audit.errors, ["the end of the audit log is missing"]);
+  const [fault] = await audit.faults();
+  assert.equal(fault, "audit.log:5: 3 lines before it were gone when the node started");
+});
+
+test("another kind of file is left alone", async () => {
+  using audit = makeAudit();
+  writeFileSync(audit.path, "my notes\n");
+  await assert.rejects(audit.open(), AuditFileError);
+  assert.equal(audit.text(), "my notes\n");
+});
+
+/** A disk that can be full. */
+function makeDisk() {
+  const disk = { isFull: true, text: "" };
+  const output: AuditOutput = {
+    end: { sealed: auditStart, unsealed: new Uint8Array(0) },
+    missing: null,
+    isFull: false,
+    beginAnother: async () => undefined,
+    write: async (batch) => {
+      if (disk.isFull) throw new Error("ENOSPC");
+      disk.text += Buffer.from(batch);
+    },
+    sync: async () => undefined,
+    close: async () => undefined,
+  };
+  return { disk, output };
+}
+
+test("on a full disk, entries wait, and those without room leave a record", async (t) => {
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  using audit = makeAudit();
+  const { disk, output } = makeDisk();
+  const log = audit.make(output);
+  const long = putOf("k".repeat(waitingCharsMax / 4));
+  for (let i = 0; i < 10; i += 1) log.record(actor, long);
+  assert.deepEqual(log.stats(), { entries: 3, lost: 7, isFailing: false, sealed: null });
+  t.mock.timers.tick(50);
+  await new Promise((resolve) => setImmediate(resolve));
+  assert.equal(log.stats().isFailing, true);
+  log.admit();
+  disk.isFull = false;
+  await log.close();
+  assert.equal(entriesOf(disk.text).length, 3);
+  assert.match(disk.text, /^\{"audit":"lost","time":"[^"]+","entries":7\}\n/m);
+  const { isFailing, sealed } = log.stats();
+  assert.equal(isFailing, false);
+  assert.match(disk.text, new RegExp(`"lines":5,"hash":"${sealed?.hash}"\\}\n$`));
+});
+
+test("with `block`, nothing begins that couldn't be recorded", async (t) => {
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  using audit = makeAudit();
+  const { disk, output } = makeDisk();
+  const log = audit.make(output, { whenFull: "block" });
+  log.admit();
+  log.record(actor, putOf("a"));
+  t.mock.timers.tick(50);
+  await new Promise((resolve) => setImmediate(resolve));
+  assert.throws(() => log.admit(), { code: "OVERLOADED", message: /blocked: ENOSPC; make room/ });
+  disk.isFull = false;
+  t.mock.timers.tick(1000);
+  await new Promise((resolve) => setImmediate(resolve));
+  log.admit();
+  log.record(actor, putOf("k".repeat(waitingCharsMax / 2)));
+  assert.throws(() => log.admit(), { code: "OVERLOADED" });
+  await log.close();
+  assert.equal(entriesOf(disk.text).length, 2);
+});
+
+test("who is refused again and again can't fill the log, nor hide what others do", async () => {
+  using audit = makeAudit();
+  const clock = { nowMs: 5 };
+  const log = await audit.open({}, { nowMs: () => clock.nowMs });
+  const stranger = { identity: null, address: "10.0.0.9" };
+  const prober = { identity: { issuer: "here", subject: "prober" }, address: "10.0.0.8" };
+  const refused = { action: "read", about: {}, outcome: "FORBIDDEN" };
+  for (let i = 0; i < 10 * refusalsMax; i += 1) log.refuse(stranger, refused);
+  for (let i = 0; i < 10 * refusalsMax; i += 1) log.refuse(prober, refused);
+  log.refuse(actor, refused);
+  log.record(actor, putOf("a"));
+  clock.nowMs += 1000;
+  log.refuse(prober, refused);
+  await log.close();
+  const entries = entriesOf(audit.text());
+  assert.equal(entries.length, 2 * refusalsMax + 3);
+  const { subject, suppressed } = entries.at(-1) ?? {};
+  assert.deepEqual([subject, suppressed], ["prober", 9 * refusalsMax]);
+});
+
+test("clients whose refusals count by themselves are limited, too", async () => {
+  using audit = makeAudit();
+  const log = await audit.open({}, { nowMs: () => 5 });
+  const refused = { action: "read", about: {}, outcome: "FORBIDDEN" };
+  for (let i = 0; i < refusedClientsMax + 2 * refusalsMax; i += 1) {
+    log.refuse({ identity: { issuer: "here", subject: `${i}` }, address: "" }, refused);
+  }
+  await log.close();
+  assert.equal(entriesOf(audit.text()).length, refusedClientsMax + refusalsMax);
+});
+
+test("while more waits than one batch takes, batches follow each other at once", async (t) => {
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  using audit = makeAudit();
+  const { disk, output } = makeDisk();
+  disk.isFull = false;
+  const log = audit.make(output);
+  for (let i = 0; i < 8; i += 1) log.record(actor, putOf("k".repeat(waitingCharsMax / 10)));
+  t.mock.timers.tick(50);
+  for (let i = 0; i < 8; i += 1) {
+    await new Promise((resolve) => setImmediate(resolve));
+    t.mock.timers.tick(1);
+  }
+  assert.equal(entriesOf(disk.text).length, 8);
+  await log.close();
+});

@@ -1,0 +1,230 @@
+/**
+ * Puts the parts of access control together for the composition root: keys and policies from their
+ * files, kept fresh, and the authorizer that asks them. Owns the timers.
+ */
+import { createHash } from "node:crypto";
+import type { Quota } from "@kvcluster/protocol";
+import type { AuthConfig, PeerTlsConfig, TlsConfig } from "../config/index.ts";
+import type { Authorizer } from "../service/index.ts";
+import { readTextFile } from "./auth-files.ts";
+import {
+  certificateSource,
+  type PeerCertificate,
+  peerCertificateSource,
+  type ServerCertificate,
+} from "./certificate.ts";
+import { type AuthLog, createFailureLog } from "./failure-log.ts";
+import { memberKeys, type QuestionSigner } from "./member-questions.ts";
+import { peerSecretsSource } from "./peer-secrets.ts";
+import { noPolicies, type PolicySet, parsePolicies } from "./policies/policies.ts";
+import { findIdleReason } from "./policies/rules-in-force.ts";
+import { createTokenAuthorizer } from "./policies/token-authorizer.ts";
+import type { AuthFailureReason } from "./reasons.ts";
+import { loadWatchedKeys } from "./tokens/key-sources.ts";
+import { recentHeadersMs } from "./tokens/token-memory.ts";
+import {
+  type AuthRules,
+  createVerifier,
+  type VerifiedIdentity,
+  type VerifierCounters,
+  type VerifierLimits,
+} from "./tokens/verifier.ts";
+import {
+  loadWatched,
+  type WatchCounters,
+  type WatchedFiles,
+  type WatchedSource,
+} from "./watched-files.ts";
+
+interface PeerAuthOptions {
+  readonly secretFile: string;
+  readonly ownName: string;
+  /** Left out: no peer certificate is loaded. */
+  readonly tls?: PeerTlsConfig;
+}
+
+export interface AuthOptions {
+  readonly config: AuthConfig;
+  /** Left out: there are no peers. */
+  readonly peers?: PeerAuthOptions;
+  /** Left out: the client port speaks plain HTTP. */
+  readonly tls?: TlsConfig;
+  readonly log: AuthLog;
+  /** Milliseconds since 1970. */
+  readonly nowMs: () => number;
+}
+
+/** Characters of a token. Part of the limit on all headers, and well below it. */
+export const tokenCharsMax = 8192;
+
+/** New content of a file must read the same for so long before it is used. */
+const settleMs = 100;
+
+/** A loaded key as status and metrics show it. */
+export interface AuthKeyInfo {
+  readonly name: string;
+  readonly algorithm: string;
+  readonly issuer: string;
+  readonly grants: "trusted" | "policies";
+  /** Not secret; equal on nodes that hold the same key. */
+  readonly fingerprint: string;
+}
+
+/** Pulled by the metrics. */
+export interface AuthStats extends VerifierCounters {
+  readonly failures: ReadonlyMap<AuthFailureReason, number>;
+  readonly keys: readonly AuthKeyInfo[];
+  readonly policies: number;
+  readonly reloads: {
+    readonly keys: WatchCounters;
+    readonly jwks: WatchCounters;
+    readonly policies: WatchCounters;
+    readonly peerSecrets: WatchCounters;
+  };
+  /** null: the client port speaks plain HTTP. */
+  readonly certificate: CertificateStats | null;
+  /** null: none is configured. */
+  readonly peerCertificate: CertificateStats | null;
+}
+
+type CertificateStats = WatchCounters & Pick<ServerCertificate, "notBefore" | "notAfter">;
+
+export interface Auth {
+  readonly authorizer: Authorizer<VerifiedIdentity>;
+  /** The first one proves this node to its peers; a peer may prove itself with any of them. */
+  peerSecrets(): readonly Uint8Array[];
+  /** Of the client port; null: it speaks plain HTTP. Watched once its user calls `start`. */
+  readonly certificate: WatchedFiles<ServerCertificate> | null;
+  /** For connections between nodes; null: none is configured, so a node can't start. */
+  readonly peerCertificate: WatchedFiles<PeerCertificate> | null;
+  /** Tells which quotas are in force, now and after each change of the policies. */
+  followQuotas(follow: (quotas: readonly Quota[]) => void): void;
+  stats(): AuthStats;
+  /** Looks at all files now (SIGHUP); a bad file is logged and counted, never thrown. */
+  reload(): Promise<void>;
+  close(): void;
+}
+
+function policySource(path: string): WatchedSource<PolicySet> {
+  return {
+    name: "policies",
+    read: async () => {
+      if (path === "") return { digest: "", make: () => noPolicies };
+      const text = await readTextFile(path);
+      return {
+        digest: createHash("sha256").update(text).digest("hex"),
+        make: () => parsePolicies(text, path),
+      };
+    },
+  };
+}
+
+const describeKey = ({
+  name,
+  algorithm,
+  issuer,
+  grants,
+  fingerprint,
+}: AuthKeyInfo): AuthKeyInfo => ({
+  name,
+  algorithm,
+  issuer,
+  grants,
+  fingerprint,
+});
+
+const describeCertificate = (
+  files: WatchedFiles<ServerCertificate> | null,
+): CertificateStats | null => {
+  if (files === null) return null;
+  const { notBefore, notAfter } = files.current();
+  return { ...files.counters(), notBefore, notAfter };
+};
+
+const limitsOf = (config: AuthConfig): VerifierLimits => ({
+  clockSkewSeconds: config.clockSkewMs / 1000,
+  lifetimeSecondsMax: config.tokenLifetimeMaxMs === 0 ? null : config.tokenLifetimeMaxMs / 1000,
+  tokenCharsMax,
+  cachedTokensMax: config.tokenCacheMax,
+});
+
+const isTls = <T extends TlsConfig | PeerTlsConfig>(tls: T | undefined): tls is T =>
+  tls !== undefined && tls.certificateFile !== "";
+
+function warnOfIdlePolicies(rules: AuthRules, log: AuthLog): void {
+  for (const policy of rules.policies.policies) {
+    const why = findIdleReason(policy, rules);
+    if (why !== null) log.warn({ policy: policy.name }, `a policy matches nobody: ${why}`);
+  }
+}
+
+/**
+ * Loads keys and policies and starts to watch them.
+ * @throws AuthConfigurationError when one cannot be used: a node must not start half open
+ */
+export async function openAuth(options: AuthOptions): Promise<Auth> {
+  const { config, log, nowMs } = options;
+  const watch = { intervalMs: config.reloadMs, settleMs, log };
+  const failures = createFailureLog(log, nowMs);
+  const keys = await loadWatchedKeys(config.keys, { ...watch, nowMs, failures });
+  const policies = await loadWatched(policySource(config.policiesFile), watch);
+  const peerSecrets = await loadWatched(peerSecretsSource(options.peers?.secretFile), watch);
+  const certificate = isTls(options.tls)
+    ? await loadWatched(certificateSource(options.tls, options), watch)
+    : null;
+  const { tls: peerTls, ownName = "" } = options.peers ?? {};
+  const peerCertificate = isTls(peerTls)
+    ? await loadWatched(peerCertificateSource(peerTls, ownName, options), watch)
+    : null;
+  const rules = (): AuthRules => ({
+    keys: keys.current(),
+    policies: policies.current(),
+    takesCertificates: isTls(options.tls) && options.tls.identityCaFile !== "",
+    members: memberKeys(peerSecrets.current(), ownName),
+  });
+  const verifier = createVerifier(rules(), limitsOf(config));
+  const watched = [...keys.files, policies, peerSecrets];
+  const certificates = [certificate, peerCertificate];
+  peerCertificate?.start(() => undefined);
+  warnOfIdlePolicies(rules(), log);
+  for (const one of watched) {
+    one.start(() => {
+      verifier.setRules(rules());
+      warnOfIdlePolicies(rules(), log);
+    });
+  }
+  // A timer, since no request of an idle node would do it.
+  const forgetting = setInterval(() => verifier.forgetHeaders(), recentHeadersMs).unref();
+  const asks: QuestionSigner = { peerSecrets: () => peerSecrets.current(), config, nowMs };
+  return {
+    authorizer: createTokenAuthorizer({ verifier, failures, nowMs, asks }),
+    peerSecrets: () => peerSecrets.current(),
+    certificate,
+    peerCertificate,
+    followQuotas: (follow) => {
+      const tell = (): void => follow(policies.current().quotas);
+      tell();
+      policies.start(tell);
+    },
+    stats: () => ({
+      ...verifier.counters(),
+      failures: failures.counts(),
+      keys: keys.current().map(describeKey),
+      policies: policies.current().policies.length,
+      reloads: {
+        ...keys.counters(),
+        policies: policies.counters(),
+        peerSecrets: peerSecrets.counters(),
+      },
+      certificate: describeCertificate(certificate),
+      peerCertificate: describeCertificate(peerCertificate),
+    }),
+    reload: async () => {
+      await Promise.all([...watched, ...certificates].map((one) => one?.poll()));
+    },
+    close: () => {
+      clearInterval(forgetting);
+      for (const one of [...watched, ...certificates]) one?.close();
+    },
+  };
+}

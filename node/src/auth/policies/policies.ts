@@ -1,0 +1,230 @@
+/**
+ * The policies file: which verified claims get which grants. It adds rights and never takes any
+ * away; claims that no policy matches get nothing.
+ */
+import {
+  type ClientLimits,
+  clientLimitNames,
+  type Grant,
+  type Policy,
+  policyFileSchema,
+  type Quota,
+} from "@kvcluster/protocol";
+import { type Document, isMap, isScalar, parseDocument as parseYaml, visit } from "yaml";
+import { AuthConfigurationError } from "../reasons.ts";
+import { isJsonObject, type JsonObject } from "../tokens/compact-token.ts";
+import { compileGrant, findPrefixFault, type KeyGrant } from "./grants.ts";
+import { createChecker } from "./schema-check.ts";
+
+interface ClaimMatcher {
+  readonly path: readonly string[];
+  readonly exact: ReadonlySet<string>;
+  /** From values that end in `*`. */
+  readonly prefixes: readonly string[];
+}
+
+export interface CompiledPolicy {
+  readonly name: string;
+  /** As the file has it. */
+  readonly match: Policy["match"];
+  readonly matchers: readonly ClaimMatcher[];
+  readonly grants: readonly KeyGrant[];
+  readonly limits: ClientLimits;
+}
+
+/** All policies of one file, ready to be asked. */
+export interface PolicySet {
+  readonly policies: readonly CompiledPolicy[];
+  readonly quotas: readonly Quota[];
+}
+
+export const noPolicies: PolicySet = { policies: [], quotas: [] };
+
+/** Deeper than any claim in use; bounds the ways in which a dotted name can be read. */
+const pathSegmentsMax = 8;
+
+const fileChecker = createChecker(policyFileSchema);
+
+function compileMatcher(claim: string, accepted: string | readonly string[]): ClaimMatcher {
+  const values = typeof accepted === "string" ? [accepted] : accepted;
+  const exact = new Set<string>();
+  const prefixes: string[] = [];
+  for (const value of values) {
+    if (value.endsWith("\\*")) exact.add(`${value.slice(0, -2)}*`);
+    else if (value.endsWith("*")) prefixes.push(value.slice(0, -1));
+    else exact.add(value);
+  }
+  return { path: claim.split("."), exact, prefixes };
+}
+
+function findPolicyFault(policy: Policy): string | null {
+  for (const grant of policy.grants) {
+    const fault = findPrefixFault(grant.prefix);
+    if (fault !== null) return fault;
+  }
+  // Several issuers may be trusted at once: without `iss`, `sub: alice` of any of them would match.
+  const issuers = [policy.match["iss"] ?? []].flat();
+  if (issuers.length === 0)
+    return 'must match on "iss": a subject means nothing without its issuer';
+  if (issuers.some((issuer) => issuer.endsWith("*"))) return '"iss" must be exact, without *';
+  const deep = Object.keys(policy.match).find((name) => name.split(".").length > pathSegmentsMax);
+  return deep === undefined ? null : `claim "${deep}" has more than ${pathSegmentsMax} parts`;
+}
+
+function findQuotaFault({ prefix, keys, bytes }: Quota, before: readonly Quota[]): string | null {
+  if (keys === undefined && bytes === undefined) return "say how many keys or bytes it allows";
+  if (before.some((one) => one.prefix === prefix)) return "there are two for this prefix";
+  return findPrefixFault(prefix);
+}
+
+function compilePolicy(policy: Policy): CompiledPolicy {
+  const matchers = Object.entries(policy.match).map(([claim, accepted]) =>
+    compileMatcher(claim, accepted),
+  );
+  const { name, match, limits = {} } = policy;
+  return { name, match, matchers, grants: policy.grants.map(compileGrant), limits };
+}
+
+/**
+ * Why the text could be the beginning of a stricter file, or null. A file may be read while it's
+ * written, and YAML has no end: `prefix: app/team` begins with `prefix: app`, and a policy whose
+ * last claims are missing matches more tokens. JSON and `{…}` end with their bracket.
+ */
+function findOpenEnd(text: string, document: Document): string | null {
+  let fault: string | null = null;
+  const report = (why: string): symbol => {
+    fault = why;
+    return visit.BREAK;
+  };
+  visit(document, {
+    Scalar: (_key, { range }) => {
+      const [start, end] = range ?? [0, 0];
+      if (end === text.length) return report("the last line must end with a line break");
+      const isOneLine = !text.slice(start, end).includes("\n");
+      return isOneLine ? undefined : report("a value must be on one line");
+    },
+    Map: (_key, map) => {
+      const last = map.items.at(-1);
+      const isOpen = map.flow !== true && isMap(last?.value) && last.value.flow !== true;
+      return isOpen && isScalar(last.key) && last.key.value === "match"
+        ? report('"match" must not be the last field of a policy: write "grants" after it')
+        : undefined;
+    },
+  });
+  return fault;
+}
+
+function parseDocument(text: string, source: string): unknown {
+  try {
+    // JSON is YAML. Repeated keys are an error; aliases are few, so that no file can explode.
+    const document = parseYaml(text, { uniqueKeys: true, schema: "core" });
+    // A warning is an error, too: a tag that nobody knows would be read as if it were not there.
+    const [fault] = [...document.errors, ...document.warnings];
+    if (fault !== undefined) throw fault;
+    const openEnd = findOpenEnd(text, document);
+    if (openEnd !== null) throw new Error(openEnd);
+    return document.toJS({ maxAliasCount: 32 });
+  } catch (cause) {
+    // The first line says what and where; the others draw it.
+    const [why = ""] = (cause instanceof Error ? cause.message : String(cause)).split("\n", 1);
+    throw new AuthConfigurationError(`${source}: ${why}`, { cause });
+  }
+}
+
+/**
+ * Parses a policies file. `source` names it in messages.
+ * @throws AuthConfigurationError saying where and what is wrong; nothing of a bad file is used
+ */
+export function parsePolicies(text: string, source: string): PolicySet {
+  const document = parseDocument(text, source);
+  if (!fileChecker.isValid(document)) {
+    throw new AuthConfigurationError(`${source}: ${fileChecker.describeFault(document)}`);
+  }
+  const names = new Set<string>();
+  for (const policy of document.policies) {
+    if (names.has(policy.name)) {
+      throw new AuthConfigurationError(`${source}: two policies are named "${policy.name}"`);
+    }
+    names.add(policy.name);
+    const fault = findPolicyFault(policy);
+    if (fault !== null) {
+      throw new AuthConfigurationError(`${source}: policy "${policy.name}": ${fault}`);
+    }
+  }
+  const { quotas = [] } = document;
+  for (const [at, quota] of quotas.entries()) {
+    const fault = findQuotaFault(quota, quotas.slice(0, at));
+    if (fault !== null) {
+      throw new AuthConfigurationError(`${source}: quota "${quota.prefix}": ${fault}`);
+    }
+  }
+  return { policies: document.policies.map(compilePolicy), quotas };
+}
+
+/**
+ * Every value that a dotted claim name can mean: `a.b.c` may be the claim `a.b.c`, `c` in `a.b`,
+ * `b.c` in `a` or `c` in `b` in `a`, because names like `kubernetes.io` have dots of their own.
+ */
+function findClaimValues(claims: JsonObject, path: readonly string[]): readonly unknown[] {
+  const found: unknown[] = [];
+  for (let length = path.length; length > 0; length -= 1) {
+    const name = path.slice(0, length).join(".");
+    if (!Object.hasOwn(claims, name)) continue;
+    const value = claims[name];
+    if (length === path.length) found.push(value);
+    else if (isJsonObject(value)) found.push(...findClaimValues(value, path.slice(length)));
+  }
+  return found;
+}
+
+function matchesScalar(matcher: ClaimMatcher, value: unknown): boolean {
+  if (typeof value === "string") {
+    return matcher.exact.has(value) || matcher.prefixes.some((prefix) => value.startsWith(prefix));
+  }
+  // `email_verified: "true"` in a file means the boolean; a glob is for strings only. Numbers that
+  // aren't safe integers were rounded by the parser, so that several users' ids became one.
+  const isExact = typeof value === "boolean" || Number.isSafeInteger(value);
+  return isExact && matcher.exact.has(`${value}`);
+}
+
+function matchesClaim(matcher: ClaimMatcher, claims: JsonObject): boolean {
+  const values = findClaimValues(claims, matcher.path);
+  // A name that can be read in two ways is refused: whoever adds a claim must not shadow another.
+  if (values.length !== 1) return false;
+  const [value] = values;
+  return Array.isArray(value)
+    ? value.some((item) => matchesScalar(matcher, item))
+    : matchesScalar(matcher, value);
+}
+
+export const matchesPolicy = ({ matchers }: CompiledPolicy, claims: JsonObject): boolean =>
+  matchers.every((matcher) => matchesClaim(matcher, claims));
+
+/** The grants of every policy that matches all its claims in `claims`, which were verified. */
+export function grantsOfPolicies(set: PolicySet, claims: JsonObject): readonly KeyGrant[] {
+  return set.policies
+    .filter((policy) => matchesPolicy(policy, claims))
+    .flatMap((policy) => policy.grants);
+}
+
+/** The highest of each limit in all policies that match, so that one can make an exception. */
+export function limitsOfPolicies(set: PolicySet, claims: JsonObject): ClientLimits {
+  const highest: { -readonly [Name in keyof ClientLimits]: ClientLimits[Name] } = {};
+  for (const policy of set.policies) {
+    if (!matchesPolicy(policy, claims)) continue;
+    for (const name of clientLimitNames) {
+      const limit = policy.limits[name];
+      if (limit !== undefined) highest[name] = Math.max(highest[name] ?? 0, limit);
+    }
+  }
+  return highest;
+}
+
+/** The grants of a `kv` claim; compile only what was checked against the protocol's schema. */
+export function compileClaimGrants(grants: readonly Grant[]): readonly KeyGrant[] | string {
+  for (const grant of grants) {
+    const fault = findPrefixFault(grant.prefix);
+    if (fault !== null) return fault;
+  }
+  return grants.map(compileGrant);
+}

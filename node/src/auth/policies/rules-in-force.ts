@@ -1,0 +1,102 @@
+/**
+ * The rules that decide who may do what, in words for administrators: all of them, or those that
+ * allow one thing. Pure. It asks the same functions that requests are checked with.
+ */
+import type { AccessRules, Claims, KeyInForce, PolicyInForce } from "@kvcluster/protocol";
+import { type AccessQuestion, ApiError, type Deed } from "../../service/index.ts";
+import type { VerificationKey } from "../tokens/keys.ts";
+import { type AuthRules, certificateIssuer } from "../tokens/verifier.ts";
+import { allowsEverything, allowsKey, type KeyGrant, toGrant } from "./grants.ts";
+import { type CompiledPolicy, matchesPolicy } from "./policies.ts";
+
+const describeKey = ({
+  name,
+  algorithm,
+  issuer,
+  audiences,
+  grants,
+  fingerprint,
+}: VerificationKey): KeyInForce => ({ name, algorithm, issuer, audiences, grants, fingerprint });
+
+const issuersOf = ({ match }: CompiledPolicy): readonly string[] => [match["iss"] ?? []].flat();
+
+const serviceAccount = "system:serviceaccount:";
+
+/** A mistake that's easily made: the namespace or the name of a service account is left out. */
+const isNobody = (subject: string): boolean =>
+  subject.startsWith(serviceAccount) && !subject.endsWith("*") && subject.split(":").length !== 4;
+
+/** Why nobody can match a policy, or null. @param issuers only tokens of these count */
+export function findIdleReason(
+  policy: CompiledPolicy,
+  rules: AuthRules,
+  issuers: readonly string[] = issuersOf(policy),
+): string | null {
+  const { iss: _, sub = [], ...others } = policy.match;
+  const subjects = [sub].flat();
+  if (subjects.length > 0 && subjects.every(isNobody)) {
+    return `a service account is ${serviceAccount}NAMESPACE:NAME, not ${subjects.join(" or ")}`;
+  }
+  const [claim] = Object.keys(others);
+  if (claim !== undefined && issuers.every((issuer) => issuer === certificateIssuer)) {
+    return `a certificate has no claim ${claim}, only iss and sub`;
+  }
+  return findMissingKey(rules, issuers);
+}
+
+function findMissingKey(
+  { keys, takesCertificates = false }: AuthRules,
+  issuers: readonly string[],
+): string | null {
+  if (takesCertificates && issuers.includes(certificateIssuer)) return null;
+  if (issuers.some((issuer) => keys.some((key) => key.issuer === issuer))) return null;
+  if (issuers.includes(certificateIssuer)) {
+    return "no certificate stands for a token while tls.identityCaFile is empty";
+  }
+  return `no key for tokens of ${issuers.join(" or ")} is loaded`;
+}
+
+/** `admin` isn't bound to keys. */
+const allows = (grant: KeyGrant, { verb, key }: Deed): boolean =>
+  verb === "admin" ? allowsEverything([grant], verb) : allowsKey([grant], verb, key);
+
+/**
+ * The claims with an issuer: without one, a subject means nothing.
+ * @throws ApiError INVALID_PARAMETER when it could be one of several, or no token has such claims
+ */
+function withIssuer(claims: Claims, rules: AuthRules): Claims {
+  const list = ["iss", "sub"].find((name) => Array.isArray(claims[name]));
+  if (list !== undefined) {
+    throw new ApiError("INVALID_PARAMETER", `a token has one ${list}, not a list`);
+  }
+  if (claims["iss"] !== undefined) return claims;
+  const issuers = [...new Set(rules.policies.policies.flatMap(issuersOf))];
+  const [only] = issuers;
+  if (only === undefined) return claims;
+  if (issuers.length === 1) return { ...claims, iss: only };
+  const known = issuers.join(", ");
+  throw new ApiError("INVALID_PARAMETER", `the claims need iss, as policies name ${known}`);
+}
+
+/** @throws ApiError INVALID_PARAMETER for claims that could be of several issuers */
+export function rulesInForce(
+  rules: AuthRules,
+  { deed, as }: AccessQuestion,
+): Omit<AccessRules, "quotas"> {
+  const claims = as === null ? null : withIssuer(as, rules);
+  const issuer = claims?.["iss"];
+  const issuers = issuer === undefined ? undefined : [issuer].flat();
+  const policies = rules.policies.policies.flatMap((policy): PolicyInForce[] => {
+    if (claims !== null && !matchesPolicy(policy, claims)) return [];
+    const grants = policy.grants.filter((grant) => deed === null || allows(grant, deed));
+    if (deed !== null && grants.length === 0) return [];
+    const warning = findIdleReason(policy, rules, issuers);
+    const { name, match, limits } = policy;
+    const shown = { name, match, grants: grants.map(toGrant), limits };
+    return [warning === null ? shown : { ...shown, warning }];
+  });
+  const keys = rules.keys.filter(
+    (key) => (deed === null || key.grants === "trusted") && issuers?.includes(key.issuer) !== false,
+  );
+  return { policies, keys: keys.map(describeKey) };
+}

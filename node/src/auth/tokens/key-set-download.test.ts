@@ -1,0 +1,108 @@
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { createServer, type ServerResponse } from "node:http";
+import type { AddressInfo } from "node:net";
+import { type TestContext, test } from "node:test";
+import {
+  goodClaims,
+  keySetText,
+  makeAuthConfig,
+  makeKeyPair,
+  makeKeySetConfig,
+  makeRecordingLog,
+  nowMs,
+  signToken,
+} from "../../../testing/auth/auth.ts";
+import { ApiError } from "../../service/index.ts";
+import { openAuth } from "../auth.ts";
+import { authFileBytesMax } from "../auth-files.ts";
+import { refreshMsMax, refreshMsMin } from "./key-set-download.ts";
+
+const pairs = { old: makeKeyPair("ES256"), new: makeKeyPair("ES256") };
+type KeyId = keyof typeof pairs;
+type Answer = (response: ServerResponse) => unknown;
+
+const textOf = (kid: KeyId): string => keySetText({ ...pairs[kid].publicJwk, kid });
+const publish =
+  (kid: KeyId): Answer =>
+  (response) =>
+    response.end(textOf(kid));
+
+async function open(t: TestContext, answer: Answer) {
+  const issuer = { answer, downloads: 0 };
+  const server = createServer(({ url }, response) => {
+    issuer.downloads += 1;
+    (url === "/moved" ? publish("new") : issuer.answer)(response);
+  }).listen(0, "127.0.0.1");
+  await once(server, "listening");
+  t.after(() => server.close().closeAllConnections());
+  const jwksUrl = `http://127.0.0.1:${(server.address() as AddressInfo).port}/keys`;
+  let clockMs = nowMs;
+  const config = makeAuthConfig([makeKeySetConfig({ jwksUrl })]);
+  const auth = await openAuth({ config, log: makeRecordingLog(), nowMs: () => clockMs });
+  t.after(() => auth.close());
+  const accepts = (kid: KeyId): boolean => {
+    const token = signToken(
+      pairs[kid].signer,
+      { ...goodClaims(), exp: clockMs / 1000 + 60 },
+      { kid },
+    );
+    try {
+      return auth.authorizer.authenticate(`Bearer ${token}`).type === "identity";
+    } catch (error) {
+      assert.ok(error instanceof ApiError && error.code === "TOKEN_INVALID", String(error));
+      return false;
+    }
+  };
+  const pass = async (milliseconds: number): Promise<void> => {
+    clockMs += milliseconds;
+    await auth.reload();
+  };
+  return { issuer, accepts, pass, isStale: () => auth.stats().reloads.jwks.stale };
+}
+
+test("a key that the issuer withdraws is rejected after the next refresh", async (t) => {
+  const { issuer, accepts, pass } = await open(t, publish("old"));
+  issuer.answer = publish("new");
+  await pass(refreshMsMax - 1000);
+  assert.deepEqual([accepts("old"), issuer.downloads], [true, 1]);
+  await pass(1000);
+  assert.deepEqual([accepts("old"), accepts("new"), issuer.downloads], [false, true, 2]);
+  issuer.answer = (response) => response.end(keySetText());
+  await pass(refreshMsMax);
+  assert.equal(accepts("new"), false, "the last key");
+});
+
+test("tokens of an unknown key cause one early download, however many they are", async (t) => {
+  const { issuer, accepts, pass } = await open(t, publish("old"));
+  issuer.answer = publish("new");
+  for (let tenth = 0; tenth < 10; tenth += 1) {
+    assert.equal(accepts("new"), false);
+    await pass(refreshMsMin / 10);
+  }
+  assert.deepEqual([accepts("new"), issuer.downloads], [true, 2]);
+});
+
+test("a bad answer changes no key", async (t) => {
+  const { issuer, accepts, pass, isStale } = await open(t, publish("old"));
+  const answers: readonly Answer[] = [
+    (response) => response.writeHead(500).end(textOf("new")),
+    (response) => response.writeHead(302, { location: "/moved" }).end(),
+    (response) => response.end(textOf("new").padEnd(authFileBytesMax + 1)),
+    (response) => response.end("<html>"),
+    (response) => response.destroy(),
+  ];
+  for (const answer of answers) {
+    issuer.answer = answer;
+    await pass(refreshMsMax);
+    assert.deepEqual([accepts("old"), isStale()], [true, true], String(answer));
+  }
+});
+
+test("a node starts while the issuer never ends its answer, and tries again", async (t) => {
+  const { issuer, accepts, pass, isStale } = await open(t, (response) => response.write("{"));
+  assert.equal(isStale(), true);
+  issuer.answer = publish("old");
+  await pass(refreshMsMin);
+  assert.deepEqual([accepts("old"), isStale()], [true, false]);
+});

@@ -1,0 +1,74 @@
+/**
+ * Downloads the key set of an issuer, and decides when to do it again. No request waits for it, and
+ * no client can make it happen more often than every few seconds.
+ */
+import { get, type IncomingMessage } from "node:http";
+import { get as getSecurely } from "node:https";
+import { authFileBytesMax } from "../auth-files.ts";
+import { publicAuthorities } from "../certificate.ts";
+import type { FailureLog } from "../failure-log.ts";
+import { AuthConfigurationError } from "../reasons.ts";
+
+/** A key that the issuer has withdrawn is accepted for this long. */
+export const refreshMsMax = 300_000;
+/** After an error, or after a token that a new key may have signed. */
+export const refreshMsMin = 10_000;
+/** Also the longest time that a starting node waits. */
+const downloadMsMax = 5000;
+/** Why a token of a key that isn't known yet is rejected. */
+const signsOfNewKey = [
+  "keyUnknown",
+  "algorithmRefused",
+  "signatureInvalid",
+  "issuerUnknown",
+] as const;
+
+export interface DownloadPorts {
+  readonly nowMs: () => number;
+  readonly failures: Pick<FailureLog, "counts">;
+}
+
+/** Follows no redirect, which could lead to plain HTTP. */
+async function download(url: string): Promise<string> {
+  const options = { agent: false, signal: AbortSignal.timeout(downloadMsMax) };
+  const request = url.startsWith("https:")
+    ? getSecurely(url, { ...options, ca: publicAuthorities(), rejectUnauthorized: true })
+    : get(url, options);
+  const answer = await new Promise<IncomingMessage>((resolve, reject) => {
+    request.on("response", resolve).on("error", reject);
+    request.on("close", () => reject(new Error("the connection was closed")));
+  });
+  const parts: Uint8Array[] = [];
+  let bytes = 0;
+  for await (const part of answer) {
+    bytes += part.length;
+    if (bytes > authFileBytesMax) throw new Error(`it has more than ${authFileBytesMax} bytes`);
+    parts.push(part);
+  }
+  if (answer.statusCode !== 200) throw new Error(`status ${answer.statusCode}`);
+  return Buffer.concat(parts).toString("utf8");
+}
+
+/** @returns a function that repeats the last download's text or error until another one is due */
+export function keySetDownload(url: string, ports: DownloadPorts): () => Promise<string> {
+  let last: { text: Promise<string>; atMs: number; signs: number } | null = null;
+  let hasFailed = false;
+  const fail = (cause: unknown): never => {
+    hasFailed = true;
+    // A timeout is named only in the cause.
+    const why = cause instanceof Error ? (cause.cause ?? cause) : cause;
+    throw new AuthConfigurationError(`can't download ${url}: ${String(why)}`, { cause });
+  };
+  return () => {
+    const atMs = ports.nowMs();
+    const counts = ports.failures.counts();
+    const signs = signsOfNewKey.reduce((sum, reason) => sum + (counts.get(reason) ?? 0), 0);
+    const refreshMs = hasFailed || signs !== last?.signs ? refreshMsMin : refreshMsMax;
+    // The clock may have been set back.
+    if (last === null || Math.abs(atMs - last.atMs) >= refreshMs) {
+      hasFailed = false;
+      last = { text: download(url).catch(fail), atMs, signs };
+    }
+    return last.text;
+  };
+}

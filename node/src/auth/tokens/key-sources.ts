@@ -1,0 +1,117 @@
+/**
+ * The configured keys as files that are watched, each on its own: a broken file must not keep a key
+ * in force that was revoked in another one.
+ */
+import { createHash } from "node:crypto";
+import type { AuthKeyConfig } from "../../config/index.ts";
+import { readTextFile } from "../auth-files.ts";
+import type { AuthLog } from "../failure-log.ts";
+import { AuthConfigurationError } from "../reasons.ts";
+import {
+  loadWatched,
+  type WatchCounters,
+  type WatchedFiles,
+  type WatchedSource,
+  type WatchOptions,
+} from "../watched-files.ts";
+import { parseKeySet } from "./key-set.ts";
+import { type DownloadPorts, keySetDownload } from "./key-set-download.ts";
+import {
+  type AuthKeySpec,
+  checkKeySpecs,
+  type KeySetSpec,
+  loadKeys,
+  type VerificationKey,
+} from "./keys.ts";
+
+type Keys = readonly VerificationKey[];
+
+export interface WatchedKeys {
+  readonly files: readonly WatchedFiles<Keys>[];
+  current(): Keys;
+  counters(): { readonly keys: WatchCounters; readonly jwks: WatchCounters };
+}
+
+/** @throws AuthConfigurationError when a key that is not optional cannot be used */
+export async function loadWatchedKeys(
+  configs: readonly AuthKeyConfig[],
+  options: WatchOptions & DownloadPorts,
+): Promise<WatchedKeys> {
+  checkKeySpecs(configs.map(toSpec));
+  // All at once: each download may take until its time limit.
+  const sources = configs.map((config) => sourceOf(config, options));
+  const files = await Promise.all(sources.map((source) => loadWatched(source, options)));
+  const countersOf = (name: string): WatchCounters =>
+    sumOf(files.filter((_, at) => sources[at]?.name === name));
+  return {
+    files,
+    current: () => files.flatMap((file) => file.current()),
+    counters: () => ({ keys: countersOf("keys"), jwks: countersOf("jwks") }),
+  };
+}
+
+function sourceOf(
+  config: AuthKeyConfig,
+  options: WatchOptions & DownloadPorts,
+): WatchedSource<Keys> {
+  const { jwksUrl, optional = jwksUrl !== undefined } = config;
+  const spec = toSpec(config);
+  const absent = optional ? { absent: [] } : {};
+  if (!("place" in spec)) return { ...keySource(spec), ...absent };
+  const readText =
+    jwksUrl === undefined ? () => readTextFile(spec.place) : keySetDownload(jwksUrl, options);
+  return { ...keySetSource(spec, readText, options.log), ...absent };
+}
+
+function sumOf(files: readonly WatchedFiles<Keys>[]): WatchCounters {
+  const counters = files.map((file) => file.counters());
+  return {
+    reloads: counters.reduce((sum, { reloads }) => sum + reloads, 0),
+    failures: counters.reduce((sum, { failures }) => sum + failures, 0),
+    stale: counters.some(({ stale }) => stale),
+  };
+}
+
+function keySource(spec: AuthKeySpec): WatchedSource<Keys> {
+  return {
+    name: "keys",
+    read: async () => {
+      const keys = await loadKeys([spec]);
+      return { digest: keys.map((key) => key.fingerprint).join(" "), make: () => keys };
+    },
+  };
+}
+
+function keySetSource(
+  spec: KeySetSpec,
+  readText: () => Promise<string>,
+  log: AuthLog,
+): WatchedSource<Keys> {
+  return {
+    name: "jwks",
+    read: async () => {
+      const text = await readText();
+      return {
+        digest: createHash("sha256").update(text).digest("hex"),
+        make: () => {
+          const { keys, skipped } = parseKeySet(spec, text);
+          if (skipped.length > 0) {
+            log.warn({ key: spec.name, skipped }, "keys of a key set cannot be used");
+          }
+          return keys;
+        },
+      };
+    },
+  };
+}
+
+function toSpec(config: AuthKeyConfig): AuthKeySpec | KeySetSpec {
+  const { name, issuer, audiences, grants, algorithm, file } = config;
+  const whose = { name, issuer, audiences, grants };
+  const place = config.jwksFile ?? config.jwksUrl;
+  if (place !== undefined) return { ...whose, place, mayBeEmpty: place === config.jwksUrl };
+  if (algorithm === undefined || file === undefined) {
+    throw new AuthConfigurationError(`auth key "${name}" needs algorithm and file, or jwksFile`);
+  }
+  return { ...whose, keyId: config.keyId ?? null, algorithm, file };
+}

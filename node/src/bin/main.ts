@@ -1,0 +1,131 @@
+/**
+ * The entry of a node's process: reads the configuration, starts the node, and ends it at a signal
+ * or at the first error after which nothing may be trusted.
+ */
+import { readFileSync } from "node:fs";
+import { totalmem } from "node:os";
+import { setFlagsFromString } from "node:v8";
+import { destination, type Logger, pino } from "pino";
+import { AuditFileError, AuthConfigurationError } from "../auth/index.ts";
+import { type Config, ConfigError, effectiveConfig, loadConfig } from "../config/index.ts";
+import { CryptoError } from "../crypto/index.ts";
+import { type NodeProcess, startNodeProcess } from "../server/node-process.ts";
+import { createRealRuntime } from "../server/real-runtime.ts";
+import { version } from "../server/version.ts";
+import { StorageError } from "../storage/index.ts";
+
+/** Exit codes, as docs/operations tell them. */
+const exitCodes = {
+  stopped: 0,
+  /** A failed read, write or sync, or a bug: restart and look at the log. */
+  crashed: 1,
+  /** The configuration or a secret is refused. */
+  configuration: 2,
+  /** The data folder is in use, foreign, of another node, or of an older format. */
+  dataFolder: 3,
+  /** A port cannot be listened on. */
+  listen: 4,
+} as const;
+
+/** The limit of the container, which can be above what the machine has when there is none. */
+const availableMemoryBytes = (): number => {
+  const limit = process.constrainedMemory();
+  return limit > 0 ? Math.min(limit, totalmem()) : totalmem();
+};
+
+const readConfig = (): Config => {
+  try {
+    return loadConfig({
+      argv: process.argv.slice(2),
+      env: process.env,
+      readFile: (path) => readFileSync(path, "utf8"),
+      memoryBytes: availableMemoryBytes(),
+    });
+  } catch (error) {
+    if (!(error instanceof ConfigError)) throw error;
+    process.stderr.write(`${error.message}\n`);
+    process.exit(exitCodes.configuration);
+  }
+};
+
+/** The log is written synchronously: the last line before an end is the one that matters. */
+const createLog = ({ logLevel, name }: Config): Logger =>
+  pino({ level: logLevel, base: { node: name } }, destination({ dest: 1, sync: true }));
+
+const exitCodeOf = (error: unknown): number => {
+  if (error instanceof AuthConfigurationError) return exitCodes.configuration;
+  if (error instanceof AuditFileError) return exitCodes.configuration;
+  if (error instanceof CryptoError) return exitCodes.configuration;
+  if (error instanceof StorageError) return exitCodes.dataFolder;
+  const isListen = error instanceof Error && "syscall" in error && error.syscall === "listen";
+  return isListen ? exitCodes.listen : exitCodes.crashed;
+};
+
+const start = async (config: Config, log: Logger): Promise<NodeProcess> => {
+  const runtime = createRealRuntime((error) => {
+    log.fatal({ err: error }, `the node ends: ${error.message}`);
+    process.exit(exitCodes.crashed);
+  });
+  process.on("uncaughtException", (error) => runtime.fatal(error));
+  process.on("unhandledRejection", (reason) => {
+    runtime.fatal(reason instanceof Error ? reason : new Error(String(reason)));
+  });
+  try {
+    return await startNodeProcess({ config, log, runtime });
+  } catch (error) {
+    const message = error instanceof Error ? error.message : String(error);
+    log.fatal({ err: error }, `the node does not start: ${message}`);
+    process.exit(exitCodeOf(error));
+  }
+};
+
+/** The first signal ends the node in order, the second one at once. */
+const stopAtSignal = (running: NodeProcess, log: Logger): void => {
+  let isStopping = false;
+  const stop = (signal: string): void => {
+    if (isStopping) process.exit(exitCodes.crashed);
+    isStopping = true;
+    log.info({ signal }, "stopping");
+    running.stop().then(
+      () => {
+        log.info("stopped");
+        process.exit(exitCodes.stopped);
+      },
+      (error: unknown) => {
+        log.fatal({ err: error }, "the node did not stop in order");
+        process.exit(exitCodes.crashed);
+      },
+    );
+  };
+  process.off("SIGTERM", endWhileStarting);
+  process.on("SIGTERM", stop);
+  process.on("SIGINT", stop);
+};
+
+/**
+ * As process 1 of a container, a process without a handler does not get the signal at all: a pod
+ * that is ended while it starts would wait for its SIGKILL. Whatever was begun is as after a crash.
+ */
+const endWhileStarting = (): void => process.exit(exitCodes.stopped);
+
+/** With less, a node needs its memory more than it needs the speed. */
+const roomyBytesMin = 2 ** 30;
+
+/**
+ * V8 lets a heap grow by how fast it fills. Ours hardly does, and gets so little room that Buffers
+ * start several full collections a second (nodejs/node#61967). The heap's limit holds as before.
+ * Call it after the start: a thread that starts with other flags compiles Node's own code again.
+ */
+const letHeapGrow = ({ memoryBytes }: Config): void => {
+  if ((memoryBytes || availableMemoryBytes()) < roomyBytesMin) return;
+  setFlagsFromString("--heap-growing-percent=300");
+};
+
+process.on("SIGTERM", endWhileStarting);
+const config = readConfig();
+const log = createLog(config);
+log.info({ version, node: process.version, config: effectiveConfig(config) }, "starting");
+void start(config, log).then((running) => {
+  stopAtSignal(running, log);
+  letHeapGrow(config);
+});

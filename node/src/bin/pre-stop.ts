@@ -1,0 +1,90 @@
+/**
+ * What a pod runs before its node gets SIGTERM: asks the node to hand leadership over and to fail
+ * its readiness, and gives load balancers a moment to see that. It reads the configuration that the
+ * node reads. Whatever happens, it ends soon and with 0: a hook must never hold up the end of a
+ * pod, and a node that gets SIGTERM without it hands over by itself.
+ */
+import { once } from "node:events";
+import { readFileSync } from "node:fs";
+import { type IncomingMessage, request as requestPlainly } from "node:http";
+import { request as requestSecurely } from "node:https";
+import { text } from "node:stream/consumers";
+import { mintOwnToken } from "../auth/index.ts";
+import { type Config, loadConfig } from "../config/index.ts";
+import { listenAddress } from "../server/listen-address.ts";
+
+/** For everything together, milliseconds. */
+const totalMsMax = 12_000;
+/** For the answer of the node. A hand-over takes a few round trips between the nodes. */
+const drainMsMax = 5000;
+/**
+ * Until every Kubernetes node has stopped sending new connections here. The node serves meanwhile;
+ * after SIGTERM it would refuse them.
+ */
+const noticeMs = 5000;
+
+const say = (words: string): void => {
+  process.stderr.write(`pre-stop: ${words}\n`);
+};
+
+/** Where the node of this machine listens, seen from this machine. */
+function ownUrl({ listen, tls }: Config): string {
+  const scheme = tls.certificateFile === "" ? "http" : "https";
+  const { host, port } = listenAddress(listen.http);
+  // Whoever listens on every address listens on this one, which a pod without IPv4 has as well.
+  if (/^[0:.]+$/.test(host)) return `${scheme}://127.0.0.1:${port}`;
+  return `${scheme}://${host.includes(":") ? `[${host}]` : host}:${port}`;
+}
+
+async function drain(config: Config): Promise<void> {
+  const url = `${ownUrl(config)}/v1/cluster/drain`;
+  const token = await mintOwnToken(config.auth, "pre-stop");
+  const startedMs = performance.now();
+  const options = {
+    method: "POST",
+    headers: { authorization: `Bearer ${token}` },
+    signal: AbortSignal.timeout(drainMsMax),
+    // The connection doesn't leave the machine, and a node whose certificate has expired or names
+    // another host must hand over, too.
+    rejectUnauthorized: false,
+  };
+  const request = url.startsWith("https:") ? requestSecurely : requestPlainly;
+  const asked = request(url, options).end();
+  const [answer]: IncomingMessage[] = await once(asked, "response");
+  if (answer === undefined) throw new Error("a response has a message");
+  const said = (await text(answer)).slice(0, 500);
+  const afterMs = Math.round(performance.now() - startedMs);
+  say(`POST ${url}: ${answer.statusCode} after ${afterMs} ms: ${said}`);
+}
+
+/** A time limit is only in the cause. */
+const describe = (error: unknown): string => {
+  if (!(error instanceof Error)) return String(error);
+  const cause = error.cause instanceof Error ? `: ${error.cause.message}` : "";
+  return `${error.message}${cause}`;
+};
+
+const pause = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
+
+async function main(): Promise<void> {
+  try {
+    const config = loadConfig({
+      argv: process.argv.slice(2),
+      env: process.env,
+      readFile: (path) => readFileSync(path, "utf8"),
+    });
+    await drain(config);
+    await pause(noticeMs);
+  } catch (error) {
+    say(`the node was not asked to hand over: ${describe(error)}`);
+    // Load balancers begin to leave a pod alone when its end begins, also if its node doesn't know.
+    await pause(noticeMs - performance.now());
+  }
+}
+
+setTimeout(() => {
+  say(`gave up after ${totalMsMax} ms`);
+  process.exit(0);
+}, totalMsMax).unref();
+await main();
+process.exit(0);

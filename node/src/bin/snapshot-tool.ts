@@ -1,0 +1,323 @@
+/**
+ * The program behind `kv snapshot inspect`, `verify`, `salvage` and `restore`, and `kv wrap-keys`.
+ * It works on files and needs no running node. A backup named `-` is read from standard input.
+ *
+ *   inspect FILE
+ *   verify FILE --key-ring RING [--key-service SOCKET]
+ *   wrap RING --key-service SOCKET
+ *   salvage DATA_DIR FILE|--dry-run [--result-file FILE]
+ *   restore FILE|URL|--salvage DATA_DIR [flags] [settings of the node, as main.ts takes them]
+ *     --bump-revision N          how far the revision moves ahead; default: to the current time
+ *     --authorization-file FILE  value of the `Authorization` header for a URL
+ *     --wait-for-key-service     retry for two minutes while the key service is unavailable
+ *     --if-blank                 succeed without a change if the node already has data
+ *     --result-file FILE         also write the result there
+ *
+ * It prints one JSON document, or a message on standard error.
+ */
+import { createReadStream, existsSync, readFileSync, realpathSync, writeFileSync } from "node:fs";
+import { stat, statfs } from "node:fs/promises";
+import { basename, dirname, join, resolve, sep } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { download, isWebAddress } from "../backup/download.ts";
+import { salvageToFile } from "../backup/salvage.ts";
+import { type Config, ConfigError, loadConfig } from "../config/index.ts";
+import {
+  CryptoError,
+  type KeyRing,
+  KeyUse,
+  KmsPlugin,
+  keyIdOf,
+  loadKeyRing,
+  loadSavedKeyRing,
+  ValueCipher,
+  WrappedKeys,
+  wrapKeyRing,
+} from "../crypto/index.ts";
+import {
+  type BackupSummary,
+  inspectDataDirectory,
+  KEY_USE_FILE,
+  openDataFolder,
+  type StateSource,
+  StoppedMember,
+  StorageError,
+  scanBackup,
+} from "../storage/index.ts";
+
+const exitCodes = { done: 0, failed: 1, usage: 2 } as const;
+
+class UsageError extends Error {}
+
+interface CheckedBackup extends BackupSummary {
+  readonly bytes: number;
+  /** Ids of the encryption keys that its values need. */
+  readonly encryptionKeys: readonly string[];
+  /** Only if a key ring was given. */
+  readonly decryptedValues?: number;
+}
+
+const KEY_SERVICE_WAIT_MS = 120_000;
+const KEY_SERVICE_RETRY_MS = 1_000;
+const STANDARD_INPUT = "-";
+
+/** @param socket of the key service; empty: there is none */
+const openRing = (socket: string, load: (wrapped: WrappedKeys) => KeyRing): Promise<KeyRing> => {
+  const wrapped = new WrappedKeys(socket === "" ? null : new KmsPlugin(socket));
+  return wrapped.whenOpened(() => load(wrapped));
+};
+
+/** In a pod, the key service starts at the same time as this program. */
+const awaitKeyService = async (open: () => Promise<KeyRing>, waitMs: number): Promise<KeyRing> => {
+  const deadlineMs = performance.now() + waitMs;
+  for (let attempt = 0; ; attempt += 1) {
+    try {
+      return await open();
+    } catch (error) {
+      const isUnavailable =
+        error instanceof CryptoError && error.code === "KEY_SERVICE_UNAVAILABLE";
+      if (!isUnavailable || performance.now() >= deadlineMs) throw error;
+      if (attempt === 0) process.stderr.write(`waiting for the ${error.message}\n`);
+      await sleep(KEY_SERVICE_RETRY_MS);
+    }
+  }
+};
+
+/** Reads the whole file. @param cipher when given, it must open every value */
+const check = async (file: string, cipher: ValueCipher | null): Promise<CheckedBackup> => {
+  let bytes = 0;
+  async function* counted(): AsyncGenerator<Uint8Array, void> {
+    for await (const piece of file === STANDARD_INPUT ? process.stdin : createReadStream(file)) {
+      bytes += piece.length;
+      yield piece;
+    }
+  }
+  const keys = new Set<string>();
+  let decryptedValues = 0;
+  const summary = await scanBackup(counted(), (key, sealed) => {
+    keys.add(keyIdOf(sealed));
+    if (cipher?.open(key, sealed) !== undefined) decryptedValues += 1;
+  });
+  const checked = { ...summary, bytes, encryptionKeys: [...keys].sort() };
+  return cipher === null ? checked : { ...checked, decryptedValues };
+};
+
+/**
+ * The first revision of the restored cluster: the time in microseconds. No cluster writes that
+ * fast, so it's ahead of everything that clients have seen, even in a cluster that was restored
+ * from the same backup before.
+ */
+const revisionAfter =
+  (bump: number | null, nowMs: number) =>
+  (revision: number): number => {
+    const next = bump === null ? nowMs * 1000 : revision + bump;
+    if (next > revision && Number.isSafeInteger(next)) return next;
+    throw new UsageError(
+      `revision ${next} can't follow revision ${revision} of the backup: check the clock, or set ` +
+        "--bump-revision",
+    );
+  };
+
+const readText = (path: string): string => readFileSync(path, "utf8");
+
+/** @throws Error when the file system of the data folder has no room for the backup */
+const openBackup = async (
+  source: string,
+  { dataFolder, storage }: Config,
+  authorizationFile: string | null,
+): Promise<AsyncIterable<Uint8Array>> => {
+  const { bavail, bsize } = await statfs(dataFolder);
+  const bytesMax = Math.max(0, bavail * bsize - storage.freeBytesMin);
+  if (isWebAddress(source)) {
+    const authorization = authorizationFile === null ? null : readText(authorizationFile).trim();
+    return download(source, { authorization, bytesMax });
+  }
+  if (source === STANDARD_INPUT) return process.stdin;
+  const { size } = await stat(source);
+  if (size <= bytesMax) return createReadStream(source);
+  throw new Error(`the backup has ${size} bytes, and ${dataFolder} has room for ${bytesMax}`);
+};
+
+interface RestoreFlags {
+  readonly bump: number | null;
+  readonly authorizationFile: string | null;
+  readonly resultFile: string | null;
+  readonly isOnlyIfBlank: boolean;
+  readonly settings: readonly string[];
+}
+
+const readRestoreFlags = (flags: readonly string[]): RestoreFlags => {
+  const revision = takeFlag(flags, "--bump-revision");
+  const authorization = takeFlag(revision.rest, "--authorization-file");
+  const result = takeFlag(authorization.rest, "--result-file");
+  const bump = revision.value === null ? null : Number(revision.value);
+  if (bump !== null && !(Number.isSafeInteger(bump) && bump > 0)) {
+    throw new UsageError(`--bump-revision must be a whole number above 0, not ${revision.value}`);
+  }
+  return {
+    bump,
+    authorizationFile: authorization.value,
+    resultFile: result.value,
+    isOnlyIfBlank: result.rest.includes("--if-blank"),
+    settings: result.rest.filter((flag) => flag !== "--if-blank"),
+  };
+};
+
+/** @throws StorageError NO_DATA if the directory is blank, and as `StoppedMember.open` */
+const withMember = async <T>(
+  directory: string,
+  use: (member: StoppedMember) => Promise<T>,
+): Promise<T> => {
+  const member = StoppedMember.open(directory);
+  if (member === null) {
+    const message = `${directory} is blank: name the data directory of a member that has data`;
+    throw new StorageError("NO_DATA", message);
+  }
+  try {
+    return await use(member);
+  } finally {
+    member.close();
+  }
+};
+
+/** Resolves symbolic links in the part of a path that exists. */
+const realPath = (path: string): string =>
+  existsSync(path) ? realpathSync(path) : join(realPath(dirname(path)), basename(path));
+
+/** @throws UsageError if writing to one of the paths would change `directory` */
+const assertOutside = (directory: string, paths: readonly (string | null)[]): void => {
+  const prefixOf = (path: string): string => join(realPath(resolve(path)), sep);
+  for (const path of paths) {
+    if (path === null || !prefixOf(path).startsWith(prefixOf(directory))) continue;
+    throw new UsageError(`${path} is in ${directory}, which salvage never changes`);
+  }
+};
+
+const report = (result: object, resultFile: string | null): object => {
+  if (resultFile !== null) writeFileSync(resultFile, JSON.stringify(result));
+  return result;
+};
+
+const salvage = async (words: readonly string[]): Promise<object> => {
+  const { value: resultFile, rest } = takeFlag(words, "--result-file");
+  const isDryRun = rest.includes("--dry-run");
+  const names = rest.filter((word) => word !== "--dry-run");
+  const [directory = "", file = null] = names;
+  const isBad = (name: string): boolean => name === "" || name.startsWith("-");
+  if (names.length !== (isDryRun ? 1 : 2) || names.some(isBad)) {
+    throw new UsageError("salvage needs a data directory, and either a file or --dry-run");
+  }
+  assertOutside(directory, [file, resultFile]);
+  if (file === null) return report(inspectDataDirectory(directory), resultFile);
+  const summarize = async (path: string): Promise<object> => {
+    const { revision, keys, bytes, encryptionKeys } = await check(path, null);
+    return { revision, keys, bytes, encryptionKeys };
+  };
+  const result = await withMember(directory, (member) => salvageToFile(member, file, summarize));
+  return report(result, resultFile);
+};
+
+const restore = async (words: readonly string[]): Promise<object> => {
+  const isWaiting = words.includes("--wait-for-key-service");
+  const others = words.filter((word) => word !== "--wait-for-key-service");
+  const { value: survivor, rest } = takeFlag(others, "--salvage");
+  const [backup = "", ...flags] = survivor === null ? rest : ["", ...rest];
+  if (survivor === null && (backup === "" || backup.startsWith("--"))) {
+    throw new UsageError("name a backup file first, or a data directory with --salvage");
+  }
+  const { bump, authorizationFile, resultFile, isOnlyIfBlank, settings } = readRestoreFlags(flags);
+  const config = loadConfig({ argv: settings, env: process.env, readFile: readText });
+  if (survivor !== null) assertOutside(survivor, [config.dataFolder, resultFile]);
+  const load = (wrapped: WrappedKeys): KeyRing => loadKeyRing(config.keyRingFile, wrapped).ring;
+  const open = (): Promise<KeyRing> => openRing(config.keyService.socket, load);
+  const ring = await awaitKeyService(open, isWaiting ? KEY_SERVICE_WAIT_MS : 0);
+  const cipher = new ValueCipher(ring);
+  const folder = openDataFolder(config.dataFolder, { name: config.name });
+  const restoreFrom = (from: StateSource): Promise<object> =>
+    folder.restore({
+      ...config.advertise,
+      from,
+      revisionAfter: revisionAfter(bump, Date.now()),
+      onValue: (key, sealed) => cipher.open(key, sealed),
+      // Before the member exists, so that it can never start with another key ring.
+      beforeCommit: () => {
+        const keyUse = new KeyUse(join(folder.path, KEY_USE_FILE));
+        keyUse.note(ring);
+        keyUse.confirm();
+      },
+    });
+  try {
+    const { identity } = folder;
+    if (isOnlyIfBlank && identity !== null) return report({ identity }, resultFile);
+    const result =
+      survivor === null
+        ? restoreFrom({
+            type: "backup",
+            bytes: await openBackup(backup, config, authorizationFile),
+          })
+        : withMember(survivor, (member) => restoreFrom({ type: "member", member }));
+    return report(await result, resultFile);
+  } finally {
+    folder.close();
+  }
+};
+
+/**
+ * `--name value` or `--name=value`, and the other flags.
+ * @throws UsageError when the value is missing or empty
+ */
+const takeFlag = (
+  flags: readonly string[],
+  name: string,
+): { readonly value: string | null; readonly rest: readonly string[] } => {
+  const at = flags.findIndex((flag) => flag === name || flag.startsWith(`${name}=`));
+  const flag = flags[at];
+  if (flag === undefined) return { value: null, rest: flags };
+  const isSeparate = flag === name;
+  const value = isSeparate ? flags[at + 1] : flag.slice(name.length + 1);
+  if (value === undefined || value === "") {
+    throw new UsageError(`${name} needs a value (an unset variable?)`);
+  }
+  return { value, rest: flags.toSpliced(at, isSeparate ? 2 : 1) };
+};
+
+const run = async ([command, ...words]: readonly string[]): Promise<object> => {
+  if (command === "restore") return restore(words);
+  if (command === "salvage") return salvage(words);
+  const { value: ringFile, rest: others } = takeFlag(words, "--key-ring");
+  const { value: socket, rest } = takeFlag(others, "--key-service");
+  const [file, ...unknown] = rest;
+  if (file === undefined) throw new UsageError("name a backup file");
+  if (command === "wrap" && socket !== null && ringFile === null && unknown.length === 0) {
+    return await wrapKeyRing(file, new KmsPlugin(socket));
+  }
+  if (unknown.length > 0 || (command !== "inspect" && command !== "verify")) {
+    throw new UsageError(`unknown arguments: ${[command, ...rest].join(" ")}`);
+  }
+  if (ringFile !== null) {
+    const ring = await openRing(socket ?? "", (wrapped) => loadSavedKeyRing(ringFile, wrapped));
+    return check(file, new ValueCipher(ring));
+  }
+  if (command === "inspect") return check(file, null);
+  throw new UsageError(
+    "verify needs --key-ring FILE to decrypt the values; `kv snapshot inspect` checks a backup " +
+      "without decrypting it",
+  );
+};
+
+const messageOf = (error: unknown): string => {
+  if (!(error instanceof Error)) return String(error);
+  if (error instanceof StorageError) return `${error.code}: ${error.message}`;
+  if (!(error instanceof CryptoError)) return error.message;
+  if (error.code === "KEY_SERVICE_UNAVAILABLE") return error.message;
+  return `${error.message}; use the key ring of the cluster that the data came from`;
+};
+
+try {
+  process.stdout.write(`${JSON.stringify(await run(process.argv.slice(2)))}\n`);
+  process.exitCode = exitCodes.done;
+} catch (error) {
+  process.stderr.write(`${messageOf(error)}\n`);
+  const isUsage = error instanceof UsageError || error instanceof ConfigError;
+  process.exitCode = isUsage ? exitCodes.usage : exitCodes.failed;
+}

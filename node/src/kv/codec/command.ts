@@ -1,0 +1,354 @@
+/**
+ * The binary format of a command: what is proposed, stored in the log and applied. The header has
+ * fixed offsets, so that a leader stamps its clock in place without decoding the rest.
+ *
+ *   0      feature version that a reader needs
+ *   1      type of the command
+ *   2–9    origin, u64 below 2^48
+ *   10–17  sequence, u64
+ *   18–25  leader's wall clock, ms since 1970, u64
+ *   26–    the body, by type
+ *
+ * Input may come from a peer or a damaged disk: decoding throws DecodeError and nothing else. Its
+ * kind NewerVersionError means that the command is whole and this program too old for it.
+ */
+import { ByteReader, ByteWriter, DecodeError } from "../../codec/index.ts";
+import {
+  checkFeatureVersion,
+  readClusterSettings,
+  writeClusterSettings,
+} from "../cluster-settings.ts";
+import { readReencrypt, reencryptBytes, writeReencrypt } from "../reencryption.ts";
+import type {
+  Command,
+  CommandHeader,
+  DeleteOperation,
+  OnceCommand,
+  PutOperation,
+  Revision,
+} from "../types.ts";
+import { toRevision } from "../types.ts";
+import {
+  COMMAND_NUMBERS,
+  isOnceCommand,
+  neededFeatureVersion,
+  numberOf,
+} from "./command-numbers.ts";
+import { CONDITION_BYTES_MAX, readCondition, writeCondition } from "./condition.ts";
+import { MARK_BYTES, readMark, writeMark } from "./idempotency.ts";
+import {
+  checkpointBytes,
+  readCheckpoint,
+  readExpiry,
+  readGrant,
+  writeCheckpoint,
+  writeLeaseCommand,
+} from "./lease.ts";
+import { failureOf, numberOfFailure } from "./result-numbers.ts";
+import { readFlag, readTransaction, transactionBytes, writeTransaction } from "./transaction.ts";
+
+const TIMESTAMP_OFFSET = 18;
+const HEADER_BYTES = 26;
+const ORIGIN_MAX = 2 ** 48 - 1;
+const U32_MAX = 2 ** 32 - 1;
+/** The least that an operation takes: its type, a key's length and one byte of key. */
+const ITEM_BYTES_MIN = 6;
+/** No lease has this ID. */
+const KEPT_LEASE = 0n;
+
+const assertWithin = (value: number, max: number, what: string): void => {
+  if (!Number.isSafeInteger(value) || value < 0 || value > max) {
+    throw new RangeError(`${what} must be an integer from 0 to ${max}, got ${value}`);
+  }
+};
+
+/**
+ * Encodes a command for the log.
+ * @throws RangeError for an empty key or a number outside of its field: a bug of the caller
+ */
+export const encodeCommand = (header: CommandHeader, command: Command): Uint8Array => {
+  assertWithin(header.origin, ORIGIN_MAX, "origin");
+  assertWithin(header.sequence, Number.MAX_SAFE_INTEGER, "sequence");
+  assertWithin(header.timestampMs, Number.MAX_SAFE_INTEGER, "timestampMs");
+  const writer = new ByteWriter(HEADER_BYTES + bodyBytes(command), "pooled");
+  writer.u8(neededFeatureVersion(command)).u8(numberOf(command));
+  writer.u64(header.origin).u64(header.sequence).u64(header.timestampMs);
+  writeBody(writer, command);
+  return writer.finish();
+};
+
+/** @throws DecodeError when the bytes are no command; NewerVersionError for one from the future */
+export const decodeCommand = (
+  bytes: Uint8Array,
+): { readonly header: CommandHeader; readonly command: Command } => {
+  const reader = new ByteReader(bytes);
+  readVersion(reader);
+  const number = reader.u8();
+  const header = readHeaderFields(reader);
+  const command = readBody(reader, number);
+  reader.end();
+  return { header, command };
+};
+
+/** Reads the header only. @throws DecodeError as decodeCommand */
+export const readHeader = (data: Uint8Array): CommandHeader => {
+  const reader = new ByteReader(data);
+  readVersion(reader);
+  reader.u8();
+  return readHeaderFields(reader);
+};
+
+/**
+ * Writes the leader's time into an encoded command, in place: only before the command is appended.
+ * @throws DecodeError when `data` is too short to be a command; NewerVersionError
+ */
+export const stampTimestamp = (data: Uint8Array, timestampMs: number): void => {
+  assertWithin(timestampMs, Number.MAX_SAFE_INTEGER, "timestampMs");
+  if (data.length < HEADER_BYTES) throw new DecodeError(`${data.length} bytes are no command`);
+  checkVersion(data[0] ?? 0);
+  const view = new DataView(data.buffer, data.byteOffset + TIMESTAMP_OFFSET, 8);
+  view.setUint32(0, Math.floor(timestampMs / 2 ** 32));
+  view.setUint32(4, timestampMs % 2 ** 32);
+};
+
+const readVersion = (reader: ByteReader): void => checkVersion(reader.u8());
+
+const checkVersion = (needed: number): void => {
+  if (needed === 0) throw new DecodeError("no command has feature version 0");
+  checkFeatureVersion(needed);
+};
+
+const readHeaderFields = (reader: ByteReader): CommandHeader => {
+  const origin = reader.u64();
+  if (origin > ORIGIN_MAX) throw new DecodeError(`origin ${origin} is above 2^48 - 1`);
+  return { origin, sequence: reader.u64(), timestampMs: reader.u64() };
+};
+
+/** A guess that saves a copy. */
+const SETTINGS_BYTES = 128;
+
+const operationBytes = (operation: PutOperation | DeleteOperation): number =>
+  5 + operation.key.length + (operation.type === "put" ? 12 + operation.value.length : 0);
+
+const bodyBytes = (command: Command): number => {
+  switch (command.type) {
+    case "put":
+    case "delete":
+      return CONDITION_BYTES_MAX + operationBytes(command);
+    case "deleteRange":
+      return 12 + command.start.length + command.end.length;
+    case "batch":
+      return command.operations.reduce((sum, operation) => sum + operationBytes(operation), 4);
+    case "transaction":
+      return 8 + transactionBytes(command);
+    case "readOnlyTransaction":
+      return 9;
+    case "checkpointLeases":
+      return checkpointBytes(command);
+    case "compact":
+      return 8;
+    case "verifyHash":
+      return 12;
+    case "grantLease":
+      return 24 + command.owner.length;
+    case "revokeLease":
+      return 8;
+    case "expireLease":
+      return 24;
+    case "once":
+      return MARK_BYTES + 1 + bodyBytes(command.command);
+    case "refuse":
+      return 1;
+    case "changeSettings":
+      return SETTINGS_BYTES;
+    case "beginReencryption":
+      return 0;
+    case "reencrypt":
+      return reencryptBytes(command);
+  }
+};
+
+const writeBody = (writer: ByteWriter, command: Command): void => {
+  switch (command.type) {
+    case "put":
+      writeKey(writer, command.key);
+      writeCondition(writer, command.condition);
+      writeValue(writer, command);
+      return;
+    case "delete":
+      writeKey(writer, command.key);
+      writeCondition(writer, command.condition);
+      return;
+    case "deleteRange":
+      assertWithin(command.keysMax, U32_MAX, "keysMax");
+      writer.bytes(command.start).bytes(command.end).u32(command.keysMax);
+      return;
+    case "batch":
+      writer.u32(command.operations.length);
+      for (const operation of command.operations) writeOperation(writer, operation);
+      return;
+    case "transaction":
+      assertWithin(command.keysMax, U32_MAX, "keysMax");
+      assertWithin(command.bytesMax, U32_MAX, "bytesMax");
+      writeTransaction(writer.u32(command.keysMax).u32(command.bytesMax), command);
+      return;
+    case "readOnlyTransaction":
+      writer.u64(command.revision).u8(Number(command.succeeded));
+      return;
+    case "checkpointLeases":
+      writeCheckpoint(writer, command);
+      return;
+    case "compact":
+      writer.u64(command.revision);
+      return;
+    case "verifyHash":
+      assertWithin(command.index, Number.MAX_SAFE_INTEGER, "index");
+      assertWithin(command.hash, U32_MAX, "hash");
+      writer.u64(command.index).u32(command.hash);
+      return;
+    case "grantLease":
+    case "revokeLease":
+    case "expireLease":
+      writeLeaseCommand(writer, command);
+      return;
+    case "once":
+      writeMark(writer, command.mark);
+      writer.u8(numberOf(command.command));
+      writeBody(writer, command.command);
+      return;
+    case "refuse":
+      writer.u8(numberOfFailure(command.code));
+      return;
+    case "changeSettings":
+      assertWithin(command.configurationIndex, Number.MAX_SAFE_INTEGER, "configurationIndex");
+      writer.u64(command.configurationIndex);
+      writeClusterSettings(writer, command.settings);
+      return;
+    case "beginReencryption":
+      return;
+    case "reencrypt":
+      writeReencrypt(writer, command);
+      return;
+  }
+};
+
+const writeKey = (writer: ByteWriter, key: Uint8Array): void => {
+  if (key.length === 0) throw new RangeError("a key must have at least one byte");
+  writer.bytes(key);
+};
+
+const writeOperation = (writer: ByteWriter, operation: PutOperation | DeleteOperation): void => {
+  writer.u8(numberOf(operation));
+  writeKey(writer, operation.key);
+  if (operation.type === "put") writeValue(writer, operation);
+};
+
+const writeValue = (writer: ByteWriter, { lease, value }: PutOperation): void => {
+  if (lease !== undefined) writer.big64(lease === "kept" ? KEPT_LEASE : lease);
+  writer.bytes(value);
+};
+
+const readBody = (reader: ByteReader, number: number): Command => {
+  switch (number) {
+    case COMMAND_NUMBERS.put: {
+      const key = readKey(reader);
+      const condition = readCondition(reader);
+      return { type: "put", key, condition, value: reader.bytes() };
+    }
+    case COMMAND_NUMBERS.leasedPut: {
+      const key = readKey(reader);
+      const condition = readCondition(reader);
+      return { type: "put", key, condition, lease: readLease(reader), value: reader.bytes() };
+    }
+    case COMMAND_NUMBERS.delete:
+      return { type: "delete", key: readKey(reader), condition: readCondition(reader) };
+    case COMMAND_NUMBERS.deleteRange: {
+      const start = reader.bytes();
+      const end = reader.bytes();
+      return { type: "deleteRange", start, end, keysMax: reader.u32() };
+    }
+    case COMMAND_NUMBERS.batch:
+      return { type: "batch", operations: readOperations(reader) };
+    case COMMAND_NUMBERS.transaction: {
+      const limits = { keysMax: reader.u32(), bytesMax: reader.u32() };
+      return { type: "transaction", ...limits, ...readTransaction(reader) };
+    }
+    case COMMAND_NUMBERS.readOnlyTransaction: {
+      const revision = readRevision(reader);
+      return { type: "readOnlyTransaction", revision, succeeded: readFlag(reader) };
+    }
+    case COMMAND_NUMBERS.checkpointLeases:
+      return readCheckpoint(reader);
+    case COMMAND_NUMBERS.compact:
+      return { type: "compact", revision: readRevision(reader) };
+    case COMMAND_NUMBERS.verifyHash: {
+      const index = reader.u64();
+      return { type: "verifyHash", index, hash: reader.u32() };
+    }
+    case COMMAND_NUMBERS.grantLease:
+      return readGrant(reader);
+    case COMMAND_NUMBERS.revokeLease:
+      return { type: "revokeLease", lease: reader.big64() };
+    case COMMAND_NUMBERS.expireLease:
+      return readExpiry(reader);
+    case COMMAND_NUMBERS.once:
+      return { type: "once", mark: readMark(reader), command: readOnceCommand(reader) };
+    case COMMAND_NUMBERS.refuse:
+      return { type: "refuse", code: failureOf(reader.u8()) };
+    case COMMAND_NUMBERS.changeSettings: {
+      const configurationIndex = reader.u64();
+      return { type: "changeSettings", configurationIndex, settings: readClusterSettings(reader) };
+    }
+    case COMMAND_NUMBERS.beginReencryption:
+      return { type: "beginReencryption" };
+    case COMMAND_NUMBERS.reencrypt:
+      return readReencrypt(reader);
+    default:
+      throw new DecodeError(`unknown command type ${number}`);
+  }
+};
+
+const readOnceCommand = (reader: ByteReader): OnceCommand => {
+  const number = reader.u8();
+  // Checked first: commands inside of each other, thousands deep, would use up the stack.
+  const command = number === COMMAND_NUMBERS.once ? null : readBody(reader, number);
+  if (command !== null && isOnceCommand(command)) return command;
+  throw new DecodeError(`command ${number} can't have an idempotency mark`);
+};
+
+const readKey = (reader: ByteReader): Uint8Array => {
+  const key = reader.bytes();
+  if (key.length === 0) throw new DecodeError(`empty key before byte ${reader.offset}`);
+  return key;
+};
+
+const readRevision = (reader: ByteReader): Revision => toRevision(reader.u64());
+
+const readLease = (reader: ByteReader): bigint | "kept" => {
+  const lease = reader.big64();
+  return lease === KEPT_LEASE ? "kept" : lease;
+};
+
+const readOperations = (reader: ByteReader): readonly (PutOperation | DeleteOperation)[] => {
+  const count = reader.u32();
+  // Checked before anything is allocated: a damaged count must not ask for gigabytes.
+  if (count * ITEM_BYTES_MIN > reader.remaining) {
+    throw new DecodeError(`${count} operations do not fit in ${reader.remaining} bytes`);
+  }
+  return Array.from({ length: count }, () => readOperation(reader));
+};
+
+const readOperation = (reader: ByteReader): PutOperation | DeleteOperation => {
+  const number = reader.u8();
+  const key = readKey(reader);
+  switch (number) {
+    case COMMAND_NUMBERS.put:
+      return { type: "put", key, value: reader.bytes() };
+    case COMMAND_NUMBERS.leasedPut:
+      return { type: "put", key, lease: readLease(reader), value: reader.bytes() };
+    case COMMAND_NUMBERS.delete:
+      return { type: "delete", key };
+    default:
+      throw new DecodeError(`unknown operation ${number} in a batch`);
+  }
+};

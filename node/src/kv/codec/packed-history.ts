@@ -1,0 +1,72 @@
+/**
+ * The binary format of superseded records that share a row with the others of their batch. A record
+ * is found by the change that superseded it, which is why a reader goes back from a newer version.
+ *
+ *   row     version (1), then for each record u32 length, entry
+ *   entry   superseding revision u64, key bytes u32, key, record (record-codec.ts)
+ *
+ * Which records are in which row is no part of the replicated state.
+ */
+import { DecodeError } from "../../codec/index.ts";
+import type { Revision, StoredRecord } from "../types.ts";
+import {
+  decodeRecord,
+  readU64,
+  recordBytes,
+  type Scratch,
+  writeRecord,
+  writeU64,
+} from "./record.ts";
+
+const FORMAT_VERSION = 1;
+/** Before each entry. */
+const LENGTH_BYTES = 4;
+const KEY_LENGTH_AT = 8;
+const KEY_AT = 12;
+
+/** What `supersededBy` replaced. */
+export interface PackedRecord {
+  readonly supersededBy: Revision;
+  readonly key: Uint8Array;
+  readonly record: StoredRecord;
+}
+
+export const packedRecordBytes = (key: Uint8Array, record: StoredRecord): number =>
+  KEY_AT + key.length + recordBytes(record);
+
+/** Encodes an entry at `at`. @returns the offset behind it */
+export const writePackedRecord = (scratch: Scratch, at: number, packed: PackedRecord): number => {
+  const { supersededBy, key, record } = packed;
+  writeU64(scratch.view, at, supersededBy);
+  scratch.view.setUint32(at + KEY_LENGTH_AT, key.length);
+  scratch.bytes.set(key, at + KEY_AT);
+  return writeRecord(scratch, at + KEY_AT + key.length, record);
+};
+
+/**
+ * The record of `key` that `supersededBy` replaced, if it is in this row; its value is a view. The
+ * others are passed over without decoding them: there can be hundreds. @throws DecodeError
+ */
+export const findPackedRecord = (
+  row: Uint8Array,
+  supersededBy: Revision,
+  key: Uint8Array,
+): StoredRecord | undefined => {
+  if (row[0] !== FORMAT_VERSION) throw new DecodeError(`packed history of format ${row[0]}`);
+  const view = new DataView(row.buffer, row.byteOffset, row.length);
+  for (let next = 1; next < row.length; ) {
+    const at = next + LENGTH_BYTES;
+    if (at + KEY_AT > row.length) throw new DecodeError("packed history that is cut off");
+    next = at + view.getUint32(next);
+    const recordAt = at + KEY_AT + view.getUint32(at + KEY_LENGTH_AT);
+    if (recordAt > next || next > row.length) throw new DecodeError("packed history out of bounds");
+    if (readU64(view, at) !== supersededBy) continue;
+    if (isSameKey(row.subarray(at + KEY_AT, recordAt), key)) {
+      return decodeRecord(row.subarray(recordAt, next));
+    }
+  }
+  return undefined;
+};
+
+const isSameKey = (one: Uint8Array, other: Uint8Array): boolean =>
+  one.length === other.length && one.every((byte, at) => byte === other[at]);

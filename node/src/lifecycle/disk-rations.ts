@@ -1,0 +1,83 @@
+/**
+ * Keeps one writer from filling the disk for all. Before the reserve is reached, and puts of
+ * everybody are refused, each writer may store only a small part of it in a while. Whoever writes
+ * little, such as an application that holds a lock, goes on for hours.
+ *
+ * Each node counts what its own clients store, and forgets it when it restarts.
+ */
+import { allPuts, type Command, type DeleteOperation, type PutOperation } from "../kv/index.ts";
+import { type ClientIdentity, ReplicaError, type Runtime } from "../replica/index.ts";
+
+/** Through all of three nodes, with what history and RocksDB add, a writer takes a quarter. */
+const RESERVE_DIVISOR = 32;
+const PERIOD_MS = 30 * 60_000;
+/** Those who come later share one ration. */
+const WRITERS_MAX = 10_000;
+/** A row has more than its key and value, in the log, the state and the history. */
+const ROW_BYTES = 128;
+
+/** What one writer may store in a period on a node with this reserve. */
+export const rationOf = (reserveBytes: number): number => reserveBytes / RESERVE_DIVISOR;
+
+const bytesOfOne = (operation: PutOperation | DeleteOperation): number =>
+  operation.type === "put" ? ROW_BYTES + operation.key.length + operation.value.length : 0;
+
+/** What a command adds to the disk. Whoever makes room is never refused. */
+export function bytesStoredBy(command: Command): number {
+  switch (command.type) {
+    case "put":
+      return bytesOfOne(command);
+    case "batch":
+      return command.operations.reduce((sum, operation) => sum + bytesOfOne(operation), 0);
+    case "transaction":
+      return allPuts(command).reduce((sum, put) => sum + bytesOfOne(put), 0);
+    case "grantLease":
+      return ROW_BYTES + command.owner.length;
+    case "once":
+      return bytesStoredBy(command.command);
+    default:
+      return 0;
+  }
+}
+
+export class DiskRations {
+  readonly #runtime: Pick<Runtime, "monotonicMs">;
+  readonly #storedBytes = new Map<string, number>();
+  #periodEndsMs = 0;
+  #rejectsUntilMs = 0;
+
+  constructor(runtime: Pick<Runtime, "monotonicMs">) {
+    this.#runtime = runtime;
+  }
+
+  /** Whether a writer was rejected in the current period. */
+  get isRejecting(): boolean {
+    return this.#runtime.monotonicMs() < this.#rejectsUntilMs;
+  }
+
+  /** Counts what `command` stores. Returns why it may not be proposed now; null when it may. */
+  refusal(writer: ClientIdentity, command: Command, rationBytes: number): ReplicaError | null {
+    const bytes = bytesStoredBy(command);
+    if (bytes === 0) return null;
+    const nowMs = this.#runtime.monotonicMs();
+    if (nowMs >= this.#periodEndsMs) {
+      this.#storedBytes.clear();
+      this.#periodEndsMs = nowMs + PERIOD_MS;
+    }
+    const name = JSON.stringify([writer.issuer, writer.subject]);
+    const isCounted = this.#storedBytes.has(name) || this.#storedBytes.size < WRITERS_MAX;
+    const account = isCounted ? name : "";
+    const stored = this.#storedBytes.get(account) ?? 0;
+    if (stored < rationBytes) {
+      this.#storedBytes.set(account, stored + bytes);
+      return null;
+    }
+    this.#rejectsUntilMs = this.#periodEndsMs;
+    const minutes = Math.ceil((this.#periodEndsMs - nowMs) / 60_000);
+    return new ReplicaError(
+      "OVERLOADED",
+      `the disk fills up, and ${writer.subject} has stored ${stored} bytes of late, above the ` +
+        `limit of ${rationBytes}; free space, grow the volume, or write again in ${minutes} min`,
+    );
+  }
+}

@@ -1,0 +1,106 @@
+/**
+ * Stands in for a node whose data folder is damaged, or was written by a newer program, or whose
+ * encryption keys aren't available yet. It opens nothing there and serves nothing, but it reports
+ * why. Without that report, the operator couldn't know whether the data must be replaced or kept.
+ */
+import { randomBytes } from "node:crypto";
+import { type Incarnation, toIncarnation } from "../raft/index.ts";
+import {
+  type AppliedListeners,
+  type Identity,
+  type NodePhase,
+  type NodeService,
+  ReplicaError,
+  type SnapshotSource,
+} from "../replica/index.ts";
+import type { Sealer } from "../service/index.ts";
+import { StorageError } from "../storage/index.ts";
+
+/** Phases in which a node serves nothing because of its data. */
+export type HaltedPhase = Extract<NodePhase, "corrupt" | "incompatible">;
+
+/** null for an error that has another cause than the data: the process must end. */
+export const haltedPhaseOf = (error: unknown): HaltedPhase | null => {
+  if (!(error instanceof StorageError)) return null;
+  if (error.code === "NEWER_VERSION") return "incompatible";
+  return error.code === "CORRUPT" ? "corrupt" : null;
+};
+
+/** What a node answers that can't be used in this phase. */
+const codes = { corrupt: "CORRUPT", incompatible: "NEWER_VERSION", starting: "STARTING" } as const;
+
+export class HaltedNode implements NodeService, Sealer {
+  readonly name: string;
+  readonly applied: AppliedListeners = new Set();
+  readonly #phase: keyof typeof codes;
+  readonly #reason: () => string;
+  readonly #incarnation = toIncarnation(randomBytes(16).toString("hex"));
+
+  /** @param reason names the damaged file, the format that the program lacks, or the key service */
+  constructor(name: string, phase: keyof typeof codes, reason: () => string) {
+    this.name = name;
+    this.#phase = phase;
+    this.#reason = reason;
+  }
+
+  phase(): NodePhase {
+    return this.#phase;
+  }
+
+  /** The folder may have one that this program can't read. */
+  identity(): null {
+    return null;
+  }
+
+  incarnation(): Incarnation {
+    return this.#incarnation;
+  }
+
+  replica(): null {
+    return null;
+  }
+
+  dataFault(): string {
+    return this.#reason();
+  }
+
+  alarms(): readonly never[] {
+    return [];
+  }
+
+  async bootstrap(): Promise<Identity> {
+    throw this.#refusal();
+  }
+
+  async join(): Promise<Identity> {
+    throw this.#refusal();
+  }
+
+  async drain(): Promise<void> {
+    // It leads nothing.
+  }
+
+  async openSnapshot(): Promise<SnapshotSource> {
+    throw this.#refusal();
+  }
+
+  seal(): Uint8Array {
+    throw this.#refusal();
+  }
+
+  open(): Uint8Array {
+    throw this.#refusal();
+  }
+
+  fingerprint(): Uint8Array {
+    throw this.#refusal();
+  }
+
+  isFingerprintOf(): boolean {
+    throw this.#refusal();
+  }
+
+  #refusal(): ReplicaError {
+    return new ReplicaError(codes[this.#phase], this.#reason());
+  }
+}

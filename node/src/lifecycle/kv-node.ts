@@ -1,0 +1,408 @@
+/**
+ * One node's life: blank until it is told who it is, then recovering, serving, draining, gone. Owns
+ * the replica, its store and its transport, and ends them in the order in which they depend on each
+ * other.
+ */
+import { statfsSync } from "node:fs";
+import type { Alarm } from "@kvcluster/protocol";
+import type { Logger } from "pino";
+import type { Config } from "../config/index.ts";
+import type { Command } from "../kv/index.ts";
+import type { Incarnation } from "../raft/index.ts";
+import {
+  type AppliedListeners,
+  type ClientIdentity,
+  type Identity,
+  type JoinRequest,
+  type NodePhase,
+  type NodeService,
+  type PendingChange,
+  Replica,
+  ReplicaError,
+  type ReplicaService,
+  type Runtime,
+  type SealingKeys,
+  type SnapshotSource,
+} from "../replica/index.ts";
+import { listenAddress } from "../server/listen-address.ts";
+import { replicaOptions } from "../server/replica-settings.ts";
+import {
+  type DataFolder,
+  type OpenedStorage,
+  openStorage,
+  ROCKS_DEFAULTS,
+  STORAGE_DEFAULTS,
+  type StorageError,
+  type StorageTiming,
+} from "../storage/index.ts";
+import {
+  type CertificateSource,
+  defaultTransportLimits,
+  TcpTransport,
+  type TransportStats,
+} from "../transport/index.ts";
+import { alarmsOf, SAMPLE_MS, WriteFailures } from "./alarms.ts";
+import {
+  DiskGuard,
+  type DiskSpace,
+  GuardedReplica,
+  lastReserveBytes,
+  reserveBytes,
+} from "./disk-guard.ts";
+import { DiskRations } from "./disk-rations.ts";
+import { diskShares, writeBufferWithin } from "./disk-shares.ts";
+import { GuardedTransport } from "./guarded-transport.ts";
+import { type HaltedPhase, haltedPhaseOf } from "./halted-node.ts";
+import { describeComparison, describeDivergence } from "./hash-report.ts";
+import type { NodeUsage } from "./node-usage.ts";
+
+export interface KvNodeSetup {
+  readonly config: Config;
+  readonly folder: DataFolder;
+  readonly peerSecrets: () => readonly Uint8Array[];
+  readonly peerCertificate: CertificateSource;
+  readonly keys: SealingKeys;
+  readonly usage: NodeUsage;
+  readonly runtime: Runtime;
+  readonly log: Logger;
+  onTiming(timing: StorageTiming): void;
+  /** The disk failed or lies: the process must end. */
+  onFatal(error: StorageError): void;
+}
+
+/** The history is compacted by eras: it needs several to stay within its bytes. */
+const ERAS_MIN = 4;
+
+/** What runs once the node has an identity. */
+interface Running {
+  readonly replica: Replica;
+  readonly guarded: ReplicaService;
+  readonly guard: DiskGuard;
+  readonly failures: WriteFailures;
+  readonly stopSampling: () => void;
+  readonly opened: OpenedStorage;
+  readonly transport: TcpTransport;
+}
+
+const sizeOfVolume = (path: string): number => {
+  const { blocks, bsize } = statfsSync(path);
+  return blocks * bsize;
+};
+
+const logPending = (log: Logger, pending: readonly PendingChange[]): void => {
+  if (pending.length === 0) log.info("no upgrade or key rotation waits for members");
+  for (const { change, to, awaited } of pending) {
+    log.warn({ change, to, awaited }, `${change} ${to} waits for ${awaited.join(", ")}`);
+  }
+};
+
+export class KvNode implements NodeService {
+  readonly name: string;
+  readonly applied: AppliedListeners = new Set();
+  readonly #setup: KvNodeSetup;
+  readonly #rations: DiskRations;
+  #running: Running | null = null;
+  #isStarting = false;
+  /** Monotonic ms. */
+  #drainsUntilMs = Number.NEGATIVE_INFINITY;
+  #isClosed = false;
+  /** Why the node serves nothing any more, while its process stays. */
+  #fault: { readonly phase: HaltedPhase; readonly reason: string } | null = null;
+
+  constructor(setup: KvNodeSetup) {
+    this.#setup = setup;
+    this.#rations = new DiskRations(setup.runtime);
+    this.name = setup.config.name;
+  }
+
+  /** Recovers what is on the disk; a blank node stays blank. @throws StorageError, Error (ports) */
+  async start(): Promise<void> {
+    const { folder, log } = this.#setup;
+    if (folder.identity === null) {
+      log.info({ dataFolder: folder.path }, "blank: waits for bootstrap or join");
+      return;
+    }
+    await this.#open(folder.identity);
+  }
+
+  phase(): NodePhase {
+    if (this.#fault !== null) return this.#fault.phase;
+    const isDraining = this.#setup.runtime.monotonicMs() < this.#drainsUntilMs;
+    if (this.#running === null) {
+      if (isDraining) return "draining";
+      return this.#isStarting ? "starting" : this.#phaseWithoutReplica();
+    }
+    const { corrupt, removed } = this.#running.replica.standing;
+    if (corrupt) return "corrupt";
+    if (removed) return "removed";
+    return isDraining ? "draining" : "serving";
+  }
+
+  identity(): Identity | null {
+    return this.#setup.folder.identity;
+  }
+
+  incarnation(): Incarnation {
+    return this.#setup.folder.incarnation;
+  }
+
+  replica(writer: ClientIdentity | null = null): ReplicaService | null {
+    if (this.#running === null) return null;
+    const { guarded, guard } = this.#running;
+    const rationBytes = writer === null ? null : guard.rationBytes();
+    if (writer === null || rationBytes === null) return guarded;
+    const refusal = (command: Command): ReplicaError | null =>
+      this.#rations.refusal(writer, command, rationBytes);
+    return new GuardedReplica(guarded, { refusal });
+  }
+
+  dataFault(): string | null {
+    return this.#fault?.reason ?? null;
+  }
+
+  alarms(): readonly Alarm[] {
+    if (this.#running === null) return [];
+    const { guard, failures } = this.#running;
+    return alarmsOf({
+      isDiskFull: guard.isLow,
+      isLimitingWriters: guard.rationBytes() !== null && this.#rations.isRejecting,
+      areWritesFailing: failures.isFailing,
+    });
+  }
+
+  async bootstrap(): Promise<Identity> {
+    this.#assertBlank();
+    return this.#become(this.#setup.folder.bootstrap(this.#setup.config.advertise));
+  }
+
+  async join(request: JoinRequest): Promise<Identity> {
+    this.#assertBlank();
+    const fault = this.#setup.folder.admissionFault(request);
+    if (fault !== null) throw new ReplicaError("STALE_ADMISSION", fault);
+    return this.#become(this.#setup.folder.join(request));
+  }
+
+  async drain(durationMs: number = Number.POSITIVE_INFINITY): Promise<void> {
+    const { runtime, log, config } = this.#setup;
+    const nowMs = runtime.monotonicMs();
+    if (nowMs >= this.#drainsUntilMs) log.info("draining: not ready, leadership is handed over");
+    this.#drainsUntilMs = Math.max(this.#drainsUntilMs, nowMs + durationMs);
+    const { shutdownGraceMs } = config.timeouts;
+    await this.#running?.replica.drain(shutdownGraceMs, this.#drainsUntilMs);
+  }
+
+  openSnapshot(): Promise<SnapshotSource> {
+    const running = this.#running;
+    if (running === null) {
+      const detail = "this node has no state to take a snapshot of";
+      return Promise.reject(new ReplicaError("NOT_BOOTSTRAPPED", detail));
+    }
+    if (running.replica.status().corrupt) {
+      const detail = "a backup of a corrupt replica would be corrupt";
+      return Promise.reject(new ReplicaError("CORRUPT", detail));
+    }
+    return new Promise((resolve) => running.opened.storage.openSnapshot(resolve, "backup"));
+  }
+
+  /** null while the node is blank. */
+  transportStats(): TransportStats | null {
+    return this.#running?.transport.stats() ?? null;
+  }
+
+  /** null while the node is blank. */
+  diskSpace(): DiskSpace | null {
+    return this.#running?.guard.space() ?? null;
+  }
+
+  /** Shuts down in order and rejects pending requests. The state is durable afterwards. */
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    await this.#end();
+    this.#setup.folder.close();
+  }
+
+  async #end(): Promise<void> {
+    const running = this.#running;
+    this.#running = null;
+    if (running === null) return;
+    running.guard.close();
+    running.stopSampling();
+    running.replica.stop();
+    await running.transport.close();
+    await running.opened.close();
+  }
+
+  /**
+   * A restart repairs neither damaged data nor data that is too new. The node leaves its cluster
+   * alone from now on, but the process stays and reports why.
+   */
+  #halt(phase: HaltedPhase, error: Error): void {
+    if (this.#fault !== null) return;
+    this.#fault = { phase, reason: error.message };
+    const { log, runtime } = this.#setup;
+    log.error({ err: error }, `the node serves nothing: ${error.message}`);
+    this.#end().catch((cause: Error) => {
+      // Damaged data can also fail to close; the next start finds the damage again.
+      if (phase === "corrupt") log.error({ err: cause }, "the damaged state was not closed");
+      else runtime.fatal(cause);
+    });
+  }
+
+  #failed(error: StorageError): void {
+    const phase = haltedPhaseOf(error);
+    if (phase === null) this.#setup.onFatal(error);
+    else this.#halt(phase, error);
+  }
+
+  #phaseWithoutReplica(): NodePhase {
+    return this.identity() === null ? "blank" : "starting";
+  }
+
+  #assertBlank(): void {
+    const identity = this.identity();
+    if (this.#fault !== null) {
+      const code = this.#fault.phase === "corrupt" ? "CORRUPT" : "NEWER_VERSION";
+      throw new ReplicaError(code, this.#fault.reason);
+    }
+    if (this.#isClosed) throw new ReplicaError("SHUTTING_DOWN", "the node is shutting down");
+    if (identity === null && !this.#isStarting) return;
+    const who = identity === null ? "" : ` as node ${identity.nodeId} of ${identity.clusterId}`;
+    throw new ReplicaError("ALREADY_BOOTSTRAPPED", `${this.name} has an identity already${who}`);
+  }
+
+  /** The identity is on the disk: a node that cannot live by it must end and recover. */
+  async #become(identity: Identity): Promise<Identity> {
+    try {
+      await this.#open(identity);
+    } catch (error) {
+      const cause = error instanceof Error ? error : new Error(String(error));
+      this.#setup.runtime.fatal(cause);
+    }
+    return identity;
+  }
+
+  async #open(identity: Identity): Promise<void> {
+    this.#isStarting = true;
+    try {
+      this.#running = await this.#run(identity);
+    } catch (error) {
+      const phase = haltedPhaseOf(error);
+      if (phase === null || !(error instanceof Error)) throw error;
+      this.#halt(phase, error);
+    } finally {
+      this.#isStarting = false;
+    }
+  }
+
+  async #run(identity: Identity): Promise<Running> {
+    const { config, runtime, log } = this.#setup;
+    const options = replicaOptions(config);
+    const transport = this.#createTransport(identity);
+    await transport.listen();
+    const opened = await this.#openStorage(options.origin).catch(async (error: unknown) => {
+      await transport.close();
+      throw error;
+    });
+    this.#setup.usage.attach(opened.meter);
+    const guard = this.#createGuard();
+    const replica = new Replica({
+      options,
+      recovered: opened.recovered,
+      storage: opened.storage,
+      transport: new GuardedTransport(transport, guard),
+      runtime,
+      observer: {
+        onApplied: (revision) => {
+          for (const listener of this.applied) listener(revision);
+        },
+        onConfiguration: ({ members }) => log.info({ members }, "configuration changed"),
+        onRemoved: () => log.warn({ ...identity }, "removed from the cluster"),
+        onDiverged: (divergence) => log.error(...describeDivergence(divergence)),
+        onHashesDiffer: (comparison) => log.warn(...describeComparison(comparison)),
+        onPendingChanges: (pending) => logPending(log, pending),
+      },
+      keys: this.#setup.keys,
+      takesExpiry: () => guard.takesExpiry(),
+      takesValues: () => !guard.isLow,
+    });
+    replica.start();
+    log.info({ ...identity, ...opened.recovered.summary }, "recovered");
+    const failures = new WriteFailures();
+    const stopSampling = runtime.every(SAMPLE_MS, () => failures.sample(replica.status().counters));
+    const guarded = new GuardedReplica(replica, guard);
+    return { replica, guarded, guard, failures, stopSampling, opened, transport };
+  }
+
+  #createTransport({ clusterId, nodeId, incarnation }: Identity): TcpTransport {
+    const { config, runtime, log, peerSecrets, peerCertificate } = this.#setup;
+    const { peers } = config;
+    return new TcpTransport({
+      clusterId,
+      self: nodeId,
+      incarnation,
+      listen: listenAddress(config.listen.peer),
+      secrets: peerSecrets,
+      certificate: peerCertificate,
+      runtime,
+      log,
+      limits: {
+        ...defaultTransportLimits,
+        connectionsMax: peers.connectionsMax,
+        queueMessagesMax: peers.queueMessagesMax,
+        queueBytesMax: peers.queueBytesMax,
+        connectMsMax: peers.connectTimeoutMs,
+        handshakeMsMax: peers.connectTimeoutMs,
+        silenceMsMax: peers.idleTimeoutMs,
+        reconnectMsMin: peers.reconnectMinMs,
+        reconnectMsMax: peers.reconnectMaxMs,
+        snapshotsSentMax: config.log.snapshotsSentMax,
+      },
+    });
+  }
+
+  #openStorage(origin: number): Promise<OpenedStorage> {
+    const { config, folder, log, onTiming } = this.#setup;
+    const { blockCacheBytes, writeBufferBytes, recordCacheBytes, compaction } = config.storage;
+    const volumeBytes = sizeOfVolume(folder.path);
+    const shares = diskShares(config, volumeBytes);
+    const reserve = reserveBytes(config.storage.freeBytesMin, volumeBytes);
+    return openStorage({
+      folder,
+      origin,
+      heapBytes: config.storage.heapBytes,
+      options: {
+        ...STORAGE_DEFAULTS,
+        ...shares,
+        eraBytes: Math.min(STORAGE_DEFAULTS.eraBytes, shares.historyBytesMax / ERAS_MIN),
+        // More than what rations writers, or deletes wouldn't end the rationing.
+        freeBytesLow: Math.max(3 * reserve, volumeBytes / 4),
+        freeBytesMin: lastReserveBytes(config.storage.freeBytesMin, volumeBytes),
+        segmentBytes: config.log.segmentBytes,
+        recordCacheBytes,
+      },
+      rocks: {
+        ...ROCKS_DEFAULTS,
+        cacheBytes: blockCacheBytes,
+        memtableBytes: writeBufferWithin(writeBufferBytes, reserve),
+        compaction,
+      },
+      onTiming,
+      onFatal: (error) => this.#failed(error),
+      onNotice: (text) => log.warn(text),
+    });
+  }
+
+  #createGuard(): DiskGuard {
+    const { config, folder, runtime, log } = this.#setup;
+    return new DiskGuard({
+      path: folder.path,
+      freeBytesMin: config.storage.freeBytesMin,
+      runtime,
+      onChange: (isLow, freeBytes) => {
+        if (isLow) log.error({ freeBytes }, "disk almost full: writes are refused");
+        else log.info({ freeBytes }, "there is room on the disk again");
+      },
+      onError: (error) => log.error({ err: error }, "the file system does not tell its free space"),
+    });
+  }
+}

@@ -1,0 +1,390 @@
+/**
+ * The replicated state on one engine: applies committed entries, exactly once and in order, each
+ * batch atomic with the index it reaches. Lives in the writer thread. It must never decide
+ * anything that the entries do not say, or replicas would differ; after any error thrown here the
+ * process has to crash and recover from what was written.
+ */
+import {
+  applyCommand,
+  type ClusterSettings,
+  type Command,
+  decodeEventKey,
+  type EffectSink,
+  FIRST_SETTINGS,
+  keysRead,
+  readsRange,
+  settingsAfter,
+  TAG_EVENT,
+  tagRange,
+} from "../../kv/index.ts";
+import {
+  type Configuration,
+  decodeConfiguration,
+  type Entry,
+  type LogIndex,
+  toLogIndex,
+} from "../../raft/index.ts";
+import type { Applied, ComparedHashes, SettledCommand, StateSummary } from "../../replica/index.ts";
+import { decodeRow } from "../decoding.ts";
+import type { Engine } from "../engine.ts";
+import { corrupt } from "../errors.ts";
+import { isCompactionPending, removeCompacted } from "../history/compaction.ts";
+import { ERA_DEFAULTS } from "../history/segments.ts";
+import {
+  BATCHES_KEY,
+  blankFigures,
+  CONFIGURATION_KEY,
+  type ConfigurationState,
+  decodeBatches,
+  decodeConfigurationRow,
+  decodeFigures,
+  decodeSettings,
+  encodeConfigurationRow,
+  FIGURES_KEY,
+  NO_CONFIGURATION,
+  SETTINGS_KEY,
+  type StateFigures,
+} from "../meta.ts";
+import { PrefixUsage } from "../read/prefix-usage.ts";
+import { SnapshotExport } from "../snapshot/export.ts";
+import { allRows, type ExportedRows, RowsWithoutHistory } from "../snapshot/exported-rows.ts";
+import { PAYLOAD_BYTES_MAX } from "../snapshot/format.ts";
+import type { EffectsOptions } from "./effects-options.ts";
+import { HashCheckpoints } from "./hash-checkpoints.ts";
+import { drawHashSecret } from "./keyed-hash.ts";
+import { decodeFromLog, portionsOf } from "./log-portions.ts";
+import { PendingEffects } from "./pending-effects.ts";
+import { IDEMPOTENCY_LIMITS } from "./pending-idempotency.ts";
+
+export interface StateMachineOptions extends EffectsOptions {
+  /** A batch is written when it has so many bytes, at the next end of an entry. */
+  readonly batchBytesMax: number;
+  /** A write-back is due when so many bytes were written since the last. */
+  readonly writeBackBytes: number;
+  /** Records that are read at once to apply commands; each has little more than a kilobyte. */
+  readonly portionKeysMax: number;
+  /**
+   * Values that one step of `removeCompacted` deletes, and keys that one of `readUsage` reads: some
+   * milliseconds of the writing thread.
+   */
+  readonly valuesPerStep: number;
+  /** Of a chunk with rows. */
+  readonly snapshotPayloadBytes: number;
+}
+
+export const STATE_MACHINE_DEFAULTS: StateMachineOptions = {
+  batchBytesMax: 4 * 1024 * 1024,
+  writeBackBytes: 1024 * 1024,
+  recordCacheBytes: 1024 * 1024,
+  hashSecret: drawHashSecret(),
+  eventBlockBytes: 64 * 1024,
+  packedHistoryBytes: 16 * 1024,
+  packedChangesMax: 128,
+  rangeRowsMax: 256,
+  portionKeysMax: 4096,
+  valuesPerStep: 1024,
+  snapshotPayloadBytes: PAYLOAD_BYTES_MAX,
+  idempotency: IDEMPOTENCY_LIMITS,
+  ...ERA_DEFAULTS,
+};
+
+/** What `open` found. */
+interface Found {
+  readonly figures: StateFigures;
+  readonly configuration: ConfigurationState;
+  readonly settings: ClusterSettings;
+}
+
+export class StateMachine {
+  readonly #engine: Engine;
+  readonly #options: StateMachineOptions;
+  readonly #effects: PendingEffects;
+  readonly #checkpoints: HashCheckpoints;
+  #configuration: ConfigurationState;
+  #usage: PrefixUsage | null = null;
+  /** Takes the effects of commands. */
+  #sink: EffectSink;
+  #keepFrom = Number.POSITIVE_INFINITY;
+  #hasUnsynced = false;
+  /** Written since the last write-back or sync. */
+  #bytesAhead = 0;
+
+  private constructor(engine: Engine, options: StateMachineOptions, found: Found) {
+    this.#engine = engine;
+    this.#options = options;
+    this.#effects = new PendingEffects(engine, found.figures, options);
+    this.#sink = this.#effects;
+    this.#configuration = found.configuration;
+    this.#effects.follow(found.settings);
+    this.#checkpoints = HashCheckpoints.load(engine);
+    this.#checkpoints.assertNotAfter(found.figures.appliedIndex, engine.path);
+  }
+
+  /**
+   * Reads the figures and counts the leases, which are limited: its cost does not depend on the
+   * number of keys.
+   * @throws StorageError CORRUPT, NEWER_VERSION
+   */
+  static open(engine: Engine, options: StateMachineOptions = STATE_MACHINE_DEFAULTS): StateMachine {
+    const settings = readMeta(engine, SETTINGS_KEY, decodeSettings) ?? FIRST_SETTINGS;
+    const figures = readMeta(engine, FIGURES_KEY, decodeFigures);
+    if (figures === null) {
+      assertBlank(engine);
+      const found = { figures: blankFigures(), configuration: NO_CONFIGURATION, settings };
+      return new StateMachine(engine, options, found);
+    }
+    assertNoGap(engine, figures, engine.getMany([BATCHES_KEY])[0]);
+    assertLastEvent(engine, figures);
+    const configuration =
+      readMeta(engine, CONFIGURATION_KEY, decodeConfigurationRow) ?? NO_CONFIGURATION;
+    return new StateMachine(engine, options, { figures, configuration, settings });
+  }
+
+  get summary(): StateSummary {
+    const { appliedIndex, appliedTerm, revision, compactRevision, keys, hash, leaseClockMs } =
+      this.#effects.figures;
+    const checkpoint = this.#checkpoints.latest;
+    const { leases, settings } = this.#effects;
+    const state = { appliedIndex, appliedTerm, revision, compactRevision, keys, leases, hash };
+    return { ...state, leaseClockMs, checkpoint, settings };
+  }
+
+  /** The hash after the entry at a checkpoint; null: not yet applied, or forgotten. */
+  hashAt(index: LogIndex): number | null {
+    return this.#checkpoints.hashAt(index) ?? null;
+  }
+
+  /** The members as of the applied index; none before the first configuration entry. */
+  get configuration(): Configuration {
+    return this.#configuration.configuration;
+  }
+
+  /** The entry that made `configuration`; 0 before the first. */
+  get configurationIndex(): LogIndex {
+    return this.#configuration.index;
+  }
+
+  /** `removeCompacted` has work to do. */
+  get isCompactionPending(): boolean {
+    return isCompactionPending(this.#effects, this.#keepFrom);
+  }
+
+  /** Keeps `removeCompacted` away from the history from this revision on. */
+  retainHistory(revision: number): void {
+    this.#keepFrom = revision;
+  }
+
+  /**
+   * Applies committed entries that follow the applied index without a gap. Not durable before
+   * `sync`: entries lost in a crash are applied again from the log.
+   * @param origin of this life of this node: only its commands are in `settled`
+   * @param compared makes the outcome of a comparison durable. Called before the entry that makes
+   * it is written: afterwards nothing would compare the hashes again.
+   * @throws StorageError CORRUPT for a row or entry that does not decode; NEWER_VERSION for an
+   * entry that this program is too old for: neither it nor what follows is applied
+   */
+  apply(
+    entries: Iterable<Entry>,
+    origin: number,
+    compared: (comparison: ComparedHashes) => void = () => undefined,
+  ): Applied {
+    const settled: SettledCommand[] = [];
+    let divergence: Applied["divergence"] = null;
+    for (const portion of portionsOf(entries, this.#options.portionKeysMax)) {
+      this.#effects.prefetch(
+        portion.flatMap(({ decoded }) => (decoded === null ? [] : keysRead(decoded.command))),
+      );
+      for (const { entry, decoded } of portion) {
+        this.#assertNext(entry);
+        this.#effects.term = entry.term;
+        this.#effects.index = entry.index;
+        if (decoded !== null) {
+          const comparison = this.#compare(decoded.command);
+          if (comparison !== null) {
+            compared(comparison);
+            if (comparison.actual !== comparison.expected) divergence ??= comparison;
+          }
+          const { header } = decoded;
+          this.#effects.timestampMs = header.timestampMs;
+          const result = this.#applyCommand(decoded.command);
+          if (header.origin === origin) settled.push({ sequence: header.sequence, result });
+        } else if (entry.type === "configuration") {
+          this.#applyConfiguration(entry);
+        }
+        this.#advance(entry);
+      }
+      this.#write();
+      this.#effects.forget();
+    }
+    return { summary: this.summary, settled, leases: this.#effects.takeLeaseChanges(), divergence };
+  }
+
+  /** Everything applied so far is durable when it returns. */
+  sync(): void {
+    if (!this.#hasUnsynced) return;
+    this.#effects.write({ sync: true });
+    this.#hasUnsynced = false;
+    this.#bytesAhead = 0;
+  }
+
+  /** So much was written that a sync would keep its caller waiting. */
+  get isWriteBackDue(): boolean {
+    return this.#bytesAhead >= this.#options.writeBackBytes;
+  }
+
+  /** Has less for the next `sync` to do. @param done called once; an error is final */
+  writeBack(done: (error: unknown) => void): void {
+    this.#bytesAhead = 0;
+    this.#engine.writeBack(done);
+  }
+
+  /** A compaction at this revision leaves no more than `bytesMax` of history; 0: none is needed. */
+  historyBeyond(bytesMax: number): number {
+    return this.#effects.historyBeyond(bytesMax);
+  }
+
+  /** No value from before this revision is left that can't be read any more. */
+  get removedRevision(): number {
+    return this.#effects.figures.removedRevision;
+  }
+
+  /** Removes what compactions left behind for later. */
+  removeCompacted(): void {
+    if (!this.isCompactionPending) return;
+    const { valuesPerStep } = this.#options;
+    removeCompacted(this.#engine, this.#effects, { valuesPerStep, keepFrom: this.#keepFrom });
+    this.#hasUnsynced = true;
+  }
+
+  /** Counts what is under these prefixes from now on, and no others. */
+  countUsage(prefixes: readonly Uint8Array[]): void {
+    const before = this.#usage;
+    this.#usage = prefixes.length === 0 ? null : new PrefixUsage(this.#engine, prefixes, before);
+    this.#sink = this.#usage?.watching(this.#effects) ?? this.#effects;
+  }
+
+  /** See `PrefixUsage`; null: nothing is counted. */
+  get usage(): Pick<PrefixUsage, "isReading" | "figures"> | null {
+    return this.#usage;
+  }
+
+  /** One step of reading what was there before. Call it until `usage.isReading` is false. */
+  readUsage(): void {
+    this.#usage?.read(this.#options.valuesPerStep);
+  }
+
+  /** An unchanging view of the whole state as of the applied index. */
+  exportSnapshot(): SnapshotExport {
+    return this.#export(allRows(this.#engine, this.#options.snapshotPayloadBytes));
+  }
+
+  /** Like `exportSnapshot`, but without the history. */
+  exportBackup(): SnapshotExport {
+    const { snapshotPayloadBytes } = this.#options;
+    const { revision } = this.#effects;
+    return this.#export(new RowsWithoutHistory(this.#engine, snapshotPayloadBytes, revision));
+  }
+
+  #export(rows: ExportedRows): SnapshotExport {
+    const payloadBytesMax = this.#options.snapshotPayloadBytes;
+    return new SnapshotExport(rows, this.summary, { ...this.#configuration, payloadBytesMax });
+  }
+
+  #assertNext(entry: Entry): void {
+    const { appliedIndex, appliedTerm } = this.#effects.figures;
+    if (entry.index === appliedIndex + 1 && entry.term >= appliedTerm) return;
+    throw new Error(
+      `entry ${entry.index} of term ${entry.term} cannot follow applied entry ${appliedIndex} of ` +
+        `term ${appliedTerm}`,
+    );
+  }
+
+  #applyCommand(command: Command): SettledCommand["result"] {
+    // A range is read from the engine, so what is pending must be there first.
+    if (readsRange(command) && this.#effects.operations > 0) this.#write();
+    const settings = settingsAfter(this.#effects, command, this.#configuration.index);
+    const result = applyCommand(this.#effects, this.#sink, command);
+    if (settings !== null) this.#effects.changeSettings(settings);
+    return result;
+  }
+
+  #applyConfiguration(entry: Entry): void {
+    const configuration = decodeFromLog(entry, decodeConfiguration);
+    this.#configuration = { configuration, index: entry.index };
+    this.#effects.changeMembers(entry);
+    this.#effects.putMeta(CONFIGURATION_KEY, encodeConfigurationRow(entry.index, entry.data));
+  }
+
+  #advance(entry: Entry): void {
+    const { figures } = this.#effects;
+    figures.appliedIndex = entry.index;
+    figures.appliedTerm = entry.term;
+    const row = this.#checkpoints.maybeNote(entry.index, figures.hash);
+    if (row !== null) this.#effects.putMeta(row.key, row.value);
+    if (this.#effects.bytes >= this.#options.batchBytesMax) this.#write();
+  }
+
+  #write(): void {
+    this.#bytesAhead += this.#effects.bytes;
+    this.#effects.write({ sync: false });
+    this.#hasUnsynced = true;
+  }
+
+  #compare(command: Command): ComparedHashes | null {
+    if (command.type !== "verifyHash") return null;
+    const actual = this.#checkpoints.hashAt(command.index);
+    if (actual === undefined) return null;
+    return { index: toLogIndex(command.index), expected: command.hash, actual };
+  }
+}
+
+/** Null when there is no such row. @throws StorageError CORRUPT, NEWER_VERSION */
+const readMeta = <T>(engine: Engine, key: Uint8Array, decode: (row: Uint8Array) => T): T | null => {
+  const [row] = engine.getMany([key]);
+  return row === undefined ? null : decodeRow({ path: engine.path, key }, row, decode);
+};
+
+/** Data without figures: an import that never ended, or a row that was lost. */
+const assertBlank = (engine: Engine): void => {
+  const rows = engine.iterate({ start: Uint8Array.of(0), end: Uint8Array.of(0xff), values: false });
+  try {
+    if (rows.next(1).length === 0) return;
+  } finally {
+    rows.close();
+  }
+  throw corrupt(engine.path, "there are rows, but none with the applied index");
+};
+
+/**
+ * Proves that the state has every batch up to the applied index. The figures are copied from batch
+ * to batch, so they can't show that an earlier one is missing; the row that each batch adds one to
+ * can.
+ */
+const assertNoGap = (
+  engine: Engine,
+  { batches, appliedIndex }: StateFigures,
+  row: Uint8Array | undefined,
+): void => {
+  const place = { path: engine.path, key: BATCHES_KEY };
+  const found = row === undefined ? 0 : decodeRow(place, row, decodeBatches);
+  if (found === batches) return;
+  const lost = `${found} of the ${batches} batches up to entry ${appliedIndex} are there`;
+  throw corrupt(engine.path, `a part of the state is missing: ${lost}`);
+};
+
+/** The latest event always has the latest revision: one seek that finds mixed or lost files. */
+const assertLastEvent = (engine: Engine, figures: StateFigures): void => {
+  const rows = engine.iterate({ ...tagRange(TAG_EVENT), reverse: true, values: false });
+  try {
+    const [last] = rows.next(1);
+    const place = { path: engine.path, key: last?.key ?? FIGURES_KEY };
+    const revision = last === undefined ? 0 : decodeRow(place, last.key, decodeEventKey).revision;
+    if (revision === figures.revision) return;
+    throw corrupt(
+      engine.path,
+      `the last event has revision ${revision}, the figures say ${figures.revision}`,
+    );
+  } finally {
+    rows.close();
+  }
+};

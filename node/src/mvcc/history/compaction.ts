@@ -1,0 +1,86 @@
+/**
+ * The physical half of a compaction: removes what no read at or after the compact revision can see.
+ * The logical half was decided through the log and took effect at once. This half waits a little,
+ * so that open watches and committed transactions can finish their reads. Almost everything goes by
+ * range tombstones, whose cost does not depend on how much there is. Values that have rows of their
+ * own are deleted one by one, some in each step. What a crash leaves half done is done again.
+ */
+import {
+  eventKey,
+  type KeyRange,
+  packedHistoryKey,
+  type Revision,
+  supersededValue,
+  supersededValueRange,
+  toRevision,
+} from "../../kv/index.ts";
+import type { PendingEffects } from "../apply/pending-effects.ts";
+import type { Engine } from "../engine.ts";
+import type { StateFigures } from "../meta.ts";
+
+/**
+ * Whether a compaction has something left to remove.
+ * @param keepFrom the history from this revision on stays for now
+ */
+export const isCompactionPending = ({ figures }: PendingEffects, keepFrom: number): boolean =>
+  figures.removedRevision < removableUpTo(figures, keepFrom);
+
+const removableUpTo = (figures: StateFigures, keepFrom: number): Revision =>
+  toRevision(Math.max(figures.retainedRevision, Math.min(figures.compactRevision, keepFrom)));
+
+/**
+ * One step of removing the events before the compact revision or `keepFrom`, and the eras of the
+ * history in which everything was superseded by then; when that is the latest revision, all of the
+ * history. Call it with nothing pending, until `isCompactionPending` is false.
+ */
+export const removeCompacted = (
+  engine: Engine,
+  effects: PendingEffects,
+  { valuesPerStep, keepFrom }: { readonly valuesPerStep: number; readonly keepFrom: number },
+): void => {
+  const { figures } = effects;
+  const { removedRevision } = figures;
+  const target = removableUpTo(figures, keepFrom);
+  if (target > figures.retainedRevision) {
+    // First, so that a reader that misses a row can tell why.
+    figures.retainedRevision = target;
+    effects.write({ sync: false });
+  }
+  const eras = effects.deadEras();
+  if (eras !== null) {
+    if (!removeValues(engine, eras, valuesPerStep)) return;
+    engine.deleteRange(eras.start, eras.end);
+  }
+  effects.forgetCompacted();
+  for (const keyOf of [eventKey, packedHistoryKey]) {
+    engine.deleteRange(
+      keyOf({ revision: removedRevision, sub: 0 }),
+      keyOf({ revision: target, sub: 0 }),
+    );
+  }
+  // Last, for a crash: what these figures say is removed is.
+  figures.removedRevision = target;
+  effects.write({ sync: false });
+};
+
+/** Deletes the next values that were superseded in `eras`. @returns true when none is left */
+const removeValues = (engine: Engine, eras: KeyRange, valuesPerStep: number): boolean => {
+  const notes = engine.iterate({ ...supersededValueRange(eras), values: false });
+  try {
+    const batch = engine.createBatch();
+    let count = 0;
+    while (count < valuesPerStep) {
+      const rows = notes.next(valuesPerStep - count);
+      if (rows.length === 0) break;
+      for (const { key } of rows) {
+        batch.delete(supersededValue(key));
+        batch.delete(key);
+      }
+      count += rows.length;
+    }
+    if (count > 0) engine.write(batch, { sync: false });
+    return count < valuesPerStep;
+  } finally {
+    notes.close();
+  }
+};

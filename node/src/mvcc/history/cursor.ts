@@ -1,0 +1,113 @@
+/**
+ * Walks the superseded versions of a range of keys in one era that have rows of their own. For each
+ * key that had a record at a revision, it gives the newest of these rows that is no newer, or one
+ * that is: then `PastVersions` goes back from there. A key with a long history costs one seek, not
+ * a walk over its versions.
+ */
+import {
+  decodeHistoryKey,
+  decodeVersion,
+  historyEnd,
+  historyKey,
+  historyRange,
+  type Revision,
+} from "../../kv/index.ts";
+import { decodeRow } from "../decoding.ts";
+import type { EngineIterator, EngineRow } from "../engine.ts";
+import type { StoredRow } from "../read/detached-values.ts";
+import type { RowSource, Step } from "../read/visible-rows.ts";
+import type { PastVersions } from "./past-versions.ts";
+
+const NO_KEY = new Uint8Array(0);
+
+export class HistoryCursor implements RowSource {
+  readonly #path: string;
+  readonly #era: Revision;
+  readonly #rows: EngineIterator;
+  readonly #past: PastVersions;
+  readonly #revision: Revision;
+  /** Rows per crossing; versions beyond them are skipped by a seek. */
+  readonly #rowsMax: number;
+  #batch: readonly EngineRow[] = [];
+  #at = 0;
+  #isEnded = false;
+  /** The key whose version was already found or found missing: its older versions are skipped. */
+  #doneKey: Uint8Array | null = null;
+
+  /** @param rows over keys of `era`, not yet read; the caller closes it */
+  constructor(
+    path: string,
+    rows: EngineIterator,
+    bounds: {
+      readonly era: Revision;
+      readonly past: PastVersions;
+      readonly revision: Revision;
+      readonly rowsMax: number;
+    },
+  ) {
+    this.#path = path;
+    this.#rows = rows;
+    this.#era = bounds.era;
+    this.#past = bounds.past;
+    this.#revision = bounds.revision;
+    this.#rowsMax = bounds.rowsMax;
+  }
+
+  /**
+   * The next key that had a record at the revision and lost or changed it in the era, or before a
+   * version of a newer era.
+   */
+  next(): Step {
+    if (this.#at >= this.#batch.length && !this.#fill()) return null;
+    while (this.#at < this.#batch.length) {
+      const row = this.#batch[this.#at];
+      this.#at += 1;
+      const found = row === undefined ? undefined : this.#visible(row);
+      if (found !== undefined) return found;
+    }
+    return undefined;
+  }
+
+  skipTo(key: Uint8Array): boolean {
+    this.#rows.seek(historyRange(this.#era, key, NO_KEY).start);
+    this.#batch = [];
+    this.#at = 0;
+    return true;
+  }
+
+  #visible(row: EngineRow): StoredRow | undefined {
+    const place = { path: this.#path, key: row.key };
+    const { key, revision } = decodeRow(place, row.key, decodeHistoryKey);
+    if (this.#isDone(key)) return undefined;
+    const record = decodeRow(place, row.value, decodeVersion);
+    const begin = record?.createRevision ?? revision;
+    if (begin > this.#revision) return undefined;
+    this.#doneKey = key;
+    return record === null ? undefined : { key, record };
+  }
+
+  #isDone(key: Uint8Array): boolean {
+    return this.#doneKey !== null && Buffer.compare(this.#doneKey, key) === 0;
+  }
+
+  /** @returns false at the end of the range */
+  #fill(): boolean {
+    if (this.#isEnded) return false;
+    const last = this.#batch.at(-1);
+    if (last !== undefined) this.#skipFrom(last);
+    this.#batch = this.#rows.next(this.#rowsMax);
+    this.#at = 0;
+    this.#isEnded = this.#batch.length === 0;
+    return !this.#isEnded;
+  }
+
+  /** Seeks over the versions of the last row's key that no longer matter. */
+  #skipFrom(last: EngineRow): void {
+    const place = decodeRow({ path: this.#path, key: last.key }, last.key, decodeHistoryKey);
+    if (this.#isDone(place.key)) this.#rows.seek(historyEnd(place));
+    else if (place.revision > this.#revision) {
+      const revision = this.#past.firstAfter(place) ?? place.revision;
+      if (revision < place.revision) this.#rows.seek(historyKey({ ...place, revision }));
+    }
+  }
+}

@@ -1,0 +1,129 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { MemoryEngine } from "../../../testing/mvcc/memory-engine.ts";
+import { applyAll, bytes, EVERYTHING, put, readerOf, remove } from "../../../testing/mvcc/state.ts";
+import { TAG_HISTORY, TAG_PACKED_HISTORY, tagRange, toRevision } from "../../kv/index.ts";
+import { StateMachine } from "../apply/state-machine.ts";
+import type { Engine } from "../engine.ts";
+import { READER_DEFAULTS } from "../read/range-scanner.ts";
+import { EngineReader } from "../read/state-reader.ts";
+
+const VERSIONS = 3000;
+/** Rows that a read in the past may ask for. */
+const STEPS_MAX = 40;
+
+const countRows = (engine: Engine, tag: number): number => {
+  const rows = engine.iterate(tagRange(tag));
+  const { length } = rows.next(2 * VERSIONS);
+  rows.close();
+  return length;
+};
+
+/** Counts calls of `next` of all walks. */
+const countSteps = (engine: Engine): (() => number) => {
+  let steps = 0;
+  const iterate = engine.iterate.bind(engine);
+  engine.iterate = (range) => {
+    const rows = iterate(range);
+    const next = rows.next.bind(rows);
+    rows.next = (rowsMax) => {
+      steps += 1;
+      return next(rowsMax);
+    };
+    return rows;
+  };
+  return () => steps;
+};
+
+test("a read in the past takes few steps, however often the key was changed", async () => {
+  const engine = new MemoryEngine();
+  const state = StateMachine.open(engine);
+  const puts = Array.from({ length: VERSIONS }, (_, at) => put("key", `value ${at + 1}`));
+  applyAll(state, ...puts);
+  assert.equal(countRows(engine, TAG_HISTORY), Math.floor((VERSIONS - 1) / 8));
+  const reader = readerOf(engine);
+  const steps = countSteps(engine);
+  for (let revision = 1; revision < VERSIONS; revision += 97) {
+    const before = steps();
+    const found = reader.getAt(bytes("key"), toRevision(revision));
+    assert.ok(found.type === "found");
+    assert.equal(Buffer.from(found.record.value).toString(), `value ${revision}`);
+    assert.ok(steps() - before <= STEPS_MAX, `${steps() - before} steps to ${revision}`);
+    const page = await reader.scan({ ...EVERYTHING, revision: toRevision(revision) });
+    assert.ok(page.type === "page");
+    assert.equal(page.rows[0]?.record.modRevision, revision);
+  }
+});
+
+test("a page of the past lets other work run after as many steps as others do", async () => {
+  const engine = new MemoryEngine();
+  const state = StateMachine.open(engine);
+  // So few versions that none has a row of its own: each is found from the current record.
+  const keys = Array.from({ length: 500 }, (_, at) => `key ${at}`);
+  for (let round = 0; round < 7; round += 1) applyAll(state, ...keys.map((key) => put(key, "v")));
+  const steps = countSteps(engine);
+  let last = 0;
+  let longest = 0;
+  const reader = new EngineReader(engine, {
+    ...READER_DEFAULTS,
+    defer: async () => {
+      longest = Math.max(longest, steps() - last);
+      last = steps();
+    },
+  });
+  const page = await reader.scan({ ...EVERYTHING, revision: toRevision(keys.length + 1) });
+  assert.ok(page.type === "page" && page.rows.length === keys.length);
+  assert.ok(
+    longest > 0 && longest <= 2 * READER_DEFAULTS.rowsPerTurn,
+    `${longest} steps in a turn`,
+  );
+});
+
+test("each batch packs what it supersedes into a row", () => {
+  const engine = new MemoryEngine();
+  const state = StateMachine.open(engine);
+  applyAll(state, put("key", "1"), put("key", "2"));
+  assert.equal(countRows(engine, TAG_PACKED_HISTORY), 1);
+  applyAll(state, put("key", "3"));
+  assert.equal(countRows(engine, TAG_PACKED_HISTORY), 2);
+  const reader = readerOf(engine);
+  for (const revision of [1, 2, 3]) {
+    const found = reader.getAt(bytes("key"), toRevision(revision));
+    assert.ok(found.type === "found" && found.record.modRevision === revision);
+  }
+});
+
+test("the first 128 records that a batch supersedes share rows, and all are found", () => {
+  const engine = new MemoryEngine();
+  const state = StateMachine.open(engine);
+  const keys = Array.from({ length: 150 }, (_, at) => bytes(`key ${at}`));
+  for (const text of ["first", "second", "third"]) {
+    const operations = keys.map((key) => ({ type: "put", key, value: bytes(text) }) as const);
+    applyAll(state, { type: "batch", operations });
+  }
+  assert.equal(countRows(engine, TAG_HISTORY), 2 * (keys.length - 128));
+  const reader = readerOf(engine);
+  for (const [at, text] of ["first", "second", "third"].entries()) {
+    for (const key of keys) {
+      const found = reader.getAt(key, toRevision(at + 1));
+      assert.ok(found.type === "found");
+      assert.deepEqual(found.record.value, bytes(text));
+    }
+  }
+});
+
+test("a scan of the recent past doesn't walk over the keys that were deleted before", async () => {
+  const engine = new MemoryEngine();
+  const state = StateMachine.open(engine);
+  const keys = Array.from({ length: VERSIONS }, (_, at) => `lock/${at}`);
+  applyAll(state, ...keys.flatMap((key) => [put(key, ""), remove(key)]));
+  applyAll(state, put("lock/holder", ""), put("lock/waiter", ""));
+  const { revision } = state.summary;
+  applyAll(state, remove("lock/holder"), put("lock/newcomer", ""));
+  const steps = countSteps(engine);
+  const page = await readerOf(engine).scan({ ...EVERYTHING, revision });
+  assert.ok(page.type === "page");
+  const found = page.rows.map(({ key }) => Buffer.from(key).toString());
+  assert.deepEqual(found, ["lock/holder", "lock/waiter"]);
+  assert.ok(steps() <= STEPS_MAX, `${steps()} steps`);
+});

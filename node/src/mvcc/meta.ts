@@ -1,0 +1,230 @@
+/**
+ * The meta data of the state: figures, configuration and hash checkpoints, each a row of its own
+ * that is written in the same batch as the data it describes. Never a source of defaults: a row
+ * that cannot be read is corruption.
+ *
+ *   "s"        version (1), applied index, applied term, revision, compact revision, retained
+ *              revision, removed revision, keys, batches, lease clock (u64 each), hash u32
+ *   "n"        batches, counted by the engine: 64 bits, little-endian
+ *   "c"        version (1), configuration index u64, configuration as in its log entry
+ *   "e"        sizes of the eras of the history (history-sizes.ts)
+ *   "f"        cluster settings, see kv/cluster-settings.ts; absent before their first change. Then
+ *              the re-encryption (kv/reencryption.ts), if one has begun
+ *   "t"        version (1), replicated clock in ms since 1970, numbers of the oldest idempotency
+ *              record and of the next one (u64 each); absent before the first one
+ *   "h" slot   version (1), index u64, hash u32
+ */
+import { ByteReader, ByteWriter, DecodeError } from "../codec/index.ts";
+import {
+  type ClusterSettings,
+  type Revision,
+  readClusterSettings,
+  readReencryption,
+  TAG_META,
+  toRevision,
+  writeClusterSettings,
+  writeReencryption,
+} from "../kv/index.ts";
+import {
+  type Configuration,
+  decodeConfiguration,
+  type LogIndex,
+  type Term,
+  toLogIndex,
+  toTerm,
+} from "../raft/index.ts";
+import type { StateSummary } from "../replica/index.ts";
+
+const FORMAT_VERSION = 1;
+
+/** Every replica notes its hash when it has applied an index that this divides. */
+export const HASH_CHECKPOINT_ENTRIES = 1024;
+/** So many checkpoints are remembered; a comparison that comes later has no verdict. */
+export const HASH_CHECKPOINTS_MAX = 64;
+
+/** The state hash as it was after an entry. */
+export type HashCheckpoint = NonNullable<StateSummary["checkpoint"]>;
+
+const name = (text: string): Uint8Array =>
+  Uint8Array.of(TAG_META, ...new TextEncoder().encode(text));
+
+export const FIGURES_KEY: Uint8Array = name("s");
+/** Each batch adds one to it. Less than the figures say means that a batch was lost. */
+export const BATCHES_KEY: Uint8Array = name("n");
+export const HISTORY_SIZES_KEY: Uint8Array = name("e");
+export const CONFIGURATION_KEY: Uint8Array = name("c");
+/** Read first: it says whether this program can read the other rows. */
+export const SETTINGS_KEY: Uint8Array = name("f");
+export const IDEMPOTENCY_KEY: Uint8Array = name("t");
+const CHECKPOINT_PREFIX: Uint8Array = name("h");
+
+/** Rows of checkpoints: a ring, so that an old one is overwritten. */
+export const CHECKPOINT_RANGE: { readonly start: Uint8Array; readonly end: Uint8Array } = {
+  start: CHECKPOINT_PREFIX,
+  end: name("i"),
+};
+
+export const checkpointKey = (index: LogIndex): Uint8Array =>
+  Uint8Array.of(...CHECKPOINT_PREFIX, (index / HASH_CHECKPOINT_ENTRIES) % HASH_CHECKPOINTS_MAX);
+
+/** The figures that every batch carries. */
+export interface StateFigures {
+  appliedIndex: LogIndex;
+  appliedTerm: Term;
+  revision: Revision;
+  compactRevision: Revision;
+  /** The history is intact from this revision on; at most compactRevision. Replicas may differ. */
+  retainedRevision: Revision;
+  /** Background compaction has removed everything before this revision; at most the former. */
+  removedRevision: Revision;
+  keys: number;
+  /** Batches written so far, this one included. Replicas may differ. */
+  batches: number;
+  /** Time that leaders have counted for idle leases, in ms (replica/lease-keeper.ts). */
+  leaseClockMs: number;
+  hash: number;
+}
+
+export const blankFigures = (): StateFigures => ({
+  appliedIndex: toLogIndex(0),
+  appliedTerm: toTerm(0),
+  revision: toRevision(0),
+  compactRevision: toRevision(0),
+  retainedRevision: toRevision(0),
+  removedRevision: toRevision(0),
+  keys: 0,
+  batches: 0,
+  leaseClockMs: 0,
+  hash: 0,
+});
+
+export const encodeFigures = (figures: StateFigures): Uint8Array =>
+  new ByteWriter(88)
+    .u8(FORMAT_VERSION)
+    .u64(figures.appliedIndex)
+    .u64(figures.appliedTerm)
+    .u64(figures.revision)
+    .u64(figures.compactRevision)
+    .u64(figures.retainedRevision)
+    .u64(figures.removedRevision)
+    .u64(figures.keys)
+    .u64(figures.batches)
+    .u64(figures.leaseClockMs)
+    .u32(figures.hash)
+    .finish();
+
+/** @throws DecodeError when the bytes are no figures, or figures that cannot be */
+export const decodeFigures = (bytes: Uint8Array): StateFigures => {
+  const reader = openRow(bytes);
+  const figures = {
+    appliedIndex: toLogIndex(reader.u64()),
+    appliedTerm: toTerm(reader.u64()),
+    revision: toRevision(reader.u64()),
+    compactRevision: toRevision(reader.u64()),
+    retainedRevision: toRevision(reader.u64()),
+    removedRevision: toRevision(reader.u64()),
+    keys: reader.u64(),
+    batches: reader.u64(),
+    leaseClockMs: reader.u64(),
+    hash: reader.u32(),
+  };
+  reader.end();
+  const {
+    removedRevision: removed,
+    retainedRevision: retained,
+    compactRevision,
+    revision,
+  } = figures;
+  if (removed > retained || retained > compactRevision || compactRevision > revision) {
+    const revisions = `removed ${removed}, retained ${retained}, compacted ${compactRevision}`;
+    throw new DecodeError(`${revisions}, revision ${revision}: not in order`);
+  }
+  return figures;
+};
+
+/** @throws DecodeError */
+export const decodeBatches = (bytes: Uint8Array): number => {
+  if (bytes.length !== 8) throw new DecodeError(`${bytes.length} bytes for a number of 64 bits`);
+  return Number(new DataView(bytes.buffer, bytes.byteOffset).getBigUint64(0, true));
+};
+
+/** The members, and the entry that made them so. */
+export interface ConfigurationState {
+  readonly configuration: Configuration;
+  readonly index: LogIndex;
+}
+
+export const NO_CONFIGURATION: ConfigurationState = {
+  configuration: { members: [] },
+  index: toLogIndex(0),
+};
+
+/** @param data the configuration as its log entry holds it */
+export const encodeConfigurationRow = (index: LogIndex, data: Uint8Array): Uint8Array =>
+  new ByteWriter(9 + data.length).u8(FORMAT_VERSION).u64(index).raw(data).finish();
+
+/** @throws DecodeError */
+export const decodeConfigurationRow = (bytes: Uint8Array): ConfigurationState => {
+  const reader = openRow(bytes);
+  const index = toLogIndex(reader.u64());
+  return { index, configuration: decodeConfiguration(reader.raw(reader.remaining)) };
+};
+
+export const encodeSettings = (settings: ClusterSettings): Uint8Array => {
+  const writer = new ByteWriter();
+  writeClusterSettings(writer, settings);
+  if (settings.reencryption !== undefined) writeReencryption(writer, settings.reencryption);
+  return writer.finish();
+};
+
+/** @throws DecodeError, NewerVersionError */
+export const decodeSettings = (bytes: Uint8Array): ClusterSettings => {
+  const reader = new ByteReader(bytes);
+  const settings = readClusterSettings(reader);
+  if (reader.remaining === 0) return settings;
+  const reencryption = readReencryption(reader);
+  reader.end();
+  return { ...settings, reencryption };
+};
+
+/** The time that all replicas have, and which idempotency records there are. */
+export interface IdempotencyFigures {
+  /** The latest time of a leader at which a record was made. Never goes backwards. */
+  clockMs: number;
+  /** Records are numbered in order. */
+  first: number;
+  next: number;
+}
+
+export const encodeIdempotencyFigures = (figures: IdempotencyFigures): Uint8Array => {
+  const { clockMs, first, next } = figures;
+  return new ByteWriter(25).u8(FORMAT_VERSION).u64(clockMs).u64(first).u64(next).finish();
+};
+
+/** @throws DecodeError */
+export const decodeIdempotencyFigures = (bytes: Uint8Array): IdempotencyFigures => {
+  const reader = openRow(bytes);
+  const figures = { clockMs: reader.u64(), first: reader.u64(), next: reader.u64() };
+  reader.end();
+  return figures;
+};
+
+export const encodeCheckpoint = (checkpoint: HashCheckpoint): Uint8Array =>
+  new ByteWriter(13).u8(FORMAT_VERSION).u64(checkpoint.index).u32(checkpoint.hash).finish();
+
+/** @throws DecodeError */
+export const decodeCheckpoint = (bytes: Uint8Array): HashCheckpoint => {
+  const reader = openRow(bytes);
+  const checkpoint = { index: toLogIndex(reader.u64()), hash: reader.u32() };
+  reader.end();
+  return checkpoint;
+};
+
+const openRow = (bytes: Uint8Array): ByteReader => {
+  const reader = new ByteReader(bytes);
+  const version = reader.u8();
+  if (version !== FORMAT_VERSION) {
+    throw new DecodeError(`format ${version}; this program knows format ${FORMAT_VERSION}`);
+  }
+  return reader;
+};

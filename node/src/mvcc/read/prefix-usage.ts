@@ -1,0 +1,121 @@
+/**
+ * Counts the keys under some prefixes, and their bytes, while they change. Each prefix is read once
+ * from its beginning to its end, some rows at a time. A change of a key that was read is added at
+ * once; others are found when it's their turn. So the figures are exact, whatever happens
+ * meanwhile. They are this node's own: nothing that is replicated may depend on them.
+ */
+import {
+  currentKey,
+  type EffectSink,
+  prefixEnd,
+  type StoredRecord,
+  valueBytes,
+  withValue,
+} from "../../kv/index.ts";
+import type { Engine } from "../engine.ts";
+import { currentRecords } from "./current-records.ts";
+
+/** Figures of each prefix: keys and bytes. */
+export const USAGE_FIGURES = 2;
+
+interface Counted {
+  readonly prefix: Uint8Array;
+  /** Keys before this one are counted; null: all are. */
+  next: Uint8Array | null;
+  keys: number;
+  bytes: number;
+}
+
+const isUnder = (key: Uint8Array, { prefix }: Counted): boolean => {
+  if (key.length < prefix.length) return false;
+  for (let at = 0; at < prefix.length; at += 1) if (key[at] !== prefix[at]) return false;
+  return true;
+};
+
+const isRead = (key: Uint8Array, { next }: Counted): boolean =>
+  next === null || Buffer.compare(key, next) < 0;
+
+/** What a key counts: itself and its encrypted value. */
+const sizeOf = (key: Uint8Array, record: StoredRecord): number => key.length + valueBytes(record);
+
+export class PrefixUsage {
+  readonly #engine: Engine;
+  readonly #counted: readonly Counted[];
+
+  /** @param before has counted some of the prefixes, and isn't used any more */
+  constructor(engine: Engine, prefixes: readonly Uint8Array[], before: PrefixUsage | null = null) {
+    this.#engine = engine;
+    const known = before === null ? [] : before.#counted;
+    this.#counted = prefixes.map((prefix) => {
+      const one = known.find((counted) => Buffer.compare(counted.prefix, prefix) === 0);
+      return one ?? { prefix, next: prefix, keys: 0, bytes: 0 };
+    });
+  }
+
+  /** Some keys haven't been read yet. */
+  get isReading(): boolean {
+    return this.#counted.some(({ next }) => next !== null);
+  }
+
+  /** See USAGE_FIGURES. */
+  get figures(): Float64Array {
+    return Float64Array.from(this.#counted.flatMap(({ keys, bytes }) => [keys, bytes]));
+  }
+
+  /** Reads the next rows. Everything that was applied must have been written. */
+  read(rowsMax: number): void {
+    const counted = this.#counted.find(({ next }) => next !== null);
+    if (counted === undefined || counted.next === null) return;
+    const [start, end] = [currentKey(counted.next), prefixEnd(currentKey(counted.prefix))];
+    let rows = 0;
+    // With the one behind them, where the next step begins.
+    for (const { key, record } of currentRecords(this.#engine, { start, end }, rowsMax + 1)) {
+      if (rows === rowsMax) {
+        counted.next = Uint8Array.from(key);
+        return;
+      }
+      counted.keys += 1;
+      counted.bytes += sizeOf(key, record);
+      rows += 1;
+    }
+    counted.next = null;
+  }
+
+  /** Counts what goes through a sink. */
+  watching(sink: EffectSink): EffectSink {
+    return {
+      put: (key, record, previous) => {
+        this.#change(key, previous, record);
+        sink.put(key, record, previous);
+      },
+      delete: (key, revision, previous) => {
+        this.#change(key, previous, undefined);
+        sink.delete(key, revision, previous);
+      },
+      replaceValue: (key, value, record) => {
+        this.#change(key, record, withValue(record, value));
+        sink.replaceValue(key, value, record);
+      },
+      grantLease: (id, lease) => sink.grantLease(id, lease),
+      markLease: (id, idleSinceMs) => sink.markLease(id, idleSinceMs),
+      advanceLeaseClock: (clockMs) => sink.advanceLeaseClock(clockMs),
+      endLease: (id, why) => sink.endLease(id, why),
+      remember: (mark, result) => sink.remember(mark, result),
+      compact: (revision) => sink.compact(revision),
+    };
+  }
+
+  #change(key: Uint8Array, before: StoredRecord | undefined, now: StoredRecord | undefined): void {
+    for (const counted of this.#counted) {
+      if (!isUnder(key, counted) || !isRead(key, counted)) continue;
+      if (before !== undefined) {
+        counted.keys -= 1;
+        counted.bytes -= sizeOf(key, before);
+      }
+      if (now !== undefined) {
+        counted.keys += 1;
+        counted.bytes += sizeOf(key, now);
+      }
+    }
+  }
+}

@@ -1,0 +1,183 @@
+/**
+ * Reads one page of a range, as of the latest or any earlier revision, in turns that let other work
+ * run. The current records come first, then the history: what leaves the first has arrived in the
+ * second, and what the second may have lost to a compaction is asked for afterwards.
+ */
+import { setImmediate } from "node:timers/promises";
+import {
+  currentRange,
+  eventKey,
+  historyRange,
+  type Revision,
+  TAG_EVENT,
+  TAG_HISTORY,
+  tagRange,
+  toRevision,
+} from "../../kv/index.ts";
+import type { KeyValue, ScanRequest, ScanResult } from "../../replica/index.ts";
+import { HistoryCursor } from "../history/cursor.ts";
+import { erasAfter } from "../history/segments.ts";
+import { attachValues, countWithin, type StoredRow } from "./detached-values.ts";
+import { readPage } from "./page-builder.ts";
+import { findRecentDeletes, RecentDeletes } from "./recent-deletes.ts";
+import { type Opened, type OpenedPast, type StateViews, windowFailure } from "./state-views.ts";
+import { CurrentCursor, MergedRows, type RowSource, type Step } from "./visible-rows.ts";
+
+export interface ReaderOptions {
+  /** Rows that a scan reads before it lets other work run. */
+  readonly rowsPerTurn: number;
+  /** Bytes that a scan reads before it lets other work run. */
+  readonly bytesPerTurn: number;
+  /** Rows that the eras of a scan together read at a time. */
+  readonly historyRows: number;
+  /** Up to so many bytes of events since its revision, a scan reads those instead of the eras. */
+  readonly recentEventBytes: number;
+  /** Lets other work run. */
+  readonly defer: () => Promise<void>;
+}
+
+export const READER_DEFAULTS: ReaderOptions = {
+  rowsPerTurn: 256,
+  bytesPerTurn: 256 * 1024,
+  historyRows: 64,
+  recentEventBytes: 128 * 1024,
+  defer: () => setImmediate(),
+};
+
+/** Rows that an era reads at a time at least. */
+const HISTORY_ROWS_MIN = 4;
+/** A row of the past can take so many steps to find (see `PastVersions`). */
+const STEPS_PER_PAST_ROW = 8;
+
+/** About what an event takes with a short key. */
+const EVENT_BYTES = 64;
+
+type Past = OpenedPast & { readonly cursors: readonly RowSource[] };
+
+/** A page whose large values are yet to be read. */
+type StoredPage =
+  | Extract<ScanResult, { readonly type: "failed" }>
+  | (Omit<Extract<ScanResult, { readonly type: "page" }>, "rows"> & {
+      readonly rows: readonly StoredRow[];
+    });
+
+export class RangeScanner {
+  readonly #views: StateViews;
+  readonly #options: ReaderOptions;
+  readonly #assertOpen: () => void;
+
+  /** @param assertOpen throws once the reader is closed; asked after each turn */
+  constructor(views: StateViews, options: ReaderOptions, assertOpen: () => void) {
+    this.#views = views;
+    this.#options = options;
+    this.#assertOpen = assertOpen;
+  }
+
+  async scan(request: ScanRequest): Promise<ScanResult> {
+    for (;;) {
+      const page = await this.#scanRows(request);
+      if (page.type === "failed") return page;
+      const rows = await this.#complete(page.rows);
+      if (rows !== null) return { ...page, rows };
+      const { revision, compactRevision } = this.#views.readFigures();
+      if (compactRevision <= page.revision) throw this.#views.lostValue(page.revision);
+      if (request.revision !== null)
+        return { type: "failed", code: "REVISION_COMPACTED", revision };
+      // The latest revision was asked for, and there is a newer one.
+    }
+  }
+
+  async #scanRows(request: ScanRequest): Promise<StoredPage> {
+    const opened: Opened = [];
+    try {
+      const view = this.#views.open(currentRange(request.start, request.end), opened);
+      const revision = request.revision ?? view.figures.revision;
+      const code = windowFailure(view.figures, revision);
+      if (code !== null) return { type: "failed", code, revision: view.figures.revision };
+      const rowsMax = Math.max(1, Math.min(request.limit + 1, this.#options.rowsPerTurn));
+      const current = new CurrentCursor(this.#views.engine.path, view.rows, { revision, rowsMax });
+      const { rowsPerTurn } = this.#options;
+      const isLatest = revision === view.figures.revision;
+      if (isLatest) return await this.#page(request, current, { revision, rowsPerTurn });
+      const sinceBytes = (view.figures.revision - revision) * EVENT_BYTES;
+      const isRecent = sinceBytes <= this.#options.recentEventBytes;
+      const recent = isRecent ? this.#openRecent(request, revision, opened) : null;
+      const past = recent ?? this.#openHistory(request, revision, opened);
+      if (past.figures.compactRevision > revision) {
+        return { type: "failed", code: "REVISION_COMPACTED", revision: past.figures.revision };
+      }
+      const merged = new MergedRows([current, ...past.cursors]);
+      const next = (): Step => {
+        const row = merged.next();
+        return row == null ? row : past.versions.resolve(row);
+      };
+      const pastRowsPerTurn = Math.ceil(rowsPerTurn / STEPS_PER_PAST_ROW);
+      const source: RowSource = { next, skipTo: (key) => merged.skipTo(key) };
+      return await this.#page(request, source, { revision, rowsPerTurn: pastRowsPerTurn });
+    } finally {
+      for (const rows of opened) rows.close();
+    }
+  }
+
+  /** What was deleted after `revision`; null if there are too many events since. */
+  #openRecent(request: ScanRequest, revision: Revision, opened: Opened): Past | null {
+    const from = toRevision(revision + 1);
+    const range = { start: eventKey({ revision: from, sub: 0 }), end: tagRange(TAG_EVENT).end };
+    const { rows } = this.#views.open(range, opened);
+    const search = { ...request, revision, bytesMax: this.#options.recentEventBytes };
+    const changes = findRecentDeletes(this.#views.engine.path, rows, search);
+    if (changes === null) return null;
+    const past = this.#views.openPast(revision, opened);
+    return { ...past, cursors: [new RecentDeletes(past.versions, changes)] };
+  }
+
+  /**
+   * One cursor for each era with something that was superseded after `revision`, newest first, and
+   * what finds the versions that have no rows of their own.
+   */
+  #openHistory(request: ScanRequest, revision: Revision, opened: Opened): Past {
+    const { path } = this.#views.engine;
+    const whole = this.#views.open(tagRange(TAG_HISTORY), opened);
+    const views = [...erasAfter(path, whole.rows, revision)].map((era) => {
+      const range = historyRange(era, request.start, request.end);
+      return { era, rows: this.#views.open(range, opened).rows };
+    });
+    const past = this.#views.openPast(revision, opened);
+    const rowsMax = Math.max(HISTORY_ROWS_MIN, Math.ceil(this.#options.historyRows / views.length));
+    const bounds = { past: past.versions, revision, rowsMax };
+    return {
+      ...past,
+      cursors: views.map(({ era, rows }) => new HistoryCursor(path, rows, { era, ...bounds })),
+    };
+  }
+
+  async #page(
+    request: ScanRequest,
+    rows: RowSource,
+    { revision, rowsPerTurn }: { readonly revision: Revision; readonly rowsPerTurn: number },
+  ): Promise<StoredPage> {
+    const endTurn = async (): Promise<void> => {
+      await this.#options.defer();
+      this.#assertOpen();
+    };
+    const page = await readPage(request, rows, { rowsPerTurn, endTurn });
+    return { type: "page", revision, ...page };
+  }
+
+  /** Rows with their values, read in turns; null when one is gone. */
+  async #complete(rows: readonly StoredRow[]): Promise<readonly KeyValue[] | null> {
+    const complete: KeyValue[] = [];
+    while (complete.length < rows.length) {
+      if (complete.length > 0) await this.#options.defer();
+      this.#assertOpen();
+      const rest = rows.slice(complete.length);
+      const records = rest.map(({ record }) => record);
+      const part = rest.slice(0, countWithin(records, this.#options.bytesPerTurn));
+      for (const [at, record] of attachValues(this.#views.engine, part).entries()) {
+        if (record === undefined) return null;
+        complete.push({ key: part[at]?.key ?? new Uint8Array(0), record });
+      }
+    }
+    return complete;
+  }
+}

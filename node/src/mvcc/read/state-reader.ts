@@ -1,0 +1,236 @@
+/**
+ * Reads the applied state on the thread that serves requests, over an engine that another thread
+ * writes. It must never write. Reads are consistent by construction: one crossing or one iterator
+ * sees one state, and where two are needed (the current records, then the history) the order makes
+ * a change in between harmless: what leaves the first has arrived in the second, and what the
+ * second may have lost to a compaction is asked for afterwards.
+ */
+import {
+  currentKey,
+  decodeLease,
+  decodeRecord,
+  decodeRecordInBlock,
+  eventKey,
+  type IdempotencyRecord,
+  type KvRecord,
+  keyWithLease,
+  LEASE_ID_MAX,
+  leaseAt,
+  leasedRange,
+  leaseKey,
+  RECORDS_PER_BLOCK,
+  type Revision,
+  recordBlockKey,
+  type StoredRecord,
+  TAG_EVENT,
+  TAG_LEASE,
+  tagRange,
+} from "../../kv/index.ts";
+import type {
+  EventsResult,
+  GetResult,
+  HistoryWindow,
+  LeaseRow,
+  ScanRequest,
+  ScanResult,
+  StateReader,
+} from "../../replica/index.ts";
+import { decodeRow } from "../decoding.ts";
+import type { Engine, EngineRow } from "../engine.ts";
+import { StorageError } from "../errors.ts";
+import { firstRows } from "../first-rows.ts";
+import { FIGURES_KEY } from "../meta.ts";
+import { attachValues, countWithin, READ_MS_MAX, type StoredRow } from "./detached-values.ts";
+import { readEvents } from "./event-reader.ts";
+import { RangeScanner, READER_DEFAULTS, type ReaderOptions } from "./range-scanner.ts";
+import { type Opened, StateViews, windowFailure } from "./state-views.ts";
+
+/** Values that one crossing reads for requests that came together. */
+const READ_BYTES_MAX = 4 * 1024 * 1024;
+
+const EMPTY = new Uint8Array(0);
+
+export class EngineReader implements StateReader {
+  readonly #engine: Engine;
+  readonly #views: Readonly<Record<HistoryWindow, StateViews>>;
+  readonly #options: ReaderOptions;
+  readonly #scans = new Set<Promise<unknown>>();
+  #isClosed = false;
+
+  constructor(engine: Engine, options: ReaderOptions = READER_DEFAULTS) {
+    this.#engine = engine;
+    this.#options = options;
+    this.#views = {
+      visible: new StateViews(engine, options.bytesPerTurn, "visible"),
+      retained: new StateViews(engine, options.bytesPerTurn, "retained"),
+    };
+  }
+
+  getMany(keys: readonly Uint8Array[]): readonly (KvRecord | undefined)[] {
+    this.#assertOpen();
+    const stored = keys.map(currentKey);
+    const values = this.#engine.getMany(stored, READ_MS_MAX);
+    const records = values.map((value, at) => this.#decode(stored[at] ?? EMPTY, value));
+    return this.#completeMany(keys, records.slice(0, countWithin(records, READ_BYTES_MAX)));
+  }
+
+  getAt(key: Uint8Array, asked: Revision | null, window: HistoryWindow = "visible"): GetResult {
+    this.#assertOpen();
+    const views = this.#views[window];
+    const place = currentKey(key);
+    const [row, value] = this.#engine.getMany([FIGURES_KEY, place]);
+    const figures = views.figuresOf(row);
+    const revision = asked ?? figures.revision;
+    const code = windowFailure(figures, revision);
+    if (code !== null) return { type: "failed", code, revision: figures.revision };
+    const current = this.#decode(place, value);
+    // Nothing was deleted or replaced after the latest revision.
+    const isLatest = revision === figures.revision;
+    if (current === undefined && isLatest) return { type: "absent", revision };
+    const isCurrent = current !== undefined && current.modRevision <= revision;
+    const stored = isCurrent ? current : historic(views, { key, revision, current });
+    const [record] =
+      stored === null ? [null] : attachValues(this.#engine, [{ key, record: stored }]);
+    if (isCurrent && record) return { type: "found", record, revision: figures.revision };
+    const after = views.readFigures();
+    if (after.compactRevision > revision) {
+      return { type: "failed", code: "REVISION_COMPACTED", revision: after.revision };
+    }
+    if (record === undefined) throw views.lostValue(revision);
+    if (record === null) return { type: "absent", revision: figures.revision };
+    return { type: "found", record, revision: figures.revision };
+  }
+
+  events(from: Revision, bytesMax: number, window: HistoryWindow = "visible"): EventsResult {
+    this.#assertOpen();
+    const views = this.#views[window];
+    const opened: Opened = [];
+    try {
+      const { end } = tagRange(TAG_EVENT);
+      const { rows, figures } = views.open(
+        { start: eventKey({ revision: from, sub: 0 }), end },
+        opened,
+      );
+      const { revision, compactRevision } = figures;
+      if (from < compactRevision) return { type: "compacted", revision: compactRevision };
+      return readEvents({ path: this.#engine.path, rows, latest: revision }, from, bytesMax);
+    } finally {
+      for (const rows of opened) rows.close();
+    }
+  }
+
+  lease(id: bigint): LeaseRow | undefined {
+    this.#assertOpen();
+    const key = leaseKey(id);
+    const [value] = this.#engine.getMany([key]);
+    return value && this.#toLease({ key, value });
+  }
+
+  leases(from: bigint, max: number): readonly LeaseRow[] {
+    this.#assertOpen();
+    // A cursor after the highest ID must not wrap around to the first one.
+    if (from > LEASE_ID_MAX) return [];
+    const range = { start: leaseKey(from), end: tagRange(TAG_LEASE).end };
+    return firstRows(this.#engine, range, max).map((row) => this.#toLease(row));
+  }
+
+  #toLease({ key, value }: EngineRow): LeaseRow {
+    const { keyBytes: _, ...lease } = decodeRow(
+      { path: this.#engine.path, key },
+      value,
+      decodeLease,
+    );
+    return { id: leaseAt(key), ...lease };
+  }
+
+  leasedKeys(lease: bigint): readonly Uint8Array[] {
+    this.#assertOpen();
+    const rows = firstRows(this.#engine, leasedRange(lease), Number.POSITIVE_INFINITY);
+    return rows.map(({ key }) => keyWithLease(key));
+  }
+
+  idempotencyRecord(number: number): IdempotencyRecord | undefined {
+    this.#assertOpen();
+    const key = recordBlockKey(number);
+    const [block] = this.#engine.getMany([key]);
+    if (block === undefined) return undefined;
+    return decodeRow({ path: this.#engine.path, key }, block, (bytes) =>
+      decodeRecordInBlock(bytes, number % RECORDS_PER_BLOCK),
+    );
+  }
+
+  /** @throws StorageError CORRUPT, IO; CLOSED when that happened meanwhile */
+  async scan(request: ScanRequest): Promise<ScanResult> {
+    this.#assertOpen();
+    const views = this.#views[request.window ?? "visible"];
+    const scan = new RangeScanner(views, this.#options, () => this.#assertOpen()).scan(request);
+    this.#scans.add(scan);
+    try {
+      return await scan;
+    } finally {
+      this.#scans.delete(scan);
+    }
+  }
+
+  /** Ends running scans with an error and refuses new reads; then the engine may be closed. */
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    await Promise.allSettled(this.#scans);
+  }
+
+  /** Current records with their values; one whose value is gone was changed, and is read again. */
+  #completeMany(
+    keys: readonly Uint8Array[],
+    records: readonly (StoredRecord | undefined)[],
+  ): readonly (KvRecord | undefined)[] {
+    if (records.every(isWhole)) return records;
+    const rows: StoredRow[] = [];
+    for (const [at, record] of records.entries()) {
+      if (record !== undefined) rows.push({ key: keys[at] ?? EMPTY, record });
+    }
+    const complete = attachValues(this.#engine, rows);
+    const late = rows[complete.length]?.record;
+    const inTime = late === undefined ? records : records.slice(0, records.indexOf(late));
+    let next = 0;
+    return inTime.map((record, at) => {
+      if (record === undefined) return undefined;
+      const found = complete[next];
+      next += 1;
+      if (found !== undefined) return found;
+      const views = this.#views.visible;
+      const { compactRevision } = views.readFigures();
+      if (compactRevision <= record.modRevision) throw views.lostValue(record.modRevision);
+      return this.getMany([keys[at] ?? EMPTY])[0];
+    });
+  }
+
+  #decode(key: Uint8Array, value: Uint8Array | undefined): StoredRecord | undefined {
+    if (value === undefined) return undefined;
+    return decodeRow({ path: this.#engine.path, key }, value, decodeRecord);
+  }
+
+  #assertOpen(): void {
+    if (this.#isClosed)
+      throw new StorageError("CLOSED", `${this.#engine.path}: the reader is closed`);
+  }
+}
+
+const isWhole = (record: StoredRecord | undefined): record is KvRecord | undefined =>
+  record?.value !== null;
+
+interface PastKey {
+  readonly key: Uint8Array;
+  readonly revision: Revision;
+  readonly current: StoredRecord | undefined;
+}
+
+/** The version at a revision before `current`; null when there was none, or it is compacted. */
+function historic(views: StateViews, { key, revision, current }: PastKey): StoredRecord | null {
+  const opened: Opened = [];
+  try {
+    const { versions, figures } = views.openPast(revision, opened);
+    return figures.compactRevision > revision ? null : versions.find(key, current);
+  } finally {
+    for (const rows of opened) rows.close();
+  }
+}

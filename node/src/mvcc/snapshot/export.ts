@@ -1,0 +1,137 @@
+/**
+ * Streams the state as it was when the export was opened, however much is applied meanwhile. Reads
+ * a little at a time and holds one chunk; it never changes anything.
+ */
+import { crc32 } from "node:zlib";
+import type { Revision } from "../../kv/index.ts";
+import type { SnapshotMetadata } from "../../raft/index.ts";
+import type { StateSummary } from "../../replica/index.ts";
+import type { EngineRow } from "../engine.ts";
+import type { ConfigurationState } from "../meta.ts";
+import type { ExportedRows } from "./exported-rows.ts";
+import {
+  type ChunkKind,
+  encodeChunk,
+  encodeSnapshotHeader,
+  encodeSnapshotTrailer,
+  type SnapshotHeader,
+} from "./format.ts";
+
+/** Limits the work for one chunk while many rows are omitted. The chunk may then be empty. */
+const BATCHES_PER_CHUNK_MAX = 32;
+const LENGTHS_BYTES = 8;
+
+export class SnapshotExport {
+  readonly metadata: SnapshotMetadata;
+  readonly revision: Revision;
+  readonly #header: SnapshotHeader;
+  readonly #rows: ExportedRows;
+  readonly #payloadBytesMax: number;
+  #stage: ChunkKind | "ended" | "closed" = "header";
+  #sequence = 0;
+  /** Rows read but not sent, as bytes; at most one batch and one row. */
+  #waiting: Uint8Array[] = [];
+  #waitingBytes = 0;
+  #rowCount = 0;
+  #rowBytes = 0;
+  #crc = 0;
+
+  constructor(
+    rows: ExportedRows,
+    summary: StateSummary,
+    options: ConfigurationState & { readonly payloadBytesMax: number },
+  ) {
+    this.#payloadBytesMax = options.payloadBytesMax;
+    this.metadata = {
+      index: summary.appliedIndex,
+      term: summary.appliedTerm,
+      configuration: options.configuration,
+      configurationIndex: options.index,
+    };
+    this.revision = summary.revision;
+    const { featureVersion } = summary.settings;
+    this.#header = { metadata: this.metadata, ...summary, featureVersion };
+    this.#rows = rows;
+  }
+
+  /** The next chunk, null after the last. @throws StorageError CORRUPT for a damaged block */
+  next(): Uint8Array | null {
+    switch (this.#stage) {
+      case "header":
+        this.#stage = "rows";
+        return this.#chunk("header", encodeSnapshotHeader(this.#header));
+      case "rows":
+        return this.#rowsChunk();
+      case "trailer":
+        this.#stage = "ended";
+        return this.#chunk(
+          "trailer",
+          encodeSnapshotTrailer({ rows: this.#rowCount, bytes: this.#rowBytes, crc: this.#crc }),
+        );
+      case "ended":
+        return null;
+      case "closed":
+        throw new Error("a closed export has no more chunks");
+    }
+  }
+
+  /** Must be called: an open export keeps old data on the disk. */
+  close(): void {
+    this.#stage = "closed";
+    this.#waiting = [];
+    this.#rows.close();
+  }
+
+  #rowsChunk(): Uint8Array | null {
+    const isAtEnd = this.#read();
+    if (isAtEnd && this.#waitingBytes === 0) {
+      this.#stage = "trailer";
+      return this.next();
+    }
+    const payloadBytes = Math.min(this.#waitingBytes, this.#payloadBytesMax);
+    const payload = Buffer.concat(this.#waiting, payloadBytes);
+    this.#waiting = withoutFirst(this.#waiting, payloadBytes);
+    this.#waitingBytes -= payloadBytes;
+    this.#rowBytes += payload.length;
+    this.#crc = crc32(payload, this.#crc);
+    return this.#chunk("rows", payload);
+  }
+
+  /** Reads rows for the next chunk. @returns true after the last row */
+  #read(): boolean {
+    for (let count = 0; count < BATCHES_PER_CHUNK_MAX; count += 1) {
+      if (this.#waitingBytes >= this.#payloadBytesMax) break;
+      const rows = this.#rows.next();
+      if (rows === null) return true;
+      for (const row of rows) this.#take(row);
+    }
+    return false;
+  }
+
+  #take(row: EngineRow): void {
+    const lengths = new Uint8Array(LENGTHS_BYTES);
+    const view = new DataView(lengths.buffer);
+    view.setUint32(0, row.key.length);
+    view.setUint32(4, row.value.length);
+    this.#waiting.push(lengths, row.key, row.value);
+    this.#waitingBytes += LENGTHS_BYTES + row.key.length + row.value.length;
+    this.#rowCount += 1;
+  }
+
+  #chunk(kind: ChunkKind, payload: Uint8Array): Uint8Array {
+    const chunk = encodeChunk({ kind, sequence: this.#sequence, payload });
+    this.#sequence += 1;
+    return chunk;
+  }
+}
+
+/** What follows the first bytes of `pieces`. Nothing is copied: a value can fill 256 chunks. */
+const withoutFirst = (pieces: readonly Uint8Array[], bytes: number): Uint8Array[] => {
+  let end = 0;
+  const cutAt = pieces.findIndex((piece) => {
+    end += piece.length;
+    return end > bytes;
+  });
+  const cut = pieces[cutAt];
+  return cut === undefined ? [] : [cut.subarray(bytes - end), ...pieces.slice(cutAt + 1)];
+};

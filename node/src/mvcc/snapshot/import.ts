@@ -1,0 +1,126 @@
+/**
+ * Builds a state from the chunks of a snapshot on an engine of its own, beside the live state. The
+ * meta data is written last and synced: an import that did not end leaves no state behind, only
+ * rows that `StateMachine.open` refuses. A damaged or misplaced chunk ends the import for good.
+ */
+import { DecodeError, NewerVersionError } from "../../codec/index.ts";
+import { TAG_END, TAG_KEY, TAG_META } from "../../kv/index.ts";
+import { encodeConfiguration, type SnapshotMetadata } from "../../raft/index.ts";
+import type { StateSummary } from "../../replica/index.ts";
+import { StateMachine } from "../apply/state-machine.ts";
+import type { Engine, EngineBatch, EngineRow } from "../engine.ts";
+import { newerVersion } from "../errors.ts";
+import { SnapshotDecoder } from "./decoder.ts";
+import type { SnapshotHeader } from "./format.ts";
+
+const BATCH_BYTES_MAX = 1024 * 1024;
+/** More rows of meta data than any version writes. */
+const META_ROWS_MAX = 1024;
+
+export class SnapshotImport {
+  readonly #engine: Engine;
+  readonly #batch: EngineBatch;
+  readonly #announced: SnapshotMetadata | null;
+  readonly #onRow: (row: EngineRow) => void;
+  readonly #decoder = new SnapshotDecoder();
+  readonly #meta: EngineRow[] = [];
+  /** Refused or finished. */
+  #isDead = false;
+  #keys = 0;
+
+  /**
+   * @param engine fresh and empty; after a refusal its folder must be thrown away
+   * @param metadata as the leader announced it; the snapshot must be that one. null for a backup
+   * @param onRow is called with each row before it is written; what it throws ends the import
+   */
+  constructor(
+    engine: Engine,
+    metadata: SnapshotMetadata | null,
+    onRow: (row: EngineRow) => void = () => undefined,
+  ) {
+    this.#engine = engine;
+    this.#batch = engine.createBatch();
+    this.#announced = metadata;
+    this.#onRow = onRow;
+  }
+
+  /**
+   * Takes the next chunk. @returns false when it is damaged or out of its place: the import is dead
+   * @throws StorageError NEWER_VERSION for a snapshot from the future, or when the disk refuses
+   */
+  write(chunk: Uint8Array): boolean {
+    if (this.#isDead) return false;
+    return this.#attempt(() => this.#take(chunk));
+  }
+
+  /**
+   * Verifies the whole and makes it durable. @returns null when it is not complete
+   * @throws StorageError when the disk refuses
+   */
+  finish(): StateSummary | null {
+    const { header, isComplete } = this.#decoder;
+    if (this.#isDead || !isComplete || header === null || this.#keys !== header.keys) return null;
+    for (const { key, value } of this.#meta) this.#batch.put(key, value);
+    this.#engine.write(this.#batch, { sync: true });
+    this.#isDead = true;
+    const { summary } = StateMachine.open(this.#engine);
+    return isSame(summary, header) ? summary : null;
+  }
+
+  #attempt(step: () => void): boolean {
+    try {
+      step();
+      return true;
+    } catch (error) {
+      if (error instanceof NewerVersionError) {
+        throw newerVersion("the snapshot", error);
+      }
+      if (!(error instanceof DecodeError)) throw error;
+      this.#isDead = true;
+      return false;
+    }
+  }
+
+  #take(chunk: Uint8Array): void {
+    const isFirst = this.#decoder.header === null;
+    const rows = this.#decoder.push(chunk);
+    const metadata = this.#decoder.header?.metadata;
+    const announced = this.#announced ?? metadata;
+    if (isFirst && metadata && announced && !isSameMetadata(metadata, announced)) {
+      throw new DecodeError(`snapshot of ${metadata.index}, not ${announced.index}`);
+    }
+    for (const row of rows) this.#takeRow(row);
+  }
+
+  #takeRow(row: EngineRow): void {
+    const tag = row.key[0] ?? 0;
+    if (tag < TAG_META || tag >= TAG_END) throw new DecodeError(`a row with unknown tag ${tag}`);
+    if (tag === TAG_META) {
+      if (this.#meta.length === META_ROWS_MAX) throw new DecodeError("too much meta data");
+      this.#meta.push({ key: row.key.slice(), value: row.value.slice() });
+      return;
+    }
+    this.#onRow(row);
+    if (tag === TAG_KEY) this.#keys += 1;
+    this.#batch.put(row.key, row.value);
+    if (this.#batch.bytes >= BATCH_BYTES_MAX) this.#engine.write(this.#batch, { sync: false });
+  }
+}
+
+const isSameMetadata = (one: SnapshotMetadata, other: SnapshotMetadata): boolean =>
+  one.index === other.index &&
+  one.term === other.term &&
+  one.configurationIndex === other.configurationIndex &&
+  Buffer.compare(
+    encodeConfiguration(one.configuration),
+    encodeConfiguration(other.configuration),
+  ) === 0;
+
+const isSame = (summary: StateSummary, header: SnapshotHeader): boolean =>
+  summary.appliedIndex === header.metadata.index &&
+  summary.appliedTerm === header.metadata.term &&
+  summary.revision === header.revision &&
+  summary.compactRevision === header.compactRevision &&
+  summary.keys === header.keys &&
+  summary.hash === header.hash &&
+  summary.settings.featureVersion === header.featureVersion;

@@ -1,0 +1,15 @@
+/** The short version of the model test. `make test-long SUITE=state-model` runs for longer. */
+import { test } from "node:test";
+import { runModel } from "../../testing/mvcc/model-run.ts";
+
+test("the state answers as the model does, over crashes, snapshots and small limits", async () => {
+  for (let seed = 1; seed <= 16; seed += 1) {
+    await runModel({ seed, engine: "memory", entries: 4000 });
+  }
+});
+
+test("so it does on RocksDB", async () => {
+  for (let seed = 1; seed <= 3; seed += 1) {
+    await runModel({ seed, engine: "rocksdb", entries: 1000 });
+  }
+});

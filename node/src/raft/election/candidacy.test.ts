@@ -1,0 +1,58 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { testMember } from "../../../testing/raft/test-cluster.ts";
+import { at, inTerm } from "../../../testing/raft/test-entries.ts";
+import { loneMember, received } from "../../../testing/raft/test-member.ts";
+import { encodeConfiguration, type RaftRestore, toNodeId } from "../index.ts";
+
+/** Whether node 1, with entries up to 6 of term 2, votes for a log that ends at 4, term 1. */
+function votes(restore: Partial<RaftRestore>): boolean {
+  const raft = loneMember(
+    {},
+    {
+      termRuns: [
+        { index: at(4), term: inTerm(1) },
+        { index: at(5), term: inTerm(2) },
+      ],
+      ...restore,
+      lastIndex: at(6),
+      hardState: { currentTerm: inTerm(2), votedFor: null },
+    },
+  );
+  const { messagesAfterWrite } = raft.step([
+    received({
+      type: "requestVote",
+      from: toNodeId(2),
+      to: toNodeId(1),
+      term: inTerm(3),
+      lastLogIndex: at(4),
+      lastLogTerm: inTerm(1),
+      leadershipTransfer: false,
+    }),
+  ]);
+  const [answer] = messagesAfterWrite;
+  return answer?.type === "requestVoteResponse" && answer.voteGranted;
+}
+
+const others = [testMember(2), testMember(3), testMember(4)];
+
+const removalAt = (index: number): Partial<RaftRestore> => {
+  const data = encodeConfiguration({ members: others });
+  const entry = { index: at(index), term: inTerm(2), type: "configuration", data } as const;
+  return { configurationEntries: [entry] };
+};
+
+test("a voter defends its whole log", () => {
+  assert.equal(votes({}), false);
+});
+
+test("a voter that a pending change removes defends only the log before the change", () => {
+  assert.equal(votes(removalAt(5)), true);
+  assert.equal(votes(removalAt(6)), false);
+});
+
+test("a learner defends only what it knows to be committed", () => {
+  const configuration = { members: [testMember(1, "learner"), ...others] };
+  assert.equal(votes({ configuration }), true);
+  assert.equal(votes({ configuration, appliedIndex: at(5) }), false);
+});

@@ -1,0 +1,84 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { defaultOptions } from "../../../testing/raft/test-cluster.ts";
+import { at } from "../../../testing/raft/test-entries.ts";
+import { toNodeId } from "../index.ts";
+import {
+  acknowledge,
+  becomeReplicate,
+  becomeSnapshot,
+  delaySnapshot,
+  forgetSnapshotFailures,
+  newProgress,
+  type PeerProgress,
+  refuse,
+  SNAPSHOT_PAUSE_ELECTION_TIMEOUTS_MAX,
+} from "./progress.ts";
+
+const probing = (nextIndex: number): PeerProgress =>
+  newProgress(toNodeId(2), at(nextIndex), defaultOptions);
+
+test("a refusal while probing goes back to the hint, never below what is known to match", () => {
+  const peer = probing(10);
+  assert.ok(refuse(peer, at(9), at(4)));
+  assert.equal(peer.nextIndex, 5);
+  peer.matchIndex = at(3);
+  assert.ok(refuse(peer, at(4), at(1)));
+  assert.equal(peer.nextIndex, 4);
+});
+
+test("a hint beyond the refused index is not believed", () => {
+  const peer = probing(10);
+  assert.ok(refuse(peer, at(9), at(20)));
+  assert.equal(peer.nextIndex, 9);
+});
+
+test("a late refusal of another append changes nothing", () => {
+  const peer = probing(10);
+  assert.ok(!refuse(peer, at(7), at(3)));
+  assert.equal(peer.nextIndex, 10);
+});
+
+test("a refusal while replicating goes back to the match index, unless it is older", () => {
+  const peer = probing(10);
+  acknowledge(peer, at(5));
+  becomeReplicate(peer);
+  peer.nextIndex = at(20);
+  assert.ok(!refuse(peer, at(5), at(1)));
+  assert.equal(peer.state, "replicate");
+  assert.ok(refuse(peer, at(12), at(1)));
+  assert.equal(peer.state, "probe");
+  assert.equal(peer.nextIndex, 6);
+});
+
+test("refusals do not end the snapshot state", () => {
+  const peer = probing(10);
+  becomeSnapshot(peer);
+  assert.ok(!refuse(peer, at(9), at(3)));
+  assert.equal(peer.state, "snapshot");
+});
+
+test("a late acknowledgement never lowers the match index", () => {
+  const peer = probing(10);
+  assert.ok(acknowledge(peer, at(12)));
+  assert.ok(!acknowledge(peer, at(8)));
+  assert.equal(peer.matchIndex, 12);
+  assert.equal(peer.nextIndex, 13);
+});
+
+test("the pause after each refused snapshot doubles up to its maximum, and starts over", () => {
+  const peer = probing(10);
+  const options = { ...defaultOptions, heartbeatTicks: 1, electionTimeoutTicks: 10 };
+  const pauseAfterRefusal = (): number => {
+    delaySnapshot(peer, 1_000, options);
+    return peer.snapshotDueTick - 1_000;
+  };
+  const pauses = Array.from({ length: 9 }, pauseAfterRefusal);
+  const pauseMax = 10 * SNAPSHOT_PAUSE_ELECTION_TIMEOUTS_MAX;
+  assert.deepEqual(pauses, [1, 2, 4, 8, 16, 32, 64, 128, pauseMax]);
+  for (let refusals = 0; refusals < 2_000; refusals += 1) pauseAfterRefusal();
+  assert.equal(pauseAfterRefusal(), pauseMax);
+  forgetSnapshotFailures(peer);
+  assert.equal(peer.snapshotDueTick, 0);
+  assert.equal(pauseAfterRefusal(), 1);
+});

@@ -1,0 +1,125 @@
+/**
+ * Carries the idle time of leases from one leader to the next.
+ *
+ * Renewals aren't in the log, so a new leader must assume that every lease has just been renewed.
+ * If that were all, frequent elections would keep an abandoned lease alive forever. So a new leader
+ * marks the leases that it inherits as idle, in the log, and removes the mark before it
+ * acknowledges a renewal. A later leader that finds a mark continues the lease's countdown. Time is
+ * measured by the lease clock: a replicated counter that each leader advances by the time it has
+ * led. It never runs ahead of real time, and it stands still without a leader.
+ *
+ * etcd's lease checkpoints (server/lease/lessor.go) work alike, but every five minutes. Here a
+ * cluster with a stable leader writes nothing.
+ */
+import type { Command, LeaseRef } from "../../kv/index.ts";
+
+/** Maximum number of leases that one entry marks. */
+const MARKS_MAX = 4096;
+/** A leader first records the clock this long after its election. */
+const FIRST_INTERVAL_MS = 100;
+/** Later it does so at growing intervals: a term loses at most a third of its time. */
+const INTERVAL_GROWTH = 1.5;
+
+export interface CheckpointPorts {
+  readonly term: number;
+  /** The lease clock when this leader began. */
+  readonly clockStartMs: number;
+  /** How long it has led since. */
+  elapsedMs(): number;
+  propose(command: Command): Promise<unknown>;
+}
+
+/** The checkpoints of one leader. One entry is in flight at a time, so none overtakes another. */
+export class LeaseCheckpoints {
+  readonly #ports: CheckpointPorts;
+  /** Leases that may have a mark in the log. */
+  readonly #marked = new Map<bigint, LeaseRef>();
+  readonly #toMark = new Map<bigint, LeaseRef>();
+  readonly #toUnmark = new Map<bigint, LeaseRef>();
+  /** Settles with the entry that takes `#toUnmark`. */
+  #unmarking: { readonly done: Promise<void>; settle(entry: Promise<void>): void } | null = null;
+  #isProposing = false;
+  #clockDueMs = FIRST_INTERVAL_MS;
+
+  constructor(ports: CheckpointPorts) {
+    this.#ports = ports;
+  }
+
+  /** Takes over a lease of an earlier leader. */
+  inherit(ref: LeaseRef, { isMarked }: { readonly isMarked: boolean }): void {
+    (isMarked ? this.#marked : this.#toMark).set(ref.lease, ref);
+  }
+
+  /** The lease has ended. */
+  forget(lease: bigint): void {
+    this.#marked.delete(lease);
+    this.#toMark.delete(lease);
+  }
+
+  /**
+   * Resolves when these leases have no mark. That only holds if this node still leads in its term.
+   * @throws ReplicaError if the entry may not have been committed
+   */
+  async unmark(leases: readonly bigint[]): Promise<void> {
+    let isNeeded = false;
+    for (const lease of leases) {
+      this.#toMark.delete(lease);
+      const ref = this.#marked.get(lease);
+      if (ref === undefined) continue;
+      this.#toUnmark.set(lease, ref);
+      isNeeded = true;
+    }
+    if (!isNeeded) return;
+    if (this.#unmarking === null) {
+      const { promise, resolve } = Promise.withResolvers<void>();
+      this.#unmarking = { done: promise, settle: resolve };
+    }
+    const { done } = this.#unmarking;
+    this.#propose();
+    await done;
+  }
+
+  tick(): void {
+    const isClockDue = this.#marked.size > 0 && this.#ports.elapsedMs() >= this.#clockDueMs;
+    if (isClockDue || this.#toMark.size > 0) this.#propose();
+  }
+
+  #propose(): void {
+    if (this.#isProposing) return;
+    this.#isProposing = true;
+    const entry = this.#commit();
+    this.#unmarking?.settle(entry);
+    this.#unmarking = null;
+    const proposeNext = (): void => {
+      this.#isProposing = false;
+      if (this.#unmarking !== null) this.#propose();
+    };
+    entry.then(proposeNext, proposeNext);
+  }
+
+  async #commit(): Promise<void> {
+    const { term, clockStartMs } = this.#ports;
+    const elapsedMs = Math.floor(this.#ports.elapsedMs());
+    const idle: LeaseRef[] = [];
+    for (const [lease, ref] of this.#toMark) {
+      if (idle.length === MARKS_MAX) break;
+      idle.push(ref);
+      this.#toMark.delete(lease);
+      this.#marked.set(lease, ref);
+    }
+    const renewed = [...this.#toUnmark.values()];
+    this.#toUnmark.clear();
+    const clockMs = clockStartMs + elapsedMs;
+    try {
+      await this.#ports.propose({ type: "checkpointLeases", term, clockMs, idle, renewed });
+    } catch (error) {
+      for (const ref of idle) {
+        const isIdle = this.#marked.has(ref.lease) && !this.#toUnmark.has(ref.lease);
+        if (isIdle) this.#toMark.set(ref.lease, ref);
+      }
+      throw error;
+    }
+    for (const { lease } of renewed) this.#marked.delete(lease);
+    this.#clockDueMs = Math.max(elapsedMs + FIRST_INTERVAL_MS, elapsedMs * INTERVAL_GROWTH);
+  }
+}

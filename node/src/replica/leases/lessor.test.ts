@@ -1,0 +1,190 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { appliedUpTo, endOf, term } from "../../../testing/replica/replica.ts";
+import type { Command } from "../../kv/index.ts";
+import type { LeaseChange } from "../ports.ts";
+import { LeaseKeeper } from "./lessor.ts";
+
+const granted = (lease: bigint, ttlMs: number): LeaseChange => ({
+  type: "granted",
+  lease,
+  ttlMs,
+  grantedAt: 9,
+});
+
+/** The part of a leader that a keeper sees, in the hands of a test. */
+class Leader {
+  role: "leader" | "follower" = "leader";
+  term = 1;
+  nowMs = 0;
+  /** On the disk. */
+  hasRoom = true;
+  /** In the state. */
+  readonly leases = new Map<bigint, number>();
+  readonly proposed: Command[] = [];
+  /** Called with each proposal. */
+  propose: () => Promise<unknown> = () => Promise.resolve();
+  /** Ends a round of heartbeats. */
+  confirm: () => void = () => undefined;
+  readonly keeper = new LeaseKeeper({
+    reader: {
+      lease: () => undefined,
+      leases: (from, max) =>
+        [...this.leases]
+          .map(([id, ttlMs]) => ({ id, ttlMs, owner: "", grantedAt: 3, idleSinceMs: null }))
+          .filter(({ id }) => id >= from)
+          .toSorted((one, other) => Number(one.id - other.id))
+          .slice(0, max),
+    },
+    pauseMs: 1000,
+    monotonicMs: () => this.nowMs,
+    status: () => ({ role: this.role, term: term(this.term) }),
+    confirm: () =>
+      new Promise<void>((resolve) => {
+        this.confirm = resolve;
+      }),
+    propose: (command) => {
+      this.proposed.push(command);
+      return this.propose();
+    },
+    takesExpiry: () => this.hasRoom,
+  });
+
+  /** Applies entries of the present term. */
+  apply(...leases: readonly LeaseChange[]): void {
+    const { summary, ...applied } = appliedUpTo(9);
+    const appliedTerm = term(this.term);
+    // A leader takes the leases of its first batch from the state.
+    for (const batch of [[], leases]) {
+      this.keeper.applied({ ...applied, summary: { ...summary, appliedTerm }, leases: batch });
+    }
+  }
+
+  /** @returns leases whose end was proposed up to then */
+  async run(toMs: number): Promise<readonly bigint[]> {
+    const before = this.proposed.length;
+    for (; this.nowMs < toMs; this.nowMs += 50) {
+      this.keeper.tick();
+      await undefined;
+    }
+    return this.proposed
+      .slice(before)
+      .flatMap((command) => (command.type === "expireLease" ? [command.lease] : []));
+  }
+
+  renew(lease: bigint): Promise<readonly number[] | null> {
+    return this.keeper.answer([{ lease, renews: true }]);
+  }
+}
+
+test("a new leader gives every lease its whole time before it ends any", async () => {
+  const leader = new Leader();
+  for (let id = 1n; id <= 2500n; id += 1n) leader.leases.set(id, 60_000);
+  leader.leases.set(7n, 1000);
+  // Not before it has applied an entry of its own term.
+  assert.deepEqual(await leader.run(5000), []);
+  leader.apply();
+  assert.deepEqual(await leader.run(5900), []);
+  assert.deepEqual(await leader.run(6200), [7n]);
+  const ends = leader.proposed.filter(({ type }) => type !== "checkpointLeases");
+  assert.deepEqual(ends, [{ type: "expireLease", lease: 7n, term: 1, grantedAt: 3 }]);
+  assert.equal(leader.keeper.size, 2500);
+});
+
+test("a renewal counts once the leader has proved that it still leads", async () => {
+  const leader = new Leader();
+  leader.apply(granted(1n, 1000));
+  const renewal = leader.renew(1n);
+  assert.equal(await endOf(renewal), "pending");
+  leader.confirm();
+  assert.deepEqual(await renewal, [1000]);
+  leader.apply({ type: "revoked", lease: 1n });
+  const late = leader.renew(1n);
+  leader.confirm();
+  assert.deepEqual(await late, [0], "it was revoked");
+});
+
+test("what happens to leases is counted", async () => {
+  const leader = new Leader();
+  leader.apply(granted(1n, 1000), granted(2n, 1000), { type: "revoked", lease: 2n });
+  for (const lease of [1n, 2n]) {
+    const renewal = leader.renew(lease);
+    leader.confirm();
+    await renewal;
+  }
+  leader.role = "follower";
+  leader.apply({ type: "expired", lease: 1n });
+  const counts = { granted: 2, revoked: 1, expired: 1, renewed: 1 };
+  assert.deepEqual(leader.keeper.counts, counts);
+});
+
+test("a leader that was deposed while it slept answers no renewal and ends no lease", async () => {
+  const leader = new Leader();
+  leader.apply(granted(1n, 1000));
+  const renewal = leader.renew(1n);
+  leader.role = "follower";
+  leader.confirm();
+  assert.equal(await renewal, null);
+  assert.deepEqual(await leader.run(5000), []);
+  // The same when it leads again by then.
+  leader.role = "leader";
+  leader.apply();
+  const late = leader.renew(1n);
+  leader.term = 3;
+  leader.apply();
+  leader.confirm();
+  assert.equal(await late, null);
+});
+
+test("an end that isn't known to be in the log is proposed again", async () => {
+  const leader = new Leader();
+  leader.propose = () => Promise.reject(new Error("the leader is overloaded"));
+  leader.apply(granted(1n, 100));
+  assert.ok((await leader.run(1000)).length > 1);
+  leader.propose = () => Promise.resolve();
+  leader.apply({ type: "revoked", lease: 1n });
+  assert.deepEqual(await leader.run(2000), []);
+});
+
+test("on a full disk, leases last until there is room, and can be renewed until then", async () => {
+  const leader = new Leader();
+  leader.apply(granted(1n, 100), granted(2n, 100));
+  leader.hasRoom = false;
+  assert.deepEqual(await leader.run(1000), []);
+  const renewal = leader.renew(1n);
+  leader.confirm();
+  assert.deepEqual(await renewal, [100]);
+  leader.hasRoom = true;
+  assert.deepEqual(await leader.run(1050), [2n]);
+  assert.deepEqual(await leader.run(1200), [1n]);
+});
+
+test("leases that end together are ended in portions", async () => {
+  const leader = new Leader();
+  leader.propose = () => new Promise(() => undefined);
+  leader.apply(...Array.from({ length: 500 }, (_, id) => granted(BigInt(id + 1), 100)));
+  const ended = await leader.run(1000);
+  assert.equal(ended.length, 256);
+  const renewal = leader.renew(500n);
+  leader.confirm();
+  assert.deepEqual(await renewal, [100]);
+});
+
+test("a lease that is granted or renewed between two ticks counts from that moment", async () => {
+  const leader = new Leader();
+  leader.apply(granted(1n, 1000));
+  await leader.run(150);
+  // The last tick was at 100 ms.
+  leader.nowMs = 140;
+  const renewal = leader.renew(1n);
+  leader.confirm();
+  await renewal;
+  leader.nowMs = 200;
+  await leader.run(250);
+  leader.nowMs = 240;
+  leader.apply(granted(2n, 1000));
+  leader.nowMs = 250;
+  assert.deepEqual(await leader.run(1150), []);
+  assert.deepEqual(await leader.run(1250), [1n]);
+  assert.deepEqual(await leader.run(1350), [2n]);
+});

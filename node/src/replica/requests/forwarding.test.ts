@@ -1,0 +1,331 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { appended, at, statusWith } from "../../../testing/replica/replica.ts";
+import { DecodeError } from "../../codec/index.ts";
+import {
+  type Command,
+  type CommandResult,
+  encodeCommand,
+  FEATURE_VERSION,
+  readHeader,
+  toRevision,
+} from "../../kv/index.ts";
+import { type NodeId, type Term, toNodeId, toTerm } from "../../raft/index.ts";
+import type { PeerMessage } from "../ports.ts";
+import { Forwarding } from "./forwarding.ts";
+import { ProposalTable } from "./proposals.ts";
+
+const ORIGIN = 77;
+const SELF = toNodeId(1);
+const LEADER = toNodeId(2);
+const LATE = 1000;
+const FORWARD_BYTES_MAX = 200;
+const PROPOSALS_MAX = 3;
+const done: CommandResult = { type: "put", revision: toRevision(1), created: true };
+
+const command = {
+  type: "put",
+  key: Uint8Array.of(1),
+  value: Uint8Array.of(2),
+  condition: { type: "none" },
+} as const satisfies Command;
+
+/** A follower's routing with everything it sends. */
+class Bench {
+  readonly table = new ProposalTable({ proposalsMax: PROPOSALS_MAX, proposalBytesMax: 10_000 }, 0);
+  readonly sent: PeerMessage[] = [];
+  isReachable = true;
+  /** Messages that the connection to the leader still takes. */
+  room = Number.POSITIVE_INFINITY;
+  nowMs = 0;
+  readonly forwarding = new Forwarding(this.table, {
+    origin: ORIGIN,
+    forwardedMax: 2,
+    forwardBytesMax: FORWARD_BYTES_MAX,
+    send: (_to, message) => this.sent.push(message),
+    reaches: () => this.isReachable && this.sent.length < this.room,
+    clock: { wallMs: () => 5, monotonicMs: () => this.nowMs },
+  });
+
+  propose(valueBytes: number = 1): Promise<CommandResult> {
+    const large = { ...command, value: new Uint8Array(valueBytes) };
+    return this.table.add(LATE, (sequence) =>
+      encodeCommand({ origin: ORIGIN, sequence, timestampMs: 0 }, large),
+    );
+  }
+
+  /** @param leaderMs the time that the leader has sent just now; null: none yet */
+  route(
+    leader: NodeId | null,
+    term: Term,
+    leaderMs: number | null = 0,
+  ): ReturnType<Forwarding["route"]> {
+    if (leaderMs !== null) {
+      this.forwarding.heardClock({ type: "leaderClock", term, leaderMs });
+    }
+    return this.forwarding.route(statusWith({ leader, term }), this.nowMs);
+  }
+
+  tick(): void {
+    this.forwarding.tick(statusWith(), this.nowMs);
+  }
+
+  forwards(): number[][] {
+    return this.sent.flatMap((message) =>
+      message.type === "forward" ? [message.proposals.map(({ sequence }) => sequence)] : [],
+    );
+  }
+}
+
+test("all proposals of a turn leave in one message, once", async () => {
+  const bench = new Bench();
+  const results = [bench.propose(), bench.propose()];
+  bench.route(LEADER, toTerm(3));
+  bench.route(LEADER, toTerm(3));
+  assert.deepEqual(bench.forwards(), [[0, 1]]);
+  bench.table.settle([0, 1].map((sequence) => ({ sequence, result: done })));
+  await Promise.all(results);
+});
+
+test("proposals beyond the bytes of a message leave in the next one, in order", async () => {
+  for (const { sizes, messages } of [
+    { sizes: [10, 500, 20], messages: [[0], [1], [2]] },
+    { sizes: [10, 20, 150], messages: [[0, 1], [2]] },
+  ]) {
+    const bench = new Bench();
+    const results = sizes.map((valueBytes) => bench.propose(valueBytes));
+    bench.route(LEADER, toTerm(3));
+    assert.deepEqual(bench.forwards(), messages);
+    bench.table.settle(sizes.map((_, sequence) => ({ sequence, result: done })));
+    await Promise.all(results);
+  }
+});
+
+test("what the connection to the leader has no room for waits instead of being lost", async () => {
+  const bench = new Bench();
+  const results = [10, 500, 20].map((valueBytes) => bench.propose(valueBytes));
+  bench.room = 1;
+  bench.route(LEADER, toTerm(3));
+  assert.deepEqual(bench.forwards(), [[0]]);
+  bench.room = 3;
+  bench.route(LEADER, toTerm(3));
+  assert.deepEqual(bench.forwards(), [[0], [1], [2]]);
+  bench.table.settle([0, 1, 2].map((sequence) => ({ sequence, result: done })));
+  await Promise.all(results);
+});
+
+/** The bytes of a command, changed. */
+const altered = (change: (bytes: Uint8Array) => void): Uint8Array => {
+  // Memory of its own, so that a view on all of it is one on the command.
+  const bytes = Uint8Array.from(encodeCommand({ origin: 9, sequence: 4, timestampMs: 0 }, command));
+  change(bytes);
+  return bytes;
+};
+
+test("a leader takes nothing of a forward with a command that it cannot read", () => {
+  const good = {
+    sequence: 3,
+    expiresAtMs: LATE,
+    data: altered((bytes) => new DataView(bytes.buffer).setUint32(14, 3)),
+  };
+  const bad: Readonly<Record<string, Uint8Array>> = {
+    "a newer format": altered((bytes) => bytes.set([FEATURE_VERSION + 1], 0)),
+    "a newer command": altered((bytes) => bytes.set([99], 1)),
+    "damaged inside": altered((bytes) => bytes.fill(0xff, 26)),
+    "cut off": altered(() => undefined).subarray(0, 27),
+    "with bytes too many": Buffer.concat([altered(() => undefined), Uint8Array.of(0)]),
+    "of another node": altered((bytes) => bytes.set([8], 9)),
+    "of another sequence": altered((bytes) => bytes.set([5], 17)),
+    empty: new Uint8Array(0),
+  };
+  for (const [what, data] of Object.entries(bad)) {
+    const bench = new Bench();
+    const proposals = [good, { sequence: 4, expiresAtMs: LATE, data }];
+    const message = { type: "forward", origin: 9, term: toTerm(3), proposals } as const;
+    assert.throws(() => bench.forwarding.receive(LEADER, message), DecodeError, what);
+    const alone = { ...message, proposals: [good] };
+    // Twice as many fit (forwardedMax is 2): the refused message holds no room.
+    assert.equal(bench.forwarding.receive(LEADER, alone).length, 1, what);
+    assert.equal(bench.forwarding.receive(LEADER, alone).length, 1, what);
+  }
+});
+
+test("nothing is routed without a leader or to one that cannot be reached", async () => {
+  const bench = new Bench();
+  const result = bench.propose();
+  bench.route(null, toTerm(3));
+  bench.isReachable = false;
+  bench.route(LEADER, toTerm(3));
+  assert.deepEqual(bench.forwards(), []);
+  bench.table.expire(LATE);
+  await assert.rejects(result, { code: "NO_LEADER" });
+});
+
+test("what an earlier term did not apply before a later one is routed again", async () => {
+  const bench = new Bench();
+  const result = bench.propose();
+  bench.route(LEADER, toTerm(3));
+  bench.table.revive(toTerm(3));
+  bench.route(LEADER, toTerm(3));
+  assert.equal(bench.forwards().length, 1, "an entry of the same term proves nothing");
+  bench.table.revive(toTerm(4));
+  bench.route(LEADER, toTerm(4));
+  assert.deepEqual(bench.forwards(), [[0], [0]]);
+  bench.table.settle([{ sequence: 0, result: done }]);
+  assert.deepEqual(await result, done);
+});
+
+test("a late refusal of an earlier routing does not route a proposal twice", async () => {
+  const bench = new Bench();
+  const result = bench.propose();
+  bench.route(LEADER, toTerm(3));
+  bench.table.revive(toTerm(4));
+  bench.route(LEADER, toTerm(4));
+  const refusal = { type: "forwardRejected", origin: ORIGIN, sequences: [0] } as const;
+  bench.forwarding.refused(LEADER, { ...refusal, term: toTerm(3), reason: "notLeader" });
+  bench.tick();
+  bench.route(LEADER, toTerm(4));
+  assert.equal(bench.forwards().length, 2);
+  bench.table.settle([{ sequence: 0, result: done }]);
+  await result;
+});
+
+test("a refused proposal is routed again at the next tick, not at once", async () => {
+  const bench = new Bench();
+  const result = bench.propose();
+  const [input] = bench.route(SELF, toTerm(3));
+  assert.equal(input?.type, "propose");
+  const id = input?.type === "propose" ? input.id : -1;
+  bench.forwarding.rejected([{ id, reason: "leaderNotReady", detail: "handing over" }]);
+  assert.deepEqual(bench.route(SELF, toTerm(3)), []);
+  bench.tick();
+  assert.equal(bench.route(SELF, toTerm(3)).length, 1);
+  bench.table.settle([{ sequence: 0, result: done }]);
+  await result;
+});
+
+test("a routed proposal past its deadline is of unknown outcome", async () => {
+  const bench = new Bench();
+  const result = bench.propose();
+  bench.route(LEADER, toTerm(3));
+  bench.table.expire(LATE);
+  await assert.rejects(result, { code: "OUTCOME_UNKNOWN" });
+});
+
+test("a snapshot leaves what was routed in doubt and what is parked as it is", async () => {
+  const bench = new Bench();
+  const routed = bench.propose();
+  bench.route(LEADER, toTerm(3));
+  const parked = bench.propose();
+  bench.table.doubt();
+  await assert.rejects(routed, { code: "OUTCOME_UNKNOWN" });
+  bench.route(LEADER, toTerm(4));
+  assert.deepEqual(bench.forwards(), [[0], [1]]);
+  bench.table.settle([{ sequence: 1, result: done }]);
+  await parked;
+});
+
+test("proposals beyond the limit are refused and were never routed", async () => {
+  const bench = new Bench();
+  const results = [bench.propose(), bench.propose(), bench.propose()];
+  await assert.rejects(bench.propose(), { code: "OVERLOADED" });
+  bench.table.abandon("SHUTTING_DOWN", "the end");
+  for (const result of results) await assert.rejects(result, { code: "SHUTTING_DOWN" });
+});
+
+test("forwarded proposals beyond the limit are refused with the term they were for", () => {
+  const bench = new Bench();
+  const proposals = [0, 1, 2].map((sequence) => ({
+    sequence,
+    expiresAtMs: LATE,
+    data: new Uint8Array(64),
+  }));
+  const message = { type: "forward", origin: 9, term: toTerm(3), proposals } as const;
+  assert.deepEqual(bench.forwarding.receive(LEADER, message), []);
+  assert.deepEqual(bench.sent, [
+    {
+      type: "forwardRejected",
+      origin: 9,
+      term: toTerm(3),
+      sequences: [0, 1, 2],
+      reason: "overloaded",
+    },
+  ]);
+});
+
+test("the leader proposes to its own core, stamped with its clock", async () => {
+  const bench = new Bench();
+  const result = bench.propose();
+  const [input] = bench.route(SELF, toTerm(3));
+  assert.ok(input?.type === "propose" && input.term === 3);
+  assert.deepEqual(readHeader(input.data), { origin: ORIGIN, sequence: 0, timestampMs: 5 });
+  assert.deepEqual(bench.sent, []);
+  bench.table.settle([{ sequence: 0, result: done }]);
+  await result;
+});
+
+test("what the leader has no room for is refused for good", async () => {
+  const bench = new Bench();
+  const result = bench.propose();
+  const [input] = bench.route(SELF, toTerm(3));
+  const id = input?.type === "propose" ? input.id : -1;
+  bench.forwarding.rejected([{ id, reason: "overloaded", detail: "test" }]);
+  await assert.rejects(result, { code: "OVERLOADED" });
+});
+
+test("refusals go back to the node, the life and the term they came from", () => {
+  const bench = new Bench();
+  const proposals = [0, 1].map((sequence) => ({
+    sequence,
+    expiresAtMs: LATE,
+    data: encodeCommand({ origin: 9, sequence, timestampMs: 0 }, command),
+  }));
+  const message = { type: "forward", origin: 9, term: toTerm(3), proposals } as const;
+  const inputs = bench.forwarding.receive(LEADER, message);
+  const ids = inputs.map((input) => (input.type === "propose" ? input.id : -1));
+  bench.forwarding.accepted(appended({ id: ids[0] ?? -1, index: at(1), term: toTerm(3) }));
+  bench.forwarding.rejected(ids.map((id) => ({ id, reason: "notLeader", detail: "test" })));
+  const refusal = { type: "forwardRejected", origin: 9, term: toTerm(3), sequences: [1] };
+  assert.deepEqual(bench.sent, [{ ...refusal, reason: "notLeader" }]);
+});
+
+test("a write is forwarded only with its deadline in the leader's clock", async () => {
+  const bench = new Bench();
+  const result = bench.propose();
+  bench.nowMs = 400;
+  bench.route(LEADER, toTerm(3), null);
+  assert.deepEqual(bench.forwards(), [], "the leader has not sent its time");
+  bench.route(LEADER, toTerm(3), 70_000);
+  const [message] = bench.sent;
+  assert.ok(message?.type === "forward");
+  assert.equal(message.proposals[0]?.expiresAtMs, 70_000 + LATE - 400);
+  bench.table.settle([{ sequence: 0, result: done }]);
+  await result;
+});
+
+test("a leader appends nothing that has expired under way, and says so", () => {
+  const bench = new Bench();
+  const proposals = [0, 1].map((sequence) => ({
+    sequence,
+    expiresAtMs: LATE + sequence,
+    data: encodeCommand({ origin: 9, sequence, timestampMs: 0 }, command),
+  }));
+  const message = { type: "forward", origin: 9, term: toTerm(3), proposals } as const;
+  bench.nowMs = LATE;
+  assert.equal(bench.forwarding.receive(LEADER, message).length, 1);
+  const refusal = { type: "forwardRejected", origin: 9, term: toTerm(3), sequences: [0] };
+  assert.deepEqual(bench.sent, [{ ...refusal, reason: "expired" }]);
+});
+
+test("what expired too early in the leader's clock is routed again", async () => {
+  const bench = new Bench();
+  const result = bench.propose();
+  bench.route(LEADER, toTerm(3));
+  const refusal = { origin: ORIGIN, term: toTerm(3), sequences: [0], reason: "expired" } as const;
+  bench.forwarding.refused(LEADER, { type: "forwardRejected", ...refusal });
+  bench.tick();
+  bench.route(LEADER, toTerm(3));
+  assert.deepEqual(bench.forwards(), [[0], [0]]);
+  bench.table.settle([{ sequence: 0, result: done }]);
+  await result;
+});

@@ -1,0 +1,308 @@
+/**
+ * Routes proposals to whoever leads: into the core on the leader, in one message a turn on the
+ * others, or a few when they are large. It keeps whose proposals the core has, until that has taken
+ * or refused them. A proposal goes again only when it is certain that it was not appended: a leader
+ * said so, or an entry of a later term is applied and it was not before.
+ */
+import { DecodeError } from "../../codec/index.ts";
+import { type Command, decodeCommand, stampTimestamp } from "../../kv/index.ts";
+import {
+  type Input,
+  type NodeId,
+  type RaftStatus,
+  type Rejection,
+  type Term,
+  toTerm,
+} from "../../raft/index.ts";
+import type {
+  Applied,
+  ForwardedProposal,
+  ForwardRefusal,
+  PeerMessage,
+  Runtime,
+  StateSummary,
+} from "../ports.ts";
+import type { ReplicaErrorCode } from "../service.ts";
+import { LeaderClock } from "./leader-clock.ts";
+import { NumberedQueue } from "./numbered-queue.ts";
+import type { Accepted, PendingRequests } from "./pending-requests.ts";
+import type { PendingProposal, ProposalTable } from "./proposals.ts";
+import { requestCount, requestKind, toRequestId } from "./request-id.ts";
+
+type Forward = Extract<PeerMessage, { type: "forward" }>;
+
+/** A proposal in the core. */
+interface Routed {
+  /** The node that forwarded it; null: it is this node's own. */
+  readonly from: NodeId | null;
+  readonly origin: number;
+  readonly term: Term;
+  readonly sequence: number;
+}
+
+export interface ForwardingPorts {
+  readonly origin: number;
+  /** Forwarded proposals that may wait for the core at once; above it they are refused. */
+  readonly forwardedMax: number;
+  /** Commands in one message to the leader; it holds one at least. */
+  readonly forwardBytesMax: number;
+  send(to: NodeId, message: PeerMessage): void;
+  /** False when what is sent to the peer now is likely to be dropped. */
+  reaches(peer: NodeId): boolean;
+  readonly clock: Pick<Runtime, "wallMs" | "monotonicMs">;
+}
+
+/** A leader sends its time to the other members every so many ticks. */
+const clockTicks = 4;
+
+/**
+ * Reasons after which the same proposal may be routed again: it was not appended. One that expired
+ * in the leader's clock may have been a little early; its own node ends it when its time has come.
+ */
+const mayRouteAgain = (reason: ForwardRefusal): boolean =>
+  reason === "notLeader" || reason === "leaderNotReady" || reason === "expired";
+
+interface RefusedGroup {
+  readonly to: NodeId;
+  readonly message: PeerMessage;
+  readonly sequences: number[];
+}
+
+const groupOf = (
+  to: NodeId,
+  about: { readonly origin: number; readonly term: Term; readonly reason: ForwardRefusal },
+): RefusedGroup => {
+  const sequences: number[] = [];
+  return { to, message: { type: "forwardRejected", ...about, sequences }, sequences };
+};
+
+/**
+ * What is appended is applied by every replica, and one that cannot read it must end: a damaged or
+ * a newer command must never get so far.
+ */
+function checkForwarded(
+  from: NodeId,
+  origin: number,
+  { sequence, data }: ForwardedProposal,
+): Command["type"] {
+  const { header, command } = decodeCommand(data);
+  if (header.origin === origin && header.sequence === sequence) return command.type;
+  throw new DecodeError(
+    `node ${from} forwarded ${header.origin}/${header.sequence} as ${origin}/${sequence}`,
+  );
+}
+
+/**
+ * What only a leader proposes, from what it knows itself: with a wrong hash, another node could
+ * have all replicas declared corrupt. A leader that was just deposed forwards one, and plans anew
+ * if it leads again.
+ */
+const isInternal = (type: Command["type"]): boolean =>
+  type === "verifyHash" ||
+  type === "changeSettings" ||
+  type === "expireLease" ||
+  type === "checkpointLeases";
+
+export class Forwarding implements PendingRequests {
+  readonly #table: ProposalTable;
+  readonly #ports: ForwardingPorts;
+  /** Proposals that the core has not answered yet, by the count in their request id. */
+  readonly #routed = new NumberedQueue<Routed>();
+  /** A leader has just refused some: it would refuse them again. */
+  #waitForLeaderChange = false;
+  readonly #leaderClock = new LeaderClock();
+  /** The last term in which this node, as its leader, has sent its time. */
+  #announcedTerm: Term | null = null;
+  /** Of the last applied entry. */
+  #appliedTerm: Term = toTerm(0);
+  #ticks = 0;
+
+  constructor(table: ProposalTable, ports: ForwardingPorts) {
+    this.#table = table;
+    this.#ports = ports;
+  }
+
+  /**
+   * Routes what is parked. The inputs are for the core, when this node leads. Nothing is routed to
+   * a leader that cannot be reached: it would be lost, and its client would wait in doubt for what
+   * the next leader can do as soon as it is elected.
+   */
+  route(status: RaftStatus, nowMs: number): readonly Input[] {
+    const { id: self, leader, term } = status;
+    if (leader === self && term !== this.#announcedTerm) this.#announceClock(status);
+    if (leader === null || this.#waitForLeaderChange || !this.#table.hasParked) return [];
+    if (leader !== self && !this.#canForward(leader, term)) return [];
+    const proposals = this.#table.takeParked(term, nowMs);
+    if (leader === self) return this.#toCore(proposals, term);
+    this.#toLeader(leader, proposals, term);
+    return [];
+  }
+
+  /** Parked proposals that a leader refused wait for the next tick, lest they spin. */
+  tick(status: RaftStatus, nowMs: number): void {
+    const { id, leader } = status;
+    this.#table.expire(nowMs, leader === id || (leader !== null && this.#ports.reaches(leader)));
+    this.#waitForLeaderChange = false;
+    this.#ticks += 1;
+    if (status.role === "leader" && this.#ticks % clockTicks === 0) this.#announceClock(status);
+  }
+
+  /** The leader of a term has sent its time. */
+  heardClock({ term, leaderMs }: Extract<PeerMessage, { type: "leaderClock" }>): void {
+    this.#leaderClock.heard(term, leaderMs, this.#ports.clock.monotonicMs());
+  }
+
+  /**
+   * Proposals that another node forwarded here.
+   * @throws DecodeError for a command that this node cannot read: none of the message is taken
+   */
+  receive(from: NodeId, message: Forward): readonly Input[] {
+    const { origin, term, proposals } = message;
+    if (this.#routed.size + proposals.length > this.#ports.forwardedMax) {
+      this.refuse(from, message, "overloaded");
+      return [];
+    }
+    const internal = proposals.filter((one) => isInternal(checkForwarded(from, origin, one)));
+    // The one reason after which it isn't routed again.
+    this.refuse(from, { ...message, proposals: internal }, "overloaded");
+    const clients = proposals.filter((one) => !internal.includes(one));
+    const nowMs = this.#ports.clock.monotonicMs();
+    const expired = clients.filter(({ expiresAtMs }) => expiresAtMs <= nowMs);
+    this.refuse(from, { ...message, proposals: expired }, "expired");
+    const timely = clients.filter(({ expiresAtMs }) => expiresAtMs > nowMs);
+    const now = this.#ports.clock.wallMs();
+    return timely.map(({ data, sequence }) => {
+      stampTimestamp(data, now);
+      return { type: "propose", id: this.#begin({ from, origin, term, sequence }), data, term };
+    });
+  }
+
+  /** Tells the node that forwarded them that none of these was appended. */
+  refuse(from: NodeId, { origin, term, proposals }: Forward, reason: ForwardRefusal): void {
+    if (proposals.length === 0) return;
+    const sequences = proposals.map(({ sequence }) => sequence);
+    this.#ports.send(from, { type: "forwardRejected", origin, term, sequences, reason });
+  }
+
+  /** The core appended these: whose they are learns the rest by applying them. */
+  accepted({ accepted }: Accepted): void {
+    for (const { id } of accepted) this.#take(id);
+  }
+
+  /** The core refused these: local ones are parked or failed, forwarded ones sent back. */
+  rejected(rejections: readonly Rejection[]): void {
+    const byPeer = new Map<string, RefusedGroup>();
+    for (const { id, reason, detail } of rejections) {
+      const routed = this.#take(id);
+      if (routed === undefined) continue;
+      const { from, origin, term, sequence } = routed;
+      if (from === null) {
+        this.#refuse(routed, reason, detail);
+        continue;
+      }
+      const key = `${from}/${origin}/${term}/${reason}`;
+      const group = byPeer.get(key) ?? groupOf(from, { origin, term, reason });
+      group.sequences.push(sequence);
+      byPeer.set(key, group);
+    }
+    for (const { to, message } of byPeer.values()) this.#ports.send(to, message);
+  }
+
+  applied({ summary: { appliedTerm }, settled }: Applied): void {
+    this.#table.settle(settled);
+    if (appliedTerm <= this.#appliedTerm) return;
+    this.#appliedTerm = appliedTerm;
+    this.#table.revive(appliedTerm);
+  }
+
+  replaced({ appliedTerm }: StateSummary): void {
+    this.#appliedTerm = appliedTerm;
+    this.#table.doubt();
+  }
+
+  abandon(code: ReplicaErrorCode, detail: string): void {
+    this.#table.abandon(code, detail);
+  }
+
+  /** The leader of another node did not append these local proposals. */
+  refused(from: NodeId, message: Extract<PeerMessage, { type: "forwardRejected" }>): void {
+    const { origin, term, reason } = message;
+    if (origin !== this.#ports.origin) return;
+    for (const sequence of message.sequences) {
+      this.#refuse({ term, sequence }, reason, `node ${from} answered ${reason}`);
+    }
+  }
+
+  /** The leader of `term` did not append it. One that was routed again since is not meant. */
+  #refuse(
+    { term, sequence }: Pick<Routed, "term" | "sequence">,
+    reason: ForwardRefusal,
+    detail: string,
+  ): void {
+    if (!this.#table.isRoutedIn(sequence, term)) return;
+    if (!mayRouteAgain(reason)) {
+      this.#table.fail(sequence, "OVERLOADED", `the leader refused the proposal: ${detail}`);
+      return;
+    }
+    this.#table.park(sequence);
+    this.#waitForLeaderChange = true;
+  }
+
+  #begin(routed: Routed): number {
+    return toRequestId("proposal", this.#routed.push(routed));
+  }
+
+  /** Undefined for a request of another kind. */
+  #take(id: number): Routed | undefined {
+    return requestKind(id) === "proposal" ? this.#routed.take(requestCount(id)) : undefined;
+  }
+
+  /** Without its time, no deadline could go with what is sent to a leader. */
+  #canForward(leader: NodeId, term: Term): boolean {
+    return this.#leaderClock.knows(term) && this.#ports.reaches(leader);
+  }
+
+  #announceClock({ id, term, configuration }: RaftStatus): void {
+    this.#announcedTerm = term;
+    const leaderMs = Math.floor(this.#ports.clock.monotonicMs());
+    for (const member of configuration.members) {
+      if (member.id !== id) this.#ports.send(member.id, { type: "leaderClock", term, leaderMs });
+    }
+  }
+
+  #toCore(proposals: readonly PendingProposal[], term: Term): readonly Input[] {
+    const now = this.#ports.clock.wallMs();
+    return proposals.map(({ sequence, data }) => {
+      stampTimestamp(data, now);
+      const { origin } = this.#ports;
+      const id = this.#begin({ from: null, origin, term, sequence });
+      return { type: "propose", id, data, term };
+    });
+  }
+
+  /** What the connection has no room for is parked again: it would be dropped. */
+  #toLeader(leader: NodeId, proposals: readonly PendingProposal[], term: Term): void {
+    if (proposals.length === 0) return;
+    const { origin, forwardBytesMax } = this.#ports;
+    let forwarded: ForwardedProposal[] = [];
+    let bytes = 0;
+    const send = (): void => {
+      if (this.#ports.reaches(leader)) {
+        this.#ports.send(leader, { type: "forward", origin, term, proposals: forwarded });
+      } else {
+        for (const { sequence } of forwarded) this.#table.park(sequence);
+      }
+    };
+    for (const { sequence, data, deadlineAtMs } of proposals) {
+      if (forwarded.length > 0 && bytes + data.length > forwardBytesMax) {
+        send();
+        forwarded = [];
+        bytes = 0;
+      }
+      const expiresAtMs = this.#leaderClock.toLeaderMs(deadlineAtMs);
+      forwarded.push({ sequence, data, expiresAtMs });
+      bytes += data.length;
+    }
+    send();
+  }
+}

@@ -1,0 +1,34 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { toTerm } from "../../raft/index.ts";
+import { LeaderClock } from "./leader-clock.ts";
+
+test("a deadline is never later in the leader's clock, however long its time was under way", () => {
+  for (const leaderAheadMs of [-1_000_000, 0, 5_000.5]) {
+    for (const delayMs of [0, 3, 10_000]) {
+      const clock = new LeaderClock();
+      const sentAtMs = 2_000_000;
+      clock.heard(toTerm(1), sentAtMs + leaderAheadMs, sentAtMs + delayMs);
+      const deadlineMs = sentAtMs + 60_000;
+      const trueMs = deadlineMs + leaderAheadMs;
+      const leaderMs = clock.toLeaderMs(deadlineMs);
+      assert.ok(leaderMs <= trueMs && leaderMs > trueMs - delayMs - 1, `${leaderMs}, ${trueMs}`);
+    }
+  }
+});
+
+test("the clock of a leader is that of its term", () => {
+  const clock = new LeaderClock();
+  assert.equal(clock.knows(toTerm(1)), false);
+  clock.heard(toTerm(2), 100, 0);
+  clock.heard(toTerm(1), 900, 0);
+  assert.equal(clock.knows(toTerm(1)), false, "a deposed leader still sends its time");
+  assert.equal(clock.knows(toTerm(2)), true);
+  assert.equal(clock.toLeaderMs(5), 105);
+});
+
+test("whatever time a member sends, a deadline fits into a message", () => {
+  const clock = new LeaderClock();
+  clock.heard(toTerm(1), Number.MAX_SAFE_INTEGER, 0);
+  assert.equal(clock.toLeaderMs(60_000), Number.MAX_SAFE_INTEGER);
+});

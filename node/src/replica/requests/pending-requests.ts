@@ -1,0 +1,44 @@
+/**
+ * What every kind of request has in common that waits for the leader or the log: proposals, reads,
+ * administrative requests. The driver calls all of them at the same moments and knows nothing else
+ * about how they wait.
+ */
+import type {
+  Acceptance,
+  Effects,
+  Input,
+  LogIndex,
+  RaftStatus,
+  Rejection,
+} from "../../raft/index.ts";
+import type { Applied, StateSummary } from "../ports.ts";
+import type { ReplicaErrorCode } from "../service.ts";
+
+/** What the core took on in one step. */
+export type Accepted = Pick<Effects, "accepted" | "reads" | "transferred">;
+
+/**
+ * Whether the entry that the core accepted is the one at its index now, and not another leader's;
+ * null when a snapshot has taken its place.
+ */
+export type Survived = (acceptance: Acceptance) => boolean | null;
+
+export interface PendingRequests {
+  /**
+   * Before each step: sends what can go now. Returns inputs for the core. A follower sends some
+   * requests to the leader as messages instead.
+   */
+  route(status: RaftStatus, nowMs: number): readonly Input[];
+  /** After a step. Ids of other kinds are ignored, here and in `rejected`. */
+  accepted(accepted: Accepted, appliedIndex: LogIndex): void;
+  /** After a step, if the core refused anything. */
+  rejected(rejections: readonly Rejection[]): void;
+  /** This node has applied entries. */
+  applied(applied: Applied, survived: Survived): void;
+  /** A snapshot replaced the state. Nobody knows what the entries before it did. */
+  replaced(summary: StateSummary): void;
+  /** Ends requests whose deadline has passed. Those that were refused may be routed again. */
+  tick(status: RaftStatus, nowMs: number): void;
+  /** Ends all requests: this node doesn't serve any more. */
+  abandon(code: ReplicaErrorCode, detail: string): void;
+}

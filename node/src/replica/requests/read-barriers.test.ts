@@ -1,0 +1,74 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { appliedUpTo, at, endOf, granted, statusWith } from "../../../testing/replica/replica.ts";
+import { ReadBarriers } from "./read-barriers.ts";
+import { requestKind } from "./request-id.ts";
+
+const STATUS = statusWith();
+
+const ask = (reads: ReadBarriers, nowMs: number = 0): number => {
+  const [input] = reads.route(STATUS, nowMs);
+  assert.ok(input?.type === "readIndex");
+  assert.equal(requestKind(input.id), "read");
+  return input.id;
+};
+
+test("reads of one turn share a barrier and wait until its index is applied", async () => {
+  const reads = new ReadBarriers(10);
+  const two = [reads.wait(1000), reads.wait(1000)];
+  const id = ask(reads);
+  assert.deepEqual(reads.route(STATUS, 0), []);
+  reads.accepted(granted({ id, index: at(5) }), at(4));
+  assert.equal(await endOf(Promise.race(two)), "pending");
+  reads.applied(appliedUpTo(5));
+  assert.deepEqual(await endOf(Promise.all(two)), [5, 5]);
+  assert.equal(reads.pending, 0);
+});
+
+test("a read that comes after a barrier was asked for needs the next one", async () => {
+  const reads = new ReadBarriers(10);
+  const first = reads.wait(1000);
+  const id = ask(reads);
+  const second = reads.wait(1000);
+  reads.accepted(granted({ id, index: at(1) }), at(1));
+  assert.equal(await endOf(first), 1);
+  assert.equal(await endOf(second), "pending");
+  assert.notEqual(ask(reads), id);
+});
+
+test("a dropped barrier is asked for again at the next tick, not before", async () => {
+  const reads = new ReadBarriers(10);
+  const read = reads.wait(1000);
+  reads.rejected([{ id: ask(reads), reason: "readDropped", detail: "test" }]);
+  assert.deepEqual(reads.route(STATUS, 0), []);
+  reads.tick(STATUS, 1);
+  reads.accepted(granted({ id: ask(reads), index: at(3) }), at(3));
+  assert.equal(await endOf(read), 3);
+});
+
+test("deadlines, limits and an end are told", async () => {
+  const reads = new ReadBarriers(2);
+  const short = reads.wait(10);
+  const long = reads.wait(100);
+  assert.equal(await endOf(reads.wait(100)), "OVERLOADED");
+  const id = ask(reads);
+  reads.tick(STATUS, 10);
+  assert.equal(await endOf(short), "DEADLINE_EXCEEDED");
+  reads.abandon("CORRUPT", "test");
+  assert.equal(await endOf(long), "CORRUPT");
+  reads.accepted(granted({ id, index: at(1) }), at(1));
+  assert.equal(reads.pending, 0);
+});
+
+test("the data is as old as the question whose answer is applied, not as the answer", async () => {
+  const reads = new ReadBarriers(10);
+  const read = reads.wait(1000);
+  assert.equal(reads.ageMs(100), null);
+  const id = ask(reads, 100);
+  reads.accepted(granted({ id, index: at(5) }), at(4));
+  assert.equal(reads.ageMs(900), null, "this node still lacks an entry");
+  reads.tick(STATUS, 1000);
+  assert.equal(await endOf(read), "DEADLINE_EXCEEDED");
+  reads.applied(appliedUpTo(5));
+  assert.equal(reads.ageMs(1100), 1000, "nobody waits any more, and it proves the same");
+});

@@ -1,0 +1,153 @@
+/**
+ * Reads that wait until the local state is linearizable (ReadIndex, §6.4). All reads that arrive
+ * in one turn of the loop share one barrier; a barrier that was dropped with its leader is asked
+ * for again, because a read has no effect.
+ */
+import type { Input, LogIndex, RaftStatus, Rejection } from "../../raft/index.ts";
+import type { Applied, StateSummary } from "../ports.ts";
+import { ReplicaError, type ReplicaErrorCode } from "../service.ts";
+import { DataAge } from "./data-age.ts";
+import { NumberedQueue } from "./numbered-queue.ts";
+import type { Accepted, PendingRequests } from "./pending-requests.ts";
+import { requestCount, requestKind, toRequestId } from "./request-id.ts";
+
+interface Waiter {
+  readonly deadlineAtMs: number;
+  readonly resolve: (index: LogIndex) => void;
+  readonly reject: (error: ReplicaError) => void;
+  done: boolean;
+}
+
+interface Asked {
+  readonly askedAtMs: number;
+  readonly waiters: readonly Waiter[];
+}
+
+interface Granted {
+  readonly index: LogIndex;
+  readonly waiters: readonly Waiter[];
+}
+
+export class ReadBarriers implements PendingRequests {
+  readonly #readsMax: number;
+  #joining: Waiter[] = [];
+  readonly #asked = new NumberedQueue<Asked>();
+  #granted: Granted[] = [];
+  readonly #age = new DataAge();
+  #waiting = 0;
+  #retryAtNextTick = false;
+
+  constructor(readsMax: number) {
+    this.#readsMax = readsMax;
+  }
+
+  /** Reads that wait. */
+  get pending(): number {
+    return this.#waiting;
+  }
+
+  /** Upper bound on the age of the applied state; null before the first barrier has passed. */
+  ageMs(nowMs: number): number | null {
+    return this.#age.ageMs(nowMs);
+  }
+
+  /** @throws ReplicaError OVERLOADED at the limit. */
+  wait(deadlineAtMs: number): Promise<LogIndex> {
+    if (this.#waiting >= this.#readsMax) {
+      const detail = `${this.#waiting} reads wait on this node (limit ${this.#readsMax})`;
+      return Promise.reject(new ReplicaError("OVERLOADED", detail));
+    }
+    this.#waiting += 1;
+    return new Promise((resolve, reject) => {
+      this.#joining.push({ deadlineAtMs, resolve, reject, done: false });
+    });
+  }
+
+  /** Asks for one barrier for all reads that joined since the last one. */
+  route(_status: RaftStatus, nowMs: number): readonly Input[] {
+    if (this.#joining.length === 0 || this.#retryAtNextTick) return [];
+    const count = this.#asked.push({ askedAtMs: nowMs, waiters: this.#joining });
+    this.#joining = [];
+    return [{ type: "readIndex", id: toRequestId("read", count) }];
+  }
+
+  accepted({ reads }: Accepted, appliedIndex: LogIndex): void {
+    for (const { id, index } of reads) {
+      const asked = this.#asked.take(requestCount(id));
+      if (asked === undefined) continue;
+      this.#granted.push({ index, waiters: asked.waiters });
+      this.#age.confirmed({ askedAtMs: asked.askedAtMs, index });
+    }
+    this.#serve(appliedIndex);
+  }
+
+  /** The core could not confirm them: their reads join the next barrier, at the next tick. */
+  rejected(rejections: readonly Rejection[]): void {
+    for (const { id } of rejections) {
+      const asked = requestKind(id) === "read" ? this.#asked.take(requestCount(id)) : undefined;
+      if (asked === undefined) continue;
+      this.#joining.push(...asked.waiters.filter((waiter) => !waiter.done));
+      this.#retryAtNextTick = true;
+    }
+  }
+
+  applied({ summary }: Applied): void {
+    this.#serve(summary.appliedIndex);
+  }
+
+  replaced(summary: StateSummary): void {
+    this.#serve(summary.appliedIndex);
+  }
+
+  /** Ends reads whose deadline has passed, and lets dropped ones be asked for again. */
+  tick(_status: RaftStatus, nowMs: number): void {
+    this.#retryAtNextTick = false;
+    const detail = "no quorum confirmed the read before its deadline";
+    this.#each((waiter) => {
+      if (waiter.deadlineAtMs <= nowMs) this.#reject(waiter, "DEADLINE_EXCEEDED", detail);
+    });
+    this.#joining = this.#joining.filter((waiter) => !waiter.done);
+    // A node that catches up for hours must not collect the barriers of all that time.
+    this.#granted = this.#granted.filter(({ waiters }) => waiters.some((waiter) => !waiter.done));
+  }
+
+  /** Ends all. */
+  abandon(code: ReplicaErrorCode, detail: string): void {
+    this.#each((waiter) => this.#reject(waiter, code, detail));
+    this.#joining = [];
+    this.#asked.clear();
+    this.#granted = [];
+  }
+
+  /** Serves the reads whose index is applied. */
+  #serve(appliedIndex: LogIndex): void {
+    this.#age.applied(appliedIndex);
+    if (this.#granted.length === 0) return;
+    const later: Granted[] = [];
+    for (const granted of this.#granted) {
+      if (granted.index > appliedIndex) later.push(granted);
+      else for (const waiter of granted.waiters) this.#resolve(waiter, granted.index);
+    }
+    this.#granted = later;
+  }
+
+  #each(visit: (waiter: Waiter) => void): void {
+    this.#joining.forEach(visit);
+    for (const { waiters } of this.#asked.values()) waiters.forEach(visit);
+    for (const granted of this.#granted) granted.waiters.forEach(visit);
+  }
+
+  #resolve(waiter: Waiter, index: LogIndex): void {
+    if (waiter.done) return;
+    waiter.done = true;
+    this.#waiting -= 1;
+    waiter.resolve(index);
+  }
+
+  #reject(waiter: Waiter, code: ReplicaErrorCode, detail: string): void {
+    if (waiter.done) return;
+    waiter.done = true;
+    this.#waiting -= 1;
+    waiter.reject(new ReplicaError(code, detail));
+  }
+}

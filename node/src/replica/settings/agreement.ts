@@ -1,0 +1,140 @@
+/**
+ * Keeps the cluster's settings at what all members can follow. Each node announces to its leader
+ * what it supports, again and again, because a message may be lost. The leader forgets what a
+ * member announced when their connection breaks: another program or key ring may come back.
+ */
+import {
+  type Command,
+  FEATURE_VERSION,
+  isSameKey,
+  neededFeatureVersion,
+  type SealingKey,
+} from "../../kv/index.ts";
+import type { NodeId, RaftStatus } from "../../raft/index.ts";
+import type { Announcement, PeerMessage, SealingKeys, StateSummary } from "../ports.ts";
+import { ReplicaError } from "../service.ts";
+import { type KeyNeed, needsOfKeys, type PendingChange, planSettings } from "./plan.ts";
+
+export interface AgreementPorts {
+  readonly keys: SealingKeys;
+  /** A node announces, and the leader plans, at most so often, ms. */
+  readonly intervalMs: number;
+  status(): RaftStatus;
+  state(): StateSummary;
+  send(to: NodeId, message: PeerMessage): void;
+  propose(command: Command): Promise<unknown>;
+  /** The leader waits for other members than before. */
+  pendingChanged(pending: readonly PendingChange[]): void;
+}
+
+const NOTHING_PENDING: readonly PendingChange[] = [];
+const NO_NEEDS: readonly KeyNeed[] = [];
+
+export class SettingsAgreement {
+  readonly #ports: AgreementPorts;
+  readonly #announced = new Map<NodeId, Announcement>();
+  #lastMs = Number.NEGATIVE_INFINITY;
+  /** The leader of the last turn, with its term. */
+  #leader = "";
+  #isProposing = false;
+  #pending: readonly PendingChange[] = NOTHING_PENDING;
+  #sealingKey: SealingKey | null = null;
+  #keyNeeds: readonly KeyNeed[] = NO_NEEDS;
+
+  constructor(ports: AgreementPorts) {
+    this.#ports = ports;
+    this.follow(ports.state());
+  }
+
+  /** Changes that wait for members; known to the leader only. */
+  get pending(): readonly PendingChange[] {
+    return this.#pending;
+  }
+
+  /** Who needs which encryption key; known to the leader only. */
+  get keyNeeds(): readonly KeyNeed[] {
+    return this.#keyNeeds;
+  }
+
+  /** This node has applied these settings. */
+  follow({ settings }: StateSummary): void {
+    const { sealingKey } = settings;
+    if (sealingKey === null || isSameKey(sealingKey, this.#sealingKey)) return;
+    this.#sealingKey = sealingKey;
+    this.#ports.keys.use(sealingKey);
+  }
+
+  /** A command that some member can't read must never get into the log. */
+  refusal(command: Command): ReplicaError | null {
+    const needed = neededFeatureVersion(command);
+    const { featureVersion } = this.#ports.state().settings;
+    if (needed <= featureVersion) return null;
+    const detail = `needs feature version ${needed}, the cluster has ${featureVersion}`;
+    return new ReplicaError("UPGRADE_PENDING", `${command.type} ${detail}`);
+  }
+
+  receive(from: NodeId, announcement: Announcement): void {
+    const known = this.#announced.get(from);
+    this.#announced.set(from, announcement);
+    // The change that this member was awaited for comes with the next tick, not after the interval.
+    if (JSON.stringify(known) !== JSON.stringify(announcement)) {
+      this.#lastMs = Number.NEGATIVE_INFINITY;
+    }
+  }
+
+  /** The connection to this member broke. */
+  forget(member: NodeId): void {
+    this.#announced.delete(member);
+  }
+
+  tick(nowMs: number): void {
+    const { id, leader, term, role } = this.#ports.status();
+    const isNews = this.#leader !== `${leader}/${term}`;
+    if (leader === null || (!isNews && nowMs - this.#lastMs < this.#ports.intervalMs)) return;
+    this.#lastMs = nowMs;
+    this.#leader = `${leader}/${term}`;
+    const activeKey = this.#ports.keys.active();
+    const olderKeys = this.#olderKeys(activeKey);
+    const own = { featureVersion: FEATURE_VERSION, activeKey, olderKeys };
+    if (role === "leader") {
+      this.#announced.set(id, own);
+      this.#lead(own);
+      return;
+    }
+    this.#announced.clear();
+    this.#pending = NOTHING_PENDING;
+    this.#keyNeeds = NO_NEEDS;
+    this.#ports.send(leader, { type: "announcement", announcement: own });
+  }
+
+  /**
+   * This node may lag behind: then its values have a key that the others have replaced, although
+   * it is the one that seals in the state here.
+   */
+  #olderKeys(activeKey: SealingKey | null): readonly string[] {
+    const { olderKeys } = this.#ports.keys;
+    const { sealingKey } = this.#ports.state().settings;
+    const isActive = sealingKey === null || sealingKey.id === activeKey?.id;
+    return isActive ? olderKeys : [...olderKeys, sealingKey.id];
+  }
+
+  #lead(own: Announcement): void {
+    const { configuration, configurationIndex } = this.#ports.status();
+    const { settings } = this.#ports.state();
+    const facts = { own, members: configuration.members, announced: this.#announced, settings };
+    const { next, pending } = planSettings(facts);
+    this.#keyNeeds = needsOfKeys(facts, this.#ports.keys.ids);
+    const isNews = JSON.stringify(pending) !== JSON.stringify(this.#pending);
+    this.#pending = pending;
+    if (isNews) this.#ports.pendingChanged(pending);
+    if (next === null || this.#isProposing) return;
+    this.#isProposing = true;
+    const ended = (): void => {
+      this.#isProposing = false;
+    };
+    // One that fails is proposed again: the plan starts from the settings in force.
+    this.#ports
+      .propose({ type: "changeSettings", settings: next, configurationIndex })
+      .then(ended, ended);
+  }
+}

@@ -1,0 +1,104 @@
+/**
+ * Which settings the cluster should have next, and which members keep it from having them. Pure:
+ * the leader decides from what the members announced. It must never choose settings that a member
+ * of the present configuration can't follow.
+ */
+import { type ClusterSettings, isSameKey, type SealingKey } from "../../kv/index.ts";
+import type { Member, NodeId } from "../../raft/index.ts";
+import type { Announcement } from "../ports.ts";
+
+export interface SettingsFacts {
+  /** The leader's own announcement. */
+  readonly own: Announcement;
+  readonly members: readonly Member[];
+  /** By member, the leader's own included; members that haven't announced anything are absent. */
+  readonly announced: ReadonlyMap<NodeId, Announcement>;
+  readonly settings: ClusterSettings;
+}
+
+/** A change that some member wants and others can't follow yet. */
+export interface PendingChange {
+  readonly change: "featureVersion" | "sealingKey";
+  /** The feature version, or the id of the key. */
+  readonly to: string;
+  /** Names of the members that can't follow, or that haven't announced whether they can. */
+  readonly awaited: readonly string[];
+}
+
+export interface SettingsPlan {
+  /** null: the settings stay as they are. */
+  readonly next: ClusterSettings | null;
+  readonly pending: readonly PendingChange[];
+}
+
+/** An encryption key, and who needs it. */
+export interface KeyNeed {
+  readonly id: string;
+  /** Names of the members that may need it, and of those that haven't announced anything. */
+  readonly neededBy: readonly string[];
+}
+
+/** @param ids of the leader's key ring; other members may need further keys */
+export function needsOfKeys(
+  { members, announced, settings }: SettingsFacts,
+  ids: readonly string[],
+): readonly KeyNeed[] {
+  const others = members.flatMap(({ id }) => announced.get(id)?.olderKeys ?? []);
+  const isNeeded = (member: Member, id: string): boolean => {
+    const announcement = announced.get(member.id);
+    if (announcement === undefined) return true;
+    return announcement.activeKey?.id === id || announcement.olderKeys.includes(id);
+  };
+  return [...new Set([...ids, ...others])].sort().map((id) => {
+    const isSealing = settings.sealingKey?.id === id;
+    const needing = members.filter((member) => isSealing || isNeeded(member, id));
+    return { id, neededBy: needing.map(({ name }) => name) };
+  });
+}
+
+export function planSettings(facts: SettingsFacts): SettingsPlan {
+  const version = planFeatureVersion(facts);
+  const key = planSealingKey(facts);
+  const { settings } = facts;
+  const isChanged =
+    version.next !== settings.featureVersion || !isSameKey(key.next, settings.sealingKey);
+  return {
+    next: isChanged ? { featureVersion: version.next, sealingKey: key.next } : null,
+    pending: [version.pending, key.pending].filter((pending) => pending !== null),
+  };
+}
+
+interface Planned<T> {
+  readonly next: T;
+  readonly pending: PendingChange | null;
+}
+
+/** The highest version that all members support. A step may be larger than one. */
+function planFeatureVersion({ members, announced, settings }: SettingsFacts): Planned<number> {
+  const versionOf = ({ id }: Member): number => announced.get(id)?.featureVersion ?? 0;
+  const versions = members.map(versionOf);
+  const next = Math.max(settings.featureVersion, Math.min(...versions));
+  const wanted = Math.max(...versions);
+  const awaited = members.filter((member) => versionOf(member) < wanted).map(({ name }) => name);
+  const change = { change: "featureVersion", to: String(wanted), awaited } as const;
+  return { next, pending: wanted > next ? change : null };
+}
+
+/**
+ * The key that all members name as active. The first key of a cluster is the leader's: nothing is
+ * sealed yet, and a member without it isn't ready and says so.
+ */
+function planSealingKey(facts: SettingsFacts): Planned<SealingKey | null> {
+  const { own, members, announced, settings } = facts;
+  const present = settings.sealingKey;
+  if (present === null) return { next: own.activeKey, pending: null };
+  const keyOf = ({ id }: Member): SealingKey | null => announced.get(id)?.activeKey ?? null;
+  const keys = members.map(keyOf);
+  const wanted = keys.find((key) => key !== null && !isSameKey(key, present)) ?? null;
+  if (wanted === null) return { next: present, pending: null };
+  const awaited = members
+    .filter((member) => !isSameKey(keyOf(member), wanted))
+    .map(({ name }) => name);
+  if (awaited.length === 0) return { next: wanted, pending: null };
+  return { next: present, pending: { change: "sealingKey", to: wanted.id, awaited } };
+}

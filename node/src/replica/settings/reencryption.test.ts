@@ -1,0 +1,148 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { endOf, noKeys, statusWith, summaryAt } from "../../../testing/replica/replica.ts";
+import { type ClusterSettings, type Reencryption, toRevision } from "../../kv/index.ts";
+import type { ReplicaSetup } from "../ports.ts";
+import { ReplicaError } from "../service.ts";
+import {
+  KeyRetirement,
+  nextStep,
+  type ReencryptionFacts,
+  type ReencryptionStep,
+} from "./reencryption.ts";
+
+const LIMITS = { requestMaxMs: 60, olderKeysKeptMs: 500, historyKeptRevisions: 9 };
+const DONE: Reencryption = {
+  ...{ startedAt: 5, keysDone: 2, next: null, revision: toRevision(40), endedAtMs: 1000 },
+};
+
+/** What a leader does that has just ended a re-encryption, but for `changes`. */
+const stepWith = (
+  reencryption: Reencryption | undefined,
+  changes: Partial<ReencryptionFacts> & { readonly compactRevision?: number } = {},
+  limits = LIMITS,
+): ReencryptionStep => {
+  const { compactRevision = 3, ...facts } = changes;
+  const key = { featureVersion: 1, sealingKey: { id: "k2", fingerprint: "f" } };
+  const settings: ClusterSettings = reencryption === undefined ? key : { ...key, reencryption };
+  const state = { settings, compactRevision: toRevision(compactRevision) };
+  const present = { isLeader: true, isReady: true, state, removedRevision: compactRevision };
+  return nextStep(limits, { ...present, sealingMs: 60, wallMs: 1500, ...facts });
+};
+const typeOf = (...words: Parameters<typeof stepWith>): string => {
+  const step = stepWith(...words);
+  return step.type === "propose" ? step.command.type : step.type;
+};
+
+test("re-encryption begins once no request can still bring a value with the former key", () => {
+  assert.equal(typeOf(undefined, { sealingMs: 59 }), "wait");
+  assert.equal(typeOf(undefined), "beginReencryption");
+  assert.equal(typeOf(undefined, { isLeader: false }), "wait");
+});
+
+test("only the leader continues it, from where it is", () => {
+  const next = Buffer.from("m");
+  const running = { ...DONE, next, revision: toRevision(0), endedAtMs: 0 };
+  assert.deepEqual(stepWith(running), { type: "reencrypt", from: next, startedAt: 5 });
+  assert.equal(typeOf(running, { isLeader: false }), "wait");
+});
+
+test("older keys are retired when the history that needs them is gone, and not too early", () => {
+  const gone = { compactRevision: 40 };
+  assert.equal(typeOf(DONE, { ...gone, wallMs: 1499 }), "wait", "repeated requests need them");
+  assert.equal(typeOf(DONE, gone), "retire");
+  assert.equal(typeOf(DONE, { ...gone, isLeader: false }), "retire");
+  assert.equal(typeOf(DONE, { ...gone, removedRevision: 39 }), "wait", "values are still there");
+  assert.equal(typeOf(DONE, { ...gone, isReady: false }), "wait", "the state may lag behind");
+});
+
+test("the leader compacts that history, unless clients decide about compactions", () => {
+  const compact = { type: "compact", revision: toRevision(40) };
+  assert.deepEqual(stepWith(DONE), { type: "propose", command: compact });
+  assert.equal(typeOf(DONE, { isLeader: false }), "wait");
+  assert.equal(typeOf(DONE, {}, { ...LIMITS, historyKeptRevisions: 0 }), "wait");
+});
+
+test("a value that can't be decrypted is named until the leader has got past it", async () => {
+  const rows = ["a", "b"].map((key) => ({
+    key: Buffer.from(key),
+    record: { modRevision: toRevision(1), value: Buffer.from(key) },
+  }));
+  let isDamaged = true;
+  let nowMs = 0;
+  const setup = {
+    options: LIMITS,
+    takesValues: () => true,
+    keys: {
+      ...noKeys,
+      olderKeys: ["k1"],
+      reseal: (_key: Uint8Array, value: Uint8Array) => {
+        if (isDamaged && value[0] === 0x62) throw new ReplicaError("CORRUPT", "it's damaged");
+        return value;
+      },
+    },
+    runtime: { monotonicMs: () => nowMs, wallMs: () => 0 },
+    storage: {
+      excess: () => ({ removedRevision: 0 }),
+      reader: { scan: async () => ({ type: "page", rows, more: false }) },
+    },
+  } as unknown as ReplicaSetup;
+  const sealingKey = { id: "k2", fingerprint: "f" };
+  const reencryption = { ...DONE, next: new Uint8Array(0) };
+  const settings = { featureVersion: 1, sealingKey, reencryption };
+  let role: "leader" | "follower" = "leader";
+  const retirement = new KeyRetirement(setup, {
+    status: () => ({
+      ...{ raft: statusWith({ role }), state: { ...summaryAt(9), settings }, ready: true },
+    }),
+    propose: async () => undefined,
+  });
+  const tickAt = async (ms: number): Promise<string | undefined> => {
+    nowMs = ms;
+    retirement.tick();
+    await new Promise(setImmediate);
+    return retirement.unreadable === null
+      ? undefined
+      : `${Buffer.from(retirement.unreadable.key)}: ${retirement.unreadable.reason}`;
+  };
+  assert.equal(await tickAt(0), "b: it's damaged");
+  role = "follower";
+  assert.equal(await tickAt(5000), undefined, "another leader tries");
+  role = "leader";
+  assert.equal(await tickAt(10_000), "b: it's damaged");
+  isDamaged = false;
+  assert.equal(await tickAt(15_000), undefined);
+});
+
+test("after a failure that took long, the leader rests as after a slow success", async () => {
+  let nowMs = 0;
+  let proposals = 0;
+  let fail = (_error: Error): void => undefined;
+  const outcome = new Promise<never>((_resolve, reject) => {
+    fail = reject;
+  });
+  const setup = {
+    options: LIMITS,
+    keys: { ...noKeys, olderKeys: ["k1"] },
+    runtime: { monotonicMs: () => nowMs, wallMs: () => 0 },
+    storage: { excess: () => ({ removedRevision: 0 }) },
+  } as unknown as ReplicaSetup;
+  const settings = { featureVersion: 1, sealingKey: { id: "k2", fingerprint: "f" } };
+  const raft = statusWith({ role: "leader" });
+  const retirement = new KeyRetirement(setup, {
+    status: () => ({ raft, state: { ...summaryAt(9), settings }, ready: true }),
+    propose: () => {
+      proposals += 1;
+      return outcome;
+    },
+  });
+  const proposalsAt = (ms: number): number => {
+    nowMs = ms;
+    retirement.tick();
+    return proposals;
+  };
+  assert.deepEqual([0, 60, 5060].map(proposalsAt), [0, 1, 1]);
+  fail(new ReplicaError("OUTCOME_UNKNOWN", "it may still be on its way"));
+  await endOf(outcome);
+  assert.deepEqual([20_059, 20_060].map(proposalsAt), [1, 2]);
+});

@@ -1,0 +1,46 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { at, node } from "../../../testing/replica/replica.ts";
+import type { Progress, RaftStatus } from "../../raft/index.ts";
+import { CatchingUp, SILENCE_MS_MAX } from "./catching-up.ts";
+
+const GAP_MAX = 10;
+
+const statusWith = (matchIndex: number, recentActive = true): RaftStatus => {
+  const follower: Progress = {
+    id: node(2),
+    matchIndex: at(matchIndex),
+    nextIndex: at(matchIndex + 1),
+    state: "replicate",
+    recentActive,
+  };
+  return { lastIndex: at(100), progress: [follower] } as never as RaftStatus;
+};
+
+const begin = (): CatchingUp => {
+  const catchingUp = new CatchingUp(GAP_MAX);
+  catchingUp.begin(node(2), 0);
+  return catchingUp;
+};
+
+test("a follower catches up from its snapshot until it lacks only a few entries", () => {
+  const catchingUp = begin();
+  assert.deepEqual([...catchingUp.followers(statusWith(0), 1)], [2]);
+  assert.deepEqual([...catchingUp.followers(statusWith(89), 2)], [2]);
+  assert.deepEqual([...catchingUp.followers(statusWith(90), 3)], []);
+  assert.deepEqual([...catchingUp.followers(statusWith(50), 4)], [], "now it's only slow");
+});
+
+test("a silent follower may have restarted, but not for ever", () => {
+  const catchingUp = begin();
+  catchingUp.followers(statusWith(50), 1000);
+  const lastMs = 1000 + SILENCE_MS_MAX;
+  assert.deepEqual([...catchingUp.followers(statusWith(95, false), lastMs)], [2]);
+  assert.deepEqual([...catchingUp.followers(statusWith(95, false), lastMs + 1)], []);
+});
+
+test("nobody catches up with a node that doesn't lead, or after a removal", () => {
+  const catchingUp = begin();
+  assert.deepEqual([...catchingUp.followers({ ...statusWith(0), progress: [] }, 1)], []);
+  assert.deepEqual([...catchingUp.followers(statusWith(0), 2)], []);
+});

@@ -1,0 +1,54 @@
+/**
+ * A snapshot is installed while a new leader's entries arrive (etcd #18055): nothing may be written
+ * between storage's switch and the core's word of it.
+ */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { Follower } from "../../../testing/replica/follower.ts";
+import { endOf } from "../../../testing/replica/replica.ts";
+
+test("entries that arrive while a snapshot is installed are not written before it", () => {
+  const follower = new Follower();
+  follower.offerSnapshot();
+  follower.append(6, 12);
+  follower.settle();
+  assert.deepEqual(follower.events, ["switch"]);
+  follower.endInstall();
+  follower.settle();
+  assert.deepEqual(follower.events, ["switch", "accept"]);
+});
+
+test("what waited is judged by the log that the snapshot left", () => {
+  const follower = new Follower();
+  follower.offerSnapshot();
+  follower.append(6, 12);
+  follower.endInstall();
+  follower.append(11, 12);
+  follower.settle();
+  assert.deepEqual(follower.events, ["switch", "accept", "write 11 12"]);
+  const acknowledged = follower.sent.flatMap((message) =>
+    message.type === "appendEntriesResponse" && message.success ? [message.matchIndex] : [],
+  );
+  assert.equal(acknowledged.at(-1), 12);
+});
+
+test("a read waits until the driver knows about the installed state", async () => {
+  const follower = new Follower();
+  follower.hasSlowApplies = true;
+  follower.append(6, 9);
+  follower.settle();
+  const read = follower.readBarrier();
+  follower.run();
+  follower.grantRead(10);
+  // More is committed than may be asked for at once.
+  for (const commitIndex of [6, 7, 8, 9]) {
+    follower.heartbeat(commitIndex);
+    follower.run();
+  }
+  follower.offerSnapshot();
+  follower.answerApplies();
+  follower.answerApplies();
+  assert.equal(await endOf(read), "pending", "the node still reads from the state before");
+  follower.endInstall();
+  assert.equal(await endOf(read), 10);
+});

@@ -1,0 +1,70 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { at, node } from "../../../testing/replica/replica.ts";
+import type { Progress, RaftStatus } from "../../raft/index.ts";
+import { trimTarget } from "./log-trimming.ts";
+
+const limits = { logEntriesKept: 10, logEntriesKeptMax: 100, logTrimEntries: 20 };
+
+const follower = (matchIndex: number, recentActive = true): Progress => ({
+  id: node(2),
+  matchIndex: at(matchIndex),
+  nextIndex: at(matchIndex + 1),
+  state: "replicate",
+  recentActive,
+});
+
+const target = (
+  appliedIndex: number,
+  facts: {
+    first?: number;
+    progress?: Progress[];
+    snapshot?: number;
+    isCatchingUp?: boolean;
+    excess?: number;
+  } = {},
+): number | null =>
+  trimTarget(limits, {
+    status: {
+      firstIndex: at(facts.first ?? 1),
+      progress: facts.progress ?? [],
+    } as never as RaftStatus,
+    appliedIndex: at(appliedIndex),
+    excessIndex: facts.excess ?? 0,
+    snapshotInFlight: facts.snapshot === undefined ? null : at(facts.snapshot),
+    catchingUp: new Set(facts.isCatchingUp === true ? [node(2)] : []),
+  });
+
+test("applied entries are trimmed but for those that are kept", () => {
+  assert.equal(target(200), 190);
+});
+
+test("a few entries are not worth the work", () => {
+  assert.equal(target(29), null);
+  assert.equal(target(30), 20);
+  assert.equal(target(200, { first: 180 }), null);
+});
+
+test("what a live follower still needs stays", () => {
+  assert.equal(target(200, { progress: [follower(150), follower(180)] }), 150);
+});
+
+test("a follower that is gone does not hold the log, nor one too far behind", () => {
+  assert.equal(target(200, { progress: [follower(0, false)] }), 190);
+  assert.equal(target(200, { progress: [follower(20)] }), 100);
+});
+
+test("the log after a snapshot stays until its follower has caught up, however long it is", () => {
+  assert.equal(target(200, { snapshot: 120 }), 120);
+  assert.equal(target(3000, { snapshot: 120, progress: [follower(0)] }), 120);
+  assert.equal(target(3000, { isCatchingUp: true, progress: [follower(120)] }), 120);
+  assert.equal(target(3000, { isCatchingUp: true, progress: [follower(120, false)] }), 120);
+});
+
+test("a log with too many bytes is trimmed whoever needs it, but only what is applied", () => {
+  assert.equal(target(9, { excess: 5 }), 5);
+  assert.equal(target(9, { excess: 5, progress: [follower(0)], snapshot: 1 }), 5);
+  assert.equal(target(9, { excess: 5, progress: [follower(1)], isCatchingUp: true }), 5);
+  assert.equal(target(9, { excess: 50 }), 9);
+  assert.equal(target(9, { excess: 5, first: 6 }), null);
+});

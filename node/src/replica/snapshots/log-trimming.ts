@@ -1,0 +1,44 @@
+/** Decides how far the log may be trimmed. Pure: everything it needs is an argument. */
+import { type LogIndex, type NodeId, type RaftStatus, toLogIndex } from "../../raft/index.ts";
+
+export interface TrimLimits {
+  readonly logEntriesKept: number;
+  readonly logEntriesKeptMax: number;
+  readonly logTrimEntries: number;
+}
+
+export interface TrimFacts {
+  readonly status: RaftStatus;
+  readonly appliedIndex: LogIndex;
+  /** A snapshot that ends here is on its way to a follower, which will need the log after it. */
+  readonly snapshotInFlight: LogIndex | null;
+  /** Followers that have installed a snapshot and lag since. */
+  readonly catchingUp: ReadonlySet<NodeId>;
+  /** The log has too many bytes as long as it has this entry. */
+  readonly excessIndex: number;
+}
+
+/**
+ * The index up to which the log may go, or null when it is not worth the work yet. Keeps
+ * `logEntriesKept` applied entries; on a leader also what a live follower still needs, up to
+ * `logEntriesKeptMax`: then a snapshot is faster. What follows a snapshot stays until its follower
+ * has caught up, however many entries that are, or it would need one snapshot after the other. An
+ * oversized log loses its oldest entries whoever needs them.
+ */
+export const trimTarget = (limits: TrimLimits, facts: TrimFacts): LogIndex | null => {
+  const { status, appliedIndex, snapshotInFlight, catchingUp } = facts;
+  const excessIndex = Math.min(facts.excessIndex, appliedIndex);
+  let target = appliedIndex - limits.logEntriesKept;
+  for (const { matchIndex, recentActive } of status.progress) {
+    if (recentActive) target = Math.min(target, matchIndex);
+  }
+  target = Math.max(target, appliedIndex - limits.logEntriesKeptMax);
+  for (const { id, matchIndex } of status.progress) {
+    if (catchingUp.has(id)) target = Math.min(target, matchIndex);
+  }
+  if (snapshotInFlight !== null) target = Math.min(target, snapshotInFlight);
+  target = Math.max(target, excessIndex);
+  const trimmed = target - (status.firstIndex - 1);
+  const isWorthIt = trimmed >= limits.logTrimEntries || excessIndex >= status.firstIndex;
+  return isWorthIt ? toLogIndex(target) : null;
+};

@@ -1,0 +1,26 @@
+/** Fixed limits of storage and transport must not be below what settings allow. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { settings } from "../config/index.ts";
+import { ROW_BYTES_MAX } from "../mvcc/snapshot/row-stream.ts";
+import { defaultTransportLimits } from "../transport/index.ts";
+
+/** More than a record, a command and its encryption add to a key and a value. */
+const ADDED_BYTES = 256;
+
+const largest = (path: string): number => {
+  const schema = settings.find((setting) => setting.path === path)?.schema;
+  return Number(Reflect.get(Object(schema), "maximum"));
+};
+
+test("the largest value under the longest key fits a row of a snapshot or backup", () => {
+  const bytes = largest("limits.keyBytesMax") + largest("limits.valueBytesMax") + ADDED_BYTES;
+  assert.ok(bytes <= ROW_BYTES_MAX, `${bytes} bytes`);
+});
+
+test("the largest batch behind a full append fits a message between members", () => {
+  const batchBytes =
+    largest("limits.bodyBytesMax") + largest("limits.batchOperationsMax") * ADDED_BYTES;
+  const bytes = 2 * largest("raft.appendBytesMax") + batchBytes;
+  assert.ok(bytes <= defaultTransportLimits.frameBytesMax, `${bytes} bytes`);
+});

@@ -1,0 +1,339 @@
+/**
+ * Everything that runs in one node's process, put together: secrets, then disk, then sockets, and
+ * the way back in the opposite order. What is wrong with settings or files is found before a port
+ * is opened.
+ */
+import { join } from "node:path";
+import type { Logger } from "pino";
+import { createEtcdServer, type GrpcServer } from "../api/grpc/index.ts";
+import { type ApiServer, createHttpServer } from "../api/http/index.ts";
+import {
+  type AuditLog,
+  type Auth,
+  AuthConfigurationError,
+  openAuditLog,
+  openAuth,
+} from "../auth/index.ts";
+import type { Config } from "../config/index.ts";
+import { type Encryption, KmsPlugin, openEncryption, WrappedKeys } from "../crypto/index.ts";
+import { lastReserveBytes } from "../lifecycle/disk-guard.ts";
+import { HaltedNode, type HaltedPhase, haltedPhaseOf } from "../lifecycle/halted-node.ts";
+import { KvNode } from "../lifecycle/kv-node.ts";
+import { NodeUsage } from "../lifecycle/node-usage.ts";
+import {
+  createMetrics,
+  type Metrics,
+  type MetricsServer,
+  startMetricsServer,
+} from "../metrics/index.ts";
+import type { NodeService, Runtime } from "../replica/index.ts";
+import { type OwnHistory, type Sealer, Service } from "../service/index.ts";
+import {
+  type DataFolder,
+  KEY_USE_FILE,
+  openDataFolder,
+  type StorageTiming,
+} from "../storage/index.ts";
+import type { CertificateSource } from "../transport/index.ts";
+import { listenAddress, usableListeners } from "./listen-address.ts";
+import { version } from "./version.ts";
+
+export interface NodeProcessSetup {
+  readonly config: Config;
+  readonly log: Logger;
+  readonly runtime: Runtime;
+}
+
+export interface NodeProcess {
+  /** Where the API listens, `host:port`. */
+  readonly httpAddress: string;
+  /** Hands leadership over, finishes what is in flight within bounds, makes all durable. */
+  stop(): Promise<void>;
+}
+
+interface Servers {
+  readonly api: ApiServer;
+  /** null: this node doesn't serve etcd's API. */
+  readonly etcd: GrpcServer | null;
+  readonly metrics: MetricsServer;
+}
+
+/** Keys of the ring are looked at so often, ms; a rotation waits no longer than this. */
+const KEY_RING_POLL_MS = 1000;
+
+/** How exactly the history knows when leadership changed. */
+const HISTORY_TICK_MS = 1000;
+
+/**
+ * The configuration's schema doesn't require the files, because tools that read the same settings,
+ * such as the one that restores a backup, connect to no peers.
+ */
+function requirePeerCertificate({ peerCertificate }: Auth, { name }: Config): CertificateSource {
+  if (peerCertificate !== null) return peerCertificate;
+  throw new AuthConfigurationError(
+    "nodes connect to each other with mutual TLS, and this node has no certificate. Run " +
+      `\`kv peer-certs --dir DIR ${name}\`, with the same DIR for all nodes. Then set ` +
+      `peers.tls.certificateFile to DIR/${name}.crt, peers.tls.keyFile to DIR/${name}.key and ` +
+      "peers.tls.caFile to DIR/ca.crt",
+  );
+}
+
+/**
+ * @throws StorageError, CryptoError, AuthConfigurationError, or the system's error for a port that
+ * cannot be listened on
+ */
+export const startNodeProcess = async (wanted: NodeProcessSetup): Promise<NodeProcess> => {
+  const listen = await usableListeners(wanted.config.listen);
+  const setup = { ...wanted, config: { ...wanted.config, listen } };
+  const { config, log } = setup;
+  const auth = await openAuth({
+    config: config.auth,
+    peers: { ...config.peers, ownName: config.name },
+    tls: config.tls,
+    log,
+    nowMs: Date.now,
+  });
+  const peerCertificate = requirePeerCertificate(auth, config);
+  const folder = openFolder(setup);
+  // Only now: no other process of this node writes there.
+  const audit = await openAuditLog(config.audit, {
+    node: config.name,
+    log,
+    freeBytesMin: (volumeBytes) => lastReserveBytes(config.storage.freeBytesMin, volumeBytes),
+  });
+  if ("haltedAs" in folder) return await startHalted(setup, { auth, audit }, folder);
+  const encryption = await openKeys(setup, { auth, audit, folder });
+  const usage = new NodeUsage();
+  let metrics: Metrics | null = null;
+  const node = new KvNode({
+    ...setup,
+    folder,
+    peerSecrets: auth.peerSecrets,
+    peerCertificate,
+    keys: encryption,
+    usage,
+    onTiming: (timing) => observe(metrics, timing),
+    onFatal: (error) => setup.runtime.fatal(error),
+  });
+  const history: OwnHistory = (everyMs, sinceMs) => made.history(everyMs, sinceMs);
+  const service = makeService(setup, { node, auth, audit, sealer: encryption, history, usage });
+  auth.followQuotas((quotas) => service.quotas.follow(quotas));
+  const made = createMetrics({
+    node,
+    version,
+    transport: () => node.transportStats(),
+    disk: () => node.diskSpace(),
+    auth: () => auth.stats(),
+    encryption: () => encryption.stats(),
+    watches: () => service.watches.stats(),
+    limited: () => service.clients.refused,
+    audit: () => audit?.stats() ?? null,
+  });
+  metrics = made;
+  const keeping = setInterval(() => made.keepHistory(Date.now()), HISTORY_TICK_MS).unref();
+  const servers = await startServers(setup, { service, auth, metrics });
+  await node.start();
+  log.info({ http: servers.httpAddress, phase: node.phase() }, "serving");
+  return {
+    httpAddress: servers.httpAddress,
+    stop: async () => {
+      await stopAll({ node, auth, encryption, log }, servers);
+      await audit?.close();
+      clearInterval(keeping);
+    },
+  };
+};
+
+/** A data folder that is damaged or too new. */
+interface UnusableFolder {
+  readonly haltedAs: HaltedPhase;
+  readonly error: Error;
+}
+
+/** @throws StorageError when the process has to end */
+const openFolder = ({ config, log }: NodeProcessSetup): DataFolder | UnusableFolder => {
+  try {
+    const onNotice = (text: string): void => log.warn(text);
+    return openDataFolder(config.dataFolder, { name: config.name, onNotice });
+  } catch (error) {
+    const haltedAs = haltedPhaseOf(error);
+    if (haltedAs === null || !(error instanceof Error)) throw error;
+    return { haltedAs, error };
+  }
+};
+
+/** Serves nothing but the reason. */
+const startHalted = async (
+  setup: NodeProcessSetup,
+  { auth, audit }: Pick<Served, "auth" | "audit">,
+  { haltedAs, error }: UnusableFolder,
+): Promise<NodeProcess> => {
+  const node = new HaltedNode(setup.config.name, haltedAs, () => error.message);
+  const servers = await serveReason(setup, { auth, audit, node });
+  setup.log.error({ err: error }, `the node serves nothing: ${error.message}`);
+  const stop = async (): Promise<void> => {
+    await closeServers(servers);
+    await audit?.close();
+    auth.close();
+  };
+  return { httpAddress: servers.httpAddress, stop };
+};
+
+/** Answers on all ports for a node that can't be used. */
+const serveReason = async (
+  setup: NodeProcessSetup,
+  { auth, audit, node }: Pick<Served, "auth" | "audit"> & { readonly node: HaltedNode },
+): ReturnType<typeof startServers> => {
+  const history: OwnHistory = (everyMs, sinceMs) => metrics.history(everyMs, sinceMs);
+  const service = makeService(setup, { node, auth, audit, sealer: node, history });
+  const metrics = createMetrics({
+    node,
+    version,
+    transport: () => null,
+    disk: () => null,
+    auth: () => auth.stats(),
+    encryption: () => null,
+    watches: () => service.watches.stats(),
+    limited: () => service.clients.refused,
+    audit: () => audit?.stats() ?? null,
+  });
+  return await startServers(setup, { service, auth, metrics });
+};
+
+const closeServers = async ({ api, etcd, metrics }: Servers): Promise<void> => {
+  await Promise.all([api.close(), etcd?.close()]);
+  await metrics.close();
+};
+
+/** While the key service doesn't answer, the ports do, and say so. */
+const openKeys = async (
+  setup: NodeProcessSetup,
+  { folder, ...served }: Pick<Served, "auth" | "audit"> & { readonly folder: DataFolder },
+): Promise<Encryption> => {
+  const { config, log, runtime } = setup;
+  const { socket } = config.keyService;
+  const waiting: { reason: string; servers: Servers | null } = { reason: "", servers: null };
+  const encryption = await openEncryption({
+    keyRingPath: config.keyRingFile,
+    keyUsePath: join(folder.path, KEY_USE_FILE),
+    wrappedKeys: new WrappedKeys(socket === "" ? null : new KmsPlugin(socket)),
+    pollMs: KEY_RING_POLL_MS,
+    runtime,
+    log,
+    onWaiting: async (problem) => {
+      const reason = `waits for the keys of its key ring: ${problem}`;
+      if (waiting.reason !== reason) log.error(`the node ${reason}`);
+      waiting.reason = reason;
+      const node = new HaltedNode(config.name, "starting", () => waiting.reason);
+      waiting.servers ??= await serveReason(setup, { ...served, node });
+    },
+  });
+  if (waiting.servers !== null) {
+    log.info("the key service has decrypted the key ring: the node starts");
+    await closeServers(waiting.servers);
+  }
+  return encryption;
+};
+
+const observe = (metrics: Metrics | null, timing: StorageTiming): void => {
+  if (timing.type === "append") metrics?.observeLogSync(timing.ms / 1000);
+  else metrics?.observeApply(timing.ms / 1000);
+};
+
+interface Parts {
+  readonly node: KvNode;
+  readonly auth: Auth;
+  readonly encryption: Encryption;
+}
+
+interface Served {
+  readonly node: NodeService;
+  readonly auth: Auth;
+  readonly audit: AuditLog | null;
+  readonly sealer: Sealer;
+  readonly history: OwnHistory;
+  readonly usage?: NodeUsage;
+}
+
+const makeService = (
+  { config, log }: NodeProcessSetup,
+  { node, auth, audit, sealer, history, usage }: Served,
+): Service =>
+  new Service({
+    node,
+    authorizer: auth.authorizer,
+    sealer,
+    history,
+    config,
+    log,
+    audit,
+    version,
+    ...(usage === undefined ? {} : { usage }),
+    certificates: { client: auth.certificate, peer: auth.peerCertificate },
+  });
+
+interface ServerParts {
+  readonly service: Service;
+  readonly auth: Auth;
+  readonly metrics: Metrics;
+}
+
+/** Listens before the node has recovered, so that probes see it starting. */
+const startServers = async (
+  { config, log }: NodeProcessSetup,
+  { service, auth, metrics }: ServerParts,
+): Promise<Servers & { readonly httpAddress: string }> => {
+  const { certificate } = auth;
+  const api = createHttpServer({ service, config, metrics, logger: log, certificate });
+  const { host, port } = listenAddress(config.listen.metrics);
+  const metricsServer = await startMetricsServer({
+    host,
+    port,
+    page: metrics,
+    health: service.health,
+    onError: (error) => log.error({ err: error }, "the metrics listener could not answer"),
+  });
+  const httpAddress = await api.listen(config.listen.http);
+  const etcd = await startEtcdServer({ config, log }, { service, auth, metrics });
+  return { api, etcd, metrics: metricsServer, httpAddress };
+};
+
+const startEtcdServer = async (
+  { config, log }: Pick<NodeProcessSetup, "config" | "log">,
+  { service, auth, metrics }: ServerParts,
+): Promise<GrpcServer | null> => {
+  const { limits, timeouts, listen, tls } = config;
+  if (listen.etcd === "") return null;
+  const { host, port } = listenAddress(listen.etcd);
+  const server = createEtcdServer({
+    portDistance: port - listenAddress(listen.http).port,
+    service,
+    limits,
+    timeouts,
+    log,
+    metrics,
+    certificate: auth.certificate,
+    tlsMode: tls.mode,
+  });
+  log.info({ etcd: await server.listen(host, port) }, "serving etcd's API");
+  return server;
+};
+
+const stopAll = async (
+  parts: Parts & { readonly log: Logger },
+  servers: Servers,
+): Promise<void> => {
+  const { node, auth, encryption, log } = parts;
+  try {
+    await node.drain();
+  } catch (error) {
+    // Nobody took the leadership over: the others elect a leader once this one is silent.
+    log.warn({ err: error }, "leadership was not handed over");
+  }
+  await Promise.all([servers.api.close(), servers.etcd?.close()]);
+  await servers.api.setup.service.locks.idle();
+  await node.close();
+  await servers.metrics.close();
+  encryption.close();
+  auth.close();
+};

@@ -1,0 +1,16 @@
+/** The version of KVCluster, which stands once: in the package. */
+import { readFileSync } from "node:fs";
+import { findPackageJSON } from "node:module";
+
+const manifest: unknown = JSON.parse(
+  readFileSync(findPackageJSON(import.meta.url) ?? "package.json", "utf8"),
+);
+
+const versionOf = (value: unknown): string => {
+  const isManifest = typeof value === "object" && value !== null && "version" in value;
+  if (isManifest && typeof value.version === "string") return value.version;
+  throw new TypeError("package.json has no version");
+};
+
+/** For example `0.1.0`. */
+export const version: string = versionOf(manifest);

@@ -1,0 +1,98 @@
+/**
+ * A backup of the whole state: a header that describes it, the store's own checksummed chunks, and
+ * an end with totals (protocol/src/backup.ts). A backup that can't be finished never gets its end.
+ */
+import { crc32 } from "node:zlib";
+import { backupMagic, backupVersion, encodeBackupEnd } from "@kvcluster/protocol";
+import { ByteWriter } from "../../codec/index.ts";
+import type { Identity as NodeIdentity, SnapshotSource } from "../../replica/index.ts";
+import { ApiError } from "../api-error.ts";
+import type { StateAge } from "../kv/catch-up.ts";
+
+/** The bytes before the first chunk. */
+function encodeHeader(identity: NodeIdentity, source: SnapshotSource): Uint8Array {
+  const { index, term, configuration, configurationIndex } = source.metadata;
+  const header = JSON.stringify({
+    clusterId: identity.clusterId,
+    node: identity.name,
+    createdAt: new Date().toISOString(),
+    revision: source.revision,
+    index,
+    term,
+    configurationIndex,
+    members: configuration.members,
+  });
+  const magic = Buffer.from(backupMagic, "latin1");
+  return new ByteWriter(1024).raw(magic).u8(backupVersion).text(header).finish();
+}
+
+const frame = (chunk: Uint8Array): Uint8Array =>
+  new ByteWriter(chunk.length + 4).bytes(chunk).finish();
+
+/** @throws ApiError OVERLOADED when the state was replaced and had to make room */
+const nextChunk = (source: SnapshotSource): Promise<Uint8Array | null> =>
+  new Promise((resolve, reject) => {
+    source.next(resolve, () => {
+      const why = "this node received two snapshots from the leader while it sent the backup";
+      reject(new ApiError("OVERLOADED", why));
+    });
+  });
+
+/** The bytes of a backup file. The caller closes `source`. */
+export async function* encodeBackup(
+  identity: NodeIdentity,
+  source: SnapshotSource,
+): AsyncGenerator<Uint8Array, null> {
+  let bytes = 0;
+  let crc = 0;
+  const count = (part: Uint8Array): Uint8Array => {
+    bytes += part.length;
+    crc = crc32(part, crc);
+    return part;
+  };
+  yield count(encodeHeader(identity, source));
+  for (let chunk = await nextChunk(source); chunk !== null; chunk = await nextChunk(source)) {
+    yield count(frame(chunk));
+  }
+  yield encodeBackupEnd({ bytes, crc });
+  return null;
+}
+
+export class Backup {
+  readonly identity: NodeIdentity;
+  readonly revision: number;
+  /** Of the last entry that it contains. */
+  readonly index: number;
+  readonly term: number;
+  readonly age: StateAge | null;
+  readonly #parts: AsyncGenerator<Uint8Array, null>;
+  readonly #close: () => void;
+
+  constructor(
+    identity: NodeIdentity,
+    source: SnapshotSource,
+    about: { readonly age: StateAge | null; readonly onClose: () => void },
+  ) {
+    this.identity = identity;
+    this.revision = source.revision;
+    this.index = source.metadata.index;
+    this.term = source.metadata.term;
+    this.age = about.age;
+    this.#parts = encodeBackup(identity, source);
+    this.#close = () => {
+      source.close();
+      about.onClose();
+    };
+  }
+
+  /** null after the last part. @throws ApiError when the backup can't be finished */
+  async next(): Promise<Uint8Array | null> {
+    const { value } = await this.#parts.next();
+    return value;
+  }
+
+  /** To be called once, finished or not. */
+  close(): void {
+    this.#close();
+  }
+}

@@ -1,0 +1,94 @@
+/**
+ * What the probes answer, for the client port and the metrics port alike. Liveness is local only
+ * and must never depend on a quorum, or one partition would restart the whole cluster.
+ */
+import type { HealthCheck, Health as HealthDocument, Readiness } from "@kvcluster/protocol";
+import type { NodeService } from "../../replica/index.ts";
+
+const healthPaths = ["/livez", "/readyz", "/startupz"] as const;
+export type HealthPath = (typeof healthPaths)[number];
+
+export const isHealthPath = (path: string): path is HealthPath =>
+  healthPaths.some((one) => one === path);
+
+/** Everything found out, and whether it is good. */
+interface Finding {
+  readonly ok: boolean;
+  readonly body: HealthDocument | Readiness;
+  readonly checks: readonly HealthCheck[];
+}
+
+const check = (name: string, ok: boolean, detail: string): HealthCheck => ({ name, ok, detail });
+
+function findLiveness(node: NodeService): Finding {
+  // This code runs, so the event loop turns: there is nothing else that a restart would heal.
+  const checks = [check("eventLoop", true, `up ${Math.round(process.uptime())} s`)];
+  return { ok: true, body: { ok: true, node: node.name }, checks };
+}
+
+function findStartup(node: NodeService): Finding {
+  const phase = node.phase();
+  // A node that waits for its keys has nothing to recover, and a restart wouldn't help.
+  const ok = phase !== "starting" || node.dataFault() !== null;
+  const checks = [check("recovered", ok, `phase ${phase}`)];
+  return { ok, body: { ok, node: node.name }, checks };
+}
+
+function findReadiness(node: NodeService): Finding {
+  const phase = node.phase();
+  const status = node.replica()?.status() ?? null;
+  const leader =
+    status?.raft.configuration.members.find(({ id }) => id === status.raft.leader) ?? null;
+  const notReady = status?.notReadyReason ?? node.dataFault() ?? "this node has no replica yet";
+  const ready = phase === "serving" && status?.ready === true;
+  const hasIdentity = node.identity() !== null;
+  const checks = [
+    check("identity", hasIdentity, hasIdentity ? "known" : "none: waits for bootstrap or join"),
+    check("phase", phase === "serving", phase),
+    check("leader", leader !== null, leader === null ? "unknown" : leader.name),
+    check("linearizableRead", status?.ready === true, notReady),
+    check("integrity", phase !== "corrupt" && status?.corrupt !== true, ""),
+  ];
+  const body: Readiness = {
+    ready,
+    node: node.name,
+    role: status?.raft.role ?? null,
+    phase,
+    leader: leader === null ? null : { name: leader.name, clientAddress: leader.clientAddress },
+    reasons: [
+      ...(phase === "serving" ? [] : [`this node is ${phase}`]),
+      ...(status?.ready === true || notReady === "" ? [] : [notReady]),
+    ],
+  };
+  return { ok: ready, body, checks };
+}
+
+const finders: Readonly<Record<HealthPath, (node: NodeService) => Finding>> = {
+  "/livez": findLiveness,
+  "/readyz": findReadiness,
+  "/startupz": findStartup,
+};
+
+/** A probe's answer. */
+export interface HealthAnswer {
+  readonly status: 200 | 503;
+  /** JSON. */
+  readonly body: string;
+}
+
+export class Health {
+  readonly #node: NodeService;
+
+  constructor(node: NodeService) {
+    this.#node = node;
+  }
+
+  /** @param verbose with each single check */
+  check(path: HealthPath, verbose: boolean): HealthAnswer {
+    const { ok, body, checks } = finders[path](this.#node);
+    return {
+      status: ok ? 200 : 503,
+      body: JSON.stringify(verbose ? { ...body, checks } : body),
+    };
+  }
+}

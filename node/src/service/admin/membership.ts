@@ -1,0 +1,99 @@
+/** How members of the cluster are shown and found. Pure. */
+import type { ClusterMember, ClusterStatus, MemberInfo } from "@kvcluster/protocol";
+import { type Member, type RaftStatus, toIncarnation, toNodeId } from "../../raft/index.ts";
+import type { Identity as NodeIdentity, NodeService, ReplicaStatus } from "../../replica/index.ts";
+import { ApiError } from "../api-error.ts";
+
+/** All members, with what a leader knows of them. */
+function listMembers(raft: RaftStatus): readonly ClusterMember[] {
+  return raft.configuration.members.map((member) => {
+    // Whole: whoever joins needs every field of the others.
+    const info: MemberInfo = member;
+    if (raft.role !== "leader") return info;
+    if (member.id === raft.id) return { ...info, matchIndex: raft.persistedIndex, healthy: true };
+    const progress = raft.progress.find(({ id }) => id === member.id);
+    if (progress === undefined) return { ...info, healthy: false };
+    return { ...info, matchIndex: progress.matchIndex, healthy: progress.recentActive };
+  });
+}
+
+/** @throws ApiError NOT_BOOTSTRAPPED */
+export function identityOf(node: NodeService): NodeIdentity {
+  const identity = node.identity();
+  if (identity === null) throw new ApiError("NOT_BOOTSTRAPPED", "this node has no identity yet");
+  return identity;
+}
+
+/** The leader as this node knows it. */
+export function leaderOf(raft: RaftStatus): { readonly id: number; readonly name: string } | null {
+  const leader = raft.configuration.members.find(({ id }) => id === raft.leader);
+  return leader === undefined ? null : { id: leader.id, name: leader.name };
+}
+
+/** `GET /v1/cluster`. */
+export function clusterStatus(identity: NodeIdentity, status: ReplicaStatus): ClusterStatus {
+  const { raft, state } = status;
+  return {
+    clusterId: identity.clusterId,
+    node: {
+      id: identity.nodeId,
+      name: identity.name,
+      role: raft.role,
+      term: raft.term,
+      appliedIndex: state.appliedIndex,
+      commitIndex: raft.commitIndex,
+      lastTerm: raft.lastTerm,
+      lastIndex: raft.lastIndex,
+      revision: state.revision,
+    },
+    leader: leaderOf(raft),
+    members: listMembers(raft),
+  };
+}
+
+/**
+ * The member with this id or name.
+ * @throws ApiError MEMBER_NOT_FOUND, or CHANGE_REJECTED when a name is the id of another member
+ */
+export function findMember(raft: RaftStatus, idOrName: string): Member {
+  const [found, other] = raft.configuration.members.filter(
+    ({ id, name }) => String(id) === idOrName || name === idOrName,
+  );
+  const shown = JSON.stringify(idOrName);
+  if (found === undefined) {
+    throw new ApiError("MEMBER_NOT_FOUND", `the cluster has no member ${shown}`);
+  }
+  if (other === undefined) return found;
+  const both = [found, other].map(({ id, name }) => `${name} with the id ${id}`);
+  throw new ApiError("CHANGE_REJECTED", `${shown} could be ${both.join(" or ")}`);
+}
+
+const parsesAsBaseUrl = (text: string): boolean => {
+  // In a URL, a backslash begins a path as a slash does.
+  if (!/^https?:\/\/[^/\\?#@\s]+$/.test(text)) return false;
+  return URL.canParse(text);
+};
+
+/** @throws ApiError INVALID_BODY */
+export function checkAddresses(addresses: {
+  readonly peerAddress: string;
+  readonly clientAddress: string;
+}): void {
+  const { peerAddress, clientAddress } = addresses;
+  const port = /^(?:\[[0-9a-fA-F:.]+\]|[A-Za-z0-9._-]+):(\d{1,5})$/.exec(peerAddress)?.[1];
+  if (port === undefined || Number(port) === 0 || Number(port) > 65_535) {
+    throw new ApiError("INVALID_BODY", "/peerAddress must be host:port");
+  }
+  if (!parsesAsBaseUrl(clientAddress)) {
+    throw new ApiError(
+      "INVALID_BODY",
+      "/clientAddress must be a base URL such as http://host:5000",
+    );
+  }
+}
+
+/** A member as a join body tells of it. @throws ApiError INVALID_BODY */
+export function readMember(info: MemberInfo): Member {
+  checkAddresses(info);
+  return { ...info, id: toNodeId(info.id), incarnation: toIncarnation(info.incarnation) };
+}

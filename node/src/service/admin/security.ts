@@ -1,0 +1,95 @@
+/** How the members are secured: certificates, encryption, the audit log and clients with limits. */
+import type {
+  CertificateInUse,
+  ClusterSecurity,
+  MemberSecurity,
+  ValueEncryption,
+} from "@kvcluster/protocol";
+import type { ReplicaStatus } from "../../replica/index.ts";
+import type { Audit } from "../audit.ts";
+import type { Caller, Gate } from "../gate.ts";
+import { keyToJson } from "../kv/json-key.ts";
+import type { Clients } from "../limits/clients.ts";
+import { type AskMember, askOthers } from "./other-members.ts";
+
+/** A certificate and its key, which are replaced while the node runs. */
+interface PortCertificate {
+  current(): { readonly notBefore: Date; readonly notAfter: Date };
+  counters(): { readonly reloads: number; readonly stale: boolean };
+}
+
+/** null: the port has none. */
+export type PortCertificates = Readonly<Record<CertificateInUse["port"], PortCertificate | null>>;
+
+interface SecurityPorts {
+  readonly certificates?: PortCertificates;
+  readonly audit?: Audit | null;
+  readonly clients: Pick<Clients, "limited">;
+  /** Milliseconds since 1970. */
+  readonly nowMs: () => number;
+}
+
+const noCertificates: PortCertificates = { client: null, peer: null };
+
+export function certificatesInUse(
+  certificates: PortCertificates = noCertificates,
+): readonly CertificateInUse[] {
+  return (["client", "peer"] as const).flatMap((port) => {
+    const certificate = certificates[port];
+    if (certificate === null) return [];
+    const { notBefore, notAfter } = certificate.current();
+    const { reloads: renewals, stale: isStale } = certificate.counters();
+    const [from, to] = [notBefore.toISOString(), notAfter.toISOString()];
+    return [{ port, notBefore: from, notAfter: to, renewals, isStale }];
+  });
+}
+
+/** Nothing on nodes that don't lead. */
+const rotationOf = (status: ReplicaStatus | undefined): Pick<ValueEncryption, "encryption"> => {
+  if (status === undefined || status.keyNeeds.length === 0) return {};
+  const { reencryption } = status.state.settings;
+  const reencryptedKeys = reencryption?.keysDone ?? null;
+  const historyRevision = reencryption?.next === null ? reencryption.revision : null;
+  const { keyNeeds: keys, unreadable } = status;
+  const stuck =
+    unreadable === null
+      ? {}
+      : { unreadable: { ...keyToJson(unreadable.key), reason: unreadable.reason } };
+  return { encryption: { keys, reencryptedKeys, historyRevision, ...stuck } };
+};
+
+/** @param status undefined: the node has no replica */
+export const valueEncryptionOf = (status: ReplicaStatus | undefined): ValueEncryption => ({
+  keys: status?.state.keys ?? 0,
+  sealingKey: status?.state.settings.sealingKey?.id ?? null,
+  pendingChanges: status?.pendingChanges ?? [],
+  ...rotationOf(status),
+});
+
+/** For administrators. @throws ApiError */
+export class Security {
+  readonly #gate: Gate;
+  readonly #ports: SecurityPorts;
+
+  constructor(gate: Gate, ports: SecurityPorts) {
+    this.#gate = gate;
+    this.#ports = ports;
+  }
+
+  /** @param ask null: only this node */
+  async members(caller: Caller, ask: AskMember<MemberSecurity> | null): Promise<ClusterSecurity> {
+    const node = this.#gate.nodeForQuestion(caller, "security");
+    const { certificates, audit, clients, nowMs } = this.#ports;
+    const own = {
+      name: node.name,
+      time: new Date(nowMs()).toISOString(),
+      certificates: certificatesInUse(certificates),
+      audit: audit?.stats() ?? null,
+      values: valueEncryptionOf(node.replica()?.status()),
+      clients: clients.limited(),
+    };
+    if (ask === null) return { members: [own], silent: [] };
+    const { answers, silent } = await askOthers({ gate: this.#gate, caller }, "security", ask);
+    return { members: [own, ...answers], silent };
+  }
+}

@@ -1,0 +1,109 @@
+/** How current a read is: linearizable, no older than some age, or as it was at a revision. */
+import { ReplicaError, type ReplicaService } from "../../replica/index.ts";
+import { ApiError } from "../api-error.ts";
+
+/** Serves a read from the node's own state. */
+export interface StaleLimit {
+  /** null: any age. */
+  readonly maxAgeMs: number | null;
+}
+
+export interface Consistency {
+  /** null: the newest. */
+  readonly revision: number | null;
+  /** null: linearizable, the default. */
+  readonly stale: StaleLimit | null;
+}
+
+/** At most how old the state was that a stale read saw; `unknown` before the first barrier. */
+export type StateAge = number | "unknown";
+
+/**
+ * Brings the state of this node up to what a read needs.
+ * @returns null for a linearizable read
+ * @throws ReplicaError as readBarrier, ApiError STALENESS_EXCEEDED
+ */
+export async function catchUp(
+  replica: ReplicaService,
+  { revision, stale }: Consistency,
+  deadlineMs: number,
+): Promise<StateAge | null> {
+  const age = stale === null ? null : await boundAge(replica, stale, deadlineMs);
+  // What is applied here at a revision is the same on every node and stays so: nobody is asked. A
+  // revision that isn't applied was seen at another node, so even a stale read has to catch up.
+  const isCurrent =
+    revision === null ? stale !== null : revision <= replica.status().state.revision;
+  if (!isCurrent) await replica.readBarrier(deadlineMs);
+  return age;
+}
+
+/**
+ * Like `catchUp`, for a backup. Entries that this node hasn't applied may be acknowledged writes,
+ * and after the loss of a quorum its log may have their only copy. So a stale backup without an age
+ * limit fails rather than omitting them.
+ * @throws ReplicaError as readBarrier, ApiError STALENESS_EXCEEDED
+ */
+export async function catchUpForBackup(
+  replica: ReplicaService,
+  stale: StaleLimit | null,
+  deadlineMs: number,
+): Promise<StateAge | null> {
+  const unapplied = (): number => {
+    const { raft, state } = replica.status();
+    return raft.lastIndex - state.appliedIndex;
+  };
+  if (stale?.maxAgeMs === null && unapplied() > 0) {
+    try {
+      await replica.readBarrier(deadlineMs);
+    } catch (cause) {
+      if (!(cause instanceof ReplicaError) || !isTemporary(cause)) throw cause;
+      const detail =
+        `a backup would lack ${unapplied()} entries of this node's log, which may be ` +
+        "acknowledged writes, and which it can't apply without a leader. If the quorum is lost " +
+        "for good, stop this node and run `kv snapshot salvage DATA_DIR FILE`, or on Kubernetes " +
+        "run `kubectl kv recover NAME`";
+      if (unapplied() > 0) throw new ApiError("STALENESS_EXCEEDED", detail, { cause });
+    }
+  }
+  return await catchUp(replica, { revision: null, stale }, deadlineMs);
+}
+
+/** Reads that need a newer state at the same time share one question to the leader. */
+async function boundAge(
+  replica: ReplicaService,
+  { maxAgeMs }: StaleLimit,
+  deadlineMs: number,
+): Promise<StateAge> {
+  const before = replica.stalenessMs();
+  const isMet =
+    before === null
+      ? maxAgeMs === null && !replica.status().isRecovering
+      : maxAgeMs === null || before <= maxAgeMs;
+  if (!isMet) await refresh(replica, maxAgeMs, deadlineMs);
+  const ageMs = replica.stalenessMs();
+  return ageMs === null ? "unknown" : Math.ceil(ageMs);
+}
+
+async function refresh(
+  replica: ReplicaService,
+  maxAgeMs: number | null,
+  deadlineMs: number,
+): Promise<void> {
+  try {
+    await replica.readBarrier(deadlineMs);
+  } catch (cause) {
+    if (!(cause instanceof ReplicaError) || !isTemporary(cause)) throw cause;
+    const ageMs = replica.stalenessMs();
+    const age = ageMs === null ? "unknown" : `${Math.ceil(ageMs)} ms`;
+    const problem =
+      maxAgeMs === null
+        ? "this node has restarted, and its data may be older than what it served before"
+        : `age ${age}, limit ${maxAgeMs} ms`;
+    const detail = `${problem}; not refreshed: ${cause.message}`;
+    throw new ApiError("STALENESS_EXCEEDED", detail, { cause });
+  }
+}
+
+/** The cluster, not this node, is the reason: another node may have newer data. */
+const isTemporary = ({ code }: ReplicaError): boolean =>
+  code === "NO_LEADER" || code === "OVERLOADED" || code === "DEADLINE_EXCEEDED";

@@ -1,0 +1,123 @@
+/**
+ * Writes that take effect once, however often their request arrives: those with an idempotency key.
+ * The replicated state remembers what the first one came to. A key belongs to the identity that
+ * sent it, so nobody can find out which keys others use.
+ */
+import { hash } from "node:crypto";
+import {
+  type Command,
+  type CommandFailure,
+  type CommandResult,
+  isOnceCommand,
+} from "../../kv/index.ts";
+import type { ReplicaService } from "../../replica/index.ts";
+import { ApiError } from "../api-error.ts";
+import type { Identity } from "../authorization.ts";
+import type { Caller } from "../gate.ts";
+import type { Proposal, Quotas } from "../limits/quotas.ts";
+import type { ReadTurns } from "../limits/read-turns.ts";
+import type { Sealer } from "../sealer.ts";
+
+/** A request that may arrive several times. */
+export interface IdempotentRequest {
+  /** As the client chose it. */
+  readonly key: string;
+  /** What the request asks for, as a JSON array. Its body isn't part of it. */
+  readonly asks: string;
+  readonly body: Uint8Array;
+}
+
+/** What a command came to, now or when an earlier copy of the request was carried out. */
+export interface Proposed {
+  readonly result: CommandResult;
+  readonly isRepeated: boolean;
+}
+
+const ID_BYTES = 16;
+
+const idOf = (identity: Identity | null, { key }: IdempotentRequest): Buffer => {
+  const name = JSON.stringify([identity?.issuer, identity?.subject, key]);
+  return hash("sha256", name, "buffer").subarray(0, ID_BYTES);
+};
+
+export class OnceWriter {
+  readonly #sealer: Sealer;
+  readonly #turns: ReadTurns;
+  readonly #quotas: Quotas;
+
+  constructor(sealer: Sealer, turns: ReadTurns, quotas: Quotas) {
+    this.#sealer = sealer;
+    this.#turns = turns;
+    this.#quotas = quotas;
+  }
+
+  /** @throws ApiError IDEMPOTENCY_KEY_REUSED, QUOTA_EXCEEDED, or ReplicaError */
+  async propose(replica: ReplicaService, caller: Caller, command: Proposal): Promise<Proposed> {
+    if (this.#quotas.isEmpty) return await this.#propose(replica, caller, command);
+    let release = (): void => undefined;
+    try {
+      release = await this.#quotas.hold(replica.reader, command);
+    } catch (error) {
+      if (!(error instanceof ApiError)) throw error;
+      const result = await this.refuse(replica, caller, "QUOTA_EXCEEDED");
+      if (result === null) throw error;
+      return { result, isRepeated: true };
+    }
+    try {
+      return await this.#propose(replica, caller, command);
+    } finally {
+      release();
+    }
+  }
+
+  async #propose(
+    replica: ReplicaService,
+    { identity, idempotency, deadlineMs }: Caller,
+    command: Command,
+  ): Promise<Proposed> {
+    if (idempotency === undefined) {
+      return { result: await replica.propose(command, deadlineMs), isRepeated: false };
+    }
+    if (!isOnceCommand(command)) throw new Error(`${command.type} can't have an idempotency key`);
+    const fingerprint = this.#sealer.fingerprint(idempotency.asks, idempotency.body);
+    const mark = { id: idOf(identity, idempotency), fingerprint };
+    const result = await replica.propose({ type: "once", mark, command }, deadlineMs);
+    if (result.type !== "repeated") return { result, isRepeated: false };
+    // After an election, thousands of copies may be settled at once.
+    const first = await this.#turns.run(() => this.#read(replica, result.record, idempotency));
+    if (first !== null) return { result: first, isRepeated: true };
+    const why = "an earlier request with this idempotency key was carried out and just forgotten";
+    throw new ApiError("OUTCOME_UNKNOWN", why, { outcome: "unknown" });
+  }
+
+  /**
+   * For a request that is refused before it's proposed: no later copy of it can take effect.
+   * @returns what an earlier copy came to; null: there was none
+   * @throws ApiError IDEMPOTENCY_KEY_REUSED, or ReplicaError
+   */
+  async refuse(
+    replica: ReplicaService,
+    caller: Caller,
+    code: CommandFailure,
+  ): Promise<CommandResult | null> {
+    if (caller.idempotency === undefined) return null;
+    const { result, isRepeated } = await this.propose(replica, caller, { type: "refuse", code });
+    return isRepeated ? result : null;
+  }
+
+  #read(
+    { reader }: ReplicaService,
+    number: number,
+    { asks, body }: IdempotentRequest,
+  ): CommandResult | null {
+    const record = reader.idempotencyRecord(number);
+    if (record === undefined) return null;
+    const isSame = this.#sealer.isFingerprintOf(record.fingerprint, asks, body);
+    if (isSame === null) return null;
+    if (isSame) return record.result;
+    throw new ApiError(
+      "IDEMPOTENCY_KEY_REUSED",
+      "this idempotency key belongs to an earlier request that asked for something else",
+    );
+  }
+}

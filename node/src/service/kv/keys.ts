@@ -1,0 +1,271 @@
+/**
+ * Reads and writes of keys, for every API. A call is authorized, its values are encrypted or
+ * decrypted, and it is carried out here and nowhere else.
+ */
+import type { LimitsConfig } from "../../config/index.ts";
+import {
+  type KvRecord,
+  NO_LEASE,
+  type RecordMetadata,
+  type Revision,
+  toRevision,
+} from "../../kv/index.ts";
+import type { HistoryWindow, KeyValue, ReplicaService } from "../../replica/index.ts";
+import { ApiError } from "../api-error.ts";
+import type { Caller, Gate } from "../gate.ts";
+import type { Leases } from "../lease/leases.ts";
+import type { PageSlots } from "../limits/page-slots.ts";
+import type { ReadTurns } from "../limits/read-turns.ts";
+import { openValue, type Sealer } from "../sealer.ts";
+import { type Consistency, catchUp, type StateAge } from "./catch-up.ts";
+import type { OnceWriter, Proposed } from "./idempotency.ts";
+import { ReadBatcher, readCurrent } from "./read-batcher.ts";
+import { checkKey, checkKeyLength } from "./sizes.ts";
+import {
+  checkSizes,
+  isResultOf,
+  leasesOf,
+  needsOf,
+  type ResultOf,
+  refusalOf,
+  seal,
+  sealBatch,
+  type Write,
+} from "./writes.ts";
+
+export interface GetRequest extends Consistency {
+  readonly key: Uint8Array;
+}
+
+/** A key that exists. Its value is decrypted when it's asked for. */
+export interface StoredKey {
+  readonly metadata: RecordMetadata;
+  /** @throws ApiError VALUE_UNREADABLE */
+  readonly value: () => Uint8Array;
+}
+
+export interface GetResult {
+  /** null when the key doesn't exist. */
+  readonly found: StoredKey | null;
+  /**
+   * The revision that the read reflects. When nothing was found at the newest one, it's a lower
+   * bound: this node may not have heard yet of the deletion that the read has seen.
+   */
+  readonly revision: number;
+  readonly age: StateAge | null;
+}
+
+export interface RangeRequest extends Consistency {
+  /** Inclusive. */
+  readonly start: Uint8Array;
+  /** Exclusive; empty: to the last key. */
+  readonly end: Uint8Array;
+  /** Where the page begins, inside the range. */
+  readonly from: Uint8Array;
+  /** null: the default. A limit above the largest allowed one is lowered to it. */
+  readonly limit: number | null;
+  readonly keysOnly: boolean;
+  /** Also count the keys from `from` on: up to `limits.countMax`, or all, whatever that takes. */
+  readonly counts: boolean | "all";
+  /** Shows keys that have it behind `start`, their common prefix, as groups. null: no groups. */
+  readonly delimiter: Uint8Array | null;
+  /** Default: `visible`. */
+  readonly window?: HistoryWindow;
+}
+
+export interface KeyOfRange extends StoredKey {
+  readonly key: Uint8Array;
+}
+
+export interface RangePage {
+  readonly rows: readonly KeyOfRange[];
+  /** What the keys of each group begin with, up to the delimiter. */
+  readonly groups: readonly Uint8Array[];
+  readonly revision: Revision;
+  /** There is at least one more key in the range. */
+  readonly more: boolean;
+  /** null when it wasn't asked for. Truncated: there are at least so many. */
+  readonly count: { readonly keys: number; readonly isTruncated: boolean } | null;
+  readonly age: StateAge | null;
+}
+
+/** Keys read in one crossing into the store. */
+const batchKeysMax = 512;
+
+export interface KeysPorts {
+  readonly sealer: Sealer;
+  readonly writer: OnceWriter;
+  readonly turns: ReadTurns;
+  readonly limits: LimitsConfig;
+  readonly leases: Leases;
+  readonly pages: PageSlots;
+}
+
+export class Keys {
+  readonly #gate: Gate;
+  readonly #leases: Leases;
+  readonly #sealer: Sealer;
+  readonly #writer: OnceWriter;
+  readonly #limits: LimitsConfig;
+  readonly #turns: ReadTurns;
+  readonly #batcher: ReadBatcher;
+  readonly #pages: PageSlots;
+
+  constructor(gate: Gate, { sealer, writer, turns, limits, leases, pages }: KeysPorts) {
+    this.#gate = gate;
+    this.#leases = leases;
+    this.#sealer = sealer;
+    this.#writer = writer;
+    this.#turns = turns;
+    this.#batcher = new ReadBatcher(turns, batchKeysMax);
+    this.#limits = limits;
+    this.#pages = pages;
+  }
+
+  /** @throws ApiError or ReplicaError; nothing has changed unless it says so */
+  async write<W extends Write>(caller: Caller, write: W): Promise<ResultOf<W["type"]>> {
+    checkSizes(write, this.#limits);
+    const replica = this.#gate.replicaFor(caller, needsOf(write));
+    const leases = leasesOf(write);
+    const repeated = leases.length === 0 ? null : await this.#checkLeases(caller, replica, leases);
+    return this.#toResult(write, repeated ?? (await this.#propose(caller, replica, write)));
+  }
+
+  /**
+   * Writes a key that is deleted after `ttlMs`, unless the lease that it gets is renewed.
+   * @throws ApiError or ReplicaError; nothing has changed unless it says so
+   */
+  async putWithTtl(
+    caller: Caller,
+    put: Extract<Write, { readonly type: "put" }>,
+    ttlMs: number,
+  ): Promise<ResultOf<"put"> & { readonly lease: bigint }> {
+    checkSizes(put, this.#limits);
+    const replica = this.#gate.replicaFor(caller, needsOf(put));
+    const { identity, peer, deadlineMs } = caller;
+    let lease: bigint;
+    try {
+      lease = await this.#leases.grant({ identity, peer, deadlineMs }, null, ttlMs);
+    } catch (error) {
+      const result = await this.#leases.findEarlierCopy(caller, error);
+      const earlier = this.#toResult(put, { result, isRepeated: true });
+      return { ...earlier, lease: earlier.lease ?? NO_LEASE };
+    }
+    // After a refusal, or an earlier copy of the request, it gets no key. Clients that try again
+    // and again must not use up all leases.
+    const discard = (): Promise<void> => this.#leases.discard(caller, replica, lease);
+    const proposed = await this.#propose(caller, replica, { ...put, lease }).catch(
+      async (error: unknown) => {
+        // Refused by this node, as with a quota. With a ReplicaError, the key may exist.
+        if (error instanceof ApiError) await discard();
+        throw error;
+      },
+    );
+    if (proposed.isRepeated || proposed.result.type === "failed") await discard();
+    const result = this.#toResult(put, proposed);
+    return { ...result, lease: result.lease ?? lease };
+  }
+
+  /** @throws ApiError or ReplicaError */
+  async get(caller: Caller, request: GetRequest): Promise<GetResult> {
+    const { key, revision, stale } = request;
+    checkKey(key, this.#limits);
+    const replica = this.#gate.replicaFor(caller, [
+      { verb: "read", ranges: [{ start: key, end: null }] },
+    ]);
+    if (revision === null && stale === null) {
+      const read = await this.#batcher.get(replica, key, caller.deadlineMs);
+      return { found: this.#stored(key, read.record), revision: read.revision, age: null };
+    }
+    const age = await catchUp(replica, request, caller.deadlineMs);
+    if (revision === null) {
+      const { records, revision } = await this.#turns.run(() => readCurrent(replica, [key]));
+      return { found: this.#stored(key, records[0]), revision, age };
+    }
+    const past = await this.#turns.run(() => replica.reader.getAt(key, toRevision(revision)));
+    if (past.type === "failed") throw refusalOf(past.code, past.revision);
+    const record = past.type === "found" ? past.record : undefined;
+    return { found: this.#stored(key, record), revision: past.revision, age };
+  }
+
+  /**
+   * Reads one page of a range. Pages are built one after the other, and each is formatted before
+   * the next one is read, so that they don't fill the memory.
+   * @throws ApiError or ReplicaError
+   */
+  async range<T>(
+    caller: Caller,
+    request: RangeRequest,
+    format: (page: RangePage) => Promise<T>,
+  ): Promise<T> {
+    const { start, end, from, revision, keysOnly, counts, delimiter } = request;
+    const { pageBytesMax, pageItemsDefault, pageItemsMax } = this.#limits;
+    const countMax = counts === "all" ? Number.MAX_SAFE_INTEGER : this.#limits.countMax;
+    for (const key of [start, end, delimiter]) if (key) checkKeyLength(key, this.#limits);
+    // Only the range is authorized.
+    if (Buffer.compare(from, start) < 0) throw new Error("a page would begin before its range");
+    const replica = this.#gate.replicaFor(caller, [{ verb: "read", ranges: [{ start, end }] }]);
+    const age = await catchUp(replica, request, caller.deadlineMs);
+    return await this.#pages.run(caller.deadlineMs, async () => {
+      const result = await replica.reader.scan({
+        start: from,
+        end,
+        revision: revision === null ? null : toRevision(revision),
+        limit: Math.min(request.limit ?? pageItemsDefault, pageItemsMax),
+        bytesMax: pageBytesMax,
+        keysOnly,
+        window: request.window ?? "visible",
+        countMax: counts ? countMax : 0,
+        ...(delimiter === null ? {} : { grouping: { delimiter, prefixBytes: start.length } }),
+      });
+      if (result.type === "failed") throw refusalOf(result.code, result.revision);
+      const count = counts ? { keys: result.count, isTruncated: result.count >= countMax } : null;
+      const rows = result.rows.map((row) => this.#row(row));
+      return await format({ ...result, rows, count, age });
+    });
+  }
+
+  /** For a caller who may do it. */
+  async #propose(caller: Caller, replica: ReplicaService, write: Write): Promise<Proposed> {
+    const endsAt = performance.now() + caller.deadlineMs;
+    const command =
+      write.type === "batch"
+        ? await sealBatch(write, this.#sealer, this.#turns)
+        : seal(write, this.#sealer);
+    const timed = { ...caller, deadlineMs: Math.max(1, endsAt - performance.now()) };
+    return await this.#writer.propose(replica, timed, command);
+  }
+
+  /** @throws ApiError when the write was refused */
+  #toResult<W extends Write>(write: W, { result }: Proposed): ResultOf<W["type"]> {
+    if (result.type === "failed") throw refusalOf(result.code, result.revision, result.current);
+    if (isResultOf<W["type"]>(write.type, result)) return result;
+    throw new Error(`a ${write.type} command came to a ${result.type} result`);
+  }
+
+  /**
+   * Checks who owns the leases that keys get. A copy of a request may come after their end.
+   * @returns what the request came to before; null: go on
+   * @throws ApiError LEASE_NOT_FOUND, FORBIDDEN, or ReplicaError
+   */
+  async #checkLeases(
+    caller: Caller,
+    replica: ReplicaService,
+    leases: readonly bigint[],
+  ): Promise<Proposed | null> {
+    const [error] = (await this.#leases.findDenied(caller, leases)).values();
+    if (error === undefined) return null;
+    const result = await this.#writer.refuse(replica, caller, "LEASE_NOT_FOUND");
+    if (result === null) throw error;
+    return { result, isRepeated: true };
+  }
+
+  #row({ key, record }: KeyValue): KeyOfRange {
+    return { key, metadata: record, value: () => openValue(this.#sealer, key, record.value) };
+  }
+
+  #stored(key: Uint8Array, record: KvRecord | undefined): StoredKey | null {
+    if (record === undefined) return null;
+    return { metadata: record, value: () => openValue(this.#sealer, key, record.value) };
+  }
+}

@@ -1,0 +1,101 @@
+/**
+ * Joins linearizable gets: all that arrive in one turn of the event loop share one read barrier and
+ * one crossing into the store. A get never joins a barrier that was asked for before it arrived.
+ */
+import { setImmediate as nextTurn } from "node:timers/promises";
+import type { KvRecord } from "../../kv/index.ts";
+import type { ReplicaService } from "../../replica/index.ts";
+import type { ReadTurns } from "../limits/read-turns.ts";
+
+/** A current record with the store's revision that the read reflects. */
+export interface ReadAnswer {
+  readonly record: KvRecord | undefined;
+  readonly revision: number;
+}
+
+interface Waiter {
+  readonly key: Uint8Array;
+  readonly resolve: (answer: ReadAnswer) => void;
+  readonly reject: (error: unknown) => void;
+}
+
+/** A gRPC client sends the time that it has left, so no two of its deadlines are equal. */
+const deadlineStepMs = 100;
+const stepOf = (deadlineMs: number): number => Math.ceil(deadlineMs / deadlineStepMs);
+
+/** Gets with similar deadlines share a barrier, which has the longest of them. */
+interface Batch {
+  readonly replica: ReplicaService;
+  deadlineMs: number;
+  readonly waiters: Waiter[];
+}
+
+/**
+ * Records of the first of `keys`, as many as one read may give, as they are applied now, with the
+ * revision to tell.
+ */
+export function readCurrent(
+  replica: ReplicaService,
+  keys: readonly Uint8Array[],
+): { readonly records: readonly (KvRecord | undefined)[]; readonly revision: number } {
+  const records = replica.reader.getMany(keys);
+  // The store may have applied more than the driver has heard of; what was read is the witness.
+  let revision: number = replica.status().state.revision;
+  for (const record of records) {
+    if (record !== undefined && record.modRevision > revision) revision = record.modRevision;
+  }
+  return { records, revision };
+}
+
+export class ReadBatcher {
+  readonly #turns: ReadTurns;
+  readonly #keysMax: number;
+  #joining: Batch[] = [];
+
+  /** @param keysMax keys in one crossing: a longer batch is split, so the loop is not held up. */
+  constructor(turns: ReadTurns, keysMax: number) {
+    this.#turns = turns;
+    this.#keysMax = keysMax;
+  }
+
+  /** @throws ReplicaError as readBarrier */
+  get(replica: ReplicaService, key: Uint8Array, deadlineMs: number): Promise<ReadAnswer> {
+    return new Promise((resolve, reject) => {
+      const waiter = { key, resolve, reject };
+      const batch = this.#joining.find(
+        (one) => stepOf(one.deadlineMs) === stepOf(deadlineMs) && one.replica === replica,
+      );
+      if (batch !== undefined) {
+        batch.deadlineMs = Math.max(batch.deadlineMs, deadlineMs);
+        batch.waiters.push(waiter);
+        return;
+      }
+      if (this.#joining.length === 0) setImmediate(() => this.#depart());
+      this.#joining.push({ replica, deadlineMs, waiters: [waiter] });
+    });
+  }
+
+  #depart(): void {
+    const batches = this.#joining;
+    this.#joining = [];
+    for (const batch of batches) {
+      this.#serve(batch).catch((error: unknown) => {
+        for (const waiter of batch.waiters) waiter.reject(error);
+      });
+    }
+  }
+
+  async #serve({ replica, deadlineMs, waiters }: Batch): Promise<void> {
+    await replica.readBarrier(deadlineMs);
+    let from = 0;
+    while (from < waiters.length) {
+      const part = waiters.slice(from, from + this.#keysMax);
+      const keys = part.map((waiter) => waiter.key);
+      const { records, revision } = await this.#turns.run(() => readCurrent(replica, keys));
+      for (const [i, record] of records.entries()) part[i]?.resolve({ record, revision });
+      from += records.length;
+      // Large values: their answers must be on their way, or refused, before more are read.
+      if (records.length < part.length) await nextTurn();
+    }
+  }
+}

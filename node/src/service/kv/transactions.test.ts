@@ -1,0 +1,492 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { makeApi, problemOf, type TestApi, until } from "../../../testing/api/http/api.ts";
+import { type OperationResult, readsRange } from "../../kv/index.ts";
+import type { Caller } from "../gate.ts";
+import { PageSlots } from "../limits/page-slots.ts";
+import type { Service } from "../service.ts";
+import type { KeyOfRange } from "./keys.ts";
+import type {
+  ClientComparison as Comparison,
+  ClientTransaction as Transaction,
+  ClientOperation as TransactionOperation,
+} from "./transaction-shape.ts";
+import type { TransactionResult } from "./transactions.ts";
+
+const bytes = (text: string): Uint8Array => Buffer.from(text);
+const one = (key: string) => ({ start: bytes(key), end: null });
+const under = (prefix: string) => ({ start: bytes(`${prefix}/`), end: bytes(`${prefix}0`) });
+const put = (key: string, value: string, returnsPrevious = false): TransactionOperation => ({
+  type: "put",
+  key: bytes(key),
+  value: bytes(value),
+  returnsPrevious,
+});
+const remove = (range: ReturnType<typeof one | typeof under>): TransactionOperation => ({
+  type: "delete",
+  range,
+  returnsPrevious: false,
+});
+const read = (
+  range: ReturnType<typeof one | typeof under>,
+  limit: number | null = null,
+): TransactionOperation => ({ type: "range", range, limit, keysOnly: false });
+const txn = (parts: Partial<Transaction>): Transaction => ({
+  comparisons: [],
+  success: [],
+  failure: [],
+  ...parts,
+});
+const version = (key: string, operator: Comparison["operator"], operand: number): Comparison => ({
+  range: one(key),
+  target: "version",
+  operator,
+  operand,
+});
+
+const valueIs = (key: string, operator: Comparison["operator"], operand: string): Comparison => ({
+  range: one(key),
+  target: "value",
+  operator,
+  operand: bytes(operand),
+});
+
+const asItIs = async (result: TransactionResult): Promise<TransactionResult> => result;
+
+interface Store extends AsyncDisposable {
+  readonly api: TestApi;
+  readonly service: Service;
+  readonly caller: Caller;
+  run(parts: Partial<Transaction>): Promise<TransactionResult>;
+}
+
+async function open(...flags: readonly string[]): Promise<Store> {
+  const api = await makeApi(...flags);
+  const { service } = api.setup;
+  const caller = { identity: service.gate.authenticate(api.bearer(), null), deadlineMs: 5000 };
+  return {
+    api,
+    service,
+    caller,
+    run: (parts) => service.transactions.run(caller, txn(parts), asItIs),
+    [Symbol.asyncDispose]: () => api[Symbol.asyncDispose](),
+  };
+}
+
+const show = ({ key, value, metadata }: KeyOfRange): string =>
+  `${Buffer.from(key)}=${Buffer.from(value())}@${metadata.modRevision}v${metadata.version}`;
+
+const shown = (result: OperationResult<KeyOfRange> | undefined): unknown => {
+  switch (result?.type) {
+    case "put":
+      return result.previous === null ? null : show(result.previous);
+    case "delete":
+      return result.deleted;
+    case "range":
+      return [...result.keys.map(show), ...(result.more ? ["more"] : [])];
+    default:
+      return result?.results.map(shown);
+  }
+};
+
+test("a lock is taken once", async () => {
+  await using store = await open();
+  const take = (owner: string): Promise<TransactionResult> =>
+    store.run({
+      comparisons: [version("lock", "=", 0)],
+      success: [put("lock", owner)],
+      failure: [read(one("lock"))],
+    });
+  const first = await take("a");
+  assert.equal(first.succeeded, true);
+  const second = await take("b");
+  assert.equal(second.succeeded, false);
+  assert.equal(second.revision, first.revision, "nothing was changed");
+  assert.deepEqual(second.results.map(shown), [[`lock=a@${first.revision}v1`]]);
+});
+
+test("reads see the writes before them, all at one revision", async () => {
+  await using store = await open();
+  const before = await store.run({ success: [put("a/1", "x"), put("a/2", "x"), put("a/3", "x")] });
+  const { revision, results } = await store.run({
+    success: [
+      read(under("a")),
+      put("a/2", "y"),
+      remove(one("a/1")),
+      put("a/4", "z"),
+      read(under("a")),
+      read(under("a"), 1),
+      read(one("a/4")),
+      read(one("a/1")),
+    ],
+  });
+  assert.equal(revision, before.revision + 1);
+  const old = before.revision;
+  assert.deepEqual(results.map(shown), [
+    [`a/1=x@${old}v1`, `a/2=x@${old}v1`, `a/3=x@${old}v1`],
+    null,
+    1,
+    null,
+    [`a/2=y@${revision}v2`, `a/3=x@${old}v1`, `a/4=z@${revision}v1`],
+    [`a/2=y@${revision}v2`, "more"],
+    [`a/4=z@${revision}v1`],
+    [],
+  ]);
+  const after = await store.run({ success: [read(under("a"))] });
+  assert.equal(after.revision, revision);
+  assert.deepEqual(after.results.map(shown), [results.map(shown)[4]]);
+});
+
+test("comparisons follow etcd", async () => {
+  await using store = await open();
+  const { revision } = await store.run({ success: [put("k/a", "m"), put("k/b", "m")] });
+  const range = { range: under("k"), target: "modRevision", operand: revision } as const;
+  const empty = { range: under("none"), operator: "=" } as const;
+  const cases: readonly (readonly [Comparison, boolean])[] = [
+    [valueIs("k/a", "=", "m"), true],
+    [valueIs("k/a", "!=", "m"), false],
+    [valueIs("k/a", ">", "l"), true],
+    [valueIs("k/a", "<", "l"), false],
+    [valueIs("missing", "!=", "m"), false],
+    [version("missing", "=", 0), true],
+    [version("missing", ">", 0), false],
+    [{ ...range, operator: "=" }, true],
+    [{ ...range, operator: "<" }, false],
+    [{ ...empty, target: "version", operand: 0 }, true],
+    [{ ...empty, target: "value", operand: bytes("") }, false],
+  ];
+  for (const [comparison, expected] of cases) {
+    const { succeeded } = await store.run({ comparisons: [comparison] });
+    assert.equal(succeeded, expected, JSON.stringify(comparison));
+  }
+});
+
+test("comparisons of nested transactions are made before anything changes", async () => {
+  await using store = await open();
+  const nested = { type: "transaction", ...txn({ comparisons: [version("a", "=", 0)] }) } as const;
+  const { results } = await store.run({ success: [put("a", "1"), nested] });
+  const [, inner] = results;
+  assert.ok(inner?.type === "transaction" && inner.succeeded);
+});
+
+test("a transaction sees what was written while it waited for the log", async () => {
+  await using store = await open();
+  const { memory } = store.api.node;
+  await store.run({ success: [put("n", "1"), put("a/1", "x")] });
+  const gate = Promise.withResolvers<void>();
+  memory.gate = gate.promise;
+  const moved = store.run({ success: [read(one("n")), read(under("a")), put("copy", "1")] });
+  // The transaction waits at the gate; others go past it.
+  while (memory.waiting === 0) await new Promise((resolve) => setImmediate(resolve));
+  memory.gate = Promise.resolve();
+  const { revision } = await store.run({ success: [put("n", "2"), put("a/2", "y")] });
+  gate.resolve();
+  const { results, revision: last } = await moved;
+  assert.equal(last, revision + 1);
+  assert.deepEqual(results.map(shown).slice(0, 2), [
+    [`n=2@${revision}v2`],
+    [`a/1=x@${revision - 1}v1`, `a/2=y@${revision}v1`],
+  ]);
+});
+
+test("a key can't be changed twice, whichever branches run", async () => {
+  await using store = await open();
+  const nested = (parts: Partial<Transaction>): TransactionOperation => ({
+    type: "transaction",
+    ...txn(parts),
+  });
+  const bad: readonly (readonly TransactionOperation[])[] = [
+    [put("a", "1"), put("a", "2")],
+    [put("a/1", "1"), remove(under("a"))],
+    [remove(under("a")), put("a/1", "1")],
+    [put("a", "1"), nested({ failure: [put("a", "2")] })],
+    [nested({ success: [put("a", "1")] }), nested({ failure: [remove(one("a"))] })],
+    [nested({ success: [put("a/1", "1"), put("a/2", "1")] }), put("a/15", "2"), remove(under("a"))],
+  ];
+  for (const success of bad) {
+    await assert.rejects(
+      store.run({ success }),
+      { code: "DUPLICATE_KEY" },
+      JSON.stringify(success),
+    );
+  }
+  const good: readonly (readonly TransactionOperation[])[] = [
+    [nested({ success: [put("a", "1")], failure: [put("a", "2"), remove(one("b"))] })],
+    [remove(under("a")), remove(one("a/1"))],
+    [put("b", "1"), remove(under("a")), put("a", "1"), put("a0", "1")],
+  ];
+  for (const success of good) await store.run({ success });
+});
+
+test("a transaction needs rights to everything that any branch could touch", async () => {
+  await using store = await open();
+  const { api, service } = store;
+  const run = (grants: Parameters<TestApi["bearer"]>[0], parts: Partial<Transaction>) => {
+    const identity = service.gate.authenticate(api.bearer(grants), null);
+    return service.transactions.run({ identity, deadlineMs: 1000 }, txn(parts), asItIs);
+  };
+  const writer = [{ prefix: "app/", verbs: ["write"] as const }];
+  const both = [{ prefix: "app/", verbs: ["read", "write"] as const }];
+  const refused: readonly (readonly [typeof writer | typeof both, Partial<Transaction>])[] = [
+    [writer, { comparisons: [version("app/a", "=", 0)] }],
+    [writer, { success: [read(one("app/a"))] }],
+    [writer, { success: [put("app/a", "1", true)] }],
+    [both, { failure: [put("other", "1")] }],
+    [both, { success: [{ type: "transaction", ...txn({ failure: [read(one("other"))] }) }] }],
+    [both, { success: [remove({ start: bytes("app/"), end: bytes("app1") })] }],
+    [both, { comparisons: [{ ...version("app/a", "=", 0), range: under("ap") }] }],
+  ];
+  for (const [grants, parts] of refused) {
+    await assert.rejects(run(grants, parts), { code: "FORBIDDEN" }, JSON.stringify(parts));
+  }
+  await run(writer, { success: [put("app/a", "1"), remove(one("app/b"))] });
+  await run(both, { comparisons: [version("app/a", ">", 0)], success: [read(under("app"))] });
+});
+
+test("what a transaction reads and changes has limits", async () => {
+  await using store = await open();
+  const deep = (levels: number): Transaction =>
+    levels === 1
+      ? txn({ success: [put("a", "1")] })
+      : txn({ success: [{ type: "transaction", ...deep(levels - 1) }] });
+  await store.run(deep(4));
+  await assert.rejects(store.run(deep(5)), { code: "BATCH_TOO_LARGE" });
+  const many = Array.from({ length: 129 }, (_, n) => put(`k${n}`, ""));
+  await assert.rejects(store.run({ success: many }), { code: "BATCH_TOO_LARGE" });
+});
+
+test("a value counts each time that a transaction reads it back after writing it", async () => {
+  await using store = await open();
+  const write = put("a/1", "x".repeat(1_000_000));
+  const whole = read(under("a"));
+  const keyOnly = { ...whole, keysOnly: true } as TransactionOperation;
+  const times = (count: number, operation: TransactionOperation) =>
+    new Array<TransactionOperation>(count).fill(operation);
+  await assert.rejects(store.run({ success: [write, ...times(6, whole)] }), {
+    code: "RANGE_TOO_LARGE",
+  });
+  const { revision } = await store.run({
+    success: [write, ...times(5, whole), ...times(100, keyOnly)],
+  });
+  assert.equal(revision, 1, "the one before has changed nothing");
+});
+
+test("an unreadable value stops a comparison, and after a commit the response", async () => {
+  await using store = await open();
+  const { memory } = store.api.node;
+  const condition = { type: "none" } as const;
+  const unsealed = { type: "put", key: bytes("k"), value: bytes("not sealed"), condition } as const;
+  const { revision } = await memory.propose(unsealed, 1000);
+  const compared = store.run({
+    comparisons: [valueIs("k", "=", "")],
+    failure: [put("other", "2")],
+  });
+  await assert.rejects(compared, { code: "VALUE_UNREADABLE" });
+  assert.equal(memory.status().state.revision, revision);
+  const success = [{ type: "put", key: "k", value: "", returnPrevious: true }];
+  const response = await store.api.send({ method: "POST", url: "/v1/txn", payload: { success } });
+  const { code, outcome, detail } = problemOf(response);
+  assert.deepEqual([code, outcome], ["VALUE_UNREADABLE", "unknown"]);
+  assert.match(detail, new RegExp(`took effect at revision ${revision + 1}`));
+});
+
+/** Starts transactions, and lets them into the log when `waiting` of them have been proposed. */
+async function contend(
+  store: Store,
+  transactions: readonly Partial<Transaction>[],
+  waiting: number,
+): Promise<readonly TransactionResult[]> {
+  const { memory } = store.api.node;
+  const gate = Promise.withResolvers<void>();
+  memory.gate = gate.promise;
+  const running = Promise.all(transactions.map((one) => store.run(one)));
+  await until(() => memory.waiting === waiting);
+  gate.resolve();
+  return await running;
+}
+
+test("contended transactions take one entry each, and see the state of their commit", async () => {
+  await using store = await open();
+  const contenders = Array.from({ length: 100 }, (_, n) => ({
+    comparisons: [version(`q/${n}`, "=", 0)],
+    success: [put(`q/${n}`, ""), read(under("q")), put("last", `${n}`, true)],
+  }));
+  const all = await contend(store, contenders, 100);
+  assert.equal(store.api.node.memory.proposals, 100);
+  const byRevision = [...all.entries()].sort(([, a], [, b]) => a.revision - b.revision);
+  for (const [at, [, { revision, results }]] of byRevision.entries()) {
+    const [, queue, last] = results;
+    assert.equal(queue?.type === "range" && queue.keys.length, revision);
+    assert.equal(shown(last), at === 0 ? null : `last=${byRevision[at - 1]?.[0]}@${at}v${at}`);
+  }
+});
+
+test("replicas don't read the ranges that only feed a response", async (t) => {
+  await using store = await open();
+  const propose = t.mock.method(store.api.node.memory, "propose");
+  const { results } = await store.run({ success: [put("q/1", ""), read(under("q"))] });
+  assert.deepEqual(results.map(shown), [null, ["q/1=@1v1"]]);
+  assert.deepEqual(
+    propose.mock.calls.map((call) => readsRange(call.arguments[0])),
+    [false],
+  );
+});
+
+test("comparisons of one value take turns, and only a winner takes an entry", async () => {
+  await using store = await open();
+  const { memory } = store.api.node;
+  await store.run({ success: [put("k", "old")] });
+  const swaps = Array.from({ length: 50 }, (_, n) => ({
+    comparisons: [valueIs("k", "=", "old")],
+    success: [put("k", `${n}`)],
+  }));
+  const winners = (await contend(store, swaps, 1)).filter(({ succeeded }) => succeeded);
+  assert.deepEqual([winners.length, memory.proposals], [1, 2]);
+  const always = swaps.map((one) => ({ ...one, comparisons: [valueIs("k", "!=", "old")] }));
+  await contend(store, always, 1);
+  assert.equal(memory.proposals, 52);
+});
+
+test("a value that changes before the commit is compared again", async () => {
+  await using store = await open();
+  const { memory } = store.api.node;
+  await store.run({ success: [put("k", "old")] });
+  const gate = Promise.withResolvers<void>();
+  memory.gate = gate.promise;
+  const swap = store.run({ comparisons: [valueIs("k", "=", "old")], success: [put("k", "mine")] });
+  await until(() => memory.waiting === 1);
+  memory.gate = Promise.resolve();
+  const { revision } = await store.run({ success: [put("k", "theirs")] });
+  gate.resolve();
+  assert.deepEqual(await swap, { revision, succeeded: false, results: [] });
+});
+
+test("a compaction right after the commit doesn't cost a transaction its response", async () => {
+  await using store = await open();
+  const { memory } = store.api.node;
+  await store.run({ success: [put("k", "old"), put("a/1", "x")] });
+  const propose = memory.propose.bind(memory);
+  memory.store.retainHistory(0);
+  memory.propose = async (...proposal) => {
+    const result = await propose(...proposal);
+    await propose({ type: "compact", revision: result.revision }, 1000);
+    return result;
+  };
+  const { results } = await store.run({ success: [put("k", "new", true), remove(under("a"))] });
+  assert.deepEqual(results.map(shown), ["k=old@1v1", 1]);
+  memory.store.retainHistory(Number.POSITIVE_INFINITY);
+  await assert.rejects(store.run({ success: [put("k", "", true)] }), { code: "OUTCOME_UNKNOWN" });
+});
+
+test("the deadline doesn't cost a committed transaction its response", async (t) => {
+  await using store = await open("--limits.answerBytesMax=1048576");
+  const { service, caller } = store;
+  const { memory } = store.api.node;
+  await store.run({ success: [put("large", "x".repeat(1_000_000))] });
+  const now = performance.now.bind(performance);
+  let skippedMs = 0;
+  t.mock.method(performance, "now", () => now() + skippedMs);
+  const commit = Promise.withResolvers<void>();
+  memory.gate = commit.promise;
+  // The first response waits for a page slot. The others also wait for memory, one at a time.
+  const running = [1, 2, 3, 4].map((n) =>
+    store.run({ success: [put(`q/${n}`, ""), read(one("large")), read(under("q"))] }),
+  );
+  await until(() => memory.waiting === running.length);
+  const [isListing, listed] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+  const page = { limit: 1, keysOnly: true, counts: false, delimiter: null };
+  const request = { ...under("q"), from: bytes("q/"), revision: null, ...page };
+  const list = service.keys.range(caller, { ...request, stale: { maxAgeMs: null } }, () => {
+    isListing.resolve();
+    return listed.promise;
+  });
+  await isListing.promise;
+  const waits = t.mock.method(PageSlots.prototype, "run").mock;
+  commit.resolve();
+  // Three wait for memory. The first of those also waits for a page slot.
+  await until(() => waits.callCount() === 5);
+  skippedMs = 10 * caller.deadlineMs;
+  listed.resolve();
+  await list;
+  for (const { revision, results } of await Promise.all(running)) {
+    const queue = results[2];
+    assert.equal(queue?.type === "range" && queue.keys.length, revision - 1);
+  }
+});
+
+test("lists are answered while transactions wait for the cluster", async () => {
+  await using store = await open("--limits.answerBytesMax=1048576");
+  const { memory } = store.api.node;
+  const gate = Promise.withResolvers<void>();
+  memory.gate = gate.promise;
+  const waiting = [1, 2].map((n) => store.run({ success: [read(under("a")), put(`a/${n}`, "")] }));
+  await until(() => memory.waiting === 2);
+  const list = await store.api.send({ url: "/v1/kv?prefix=a/&consistency=stale" });
+  assert.equal(list.statusCode, 200);
+  gate.resolve();
+  await Promise.all(waiting);
+});
+
+test("committed transactions that find no memory for their reads take turns", async () => {
+  await using store = await open("--limits.answerBytesMax=1048576");
+  await store.run({ success: [put("large", "x".repeat(1_000_000))] });
+  let [held, heldMax] = [0, 0];
+  const format = async (): Promise<void> => {
+    held += 1;
+    heldMax = Math.max(heldMax, held);
+    await new Promise(setImmediate);
+    held -= 1;
+  };
+  const run = (n: number): Promise<void> => {
+    const transaction = txn({ success: [read(one("large")), put(`k${n}`, "")] });
+    return store.service.transactions.run(store.caller, transaction, format);
+  };
+  await Promise.all(Array.from({ length: 8 }, (_, n) => run(n)));
+  assert.ok(heldMax <= 2, `${heldMax} values were in memory at once`);
+});
+
+test("a copy of a transaction needs no more room than the first one", async () => {
+  await using store = await open("--limits.answerBytesMax=1048576");
+  const keys = ["a/1", "a/2", "a/3"];
+  for (const key of keys) await store.run({ success: [put(key, "x".repeat(1_000_000))] });
+  const idempotency = { key: "once", asks: "[]", body: bytes("") };
+  const missing = version("missing", ">", 0);
+  const parts = { comparisons: [missing], failure: [read(under("a")), put("copy", "1")] };
+  const run = () =>
+    store.service.transactions.run({ ...store.caller, idempotency }, txn(parts), asItIs);
+  const first = await run();
+  assert.equal((await run()).revision, first.revision);
+});
+
+test("a transaction whose answer finds no room is not reported as refused", async (t) => {
+  await using store = await open("--limits.answerBytesMax=1048576");
+  const large = "x".repeat(700_000);
+  await store.run({ success: [put("a", large), put("b", large)] });
+  // Both answers are made before one is sent.
+  const areMade = Promise.withResolvers<void>();
+  let pieces = 0;
+  t.mock.method(store.service.jsonTurns, "run", async (make: () => unknown) => {
+    const piece = make();
+    pieces += 1;
+    if (pieces === 2) areMade.resolve();
+    await areMade.promise;
+    return piece;
+  });
+  const answers = ["a", "b"].map((key) => {
+    const success = [{ type: "put", key, value: "", returnPrevious: true }];
+    return store.api.send({ method: "POST", url: "/v1/txn", payload: { success } });
+  });
+  const refused = (await Promise.all(answers)).find(({ statusCode }) => statusCode !== 200);
+  assert.ok(refused !== undefined);
+  const { code, outcome } = problemOf(refused);
+  assert.deepEqual({ code, outcome }, { code: "OUTCOME_UNKNOWN", outcome: "unknown" });
+});
+
+test("a transaction can't delete more keys than every replica has memory for", async () => {
+  const flags = ["--limits.batchOperationsMax=10000", "--limits.rangeDeleteKeysMax=100000"];
+  await using store = await open(...flags);
+  const puts = Array.from({ length: 10_000 }, (_, n) => put(`a/${n}`, ""));
+  await store.run({ success: puts });
+  await store.run({ success: [put("a/x", "")] });
+  await assert.rejects(store.run({ success: [remove(under("a"))] }), { code: "RANGE_TOO_LARGE" });
+});

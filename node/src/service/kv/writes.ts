@@ -1,0 +1,171 @@
+/**
+ * What clients can write: commands whose values aren't encrypted yet, what each needs, and how it
+ * is encrypted. A new kind of write has to be added to every function here.
+ */
+import type { LimitsConfig } from "../../config/index.ts";
+import type {
+  Command,
+  CommandFailure,
+  CommandResult,
+  DeleteOperation,
+  PutOperation,
+} from "../../kv/index.ts";
+import type { ReadFailure } from "../../replica/index.ts";
+import { ApiError } from "../api-error.ts";
+import type { KeyRange, Need } from "../authorization.ts";
+import type { ReadTurns } from "../limits/read-turns.ts";
+import type { Sealer } from "../sealer.ts";
+import { checkKey, checkKeyLength, checkValue } from "./sizes.ts";
+
+type WriteType = "put" | "delete" | "deleteRange" | "batch" | "compact";
+
+/** A command with its values as the client sent them. */
+export type Write = Extract<Command, { readonly type: WriteType }>;
+
+interface ResultTypes {
+  readonly put: "put";
+  readonly delete: "deleted";
+  readonly deleteRange: "deleted";
+  readonly batch: "batch";
+  readonly compact: "compacted";
+}
+const resultTypes: ResultTypes = {
+  put: "put",
+  delete: "deleted",
+  deleteRange: "deleted",
+  batch: "batch",
+  compact: "compacted",
+};
+
+/** What a write comes to when it isn't refused. */
+export type ResultOf<T extends WriteType> = Extract<
+  CommandResult,
+  { readonly type: ResultTypes[T] }
+>;
+
+export const isResultOf = <T extends WriteType>(
+  type: T,
+  result: CommandResult,
+): result is ResultOf<T> => result.type === resultTypes[type];
+
+const one = (key: Uint8Array): KeyRange => ({ start: key, end: null });
+
+/** Everything that a write touches. */
+export function needsOf(write: Write): readonly Need[] {
+  switch (write.type) {
+    case "put":
+    case "delete":
+      return [{ verb: "write", ranges: [one(write.key)] }];
+    case "deleteRange":
+      return [{ verb: "write", ranges: [{ start: write.start, end: write.end }] }];
+    case "batch":
+      return [{ verb: "write", ranges: write.operations.map(({ key }) => one(key)) }];
+    case "compact":
+      return [{ verb: "admin", ranges: [] }];
+  }
+}
+
+const noLeases: readonly bigint[] = [];
+
+/** The leases that a write gives keys to. */
+export function leasesOf(write: Write): readonly bigint[] {
+  if (write.type === "put") return leasesOfOne(write);
+  return write.type === "batch" ? [...new Set(write.operations.flatMap(leasesOfOne))] : noLeases;
+}
+
+export const leasesOfOne = (operation: PutOperation | DeleteOperation): readonly bigint[] =>
+  operation.type === "put" && typeof operation.lease === "bigint" ? [operation.lease] : noLeases;
+
+type Batch = Extract<Write, { readonly type: "batch" }>;
+
+/** The command to propose: its value encrypted, and bound to its key. */
+export const seal = (write: Exclude<Write, Batch>, sealer: Sealer): Command =>
+  write.type === "put" ? { ...write, value: sealer.seal(write.key, write.value) } : write;
+
+/** The same for all values of a batch. The largest would hold up everything else for too long. */
+export async function sealBatch(batch: Batch, sealer: Sealer, turns: ReadTurns): Promise<Command> {
+  const operations = await turns.map(batch.operations, (operation) =>
+    operation.type === "put"
+      ? { ...operation, value: sealer.seal(operation.key, operation.value) }
+      : operation,
+  );
+  return { ...batch, operations };
+}
+
+/** @throws ApiError INVALID_KEY, KEY_TOO_LARGE, VALUE_TOO_LARGE, BATCH_TOO_LARGE */
+export function checkSizes(write: Write, limits: LimitsConfig): void {
+  switch (write.type) {
+    case "put":
+      checkKey(write.key, limits);
+      checkValue(write.value, limits);
+      break;
+    case "delete":
+      checkKey(write.key, limits);
+      break;
+    case "deleteRange":
+      checkKeyLength(write.start, limits);
+      checkKeyLength(write.end, limits);
+      break;
+    case "batch":
+      checkBatchLength(write.operations.length, limits);
+      for (const operation of write.operations) {
+        checkKey(operation.key, limits);
+        if (operation.type === "put") checkValue(operation.value, limits);
+      }
+      break;
+    case "compact":
+      break;
+  }
+}
+
+/** @throws ApiError BATCH_TOO_LARGE */
+export function checkBatchLength(operations: number, { batchOperationsMax }: LimitsConfig): void {
+  if (operations <= batchOperationsMax) return;
+  throw batchTooLarge(batchOperationsMax);
+}
+
+export const batchTooLarge = (operationsMax: number): ApiError =>
+  new ApiError("BATCH_TOO_LARGE", `more operations than the limit of ${operationsMax}`);
+
+/** @param current CONDITION_FAILED: the key's modRevision, 0 when absent. */
+export function refusalOf(
+  code: CommandFailure | ReadFailure,
+  revision: number,
+  current: number = revision,
+): ApiError {
+  switch (code) {
+    case "CONDITION_FAILED": {
+      const now = current === 0 ? "the key does not exist" : `the key has modRevision ${current}`;
+      return new ApiError(code, `the condition did not hold: ${now}`, { revision: current });
+    }
+    case "RANGE_TOO_LARGE":
+      return new ApiError(code, "the range is too large for one delete; delete it page by page");
+    case "CONFLICT":
+      return new ApiError(
+        "OVERLOADED",
+        "other writes kept changing the values that the transaction compares",
+      );
+    case "KEY_NOT_FOUND":
+      return new ApiError(code, "a put keeps the value or lease of a missing key");
+    case "LEASE_EXISTS":
+      return new ApiError(code, "there is a lease with this ID already");
+    case "LEASE_NOT_FOUND":
+      return new ApiError(code, "the lease doesn't exist: it expired, was revoked or never was");
+    case "LEASE_FULL":
+      return new ApiError(code, "the lease has so many keys that it can't take another one");
+    case "TOO_MANY_LEASES":
+      return new ApiError(code, "the cluster has as many leases as limits.leasesMax allows");
+    case "QUOTA_EXCEEDED":
+      return new ApiError(code, "the request was refused before, because of a quota");
+    case "SEALING_KEY_REPLACED": {
+      const why = "the cluster has replaced the key that the value was encrypted with";
+      return new ApiError("SEALING_KEY_MISSING", `${why}; nothing was changed`);
+    }
+    case "DUPLICATE_KEY":
+      return new ApiError(code, "an operation names a key that an earlier one names");
+    case "REVISION_COMPACTED":
+      return new ApiError(code, "the revision asked for is compacted", { revision });
+    case "REVISION_IN_FUTURE":
+      return new ApiError(code, `the store is at revision ${revision}`, { revision });
+  }
+}

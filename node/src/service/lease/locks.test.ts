@@ -1,0 +1,194 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { makeApi, type TestApi, until } from "../../../testing/api/http/api.ts";
+import { ReplicaError } from "../../replica/index.ts";
+import type { Caller } from "../gate.ts";
+import type { Service } from "../service.ts";
+
+const name = Buffer.from("job");
+const none = { type: "none" } as const;
+
+class Store implements AsyncDisposable {
+  readonly api: TestApi;
+  readonly service: Service;
+  readonly caller: Caller;
+
+  constructor(api: TestApi) {
+    this.api = api;
+    this.service = api.setup.service;
+    this.caller = {
+      identity: this.service.gate.authenticate(api.bearer(), null),
+      deadlineMs: 5000,
+    };
+  }
+
+  static async open(): Promise<Store> {
+    const store = new Store(await makeApi());
+    for (const id of [10n, 11n, 12n, 2n ** 64n - 1n]) {
+      await store.service.leases.grant(store.caller, id, 60_000);
+    }
+    return store;
+  }
+
+  get state() {
+    return this.api.node.memory.store.summary;
+  }
+
+  lock(lease: bigint, signal = new AbortController().signal, value: string | null = null) {
+    const contender = { name, lease, value: value === null ? null : Buffer.from(value) };
+    return this.service.locks.acquire({ caller: () => this.caller, signal }, contender);
+  }
+
+  remove(key: string): Promise<unknown> {
+    return this.service.keys.write(this.caller, {
+      type: "delete",
+      key: Buffer.from(key),
+      condition: none,
+    });
+  }
+
+  /** Resolves when so many contenders wait. */
+  waiting(count: number): Promise<void> {
+    return until(() => this.service.watches.count === count);
+  }
+
+  /** Holds the next proposal back until the returned function is called. */
+  async holdNext(cause: () => void): Promise<() => void> {
+    const { memory } = this.api.node;
+    const gate = Promise.withResolvers<void>();
+    memory.gate = gate.promise;
+    cause();
+    await until(() => memory.waiting === 1);
+    memory.gate = Promise.resolve();
+    return gate.resolve;
+  }
+
+  [Symbol.asyncDispose](): PromiseLike<void> {
+    return this.api[Symbol.asyncDispose]();
+  }
+}
+
+test("keys have etcd's names, and a repeated call writes no revision", async () => {
+  await using store = await Store.open();
+  const first = await store.lock(2n ** 64n - 1n);
+  assert.equal(Buffer.from(first.key).toString(), "job/-1");
+  assert.deepEqual(await store.lock(2n ** 64n - 1n), first);
+  const waiters = [store.lock(10n)];
+  await store.waiting(1);
+  waiters.push(store.lock(10n));
+  await store.waiting(2);
+  assert.equal(store.state.revision, first.revision + 1);
+  await store.remove("job/-1");
+  const keys = (await Promise.all(waiters)).map(({ key }) => Buffer.from(key).toString());
+  assert.deepEqual(keys, ["job/a", "job/a"]);
+});
+
+test("no waiter gets the lock when all keys of the queue are deleted", async () => {
+  await using store = await Store.open();
+  await store.lock(10n);
+  const lost = [11n, 12n].map((id) => assert.rejects(store.lock(id), { code: "LEASE_NOT_FOUND" }));
+  await store.waiting(2);
+  const range = { start: Buffer.from("job/"), end: Buffer.from("job0"), keysMax: 9 };
+  await store.service.keys.write(store.caller, { type: "deleteRange", ...range });
+  await Promise.all(lost);
+});
+
+test("a waiter whose token has expired still leaves the queue", async () => {
+  await using store = await Store.open();
+  await store.lock(10n);
+  let isExpired = false;
+  const caller = (): Caller => (isExpired ? assert.fail("expired") : store.caller);
+  const waiter = { caller, signal: new AbortController().signal };
+  const waiting = store.service.locks.acquire(waiter, { name, lease: 11n, value: null });
+  const failed = assert.rejects(waiting, /expired/);
+  await store.waiting(1);
+  isExpired = true;
+  await store.remove("job/a");
+  await failed;
+  assert.equal(store.state.keys, 0);
+});
+
+test("a call that fails in an outage removes its key afterwards", async () => {
+  await using store = await Store.open();
+  const { memory } = store.api.node;
+  await store.lock(10n);
+  const left = new AbortController();
+  const waiting = store.lock(11n, left.signal);
+  await store.waiting(1);
+  memory.refuse("NO_LEADER");
+  left.abort(new Error("left"));
+  await assert.rejects(waiting, /left/);
+  assert.equal(store.state.keys, 2);
+  memory.refusal = null;
+  await until(() => store.state.keys === 1);
+});
+
+test("a join of unknown outcome leaves no key", async () => {
+  await using store = await Store.open();
+  const { memory } = store.api.node;
+  const propose = memory.propose.bind(memory);
+  memory.propose = async (...proposal) => {
+    memory.propose = propose;
+    await propose(...proposal);
+    throw new ReplicaError("OUTCOME_UNKNOWN", "the test lost the result");
+  };
+  await assert.rejects(store.lock(10n), { code: "OUTCOME_UNKNOWN" });
+  assert.deepEqual([store.state.revision, store.state.keys], [2, 0]);
+});
+
+test("a late removal doesn't take the lock from a client that repeated its call", async () => {
+  await using store = await Store.open();
+  await store.lock(10n);
+  const left = new AbortController();
+  const failed = assert.rejects(store.lock(11n, left.signal), /left/);
+  await store.waiting(1);
+  const release = await store.holdNext(() => left.abort(new Error("left")));
+  await store.remove("job/a");
+  await store.lock(11n);
+  release();
+  await failed;
+  assert.equal(store.state.keys, 1);
+});
+
+test("a repeated call queues again if the removal of the first call comes first", async () => {
+  await using store = await Store.open();
+  await store.lock(10n);
+  const left = new AbortController();
+  const failed = assert.rejects(store.lock(11n, left.signal), /left/);
+  await store.waiting(1);
+  const repeated = store.lock(11n);
+  await store.waiting(2);
+  left.abort(new Error("left"));
+  await failed;
+  await store.remove("job/a");
+  assert.equal((await repeated).createRevision, store.state.revision);
+});
+
+test("a holder that repeats its call and gives up keeps the lock", async () => {
+  await using store = await Store.open();
+  await store.lock(10n);
+  await assert.rejects(store.lock(10n, AbortSignal.abort(new Error("left"))), /left/);
+  assert.equal(store.state.keys, 1);
+});
+
+test("an observer that is behind gets every leader and every value", async () => {
+  await using store = await Store.open();
+  const { signal } = new AbortController();
+  await store.lock(10n, signal, "a1");
+  const observed = store.service.locks.observe({ caller: () => store.caller, signal }, name);
+  const next = async (): Promise<string> =>
+    Buffer.from((await observed.next()).value?.holder?.value() ?? []).toString();
+  assert.equal(await next(), "a1");
+  const second = store.lock(11n, signal, "b1");
+  await store.waiting(1);
+  for (const value of ["a2", "a2", "a3"]) await store.lock(10n, signal, value);
+  await store.remove("job/a");
+  await second;
+  await store.remove("job/b");
+  await store.lock(12n, signal, "c1");
+  assert.deepEqual(
+    [await next(), await next(), await next(), await next()],
+    ["a2", "a3", "b1", "c1"],
+  );
+  await observed.return();
+});

@@ -1,0 +1,342 @@
+/**
+ * Locks and elections, with the keys of etcd's `concurrency` package. Each contender puts the key
+ * `NAME/LEASE` (the lease in hexadecimal). Of all keys under `NAME/`, the one with the lowest
+ * createRevision holds the lock. So clients that run this recipe themselves share the queue.
+ *
+ * A call that fails removes its key, if need be after its client has left. By then the client may
+ * have repeated the call at another node and hold the lock with that very key. A repeated call
+ * writes no revision, so the two settle it through an idempotency record: the removal and the
+ * repeated call use the same idempotency key, and the first one in the log wins.
+ */
+import { randomUUID } from "node:crypto";
+import { setTimeout as sleep } from "node:timers/promises";
+import { lockKeySuffix } from "@kvcluster/protocol";
+import { prefixEnd } from "../../kv/index.ts";
+import { ReplicaError } from "../../replica/index.ts";
+import { ApiError } from "../api-error.ts";
+import type { KeyRange } from "../authorization.ts";
+import type { Caller, Gate } from "../gate.ts";
+import type { IdempotentRequest, OnceWriter } from "../kv/idempotency.ts";
+import type { KeyOfRange, Keys, RangePage } from "../kv/keys.ts";
+import type { ClientTransaction } from "../kv/transaction-shape.ts";
+import type { TransactionResult, Transactions } from "../kv/transactions.ts";
+import { toApiError } from "../to-api-error.ts";
+import type { Change } from "../watch/changes.ts";
+import type { Watches, WatchRequest } from "../watch/watches.ts";
+
+export interface LocksPorts {
+  readonly keys: Keys;
+  readonly transactions: Transactions;
+  readonly watches: Watches;
+  readonly writer: OnceWriter;
+}
+
+/** A call that may wait for a long time. */
+export interface Waiter {
+  /** Checks the client's token again. @throws ApiError */
+  caller(): Caller;
+  /** Fires when the client has left. */
+  readonly signal: AbortSignal;
+}
+
+export interface Contender {
+  readonly name: Uint8Array;
+  readonly lease: bigint;
+  /** What a candidate in an election announces. null for a lock. */
+  readonly value: Uint8Array | null;
+}
+
+/** A contender's key. */
+export interface QueueEntry {
+  readonly key: Uint8Array;
+  readonly createRevision: number;
+}
+
+/** The holder of a lock as of a revision. */
+export interface Holder {
+  /** null: the lock is free. */
+  readonly holder: KeyOfRange | null;
+  readonly revision: number;
+}
+
+interface Joined extends QueueEntry {
+  readonly name: Uint8Array;
+  /** An earlier call created the key. */
+  readonly isRepeated: boolean;
+}
+
+/** A waiter's token is checked this often. */
+const RECHECK_MS = 5_000;
+/** A failed call waits this long for the removal of its key, which then goes on without it. */
+const REMOVAL_WAIT_MS = 1_000;
+const REMOVAL_RETRY_MS = 250;
+/** Well below the hour for which idempotency records are kept. */
+const REMOVAL_MS_MAX = 30 * 60_000;
+/** Beyond this many removals, keys stay until their leases end. */
+const REMOVALS_MAX = 10_000;
+const TEMPORARY: ReadonlySet<string> = new Set([
+  "NO_LEADER",
+  "OVERLOADED",
+  "OUTCOME_UNKNOWN",
+  "DEADLINE_EXCEEDED",
+]);
+
+const noBytes = new Uint8Array(0);
+
+export class Locks {
+  readonly #gate: Gate;
+  readonly #ports: LocksPorts;
+  readonly #removals = new Set<Promise<void>>();
+  readonly #acquiring = new Set<Promise<unknown>>();
+
+  constructor(gate: Gate, ports: LocksPorts) {
+    this.#gate = gate;
+    this.#ports = ports;
+  }
+
+  /**
+   * Waits until the contender holds the lock. A contender that has a key already keeps its place.
+   * @returns its key, and a revision at which it held the lock
+   * @throws ApiError LEASE_NOT_FOUND if its key is deleted while it waits; the signal's reason; or
+   * what a transaction and a watch throw
+   */
+  async acquire(waiter: Waiter, contender: Contender): Promise<QueueEntry & { revision: number }> {
+    const acquiring = this.#acquire(waiter, contender);
+    this.#acquiring.add(acquiring);
+    return await acquiring.finally(() => this.#acquiring.delete(acquiring));
+  }
+
+  /** Resolves when the calls that have been aborted had their time to remove their keys. */
+  async idle(): Promise<void> {
+    await Promise.allSettled(this.#acquiring);
+  }
+
+  /** @param revision null: the current one. @throws ApiError or ReplicaError */
+  async holderOf(caller: Caller, name: Uint8Array, revision: number | null): Promise<Holder> {
+    let first: KeyOfRange | null = null;
+    const at = await this.#scan(caller, { name, revision, stale: null, keysOnly: false }, (row) => {
+      if (row.metadata.createRevision < (first?.metadata.createRevision ?? Infinity)) first = row;
+    });
+    return { holder: first, revision: at };
+  }
+
+  /**
+   * Yields the current leader, if there is one, and then each new leader and each new value.
+   * @throws ApiError REVISION_COMPACTED if the client is so slow that it would miss one
+   */
+  async *observe(waiter: Waiter, name: Uint8Array): AsyncGenerator<Holder, void, void> {
+    let { holder, revision } = await this.holderOf(waiter.caller(), name, null);
+    if (holder !== null) yield { holder, revision };
+    const request = { range: queueOf(name), from: revision + 1, only: null };
+    for await (const change of this.#changes(waiter, request)) {
+      // The holder was read at this revision already.
+      if (change.revision <= revision) continue;
+      const isHolder = holder !== null && Buffer.compare(holder.key, change.key) === 0;
+      if (holder !== null && !isHolder) continue;
+      revision = change.revision;
+      holder =
+        isHolder && change.type === "put"
+          ? await change.current()
+          : (await this.holderOf(waiter.caller(), name, revision)).holder;
+      if (holder !== null) yield { holder, revision };
+    }
+  }
+
+  async #acquire(waiter: Waiter, contender: Contender): Promise<QueueEntry & { revision: number }> {
+    for (;;) {
+      // Kept for the removal: the token may expire while the call waits.
+      const caller = waiter.caller();
+      const joined = await this.#join(caller, contender);
+      try {
+        const revision = await this.#awaitTurn(waiter, joined);
+        waiter.signal.throwIfAborted();
+        const holds =
+          revision !== null && (!joined.isRepeated || (await this.#claim(caller, joined)));
+        waiter.signal.throwIfAborted();
+        if (holds) return { key: joined.key, createRevision: joined.createRevision, revision };
+      } catch (error) {
+        await this.#persist(() => this.#remove(caller, joined));
+        throw error;
+      }
+      // The earlier call may have failed and removed the key. Then this one queues on its own.
+      if (!joined.isRepeated) {
+        throw new ApiError("LEASE_NOT_FOUND", "the contender's key was deleted while it waited");
+      }
+    }
+  }
+
+  async #join(caller: Caller, { name, lease, value }: Contender): Promise<Joined> {
+    const key = Buffer.concat([name, Buffer.from(lockKeySuffix(lease))]);
+    const own = { start: key, end: null };
+    const put = {
+      type: "put",
+      key,
+      value: value ?? noBytes,
+      lease,
+      returnsPrevious: false,
+    } as const;
+    const read = { type: "range", range: own, limit: null, keysOnly: value === null } as const;
+    const join = { ...ifCreatedAt({ key, createRevision: 0 }), success: [put], failure: [read] };
+    const once = { ...caller, idempotency: idempotent(randomUUID()) };
+    const { succeeded, revision, results } = await this.#run(once, join).catch(async (error) => {
+      if (toApiError(error, true).extras.outcome === "unknown") {
+        await this.#persist(() => this.#undoJoin(once, { name, key }));
+      }
+      throw error;
+    });
+    if (succeeded) return { name, key, createRevision: revision, isRepeated: false };
+    const found = results[0]?.type === "range" ? results[0].keys[0] : undefined;
+    if (found === undefined) throw new Error("a key with a createRevision wasn't found");
+    const entry = { key, createRevision: found.metadata.createRevision };
+    if (value !== null && Buffer.compare(found.value(), value) !== 0) {
+      await this.#run(caller, { ...ifCreatedAt(entry), success: [put] });
+    }
+    return { ...entry, name, isRepeated: true };
+  }
+
+  /** Returns the revision at which no earlier key was left, or null if the entry's key is gone. */
+  async #awaitTurn(waiter: Waiter, { name, createRevision, key }: Joined): Promise<number | null> {
+    for (;;) {
+      waiter.signal.throwIfAborted();
+      const seen: { exists: boolean; before: KeyOfRange | null } = { exists: false, before: null };
+      // This node has applied the entry's key, and no key can be created before that one.
+      const reading = { name, revision: null, stale: { maxAgeMs: null }, keysOnly: true };
+      const revision = await this.#scan(waiter.caller(), reading, (row) => {
+        const created = row.metadata.createRevision;
+        seen.exists ||= created === createRevision && Buffer.compare(row.key, key) === 0;
+        const isCloser = created > (seen.before?.metadata.createRevision ?? 0);
+        if (created < createRevision && isCloser) seen.before = row;
+      });
+      if (!seen.exists) return null;
+      if (seen.before === null) return revision;
+      const range = { start: seen.before.key, end: null };
+      try {
+        for await (const _ of this.#changes(waiter, { range, from: revision + 1, only: "delete" }))
+          break;
+      } catch (error) {
+        if (!(error instanceof ApiError && error.code === "REVISION_COMPACTED")) throw error;
+      }
+    }
+  }
+
+  /** Keeps the call that created the key from removing it. Returns false if that came first. */
+  async #claim(caller: Caller, entry: QueueEntry): Promise<boolean> {
+    const once = { ...caller, idempotency: removalOf(entry) };
+    const replica = this.#gate.replicaForWriter(caller);
+    const earlier = await this.#ports.writer.refuse(replica, once, "CONDITION_FAILED");
+    return earlier === null || earlier.type === "failed";
+  }
+
+  async #remove(caller: Caller, joined: Joined): Promise<void> {
+    const range = { start: joined.key, end: null };
+    const success = [{ type: "delete", range, returnsPrevious: false }] as const;
+    const removal = { ...ifCreatedAt(joined), success };
+    if (!joined.isRepeated) {
+      await this.#run({ ...caller, idempotency: removalOf(joined) }, removal);
+      return;
+    }
+    // If the key is the first one, an earlier call may have told its client that it holds the lock.
+    const operand = joined.createRevision - 1;
+    await this.#run(caller, {
+      comparisons: [
+        { range: queueOf(joined.name), target: "createRevision", operator: ">", operand },
+      ],
+      success: [],
+      failure: [{ type: "transaction", ...removal }],
+    });
+  }
+
+  /** Finds out whether a join of unknown outcome created its key, and makes that final. */
+  async #undoJoin(once: Caller, place: Pick<Joined, "name" | "key">): Promise<void> {
+    const replica = this.#gate.replicaForWriter(once);
+    const join = await this.#ports.writer.refuse(replica, once, "CONDITION_FAILED");
+    if (join?.type !== "transaction" || !join.succeeded) return;
+    await this.#remove(once, { ...place, createRevision: join.revision, isRepeated: false });
+  }
+
+  /** Repeats a removal in the background while the cluster is unavailable. */
+  async #persist(removal: () => Promise<void>): Promise<void> {
+    if (this.#removals.size >= REMOVALS_MAX) return;
+    const endsAtMs = performance.now() + REMOVAL_MS_MAX;
+    const isRetried = (error: unknown): boolean =>
+      (error instanceof ApiError || error instanceof ReplicaError) && TEMPORARY.has(error.code);
+    const repeat = async (): Promise<void> => {
+      // After any other error, the key stays until its lease ends.
+      while ((await removal().then(() => false, isRetried)) && performance.now() < endsAtMs) {
+        await sleep(REMOVAL_RETRY_MS, undefined, { ref: false });
+      }
+    };
+    const repeating: Promise<void> = repeat().finally(() => this.#removals.delete(repeating));
+    this.#removals.add(repeating);
+    await Promise.race([repeating, sleep(REMOVAL_WAIT_MS, undefined, { ref: false })]);
+  }
+
+  #run(caller: Caller, transaction: ClientTransaction): Promise<TransactionResult> {
+    return this.#ports.transactions.run(caller, transaction, async (result) => result);
+  }
+
+  /** Visits the keys of a queue, page by page. Returns the revision that it has read. */
+  async #scan(
+    caller: Caller,
+    {
+      name,
+      ...reading
+    }: Pick<Parameters<Keys["range"]>[1], "revision" | "stale" | "keysOnly"> & {
+      readonly name: Uint8Array;
+    },
+    visit: (row: KeyOfRange) => void,
+  ): Promise<number> {
+    const range = queueOf(name);
+    const options = { limit: null, counts: false, delimiter: null, window: "retained" } as const;
+    let request = { ...range, ...reading, ...options, from: range.start };
+    for (;;) {
+      const { revision, more, rows } = await this.#ports.keys.range(caller, request, asItIs);
+      for (const row of rows) visit(row);
+      const last = rows.at(-1);
+      if (!more || last === undefined) return revision;
+      request = { ...request, revision, from: Buffer.concat([last.key, Buffer.alloc(1)]) };
+    }
+  }
+
+  /** @throws the signal's reason when the client has left */
+  async *#changes({ caller, signal }: Waiter, request: WatchRequest): AsyncGenerator<Change, void> {
+    const watch = await this.#ports.watches.open(caller(), request);
+    const close = (): void => watch.close();
+    signal.addEventListener("abort", close);
+    try {
+      for (;;) {
+        signal.throwIfAborted();
+        yield* (await watch.next({ ...caller(), deadlineMs: RECHECK_MS })).changes;
+      }
+    } finally {
+      signal.removeEventListener("abort", close);
+      close();
+    }
+  }
+}
+
+const asItIs = async (page: RangePage): Promise<RangePage> => page;
+
+const queueOf = (name: Uint8Array): KeyRange & { readonly end: Uint8Array } => {
+  const start: Uint8Array = Buffer.concat([name, Buffer.from("/")]);
+  return { start, end: prefixEnd(start) };
+};
+
+/** A transaction without operations that tests whether an entry still exists. */
+export const ifCreatedAt = ({ key, createRevision: operand }: QueueEntry): ClientTransaction => ({
+  comparisons: [
+    { range: { start: key, end: null }, target: "createRevision", operator: "=", operand },
+  ],
+  success: [],
+  failure: [],
+});
+
+/** The line break keeps these apart from the keys that HTTP clients can send. */
+const idempotent = (name: string): IdempotentRequest => ({
+  key: `lock\n${name}`,
+  asks: "[]",
+  body: noBytes,
+});
+
+const removalOf = ({ key, createRevision }: QueueEntry): IdempotentRequest =>
+  idempotent(`${createRevision} ${Buffer.from(key).toString("hex")}`);

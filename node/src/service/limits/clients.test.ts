@@ -1,0 +1,262 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { ClientLimits } from "@kvcluster/protocol";
+import { ApiError } from "../api-error.ts";
+import type { Identity } from "../authorization.ts";
+import { Clients, clientsMax, delayedRefusalsMax, refusalsPerSecond } from "./clients.ts";
+
+function makeClients(requestsInFlightMax = 1_000_000) {
+  const clock = { nowMs: 5_000_000.25 };
+  const lines: object[] = [];
+  const clients = new Clients({
+    requestsInFlightMax,
+    nowMs: () => clock.nowMs,
+    log: { info: (fields) => lines.push(fields) },
+  });
+  return { clients, clock, lines };
+}
+
+const identityOf = (subject: string, limits: ClientLimits = {}): Identity => ({
+  issuer: "here",
+  subject,
+  limits,
+});
+
+/** Sends requests one by one until one is refused. */
+function countUntilRefused(clients: Clients, identity: Identity): number {
+  for (let count = 0; ; count += 1) {
+    try {
+      clients.leave(clients.enter(identity), 0);
+    } catch (error) {
+      assert.ok(error instanceof ApiError);
+      return count;
+    }
+  }
+}
+
+const waitOf = (act: () => unknown): number | undefined => {
+  try {
+    act();
+  } catch (error) {
+    assert.ok(error instanceof ApiError && error.code === "LIMIT_REACHED", String(error));
+    return error.extras.waitMs;
+  }
+  throw new Error("it was let in");
+};
+
+test("a client sends a second's worth at once, and then as much as its rate allows", () => {
+  for (const requestsPerSecond of [1, 3, 7, 10, 300]) {
+    const { clients, clock } = makeClients();
+    const flood = identityOf("flood", { requestsPerSecond });
+    assert.equal(countUntilRefused(clients, flood), requestsPerSecond);
+    assert.equal(countUntilRefused(clients, flood), 0, "what is refused doesn't count");
+    clock.nowMs += 1000;
+    assert.equal(countUntilRefused(clients, flood), requestsPerSecond);
+    clock.nowMs += 3_600_000;
+    assert.equal(countUntilRefused(clients, flood), requestsPerSecond, "silence saves nothing up");
+  }
+});
+
+test("a refusal says when the next request is let in", () => {
+  const { clients, clock } = makeClients();
+  const flood = identityOf("flood", { requestsPerSecond: 2 });
+  countUntilRefused(clients, flood);
+  const waitMs = waitOf(() => clients.enter(flood)) ?? 0;
+  assert.equal(Math.round(waitMs), 500);
+  clock.nowMs += waitMs;
+  clients.enter(flood);
+});
+
+test("all tokens of an identity have one limit, and no other identity shares it", () => {
+  const { clients } = makeClients();
+  const limits = { requestsPerSecond: 2 };
+  clients.enter(identityOf("a", limits));
+  clients.enter(identityOf("a", limits));
+  waitOf(() => clients.enter(identityOf("a", limits)));
+  clients.enter(identityOf("b", limits));
+  clients.enter({ issuer: "herea", subject: "", limits });
+  clients.enter({ issuer: "her", subject: "ea", limits });
+});
+
+test("bytes count once they are known, and the client waits until they are paid for", () => {
+  const { clients, clock } = makeClients();
+  const uploader = identityOf("uploader", { bytesPerSecond: 1000 });
+  clients.leave(clients.enter(uploader), 5000);
+  assert.equal(Math.round(waitOf(() => clients.enter(uploader)) ?? 0), 4000);
+  clock.nowMs += 4000;
+  clients.leave(clients.enter(uploader), 0);
+});
+
+test("requests in flight and watches are limited until they end", () => {
+  const { clients } = makeClients();
+  const busy = identityOf("busy", { requestsInFlight: 2, watches: 1 });
+  const first = clients.enter(busy);
+  clients.enter(busy);
+  waitOf(() => clients.enter(busy));
+  clients.leave(first, 0);
+  clients.enter(busy);
+  const close = clients.openWatch(busy);
+  waitOf(() => clients.openWatch(busy));
+  close();
+  clients.openWatch(busy);
+});
+
+test("leases count until they end, and so do those that are being created", async () => {
+  const { clients, clock } = makeClients();
+  const holder = identityOf("holder", { leases: 2 });
+  const living = new Set<bigint>();
+  const exists = (lease: bigint): boolean => living.has(lease);
+  const grant = (lease: bigint) =>
+    clients.grantLease(
+      holder,
+      async () => {
+        living.add(lease);
+        return lease;
+      },
+      exists,
+    );
+  const refused = { code: "LIMIT_REACHED" };
+  const pending = Promise.withResolvers<bigint>();
+  const failing = clients.grantLease(holder, () => pending.promise, exists);
+  const first = grant(1n);
+  await assert.rejects(grant(2n), refused);
+  pending.reject(new Error("no leader"));
+  await assert.rejects(failing, /no leader/);
+  await first;
+  await grant(2n);
+  living.delete(1n);
+  await assert.rejects(grant(3n), refused, "it's looked at once a second");
+  clock.nowMs += 1000;
+  await grant(3n);
+  await assert.rejects(grant(4n), refused);
+  await clients.grantLease(identityOf("other"), async () => 5n, exists);
+});
+
+test("a client that has ended a lease itself may have another one at once", async () => {
+  const { clients } = makeClients();
+  const holder = identityOf("holder", { leases: 1 });
+  for (let lease = 1n; lease <= 9n; lease += 1n) {
+    await clients.grantLease(
+      holder,
+      async () => lease,
+      () => true,
+    );
+    clients.endLease(holder, lease);
+  }
+});
+
+test("leases that have ended are forgotten long before a high limit", async () => {
+  const { clients, clock } = makeClients();
+  const holder = identityOf("holder", { leases: 1_000_000_000 });
+  let looks = 0;
+  const exists = (): boolean => {
+    looks += 1;
+    return false;
+  };
+  for (let lease = 1n; lease <= 10_000n; lease += 1n) {
+    await clients.grantLease(holder, async () => lease, exists);
+    clock.nowMs += 10;
+  }
+  assert.ok(looks > 8_000, `${looks} leases were looked at`);
+});
+
+test("changed policies count from the next request on", () => {
+  const { clients } = makeClients();
+  clients.openWatch(identityOf("a", { watches: 1 }));
+  clients.openWatch(identityOf("a", { watches: 2 }));
+  waitOf(() => clients.openWatch(identityOf("a", { watches: 1 })));
+  clients.openWatch(identityOf("a"));
+});
+
+test("a flood of clients without limits leaves places for others", () => {
+  const { clients } = makeClients(1000);
+  const fill = (identity: Identity): number => {
+    for (let count = 0; ; count += 1) {
+      try {
+        clients.enter(identity);
+      } catch (error) {
+        assert.ok(error instanceof ApiError && error.code === "OVERLOADED");
+        return count;
+      }
+    }
+  };
+  assert.equal(fill(identityOf("flood")), 800);
+  assert.equal(fill(identityOf("second flood")), 160);
+  for (let i = 0; i < 40; i += 1) clients.enter(identityOf(`quiet ${i}`));
+  assert.equal(fill(identityOf("one too many")), 0);
+});
+
+test("messages of a stream wait instead of being refused, and never long", async (t) => {
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  const { clients } = makeClients();
+  const stream = identityOf("stream", { requestsPerSecond: 10 });
+  for (let i = 0; i < 10; i += 1) await clients.pace(stream, 1);
+  let passed = 0;
+  const count = (): void => {
+    passed += 1;
+  };
+  const all = Array.from({ length: 100 }, () => clients.pace(stream, 1).then(count));
+  t.mock.timers.tick(99);
+  await Promise.resolve();
+  assert.equal(passed, 0);
+  t.mock.timers.tick(901);
+  await Promise.all(all);
+  waitOf(() => clients.enter(stream));
+});
+
+test("clients that use nothing are forgotten when there are too many", () => {
+  const { clients, clock } = makeClients();
+  const limits = { requestsPerSecond: 1, watches: 1 };
+  const watcher = identityOf("watcher", limits);
+  clients.openWatch(watcher);
+  for (let i = 0; i < 3 * clientsMax; i += 1) {
+    clients.leave(clients.enter(identityOf(`client ${i}`, limits)), 0);
+    assert.ok(clients.size <= clientsMax);
+  }
+  waitOf(() => clients.openWatch(watcher));
+  clock.nowMs += 1000;
+  const before = clients.size;
+  for (let i = before; i <= clientsMax; i += 1) clients.enter(identityOf(`busy ${i}`));
+  assert.ok(clients.size < clientsMax);
+});
+
+test("refusals are counted by limit, and the log says whose they are, a few times a second", () => {
+  const { clients, lines } = makeClients();
+  const flood = identityOf("flood", { requestsPerSecond: 1 });
+  clients.enter(flood);
+  for (let i = 0; i < 100; i += 1) waitOf(() => clients.enter(flood));
+  assert.equal(clients.refused.get("requestsPerSecond"), 100);
+  assert.equal(clients.refused.get("watches"), 0);
+  assert.equal(lines.length, 10);
+  const about = { limit: "requestsPerSecond", subject: "flood", issuer: "here", suppressed: 0 };
+  assert.deepEqual(lines[0], about);
+});
+
+test("refusals of a flood are delayed, a limited number at a time", async () => {
+  const { clients } = makeClients();
+  const delayOf = (subject: string): Promise<number> | undefined => {
+    try {
+      for (;;) clients.enter(identityOf(subject, { requestsInFlight: 1 }));
+    } catch (error) {
+      assert.ok(error instanceof ApiError);
+      return error.extras.delay;
+    }
+  };
+  for (let i = 0; i < refusalsPerSecond; i += 1) assert.equal(delayOf("flood"), undefined);
+  const first = delayOf("flood");
+  assert.equal(delayOf("another"), undefined);
+  const others = Array.from({ length: delayedRefusalsMax - 1 }, () => delayOf("flood"));
+  assert.equal(delayOf("flood"), undefined, "too many are waiting");
+  assert.equal(await first, 1000 / refusalsPerSecond);
+  assert.equal((await Promise.all(others)).at(-1), 1000);
+  assert.notEqual(delayOf("flood"), undefined);
+});
+
+test("a request that is in flight is refused without a delay", () => {
+  const { clients } = makeClients();
+  const watch = () => clients.openWatch(identityOf("a", { watches: 1 }));
+  watch();
+  for (let i = 0; i < 2 * refusalsPerSecond; i += 1) {
+    assert.throws(watch, ({ extras }: ApiError) => extras.delay === undefined);
+  }
+});

@@ -1,0 +1,330 @@
+/**
+ * What each client uses of this node, within the limits that policies set. A client is an identity,
+ * however many tokens and connections it has. Those without limits can use what is free, but no one
+ * can take the last places for requests: a flood leaves room for others.
+ */
+import { setImmediate as nextTurn, setTimeout as wait } from "node:timers/promises";
+import {
+  type ClientLimitName,
+  type ClientLimits,
+  clientLimitNames,
+  type LimitedClient,
+  limitedClientsMax,
+} from "@kvcluster/protocol";
+import { ApiError, type ApiErrorExtras } from "../api-error.ts";
+import type { Identity } from "../authorization.ts";
+import { LineLimit } from "./log-limit.ts";
+
+/** Clients in memory. Beyond it, those that have no requests and no watches are forgotten. */
+export const clientsMax = 16_384;
+/** What a rate allows in this time can come at once. */
+const burstMs = 1000;
+/** A shorter wait isn't worth a refusal. */
+const waitMsMin = 1;
+/**
+ * Requests that a client can have in flight for each free place. One alone gets four fifths of all
+ * places, two get four ninths each (dynamic thresholds, Choudhury and Hahne 1998).
+ */
+const requestsPerFreePlace = 4;
+/**
+ * Refusals that a client gets in a second. More of them wait, so a client that retries at once
+ * can't keep the node busy with refusing it.
+ */
+export const refusalsPerSecond = 25;
+/** Of all clients. More refusals are sent at once. */
+export const delayedRefusalsMax = 1024;
+const leasesCheckMs = 1000;
+/** A few milliseconds' work: each look reads from the store. */
+const leasesPerTurn = 100;
+/** With fewer leases, a client is only checked at its limit. */
+const leasesCheckedMin = 1024;
+const linesMax = 10;
+/** Members take no longer answers of each other than 1 MiB. */
+const nameCharsMax = 256;
+
+const noLimits: ClientLimits = {};
+
+/** What one client uses. */
+export interface ClientUsage {
+  readonly identity: Identity;
+  limits: ClientLimits;
+  requests: number;
+  watches: number;
+  /** Only of clients with a limit. Some may have ended. */
+  readonly leases: Set<bigint>;
+  /** Leases that are being created. */
+  grants: number;
+  /** When it was last looked which leases have ended. */
+  leasesCheckedMs: number;
+  /** With so many, it's looked again: a limit may be higher than what fits into memory. */
+  leasesCheckedFrom: number;
+  /**
+   * When all requests so far would have been sent at the client's rate. It's all that has to be
+   * remembered of them (generic cell rate algorithm, ITU-T I.371).
+   */
+  requestsEndMs: number;
+  /** The same for bytes. */
+  bytesEndMs: number;
+  /** The same for refusals. */
+  refusalsEndMs: number;
+  /** Since the client is known, as the next two. */
+  requestsServed: number;
+  bytesServed: number;
+  refused: number;
+}
+
+export interface ClientsPorts {
+  /** Of all clients. */
+  readonly requestsInFlightMax: number;
+  /** Monotonic. */
+  readonly nowMs: () => number;
+  readonly log: { info(fields: object, message: string): void };
+}
+
+export class Clients {
+  readonly #ports: ClientsPorts;
+  readonly #known = new Map<string, ClientUsage>();
+  readonly #lines = new LineLimit(linesMax);
+  readonly #refused = new Map<ClientLimitName, number>(clientLimitNames.map((name) => [name, 0]));
+  #forgetAt = clientsMax;
+  #requests = 0;
+  #delayedRefusals = 0;
+
+  constructor(ports: ClientsPorts) {
+    this.#ports = ports;
+  }
+
+  /** Clients in memory. */
+  get size(): number {
+    return this.#known.size;
+  }
+
+  /** Refusals since start, for each limit. */
+  get refused(): ReadonlyMap<ClientLimitName, number> {
+    return this.#refused;
+  }
+
+  /** Clients with limits, those that were refused most first. */
+  limited(): readonly LimitedClient[] {
+    return [...this.#known.values()]
+      .filter(({ limits }) => Object.keys(limits).length > 0)
+      .sort((a, b) => b.refused - a.refused || b.requestsServed - a.requestsServed)
+      .slice(0, limitedClientsMax)
+      .map(describe);
+  }
+
+  /**
+   * Lets a request in. What is refused doesn't count.
+   * @returns what to call `leave` with when it is answered
+   * @throws ApiError LIMIT_REACHED, OVERLOADED
+   */
+  enter(identity: Identity): ClientUsage {
+    const client = this.#find(identity);
+    const { requestsInFlight, requestsPerSecond, bytesPerSecond } = client.limits;
+    if (requestsInFlight !== undefined && client.requests >= requestsInFlight) {
+      throw this.#refusal(client, "requestsInFlight");
+    }
+    this.#checkShare(client);
+    if (bytesPerSecond !== undefined) {
+      const waitMs = client.bytesEndMs - burstMs - this.#ports.nowMs();
+      if (waitMs >= waitMsMin) throw this.#refusal(client, "bytesPerSecond", waitMs);
+    }
+    if (requestsPerSecond !== undefined) {
+      const nowMs = this.#ports.nowMs();
+      const endMs = endAfter(client.requestsEndMs, nowMs, 1 / requestsPerSecond);
+      const waitMs = endMs - burstMs - nowMs;
+      if (waitMs >= waitMsMin) throw this.#refusal(client, "requestsPerSecond", waitMs);
+      client.requestsEndMs = endMs;
+    }
+    client.requests += 1;
+    client.requestsServed += 1;
+    this.#requests += 1;
+    return client;
+  }
+
+  /** @param bytes of the request and its answer */
+  leave(client: ClientUsage, bytes: number): void {
+    client.requests -= 1;
+    this.#requests -= 1;
+    this.#count(client, bytes);
+  }
+
+  /**
+   * Lets in one of many requests on a stream. To refuse it would end the others, so it waits until
+   * its client may send it, for a second at most.
+   */
+  async pace(identity: Identity, bytes: number): Promise<void> {
+    const client = this.#find(identity);
+    client.requestsServed += 1;
+    this.#count(client, bytes);
+    const { requestsPerSecond } = client.limits;
+    if (requestsPerSecond === undefined) return;
+    const nowMs = this.#ports.nowMs();
+    const endMs = endAfter(client.requestsEndMs, nowMs, 1 / requestsPerSecond);
+    client.requestsEndMs = Math.min(endMs, nowMs + 2 * burstMs);
+    const waitMs = client.requestsEndMs - burstMs - nowMs;
+    if (waitMs >= waitMsMin) await wait(waitMs);
+  }
+
+  /** @returns what to call when it's closed. @throws ApiError LIMIT_REACHED */
+  openWatch(identity: Identity): () => void {
+    const client = this.#find(identity);
+    const { watches } = client.limits;
+    if (watches !== undefined && client.watches >= watches) throw this.#refusal(client, "watches");
+    client.watches += 1;
+    return () => {
+      client.watches -= 1;
+    };
+  }
+
+  /**
+   * Creates a lease, if its client may have another one.
+   * @param exists whether a lease that was created here hasn't ended
+   * @throws ApiError LIMIT_REACHED, or what `grant` throws
+   */
+  async grantLease(
+    identity: Identity,
+    grant: () => Promise<bigint>,
+    exists: (lease: bigint) => boolean,
+  ): Promise<bigint> {
+    const client = this.#find(identity);
+    const { leases: leasesMax } = client.limits;
+    if (leasesMax === undefined) return await grant();
+    const hasAtLeast = (count: number): boolean => client.leases.size + client.grants >= count;
+    if (hasAtLeast(Math.min(leasesMax, client.leasesCheckedFrom))) {
+      await this.#forgetLeases(client, exists);
+    }
+    if (hasAtLeast(leasesMax)) throw this.#refusal(client, "leases");
+    client.grants += 1;
+    try {
+      const lease = await grant();
+      client.leases.add(lease);
+      return lease;
+    } finally {
+      client.grants -= 1;
+    }
+  }
+
+  /** The client has ended a lease itself, so it may have another one at once. */
+  endLease(identity: Identity, lease: bigint): void {
+    this.#known.get(nameOf(identity))?.leases.delete(lease);
+  }
+
+  /** At most once a second: there can be thousands, and clients that try again and again. */
+  async #forgetLeases(client: ClientUsage, exists: (lease: bigint) => boolean): Promise<void> {
+    if (this.#ports.nowMs() - client.leasesCheckedMs < leasesCheckMs) return;
+    client.leasesCheckedMs = this.#ports.nowMs();
+    for (const [at, lease] of [...client.leases].entries()) {
+      if (at > 0 && at % leasesPerTurn === 0) await nextTurn();
+      if (!exists(lease)) client.leases.delete(lease);
+    }
+    client.leasesCheckedMs = this.#ports.nowMs();
+    client.leasesCheckedFrom = Math.max(leasesCheckedMin, 2 * client.leases.size);
+  }
+
+  #count(client: ClientUsage, bytes: number): void {
+    client.bytesServed += bytes;
+    const { bytesPerSecond } = client.limits;
+    if (bytesPerSecond === undefined) return;
+    client.bytesEndMs = endAfter(client.bytesEndMs, this.#ports.nowMs(), bytes / bytesPerSecond);
+  }
+
+  /** @throws ApiError OVERLOADED when others need the places that are left */
+  #checkShare({ requests }: ClientUsage): void {
+    const { requestsInFlightMax } = this.#ports;
+    if (requests < requestsPerFreePlace * (requestsInFlightMax - this.#requests)) return;
+    const own = `this client has ${requests} of ${this.#requests} requests in flight`;
+    const why = `limits.requestsInFlightMax is ${requestsInFlightMax}, and the rest is for others`;
+    throw new ApiError("OVERLOADED", `${own}; ${why}`);
+  }
+
+  #refusal(client: ClientUsage, name: ClientLimitName, waitMs?: number): ApiError {
+    this.#refused.set(name, (this.#refused.get(name) ?? 0) + 1);
+    client.refused += 1;
+    const { subject, issuer } = client.identity;
+    const suppressed = this.#lines.admit(this.#ports.nowMs());
+    if (suppressed !== null) {
+      const about = { limit: name, subject, issuer, suppressed };
+      this.#ports.log.info(about, "a client is at its limit");
+    }
+    const detail = `${subject} may use ${client.limits[name]} ${limitWords[name]} on each node`;
+    // These requests are in flight already. Delayed, they'd take the places of the client's others.
+    const delay = name === "watches" || name === "leases" ? {} : this.#delayRefusal(client);
+    const extras = { ...(waitMs === undefined ? {} : { waitMs }), ...delay };
+    return new ApiError("LIMIT_REACHED", detail, extras);
+  }
+
+  /** By a second at most, which takes nothing from the client's rate: it can save up that much. */
+  #delayRefusal(client: ClientUsage): Pick<ApiErrorExtras, "delay"> {
+    const nowMs = this.#ports.nowMs();
+    const endMs = endAfter(client.refusalsEndMs, nowMs, 1 / refusalsPerSecond);
+    client.refusalsEndMs = Math.min(endMs, nowMs + 2 * burstMs);
+    const waitMs = client.refusalsEndMs - burstMs - nowMs;
+    if (waitMs < waitMsMin || this.#delayedRefusals >= delayedRefusalsMax) return {};
+    this.#delayedRefusals += 1;
+    const delay = wait(waitMs).then(() => {
+      this.#delayedRefusals -= 1;
+      return waitMs;
+    });
+    return { delay };
+  }
+
+  #find(identity: Identity): ClientUsage {
+    const { limits = noLimits } = identity;
+    const name = nameOf(identity);
+    const known = this.#known.get(name);
+    if (known !== undefined) {
+      known.limits = limits;
+      return known;
+    }
+    if (this.#known.size >= this.#forgetAt) this.#forget();
+    const client = {
+      ...{ identity, limits, requests: 0, watches: 0, leases: new Set<bigint>(), grants: 0 },
+      ...{ leasesCheckedMs: Number.NEGATIVE_INFINITY, leasesCheckedFrom: leasesCheckedMin },
+      ...{ requestsEndMs: 0, bytesEndMs: 0, refusalsEndMs: 0 },
+      ...{ requestsServed: 0, bytesServed: 0, refused: 0 },
+    };
+    this.#known.set(name, client);
+    return client;
+  }
+
+  /** Those that wait for their rate, or have leases, go last: nobody would know of it any more. */
+  #forget(): void {
+    const nowMs = this.#ports.nowMs();
+    for (const keepsLimited of [true, false]) {
+      for (const [name, client] of this.#known) {
+        const isWaiting = Math.max(client.requestsEndMs, client.bytesEndMs) > nowMs;
+        const isLimited = isWaiting || client.leases.size > 0;
+        const isUsed = client.requests > 0 || client.watches > 0 || client.grants > 0;
+        if (!isUsed && !(isLimited && keepsLimited)) this.#known.delete(name);
+      }
+      if (this.#known.size <= clientsMax / 2) break;
+    }
+    // Each of the others has a request or a watch, and both are limited.
+    this.#forgetAt = Math.max(clientsMax, 2 * this.#known.size);
+  }
+}
+
+const describe = (client: ClientUsage): LimitedClient => {
+  const { identity, limits, requests, watches, leases } = client;
+  const { requestsServed, bytesServed, refused } = client;
+  return {
+    subject: identity.subject.slice(0, nameCharsMax),
+    issuer: identity.issuer.slice(0, nameCharsMax),
+    ...{ limits, requests, watches, leases: leases.size, requestsServed, bytesServed, refused },
+  };
+};
+
+/** The length keeps two issuers from naming the same client. */
+const nameOf = ({ issuer, subject }: Identity): string => `${issuer.length} ${issuer}${subject}`;
+
+const endAfter = (endMs: number, nowMs: number, seconds: number): number =>
+  Math.max(endMs, nowMs) + seconds * 1000;
+
+const limitWords: Readonly<Record<ClientLimitName, string>> = {
+  requestsPerSecond: "requests a second",
+  bytesPerSecond: "bytes a second",
+  requestsInFlight: "requests at a time",
+  watches: "watches",
+  leases: "leases created",
+};

@@ -1,0 +1,90 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { Command } from "../../kv/index.ts";
+import type { PrefixUsage, StateReader } from "../../replica/index.ts";
+import { ApiError } from "../api-error.ts";
+import { Quotas } from "./quotas.ts";
+import { ReadTurns } from "./read-turns.ts";
+
+const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
+const put = (key: string, value: string) =>
+  ({ type: "put", key: bytes(key), value: bytes(value) }) as const;
+const lone = (key: string, value: string): Command => ({
+  ...put(key, value),
+  condition: { type: "none" },
+});
+
+/** A store with these values; `usage` is what its meter says. */
+function quotasOver(values: Readonly<Record<string, string>>, usage: PrefixUsage[]) {
+  const meter = { countUsage: () => undefined, usage };
+  const quotas = new Quotas(meter, new ReadTurns());
+  const reader = {
+    getMany: (keys: readonly Uint8Array[]) =>
+      // One at a time, as for large values.
+      keys.slice(0, 1).map((key) => {
+        const value = values[Buffer.from(key).toString()];
+        return value === undefined ? undefined : { value: bytes(value) };
+      }),
+  } as unknown as StateReader;
+  const hold = (command: Command): Promise<() => void> => quotas.hold(reader, command);
+  return { quotas, hold };
+}
+
+const exceeded = (detail: RegExp) => (error: unknown) =>
+  error instanceof ApiError && error.code === "QUOTA_EXCEEDED" && detail.test(error.message);
+
+test("a write that needs more room than there is gets the figures", async () => {
+  const { quotas, hold } = quotasOver({ "a/1": "12" }, [{ keys: 1, bytes: 5 }]);
+  quotas.follow([{ prefix: "a/", keys: 2, bytes: 12 }]);
+  const figures = /^the prefix "a\/" has 5 of 12 bytes, and this write adds 8$/;
+  await assert.rejects(hold(lone("a/2", "12345")), exceeded(figures));
+  await hold(lone("b/2", "12345678901234567890"));
+  const batch = {
+    type: "batch",
+    operations: [put("a/2", ""), put("a/3", "")],
+  } as const;
+  await assert.rejects(hold(batch), exceeded(/has 1 of 2 keys, and this write adds 2$/));
+});
+
+test("whatever makes room or needs none is let through, above the quota, too", async () => {
+  const { quotas, hold } = quotasOver({ "a/1": "12", "a/2": "3" }, [{ keys: 2, bytes: 9 }]);
+  quotas.follow([{ prefix: "a/", keys: 1, bytes: 3 }]);
+  await hold({ type: "delete", key: bytes("a/1"), condition: { type: "none" } });
+  await hold({ type: "deleteRange", start: bytes("a"), end: bytes("b"), keysMax: 9 });
+  await hold(lone("a/1", "xy"));
+  await assert.rejects(
+    hold(lone("a/1", "xyz")),
+    exceeded(/has 9 of 3 bytes, and this write adds 1$/),
+  );
+  const remove = { type: "delete", key: bytes("a/2") } as const;
+  const swap = { type: "batch", operations: [remove, put("a/3", "4")] } as const;
+  await hold(swap);
+});
+
+test("writes in flight count until they are in the usage, or have failed", async () => {
+  const { quotas, hold } = quotasOver({}, [{ keys: 0, bytes: 0 }]);
+  quotas.follow([{ prefix: "", keys: 1 }]);
+  const release = await hold(lone("a", ""));
+  await assert.rejects(hold(lone("b", "")), exceeded(/^the store has no room beside writes in fl/));
+  release();
+  await hold(lone("b", ""));
+});
+
+test("what a write deletes makes no room before it's applied", async () => {
+  const { quotas, hold } = quotasOver({ "a/1": "", "a/2": "" }, [{ keys: 2, bytes: 6 }]);
+  quotas.follow([{ prefix: "a/", keys: 2 }]);
+  const deletes = ["a/1", "a/2"].map((key) => ({ type: "delete", key: bytes(key) }) as const);
+  await hold({ type: "batch", operations: [...deletes, put("a/3", "")] });
+  await assert.rejects(hold(lone("a/4", "")), exceeded(/has 2 of 2 keys/));
+});
+
+test("a write that one quota refuses doesn't count in another", async () => {
+  const none = { keys: 0, bytes: 0 };
+  const { quotas, hold } = quotasOver({}, [none, none]);
+  quotas.follow([
+    { prefix: "", keys: 1 },
+    { prefix: "a/", keys: 0 },
+  ]);
+  await assert.rejects(hold(lone("a/1", "")), exceeded(/"a\/" has 0 of 0 keys/));
+  await hold(lone("b", ""));
+});

@@ -1,0 +1,191 @@
+/**
+ * Quotas of prefixes: how much may be stored there, whoever writes it. A write that would exceed
+ * one is refused before it's proposed. Whatever makes room is let through, so a quota clears by
+ * itself.
+ *
+ * A node knows exactly what it has applied and what its own clients are writing. It doesn't know
+ * what others write through other nodes at the same time, so these can exceed a quota together by
+ * what they have in flight.
+ */
+import type { Quota, QuotaInForce } from "@kvcluster/protocol";
+import {
+  allPuts,
+  type Command,
+  type DeleteOperation,
+  type PutOperation,
+  valueBytes,
+} from "../../kv/index.ts";
+import type { PrefixUsage, StateReader, UsageMeter } from "../../replica/index.ts";
+import { ApiError } from "../api-error.ts";
+import type { ReadTurns } from "./read-turns.ts";
+
+interface Amount {
+  readonly keys: number;
+  readonly bytes: number;
+}
+
+interface Rule {
+  readonly quota: Quota;
+  readonly prefix: Uint8Array;
+  /** Of writes that were let through and aren't in the usage yet. */
+  readonly held: { keys: number; bytes: number };
+}
+
+type Operation = PutOperation | DeleteOperation;
+
+const none: Amount = { keys: 0, bytes: 0 };
+const noOperations: readonly Operation[] = [];
+const released = (): void => undefined;
+
+/** A command. A transaction can name the keys that it's expected to delete, which make room. */
+export type Proposal = Command & { readonly expectedDeletes?: readonly DeleteOperation[] };
+
+function operationsOf(command: Proposal): readonly Operation[] {
+  if (command.type === "once") return operationsOf(command.command);
+  if (command.type === "batch") return command.operations;
+  if (command.type === "transaction")
+    return [...allPuts(command), ...(command.expectedDeletes ?? [])];
+  return command.type === "put" ? [command] : noOperations;
+}
+
+const isUnder = (prefix: Uint8Array, key: Uint8Array): boolean =>
+  key.length >= prefix.length && prefix.every((byte, at) => key[at] === byte);
+
+const sum = (amounts: readonly Amount[]): Amount =>
+  amounts.reduce((a, b) => ({ keys: a.keys + b.keys, bytes: a.bytes + b.bytes }), none);
+
+/** What an operation stores, if the key is new. */
+const storedBy = (operation: Operation): Amount =>
+  operation.type === "put"
+    ? { keys: 1, bytes: operation.key.length + operation.value.length }
+    : none;
+
+/** What a write may add. Less than nothing always fits. */
+const fits = (growth: number, used: number, quota: number | undefined): boolean =>
+  quota === undefined || growth <= 0 || used + growth <= quota;
+
+export class Quotas {
+  readonly #meter: UsageMeter;
+  readonly #turns: ReadTurns;
+  #rules: readonly Rule[] = [];
+
+  constructor(meter: UsageMeter, turns: ReadTurns) {
+    this.#meter = meter;
+    this.#turns = turns;
+  }
+
+  /** These are in force from now on. */
+  follow(quotas: readonly Quota[]): void {
+    const encoder = new TextEncoder();
+    this.#rules = quotas.map((quota) => ({
+      ...{ quota, prefix: encoder.encode(quota.prefix), held: { keys: 0, bytes: 0 } },
+    }));
+    this.#meter.countUsage(this.#rules.map(({ prefix }) => prefix));
+  }
+
+  get isEmpty(): boolean {
+    return this.#rules.length === 0;
+  }
+
+  /** With what is used of each. */
+  get inForce(): readonly QuotaInForce[] {
+    return this.#rules.map(({ quota }, at) => ({ ...quota, used: this.#usageAt(at) }));
+  }
+
+  /** Whether a command fits even if all its puts take effect and replace nothing. */
+  hasRoomFor(command: Command): boolean {
+    if (this.isEmpty) return true;
+    const operations = operationsOf(command);
+    return this.#rules.every((rule, at) => {
+      const own = operations.filter(({ key }) => isUnder(rule.prefix, key));
+      return this.#hasRoom(sum(own.map(storedBy)), { rule, at });
+    });
+  }
+
+  #hasRoom(growth: Amount, { rule, at }: { readonly rule: Rule; readonly at: number }): boolean {
+    const { quota, held } = rule;
+    const used = sum([this.#usageAt(at), held]);
+    return fits(growth.keys, used.keys, quota.keys) && fits(growth.bytes, used.bytes, quota.bytes);
+  }
+
+  /**
+   * Makes room for what a command stores.
+   * @returns what to call once it was applied, or has failed
+   * @throws ApiError QUOTA_EXCEEDED
+   */
+  async hold(reader: StateReader, command: Proposal): Promise<() => void> {
+    const operations = operationsOf(command);
+    if (operations.every(({ type }) => type === "delete")) return released;
+    const holds: (() => void)[] = [];
+    const release = (): void => {
+      for (const end of holds) end();
+    };
+    for (const [at, rule] of this.#rules.entries()) {
+      const own = operations.filter(({ key }) => isUnder(rule.prefix, key));
+      try {
+        if (own.length > 0) holds.push(await this.#holdOne(reader, own, { rule, at }));
+      } catch (error) {
+        release();
+        throw error;
+      }
+    }
+    return release;
+  }
+
+  async #holdOne(
+    reader: StateReader,
+    operations: readonly Operation[],
+    { rule, at }: { readonly rule: Rule; readonly at: number },
+  ): Promise<() => void> {
+    const { quota, held } = rule;
+    const hasRoom = (growth: Amount): boolean => this.#hasRoom(growth, { rule, at });
+    let growth = sum(operations.map(storedBy));
+    if (!hasRoom(growth)) {
+      // Most of it may replace what is there.
+      growth = await this.#growthOf(reader, operations);
+      if (!hasRoom(growth)) throw exceeded(quota, this.#usageAt(at), growth);
+    }
+    // What it deletes makes room once it's applied. It may still fail.
+    const keys = Math.max(0, growth.keys);
+    const bytes = Math.max(0, growth.bytes);
+    held.keys += keys;
+    held.bytes += bytes;
+    return () => {
+      held.keys -= keys;
+      held.bytes -= bytes;
+    };
+  }
+
+  #usageAt(at: number): PrefixUsage {
+    return this.#meter.usage[at] ?? none;
+  }
+
+  /** What the operations add to the state as it is. */
+  async #growthOf(reader: StateReader, operations: readonly Operation[]): Promise<Amount> {
+    let growth = sum(operations.map(storedBy));
+    let rest = operations.map(({ key }) => key);
+    while (rest.length > 0) {
+      const records = await this.#turns.run(() => reader.getMany(rest));
+      for (const [at, record] of records.entries()) {
+        if (record === undefined) continue;
+        const bytes = (rest[at]?.length ?? 0) + valueBytes(record);
+        growth = { keys: growth.keys - 1, bytes: growth.bytes - bytes };
+      }
+      rest = rest.slice(records.length);
+    }
+    return growth;
+  }
+}
+
+function exceeded(quota: Quota, used: Amount, growth: Amount): ApiError {
+  const described = (["keys", "bytes"] as const).flatMap((unit) => {
+    const max = quota[unit];
+    return max === undefined || fits(growth[unit], used[unit], max)
+      ? []
+      : [`${used[unit]} of ${max} ${unit}, and this write adds ${growth[unit]}`];
+  });
+  const name = quota.prefix === "" ? "the store" : `the prefix ${JSON.stringify(quota.prefix)}`;
+  // Others may be writing the rest at this moment.
+  const figures = described.length === 0 ? "no room beside writes in flight" : described.join("; ");
+  return new ApiError("QUOTA_EXCEEDED", `${name} has ${figures}`);
+}

@@ -1,0 +1,96 @@
+/** Changes as watchers see them. Values are read and decrypted when the first one asks. */
+import { type EventPlace, type Revision, type StoredEvent, toRevision } from "../../kv/index.ts";
+import type { EventsResult, StateReader } from "../../replica/index.ts";
+import { ApiError } from "../api-error.ts";
+import type { KeyOfRange } from "../kv/keys.ts";
+import type { ReadTurns } from "../limits/read-turns.ts";
+import type { Sealer } from "../sealer.ts";
+
+/** Consecutive revisions. */
+export interface Changes {
+  readonly from: Revision;
+  readonly upTo: Revision;
+  readonly list: readonly Change[];
+}
+
+export interface ChangePorts {
+  readonly reader: StateReader;
+  readonly turns: ReadTurns;
+  readonly sealer: Sealer;
+}
+
+/**
+ * Strings of bytes sort like the bytes, and are compared many times faster. With a thousand
+ * watches, most of the work for a put is to find those that it doesn't concern.
+ */
+export const toOrder = (key: Uint8Array): string =>
+  Buffer.from(key.buffer, key.byteOffset, key.length).toString("latin1");
+
+/** @param revision the oldest one that is left */
+export const compacted = (revision: Revision): ApiError =>
+  new ApiError("REVISION_COMPACTED", `revisions before ${revision} are compacted`, { revision });
+
+export class Change {
+  readonly type: "put" | "delete";
+  readonly key: Uint8Array;
+  /** See `toOrder`. */
+  readonly order: string;
+  readonly revision: Revision;
+  /** The key didn't exist before. */
+  readonly created: boolean;
+  readonly #event: EventPlace & StoredEvent;
+  readonly #ports: ChangePorts;
+  #hasPrevious: boolean;
+
+  constructor(event: EventPlace & StoredEvent, ports: ChangePorts) {
+    this.type = event.type;
+    this.key = event.key;
+    this.order = toOrder(event.key);
+    this.revision = event.revision;
+    this.created = event.type === "put" && event.previousRevision === 0;
+    this.#event = event;
+    this.#ports = ports;
+    this.#hasPrevious = !this.created;
+  }
+
+  /** As the change left it; null when it was deleted. @throws ApiError REVISION_COMPACTED */
+  async current(): Promise<KeyOfRange | null> {
+    if (this.type === "delete") return null;
+    const found = await this.#at(this.revision);
+    if (found !== "compacted") return found;
+    const { reader, turns } = this.#ports;
+    const rest = await turns.run(() => reader.events(this.revision, 0, "retained"));
+    if (rest.type === "compacted") throw compacted(rest.revision);
+    throw new Error(`revision ${this.revision} of a change is compacted, and its events aren't`);
+  }
+
+  /** The key before the change; null when it didn't exist, or was compacted. */
+  async previous(): Promise<KeyOfRange | null> {
+    if (!this.#hasPrevious) return null;
+    const found = await this.#at(toRevision(this.revision - 1));
+    return found === "compacted" ? null : found;
+  }
+
+  /** The same change for a watch that began after what it replaced was compacted. */
+  withoutPrevious(): Change {
+    const change = new Change(this.#event, this.#ports);
+    change.#hasPrevious = false;
+    return change;
+  }
+
+  async #at(revision: Revision): Promise<KeyOfRange | "compacted" | null> {
+    const { reader, turns, sealer } = this.#ports;
+    const { key } = this;
+    const result = await turns.run(() => reader.getAt(key, revision, "retained"));
+    if (result.type === "failed") return "compacted";
+    if (result.type === "absent") return null;
+    const { record } = result;
+    return { key, metadata: record, value: () => sealer.open(key, record.value) };
+  }
+}
+
+export const changesOf = (
+  { events, upTo }: Extract<EventsResult, { readonly type: "events" }>,
+  from: Revision,
+  ports: ChangePorts,
+): Changes => ({ from, upTo, list: events.map((event) => new Change(event, ports)) });

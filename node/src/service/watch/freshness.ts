@@ -1,0 +1,48 @@
+/**
+ * Tells streams when this node has lost touch with its cluster. An open connection proves nothing:
+ * the node may be cut off, or too slow to apply the log. The measure is the age of its data, which
+ * the periodic read barriers of the health check keep low (replica/data-age.ts).
+ */
+import type { Config } from "../../config/index.ts";
+import type { NodeService } from "../../replica/index.ts";
+import { ApiError } from "../api-error.ts";
+
+/**
+ * A follower takes up to two election timeouts to notice that its leader is gone. etcd then waits
+ * three more before it ends streams (v3rpc/interceptor.go), so an ordinary election ends none.
+ */
+const ELECTION_TIMEOUTS = 5;
+
+export class Freshness {
+  readonly #node: NodeService;
+  readonly #ageMsMax: number;
+  readonly #checkMs: number;
+
+  constructor(node: NodeService, { raft, replica }: Pick<Config, "raft" | "replica">) {
+    this.#node = node;
+    this.#ageMsMax = replica.healthCheckMs + ELECTION_TIMEOUTS * raft.electionTimeoutMs;
+    this.#checkMs = raft.electionTimeoutMs / 4;
+  }
+
+  /** This node is a member and knows no leader. */
+  get isLeaderless(): boolean {
+    return this.#node.replica()?.status().raft.leader === null;
+  }
+
+  /** Why this node can't serve streams now: STALENESS_EXCEEDED. null: it can. */
+  problem(): ApiError | null {
+    const ageMs = this.#node.replica()?.stalenessMs() ?? 0;
+    if (ageMs <= this.#ageMsMax) return null;
+    const why = `this node hasn't caught up with its cluster for ${Math.round(ageMs)} ms`;
+    return new ApiError("STALENESS_EXCEEDED", `${why}; continue at another node`);
+  }
+
+  /** Calls `onStale` repeatedly while there is a problem, until the returned function is called. */
+  monitor(onStale: (problem: ApiError) => void): () => void {
+    const timer = setInterval(() => {
+      const problem = this.problem();
+      if (problem !== null) onStale(problem);
+    }, this.#checkMs).unref();
+    return () => clearInterval(timer);
+  }
+}

@@ -1,0 +1,45 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { watchGroupsMax } from "@kvcluster/protocol";
+import { answerBytesMax } from "../../api/http/ask-member.ts";
+import type { KeyRange } from "../authorization.ts";
+import { groupWatches } from "./watch-groups.ts";
+
+const bytes = (text: string): Uint8Array => Buffer.from(text);
+const flags: KeyRange = { start: bytes("flags/"), end: bytes("flags0") };
+const identity = { subject: "anna", issuer: "kvcluster" };
+const watch = (range: KeyRange, from: number, waitsFrom: number | null = null) =>
+  [{ request: { range }, from, waitsFrom }, identity] as const;
+
+test("watches of a client for the same keys are one group, as far behind as the slowest", () => {
+  const one: KeyRange = { start: bytes("flags/"), end: null };
+  const rest: KeyRange = { start: bytes("b"), end: bytes("") };
+  const watches = [watch(flags, 5, 11), watch(flags, 4), watch(one, 11), watch(rest, 10)];
+  assert.deepEqual(groupWatches(watches, 10), [
+    { ...identity, keys: "prefix", start: { key: "flags/" }, watches: 2, behind: 7 },
+    { ...identity, keys: "range", start: { key: "b" }, end: { key: "" }, watches: 1, behind: 1 },
+    { ...identity, keys: "key", start: { key: "flags/" }, watches: 1, behind: 0 },
+  ]);
+});
+
+test("a watch of the future is not behind, and the furthest behind survive the limit", () => {
+  const many = Array.from({ length: watchGroupsMax + 1 }, (_, at) =>
+    watch({ start: bytes(`${at}`), end: null }, at + 2),
+  );
+  const groups = groupWatches(many, 1);
+  assert.equal(groups.length, watchGroupsMax);
+  assert.ok(groups.every(({ behind }) => behind === 0));
+  assert.deepEqual(groupWatches(many, watchGroupsMax + 1)[0]?.start, { key: "0" });
+});
+
+test("long keys make no answer that other members would refuse", () => {
+  const many = Array.from({ length: watchGroupsMax }, (_, at) => {
+    const start = Buffer.alloc(4096, 1);
+    start.writeUInt16BE(at);
+    return watch({ start, end: Buffer.alloc(4096, 2) }, 1);
+  });
+  const short = watch(flags, 2);
+  const groups = groupWatches([...many, short].slice(1), 2);
+  assert.ok(JSON.stringify(groups).length < answerBytesMax);
+  assert.deepEqual(groups.at(-1)?.start, { key: "flags/" });
+});

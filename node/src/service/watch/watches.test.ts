@@ -1,0 +1,369 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { seededRandom } from "../../../../tests/seeded-random.test-kit.ts";
+import { makeApi, type TestApi, until } from "../../../testing/api/http/api.ts";
+import { drawFrom } from "../../../testing/kv/random-command.ts";
+import type { Caller } from "../gate.ts";
+import type { Service } from "../service.ts";
+import type { Change } from "./changes.ts";
+import type { Watch, WatchPage, WatchRequest } from "./watches.ts";
+
+const bytes = (text: string): Uint8Array => Buffer.from(text);
+const under = (prefix: string) => ({ start: bytes(`${prefix}/`), end: bytes(`${prefix}0`) });
+const everything = { start: bytes(""), end: bytes("") };
+
+interface Store extends AsyncDisposable {
+  readonly api: TestApi;
+  readonly service: Service;
+  readonly caller: Caller;
+  open(request?: Partial<WatchRequest>): Promise<Watch>;
+  put(key: string, value: string): Promise<number>;
+  remove(key: string): Promise<number>;
+  compact(revision: number): Promise<void>;
+}
+
+async function open(...flags: readonly string[]): Promise<Store> {
+  const api = await makeApi(...flags);
+  const { service } = api.setup;
+  const { keys, watches } = service;
+  const caller = { identity: service.gate.authenticate(api.bearer(), null), deadlineMs: 2000 };
+  const condition = { type: "none" } as const;
+  return {
+    api,
+    service,
+    caller,
+    open: (request = {}) =>
+      watches.open(caller, { range: everything, from: null, only: null, ...request }),
+    put: async (key, value) => {
+      const write = { type: "put", key: bytes(key), value: bytes(value), condition } as const;
+      return (await keys.write(caller, write)).revision;
+    },
+    remove: async (key) =>
+      (await keys.write(caller, { type: "delete", key: bytes(key), condition })).revision,
+    compact: async (revision) => {
+      await keys.write(caller, { type: "compact", revision: revision as never });
+    },
+    [Symbol.asyncDispose]: () => api[Symbol.asyncDispose](),
+  };
+}
+
+async function show(change: Change): Promise<string> {
+  const current = await change.current();
+  const previous = await change.previous();
+  const value = current === null ? "deleted" : Buffer.from(current.value()).toString();
+  const before = previous === null ? "" : ` was ${Buffer.from(previous.value())}`;
+  const created = change.created ? " created" : "";
+  return `${change.revision} ${Buffer.from(change.key)} ${value}${created}${before}`;
+}
+
+const showAll = ({ changes }: WatchPage): Promise<string[]> => Promise.all(changes.map(show));
+
+/** Pages until one reaches `revision`. */
+async function readUpTo(watch: Watch, caller: Caller, revision: number): Promise<Change[]> {
+  const changes: Change[] = [];
+  for (;;) {
+    const page = await watch.next(caller);
+    changes.push(...page.changes);
+    if (page.revision >= revision) return changes;
+  }
+}
+
+test("a watch tells what happens next, with values and what was there before", async () => {
+  await using store = await open();
+  await store.put("a/1", "old");
+  const watch = await store.open({ range: under("a") });
+  const first = watch.next(store.caller);
+  await store.put("b/1", "elsewhere");
+  const revision = await store.put("a/1", "new");
+  assert.deepEqual(await showAll(await first), [`${revision} a/1 new was old`]);
+  const second = watch.next(store.caller);
+  await store.remove("a/1");
+  assert.deepEqual(await showAll(await second), [`${revision + 1} a/1 deleted was new`]);
+  const third = watch.next(store.caller);
+  await store.put("a/1", "again");
+  assert.deepEqual(await showAll(await third), [`${revision + 2} a/1 again created`]);
+  watch.close();
+  assert.deepEqual(store.service.watches.stats(), { open: 0, changesTold: 3 });
+});
+
+test("a watch from an earlier revision tells the past first, then the present", async () => {
+  await using store = await open();
+  const from = await store.put("a", "1");
+  await store.put("a", "2");
+  const watch = await store.open({ from });
+  const past = await readUpTo(watch, store.caller, from + 1);
+  assert.deepEqual(await Promise.all(past.map(show)), [
+    `${from} a 1 created`,
+    `${from + 1} a 2 was 1`,
+  ]);
+  const next = watch.next(store.caller);
+  await store.put("a", "3");
+  assert.deepEqual(await showAll(await next), [`${from + 2} a 3 was 2`]);
+});
+
+test("a watch can begin in the middle of what others were just told", async () => {
+  await using store = await open();
+  const other = (await store.open()).next(store.caller);
+  const puts = await Promise.all(["1", "2", "3", "4"].map((value) => store.put("a", value)));
+  assert.equal((await other).changes.length, 4, "one reading for all");
+  const watch = await store.open({ from: puts[2] ?? 0 });
+  const changes = await readUpTo(watch, store.caller, puts[3] ?? 0);
+  assert.deepEqual(
+    changes.map(({ revision }) => revision),
+    puts.slice(2),
+  );
+});
+
+test("watches that were busy at the same time share what they missed", async () => {
+  await using store = await open();
+  const { reader } = store.api.node.memory;
+  const events = reader.events.bind(reader);
+  let reads = 0;
+  reader.events = (...place) => {
+    reads += 1;
+    return events(...place);
+  };
+  const watches = await Promise.all(Array.from({ length: 5 }, () => store.open()));
+  await store.put("a", "1");
+  await store.put("a", "2");
+  const [first, ...others] = await Promise.all(watches.map((watch) => watch.next(store.caller)));
+  assert.equal(first?.changes.length, 2);
+  await store.put("a", "3");
+  const [watch, ...late] = watches;
+  others.push(...(await Promise.all(late.map((one) => one.next(store.caller)))));
+  const last = await watch?.next(store.caller);
+  assert.equal(reads, 2);
+  const shared = new Set([...others.flatMap(({ changes }) => changes), ...(last?.changes ?? [])]);
+  assert.equal(shared.size, 3, "each change is one object, so its text is made once");
+});
+
+/** From now on, the last change of each reading is read so many times. */
+function multiply({ api }: Store, count: number): void {
+  const { reader } = api.node.memory;
+  const events = reader.events.bind(reader);
+  reader.events = (...place) => {
+    const found = events(...place);
+    const event = found.type === "events" ? found.events.at(-1) : undefined;
+    return event === undefined ? found : { ...found, events: new Array(count).fill(event) };
+  };
+}
+
+test("a watch can begin at a revision with very many changes that others were told", async () => {
+  await using store = await open();
+  multiply(store, 200_000);
+  const other = (await store.open()).next(store.caller);
+  const [, from = 0] = await Promise.all([store.put("a", "1"), store.put("a", "2")]);
+  await other;
+  const watch = await store.open({ from });
+  assert.equal((await watch.next(store.caller)).changes.length, 200_000);
+});
+
+test("many changes are told in turns with other work, and nobody misses them", async () => {
+  await using store = await open();
+  const count = 30_000;
+  multiply(store, count);
+  const watches = await Promise.all(Array.from({ length: 20 }, () => store.open()));
+  const [quiet, late] = [await store.open({ only: "delete" }), await store.open()];
+  let told = 0;
+  const pages = watches.map(async (watch) => {
+    const page = await watch.next(store.caller);
+    told += 1;
+    return page;
+  });
+  const ending = quiet.next({ ...store.caller, deadlineMs: 50_000 });
+  const revision = await store.put("a", "1");
+  await until(() => told > 0);
+  assert.ok(told < watches.length, "others had a turn");
+  quiet.close();
+  assert.equal((await ending).revision, revision - 1);
+  const all = await Promise.all([...pages, late.next(store.caller)]);
+  assert.deepEqual(new Set(all.map(({ changes }) => changes.length)), new Set([count]));
+  assert.equal(new Set(all.map(({ changes }) => changes)).size, 1, "each has a list of its own");
+});
+
+test("a watch from a future revision tells nothing before it", async () => {
+  await using store = await open();
+  const now = await store.put("a", "1");
+  const watch = await store.open({ from: now + 3 });
+  const next = watch.next(store.caller);
+  for (const value of ["2", "3", "4"]) await store.put("a", value);
+  assert.deepEqual(await showAll(await next), [`${now + 3} a 4 was 3`]);
+});
+
+test("a quiet watch from a future revision is never told of an earlier one", async () => {
+  await using store = await open();
+  const from = (await store.put("a", "1")) + 10;
+  const watch = await store.open({ from });
+  const { revision } = await watch.next({ ...store.caller, deadlineMs: 20 });
+  assert.equal(revision, from - 1);
+});
+
+test("what is compacted before it was told fails only those who waited for it", async () => {
+  await using store = await open();
+  const now = await store.put("a", "1");
+  const [missed, later] = [await store.open(), await store.open({ from: now + 3 })];
+  const failing = assert.rejects(missed.next(store.caller), {
+    code: "REVISION_COMPACTED",
+    extras: { revision: now + 2 },
+  });
+  const next = later.next(store.caller);
+  // At once, as when a snapshot is installed.
+  await Promise.all([store.put("a", "2"), store.put("a", "3"), store.compact(now + 2)]);
+  await failing;
+  await store.put("a", "4");
+  assert.deepEqual(await showAll(await next), [`${now + 3} a 4 was 3`]);
+});
+
+test("a value that is compacted before it is read ends a watch with what is left", async () => {
+  await using store = await open();
+  const from = await store.put("a", "1");
+  const watch = await store.open({ from });
+  const { changes } = await watch.next(store.caller);
+  await store.put("a", "2");
+  await store.compact(from + 1);
+  await assert.rejects(changes[0]?.current() ?? assert.fail(), {
+    code: "REVISION_COMPACTED",
+    extras: { revision: from + 1 },
+  });
+});
+
+test("a compaction cancels no open watch while its history is retained", async () => {
+  await using store = await open();
+  const from = await store.put("a", "1");
+  const watch = await store.open({ from: from + 1 });
+  store.api.node.memory.store.retainHistory(0);
+  await store.put("a", "2");
+  await store.compact(await store.put("a", "3"));
+  assert.deepEqual(await showAll(await watch.next(store.caller)), [
+    `${from + 1} a 2 was 1`,
+    `${from + 2} a 3 was 2`,
+  ]);
+  const late = await store.open({ from: from + 1 });
+  await assert.rejects(late.next(store.caller), { code: "REVISION_COMPACTED" });
+});
+
+test("a watch that is closed while it waits ends at once", async () => {
+  await using store = await open();
+  const watch = await store.open();
+  const next = watch.next({ ...store.caller, deadlineMs: 50_000 });
+  watch.close();
+  watch.close();
+  assert.deepEqual((await next).changes, []);
+  assert.equal(store.service.watches.count, 0);
+});
+
+test("a watch that begins before the compacted revision is told so, one at it isn't", async () => {
+  await using store = await open();
+  const first = await store.put("a", "1");
+  await store.remove("a");
+  await store.put("b", "1");
+  await store.compact(first + 1);
+  const late = await store.open({ from: first });
+  await assert.rejects(late.next(store.caller), {
+    code: "REVISION_COMPACTED",
+    extras: { revision: first + 1 },
+  });
+  const just = await store.open({ from: first + 1 });
+  const changes = await readUpTo(just, store.caller, first + 2);
+  assert.deepEqual(await Promise.all(changes.map(show)), [
+    `${first + 1} a deleted`,
+    `${first + 2} b 1 created`,
+  ]);
+});
+
+test("a quiet watch says how far it is, and that is never ahead of its changes", async () => {
+  await using store = await open();
+  const watch = await store.open({ range: under("a") });
+  const revision = await store.put("b", "1");
+  const { changes, revision: told } = await watch.next({ ...store.caller, deadlineMs: 50 });
+  assert.deepEqual(changes, []);
+  assert.equal(told, revision);
+});
+
+test("a watch ends when its caller loses the right to read, or the node ends", async () => {
+  await using store = await open();
+  const watch = await store.open({ range: under("a") });
+  const { gate } = store.service;
+  const other = gate.authenticate(store.api.bearer([{ prefix: "b/", verbs: ["read"] }]), null);
+  await assert.rejects(watch.next({ ...store.caller, identity: other }), { code: "FORBIDDEN" });
+  const waiting = watch.next(store.caller);
+  setImmediate(() => store.service.watches.close());
+  await assert.rejects(waiting, { code: "SHUTTING_DOWN" });
+  await assert.rejects(watch.next(store.caller), { code: "SHUTTING_DOWN" });
+  await assert.rejects(store.open(), { code: "SHUTTING_DOWN" });
+});
+
+test("no more watches are open than allowed", async () => {
+  await using store = await open("--limits.watchesMax=2");
+  const [first] = [await store.open(), await store.open()];
+  await assert.rejects(store.open(), { code: "OVERLOADED" });
+  first.close();
+  (await store.open()).close();
+});
+
+/**
+ * The properties of a watch: ordered, unique, atomic, resumable, reliable. Watchers stop at random,
+ * fall behind by more than is kept in memory, and begin again where they were.
+ */
+test("each watcher gets every event that matches exactly once, in order", async () => {
+  const draw = drawFrom(seededRandom(7));
+  await using store = await open();
+  const expected: string[] = [];
+  const ranges = [everything, under("a"), under("b"), { start: bytes("a/1"), end: null }];
+  const isIn = (range: (typeof ranges)[number], key: string): boolean =>
+    range === everything ||
+    (range.end === null ? key === "a/1" : key < String(range.end) && key >= String(range.start));
+  const from = (await store.put("start", "")) + 1;
+  let last = from;
+  let isDone = false;
+  const follow = async (range: (typeof ranges)[number]): Promise<string[]> => {
+    const seen: string[] = [];
+    let watch = await store.open({ range, from });
+    for (let told = from - 1; !isDone || told < last; ) {
+      const page = await watch.next({ ...store.caller, deadlineMs: 20 });
+      assert.ok(page.revision >= told, `${page.revision} after ${told}`);
+      for (const { revision } of page.changes) {
+        assert.ok(revision > told && revision <= page.revision, "told before, or ahead");
+      }
+      seen.push(...page.changes.map(({ revision, key }) => `${revision} ${Buffer.from(key)}`));
+      told = page.revision;
+      const pause = draw(10);
+      if (pause === 0) await new Promise((resolve) => setTimeout(resolve, draw(40)));
+      if (pause !== 1) continue;
+      watch.close();
+      watch = await store.open({ range, from: told + 1 });
+    }
+    watch.close();
+    return seen;
+  };
+  const following = ranges.flatMap((range) => [follow(range), follow(range)]);
+  for (let n = 0; n < 3000; n += 1) {
+    const keys = ["a/1", "a/2", "b/1", "c"].slice(0, 1 + draw(4));
+    const { revision } = await store.service.keys.write(store.caller, {
+      type: "batch",
+      operations: keys.map((key) => ({ type: "put", key: bytes(key), value: bytes("x") })),
+    });
+    expected.push(...keys.map((key) => `${revision} ${key}`));
+    last = revision;
+    if (draw(50) === 0) await new Promise((resolve) => setTimeout(resolve, 1));
+  }
+  isDone = true;
+  const results = await Promise.all(following);
+  for (const [at, seen] of results.entries()) {
+    const range = ranges[Math.floor(at / 2)] ?? everything;
+    const wanted = expected.filter((event) => isIn(range, event.split(" ")[1] ?? ""));
+    assert.deepEqual(seen, wanted, `watcher ${at}`);
+  }
+});
+
+test("a watch holds no longer keys than the store can have", async () => {
+  await using store = await open("--limits.keyBytesMax=8");
+  const long = bytes("a".repeat(9));
+  for (const range of [
+    { start: long, end: null },
+    { start: bytes(""), end: long },
+  ]) {
+    await assert.rejects(store.open({ range }), { code: "KEY_TOO_LARGE" });
+  }
+  assert.equal(store.service.watches.count, 0);
+});

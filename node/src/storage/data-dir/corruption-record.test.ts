@@ -1,0 +1,113 @@
+// A replica that has diverged knows it for good, whenever the power fails.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { SimulatedDisk } from "../../../testing/storage/simulated-disk.ts";
+import {
+  append,
+  apply,
+  exportFrom,
+  hashAfter,
+  installInto,
+  newDisk,
+  ORIGIN,
+  openOn,
+  putEntries,
+  putEntry,
+  type TestStorage,
+} from "../../../testing/storage/storage.ts";
+import { encodeCommand } from "../../kv/index.ts";
+import { type Entry, toLogIndex } from "../../raft/index.ts";
+import type { HashReport, SnapshotSource } from "../../replica/index.ts";
+
+const CHECKPOINT = 1024;
+const VERDICT = CHECKPOINT + 1;
+const entries = putEntries(1, CHECKPOINT);
+const actual = hashAfter(entries, CHECKPOINT);
+const expected = (actual ^ 1) >>> 0;
+const verifyWith = (hash: number): Entry => ({
+  ...putEntry(VERDICT),
+  data: encodeCommand(
+    { origin: ORIGIN, sequence: VERDICT, timestampMs: 1 },
+    { type: "verifyHash", index: CHECKPOINT, hash },
+  ),
+});
+const divergence = { index: CHECKPOINT, expected, actual };
+
+/** A store whose next entry to apply convicts it. */
+const beforeVerdict = (
+  seed: number,
+): { readonly disk: SimulatedDisk; readonly store: TestStorage } => {
+  const disk = newDisk(seed);
+  const store = openOn(disk);
+  append(store, [...entries.slice(1), verifyWith(expected)]);
+  apply(store, CHECKPOINT);
+  return { disk, store };
+};
+
+test("no crash loses the verdict together with the entry that would give it again", () => {
+  const found = new Set<string>();
+  for (let seed = 0; seed < 40; seed += 1) {
+    const { disk, store } = beforeVerdict(seed);
+    disk.files.crashAfter(1 + (seed % 10));
+    apply(store, VERDICT);
+    store.kill();
+    disk.crash();
+    const reopened = openOn(disk);
+    const { recovered } = reopened;
+    found.add(recovered.divergence === null ? "open" : "convicted");
+    if (recovered.divergence === null) {
+      assert.ok(recovered.summary.appliedIndex < VERDICT, `seed ${seed}: acquitted by a crash`);
+      assert.deepEqual(apply(reopened, VERDICT)?.divergence, divergence);
+    } else {
+      assert.deepEqual(recovered.divergence, divergence);
+    }
+  }
+  assert.deepEqual([...found].sort(), ["convicted", "open"]);
+});
+
+test("a diverged state leaves the node no more, and no snapshot acquits it", () => {
+  const { disk, store } = beforeVerdict(1);
+  const healthy = exportFrom(store);
+  const sources: SnapshotSource[] = [];
+  store.storage.openSnapshot((source) => sources.push(source));
+  store.runtime.run();
+  apply(store, VERDICT);
+  const ends: string[] = [];
+  sources[0]?.next(
+    () => ends.push("chunk"),
+    () => ends.push("aborted"),
+  );
+  store.runtime.run();
+  assert.deepEqual(ends, ["aborted"]);
+  sources[0]?.close();
+  store.runtime.run();
+  assert.ok(installInto(store, healthy));
+  store.kill();
+  assert.deepEqual(openOn(disk).recovered.divergence, divergence);
+});
+
+const reportAt = (store: TestStorage, index: number): HashReport | null => {
+  const reports: (HashReport | null)[] = [];
+  store.storage.hashAt(toLogIndex(index), (report) => reports.push(report));
+  store.runtime.run();
+  return reports[0] ?? null;
+};
+
+test("a replica reports its hash at a checkpoint that it has applied", () => {
+  const { store } = beforeVerdict(1);
+  const reports = [CHECKPOINT, CHECKPOINT - 1, 2 * CHECKPOINT].map((at) => reportAt(store, at));
+  assert.deepEqual(reports, [{ hash: actual, isCopy: false }, null, null]);
+});
+
+test("a state from a snapshot is a copy until a check of a later entry confirms it", () => {
+  const { store: sender } = beforeVerdict(1);
+  const disk = newDisk(2);
+  const receiver = openOn(disk);
+  assert.ok(installInto(receiver, exportFrom(sender)));
+  receiver.kill();
+  const reopened = openOn(disk);
+  assert.deepEqual(reportAt(reopened, CHECKPOINT), { hash: actual, isCopy: true });
+  append(reopened, [verifyWith(actual)]);
+  assert.equal(apply(reopened, VERDICT)?.divergence, null);
+  assert.deepEqual(reportAt(reopened, CHECKPOINT), { hash: actual, isCopy: false });
+});

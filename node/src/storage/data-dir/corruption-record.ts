@@ -1,0 +1,59 @@
+/**
+ * What the corruption checks have found about this member's state: a divergence, kept for good, and
+ * whether the state is a copy that no check has confirmed yet. Both are files beside the state, so
+ * a snapshot that takes its place can't acquit the node.
+ */
+import type { LogIndex } from "../../raft/index.ts";
+import type { ComparedHashes, Divergence } from "../../replica/index.ts";
+import type { Files } from "../files.ts";
+import {
+  readCopiedIndex,
+  readDivergence,
+  removeCopiedIndex,
+  writeCopiedIndex,
+  writeDivergence,
+} from "./member-files.ts";
+
+export class CorruptionRecord {
+  readonly #files: Files;
+  readonly #member: string;
+  #divergence: Divergence | null;
+  /** The snapshot that the state comes from; null once a check of a later entry confirmed it. */
+  #copiedIndex: LogIndex | null;
+
+  /** @throws StorageError CORRUPT or UNSUPPORTED_FORMAT */
+  constructor(files: Files, member: string) {
+    this.#files = files;
+    this.#member = member;
+    this.#divergence = readDivergence(files, member);
+    this.#copiedIndex = readCopiedIndex(files, member);
+  }
+
+  get divergence(): Divergence | null {
+    return this.#divergence;
+  }
+
+  /** The state has the errors of the member that it was copied from. */
+  get isCopy(): boolean {
+    return this.#copiedIndex !== null;
+  }
+
+  /** A snapshot is about to take the place of the state. */
+  copied(index: LogIndex): void {
+    writeCopiedIndex(this.#files, this.#member, index);
+    this.#copiedIndex = index;
+  }
+
+  /** The log has compared this replica's hash with the majority's. Durable when it returns. */
+  compared(comparison: ComparedHashes): void {
+    const { index, expected, actual } = comparison;
+    if (actual !== expected) {
+      if (this.#divergence !== null) return;
+      writeDivergence(this.#files, this.#member, comparison);
+      this.#divergence = comparison;
+    } else if (this.#copiedIndex !== null && index >= this.#copiedIndex) {
+      removeCopiedIndex(this.#files, this.#member);
+      this.#copiedIndex = null;
+    }
+  }
+}

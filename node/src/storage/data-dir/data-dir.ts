@@ -1,0 +1,304 @@
+/**
+ * The folder of one node on the real disk: locked while it is open, told apart from folders that
+ * are not ours, and blank until bootstrap or join. Nothing in it is changed before the lock is
+ * held.
+ *
+ *   FORMAT       version of this layout; written first
+ *   LOCK         see folder-lock.ts
+ *   member/      see member-files.ts; absent on a blank node
+ *   keys-in-use  which encryption keys data here may be sealed with; the crypto layer's
+ */
+import { randomBytes } from "node:crypto";
+import { mkdirSync, readdirSync } from "node:fs";
+import { dirname, resolve } from "node:path";
+import { corrupt, ioError, StorageError, unknownFormat } from "../../mvcc/index.ts";
+import { type Incarnation, toClusterId, toIncarnation } from "../../raft/index.ts";
+import type { Identity, JoinRequest } from "../../replica/index.ts";
+import { readOnlyFiles, readWhole, realFiles, writeAtomically } from "../files.ts";
+import type { LogOptions } from "../log/log.ts";
+import { STORAGE_DEFAULTS, type StorageOptions } from "../options.ts";
+import { type BootstrapRequest, bootstrapMember, joinMember } from "./bootstrap.ts";
+import { type FolderLock, LOCK_FILE, LOCK_OWNER_FILE, lockFolder } from "./lock.ts";
+import { MEMBER_FOLDER, readMember, UNFINISHED_MEMBER_FOLDER } from "./member-files.ts";
+import {
+  type Restored,
+  type RestoreRequest,
+  restoreMember,
+  type StateSource,
+} from "./restore-member.ts";
+
+/** Which encryption keys data here may be sealed with; written by crypto/. */
+export const KEY_USE_FILE = "keys-in-use";
+const FORMAT_FILE = "FORMAT";
+const FORMAT = 1;
+const FORMAT_TEXT = `KVCluster data directory, format ${FORMAT}\n`;
+const FORMAT_PATTERN = /^KVCluster data directory, format ([1-9]\d{0,8})\n$/;
+/** Development builds numbered their formats from 1, too. Only this text distinguishes them. */
+const DEVELOPMENT_FORMAT_PATTERN = /^kvcluster data folder, format \d+\n$/;
+const OUR_NAMES: readonly string[] = [
+  FORMAT_FILE,
+  `${FORMAT_FILE}.tmp`,
+  LOCK_FILE,
+  LOCK_OWNER_FILE,
+  MEMBER_FOLDER,
+  UNFINISHED_MEMBER_FOLDER,
+  KEY_USE_FILE,
+  `${KEY_USE_FILE}.new`,
+];
+/** A volume of its own may have it; it is the file system's. */
+const IGNORED_NAMES: readonly string[] = ["lost+found"];
+const NAMES_SHOWN_MAX = 5;
+
+export interface DataFolderOptions {
+  /** Name of this node; the folder of another one is refused. */
+  readonly name: string;
+  readonly storage?: StorageOptions;
+  /** Told what was left by a crash and repaired. */
+  readonly onNotice?: (text: string) => void;
+}
+
+export interface BootstrapAddresses {
+  readonly peerAddress: string;
+  readonly clientAddress: string;
+}
+
+/** What to restore, and the addresses of the node that it is restored to. */
+export interface RestoreSource
+  extends BootstrapAddresses,
+    Pick<RestoreRequest, "revisionAfter" | "onValue" | "beforeCommit"> {
+  readonly from: StateSource;
+}
+
+export class DataFolder {
+  readonly path: string;
+  readonly options: DataFolderOptions;
+  readonly #lock: FolderLock;
+  /**
+   * Not stored before the node has joined. A copy of a blank folder therefore gets another one, and
+   * a join request is valid for one start of one blank node.
+   */
+  readonly #blankIncarnation: Incarnation = toIncarnation(randomBytes(16).toString("hex"));
+  #identity: Identity | null;
+
+  constructor(path: string, options: DataFolderOptions, lock: FolderLock) {
+    this.path = path;
+    this.options = options;
+    this.#lock = lock;
+    this.#identity = this.#open();
+  }
+
+  /** Who this node is; null while it is blank. */
+  get identity(): Identity | null {
+    return this.#identity;
+  }
+
+  /** The incarnation that a cluster must name to admit this node, or has named. */
+  get incarnation(): Incarnation {
+    return this.#identity?.incarnation ?? this.#blankIncarnation;
+  }
+
+  /** Makes a cluster of this blank node alone. @throws StorageError ALREADY_BOOTSTRAPPED */
+  bootstrap(addresses: BootstrapAddresses): Identity {
+    this.#assertBlank();
+    const request = { ...this.#newCluster(addresses), log: this.#logOptions() };
+    this.#identity = bootstrapMember(realFiles, this.path, request);
+    return this.#identity;
+  }
+
+  /**
+   * Makes a new cluster of this blank node alone, from a backup or a stopped member.
+   * @throws StorageError ALREADY_BOOTSTRAPPED, DISK_FULL; BackupError: the node stays blank
+   */
+  async restore({ from, ...source }: RestoreSource): Promise<Restored> {
+    this.#assertBlank();
+    const request = { ...source, ...this.#newCluster(source), log: this.#logOptions() };
+    const restored = await restoreMember(this.path, request, from);
+    this.#identity = restored.identity;
+    return restored;
+  }
+
+  /**
+   * Why this folder can't become the member that a request admits; null when it can. After the data
+   * was lost, repeating the request would revive a member that has forgotten its votes and the
+   * entries that it acknowledged.
+   */
+  admissionFault({ nodeId, members }: JoinRequest): string | null {
+    const { name } = this.options;
+    const admitted = members.find(({ id }) => id === nodeId);
+    if (admitted === undefined) return `the request doesn't list member ${nodeId}`;
+    if (admitted.name !== name) return `member ${nodeId} is ${admitted.name}, this is ${name}`;
+    if (admitted.incarnation === this.incarnation) return null;
+    return (
+      `member ${nodeId} was admitted as incarnation ${admitted.incarnation}, ` +
+      `this node is now ${this.incarnation}: remove the member and admit the node again`
+    );
+  }
+
+  /**
+   * Makes this blank node a member that was admitted.
+   * @throws StorageError ALREADY_BOOTSTRAPPED, WRONG_IDENTITY
+   */
+  join(request: JoinRequest): Identity {
+    this.#assertBlank();
+    const fault = this.admissionFault(request);
+    if (fault !== null) throw new StorageError("WRONG_IDENTITY", fault);
+    const { clusterId, nodeId, members } = request;
+    const { incarnation } = this;
+    const identity = { clusterId, nodeId, incarnation, name: this.options.name };
+    const log = this.#logOptions();
+    this.#identity = joinMember(realFiles, this.path, { identity, members, log });
+    return this.#identity;
+  }
+
+  /** Gives the lock up; the store must be closed before. */
+  close(): void {
+    this.#lock.release();
+  }
+
+  #open(): Identity | null {
+    const names = readdirSync(this.path).filter((name) => !IGNORED_NAMES.includes(name));
+    const foreign = names.filter((name) => !OUR_NAMES.includes(name));
+    if (foreign.length > 0) throw foreignError(this.path, foreign);
+    const isMember = names.includes(MEMBER_FOLDER);
+    checkFormat(this.path, names.includes(FORMAT_FILE), isMember);
+    if (names.includes(UNFINISHED_MEMBER_FOLDER)) {
+      this.#notice(`removed ${this.path}/${UNFINISHED_MEMBER_FOLDER}, a bootstrap cut short`);
+      realFiles.removeTree(`${this.path}/${UNFINISHED_MEMBER_FOLDER}`);
+    }
+    // A blank node has no data, so a key ring that it once had must not rule out another.
+    if (!isMember && names.includes(KEY_USE_FILE)) {
+      realFiles.unlink(`${this.path}/${KEY_USE_FILE}`);
+      realFiles.syncFolder(this.path);
+    }
+    return isMember ? this.#readIdentity() : null;
+  }
+
+  #readIdentity(): Identity {
+    const { identity } = readMember(realFiles, `${this.path}/${MEMBER_FOLDER}`);
+    if (identity.name === this.options.name) return identity;
+    throw new StorageError(
+      "WRONG_IDENTITY",
+      `${this.path} holds the data of node ${JSON.stringify(identity.name)} of cluster ` +
+        `${identity.clusterId}, this node is ${JSON.stringify(this.options.name)}`,
+    );
+  }
+
+  #assertBlank(): void {
+    if (this.#identity === null) return;
+    const { clusterId, nodeId } = this.#identity;
+    const message = `${this.path} already belongs to node ${nodeId} of cluster ${clusterId}`;
+    throw new StorageError("ALREADY_BOOTSTRAPPED", message);
+  }
+
+  #newCluster({ peerAddress, clientAddress }: BootstrapAddresses): BootstrapRequest {
+    const clusterId = toClusterId(randomBytes(16).toString("hex"));
+    const { incarnation, options } = this;
+    return { clusterId, incarnation, name: options.name, peerAddress, clientAddress };
+  }
+
+  #notice(text: string): void {
+    this.options.onNotice?.(text);
+  }
+
+  #logOptions(): LogOptions {
+    return {
+      ...(this.options.storage ?? STORAGE_DEFAULTS),
+      random: () => randomBytes(4).readUInt32BE() / 0x1_0000_0000,
+      onNotice: (text) => this.#notice(text),
+    };
+  }
+}
+
+/**
+ * Opens (or makes) and locks the data folder of a node.
+ * @throws StorageError LOCKED, FOREIGN_FOLDER, WRONG_IDENTITY, UNSUPPORTED_FORMAT, NEWER_VERSION,
+ * CORRUPT, IO
+ */
+export const openDataFolder = (path: string, options: DataFolderOptions): DataFolder => {
+  const absolute = resolve(path);
+  try {
+    mkdirSync(absolute, { recursive: true, mode: 0o700 });
+  } catch (cause) {
+    throw ioError(`make the data folder ${absolute}`, cause);
+  }
+  assertOurs(absolute);
+  const lock = lockFolder(absolute);
+  try {
+    return new DataFolder(absolute, options, lock);
+  } catch (error) {
+    lock.release();
+    throw error;
+  }
+};
+
+/**
+ * Reports whether a data directory has a member, without changing it. A directory that no node has
+ * created yet is blank.
+ * @throws StorageError FOREIGN_FOLDER, UNSUPPORTED_FORMAT, NEWER_VERSION, CORRUPT, IO
+ */
+export const hasMember = (path: string): boolean => {
+  if (!readOnlyFiles.exists(path) && readOnlyFiles.exists(dirname(path))) return false;
+  const names = readOnlyFiles.list(path);
+  if (!names.includes(MEMBER_FOLDER)) {
+    if (readOnlyFiles.exists(`${path}/data/${MEMBER_FOLDER}`)) {
+      throw new StorageError("FOREIGN_FOLDER", `${path} isn't a data directory: use ${path}/data`);
+    }
+    assertOurs(path);
+    return false;
+  }
+  // Foreign files beside a member are ignored: they are no reason to give up its data.
+  if (names.includes(FORMAT_FILE)) assertSupported(path);
+  checkFormat(path, names.includes(FORMAT_FILE), true);
+  return true;
+};
+
+/** Runs before the lock is taken, so that nothing is written into a foreign or old directory. */
+const assertOurs = (path: string): void => {
+  const ours = [...OUR_NAMES, ...IGNORED_NAMES];
+  const names = readdirSync(path);
+  // First, because a newer program may keep files here that this one doesn't know.
+  if (names.includes(FORMAT_FILE)) assertSupported(path);
+  const foreign = names.filter((name) => !ours.includes(name));
+  if (foreign.length > 0) throw foreignError(path, foreign);
+};
+
+const foreignError = (path: string, names: readonly string[]): StorageError => {
+  const shown = names.slice(0, NAMES_SHOWN_MAX).join(", ");
+  const rest = names.length > NAMES_SHOWN_MAX ? ` and ${names.length - NAMES_SHOWN_MAX} more` : "";
+  return new StorageError(
+    "FOREIGN_FOLDER",
+    `${path} is not a data folder of KVCluster: it holds ${shown}${rest}; choose an empty folder`,
+  );
+};
+
+const checkFormat = (path: string, hasFormat: boolean, isMember: boolean): void => {
+  const file = `${path}/${FORMAT_FILE}`;
+  if (!hasFormat && isMember) throw corrupt(file, "the file is missing beside a member's data");
+  if (!hasFormat) {
+    writeAtomically(realFiles, file, new TextEncoder().encode(FORMAT_TEXT));
+    return;
+  }
+  const text = readFormat(path);
+  if (text !== FORMAT_TEXT) throw corrupt(file, `it says ${JSON.stringify(text.slice(0, 80))}`);
+};
+
+/** Text that no build has written passes: `checkFormat` reports it as damage. */
+const assertSupported = (path: string): void => {
+  const text = readFormat(path);
+  if (DEVELOPMENT_FORMAT_PATTERN.test(text)) throw developmentFormatError(path);
+  const found = Number(FORMAT_PATTERN.exec(text)?.[1] ?? FORMAT);
+  if (found === FORMAT) return;
+  const file = `${path}/${FORMAT_FILE}`;
+  throw unknownFormat({ path: file, what: "data directory format", found, known: FORMAT });
+};
+
+const readFormat = (path: string): string =>
+  new TextDecoder().decode(readWhole(readOnlyFiles, `${path}/${FORMAT_FILE}`));
+
+const developmentFormatError = (path: string): StorageError =>
+  new StorageError(
+    "UNSUPPORTED_FORMAT",
+    `${path} was written by a development build whose format this version can't read ` +
+      "(UNSUPPORTED_FORMAT). Nothing was changed. Start a new cluster in an empty directory. To " +
+      "keep the keys, run `kv export` with the build that wrote them, and then `kv import`",
+  );

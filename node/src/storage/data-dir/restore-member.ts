@@ -1,0 +1,133 @@
+/**
+ * Makes a blank node the first member of a new cluster that has the content of a backup or of a
+ * stopped member. It builds everything beside and renames it at the end, so an interrupted restore
+ * leaves a blank node and can be repeated.
+ */
+import { type Revision, toRevision } from "../../kv/index.ts";
+import { checkState, foundCluster, SnapshotImport } from "../../mvcc/index.ts";
+import { type LogIndex, type Member, toNodeId } from "../../raft/index.ts";
+import type { Identity, StateSummary } from "../../replica/index.ts";
+import { BackupError, readBackup } from "../backup/reader.ts";
+import { sealedValueOf } from "../backup/scan.ts";
+import { ROCKS_DEFAULTS, RocksEngine } from "../engine/rocksdb.ts";
+import { realFiles } from "../files.ts";
+import type { LogOptions } from "../log/log.ts";
+import type { BootstrapRequest } from "./bootstrap.ts";
+import { beginMember, finishMember, stateName } from "./member-files.ts";
+import type { SalvagedState, StoppedMember } from "./stopped-member.ts";
+
+export interface RestoreRequest extends BootstrapRequest {
+  readonly log: LogOptions;
+  /** The first revision of the new cluster, given that of the backup. */
+  readonly revisionAfter: (revision: number) => number;
+  /** Called with each key and its sealed value; what it throws ends the restore. */
+  readonly onValue: (key: Uint8Array, sealed: Uint8Array) => void;
+  /** Called when the state is complete, while the node is still blank. */
+  readonly beforeCommit: () => void;
+}
+
+export type StateSource =
+  | { readonly type: "backup"; readonly bytes: AsyncIterable<Uint8Array> }
+  | { readonly type: "member"; readonly member: StoppedMember };
+
+export interface Restored {
+  readonly identity: Identity;
+  readonly keys: number;
+  readonly revision: Revision;
+  /** Only if the source was a stopped member. */
+  readonly salvaged?: SalvagedState;
+}
+
+/** @throws BackupError, StorageError: the node is still blank */
+export const restoreMember = async (
+  root: string,
+  request: RestoreRequest,
+  source: StateSource,
+): Promise<Restored> => {
+  const unfinished = beginMember(realFiles, root);
+  try {
+    const path = `${unfinished}/${stateName(1)}`;
+    const { state, ...origin } =
+      source.type === "backup"
+        ? await fromBackup(path, request, source.bytes)
+        : await fromMember(path, request, source.member);
+    const { appliedIndex, appliedTerm, keys, revision } = state;
+    const { clusterId, incarnation, name, log } = request;
+    const identity = { clusterId, nodeId: toNodeId(appliedIndex), incarnation, name };
+    request.beforeCommit();
+    finishMember(realFiles, root, {
+      identity,
+      provisional: { members: [] },
+      hardState: { currentTerm: appliedTerm, votedFor: null },
+      entries: [],
+      // The log begins after the snapshot, so members that join receive the state.
+      base: { index: appliedIndex, term: appliedTerm },
+      log,
+    });
+    return { identity, keys, revision, ...origin };
+  } catch (error) {
+    realFiles.removeTree(unfinished);
+    throw error;
+  }
+};
+
+interface FoundedState {
+  readonly state: StateSummary;
+  readonly salvaged?: SalvagedState;
+}
+
+const fromBackup = async (
+  path: string,
+  request: RestoreRequest,
+  backup: AsyncIterable<Uint8Array>,
+): Promise<FoundedState> => {
+  const engine = await RocksEngine.open(path, ROCKS_DEFAULTS);
+  try {
+    return { state: found(engine, request, await importState(engine, request, backup)) };
+  } finally {
+    await engine.close();
+  }
+};
+
+/** The copy that the log is applied to becomes the new state, so the data is written only once. */
+const fromMember = (
+  path: string,
+  request: RestoreRequest,
+  member: StoppedMember,
+): Promise<FoundedState> =>
+  member.salvage(path, async (engine, salvaged) => {
+    const summary = await checkState(engine, request.onValue);
+    return { state: found(engine, request, summary), salvaged };
+  });
+
+const found = (engine: RocksEngine, request: RestoreRequest, old: StateSummary): StateSummary =>
+  foundCluster(engine, {
+    configuration: { members: [onlyMember(request, old.appliedIndex)] },
+    revision: toRevision(request.revisionAfter(old.revision)),
+  });
+
+const importState = async (
+  engine: RocksEngine,
+  request: RestoreRequest,
+  backup: AsyncIterable<Uint8Array>,
+): Promise<StateSummary> => {
+  const state = new SnapshotImport(engine, null, (row) => {
+    const value = sealedValueOf(row);
+    if (value !== null) request.onValue(value.key, value.sealed);
+  });
+  for await (const part of readBackup(backup)) {
+    if (part.type === "header" || state.write(part.chunk)) continue;
+    throw new BackupError("the backup is damaged");
+  }
+  const summary = state.finish();
+  if (summary === null) throw new BackupError("the backup's snapshot is incomplete");
+  return summary;
+};
+
+/** As at a bootstrap, its id is the index of the entry that its membership comes from. */
+const onlyMember = (request: BootstrapRequest, index: LogIndex): Member => {
+  if (index === 0) throw new BackupError("the backup is of a node that had no data yet");
+  const { incarnation, name, peerAddress, clientAddress } = request;
+  const id = toNodeId(index);
+  return { id, incarnation, name, peerAddress, clientAddress, role: "voter" };
+};

@@ -1,0 +1,234 @@
+/**
+ * Reads the data directory of a stopped member, to salvage its data after the quorum is lost. It
+ * never writes there, so the directory may be read-only. RocksDB can't open a database without
+ * writing to it, so crash recovery and the replay of the log happen in a copy of the state.
+ */
+import { resolve } from "node:path";
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { corrupt, replay, StateMachine, StorageError, withAdvice } from "../../mvcc/index.ts";
+import type { Identity, SnapshotSource } from "../../replica/index.ts";
+import { ROCKS_DEFAULTS, RocksEngine } from "../engine/rocksdb.ts";
+import { removeUnprovenLog } from "../engine/rocksdb-wal.ts";
+import { type OpenFile, readOnlyFiles, realFiles } from "../files.ts";
+import { entriesIn } from "../log/entry-block.ts";
+import { type ReadOnlyLog, SegmentedLog } from "../log/log.ts";
+import { STORAGE_DEFAULTS } from "../options.ts";
+import { checkAgreement, checkInstalled } from "../recovery.ts";
+import { hasMember } from "./data-dir.ts";
+import { type FolderLock, lockForReading } from "./lock.ts";
+import {
+  type CurrentState,
+  logFolder,
+  MEMBER_FOLDER,
+  readCurrent,
+  readDivergence,
+  readMember,
+} from "./member-files.ts";
+
+const COPY_BYTES = 1024 * 1024;
+const REPLAY_BYTES_MAX = 1024 * 1024;
+const ADVICE = "salvage another member, or restore a backup";
+
+/** What a stopped member has. The best survivor has the highest term, then the highest index. */
+export interface MemberSummary {
+  readonly clusterId: string;
+  readonly name: string;
+  /** Term and index of the last log entry, or of the state if the log is empty. */
+  readonly lastTerm: number;
+  readonly lastIndex: number;
+  /** Size of an incomplete write at the end of the log, which was never acknowledged. */
+  readonly tornBytes: number;
+}
+
+/** A member's state after its whole log was applied. */
+export interface SalvagedState extends MemberSummary {
+  /**
+   * Entries that the member's state on disk didn't include. The commit index isn't stored, so any
+   * of them may or may not have been committed.
+   */
+  readonly unconfirmedEntries: number;
+}
+
+export type DirectoryContents =
+  | { readonly state: "blank" }
+  | ({ readonly state: "member" } & MemberSummary)
+  | { readonly state: "damaged"; readonly reason: string };
+
+export class StoppedMember {
+  readonly identity: Identity;
+  readonly summary: MemberSummary;
+  readonly #member: string;
+  readonly #lock: FolderLock;
+  readonly #current: CurrentState;
+  readonly #log: ReadOnlyLog;
+  /** The snapshot that replaces the log, if the member stopped before it had reset the log. */
+  readonly #replacingLog: CurrentState["pendingSnapshot"];
+
+  private constructor(root: string, lock: FolderLock) {
+    const member = `${root}/${MEMBER_FOLDER}`;
+    this.#member = member;
+    this.#lock = lock;
+    this.identity = readMember(readOnlyFiles, member).identity;
+    const divergence = readDivergence(readOnlyFiles, member);
+    if (divergence !== null) {
+      throw corrupt(member, `the state differs from the others' at entry ${divergence.index}`);
+    }
+    this.#current = readCurrent(readOnlyFiles, member);
+    const { clusterId, name } = this.identity;
+    if (!readOnlyFiles.exists(logFolder(member))) throw corrupt(member, "the log is missing");
+    const options = { ...STORAGE_DEFAULTS, clusterId };
+    const { log, tornBytes } = SegmentedLog.openReadOnly(readOnlyFiles, logFolder(member), options);
+    this.#log = log;
+    const pending = this.#current.pendingSnapshot;
+    this.#replacingLog = pending && log.termAt(pending.index) !== pending.term ? pending : null;
+    const lastIndex = this.#replacingLog?.index ?? log.lastIndex;
+    const lastTerm = this.#replacingLog?.term ?? log.termAt(lastIndex) ?? 0;
+    this.summary = { clusterId, name, lastTerm, lastIndex, tornBytes };
+    // A member that has never started has no state, and its log begins with the first entry.
+    const needsState = log.baseIndex > 0 || pending !== null;
+    if (needsState && !readOnlyFiles.exists(`${this.#state}/CURRENT`)) {
+      log.close();
+      throw corrupt(this.#state, "the state is missing");
+    }
+  }
+
+  /**
+   * Checks the whole log. No node can start on the directory until `close` is called.
+   * @returns null if the directory is blank
+   * @throws StorageError LOCKED if the member is running; CORRUPT, WRONG_IDENTITY, FOREIGN_FOLDER,
+   * UNSUPPORTED_FORMAT, NEWER_VERSION, IO
+   */
+  static open(path: string): StoppedMember | null {
+    const root = resolve(path);
+    const lock = lockForReading(root);
+    try {
+      if (hasMember(root)) return new StoppedMember(root, lock);
+      lock.release();
+      return null;
+    } catch (error) {
+      lock.release();
+      throw withAdvice(error, ADVICE);
+    }
+  }
+
+  /**
+   * Copies the state to `target`, a new directory, and applies the whole log to the copy.
+   * @param use is called with the result, and the engine is closed afterwards
+   * @throws StorageError NO_DATA, CORRUPT, NEWER_VERSION, DISK_FULL, IO
+   */
+  async salvage<T>(
+    target: string,
+    use: (engine: RocksEngine, found: SalvagedState) => Promise<T>,
+  ): Promise<T> {
+    if (this.summary.lastIndex === 0) {
+      const message = `${this.summary.name} has joined its cluster, but has received no data`;
+      throw new StorageError("NO_DATA", `${message}; ${ADVICE}`);
+    }
+    try {
+      await copyState(this.#state, target);
+      removeUnprovenLog(realFiles, target);
+      const engine = await RocksEngine.open(target, ROCKS_DEFAULTS);
+      try {
+        return await use(engine, await this.#replayLog(engine));
+      } finally {
+        await engine.close();
+      }
+    } catch (error) {
+      throw withAdvice(error, ADVICE);
+    }
+  }
+
+  /**
+   * Like `salvage`, but `use` gets the result as the chunks of a backup.
+   * @param scratch a new directory, which the caller removes
+   */
+  exportBackup<T>(
+    scratch: string,
+    use: (source: SnapshotSource, found: SalvagedState) => Promise<T>,
+  ): Promise<T> {
+    return this.salvage(scratch, (engine, found) => {
+      const backup = StateMachine.open(engine).exportBackup();
+      const { metadata, revision } = backup;
+      const close = (): void => backup.close();
+      return use({ metadata, revision, next: (done) => done(backup.next()), close }, found);
+    });
+  }
+
+  close(): void {
+    this.#log.close();
+    this.#lock.release();
+  }
+
+  get #state(): string {
+    return `${this.#member}/${this.#current.state}`;
+  }
+
+  async #replayLog(engine: RocksEngine): Promise<SalvagedState> {
+    const state = StateMachine.open(engine);
+    const found = { member: this.#member, current: this.#current, log: this.#log, state };
+    checkInstalled(found);
+    if (this.#replacingLog === null) checkAgreement(found);
+    const { lastIndex } = this.summary;
+    const unconfirmedEntries = lastIndex - state.summary.appliedIndex;
+    await replay(engine, ({ appliedIndex }) =>
+      appliedIndex < lastIndex
+        ? entriesIn(this.#log.read(appliedIndex + 1, lastIndex, REPLAY_BYTES_MAX))
+        : null,
+    );
+    return { ...this.summary, unconfirmedEntries };
+  }
+}
+
+/**
+ * Reports what a data directory contains. It checks the log, but doesn't read the state's files.
+ * @throws StorageError if the contents can't be determined: LOCKED, FOREIGN_FOLDER,
+ * UNSUPPORTED_FORMAT, NEWER_VERSION, or IO (missing permissions, for example)
+ */
+export const inspectDataDirectory = (path: string): DirectoryContents => {
+  try {
+    const member = StoppedMember.open(path);
+    if (member === null) return { state: "blank" };
+    member.close();
+    return { state: "member", ...member.summary };
+  } catch (error) {
+    if (!(error instanceof StorageError && isDamage(error))) throw error;
+    return { state: "damaged", reason: error.message };
+  }
+};
+
+/** The errors with which Linux reports bad sectors and a damaged file system. */
+const MEDIA_ERRORS: readonly unknown[] = ["EIO", "EBADMSG", "EUCLEAN"];
+
+const isDamage = ({ code, cause }: StorageError): boolean =>
+  code === "CORRUPT" ||
+  code === "WRONG_IDENTITY" ||
+  (code === "IO" && MEDIA_ERRORS.includes(Reflect.get(Object(cause), "code")));
+
+/** The copy is durable when this returns. */
+const copyState = async (source: string, target: string): Promise<void> => {
+  realFiles.makeFolder(target);
+  const buffer = new Uint8Array(COPY_BYTES);
+  for (const name of readOnlyFiles.exists(source) ? readOnlyFiles.list(source) : []) {
+    const from = readOnlyFiles.open(`${source}/${name}`);
+    try {
+      copyFile(from, `${target}/${name}`, buffer);
+    } finally {
+      from.close();
+    }
+    await nextTurn();
+  }
+  realFiles.syncFolder(target);
+};
+
+const copyFile = (from: OpenFile, path: string, buffer: Uint8Array): void => {
+  const to = realFiles.create(path);
+  try {
+    for (let offset = 0, count = buffer.length; count === buffer.length; offset += count) {
+      count = from.read(buffer, offset);
+      to.write([buffer.subarray(0, count)], offset);
+    }
+    to.sync();
+  } finally {
+    to.close();
+  }
+};

@@ -1,0 +1,61 @@
+/** The states of a member as RocksDB folders. Belongs to the writer thread. */
+import { statfsSync } from "node:fs";
+import type { Engine } from "../../mvcc/index.ts";
+import { ioError } from "../../mvcc/index.ts";
+import { stateNumber } from "../data-dir/member-files.ts";
+import { realFiles } from "../files.ts";
+import type { StateFolders } from "../state-folders.ts";
+import { RocksEngine, type RocksOptions } from "./rocksdb.ts";
+import { removeUnprovenLog } from "./rocksdb-wal.ts";
+
+export class RocksFolders implements StateFolders {
+  readonly #member: string;
+  readonly #options: RocksOptions;
+  readonly #onError: (error: unknown) => void;
+
+  /** @param onError told of an engine that does not open or close: fatal */
+  constructor(member: string, options: RocksOptions, onError: (error: unknown) => void) {
+    this.#member = member;
+    this.#options = options;
+    this.#onError = onError;
+  }
+
+  open(name: string, done: (engine: Engine) => void): void {
+    const path = `${this.#member}/${name}`;
+    // Without a sync, a power cut could lose the folder together with everything synced in it.
+    realFiles.makeFolder(path);
+    realFiles.syncFolder(this.#member);
+    removeUnprovenLog(realFiles, path);
+    RocksEngine.open(path, this.#options).then(done).catch(this.#onError);
+  }
+
+  close(engine: Engine, done: () => void): void {
+    engine.close().then(done).catch(this.#onError);
+  }
+
+  discard(engine: Engine, name: string, done: () => void): void {
+    const remove = (): void => {
+      this.remove(name);
+      done();
+    };
+    // RocksDB frees everything also when it reports an error, as it does after a full disk.
+    engine.close().then(remove, remove).catch(this.#onError);
+  }
+
+  remove(name: string): void {
+    realFiles.removeTree(`${this.#member}/${name}`);
+  }
+
+  list(): readonly string[] {
+    return realFiles.list(this.#member).filter((name) => stateNumber(name) !== null);
+  }
+
+  freeBytes(): number {
+    try {
+      const { bavail, bsize } = statfsSync(this.#member);
+      return bavail * bsize;
+    } catch (cause) {
+      throw ioError(`read the free space of ${this.#member}`, cause);
+    }
+  }
+}

@@ -1,0 +1,81 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { seededRandom } from "../../../../tests/seeded-random.test-kit.ts";
+import { SimulatedCrash, SimulatedFiles } from "../../../testing/storage/simulated-files.ts";
+import { readWhole } from "../files.ts";
+import { type LogEnd, WalEndFile } from "./rocksdb-wal-end.ts";
+
+const FOLDER = "/state";
+const PATH = `${FOLDER}/DURABLE`;
+const SEEDS = 300;
+
+const filesOf = (seed: number): SimulatedFiles => {
+  const files = new SimulatedFiles(seededRandom(seed));
+  files.makeFolder(FOLDER);
+  files.syncFolder("/");
+  return files;
+};
+
+const toNumber = ({ log, bytes }: LogEnd): number => log * 1_000_000 + bytes;
+
+test("a file without records names the start of the log", () => {
+  const files = filesOf(1);
+  assert.deepEqual(WalEndFile.open(files, PATH).read(), { log: 0, bytes: 0 });
+});
+
+test("the furthest record counts, noted or promised", () => {
+  const file = WalEndFile.open(filesOf(1), PATH);
+  file.promise({ log: 4, bytes: 900 });
+  file.note({ log: 9, bytes: 10 });
+  assert.deepEqual(file.read(), { log: 9, bytes: 10 });
+  file.promise({ log: 9, bytes: 11 });
+  assert.deepEqual(file.read(), { log: 9, bytes: 11 });
+  file.note({ log: 5, bytes: 5_000 });
+  assert.deepEqual(file.read(), { log: 9, bytes: 11 });
+});
+
+test("a record that is written only in part leaves the promise before it", () => {
+  const files = filesOf(1);
+  for (let bytes = 1; bytes <= 6; bytes += 1) {
+    const before = bytes === 1 ? new Uint8Array(0) : readWhole(files, PATH);
+    const file = WalEndFile.open(files, PATH);
+    file.promise({ log: 1, bytes });
+    const after = readWhole(files, PATH);
+    const torn = after.map((byte, at) => (byte === before[at] ? byte : byte ^ 0xff));
+    const copy = files.create(`${FOLDER}/torn-${bytes}`);
+    copy.write([torn], 0);
+    assert.equal(WalEndFile.open(files, copy.path).read().bytes, bytes - 1);
+  }
+});
+
+test("no power cut, at whatever moment, takes a promise back or makes one up", () => {
+  for (let seed = 1; seed <= SEEDS; seed += 1) {
+    const random = seededRandom(seed);
+    const files = filesOf(seed);
+    let promised = 0;
+    let attempted: LogEnd = { log: 1, bytes: 0 };
+    for (let life = 0; life < 5; life += 1) {
+      files.crashAfter(Math.floor(random() * 20));
+      try {
+        const file = WalEndFile.open(files, PATH);
+        for (;;) {
+          const isNewLog = random() < 0.2;
+          const bytes = isNewLog ? 0 : attempted.bytes + Math.floor(random() * 1_000);
+          attempted = { log: attempted.log + (isNewLog ? 1 : 0), bytes };
+          if (random() < 0.5) file.note(attempted);
+          else {
+            file.promise(attempted);
+            promised = toNumber(attempted);
+          }
+        }
+      } catch (error) {
+        if (!(error instanceof SimulatedCrash)) throw error;
+      }
+      files.crash();
+      const found = toNumber(WalEndFile.open(files, PATH).read());
+      const where = `seed ${seed}, life ${life}: ${found}`;
+      assert.ok(found >= promised, `${where}, promised ${promised}`);
+      assert.ok(found <= toNumber(attempted), `${where}, wrote ${toNumber(attempted)}`);
+    }
+  }
+});

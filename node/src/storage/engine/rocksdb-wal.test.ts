@@ -1,0 +1,173 @@
+/** What remains of RocksDB's write-ahead log after the process or the power failed. */
+import assert from "node:assert/strict";
+import { cpSync, mkdtempSync, readdirSync, rmSync, statSync, truncateSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { type TestContext, test } from "node:test";
+import { configurationEntry, members, ORIGIN } from "../../../testing/mvcc/state.ts";
+import { StateMachine } from "../../mvcc/apply/state-machine.ts";
+import { StorageError } from "../../mvcc/errors.ts";
+import type { Engine } from "../../mvcc/index.ts";
+import { ROCKS_DEFAULTS, RocksEngine } from "./rocksdb.ts";
+import { RocksFolders } from "./rocksdb-folders.ts";
+import { RocksWal } from "./rocksdb-wal.ts";
+
+/** RocksDB begins another log after 64 KiB, and keeps the one before until both are full. */
+const SMALL = { ...ROCKS_DEFAULTS, memtableBytes: 256 * 1024 };
+const STATE = "state-1";
+
+const tempFolder = (context: TestContext): string => {
+  const folder = mkdtempSync(join(tmpdir(), "kvcluster-write-ahead-"));
+  context.after(() => rmSync(folder, { recursive: true, force: true }));
+  return folder;
+};
+
+const open = (member: string): Promise<Engine> =>
+  new Promise((resolve, reject) => new RocksFolders(member, SMALL, reject).open(STATE, resolve));
+
+const logsIn = (member: string): readonly { readonly path: string; readonly bytes: number }[] =>
+  readdirSync(join(member, STATE))
+    .filter((name) => name.endsWith(".log"))
+    .sort()
+    .map((name) => join(member, STATE, name))
+    .map((path) => ({ path, bytes: statSync(path).size }));
+
+/** Applies entries that make no events: only the batches themselves can show what is missing. */
+class Writer {
+  readonly #member: string;
+  readonly #engine: Engine;
+  readonly state: StateMachine;
+
+  constructor(member: string, engine: Engine) {
+    this.#member = member;
+    this.#engine = engine;
+    this.state = StateMachine.open(engine);
+  }
+
+  apply(entries: number): void {
+    for (let n = 0; n < entries; n += 1) {
+      const index = this.state.summary.appliedIndex + 1;
+      this.state.apply([configurationEntry(index, members(1, 2, 3))], ORIGIN);
+    }
+  }
+
+  /** Fills one log and begins the next. @returns the size of the first when it had 20 less */
+  reachSecondLog(): number {
+    const sizes: number[] = [];
+    while (logsIn(this.#member).length === 1) {
+      sizes.push(logsIn(this.#member)[0]?.bytes ?? 0);
+      this.apply(1);
+    }
+    this.apply(50);
+    return sizes.at(-20) ?? assert.fail("the first log is too short");
+  }
+
+  writeBack(): Promise<unknown> {
+    return new Promise((resolve) => this.#engine.writeBack(resolve));
+  }
+}
+
+/** A copy of the state as the end of the process leaves it. */
+const kill = (member: string): string => {
+  const after = join(member, "after");
+  cpSync(join(member, STATE), join(after, STATE), { recursive: true });
+  return after;
+};
+
+/** As a power cut leaves it that came before the end of the older log was on the disk. */
+const cutPower = (member: string, olderLogBytes: number): string => {
+  const after = kill(member);
+  const [older, newer] = logsIn(after);
+  assert.ok(older !== undefined && newer !== undefined, "the test needs two logs");
+  truncateSync(older.path, olderLogBytes);
+  return after;
+};
+
+/** Opens the state after a crash. @returns its applied index */
+const appliedIn = async (member: string): Promise<number> => {
+  const engine = await open(member);
+  try {
+    return StateMachine.open(engine).summary.appliedIndex;
+  } finally {
+    await engine.close();
+  }
+};
+
+const withWriter = async (
+  context: TestContext,
+  body: (writer: Writer, member: string) => Promise<void>,
+): Promise<void> => {
+  const member = tempFolder(context);
+  const engine = await open(member);
+  try {
+    await body(new Writer(member, engine), member);
+  } finally {
+    await engine.close();
+  }
+};
+
+test("a power cut that loses the end of an older log leaves no gap", (context) =>
+  withWriter(context, async (writer, member) => {
+    writer.apply(100);
+    writer.state.sync();
+    const after = cutPower(member, writer.reachSecondLog());
+    assert.equal(await appliedIn(after), 100, "the state is as it was when it was synced");
+    assert.equal(await appliedIn(after), 100, "and stays so");
+  }));
+
+test("a state with a gap is refused, whatever made the gap", (context) =>
+  withWriter(context, async (writer, member) => {
+    const after = cutPower(member, writer.reachSecondLog());
+    // Without what RocksFolders does first.
+    const engine = await RocksEngine.open(join(after, STATE), SMALL);
+    try {
+      assert.throws(
+        () => StateMachine.open(engine),
+        (error) =>
+          error instanceof StorageError &&
+          error.code === "CORRUPT" &&
+          /a part of the state is missing: \d+ of the \d+ batches/.test(error.message),
+      );
+    } finally {
+      await engine.close();
+    }
+  }));
+
+test("what was synced or written back survives the end of the process", (context) =>
+  withWriter(context, async (writer, member) => {
+    writer.reachSecondLog();
+    assert.equal(await writer.writeBack(), undefined);
+    const writtenBack = writer.state.summary.appliedIndex;
+    writer.apply(10);
+    assert.equal(await appliedIn(kill(member)), writtenBack);
+    writer.state.sync();
+    assert.equal(await appliedIn(kill(member)), writtenBack + 10);
+  }));
+
+test("a state that was never synced begins anew", (context) =>
+  withWriter(context, async (writer, member) => {
+    writer.apply(10);
+    assert.equal(await appliedIn(kill(member)), 0);
+  }));
+
+test("a write-back that ends after the database was closed records nothing", async (context) => {
+  const member = tempFolder(context);
+  const engine = await open(member);
+  const writer = new Writer(member, engine);
+  writer.apply(10);
+  const writtenBack = writer.writeBack();
+  await engine.close();
+  assert.equal(await writtenBack, undefined);
+  assert.equal(await appliedIn(member), 0);
+});
+
+test("a failed write-back is an error that says what was attempted", async (context) => {
+  const member = tempFolder(context);
+  const log = new RocksWal(member);
+  rmSync(member, { recursive: true });
+  const error = await new Promise((resolve) => log.writeBack(resolve));
+  log.close();
+  assert.ok(error instanceof StorageError);
+  assert.equal(error.code, "IO");
+  assert.match(error.message, /list .*kvcluster-write-ahead/);
+});

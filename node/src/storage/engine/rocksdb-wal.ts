@@ -1,0 +1,127 @@
+/**
+ * Keeps a power cut from leaving a gap in the state. RocksDB spreads its write-ahead log over
+ * several files and syncs them only when it's told to. After a power cut, the kernel may have
+ * written a newer file and not the end of an older one, and RocksDB continues with the newer one
+ * without noticing. So this file records how far the log is durable as a whole
+ * (`rocksdb-wal-end.ts`), and removes everything after that place before RocksDB opens the folder.
+ * What remains is the state as it was at some moment, and the Raft log has the entries after it.
+ */
+import { type FileHandle, open } from "node:fs/promises";
+import { join } from "node:path";
+import { ioError } from "../../mvcc/index.ts";
+import { type Files, realFiles } from "../files.ts";
+import { type LogEnd, WalEndFile } from "./rocksdb-wal-end.ts";
+
+/** RocksDB ignores files whose names aren't its own. */
+export const DURABLE_END_FILE = "DURABLE";
+
+/** RocksDB names its logs by a number that grows, with six digits at least. */
+const numberOf = (name: string): number => Number(/^(\d+)\.log$/.exec(name)?.[1] ?? -1);
+
+/** Names of the logs, oldest first. */
+const listLogs = (files: Files, folder: string): readonly string[] =>
+  files
+    .list(folder)
+    .filter((name) => numberOf(name) >= 0)
+    .sort((one, other) => numberOf(one) - numberOf(other));
+
+/**
+ * Removes the part of a write-ahead log that may have gaps, whatever ended the process.
+ * @param folder of a database that isn't open: call it only while the data folder is locked
+ */
+export const removeUnprovenLog = (files: Files, folder: string): void => {
+  const record = WalEndFile.open(files, join(folder, DURABLE_END_FILE));
+  const end = record.read();
+  record.close();
+  for (const name of listLogs(files, folder)) {
+    const path = join(folder, name);
+    if (numberOf(name) > end.log) files.unlink(path);
+    else if (numberOf(name) === end.log) truncate(files, path, end.bytes);
+  }
+  files.syncFolder(folder);
+};
+
+const truncate = (files: Files, path: string, bytes: number): void => {
+  const file = files.open(path);
+  try {
+    if (file.size() <= bytes) return;
+    file.truncate(bytes);
+    file.sync();
+  } finally {
+    file.close();
+  }
+};
+
+/** The write-ahead log of a database that this thread has open and writes to. */
+export class RocksWal {
+  readonly #folder: string;
+  readonly #record: WalEndFile;
+  #isClosed = false;
+
+  constructor(folder: string) {
+    this.#folder = folder;
+    this.#record = WalEndFile.open(realFiles, join(folder, DURABLE_END_FILE));
+  }
+
+  /** Records that everything written so far is durable, as it is after a synced write. */
+  recordSynced(): void {
+    this.#record.promise(this.#end(listLogs(realFiles, this.#folder)));
+  }
+
+  /**
+   * Syncs everything written so far while the caller continues to write.
+   * @param done called once, later, with a StorageError if a system call failed: as after any
+   * failed sync, nothing may be retried
+   */
+  writeBack(done: (error: unknown) => void): void {
+    this.#writeBack().then(() => done(undefined), done);
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#record.close();
+  }
+
+  async #writeBack(): Promise<void> {
+    const logs = listLogs(realFiles, this.#folder);
+    // Now, between two writes, so that the end lies between two records of the log.
+    const end = this.#end(logs);
+    for (const name of logs) await syncPath(join(this.#folder, name));
+    await syncPath(this.#folder);
+    if (!this.#isClosed) this.#record.note(end);
+  }
+
+  /** The newest log is the one being written, so RocksDB can't have removed it. */
+  #end(logs: readonly string[]): LogEnd {
+    const newest = logs.at(-1);
+    if (newest === undefined) throw new Error(`${this.#folder} has no write-ahead log`);
+    const file = realFiles.open(join(this.#folder, newest));
+    try {
+      return { log: numberOf(newest), bytes: file.size() };
+    } finally {
+      file.close();
+    }
+  }
+}
+
+const syncPath = async (path: string): Promise<void> => {
+  const handle = await openUnlessRemoved(path);
+  if (handle === null) return;
+  try {
+    await handle.datasync();
+  } catch (cause) {
+    throw ioError(`fdatasync ${path}`, cause);
+  } finally {
+    await handle.close();
+  }
+};
+
+/** RocksDB removes a log once its rows are durable in a table file. */
+const openUnlessRemoved = async (path: string): Promise<FileHandle | null> => {
+  try {
+    return await open(path, "r");
+  } catch (cause) {
+    if (cause instanceof Error && "code" in cause && cause.code === "ENOENT") return null;
+    throw ioError(`open ${path}`, cause);
+  }
+};

@@ -1,0 +1,79 @@
+// What the main thread asks of the writer thread, and when.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { CONFIGURATION } from "../../../testing/storage/storage.ts";
+import { toLogIndex, toTerm } from "../../raft/index.ts";
+import type { ScanResult, SnapshotSink, StateReader } from "../../replica/index.ts";
+import { WriterClient } from "./client.ts";
+import type { WriterRequest } from "./messages.ts";
+
+const metadata = {
+  index: toLogIndex(9),
+  term: toTerm(2),
+  configuration: CONFIGURATION,
+  configurationIndex: toLogIndex(1),
+};
+const summary = {
+  appliedIndex: metadata.index,
+  appliedTerm: metadata.term,
+  revision: 0,
+  compactRevision: 0,
+  keys: 0,
+  leases: 0,
+  leaseClockMs: 0,
+  hash: 0,
+  checkpoint: null,
+} as never;
+
+/** A reader whose lists end when the test says so. */
+const readerWith = (page: Promise<ScanResult>): StateReader => ({
+  getMany: () => [],
+  events: () => assert.fail("not used"),
+  getAt: () => assert.fail("not asked for"),
+  scan: () => page,
+  lease: () => assert.fail("not used"),
+  leases: () => assert.fail("not used"),
+  leasedKeys: () => assert.fail("not used"),
+  idempotencyRecord: () => assert.fail("not used"),
+});
+
+test("no snapshot is received while a list reads from the state before the last one", async () => {
+  const sent: WriterRequest["type"][] = [];
+  const scheduled: (() => void)[] = [];
+  const sentSoFar = (): readonly string[] => {
+    for (const task of scheduled.splice(0)) task();
+    return sent;
+  };
+  const closed: StateReader[] = [];
+  const list = Promise.withResolvers<ScanResult>();
+  const [first, second] = [readerWith(list.promise), readerWith(list.promise)];
+  const client = new WriterClient({
+    send: (requests) => sent.push(...requests.map(({ type }) => type)),
+    schedule: (task) => scheduled.push(task),
+    openReader: (_access, done) => done(second),
+    closeReader: (reader) => closed.push(reader),
+    onDamage: assert.fail,
+    onFatal: assert.fail,
+    onTiming: () => undefined,
+    onNotice: () => undefined,
+  });
+  client.open(first);
+  const running = client.reader.scan({} as never);
+  const sinks: SnapshotSink[] = [];
+  client.beginInstall(metadata, (sink) => sinks.push(sink));
+  client.receive({ type: "done" });
+  sinks[0]?.install(() => undefined);
+  const access = { path: "state-2", handle: null };
+  client.receive({ type: "installed", outcome: { summary, access } });
+  client.beginInstall(metadata, (sink) => sinks.push(sink));
+  assert.deepEqual(sentSoFar(), ["beginInstall", "install"]);
+  assert.deepEqual(closed, []);
+
+  list.resolve({ type: "failed", code: "REVISION_COMPACTED", revision: 0 } as never);
+  await running;
+  assert.deepEqual(closed, [first]);
+  assert.deepEqual(sentSoFar(), ["beginInstall", "install", "releaseReplaced", "beginInstall"]);
+  client.receive({ type: "done" });
+  client.receive({ type: "done" });
+  assert.equal(sinks.length, 2);
+});

@@ -1,0 +1,345 @@
+/**
+ * Log and state as the main thread sees them. It packs requests, sends those of one turn of the
+ * event loop to the writer thread together, and calls back in order. It never blocks, and keeps no
+ * data but what is on its way.
+ */
+
+import { fromErrorMessage, type StorageError, USAGE_FIGURES } from "../../mvcc/index.ts";
+import type { LogIndex, LogWrite, SnapshotMetadata } from "../../raft/index.ts";
+import type {
+  Applied,
+  HashReport,
+  PrefixUsage,
+  SnapshotPurpose,
+  SnapshotSink,
+  SnapshotSource,
+  StateReader,
+  Storage,
+  StorageExcess,
+  StorageStats,
+  UsageMeter,
+} from "../../replica/index.ts";
+import { CurrentReader } from "../current-reader.ts";
+import { EMPTY_BLOCK, packEntries, unpackEntries } from "../log/entry-block.ts";
+import type {
+  SingleRequest,
+  StateAccess,
+  StorageGauges,
+  WriterAnswer,
+  WriterRequest,
+} from "./messages.ts";
+import { unpackSettled } from "./settled-codec.ts";
+
+/** What one group of writes or applies took, for metrics. */
+export type StorageTiming =
+  | {
+      readonly type: "append";
+      /** One write and one fdatasync. */
+      readonly ms: number;
+      readonly entries: number;
+      readonly bytes: number;
+    }
+  | { readonly type: "apply"; readonly ms: number; readonly entries: number };
+
+export interface StorageListeners {
+  /** A failed write or sync, or damage: the process must crash. Nothing is called back after it. */
+  readonly onFatal: (error: StorageError) => void;
+  readonly onTiming: (timing: StorageTiming) => void;
+  /** Called with what recovery had to repair, in words with file names. */
+  readonly onNotice: (text: string) => void;
+}
+
+export interface ClientPorts extends StorageListeners {
+  send(requests: readonly WriterRequest[]): void;
+  /** Calls later in this turn of the event loop or soon after it. */
+  schedule(task: () => void): void;
+  /** Opens a reader of the state that the writer thread writes. */
+  openReader(access: StateAccess, done: (reader: StateReader) => void): void;
+  /** The reader of a replaced state is not used any more. */
+  closeReader(reader: StateReader): void;
+  /** A read met damage. It fails with the same error. */
+  onDamage(error: StorageError): void;
+}
+
+type AnswerOf<T extends WriterAnswer["type"]> = Extract<WriterAnswer, { readonly type: T }>;
+
+export class WriterClient implements Storage, UsageMeter {
+  readonly #reader: CurrentReader;
+  readonly #ports: ClientPorts;
+  readonly #appends: (() => void)[] = [];
+  readonly #applies: ((applied: Applied) => void)[] = [];
+  readonly #singles: ((answer: WriterAnswer) => void)[] = [];
+  #outbox: WriterRequest[] = [];
+  #gauges: StorageGauges = {
+    logBytes: 0,
+    stateBytes: 0,
+    excess: { logIndex: 0, historyRevision: 0, removedRevision: 0 },
+    usage: null,
+  };
+  #usage: readonly PrefixUsage[] = NO_USAGE;
+  /** Changes of what is counted that the writer thread hasn't heard of: its figures are others. */
+  #usageChanges = 0;
+  #snapshots = 0;
+  #installations = 0;
+  /** Begun while a replaced state is still read from; null when none is. */
+  #waitingInstalls: (() => void)[] | null = null;
+  #isStopped = false;
+
+  constructor(ports: ClientPorts) {
+    this.#ports = ports;
+    this.#reader = new CurrentReader((error) => ports.onDamage(error));
+  }
+
+  /** Reads fail until `open` is called. */
+  get reader(): StateReader {
+    return this.#reader;
+  }
+
+  /** @param reader of the state that the writer thread has opened */
+  open(reader: StateReader): void {
+    this.#reader.switchTo(reader, () => undefined);
+  }
+
+  append(write: LogWrite, done: () => void): void {
+    const { hardState, entries } = write;
+    const block = entries.length === 0 ? EMPTY_BLOCK : packEntries(entries);
+    this.#appends.push(done);
+    this.#post({ type: "append", hardState, block });
+  }
+
+  apply(index: LogIndex, done: (applied: Applied) => void): void {
+    this.#applies.push(done);
+    this.#post({ type: "apply", index });
+  }
+
+  readEntries(...[from, to, bytesMax, done]: Parameters<Storage["readEntries"]>): void {
+    this.#ask({ type: "read", from, to, bytesMax }, "entries", ({ blocks }) => {
+      done(blocks.flatMap(unpackEntries));
+    });
+  }
+
+  hashAt(index: LogIndex, done: (report: HashReport | null) => void): void {
+    this.#ask({ type: "hashAt", index }, "hash", ({ report }) => done(report));
+  }
+
+  compactLog(index: LogIndex, done: (compacted: AnswerOf<"compacted">) => void): void {
+    this.#ask({ type: "compactLog", index }, "compacted", done);
+  }
+
+  retainHistory(revision: number): void {
+    this.#ask({ type: "retainHistory", revision }, "done", () => undefined);
+  }
+
+  openSnapshot(
+    done: (source: SnapshotSource) => void,
+    purpose: SnapshotPurpose = "transfer",
+  ): void {
+    this.#snapshots += 1;
+    const id = this.#snapshots;
+    this.#ask({ type: "openSnapshot", id, purpose }, "snapshot", ({ metadata, revision }) => {
+      done({
+        metadata,
+        revision,
+        next: (onChunk, onAborted) =>
+          this.#ask({ type: "nextChunk", id }, "chunk", ({ chunk }) => {
+            if (chunk === "aborted") onAborted();
+            else onChunk(chunk);
+          }),
+        close: () => this.#ask({ type: "closeSnapshot", id }, "done", () => undefined),
+      });
+    });
+  }
+
+  /** Waits for the lists that read from the state before the last install: only one is kept. */
+  beginInstall(metadata: SnapshotMetadata, done: (sink: SnapshotSink) => void): void {
+    this.#installations += 1;
+    const number = this.#installations;
+    const begin = (): void => this.#beginInstall(number, metadata, done);
+    if (this.#waitingInstalls === null) begin();
+    else this.#waitingInstalls.push(begin);
+  }
+
+  #beginInstall(
+    number: number,
+    metadata: SnapshotMetadata,
+    done: (sink: SnapshotSink) => void,
+  ): void {
+    // The writer thread knows one installation, the latest: a sink that gave way must not touch it.
+    const isLatest = (): boolean => number === this.#installations;
+    this.#ask({ type: "beginInstall", metadata }, "done", () => {
+      done({
+        write: (chunk, written) => {
+          if (isLatest()) this.#writeChunk(chunk, written);
+          else written(false);
+        },
+        install: (installed) => {
+          if (isLatest()) this.#install(installed);
+          else installed(null);
+        },
+        abort: () => {
+          if (isLatest()) this.#ask({ type: "abortInstall" }, "done", () => undefined);
+        },
+      });
+    });
+  }
+
+  countUsage(prefixes: readonly Uint8Array[]): void {
+    this.#usage = NO_USAGE;
+    this.#usageChanges += 1;
+    this.#ask({ type: "countUsage", prefixes }, "done", () => {
+      this.#usageChanges -= 1;
+    });
+  }
+
+  get usage(): readonly PrefixUsage[] {
+    return this.#usage;
+  }
+
+  stats(): StorageStats {
+    return this.#gauges;
+  }
+
+  excess(): StorageExcess {
+    return this.#gauges.excess;
+  }
+
+  /** Makes everything durable and closes; `done` when the writer thread has ended its work. */
+  close(done: () => void): void {
+    this.#ask({ type: "close" }, "done", done);
+  }
+
+  /** An answer of the writer thread. */
+  receive(answer: WriterAnswer): void {
+    if (this.#isStopped) return;
+    switch (answer.type) {
+      case "appended":
+        this.#appended(answer);
+        return;
+      case "applied":
+        this.#applied(answer);
+        return;
+      case "gauges":
+        this.#gauges = answer.gauges;
+        this.#noteUsage(answer.gauges.usage);
+        return;
+      case "notice":
+        this.#ports.onNotice(answer.text);
+        return;
+      case "fatal":
+        this.fail(fromErrorMessage(answer.error));
+        return;
+      default:
+        take(this.#singles)(answer);
+    }
+  }
+
+  get isStopped(): boolean {
+    return this.#isStopped;
+  }
+
+  /** The writer thread can't go on. */
+  fail(error: StorageError): void {
+    if (this.#isStopped) return;
+    this.stop();
+    this.#ports.onFatal(error);
+  }
+
+  /** From now on, nothing is sent or called back. */
+  stop(): void {
+    this.#isStopped = true;
+  }
+
+  #appended({ requests, entries, bytes, ms }: AnswerOf<"appended">): void {
+    this.#ports.onTiming({ type: "append", ms, entries, bytes });
+    for (let n = 0; n < requests; n += 1) take(this.#appends)();
+  }
+
+  /** Applies that were merged: the first gets all answers, the others the same summary. */
+  #applied({ requests, entries, summary, ms, ...rest }: AnswerOf<"applied">): void {
+    this.#ports.onTiming({ type: "apply", ms, entries });
+    const { leases, divergence } = rest;
+    this.#noteUsage(rest.usage);
+    take(this.#applies)({ summary, settled: unpackSettled(rest.settled), leases, divergence });
+    for (let n = 1; n < requests; n += 1) {
+      take(this.#applies)({ summary, settled: [], leases: [], divergence: null });
+    }
+  }
+
+  #noteUsage(figures: StorageGauges["usage"]): void {
+    if (figures !== null && this.#usageChanges === 0) this.#usage = unpackUsage(figures);
+  }
+
+  #writeChunk(chunk: Uint8Array, written: (ok: boolean) => void): void {
+    // Copied: the chunk is a view on a buffer of the transport.
+    this.#ask({ type: "writeChunk", chunk: Uint8Array.from(chunk) }, "written", ({ ok }) =>
+      written(ok),
+    );
+  }
+
+  #install(done: Parameters<SnapshotSink["install"]>[0]): void {
+    this.#ask({ type: "install" }, "installed", ({ outcome }) => {
+      if (outcome === null) {
+        done(null);
+        return;
+      }
+      const { summary, access } = outcome;
+      this.#waitingInstalls = [];
+      this.#ports.openReader(access, (reader) => {
+        this.#reader.switchTo(reader, (before) => {
+          this.#ports.closeReader(before);
+          this.#ask({ type: "releaseReplaced" }, "done", () => undefined);
+          const waiting = this.#waitingInstalls ?? [];
+          this.#waitingInstalls = null;
+          for (const begin of waiting) begin();
+        });
+        done({ summary });
+      });
+    });
+  }
+
+  #ask<T extends WriterAnswer["type"]>(
+    request: SingleRequest,
+    expected: T,
+    done: (answer: AnswerOf<T>) => void,
+  ): void {
+    this.#singles.push((answer) => {
+      if (!isAnswer(answer, expected)) {
+        throw new Error(`the writer thread answered ${answer.type} to ${request.type}`);
+      }
+      done(answer);
+    });
+    this.#post(request);
+  }
+
+  #post(request: WriterRequest): void {
+    if (this.#isStopped) return;
+    if (this.#outbox.length === 0) this.#ports.schedule(() => this.#flush());
+    this.#outbox.push(request);
+  }
+
+  #flush(): void {
+    if (this.#isStopped) return;
+    const requests = this.#outbox;
+    this.#outbox = [];
+    this.#ports.send(requests);
+  }
+}
+
+const NO_USAGE: readonly PrefixUsage[] = [];
+
+const unpackUsage = (figures: Float64Array): readonly PrefixUsage[] =>
+  Array.from({ length: figures.length / USAGE_FIGURES }, (_, at) => ({
+    keys: figures[at * USAGE_FIGURES] ?? 0,
+    bytes: figures[at * USAGE_FIGURES + 1] ?? 0,
+  }));
+
+const isAnswer = <T extends WriterAnswer["type"]>(
+  answer: WriterAnswer,
+  type: T,
+): answer is AnswerOf<T> => answer.type === type;
+
+const take = <T>(queue: T[]): T => {
+  const first = queue.shift();
+  if (first === undefined) throw new Error("the writer thread answered more than it was asked");
+  return first;
+};

@@ -1,0 +1,106 @@
+/**
+ * The entry of the writer thread, which makes all changes to the log and the state of a node, so
+ * that a sync never blocks the event loop that serves clients. It takes all requests that have
+ * arrived before it works, so that those that waited together share one sync.
+ */
+import { randomBytes } from "node:crypto";
+import {
+  parentPort,
+  receiveMessageOnPort,
+  type Transferable,
+  workerData,
+} from "node:worker_threads";
+import type { Engine } from "../../mvcc/index.ts";
+import { toErrorMessage } from "../../mvcc/index.ts";
+import { MEMBER_FOLDER } from "../data-dir/member-files.ts";
+import { RocksEngine, type RocksOptions } from "../engine/rocksdb.ts";
+import { RocksFolders } from "../engine/rocksdb-folders.ts";
+import { realFiles } from "../files.ts";
+import { LogAndState } from "../log-and-state.ts";
+import type { StorageOptions } from "../options.ts";
+import type { StateAccess, WriterAnswer, WriterRequest } from "./messages.ts";
+import { Writer } from "./writer.ts";
+
+/** What the main thread starts the writer thread with. */
+export interface WriterThreadSetup {
+  readonly root: string;
+  readonly origin: number;
+  readonly options: StorageOptions;
+  readonly rocks: RocksOptions;
+}
+
+const port = parentPort;
+if (port === null) throw new Error("storage/writer-thread.ts is the entry of a thread");
+// The main thread is the only one that starts this file, with a WriterThreadSetup.
+const setup: WriterThreadSetup = workerData;
+
+const answer = (message: WriterAnswer): void => {
+  const owned = ownedAnswer(message);
+  port.postMessage(owned, buffersOf(owned));
+};
+
+/** A chunk may be a view on a pooled buffer, which must not be given away. */
+const ownedAnswer = (message: WriterAnswer): WriterAnswer => {
+  if (message.type !== "chunk" || !(message.chunk instanceof Uint8Array)) return message;
+  const { chunk } = message;
+  return chunk.byteLength === chunk.buffer.byteLength
+    ? message
+    : { type: "chunk", chunk: Uint8Array.from(chunk) };
+};
+
+const buffersOf = (message: WriterAnswer): Transferable[] => {
+  switch (message.type) {
+    case "applied":
+      return [message.settled.buffer];
+    case "entries":
+      return toTransfer(message.blocks.map(({ bytes }) => bytes));
+    case "chunk":
+      return message.chunk instanceof Uint8Array ? toTransfer([message.chunk]) : [];
+    default:
+      return [];
+  }
+};
+
+const toTransfer = (views: readonly Uint8Array[]): Transferable[] =>
+  views.flatMap(({ buffer }) => (buffer instanceof ArrayBuffer ? [buffer] : []));
+
+const access = (engine: Engine): StateAccess => {
+  if (!(engine instanceof RocksEngine)) throw new TypeError("not an engine of this thread");
+  return { path: engine.path, handle: engine.handle };
+};
+
+let writer: Writer | null = null;
+
+const fail = (error: unknown): void => {
+  if (writer === null) answer({ type: "fatal", error: toErrorMessage(error) });
+  else writer.fail(error);
+};
+
+const serve = (data: LogAndState): void => {
+  const started = new Writer(data, setup.options, {
+    answer,
+    access,
+    monotonicMs: () => performance.now(),
+    defer: (task) => setImmediate(task),
+    onError: () => undefined,
+  });
+  writer = started;
+  port.on("message", (first: readonly WriterRequest[]) => {
+    started.enqueue(first);
+    for (;;) {
+      const next = receiveMessageOnPort(port);
+      if (next === undefined) break;
+      started.enqueue(next.message);
+    }
+    started.run();
+  });
+};
+
+try {
+  const states = new RocksFolders(`${setup.root}/${MEMBER_FOLDER}`, setup.rocks, fail);
+  const random = (): number => randomBytes(4).readUInt32BE() / 0x1_0000_0000;
+  const onNotice = (text: string): void => answer({ type: "notice", text });
+  LogAndState.open({ ...setup, files: realFiles, states, random, onNotice }, serve);
+} catch (error) {
+  fail(error);
+}

@@ -1,0 +1,394 @@
+/**
+ * What the writer thread does: carries out requests in order. Appends that wait share one frame of
+ * the log and one sync, applies that wait share one batch of the state. Entries that are durable
+ * may be applied while a frame is on its way to the disk. It stops for good at the first error.
+ */
+
+import type { Engine, StateMachine } from "../../mvcc/index.ts";
+import { toErrorMessage } from "../../mvcc/index.ts";
+import type { LogIndex } from "../../raft/index.ts";
+import type { StorageExcess } from "../../replica/index.ts";
+import type { LogAndState } from "../log-and-state.ts";
+import type { SingleRequest, StateAccess, WriterAnswer, WriterRequest } from "./messages.ts";
+import { packSettled } from "./settled-codec.ts";
+
+type Append = Extract<WriterRequest, { readonly type: "append" }>;
+type Apply = Extract<WriterRequest, { readonly type: "apply" }>;
+
+export interface WriterPorts {
+  answer(answer: WriterAnswer): void;
+  /** How the main thread reaches an engine. */
+  access(engine: Engine): StateAccess;
+  /** Milliseconds of a clock that never goes back. */
+  monotonicMs(): number;
+  /** Calls later, after requests that have arrived meanwhile. */
+  defer(task: () => void): void;
+  /** The error, before the answer that reports it: a simulated crash is none of ours. */
+  onError(error: unknown): void;
+}
+
+/** Requests that open or close an engine, which takes turns of the event loop. */
+type EngineRequest = Extract<
+  SingleRequest,
+  {
+    readonly type: "closeSnapshot" | "beginInstall" | "abortInstall" | "releaseReplaced" | "close";
+  }
+>;
+
+interface Limits {
+  readonly groupBytesMax: number;
+}
+
+/** Gauges are sent when so much time has passed since the last. */
+const GAUGES_EVERY_MS = 1000;
+/** While requests wait, a step of removing old data is taken this often. */
+const REMOVE_EVERY_MS = 25;
+
+export class Writer {
+  readonly #data: LogAndState;
+  readonly #ports: WriterPorts;
+  readonly #limits: Limits;
+  #queue: WriterRequest[] = [];
+  /** The appends on their way to the disk. */
+  #syncing: readonly Append[] | null = null;
+  #isRunning = false;
+  #isBusy = false;
+  #isStopped = false;
+  #isIdleScheduled = false;
+  #isWritingBack = false;
+  #gaugesAtMs = Number.NEGATIVE_INFINITY;
+  /** As reported last. */
+  #excess: StorageExcess = { logIndex: 0, historyRevision: 0, removedRevision: 0 };
+  /** The count that was reported as a whole. */
+  #countedUsage: StateMachine["usage"] = null;
+  #removedAtMs = Number.NEGATIVE_INFINITY;
+
+  constructor(data: LogAndState, limits: Limits, ports: WriterPorts) {
+    this.#data = data;
+    this.#limits = limits;
+    this.#ports = ports;
+    const recovered = data.recovered();
+    ports.answer({ type: "opened", recovered, access: ports.access(data.engine) });
+    this.#scheduleIdle();
+  }
+
+  /** Takes requests without carrying them out: first collect all that have arrived. */
+  enqueue(requests: readonly WriterRequest[]): void {
+    this.#queue.push(...requests);
+  }
+
+  /** Carries out what waits and can be done now. */
+  run(): void {
+    if (this.#isRunning) return;
+    this.#isRunning = true;
+    this.#guarded(() => {
+      while (!this.#isBusy && !this.#isStopped && this.#stage()) {
+        // Each stage does one thing and says whether there may be another.
+      }
+    });
+    this.#isRunning = false;
+    this.#scheduleIdle();
+  }
+
+  /** An engine failed outside of a request: final, as any error. */
+  fail(error: unknown): void {
+    if (this.#isStopped) return;
+    this.#isStopped = true;
+    this.#queue = [];
+    this.#ports.onError(error);
+    this.#ports.answer({ type: "fatal", error: toErrorMessage(error) });
+  }
+
+  #guarded(act: () => void): void {
+    if (this.#isStopped) return;
+    try {
+      act();
+    } catch (error) {
+      this.fail(error);
+    }
+  }
+
+  /** First the next group goes to the disk, then there is time to apply, then for the others. */
+  #stage(): boolean {
+    if (this.#syncing === null) {
+      const appends = takeAppends(this.#queue, this.#limits.groupBytesMax);
+      if (appends.length > 0) this.#append(appends);
+    }
+    const applies = takeApplies(this.#queue, firstIndexOf(this.#syncing ?? []));
+    const last = applies.at(-1);
+    if (last !== undefined) {
+      this.#apply(last.index, applies.length);
+      return true;
+    }
+    const [first] = this.#queue;
+    if (this.#syncing !== null || first === undefined) return false;
+    if (first.type === "append" || first.type === "apply") return true;
+    this.#queue.shift();
+    this.#single(first);
+    return true;
+  }
+
+  /**
+   * Waits for the disk when there is nothing to do meanwhile: a lone write is sooner done so. What
+   * is durable but not applied will be asked for any moment, as soon as a quorum has it.
+   */
+  #append(appends: readonly Append[]): void {
+    const start = this.#ports.monotonicMs();
+    const { log, state, hasUnapplied } = this.#data;
+    const { appliedIndex } = state.summary;
+    const first = firstIndexOf(appends);
+    if (first <= appliedIndex) throw new Error(`entry ${first} is applied and can't be replaced`);
+    const hardState = appends.findLast((request) => request.hardState !== null)?.hardState ?? null;
+    const blocks = appends.map(({ block }) => block).filter(({ count }) => count > 0);
+    if (!hasUnapplied) {
+      log.append(hardState, blocks);
+      this.#appended(appends, start);
+      return;
+    }
+    this.#syncing = appends;
+    log.appendLater(hardState, blocks, (error) => {
+      if (this.#isStopped) return;
+      this.#syncing = null;
+      if (error === undefined) this.#appended(appends, start);
+      else this.fail(error);
+      this.run();
+    });
+  }
+
+  #appended(appends: readonly Append[], start: number): void {
+    let entries = 0;
+    let bytes = 0;
+    for (const { block } of appends) {
+      entries += block.count;
+      bytes += block.bytes.length;
+    }
+    const ms = this.#ports.monotonicMs() - start;
+    this.#ports.answer({ type: "appended", requests: appends.length, entries, bytes, ms });
+  }
+
+  #apply(index: LogIndex, requests: number): void {
+    const start = this.#ports.monotonicMs();
+    const before = this.#data.state.summary.appliedIndex;
+    const { summary, settled, leases, divergence } = this.#data.apply(index);
+    this.#ports.answer({
+      type: "applied",
+      requests,
+      entries: summary.appliedIndex - before,
+      summary,
+      settled: packSettled(settled),
+      leases,
+      divergence,
+      usage: this.#usage,
+      ms: this.#ports.monotonicMs() - start,
+    });
+    if (!this.#isWritingBack && this.#data.state.isWriteBackDue) this.#writeBack();
+  }
+
+  #writeBack(): void {
+    this.#isWritingBack = true;
+    this.#data.state.writeBack((error) => {
+      this.#isWritingBack = false;
+      if (error !== undefined) this.fail(error);
+    });
+  }
+
+  #single(request: SingleRequest): void {
+    const answer = this.#answerTo(request);
+    if (answer !== null) this.#ports.answer(answer);
+  }
+
+  /** @returns null when the answer comes later */
+  #answerTo(request: SingleRequest): WriterAnswer | null {
+    const data = this.#data;
+    switch (request.type) {
+      case "read": {
+        const { from, to, bytesMax } = request;
+        return { type: "entries", blocks: data.log.read(from, to, bytesMax) };
+      }
+      case "countUsage":
+        data.countUsage(request.prefixes);
+        return { type: "done" };
+      case "retainHistory":
+        data.retainHistory(request.revision);
+        return { type: "done" };
+      case "hashAt":
+        return { type: "hash", report: data.hashAt(request.index) };
+      case "compactLog":
+        return { type: "compacted", ...data.compactLog(request.index) };
+      case "openSnapshot": {
+        const { metadata, revision } = data.openSnapshot(request.id, request.purpose);
+        return { type: "snapshot", metadata, revision };
+      }
+      case "nextChunk":
+        return { type: "chunk", chunk: data.nextChunk(request.id) };
+      case "writeChunk":
+        return { type: "written", ok: data.writeChunk(request.chunk) };
+      case "install":
+        return this.#install();
+      default:
+        this.#engineWork(request);
+        return null;
+    }
+  }
+
+  #engineWork(request: EngineRequest): void {
+    const data = this.#data;
+    this.#whileBusy((done) => {
+      switch (request.type) {
+        case "closeSnapshot":
+          data.snapshots.close(request.id, done);
+          break;
+        case "beginInstall":
+          data.beginInstall(request.metadata, done);
+          break;
+        case "abortInstall":
+          data.abortInstall(done);
+          break;
+        case "releaseReplaced":
+          data.snapshots.release(done);
+          break;
+        case "close":
+          data.close(() => {
+            this.#isStopped = true;
+            done();
+          });
+          break;
+      }
+    });
+  }
+
+  #install(): WriterAnswer {
+    const summary = this.#data.install();
+    if (summary === null) return { type: "installed", outcome: null };
+    const access = this.#ports.access(this.#data.engine);
+    return { type: "installed", outcome: { summary, access } };
+  }
+
+  /** Opening and closing engines takes turns of the event loop; requests wait meanwhile. */
+  #whileBusy(begin: (done: () => void) => void): void {
+    this.#isBusy = true;
+    begin(() => {
+      this.#isBusy = false;
+      this.#ports.answer({ type: "done" });
+      if (!this.#isStopped) this.#ports.defer(() => this.run());
+    });
+  }
+
+  /** Only when there is something to do then: each turn of the loop costs a lone write time. */
+  #scheduleIdle(): void {
+    if (this.#isIdleScheduled || this.#isStopped || this.#isBusy) return;
+    if (!this.#data.hasChores && !this.#areGaugesDue()) return;
+    this.#isIdleScheduled = true;
+    this.#ports.defer(() => {
+      this.#isIdleScheduled = false;
+      this.#guarded(() => this.#idle());
+    });
+  }
+
+  /**
+   * Log or history that is too large is reported at once: the disk may fill up before long. So is
+   * the end of a compaction or of a count: if the node is idle, nothing else would report it.
+   */
+  #areGaugesDue(): boolean {
+    const { usage } = this.#data.state;
+    if (usage !== this.#countedUsage && usage?.isReading !== true) return true;
+    if (this.#ports.monotonicMs() - this.#gaugesAtMs >= GAUGES_EVERY_MS) return true;
+    const { logIndex, historyRevision, removedRevision } = this.#data.excess;
+    const reported = this.#excess;
+    if (removedRevision > reported.removedRevision) return true;
+    return logIndex > reported.logIndex || historyRevision > reported.historyRevision;
+  }
+
+  /**
+   * Background work, one step at a time. Requests go first, but a thread that is never idle must
+   * remove old data too, or its disk fills up.
+   */
+  #idle(): void {
+    if (this.#isBusy) return;
+    const nowMs = this.#ports.monotonicMs();
+    const isIdle = this.#queue.length === 0 && this.#syncing === null;
+    if (isIdle || nowMs - this.#removedAtMs >= REMOVE_EVERY_MS) {
+      this.#removedAtMs = nowMs;
+      this.#data.doChores();
+    }
+    if (this.#areGaugesDue()) this.#answerGauges(nowMs);
+    if (isIdle) this.#scheduleIdle();
+  }
+
+  get #usage(): Float64Array | null {
+    return this.#data.state.usage?.figures ?? null;
+  }
+
+  #answerGauges(nowMs: number): void {
+    this.#gaugesAtMs = nowMs;
+    this.#excess = this.#data.excess;
+    const { usage } = this.#data.state;
+    if (usage?.isReading !== true) this.#countedUsage = usage;
+    const gauges = {
+      logBytes: this.#data.log.bytes,
+      stateBytes: this.#data.engine.approximateBytes(),
+      excess: this.#excess,
+      usage: this.#usage,
+    };
+    this.#ports.answer({ type: "gauges", gauges });
+  }
+}
+
+/** Smallest first index of these appends; infinity when they have no entries. */
+const firstIndexOf = (appends: readonly Append[]): number => {
+  let first = Number.POSITIVE_INFINITY;
+  for (const { block } of appends) if (block.count > 0) first = Math.min(first, block.firstIndex);
+  return first;
+};
+
+/**
+ * Takes the appends that fit into one frame: those before the next request that is neither append
+ * nor apply, up to one that replaces entries of another, within the limit.
+ */
+const takeAppends = (queue: WriterRequest[], bytesMax: number): readonly Append[] => {
+  const taken: Append[] = [];
+  let bytes = 0;
+  let next: number | null = null;
+  for (const request of queue) {
+    if (request.type === "apply") continue;
+    if (request.type !== "append") break;
+    const { firstIndex, count, bytes: packed } = request.block;
+    if (bytes > 0 && bytes + packed.length > bytesMax) break;
+    if (count > 0) {
+      if (next !== null && firstIndex !== next) break;
+      next = firstIndex + count;
+    }
+    bytes += packed.length;
+    taken.push(request);
+  }
+  removeFrom(queue, taken);
+  return taken;
+};
+
+/**
+ * Takes the applies that need none of the entries that are not durable yet: those being synced,
+ * from `unsyncedFrom` on, and those that wait in the queue before the apply.
+ */
+const takeApplies = (queue: WriterRequest[], unsyncedFrom: number): readonly Apply[] => {
+  const taken: Apply[] = [];
+  let limit = unsyncedFrom;
+  for (const request of queue) {
+    if (request.type === "append") limit = Math.min(limit, firstIndexOf([request]));
+    else if (request.type !== "apply" || request.index >= limit) break;
+    else taken.push(request);
+  }
+  removeFrom(queue, taken);
+  return taken;
+};
+
+/** Both lists are in the same order. */
+const removeFrom = (queue: WriterRequest[], taken: readonly WriterRequest[]): void => {
+  if (taken.length === 0) return;
+  let next = 0;
+  const rest = queue.filter((request) => {
+    const isTaken = request === taken[next];
+    if (isTaken) next += 1;
+    return !isTaken;
+  });
+  queue.splice(0, queue.length, ...rest);
+};

@@ -1,0 +1,210 @@
+/**
+ * The unit of the peer protocol: length, version, type, cluster ID, sender, receiver, body. A frame
+ * has no checksum, because TLS detects every change. It's read without a copy if it lies whole in a
+ * received chunk. Nothing is buffered before the length was checked against the limit, and nothing
+ * is decoded before the addresses were checked.
+ */
+import { ByteWriter, DecodeError } from "../../codec/index.ts";
+import type { ClusterId, NodeId } from "../../raft/index.ts";
+import { codeTable } from "../codec/code-table.ts";
+import { SegmentWriter } from "../codec/segment-writer.ts";
+
+/**
+ * Nodes of different protocol versions can't connect, so no rolling upgrade may change it. Messages
+ * are added and changed under the cluster's feature version (kv/cluster-settings.ts).
+ */
+export const PROTOCOL_VERSION = 1;
+
+/** What a frame carries: a message of ports.ts, or the transport's own traffic. */
+export type FrameType =
+  | "ping"
+  | "pong"
+  | "raft"
+  | "forward"
+  | "forwardRejected"
+  | "adminRequest"
+  | "adminResponse"
+  | "leaderClock"
+  | "hashRequest"
+  | "hashReport"
+  | "announcement"
+  | "leaseRequest"
+  | "leaseResponse"
+  | "snapshotBegin"
+  | "snapshotChunk"
+  | "snapshotEnd"
+  | "snapshotAck"
+  | "snapshotResult";
+
+const types = codeTable<FrameType>("frame type", {
+  ping: 1,
+  pong: 2,
+  raft: 3,
+  forward: 4,
+  forwardRejected: 5,
+  adminRequest: 6,
+  adminResponse: 7,
+  leaderClock: 8,
+  hashRequest: 9,
+  hashReport: 10,
+  announcement: 11,
+  leaseRequest: 12,
+  leaseResponse: 13,
+  snapshotBegin: 16,
+  snapshotChunk: 17,
+  snapshotEnd: 18,
+  snapshotAck: 19,
+  snapshotResult: 20,
+});
+
+/** u32 length of all that follows it. */
+const LENGTH_BYTES = 4;
+const VERSION_BYTES = 1;
+const TYPE_BYTES = 1;
+const ROUTE_BYTES = 32;
+/** The header's fields after the length. */
+const FIELDS_BYTES = VERSION_BYTES + TYPE_BYTES + ROUTE_BYTES;
+
+/** Bytes of a frame without its body. */
+export const FRAME_HEADER_BYTES: number = LENGTH_BYTES + FIELDS_BYTES;
+
+/**
+ * Cluster id, sender and receiver as they stand in every frame of one direction. An id has 48 bits;
+ * the 16 bits before it are its Raft group, which is 0 (docs/adr/0006-formats.md).
+ */
+export type Route = Uint8Array;
+
+export function route(clusterId: ClusterId, from: NodeId, to: NodeId): Route {
+  const writer = new ByteWriter(ROUTE_BYTES);
+  return writer.raw(Buffer.from(clusterId, "hex")).u64(from).u64(to).finish();
+}
+
+/** A frame that is ready to be written, and its length. */
+export interface EncodedFrame {
+  readonly segments: readonly Uint8Array[];
+  readonly bytes: number;
+}
+
+const EMPTY_HEADER = new Uint8Array(FRAME_HEADER_BYTES);
+
+/** @param body appends the body; large data in it is not copied. */
+export function encodeFrame(
+  type: FrameType,
+  way: Route,
+  body: (out: SegmentWriter) => void,
+): EncodedFrame {
+  const out = new SegmentWriter();
+  out.fields.raw(EMPTY_HEADER);
+  body(out);
+  const segments = out.finish();
+  const [first] = segments;
+  if (first === undefined) throw new RangeError("a frame has at least one segment");
+  let bytes = 0;
+  for (const segment of segments) bytes += segment.length;
+  new DataView(first.buffer, first.byteOffset).setUint32(0, bytes - LENGTH_BYTES);
+  first[LENGTH_BYTES] = PROTOCOL_VERSION;
+  first[LENGTH_BYTES + VERSION_BYTES] = types.encode(type);
+  first.set(way, LENGTH_BYTES + VERSION_BYTES + TYPE_BYTES);
+  return { segments, bytes };
+}
+
+export interface FrameReaderOptions {
+  /** Frames above it are refused by their length alone. */
+  readonly frameBytesMax: number;
+  /** The only addresses that frames of this connection may carry. */
+  readonly expected: Route;
+  /** `body` is a view on the receive buffer. May throw DecodeError; may call `stop`. */
+  readonly onFrame: (type: FrameType, body: Uint8Array) => void;
+}
+
+/** Cuts a byte stream into verified frames. */
+export class FrameReader {
+  readonly #options: FrameReaderOptions;
+  readonly #length = new Uint8Array(LENGTH_BYTES);
+  #lengthFilled = 0;
+  /** All that follows the length of a frame whose end is not here yet. */
+  #partial: Uint8Array | null = null;
+  #partialFilled = 0;
+  #stopped = false;
+
+  constructor(options: FrameReaderOptions) {
+    this.#options = options;
+  }
+
+  /** Nothing more is handed out, not even what is already here. */
+  stop(): void {
+    this.#stopped = true;
+    this.#partial = null;
+  }
+
+  /** @throws DecodeError when the stream cannot be trusted any further. */
+  push(received: Uint8Array): void {
+    // A Buffer's `slice` shares memory where a Uint8Array's copies; the layers above know only the
+    // latter.
+    const chunk = new Uint8Array(received.buffer, received.byteOffset, received.length);
+    let at = 0;
+    while (at < chunk.length && !this.#stopped) {
+      at = this.#partial === null ? this.#startFrame(chunk, at) : this.#continueFrame(chunk, at);
+    }
+  }
+
+  #startFrame(chunk: Uint8Array, start: number): number {
+    let at = start;
+    while (this.#lengthFilled < LENGTH_BYTES) {
+      const byte = chunk[at];
+      if (byte === undefined) return at;
+      this.#length[this.#lengthFilled] = byte;
+      this.#lengthFilled += 1;
+      at += 1;
+    }
+    this.#lengthFilled = 0;
+    const following = this.#checkedLength();
+    if (chunk.length - at >= following) {
+      this.#deliver(chunk.subarray(at, at + following));
+      return at + following;
+    }
+    this.#partial = new Uint8Array(Buffer.allocUnsafeSlow(following).buffer);
+    this.#partialFilled = 0;
+    return at;
+  }
+
+  #checkedLength(): number {
+    const following = new DataView(this.#length.buffer).getUint32(0);
+    const max = this.#options.frameBytesMax - LENGTH_BYTES;
+    if (following < FIELDS_BYTES || following > max) {
+      throw new DecodeError(`frame length ${following} is not within ${FIELDS_BYTES} and ${max}`);
+    }
+    return following;
+  }
+
+  #continueFrame(chunk: Uint8Array, at: number): number {
+    const partial = this.#partial;
+    if (partial === null) return at;
+    const count = Math.min(partial.length - this.#partialFilled, chunk.length - at);
+    partial.set(chunk.subarray(at, at + count), this.#partialFilled);
+    this.#partialFilled += count;
+    if (this.#partialFilled === partial.length) {
+      this.#partial = null;
+      this.#deliver(partial);
+    }
+    return at + count;
+  }
+
+  /** @param bytes all that follows the length. */
+  #deliver(bytes: Uint8Array): void {
+    const reader = new DataView(bytes.buffer, bytes.byteOffset);
+    const version = reader.getUint8(0);
+    if (version !== PROTOCOL_VERSION) throw new DecodeError(`frame version ${version}`);
+    const type = types.decode(reader.getUint8(VERSION_BYTES));
+    if (
+      !isEqual(bytes.subarray(VERSION_BYTES + TYPE_BYTES, FIELDS_BYTES), this.#options.expected)
+    ) {
+      throw new DecodeError("frame is of another cluster, sender or receiver");
+    }
+    this.#options.onFrame(type, bytes.subarray(FIELDS_BYTES));
+  }
+}
+
+function isEqual(a: Uint8Array, b: Uint8Array): boolean {
+  return Buffer.compare(a, b) === 0;
+}

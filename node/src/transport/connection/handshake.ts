@@ -1,0 +1,295 @@
+/**
+ * Mutual proof of the cluster's shared secret before any frame is decoded, as two pure machines:
+ *
+ *   dialler  → acceptor   hello: magic, version, purpose, cluster id, id and incarnation of both
+ *                         nodes, its nonce
+ *   acceptor → dialler    its nonce
+ *   dialler  → acceptor   HMAC-SHA-256(secret, dialler's label, hello, acceptor's nonce, binding)
+ *   acceptor → dialler    HMAC-SHA-256(secret, acceptor's label, hello, acceptor's nonce, binding)
+ *
+ * Fresh nonces of both sides defeat a replay, the two labels a reflection. The dialler proves
+ * itself first, so that whoever can merely reach the port never gets anything made with the secret.
+ * Every message has a fixed length: a byte too many refuses the connection. The binding is known
+ * to the two ends of a TLS connection only, so a proof can't be passed on to another one.
+ */
+import { createHmac, randomBytes, timingSafeEqual } from "node:crypto";
+import { ByteReader, ByteWriter } from "../../codec/index.ts";
+import {
+  type ClusterId,
+  type Incarnation,
+  type NodeId,
+  RAFT_GROUP,
+  toIncarnation,
+  toNodeId,
+} from "../../raft/index.ts";
+import { codeTable } from "../codec/code-table.ts";
+import { PROTOCOL_VERSION } from "./frame.ts";
+
+/** A secret below it could be guessed from one recorded handshake. */
+export const SECRET_BYTES_MIN = 32;
+
+/**
+ * What a connection is for: messages of all kinds, one snapshot, or the messages that must not wait
+ * behind large ones. A trial only shows that a connection could be made.
+ */
+export type Purpose = "messages" | "snapshot" | "urgent" | "trial";
+
+/** Why a connection was refused before its first frame; each has a counter. */
+export type RefusalReason =
+  /** Not our protocol, or a version of it that this node does not speak. */
+  | "badHello"
+  | "wrongCluster"
+  /** Meant for another node: an address that moved. */
+  | "wrongNode"
+  /** One of the two lost its data after the cluster had admitted it, and came back. */
+  | "wrongIncarnation"
+  /** Claims to be this very node: a copy of its data folder, or a loop. */
+  | "ownId"
+  | "wrongProof"
+  /** The other side didn't begin with a TLS handshake. */
+  | "unencrypted"
+  /** TLS didn't come about. */
+  | "tlsFailed"
+  /** Expired, of another cluster or of another member. */
+  | "badCertificate"
+  /** More bytes than the step allows. */
+  | "unexpectedBytes"
+  | "deadline"
+  /** The other side closed, or the socket failed. */
+  | "closed"
+  /** Gave way to a newer one: too many connections had not proved themselves yet. */
+  | "crowded"
+  /** Too many connections of nodes that are not members. */
+  | "tooManyStrangers"
+  /** As many snapshots as allowed are being received. */
+  | "tooManySnapshots"
+  /** For urgent messages, from a peer that has no connection for the others. */
+  | "unaccompanied"
+  /** The driver has not started yet. */
+  | "notReady";
+
+export interface HandshakeOptions {
+  readonly clusterId: ClusterId;
+  readonly self: NodeId;
+  readonly incarnation: Incarnation;
+  /** Each at least 32 bytes. The dialler proves the first one; the acceptor takes any. */
+  readonly secrets: readonly Uint8Array[];
+  /** Returns the TLS connection's keying material. Called once the other side has responded. */
+  readonly binding: () => Uint8Array;
+  /** Generates nonces. Only tests set it. */
+  readonly nonce?: () => Uint8Array;
+}
+
+/** What a node knows before it has a connection. */
+export type Credentials = Omit<HandshakeOptions, "binding">;
+
+/** What to do after some bytes came in. */
+export type HandshakeStep =
+  | { readonly type: "wait" }
+  | { readonly type: "send"; readonly bytes: Uint8Array }
+  | { readonly type: "refused"; readonly reason: RefusalReason }
+  | {
+      readonly type: "proved";
+      readonly peer: NodeId;
+      /** As the peer claims; the acceptor still has to compare it with the configuration. */
+      readonly incarnation: Incarnation;
+      readonly purpose: Purpose;
+      /** Still to be sent by the acceptor. */
+      readonly bytes: Uint8Array | null;
+      /** Received after the last message of the handshake: frames already. */
+      readonly rest: Uint8Array;
+    };
+
+/** Whom a connection is for, as the configuration has it, and what for. */
+export interface DialTarget {
+  readonly peer: NodeId;
+  readonly incarnation: Incarnation;
+  readonly purpose: Purpose;
+}
+
+/** One side of a handshake. `push` after `refused` or `proved` is a mistake of the caller. */
+export interface Handshake {
+  push(chunk: Uint8Array): HandshakeStep;
+}
+
+const MAGIC = 0x4b56_5043; // "KVPC"
+const NONCE_BYTES = 32;
+const PROOF_BYTES = 32;
+const CLUSTER_BYTES = 16;
+const NODE_BYTES = 8 + 16;
+export const HELLO_BYTES: number = 4 + 1 + 1 + CLUSTER_BYTES + 2 * NODE_BYTES + NONCE_BYTES;
+const DIALLER_LABEL = "kvcluster peer handshake v1: the dialler knows the secret";
+const ACCEPTOR_LABEL = "kvcluster peer handshake v1: the acceptor knows the secret";
+
+const purposes = codeTable<Purpose>("purpose", {
+  messages: 1,
+  snapshot: 2,
+  urgent: 3,
+  trial: 4,
+});
+const PURPOSE_MAX = 4;
+const WAIT: HandshakeStep = { type: "wait" };
+const NOTHING = new Uint8Array(0);
+
+interface Challenge {
+  readonly hello: Uint8Array;
+  readonly nonce: Uint8Array;
+  readonly binding: Uint8Array;
+}
+
+function proof(
+  secret: Uint8Array,
+  label: string,
+  { hello, nonce, binding }: Challenge,
+): Uint8Array {
+  const hmac = createHmac("sha256", secret).update(label);
+  return hmac.update(hello).update(nonce).update(binding).digest();
+}
+
+function firstOf({ secrets }: HandshakeOptions): Uint8Array {
+  const [first] = secrets;
+  if (first === undefined) throw new Error("a node without a peer secret dials");
+  return first;
+}
+
+const drawNonce = (options: HandshakeOptions): Uint8Array =>
+  options.nonce?.() ?? randomBytes(NONCE_BYTES);
+
+const refused = (reason: RefusalReason): HandshakeStep => ({ type: "refused", reason });
+
+/** Gathers exactly the bytes of one message. */
+class FixedBytes {
+  readonly #bytes: Uint8Array;
+  #filled = 0;
+
+  constructor(count: number) {
+    this.#bytes = new Uint8Array(count);
+  }
+
+  /** The whole message and what came after it, or null while bytes are missing. */
+  push(chunk: Uint8Array): { readonly whole: Uint8Array; readonly rest: Uint8Array } | null {
+    const taken = chunk.subarray(0, this.#bytes.length - this.#filled);
+    this.#bytes.set(taken, this.#filled);
+    this.#filled += taken.length;
+    if (this.#filled < this.#bytes.length) return null;
+    return { whole: this.#bytes, rest: chunk.subarray(taken.length) };
+  }
+}
+
+/** The side that made the connection. Send `hello` first. */
+export class DialHandshake implements Handshake {
+  readonly hello: Uint8Array;
+  readonly #options: HandshakeOptions;
+  readonly #target: DialTarget;
+  #awaited: FixedBytes = new FixedBytes(NONCE_BYTES);
+  #challenge: Challenge | null = null;
+
+  constructor(options: HandshakeOptions, target: DialTarget) {
+    this.#options = options;
+    this.#target = target;
+    this.hello = new ByteWriter(HELLO_BYTES)
+      .u32(MAGIC)
+      .u8(PROTOCOL_VERSION)
+      .u8(purposes.encode(target.purpose))
+      .raw(Buffer.from(options.clusterId, "hex"))
+      .u64(options.self)
+      .raw(Buffer.from(options.incarnation, "hex"))
+      .u64(target.peer)
+      .raw(Buffer.from(target.incarnation, "hex"))
+      .raw(drawNonce(options))
+      .finish();
+  }
+
+  push(chunk: Uint8Array): HandshakeStep {
+    const message = this.#awaited.push(chunk);
+    if (message === null) return WAIT;
+    return this.#challenge === null
+      ? this.#answer(message.whole, message.rest)
+      : this.#verify(this.#challenge, message.whole, message.rest);
+  }
+
+  #answer(nonce: Uint8Array, rest: Uint8Array): HandshakeStep {
+    if (rest.length > 0) return refused("unexpectedBytes");
+    this.#challenge = { hello: this.hello, nonce, binding: this.#options.binding() };
+    this.#awaited = new FixedBytes(PROOF_BYTES);
+    const bytes = proof(firstOf(this.#options), DIALLER_LABEL, this.#challenge);
+    return { type: "send", bytes };
+  }
+
+  #verify(challenge: Challenge, answer: Uint8Array, rest: Uint8Array): HandshakeStep {
+    const wanted = proof(firstOf(this.#options), ACCEPTOR_LABEL, challenge);
+    if (!timingSafeEqual(wanted, answer)) return refused("wrongProof");
+    return { type: "proved", ...this.#target, bytes: null, rest };
+  }
+}
+
+/** The side that was connected to. */
+export class AcceptHandshake implements Handshake {
+  readonly #options: HandshakeOptions;
+  #awaited: FixedBytes = new FixedBytes(HELLO_BYTES);
+  #claim: DialTarget | null = null;
+  #challenge: Challenge = { hello: NOTHING, nonce: NOTHING, binding: NOTHING };
+
+  constructor(options: HandshakeOptions) {
+    this.#options = options;
+  }
+
+  push(chunk: Uint8Array): HandshakeStep {
+    const message = this.#awaited.push(chunk);
+    if (message === null) return WAIT;
+    // The dialler waits for our answer to each of its messages: nothing can follow one yet.
+    if (message.rest.length > 0) return refused("unexpectedBytes");
+    return this.#claim === null
+      ? this.#challengeHello(message.whole)
+      : this.#verify(this.#claim, message.whole);
+  }
+
+  #challengeHello(hello: Uint8Array): HandshakeStep {
+    const reader = new ByteReader(hello);
+    const magic = reader.u32();
+    const version = reader.u8();
+    const purpose = reader.u8();
+    if (magic !== MAGIC || version !== PROTOCOL_VERSION || purpose < 1 || purpose > PURPOSE_MAX) {
+      return refused("badHello");
+    }
+    const cluster = Buffer.from(reader.raw(CLUSTER_BYTES)).toString("hex");
+    if (cluster !== this.#options.clusterId) return refused("wrongCluster");
+    const from = readNode(reader);
+    const to = readNode(reader);
+    if (from.id < 1 || from.group !== RAFT_GROUP) return refused("badHello");
+    if (to.id !== this.#options.self || to.group !== RAFT_GROUP) return refused("wrongNode");
+    if (from.id === this.#options.self) return refused("ownId");
+    if (to.incarnation !== this.#options.incarnation) return refused("wrongIncarnation");
+    this.#claim = {
+      peer: toNodeId(from.id),
+      incarnation: from.incarnation,
+      purpose: purposes.decode(purpose),
+    };
+    const nonce = drawNonce(this.#options);
+    this.#challenge = { hello, nonce, binding: this.#options.binding() };
+    this.#awaited = new FixedBytes(PROOF_BYTES);
+    return { type: "send", bytes: nonce };
+  }
+
+  #verify(claim: DialTarget, answer: Uint8Array): HandshakeStep {
+    const secret = this.#options.secrets.find((one) =>
+      timingSafeEqual(proof(one, DIALLER_LABEL, this.#challenge), answer),
+    );
+    if (secret === undefined) return refused("wrongProof");
+    const bytes = proof(secret, ACCEPTOR_LABEL, this.#challenge);
+    return { type: "proved", ...claim, bytes, rest: NOTHING };
+  }
+}
+
+interface NodeInHello {
+  readonly group: number;
+  readonly id: number;
+  readonly incarnation: Incarnation;
+}
+
+/** Nothing is branded or refused here: a stranger's hello must not throw. */
+function readNode(reader: ByteReader): NodeInHello {
+  const group = reader.u16();
+  const id = reader.u16() * 2 ** 32 + reader.u32();
+  return { group, id, incarnation: toIncarnation(Buffer.from(reader.raw(16)).toString("hex")) };
+}

@@ -1,0 +1,182 @@
+/**
+ * TLS between nodes: both sides show a certificate, which must name the member that the connection
+ * is for. The handshake that follows is bound to the channel, so nobody can pass it on.
+ */
+import type { Socket } from "node:net";
+import {
+  connect,
+  createSecureContext,
+  createServer,
+  type SecureContext,
+  type SecureContextOptions,
+  type Server,
+  type TLSSocket,
+} from "node:tls";
+import {
+  awaitFirstByte,
+  describeFault,
+  type PeerName,
+  readPeerName,
+  showPeerName,
+  withRules,
+} from "../../tls/index.ts";
+import type { CertificateSource, HostPort, PeerCertificate, TransportOptions } from "../options.ts";
+import type { RefusalReason } from "./handshake.ts";
+
+const BINDING_LABEL = "EXPORTER-kvcluster-peer-handshake";
+const BINDING_BYTES = 32;
+
+/** What two certificates say of a connection. */
+export interface Secured {
+  /** Whom the peer's certificate names. */
+  readonly member: string;
+  /** Of both certificates: a connection with another one uses at least one newer certificate. */
+  readonly fingerprints: string;
+  /** When the first of them expires, milliseconds since 1970. */
+  readonly expiresMs: number;
+}
+
+/** Returns null if the socket is already destroyed. */
+export function securedBy(socket: TLSSocket): Secured | null {
+  const certificates = [socket.getX509Certificate(), socket.getPeerX509Certificate()];
+  const [own, peer] = certificates;
+  if (own === undefined || peer === undefined) return null;
+  return {
+    member: readPeerName(peer.subjectAltName)?.member ?? "",
+    fingerprints: `${own.fingerprint256} ${peer.fingerprint256}`,
+    expiresMs: Math.min(own.validToDate.getTime(), peer.validToDate.getTime()),
+  };
+}
+
+/** The same at both ends of a TLS connection, and known to nobody else. */
+export const bindingOf = (socket: TLSSocket): Uint8Array =>
+  socket.exportKeyingMaterial(BINDING_BYTES, BINDING_LABEL, Buffer.alloc(0));
+
+const rulesOf = ({ cert, key, ca }: PeerCertificate): SecureContextOptions => ({
+  ...withRules({ cert, key, ca }),
+  minVersion: "TLSv1.3",
+});
+
+function findNameFault(names: string | undefined, wanted: PeerName): string | null {
+  const name = readPeerName(names);
+  if (name?.cluster === wanted.cluster && name.member === wanted.member) return null;
+  return `its certificate must name ${showPeerName(wanted)}, and names ${names ?? "nothing"}`;
+}
+
+interface Refusal {
+  readonly reason: RefusalReason;
+  readonly detail: string;
+}
+
+/** Why a connection that this node made ended before TLS stood. @param error null: without one */
+export function tlsRefusal(error: Error | null): Refusal {
+  const code = String(Reflect.get(error ?? {}, "code") ?? "");
+  if (error === null || code === "ECONNRESET" || code === "EPIPE") {
+    return {
+      reason: "tlsFailed",
+      detail: "the peer closed the connection during the TLS handshake",
+    };
+  }
+  // The network's, such as ETIMEDOUT.
+  if ("syscall" in error) return { reason: "closed", detail: error.message };
+  if (code.startsWith("ERR_SSL_")) return { reason: "tlsFailed", detail: error.message };
+  const detail = code === "" ? error.message : describeFault(code);
+  return { reason: "badCertificate", detail };
+}
+
+/** Receives the socket of an accepted connection, or the reason why it was rejected. */
+type Entered = (outcome: { readonly socket: TLSSocket } | Refusal) => void;
+
+export class SecureSockets {
+  readonly #certificate: CertificateSource;
+  readonly #lookup: TransportOptions["lookup"];
+  readonly #server: Server;
+  /** By where they come from. */
+  readonly #entering = new Map<string, Entered>();
+  #inUse: { readonly certificate: PeerCertificate; readonly context: SecureContext } | null = null;
+
+  constructor(certificate: CertificateSource, lookup: TransportOptions["lookup"]) {
+    this.#certificate = certificate;
+    this.#lookup = lookup;
+    // It doesn't listen: connections are handed to it once they have shown that they use TLS.
+    this.#server = createServer({
+      requestCert: true,
+      // Node would close the connection, and nobody would learn why.
+      rejectUnauthorized: false,
+    });
+    this.#server.on("secureConnection", (socket) => {
+      // Without a listener, an error on a connection that is refused would end this process.
+      socket.on("error", () => undefined);
+      const fault = this.#findFault(socket);
+      const entered = this.#entering.get(placeOf(socket));
+      // The system doesn't know the address any more if the other side has reset the connection.
+      if (entered === undefined) socket.destroy();
+      else entered(fault === null ? { socket } : { reason: "badCertificate", detail: fault });
+    });
+    this.#server.on("tlsClientError", ({ message }, socket) => {
+      this.#entering.get(placeOf(socket))?.({ reason: "tlsFailed", detail: message });
+      socket.destroy();
+    });
+  }
+
+  /** Emits `secureConnect` once the peer has proved to be this member of the cluster. */
+  connect(address: HostPort, member: string): TLSSocket {
+    const { context, certificate } = this.#current();
+    const wanted = { cluster: certificate.name.cluster, member };
+    const socket = connect({
+      ...address,
+      ...(this.#lookup === undefined ? {} : { lookup: this.#lookup }),
+      secureContext: context,
+      rejectUnauthorized: true,
+      checkServerIdentity: (_host, { subjectaltname }) => {
+        const fault = findNameFault(subjectaltname, wanted);
+        return fault === null ? undefined : new Error(fault);
+      },
+    });
+    return socket.setNoDelay(true).setKeepAlive(true);
+  }
+
+  /** Calls back once, unless the connection ends before. */
+  accept(raw: Socket, done: Entered): void {
+    awaitFirstByte(raw, (isEncrypted) => {
+      if (!isEncrypted) {
+        done({ reason: "unencrypted", detail: "this node only accepts connections with TLS" });
+        return;
+      }
+      const place = placeOf(raw);
+      const leave = (): void => {
+        // Another connection may come from the same place before this one is closed.
+        if (this.#entering.get(place) === entered) this.#entering.delete(place);
+      };
+      const entered: Entered = (outcome) => {
+        leave();
+        done(outcome);
+      };
+      this.#entering.set(place, entered);
+      raw.once("close", leave);
+      this.#current();
+      this.#server.emit("connection", raw);
+    });
+  }
+
+  #findFault(socket: TLSSocket): string | null {
+    if (!socket.authorized) return describeFault(String(socket.authorizationError));
+    const { cluster } = this.#certificate.current().name;
+    const names = socket.getPeerX509Certificate()?.subjectAltName;
+    const member = readPeerName(names)?.member ?? "MEMBER";
+    return findNameFault(names, { cluster, member });
+  }
+
+  /** With the certificate of now. */
+  #current(): { readonly certificate: PeerCertificate; readonly context: SecureContext } {
+    const certificate = this.#certificate.current();
+    if (this.#inUse?.certificate === certificate) return this.#inUse;
+    const rules = rulesOf(certificate);
+    this.#server.setSecureContext(rules);
+    this.#inUse = { certificate, context: createSecureContext(rules) };
+    return this.#inUse;
+  }
+}
+
+const placeOf = ({ localAddress, remoteAddress, remotePort }: Socket): string =>
+  `${localAddress} ${remoteAddress} ${remotePort}`;

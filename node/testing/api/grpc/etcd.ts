@@ -1,0 +1,166 @@
+/** An etcd API over a store in memory, and a client that speaks it byte by byte. */
+import { once } from "node:events";
+import { type ClientHttp2Session, type ClientHttp2Stream, connect } from "node:http2";
+import type { Grant } from "@kvcluster/protocol";
+import { MessageReader, prefixOf } from "../../../src/api/grpc/framing.ts";
+import { createEtcdServer, type GrpcServer } from "../../../src/api/grpc/index.ts";
+import type { Service } from "../../../src/service/index.ts";
+import type { MemoryNode } from "../../service/memory-node.ts";
+import { makeApi } from "../http/api.ts";
+
+interface Codec<Message> {
+  encode(message: Message): Uint8Array;
+  decode(bytes: Uint8Array): Message;
+}
+
+/** A message as it's sent. */
+export const frame = (message: Uint8Array): Buffer =>
+  Buffer.concat([prefixOf(message.length), message]);
+
+/** How a call ended. */
+export interface Ended {
+  readonly status: number;
+  readonly text: string;
+}
+
+/** One call: messages go in and come out until it ends. */
+export class TestCall<Request, Answer> {
+  readonly #stream: ClientHttp2Stream;
+  readonly #codecs: readonly [Codec<Request>, Codec<Answer>];
+  readonly #answers: AsyncIterator<Answer>;
+  readonly ended: Promise<Ended>;
+
+  constructor(stream: ClientHttp2Stream, codecs: readonly [Codec<Request>, Codec<Answer>]) {
+    this.#stream = stream;
+    this.#codecs = codecs;
+    // Thrown to whoever reads the answers.
+    stream.on("error", () => undefined);
+    this.ended = new Promise((resolve) => {
+      let found: Record<string, unknown> = {};
+      stream.once("response", (headers) => {
+        found = headers;
+      });
+      stream.once("trailers", (headers) => {
+        found = { ...found, ...headers };
+      });
+      stream.once("close", () =>
+        resolve({
+          status: Number(found["grpc-status"] ?? -1),
+          text: decodeURIComponent(String(found["grpc-message"] ?? "")),
+        }),
+      );
+    });
+    this.#answers = this.#read();
+  }
+
+  send(request: Request): this {
+    this.#stream.write(frame(this.#codecs[0].encode(request)));
+    return this;
+  }
+
+  /** The client sends no more. */
+  end(): this {
+    this.#stream.end();
+    return this;
+  }
+
+  /** null: there's none any more. */
+  async next(): Promise<Answer | null> {
+    const { done, value } = await this.#answers.next();
+    return done ? null : value;
+  }
+
+  cancel(): void {
+    this.#stream.close();
+  }
+
+  async *#read(): AsyncGenerator<Answer> {
+    const reader = new MessageReader(2 ** 30);
+    for await (const piece of this.#stream as AsyncIterable<Buffer>) {
+      reader.append(piece);
+      for (let one = reader.take(); one !== null; one = reader.take()) {
+        yield this.#codecs[1].decode(one);
+      }
+    }
+  }
+}
+
+export interface TestEtcd extends AsyncDisposable {
+  readonly address: string;
+  /** Lines that were logged, as JSON. */
+  readonly logged: readonly string[];
+  /** What the server's data is in. */
+  readonly node: MemoryNode;
+  readonly service: Service;
+  /** @param grants everything by default; null: no token */
+  call<Request, Answer>(
+    method: string,
+    codecs: readonly [Codec<Request>, Codec<Answer>],
+    grants?: readonly Grant[] | null,
+  ): TestCall<Request, Answer>;
+  /** Another client, which can lose its connection. */
+  connect(options?: { readonly needsLeader: boolean }): {
+    readonly call: TestEtcd["call"];
+    disconnect(): void;
+  };
+  /** One request, one answer. @throws Error with status and text */
+  ask<Request, Answer>(call: TestCall<Request, Answer>, request: Request): Promise<Answer>;
+}
+
+type Api = Awaited<ReturnType<typeof makeApi>>;
+
+export function makeServer({ setup }: Api): GrpcServer {
+  const { service, limits, timeouts, tlsMode, logger: log, metrics } = setup;
+  return createEtcdServer({
+    service,
+    limits,
+    timeouts,
+    metrics,
+    log,
+    certificate: null,
+    tlsMode,
+    portDistance: 2379 - 5000,
+  });
+}
+
+export async function makeEtcd(...flags: readonly string[]): Promise<TestEtcd> {
+  const api = await makeApi(...flags);
+  const { service } = api.setup;
+  const server = makeServer(api);
+  const address = await server.listen("127.0.0.1", 0);
+  const session: ClientHttp2Session = connect(`http://${address}`);
+  await once(session, "connect");
+  // Its calls fail, too.
+  session.on("error", () => undefined);
+  const callOn =
+    (connection: ClientHttp2Session, needsLeader = true): TestEtcd["call"] =>
+    (method, codecs, grants) => {
+      const token = grants === null ? {} : { token: api.bearer(grants).slice("Bearer ".length) };
+      const type = { "content-type": "application/grpc" };
+      const wants = { ...type, hasleader: String(needsLeader), ...token };
+      const headers = { ":path": `/${method}`, ":method": "POST", ...wants };
+      return new TestCall(connection.request(headers), codecs);
+    };
+  return {
+    address,
+    logged: api.logged,
+    node: api.node,
+    service,
+    call: callOn(session),
+    connect: (options) => {
+      const other = connect(`http://${address}`);
+      return { call: callOn(other, options?.needsLeader), disconnect: () => other.destroy() };
+    },
+    ask: async (asked, request) => {
+      const answer = await asked.send(request).end().next();
+      const { status, text } = await asked.ended;
+      if (status !== 0 || answer === null) throw new Error(`${status}: ${text}`);
+      return answer;
+    },
+    [Symbol.asyncDispose]: async () => {
+      session.close();
+      await server.close();
+      await api[Symbol.asyncDispose]();
+    },
+  };
+}

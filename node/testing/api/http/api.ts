@@ -1,0 +1,149 @@
+import { randomBytes } from "node:crypto";
+import { PassThrough } from "node:stream";
+import { setImmediate } from "node:timers/promises";
+import type { Grant, Problem } from "@kvcluster/protocol";
+import type { InjectOptions, LightMyRequestResponse } from "fastify";
+import { pino } from "pino";
+import { createHttpServer } from "../../../src/api/http/create.ts";
+import type { ApiServer, ServerSetup } from "../../../src/api/http/http-server.ts";
+import { openAuditLog } from "../../../src/auth/audit/open-audit.ts";
+import { openAuth } from "../../../src/auth/index.ts";
+import { type Config, loadConfig } from "../../../src/config/index.ts";
+import { Service } from "../../../src/service/index.ts";
+import type { CertificateSource } from "../../../src/tls/index.ts";
+import { audience, issuer, makeFolder, signToken } from "../../auth/auth.ts";
+import { noHistory } from "../../service/history.ts";
+import { MemoryNode } from "../../service/memory-node.ts";
+import { makeSealer } from "../../service/sealer.ts";
+
+export interface TestApi extends AsyncDisposable {
+  readonly server: ApiServer;
+  /** What the server was made of. */
+  readonly setup: ServerSetup;
+  readonly node: MemoryNode;
+  readonly config: Config;
+  /** Lines that were logged, as JSON. */
+  readonly logged: string[];
+  /** Codes of finished requests. */
+  readonly finished: string[];
+  /** An Authorization header with these grants; everything by default. */
+  bearer(grants?: readonly Grant[]): string;
+  /** Sends with a token for everything, unless `headers.authorization` is given. */
+  send(options: InjectOptions): Promise<LightMyRequestResponse>;
+}
+
+const everything: readonly Grant[] = [{ prefix: "", verbs: ["read", "write", "admin"] }];
+
+const testConfig = (secretFile: string, flags: readonly string[]): Config =>
+  loadConfig({
+    argv: [
+      "--name=node-1",
+      "--dataFolder=/nowhere",
+      "--keyRingFile=/nowhere",
+      "--peers.secretFile=/nowhere",
+      `--auth.keys=${JSON.stringify([
+        {
+          name: "test",
+          algorithm: "HS256",
+          file: secretFile,
+          issuer,
+          audiences: [audience],
+          grants: "trusted",
+        },
+      ])}`,
+      ...flags,
+    ],
+    env: {},
+    readFile: () => "",
+  });
+
+function makeLogger(lines: string[]): ReturnType<typeof pino> {
+  const sink = new PassThrough();
+  sink.on("data", (chunk: Buffer) => lines.push(chunk.toString("utf8")));
+  return pino({ level: "debug" }, sink);
+}
+
+/** A server that is not listening yet. @param flags settings, such as `--limits.keyBytesMax=8` */
+export const makeApi = (...flags: readonly string[]): Promise<TestApi> => makeApiWith(flags, null);
+
+/** @param certificate null: plain HTTP */
+export async function makeApiWith(
+  flags: readonly string[],
+  certificate: CertificateSource | null,
+): Promise<TestApi> {
+  const folder = makeFolder();
+  const secret = Buffer.from(randomBytes(32).toString("hex"));
+  const config = testConfig(folder.write("secret", secret), flags);
+  const logged: string[] = [];
+  const logger = makeLogger(logged);
+  const node = new MemoryNode();
+  const auth = await openAuth({
+    config: config.auth,
+    peers: {
+      secretFile: folder.write("peers", randomBytes(32).toString("hex")),
+      ownName: node.name,
+    },
+    log: logger,
+    nowMs: () => Date.now(),
+  });
+  const audit = await openAuditLog(config.audit, {
+    node: node.name,
+    log: logger,
+    freeBytesMin: () => 0,
+  });
+  const finished: string[] = [];
+  const service = new Service({
+    history: noHistory,
+    node,
+    authorizer: auth.authorizer,
+    sealer: makeSealer(),
+    version: "0.0.0-test",
+    config,
+    log: logger,
+    audit,
+  });
+  const server = createHttpServer({
+    service,
+    config,
+    metrics: { finished: ({ code }) => finished.push(code) },
+    logger,
+    certificate,
+  });
+  const bearer = (grants: readonly Grant[] = everything): string => {
+    const seconds = Math.floor(Date.now() / 1000);
+    const claims = { iss: issuer, aud: audience, sub: "test", exp: seconds + 600, kv: grants };
+    return `Bearer ${signToken({ algorithm: "HS256", secret }, claims)}`;
+  };
+  const everyone = bearer();
+  return {
+    server,
+    setup: server.setup,
+    node,
+    config,
+    logged,
+    finished,
+    bearer,
+    send: (options) =>
+      server.app.inject({ ...options, headers: { authorization: everyone, ...options.headers } }),
+    [Symbol.asyncDispose]: async () => {
+      await server.close();
+      await audit?.close();
+      auth.close();
+      folder[Symbol.dispose]();
+    },
+  };
+}
+
+/** Lets the event loop turn until the condition holds. */
+export async function until(condition: () => boolean): Promise<void> {
+  while (!condition()) await setImmediate();
+}
+
+/** The problem document of an answer. */
+export const problemOf = (response: LightMyRequestResponse): Problem => {
+  const type = response.headers["content-type"];
+  if (type !== "application/problem+json") {
+    throw new Error(`${response.statusCode} ${type}: ${response.body}`);
+  }
+  return response.json();
+};

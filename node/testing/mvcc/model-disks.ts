@@ -1,0 +1,76 @@
+/** Disks for the model test: where a replica's state lies, and what the end of a process leaves. */
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import type { Engine } from "../../src/mvcc/engine.ts";
+import { ROCKS_DEFAULTS, RocksEngine } from "../../src/storage/engine/rocksdb.ts";
+import { removeUnprovenLog } from "../../src/storage/engine/rocksdb-wal.ts";
+import { realFiles } from "../../src/storage/files.ts";
+import type { Draw } from "../kv/random-command.ts";
+import { MemoryEngine } from "./memory-engine.ts";
+
+export interface ModelDisk {
+  /** Another one after each restart. */
+  readonly engine: Engine;
+  /** Ends the process and starts the next one. A power cut may lose what wasn't synced. */
+  restart(options: { readonly isPowerCut: boolean }): Promise<void>;
+  /** A blank disk of the same kind. */
+  createBlank(): Promise<ModelDisk>;
+  remove(): Promise<void>;
+}
+
+export class MemoryDisk implements ModelDisk {
+  readonly #draw: Draw;
+  engine: MemoryEngine = new MemoryEngine();
+
+  constructor(draw: Draw) {
+    this.#draw = draw;
+  }
+
+  restart({ isPowerCut }: { readonly isPowerCut: boolean }): Promise<void> {
+    const { unsyncedBatches } = this.engine;
+    this.engine = this.engine.crash(isPowerCut ? this.#draw(unsyncedBatches + 1) : unsyncedBatches);
+    return Promise.resolve();
+  }
+
+  createBlank(): Promise<ModelDisk> {
+    return Promise.resolve(new MemoryDisk(this.#draw));
+  }
+
+  remove(): Promise<void> {
+    return this.engine.close();
+  }
+}
+
+/** Small buffers, so that rows move to table files and are merged. */
+const ROCKS_OPTIONS = { ...ROCKS_DEFAULTS, memtableBytes: 256 * 1024 };
+
+export class RocksDisk implements ModelDisk {
+  readonly #folder: string;
+  engine: RocksEngine;
+
+  private constructor(folder: string, engine: RocksEngine) {
+    this.#folder = folder;
+    this.engine = engine;
+  }
+
+  static async create(): Promise<RocksDisk> {
+    const folder = mkdtempSync(join(tmpdir(), "kvcluster-model-"));
+    return new RocksDisk(folder, await RocksEngine.open(folder, ROCKS_OPTIONS));
+  }
+
+  async restart({ isPowerCut }: { readonly isPowerCut: boolean }): Promise<void> {
+    await this.engine.close();
+    if (isPowerCut) removeUnprovenLog(realFiles, this.#folder);
+    this.engine = await RocksEngine.open(this.#folder, ROCKS_OPTIONS);
+  }
+
+  createBlank(): Promise<ModelDisk> {
+    return RocksDisk.create();
+  }
+
+  async remove(): Promise<void> {
+    await this.engine.close();
+    rmSync(this.#folder, { recursive: true });
+  }
+}

@@ -1,0 +1,60 @@
+/** One replica of the model test: its state with small limits, drawn again at each start. */
+
+import type { IdempotencyLimits } from "../../src/mvcc/apply/pending-idempotency.ts";
+import {
+  STATE_MACHINE_DEFAULTS,
+  StateMachine,
+  type StateMachineOptions,
+} from "../../src/mvcc/apply/state-machine.ts";
+import type { EngineReader } from "../../src/mvcc/read/state-reader.ts";
+import type { Draw } from "../kv/random-command.ts";
+import type { ModelDisk } from "./model-disks.ts";
+import { readerOf } from "./state.ts";
+
+/** One of `choices`. */
+const pick = <T>(draw: Draw, ...choices: readonly [T, ...T[]]): T =>
+  choices[draw(choices.length)] ?? choices[0];
+
+/** The same for all replicas, and so small that most records are forgotten. */
+export const MODEL_IDEMPOTENCY: IdempotencyLimits = { recordsMax: 8, recordMsMax: 60 };
+
+/** Mostly so small that each command reaches several of them. */
+const drawOptions = (draw: Draw): StateMachineOptions => ({
+  ...STATE_MACHINE_DEFAULTS,
+  batchBytesMax: pick(draw, 100, 1000, 20_000),
+  recordCacheBytes: 65_536,
+  hashSecret: [1, 2],
+  eraRevisions: pick(draw, 1, 5, 20, 100, 1000),
+  eraBytes: pick(draw, 50, 500, 5000, 1_000_000),
+  eventBlockBytes: pick(draw, 100, 1000, 65_536),
+  packedHistoryBytes: pick(draw, 100, 1000, 16_384),
+  packedChangesMax: draw(4) === 0 ? draw(3) : 128,
+  rangeRowsMax: pick(draw, 1, 3, 256),
+  portionKeysMax: pick(draw, 1, 7, 4096),
+  valuesPerStep: pick(draw, 1, 3, 1024),
+  snapshotPayloadBytes: pick(draw, 100, 1000, 100_000),
+  idempotency: MODEL_IDEMPOTENCY,
+});
+
+export class ModelReplica {
+  readonly disk: ModelDisk;
+  readonly #draw: Draw;
+  readonly #defer: () => Promise<void>;
+  state: StateMachine;
+  reader: EngineReader;
+
+  /** @param defer is called between the steps of a list */
+  constructor(disk: ModelDisk, draw: Draw, defer: () => Promise<void>) {
+    this.disk = disk;
+    this.#draw = draw;
+    this.#defer = defer;
+    this.state = StateMachine.open(disk.engine, drawOptions(draw));
+    this.reader = readerOf(disk.engine, defer);
+  }
+
+  async restart(options: { readonly isPowerCut: boolean }): Promise<void> {
+    await this.disk.restart(options);
+    this.state = StateMachine.open(this.disk.engine, drawOptions(this.#draw));
+    this.reader = readerOf(this.disk.engine, this.#defer);
+  }
+}

@@ -1,0 +1,70 @@
+/** Rotations of the encryption key in the model test, with values that only look encrypted. */
+import { type Command, FEATURE_VERSION, type PutOperation, rewrite } from "../../src/kv/index.ts";
+import type { Draw } from "../kv/random-command.ts";
+import type { ReferenceState } from "./reference-state.ts";
+
+/** Of different lengths, so that values become shorter and longer. */
+const KEY_IDS = ["k", "key-2", `key-${"3".repeat(40)}`];
+
+const headerOf = (id: string): Buffer => Buffer.from(`\x01${String.fromCharCode(id.length)}${id}`);
+
+export const isSealedWith = (id: string, value: Uint8Array): boolean =>
+  headerOf(id).equals(value.subarray(0, headerOf(id).length));
+
+const sealWith = (id: string, value: Uint8Array): Uint8Array =>
+  Uint8Array.from([...headerOf(id), ...value]);
+
+/** A change as a node proposes it. Seldom, the node doesn't know the present key yet. */
+export const sealChange = (draw: Draw, command: Command, id: string | null): Command => {
+  if (id === null || draw(20) === 0) return command;
+  const seal = <T extends Pick<PutOperation, "value">>(put: T): T => ({
+    ...put,
+    value: sealWith(id, put.value),
+  });
+  switch (command.type) {
+    case "put":
+      return seal(command);
+    case "batch": {
+      const operations = command.operations.map((one) => (one.type === "put" ? seal(one) : one));
+      return { ...command, operations };
+    }
+    case "transaction":
+      return { ...command, ...rewrite(command, { comparison: (one) => one, put: seal }) };
+    case "once": {
+      const inner = sealChange(() => 1, command.command, id);
+      return { ...command, command: inner as typeof command.command };
+    }
+    default:
+      return command;
+  }
+};
+
+/** The next step of a rotation, or the first one of another. */
+export const drawRotation = (draw: Draw, model: ReferenceState): Command => {
+  const { reencryption, sealingKey } = model;
+  if (reencryption === null || reencryption.next === null || sealingKey === null) {
+    if (draw(3) > 0) return { type: "beginReencryption" };
+    const id = KEY_IDS[draw(KEY_IDS.length)] ?? "k";
+    const settings = { featureVersion: FEATURE_VERSION, sealingKey: { id, fingerprint: id } };
+    const { configurationIndex } = model;
+    return { type: "changeSettings", settings, configurationIndex };
+  }
+  const { startedAt, next: from } = reencryption;
+  const keys = [...model.keys.keys()].filter((key) => key >= from).toSorted();
+  const passed = keys.slice(0, draw(8));
+  const values = passed.flatMap((name) => {
+    const record = model.keys.get(name);
+    if (record === undefined || isSealedWith(sealingKey, record.value)) return [];
+    const value = sealWith(sealingKey, record.value);
+    return [{ key: Buffer.from(name, "latin1"), modRevision: record.modRevision, value }];
+  });
+  const next = keys[passed.length];
+  return {
+    type: "reencrypt",
+    startedAt,
+    from: Buffer.from(from, "latin1"),
+    next: next === undefined ? null : Buffer.from(next, "latin1"),
+    keys: passed.length,
+    values,
+  };
+};

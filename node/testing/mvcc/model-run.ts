@@ -1,0 +1,396 @@
+/**
+ * One run of the model test, drawn from a seed: random commands against the state storage, whose
+ * answers must be those of the reference model. One replica applies new commands; another one
+ * follows with other limits and in other portions, or gets a snapshot. Both restart and lose power.
+ */
+import assert from "node:assert/strict";
+import { seededRandom } from "../../../tests/seeded-random.test-kit.ts";
+import {
+  decodeCommand,
+  decodeEventBlock,
+  decodeHistoryKey,
+  decodeLease,
+  decodeRecordBlock,
+  FEATURE_VERSION,
+  keyWithLease,
+  leaseAt,
+  leasedKeyBytes,
+  leasedRange,
+  type Revision,
+  TAG_EVENT,
+  TAG_HISTORY,
+  TAG_IDEMPOTENCY,
+  TAG_KEY,
+  TAG_LEASE,
+  TAG_VALUE,
+  tagRange,
+  toRevision,
+} from "../../src/kv/index.ts";
+import type { Engine, EngineRow } from "../../src/mvcc/engine.ts";
+import { SnapshotImport } from "../../src/mvcc/snapshot/import.ts";
+import type { Entry } from "../../src/raft/index.ts";
+import type { StateSummary } from "../../src/replica/index.ts";
+import { sealedValueOf } from "../../src/storage/backup/scan.ts";
+import { type Draw, drawChange, drawFrom, drawKey, HARD_KEYS } from "../kv/random-command.ts";
+import { MemoryDisk, type ModelDisk, RocksDisk } from "./model-disks.ts";
+import { MODEL_IDEMPOTENCY, ModelReplica } from "./model-replica.ts";
+import { drawRotation, isSealedWith, sealChange } from "./model-rotation.ts";
+import { ReferenceState } from "./reference-state.ts";
+import {
+  assertSame,
+  commandEntry,
+  configurationEntry,
+  drawScan,
+  members,
+  noopEntry,
+  ORIGIN,
+  readerOf,
+} from "./state.ts";
+
+export interface ModelFigures {
+  commands: number;
+  /** Results, reads and summaries that were compared with the model. */
+  answers: number;
+  restarts: number;
+  snapshots: number;
+  /** Checks that no older encryption key was needed. */
+  rotations: number;
+}
+
+export interface ModelOptions {
+  readonly seed: number;
+  readonly entries: number;
+  readonly engine: "memory" | "rocksdb";
+}
+
+/** @throws Error with the seed for the first difference */
+export const runModel = async (options: ModelOptions): Promise<ModelFigures> => {
+  const { seed, entries, engine } = options;
+  const draw = drawFrom(seededRandom(seed));
+  const createDisk = (): Promise<ModelDisk> =>
+    engine === "memory" ? Promise.resolve(new MemoryDisk(draw)) : RocksDisk.create();
+  const run = new ModelRun(draw, [await createDisk(), await createDisk()]);
+  try {
+    await run.play(entries);
+  } catch (cause) {
+    const place = `seed ${seed} on ${engine}, after entry ${run.lastIndex} of ${entries}`;
+    throw new Error(`the state differs from the model: ${place}`, { cause });
+  } finally {
+    await run.close();
+  }
+  return run.figures;
+};
+
+class ModelRun {
+  readonly figures: ModelFigures = {
+    commands: 0,
+    answers: 0,
+    restarts: 0,
+    snapshots: 0,
+    rotations: 0,
+  };
+  readonly #draw: Draw;
+  /** Half of the runs keep a long history. */
+  readonly #isCalm: boolean;
+  readonly #model = new ReferenceState(MODEL_IDEMPOTENCY);
+  readonly #log: Entry[] = [];
+  /** What the leader had applied, by its last index. */
+  readonly #summaries = new Map<number, StateSummary>();
+  #leader: ModelReplica;
+  #follower: ModelReplica;
+  #isListing = false;
+
+  constructor(draw: Draw, [one, other]: readonly [ModelDisk, ModelDisk]) {
+    this.#draw = draw;
+    this.#isCalm = draw(2) === 0;
+    this.#leader = this.#open(one);
+    this.#follower = this.#open(other);
+  }
+
+  get lastIndex(): number {
+    return this.#log.length;
+  }
+
+  async play(entries: number): Promise<void> {
+    const draw = this.#draw;
+    while (this.#log.length < entries) {
+      this.#work();
+      if (draw(3) === 0) this.#leader.state.removeCompacted();
+      if (draw(20) === 0) this.#leader.state.sync();
+      if (draw(this.#isCalm ? 60 : 5) === 0) this.#compact();
+      if (draw(40) === 0) await this.#restart(this.#leader);
+      this.#readKeys(this.#leader);
+      if (draw(2) === 0) await this.#list();
+      if (draw(10) === 0) await this.#follow();
+    }
+    this.#catchUp(this.#follower, this.#log.length);
+  }
+
+  async close(): Promise<void> {
+    await this.#leader.disk.remove();
+    await this.#follower.disk.remove();
+  }
+
+  #open(disk: ModelDisk): ModelReplica {
+    return new ModelReplica(disk, this.#draw, () => {
+      // Commands go on while a list is read.
+      if (this.#isListing && this.#draw(8) === 0) this.#work();
+      return Promise.resolve();
+    });
+  }
+
+  #compare(actual: unknown, expected: unknown, what: string): void {
+    assertSame(actual, expected, what);
+    this.figures.answers += 1;
+  }
+
+  /** The leader applies new entries. */
+  #work(): void {
+    const first = this.#log.length + 1;
+    const count = 1 + this.#draw(this.#draw(4) === 0 ? 100 : 10);
+    this.#apply(Array.from({ length: count }, (_, at) => this.#drawEntry(first + at)));
+  }
+
+  /** Forgets all but the last revisions, and removes the past before there are newer ones. */
+  #compact(): void {
+    const revision = toRevision(Math.max(0, this.#model.revision - this.#draw(3)));
+    this.#apply([commandEntry(this.#log.length + 1, { type: "compact", revision })]);
+    this.#checkRows(this.#leader);
+  }
+
+  #apply(entries: readonly Entry[]): void {
+    const results = [];
+    for (const entry of entries) {
+      this.#log.push(entry);
+      if (entry.type === "configuration") this.#model.configurationIndex = entry.index;
+      if (entry.type !== "command") continue;
+      const { header, command } = decodeCommand(entry.data);
+      const result = this.#model.apply(command, entry, header.timestampMs);
+      if (header.origin === ORIGIN) results.push({ sequence: header.sequence, result });
+      this.figures.commands += 1;
+    }
+    const { settled, summary, divergence } = this.#leader.state.apply(entries, ORIGIN);
+    this.#compare({ settled, divergence }, { settled: results, divergence: null }, "results");
+    const { appliedIndex, revision, compactRevision, keys } = summary;
+    this.#compare(
+      { appliedIndex, revision, compactRevision, keys },
+      {
+        appliedIndex: this.#log.length,
+        revision: this.#model.revision,
+        compactRevision: this.#model.compactRevision,
+        keys: this.#model.keys.size,
+      },
+      "summary",
+    );
+    this.#summaries.set(appliedIndex, summary);
+  }
+
+  #drawEntry(index: number): Entry {
+    const draw = this.#draw;
+    const origin = draw(4) === 0 ? 1 : ORIGIN;
+    const kind = draw(200);
+    if (kind === 0) return noopEntry(index);
+    // As the first entry, it would begin a cluster, which the model knows nothing about.
+    if (kind === 1 && index > 1)
+      return configurationEntry(index, members(1, 2 + draw(3), 5 + draw(4)));
+    if (kind < 5) {
+      const revision = this.#drawCompaction();
+      return commandEntry(index, { type: "compact", revision }, origin);
+    }
+    const { checkpoint } = this.#leader.state.summary;
+    if (kind === 5 && checkpoint !== null) {
+      return commandEntry(index, { type: "verifyHash", ...checkpoint }, origin);
+    }
+    if (kind === 6) {
+      const settings = { featureVersion: FEATURE_VERSION, sealingKey: null };
+      const { configurationIndex } = this.#leader.state;
+      return commandEntry(index, { type: "changeSettings", settings, configurationIndex }, origin);
+    }
+    // What a list has read may be encrypted with another key since.
+    if (kind < 20 && !this.#isListing) {
+      return commandEntry(index, drawRotation(draw, this.#model), origin);
+    }
+    const change = drawChange(draw, this.#model.revision);
+    return commandEntry(index, sealChange(draw, change, this.#model.sealingKey), origin);
+  }
+
+  #drawCompaction(): Revision {
+    const { revision, compactRevision } = this.#model;
+    const window = revision - compactRevision;
+    if (this.#isCalm) return toRevision(compactRevision + this.#draw(Math.ceil(window / 3) + 1));
+    const choices = [revision, revision + 1, compactRevision, compactRevision + 1];
+    const chosen = choices[this.#draw(8)] ?? compactRevision + this.#draw(window + 1);
+    return toRevision(chosen);
+  }
+
+  #drawRevision(): Revision {
+    const { revision, compactRevision } = this.#model;
+    const borders = [revision, revision + 1, compactRevision, compactRevision - 1];
+    const chosen = borders[this.#draw(8)];
+    const between = compactRevision + this.#draw(revision - compactRevision + 1);
+    return toRevision(Math.max(0, chosen ?? between));
+  }
+
+  #readKeys({ reader }: ModelReplica): void {
+    const keys = Array.from({ length: 1 + this.#draw(4) }, () => drawKey(this.#draw));
+    const current = keys.map((key) => this.#model.keys.get(Buffer.from(key).toString("latin1")));
+    // From a slow disk, only the first ones are read at once.
+    const found = reader.getMany(keys);
+    this.#compare(found, current.slice(0, Math.max(1, found.length)), "current records");
+    for (const key of keys) {
+      const revision = this.#drawRevision();
+      const expected = this.#model.getAt(key, revision);
+      this.#compare(reader.getAt(key, revision), expected, `${key} at ${revision}`);
+    }
+  }
+
+  /** Lists a range while commands go on. */
+  async #list(): Promise<void> {
+    const { revision: firstRevision, compactRevision: firstCompactRevision } = this.#model;
+    const revision = this.#draw(3) === 0 ? null : this.#drawRevision();
+    const request = { ...drawScan(this.#draw, firstRevision), revision };
+    this.#isListing = true;
+    const answer = await this.#leader.reader.scan(request);
+    this.#isListing = false;
+    if (answer.type === "failed") {
+      const seen = revision ?? Number.NaN;
+      const isCompacted = answer.code === "REVISION_COMPACTED";
+      assert.ok(isCompacted ? seen < this.#model.compactRevision : seen > firstRevision);
+      return;
+    }
+    assert.ok(answer.revision >= (revision ?? firstRevision));
+    assert.ok(answer.revision >= firstCompactRevision && answer.revision <= this.#model.revision);
+    const expected = this.#model.page(request, revision ?? answer.revision);
+    this.#compare(answer, expected, `list at ${answer.revision}`);
+  }
+
+  /** The follower gets on, in one way or another. */
+  async #follow(): Promise<void> {
+    const draw = this.#draw;
+    const { appliedIndex } = this.#follower.state.summary;
+    if (draw(10) === 0) await this.#sendSnapshot();
+    else this.#catchUp(this.#follower, appliedIndex + draw(this.#log.length - appliedIndex + 1));
+    if (draw(4) === 0) await this.#restart(this.#follower);
+    if (draw(3) !== 0) return;
+    this.#catchUp(this.#follower, this.#log.length);
+    this.#checkRows(this.#follower);
+    [this.#leader, this.#follower] = [this.#follower, this.#leader];
+  }
+
+  /** Applies old entries, in portions that differ from those of the leader. */
+  #catchUp({ state }: ModelReplica, index: number): void {
+    while (state.summary.appliedIndex < index) {
+      const from = state.summary.appliedIndex;
+      const to = Math.min(index, from + 1 + this.#draw(this.#draw(3) === 0 ? 300 : 9));
+      const { summary, divergence } = state.apply(this.#log.slice(from, to), ORIGIN);
+      const expected = this.#summaries.get(to) ?? summary;
+      this.#compare({ summary, divergence }, { summary: expected, divergence: null }, "replicas");
+      if (this.#draw(5) === 0) state.removeCompacted();
+    }
+  }
+
+  async #restart(replica: ModelReplica): Promise<void> {
+    const { summary, configuration } = replica.state;
+    const isPowerCut = this.#draw(2) === 0;
+    await replica.restart({ isPowerCut });
+    if (isPowerCut) this.#catchUp(replica, summary.appliedIndex);
+    this.#compare(replica.state.summary, summary, "state after a restart");
+    this.#compare(replica.state.configuration, configuration, "members after a restart");
+    this.figures.restarts += 1;
+  }
+
+  /** The follower's state is replaced by the leader's, which goes on meanwhile. */
+  async #sendSnapshot(): Promise<void> {
+    const { summary } = this.#leader.state;
+    const source = this.#leader.state.exportSnapshot();
+    const disk = await this.#follower.disk.createBlank();
+    const target = new SnapshotImport(disk.engine, source.metadata);
+    for (let chunk = source.next(); chunk !== null; chunk = source.next()) {
+      assert.ok(target.write(chunk), "a chunk was refused");
+      if (this.#draw(10) === 0) this.#work();
+      if (this.#draw(10) === 0) this.#leader.state.removeCompacted();
+    }
+    source.close();
+    this.#compare(target.finish(), summary, "snapshot");
+    await this.#follower.disk.remove();
+    this.#follower = this.#open(disk);
+    this.figures.snapshots += 1;
+  }
+
+  /**
+   * Removes what was compacted. Some old events may be left, and two old eras: the one in which the
+   * compact revision lies, and the one before it, if nothing was in the later one by then.
+   */
+  #checkRows({ disk: { engine }, state }: ModelReplica): void {
+    while (state.isCompactionPending) state.removeCompacted();
+    const { revision, compactRevision, events } = this.#model;
+    const found = rowsOf(engine, TAG_EVENT).flatMap(({ value }) => decodeEventBlock(value));
+    const firstNeeded = events.findLastIndex((event) => event.revision < compactRevision) + 1;
+    const needed = events.length - firstNeeded;
+    assert.ok(found.length >= needed, `${found.length} of ${needed} events are left`);
+    this.#compare(found, events.slice(events.length - found.length), "events");
+    this.#checkLeases(engine);
+    this.#checkRecords(engine);
+    this.#checkEncryption(engine);
+    const eras = new Set(rowsOf(engine, TAG_HISTORY).map(({ key }) => decodeHistoryKey(key).era));
+    const old = [...eras].filter((era) => era <= compactRevision);
+    const oldMax = revision === compactRevision ? 0 : 2;
+    assert.ok(
+      old.length <= oldMax,
+      `eras ${old} are left after a compaction at ${compactRevision}`,
+    );
+    for (const key of HARD_KEYS) {
+      const expected = this.#model.getAt(key, compactRevision);
+      const answer = readerOf(engine).getAt(key, compactRevision);
+      this.#compare(answer, expected, `${key} at the compact revision`);
+    }
+  }
+
+  /** After a rotation and a compaction, no value that a backup has needs an older key. */
+  #checkEncryption(engine: Engine): void {
+    const { reencryption, sealingKey, compactRevision } = this.#model;
+    if (reencryption?.next !== null || sealingKey === null) return;
+    if (compactRevision < reencryption.revision || (reencryption.skipped ?? 0) > 0) return;
+    const rows = [...rowsOf(engine, TAG_KEY), ...rowsOf(engine, TAG_VALUE)];
+    const values = rows.flatMap((row) => sealedValueOf(row)?.sealed ?? []);
+    assert.ok(
+      values.every((value) => isSealedWith(sealingKey, value)),
+      "an older key is needed",
+    );
+    this.figures.rotations += 1;
+  }
+
+  /** The latest ones. Older ones in their blocks are forgotten. */
+  #checkRecords(engine: Engine): void {
+    const blocks = rowsOf(engine, TAG_IDEMPOTENCY);
+    const ids = this.#model.remembered.map((id) => Buffer.from(id, "latin1"));
+    const found = blocks.flatMap(({ value }) => decodeRecordBlock(value)).map(({ id }) => id);
+    this.#compare(found.slice(found.length - ids.length), ids, "idempotency records");
+  }
+
+  #checkLeases(engine: Engine): void {
+    const leases = rowsOf(engine, TAG_LEASE);
+    this.#compare(
+      leases.map(({ key }) => leaseAt(key)),
+      [...this.#model.leases.keys()].toSorted((one, other) => (one < other ? -1 : 1)),
+      "leases",
+    );
+    for (const { key, value } of leases) {
+      const keys = this.#model.keysOf(leaseAt(key)).map((text) => Buffer.from(text, "latin1"));
+      const rows = engine.iterate(leasedRange(leaseAt(key)));
+      const found = rows.next(1000).map((row) => keyWithLease(row.key));
+      rows.close();
+      this.#compare(found, keys, "keys of a lease");
+      const keyBytes = keys.reduce((sum, one) => sum + leasedKeyBytes(one), 0);
+      this.#compare(decodeLease(value).keyBytes, keyBytes, "bytes of a lease");
+    }
+  }
+}
+
+const rowsOf = (engine: Engine, tag: number): readonly EngineRow[] => {
+  const rows = engine.iterate(tagRange(tag));
+  const found: EngineRow[] = [];
+  for (let batch = rows.next(1000); batch.length > 0; batch = rows.next(1000)) found.push(...batch);
+  rows.close();
+  return found;
+};

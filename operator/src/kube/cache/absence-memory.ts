@@ -1,0 +1,34 @@
+/**
+ * Since when this process has seen that pods of a cluster don't exist. The StatefulSet controller
+ * drops Events when it has written many, so that none may tell that a pod is rejected.
+ */
+
+import type { ObjectKey } from "../client/objects.ts";
+import type { KubeClock } from "../clock.ts";
+
+export class AbsenceMemory {
+  readonly #clock: Pick<KubeClock, "now">;
+  /** By cluster, then by pod: at most one for each replica. */
+  readonly #byCluster = new Map<string, ReadonlyMap<string, number>>();
+
+  constructor(clock: Pick<KubeClock, "now">) {
+    this.#clock = clock;
+  }
+
+  /** @returns since when each of the pods that are missing now is, ms since the epoch */
+  note(cluster: ObjectKey, missing: readonly string[]): ReadonlyMap<string, number> {
+    const now = this.#clock.now();
+    const before = this.#byCluster.get(keyOf(cluster));
+    const since = new Map(missing.map((pod) => [pod, before?.get(pod) ?? now]));
+    if (missing.length === 0) this.forget(cluster);
+    else this.#byCluster.set(keyOf(cluster), since);
+    return since;
+  }
+
+  /** The cluster is gone. */
+  forget(cluster: ObjectKey): void {
+    this.#byCluster.delete(keyOf(cluster));
+  }
+}
+
+const keyOf = ({ namespace, name }: ObjectKey): string => `${namespace}/${name}`;

@@ -1,0 +1,32 @@
+/**
+ * What mutating webhooks made of the objects that this process applied. Nothing of it is stored: a
+ * process that starts applies each of these objects once more.
+ */
+import { childKey, type KubeObject, type Mutation, mutationOf } from "../../model/index.ts";
+import type { ObjectKey } from "../client/objects.ts";
+
+export class MutationMemory {
+  /** By cluster, then by `KIND/NAME`: at most one for each of its children. */
+  readonly #byCluster = new Map<string, ReadonlyMap<string, Mutation>>();
+
+  of(cluster: ObjectKey): ReadonlyMap<string, Mutation> {
+    return this.#byCluster.get(keyOf(cluster)) ?? new Map();
+  }
+
+  /** @param answer the object as the API server returned it */
+  note(cluster: ObjectKey, applied: KubeObject, answer: KubeObject): void {
+    const mutations = new Map(this.of(cluster));
+    const mutation = mutationOf(applied, answer);
+    if (mutation === null) mutations.delete(childKey(applied));
+    else mutations.set(childKey(applied), mutation);
+    if (mutations.size === 0) this.forget(cluster);
+    else this.#byCluster.set(keyOf(cluster), mutations);
+  }
+
+  /** The cluster is gone. */
+  forget(cluster: ObjectKey): void {
+    this.#byCluster.delete(keyOf(cluster));
+  }
+}
+
+const keyOf = ({ namespace, name }: ObjectKey): string => `${namespace}/${name}`;

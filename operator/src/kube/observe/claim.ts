@@ -1,0 +1,85 @@
+/** A live PersistentVolumeClaim as `plan` sees it. */
+import {
+  classAnnotation,
+  contentsAnnotation,
+  differencesFrom,
+  generationOfTemplate,
+  type KVCluster,
+  keptMetadata,
+  type ObservedClaim,
+  observeSavedStatus,
+  ordinalOf,
+  recoveredAnnotations,
+  restoreAnnotation,
+  subjectAnnotation,
+  supersededLabel,
+} from "../../model/index.ts";
+import {
+  at,
+  isOwnedBy,
+  isOwnedByEarlier,
+  type LiveObject,
+  recordsOf,
+  textOf,
+  timeOf,
+} from "../client/decode-json.ts";
+
+const PHASES: readonly ObservedClaim["phase"][] = ["Pending", "Bound", "Lost"];
+/** Fields of a claim's spec that give it existing data. */
+const SOURCES = ["volumeName", "selector", "dataSource", "dataSourceRef"];
+const RESIZE_ERRORS: ReadonlySet<unknown> = new Set(["ControllerResizeError", "NodeResizeError"]);
+const MESSAGE_CHARACTERS_MAX = 300;
+
+function resizeErrorOf(status: unknown): string | null {
+  const error = recordsOf(at(status, "conditions")).find(({ type }) => RESIZE_ERRORS.has(type));
+  if (error === undefined) return null;
+  return (textOf(error["message"]) || String(error["type"])).slice(0, MESSAGE_CHARACTERS_MAX);
+}
+
+/** Null for a claim that carries the labels but is of no pod. */
+export function observeClaim(cluster: KVCluster, claim: LiveObject): ObservedClaim | null {
+  const { name, uid, creationTimestamp, deletionTimestamp } = claim.metadata;
+  const [template = ""] = name.split("-", 1);
+  const generation = generationOfTemplate(template);
+  const ordinal = ordinalOf(cluster.metadata.name, name.slice(template.length + 1));
+  if (generation === null || ordinal === null) return null;
+  const status = claim["status"];
+  const requestedClass = claim.metadata.annotations?.[classAnnotation];
+  const storageClassName = textOf(at(claim, "spec", "storageClassName"));
+  const phase = PHASES.find((one) => one === at(status, "phase")) ?? "Pending";
+  const hasSource = SOURCES.some((field) => at(claim, "spec", field) != null);
+  const resizeError = resizeErrorOf(status);
+  const owner = cluster.metadata.uid;
+  return {
+    name,
+    ordinal,
+    uid,
+    phase,
+    ...(phase === "Pending" && !hasSource ? { isUnprovisioned: true } : {}),
+    ...(resizeError === null ? {} : { resizeError }),
+    requested: textOf(at(claim, "spec", "resources", "requests", "storage")) ?? "",
+    capacity: textOf(at(status, "capacity", "storage")),
+    ...(storageClassName === null ? {} : { storageClassName }),
+    ...(requestedClass === undefined ? {} : { requestedClass }),
+    isDeleting: deletionTimestamp !== undefined,
+    isOwned: isOwnedBy(claim.metadata, owner),
+    isDoomed: isOwnedByEarlier(claim.metadata, owner),
+    isForRestore: claim.metadata.annotations?.[restoreAnnotation] === owner,
+    generation,
+    isSuperseded: claim.metadata.labels?.[supersededLabel] === "true",
+    ...salvageOf(claim),
+    isEmpty: claim.metadata.annotations?.[contentsAnnotation] === "none",
+    lacks: differencesFrom(keptMetadata(cluster, claim), claim),
+    ...observeSavedStatus(cluster, claim),
+    createdAt: timeOf(creationTimestamp) ?? 0,
+  };
+}
+
+function salvageOf({ metadata: { annotations = {} } }: LiveObject): Pick<ObservedClaim, "salvage"> {
+  const subject = annotations[subjectAnnotation];
+  if (subject === undefined) return {};
+  const from = annotations[recoveredAnnotations.from];
+  const to = annotations[recoveredAnnotations.to];
+  const recovered = from === undefined || to === undefined ? null : { from, to };
+  return { salvage: { subject, recovered } };
+}

@@ -1,0 +1,222 @@
+/** Everything of Kubernetes around one KVCluster, from the caches or read anew. */
+import {
+  childNames,
+  claimName,
+  clusterLabel,
+  currentGeneration,
+  instanceLabel,
+  isKVRestore,
+  type KubeObject,
+  type KVCluster,
+  type KVRestore,
+  type NeededSecret,
+  namedConfigMaps,
+  neededSecrets,
+  type ObservedSecret,
+  podSelector,
+} from "../../model/index.ts";
+import type { ClusterKey, KubeView, ReadMode } from "../../reconcile/index.ts";
+import type { AbsenceMemory } from "../cache/absence-memory.ts";
+import type { Caches } from "../cache/caches.ts";
+import type { MutationMemory } from "../cache/mutation-memory.ts";
+import type { KubeConnection } from "../client/connection.ts";
+import { isOwnedBy, type LiveObject, labelOf, recordOf } from "../client/decode-json.ts";
+import { readObject } from "../client/objects.ts";
+import { listObjects } from "../client/page-list.ts";
+import { type Resource, resources } from "../client/resources.ts";
+import { readCertificates } from "../secrets/certificate-secrets.ts";
+import { observeSecret } from "../secrets/generated-secrets.ts";
+import type { TokenIssuer } from "../secrets/token-issuer.ts";
+import { observeClaim } from "./claim.ts";
+import { observePod } from "./pod.ts";
+import { readRejections } from "./rejections.ts";
+import { readCertManager } from "./requested-certificate.ts";
+import { observeRecoveryPods, observeRestorePod } from "./restore-pod.ts";
+import { observeStatefulSet } from "./stateful-set.ts";
+
+export interface LookParts {
+  readonly connection: KubeConnection;
+  readonly caches: Caches;
+  readonly issuer: TokenIssuer;
+  readonly mutations: MutationMemory;
+  readonly absences: AbsenceMemory;
+}
+
+/** What can be taken from the caches, or must be read anew before what cannot be undone. */
+interface Raw {
+  readonly statefulSet: LiveObject | null;
+  readonly pods: readonly LiveObject[];
+  readonly claims: readonly LiveObject[];
+  readonly children: readonly LiveObject[];
+  readonly restores: readonly LiveObject[];
+}
+
+export async function lookAt(
+  parts: LookParts,
+  cluster: KVCluster,
+  mode: ReadMode,
+): Promise<KubeView> {
+  const { name, namespace } = cluster.metadata;
+  const cached = readCaches(parts, { name, namespace });
+  const { connection } = parts;
+  const [raw, { secrets, strangers }, { certificates, ...others }, configMaps, certManager] =
+    await Promise.all([
+      mode === "cached" ? cached : readAnew(connection, cluster, cached.children),
+      readSecrets(connection, cluster),
+      readCertificates(connection, cluster),
+      readConfigMaps(connection, cluster),
+      readCertManager(connection, cluster),
+    ]);
+  const rejectedPods = await readRejections(parts, cluster.metadata, raw);
+  const pods = raw.pods.map((pod) => observePod(name, pod)).filter((pod) => pod !== null);
+  const claims = raw.claims
+    .map((claim) => observeClaim(cluster, claim))
+    .filter((claim) => claim !== null);
+  const statefulSet = raw.statefulSet === null ? null : observeStatefulSet(raw.statefulSet);
+  const volumes = {
+    known: raw.claims,
+    generation: currentGeneration({ cluster, statefulSet, claims }),
+  };
+  const strangeClaims =
+    mode === "cached" ? [] : await findStrangeClaims(connection, cluster, volumes);
+  return {
+    cluster,
+    children: byKindAndName([...raw.children, ...certManager.objects]),
+    mutations: parts.mutations.of(cluster.metadata),
+    secrets,
+    strangers: new Set([...strangers, ...others.strangers, ...strangeClaims]),
+    configMaps,
+    statefulSet,
+    pods: pods.sort((a, b) => a.ordinal - b.ordinal),
+    rejectedPods,
+    claims: claims.sort((a, b) => a.ordinal - b.ordinal),
+    restorePod: observeRestorePod(cluster, raw.pods),
+    restores: restoresOf(cluster, raw.restores),
+    recoveryPods: observeRecoveryPods(cluster, raw.pods),
+    issuer: parts.issuer.view,
+    capabilities: { ...parts.caches.capabilities, certificate: certManager.certificate },
+    certificates,
+  };
+}
+
+/** Oldest first. One that is being deleted counts as canceled. */
+const restoresOf = ({ metadata }: KVCluster, all: readonly unknown[]): readonly KVRestore[] =>
+  all
+    .filter(isKVRestore)
+    .filter(({ spec }) => spec.cluster === metadata.name)
+    .filter((restore) => restore.metadata.deletionTimestamp === undefined)
+    .sort(
+      ({ metadata: a }, { metadata: b }) =>
+        a.creationTimestamp.localeCompare(b.creationTimestamp) || a.name.localeCompare(b.name),
+    );
+
+function readCaches({ caches }: LookParts, key: ClusterKey): Raw {
+  const children = caches.childrenOf(key);
+  return {
+    statefulSet: children.find((child) => isStatefulSet(child, key.name)) ?? null,
+    pods: caches.podsOf(key),
+    claims: caches.claimsOf(key),
+    children,
+    restores: caches.restoresIn(key.namespace),
+  };
+}
+
+async function readAnew(
+  connection: KubeConnection,
+  { metadata }: KVCluster,
+  cachedChildren: readonly LiveObject[],
+): Promise<Raw> {
+  const { name, namespace } = metadata;
+  const labelSelector = `${podSelector},${instanceLabel}=${name}`;
+  const list = (resource: Resource): Promise<readonly LiveObject[]> =>
+    listObjects(connection, { resource, namespace, labelSelector }).then(({ objects }) => objects);
+  const key = { namespace, name: childNames(name).statefulSet };
+  const [found, pods, claims, { objects: restores }] = await Promise.all([
+    readObject(connection, { resource: resources.statefulSet, key }),
+    list(resources.pod),
+    list(resources.claim),
+    listObjects(connection, { resource: resources.kvRestore, namespace }),
+  ]);
+  // One that lost our label is as good as absent: the intent puts the label back.
+  const statefulSet = found !== null && labelOf(found, clusterLabel) === name ? found : null;
+  const others = cachedChildren.filter((child) => !isStatefulSet(child, name));
+  const children = statefulSet === null ? others : [...others, statefulSet];
+  return { statefulSet, pods, claims, children, restores };
+}
+
+const isStatefulSet = ({ kind, metadata }: KubeObject, cluster: string): boolean =>
+  kind === resources.statefulSet.kind && metadata.name === childNames(cluster).statefulSet;
+
+const byKindAndName = (children: readonly LiveObject[]): ReadonlyMap<string, KubeObject> =>
+  new Map(children.map((child) => [`${child.kind}/${child.metadata.name}`, child]));
+
+/** They are others' and so in no cache. By list, which the operator may, and one at a time. */
+async function readConfigMaps(
+  connection: KubeConnection,
+  cluster: KVCluster,
+): Promise<ReadonlyMap<string, readonly string[]>> {
+  const { namespace } = cluster.metadata;
+  const names = new Set(namedConfigMaps(cluster).map(({ name }) => name));
+  const found = await Promise.all(
+    [...names].map((name) => {
+      const fieldSelector = `metadata.name=${name}`;
+      return listObjects(connection, { resource: resources.configMap, namespace, fieldSelector });
+    }),
+  );
+  const keysOf = (object: LiveObject): readonly string[] =>
+    [object["data"], object["binaryData"]].flatMap((part) => Object.keys(recordOf(part) ?? {}));
+  return new Map(
+    found.flatMap(({ objects }) => objects.map((one) => [one.metadata.name, keysOf(one)])),
+  );
+}
+
+interface FoundSecrets {
+  readonly secrets: ReadonlyMap<string, ObservedSecret>;
+  /** `KIND/NAME` */
+  readonly strangers: readonly string[];
+}
+
+/** By name, for the operator may not list Secrets. */
+async function readSecrets(connection: KubeConnection, cluster: KVCluster): Promise<FoundSecrets> {
+  const { namespace } = cluster.metadata;
+  const secrets = new Map<string, ObservedSecret>();
+  const strangers: string[] = [];
+  const read = async ({ name, key, contents }: NeededSecret): Promise<void> => {
+    const target = { resource: resources.secret, key: { namespace, name } };
+    const secret = await readObject(connection, target, { isConcealed: true });
+    if (secret === null) return;
+    // One that we own goes with the KVCluster, even if somebody has removed its label.
+    const isOurs =
+      contents === null ||
+      labelOf(secret, clusterLabel) === cluster.metadata.name ||
+      isOwnedBy(secret.metadata, cluster.metadata.uid);
+    if (isOurs) secrets.set(name, observeSecret(secret, cluster, key));
+    else strangers.push(`${resources.secret.kind}/${name}`);
+  };
+  await Promise.all(neededSecrets(cluster).map(read));
+  return { secrets, strangers };
+}
+
+/** Claims that nodes would mount by name though they lack our label. */
+async function findStrangeClaims(
+  connection: KubeConnection,
+  { metadata: { name, namespace }, spec, status }: KVCluster,
+  { known, generation }: { readonly known: readonly LiveObject[]; readonly generation: number },
+): Promise<readonly string[]> {
+  // A move to another storage class adds a member.
+  const length = spec.replicas + (status?.storageMove === undefined ? 0 : 1);
+  const names = Array.from({ length }, (_, ordinal) => claimName(name, ordinal, generation));
+  const unknown = names.filter((one) => known.every(({ metadata }) => metadata.name !== one));
+  const found = await Promise.all(
+    unknown.map((one) =>
+      readObject(connection, { resource: resources.claim, key: { namespace, name: one } }),
+    ),
+  );
+  return (
+    found
+      .filter((claim) => claim !== null)
+      // One that the StatefulSet has made since the list was read is ours.
+      .filter((claim) => labelOf(claim, instanceLabel) !== name)
+      .map(({ kind, metadata }) => `${kind}/${metadata.name}`)
+  );
+}

@@ -1,0 +1,126 @@
+/** A live Pod as `plan` sees it: where it is, whether it is ready, and what is wrong with it. */
+import {
+  nodeContainer,
+  type ObservedPod,
+  ordinalOf,
+  schemeAnnotation,
+  tlsVolume,
+} from "../../model/index.ts";
+import {
+  at,
+  type JsonRecord,
+  type LiveObject,
+  labelOf,
+  numberOf,
+  recordsOf,
+  textOf,
+  timeOf,
+} from "../client/decode-json.ts";
+
+/** What every container waits for at first. */
+const USUAL: ReadonlySet<string> = new Set(["ContainerCreating", "PodInitializing"]);
+const CRASH_LOOP = "CrashLoopBackOff";
+/** After a longer run, a kubelet restarts a container without waiting. */
+const SHORT_RUN_MS = 600_000;
+const MESSAGE_CHARACTERS_MAX = 300;
+const PHASES: readonly ObservedPod["phase"][] = ["Pending", "Running", "Succeeded", "Failed"];
+
+/** Null for a pod that carries the labels but is none of the StatefulSet's. */
+export function observePod(cluster: string, pod: LiveObject): ObservedPod | null {
+  const { name, uid, creationTimestamp, deletionTimestamp } = pod.metadata;
+  const ordinal = ordinalOf(cluster, name);
+  if (ordinal === null) return null;
+  const status = pod["status"];
+  const ready = conditionOf(status, "Ready");
+  const container = named(at(status, "containerStatuses"));
+  const problem = problemOf(status, nodeContainer);
+  const isNodeRunning = container?.["started"] === true && at(status, "phase") === "Running";
+  const certificates = recordsOf(at(pod, "spec", "volumes")).find(({ name }) => name === tlsVolume);
+  const certificateSecret = textOf(at(certificates, "secret", "secretName"));
+  return {
+    name,
+    ordinal,
+    uid,
+    revision: labelOf(pod, "controller-revision-hash") ?? "",
+    ip: textOf(at(status, "podIP")) || null,
+    nodeName: textOf(at(pod, "spec", "nodeName")) || null,
+    phase: PHASES.find((phase) => phase === at(status, "phase")) ?? "Unknown",
+    isReady: ready?.["status"] === "True",
+    readySince: timeOf(ready?.["lastTransitionTime"]) ?? timeOf(creationTimestamp) ?? 0,
+    // Kubernetes sets it to the time of the request plus the grace.
+    deletingUntil: timeOf(deletionTimestamp),
+    restarts: numberOf(container?.["restartCount"]) ?? 0,
+    isStarted: container?.["started"] === true,
+    // The node controller changes Ready only; a kubelet keeps the two conditions equal.
+    isMachineSilent:
+      ready?.["status"] === "False" &&
+      conditionOf(status, "ContainersReady")?.["status"] === "True",
+    problem,
+    ...(problem !== null && isNodeRunning ? { isSidecarProblem: true } : {}),
+    image: textOf(named(at(pod, "spec", "containers"))?.["image"]) ?? "",
+    ...(pod.metadata.annotations?.[schemeAnnotation] === "https" ? { scheme: "https" } : {}),
+    ...(certificateSecret === null ? {} : { certificateSecret }),
+    createdAt: timeOf(creationTimestamp) ?? 0,
+  };
+}
+
+const named = (containers: unknown): JsonRecord | undefined =>
+  recordsOf(containers).find(({ name }) => name === nodeContainer);
+
+const conditionOf = (status: unknown, type: string): JsonRecord | undefined =>
+  recordsOf(at(status, "conditions")).find((condition) => condition["type"] === type);
+
+/**
+ * `REASON` or `REASON: MESSAGE`: of the pod, of a container that waits or died, of scheduling.
+ * @param main if given, the problem of any other container names that container
+ */
+export function problemOf(status: unknown, main?: string): string | null {
+  const whole = textOf(at(status, "reason"));
+  if (whole) return told(whole, at(status, "message"));
+  const containers = [
+    ...recordsOf(at(status, "initContainerStatuses")),
+    ...recordsOf(at(status, "containerStatuses")),
+  ];
+  for (const container of containers) {
+    const problem = containerProblem(container);
+    if (problem === null) continue;
+    const name = textOf(container["name"]) ?? main;
+    return main === undefined || name === main ? problem : `${problem} (container ${name})`;
+  }
+  const scheduled = conditionOf(status, "PodScheduled");
+  return scheduled?.["status"] === "False"
+    ? told(textOf(scheduled["reason"]) ?? "Unschedulable", scheduled["message"])
+    : null;
+}
+
+function containerProblem(container: JsonRecord): string | null {
+  const waiting = at(container, "state", "waiting");
+  const reason = textOf(at(waiting, "reason"));
+  const lastExitCode = numberOf(at(container, "lastState", "terminated", "exitCode"));
+  if (lastExitCode !== null && (reason === CRASH_LOOP || isCrashLoop(container))) {
+    return told(CRASH_LOOP, `exit code ${lastExitCode}`);
+  }
+  if (reason && !USUAL.has(reason)) return told(reason, at(waiting, "message"));
+  const ended = at(container, "state", "terminated");
+  const exitCode = numberOf(at(ended, "exitCode"));
+  // An init container that has done its work is no problem.
+  if (exitCode === null || exitCode === 0) return null;
+  return told(textOf(at(ended, "reason")) ?? "Error", `exit code ${exitCode}`);
+}
+
+/**
+ * Between its waits, a container that crashes again and again runs for a moment. That is no other
+ * problem, and each change of the words would be an Event.
+ */
+function isCrashLoop(container: JsonRecord): boolean {
+  const lastRun = at(container, "lastState", "terminated");
+  const startedAt = timeOf(at(lastRun, "startedAt"));
+  const finishedAt = timeOf(at(lastRun, "finishedAt"));
+  if (container["started"] === true || startedAt === null || finishedAt === null) return false;
+  return finishedAt - startedAt < SHORT_RUN_MS;
+}
+
+function told(reason: string, message: unknown): string {
+  const words = textOf(message) ?? "";
+  return words === "" ? reason : `${reason}: ${words.slice(0, MESSAGE_CHARACTERS_MAX)}`;
+}

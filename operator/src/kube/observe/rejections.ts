@@ -1,0 +1,92 @@
+/**
+ * Why pods of a StatefulSet don't exist: quotas, pod security and limit ranges reject them, and
+ * only Events of the StatefulSet tell. Read when a pod is missing, and for people only.
+ */
+import type { RejectedPod } from "../../model/index.ts";
+import type { AbsenceMemory } from "../cache/absence-memory.ts";
+import type { KubeConnection } from "../client/connection.ts";
+import { at, type LiveObject, numberOf, textOf, timeOf } from "../client/decode-json.ts";
+import { isKubeError } from "../client/kube-error.ts";
+import type { ObjectKey } from "../client/objects.ts";
+import { listObjects } from "../client/page-list.ts";
+import { resources } from "../client/resources.ts";
+
+const MESSAGE_CHARACTERS_MAX = 300;
+
+export interface RejectionParts {
+  readonly connection: KubeConnection;
+  readonly absences: AbsenceMemory;
+}
+
+interface Seen {
+  readonly statefulSet: LiveObject | null;
+  readonly pods: readonly LiveObject[];
+}
+
+/** Pods that the StatefulSet is to have and that don't exist, with what is known of the reason. */
+export async function readRejections(
+  { connection, absences }: RejectionParts,
+  cluster: ObjectKey,
+  { statefulSet, pods }: Seen,
+): Promise<readonly RejectedPod[]> {
+  const missing = statefulSet === null ? [] : missingPods(statefulSet, pods);
+  const since = absences.note(cluster, missing);
+  if (statefulSet === null || missing.length === 0) return [];
+  const events = await readEvents(connection, statefulSet);
+  return [...since].map(
+    ([name, seenSince]) => rejectionOf(name, events) ?? { name, why: null, since: seenSince },
+  );
+}
+
+function missingPods(set: LiveObject, pods: readonly LiveObject[]): readonly string[] {
+  const names = new Set(pods.map(({ metadata }) => metadata.name));
+  const replicas = numberOf(at(set, "spec", "replicas")) ?? 1;
+  const wanted = Array.from({ length: replicas }, (_, i) => `${set.metadata.name}-${i}`);
+  return wanted.filter((pod) => !names.has(pod));
+}
+
+async function readEvents(
+  connection: KubeConnection,
+  { metadata: { namespace, uid } }: LiveObject,
+): Promise<readonly LiveObject[]> {
+  const scope = { resource: resources.event, namespace, fieldSelector: `regarding.uid=${uid}` };
+  try {
+    return (await listObjects(connection, scope)).objects;
+  } catch (error) {
+    // The explanation is missing then, and nothing else.
+    if (!isKubeError(error)) throw error;
+    return [];
+  }
+}
+
+/** `create Pod store-0 in StatefulSet store failed error: …`; the same for the pod's claim. */
+const told = / Pod (\S+) in StatefulSet \S+ (?:failed error: (.*)|successful)$/s;
+
+/** Null when the last attempt succeeded, so that the pod was there, or when nothing is known. */
+function rejectionOf(pod: string, events: readonly LiveObject[]): RejectedPod | null {
+  const attempts = events
+    .flatMap((event) => {
+      const [, name, error] = told.exec(textOf(event["note"]) ?? "") ?? [];
+      const isCreation = /^(Failed|Successful)Create$/.test(textOf(event["reason"]) ?? "");
+      return isCreation && name === pod ? [{ error: error ?? null, ...timesOf(event) }] : [];
+    })
+    .sort((a, b) => a.last - b.last);
+  const last = attempts.at(-1);
+  if (last === undefined || last.error === null) return null;
+  const success = attempts.findLast(({ error }) => error === null);
+  const since = attempts.slice(success === undefined ? 0 : attempts.indexOf(success) + 1);
+  return {
+    name: pod,
+    why: last.error.slice(0, MESSAGE_CHARACTERS_MAX),
+    since: Math.max(success?.last ?? 0, Math.min(...since.map(({ first }) => first))),
+  };
+}
+
+/** ms since the epoch. Kubernetes' own controllers still write the deprecated fields. */
+function timesOf(event: LiveObject): { readonly first: number; readonly last: number } {
+  const created = timeOf(event.metadata.creationTimestamp) ?? 0;
+  const first = timeOf(event["deprecatedFirstTimestamp"]) ?? timeOf(event["eventTime"]) ?? created;
+  const last = timeOf(event["deprecatedLastTimestamp"]) ?? 0;
+  const observed = timeOf(at(event, "series", "lastObservedTime")) ?? 0;
+  return { first, last: Math.max(first, last, observed) };
+}

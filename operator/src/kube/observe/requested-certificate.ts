@@ -1,0 +1,43 @@
+/**
+ * The Certificate of a KVCluster that uses cert-manager. Read at each look, so that nobody else
+ * needs the kind or the right to read it.
+ */
+import {
+  certificateSecretName,
+  clusterLabel,
+  type KVCluster,
+  tlsModeOf,
+} from "../../model/index.ts";
+import type { KubeConnection } from "../client/connection.ts";
+import type { LiveObject } from "../client/decode-json.ts";
+import { isKubeError } from "../client/kube-error.ts";
+import { listObjects } from "../client/page-list.ts";
+import { resources } from "../client/resources.ts";
+
+export interface CertManagerView {
+  /** Whether Kubernetes has the kind. */
+  readonly certificate: boolean;
+  /** One at most. */
+  readonly objects: readonly LiveObject[];
+}
+
+export async function readCertManager(
+  connection: KubeConnection,
+  cluster: KVCluster,
+): Promise<CertManagerView> {
+  if (tlsModeOf(cluster) !== "CertManager") return { certificate: false, objects: [] };
+  const { namespace, name } = cluster.metadata;
+  const labelSelector = `${clusterLabel}=${name}`;
+  const fieldSelector = `metadata.name=${certificateSecretName(cluster)}`;
+  const scope = { resource: resources.certificate, namespace, labelSelector, fieldSelector };
+  try {
+    const { objects } = await listObjects(connection, scope);
+    return { certificate: true, objects };
+  } catch (error) {
+    if (isKubeError(error, "notFound")) return { certificate: false, objects: [] };
+    // A right that is missing must not keep members from being repaired. Creating the Certificate
+    // fails for the same reason, and that is reported.
+    if (isKubeError(error, "forbidden")) return { certificate: true, objects: [] };
+    throw error;
+  }
+}

@@ -1,0 +1,88 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { live } from "../../../testing/kube/kube-fixtures.ts";
+import { clusterUid, clusterWith } from "../../../testing/model/desired/desired.ts";
+import type { RestoreOutcome } from "../../model/index.ts";
+import { resources } from "../client/resources.ts";
+import { observeRecoveryPods, observeRestorePod } from "./restore-pod.ts";
+
+const owner = { apiVersion: "a/v1", kind: "KVCluster", name: "store", uid: clusterUid };
+
+const outcomeOf = (status: object): RestoreOutcome | undefined => {
+  const pod = live(resources.pod, "store-restore", {
+    metadata: { ownerReferences: [owner] },
+    status,
+  });
+  return observeRestorePod(clusterWith(), [pod])?.outcome;
+};
+
+const ended = (message: string, exitCode = 1): object => ({
+  containerStatuses: [
+    { name: "restore", state: { terminated: { exitCode, reason: "Error", message } } },
+  ],
+});
+
+test("the program's result is read from its termination message", () => {
+  const result = { identity: { clusterId: "abc" }, keys: 7, revision: 9 };
+  assert.deepEqual(outcomeOf({ phase: "Succeeded", ...ended(JSON.stringify(result)) }), {
+    ...{ type: "restored", clusterId: "abc", keys: 7, revision: 9 },
+  });
+  const repeated = JSON.stringify({ identity: { clusterId: "abc" } });
+  assert.deepEqual(outcomeOf({ phase: "Succeeded", ...ended(repeated) }), {
+    ...{ type: "restored", clusterId: "abc", keys: null, revision: null },
+  });
+  assert.equal(outcomeOf({ phase: "Succeeded", ...ended("{") })?.type, "failed");
+});
+
+test("a failure has the program's reason, or the kubelet's when that ended it", () => {
+  const cutOff = "the file is cut off after 5 bytes\n";
+  assert.deepEqual(outcomeOf({ phase: "Failed", ...ended(cutOff) }), {
+    ...{ type: "failed", why: "the file is cut off after 5 bytes" },
+  });
+  const late = { phase: "Failed", reason: "DeadlineExceeded", message: "too long" };
+  assert.deepEqual(outcomeOf({ ...late, ...ended("Restoring") }), {
+    ...{ type: "failed", why: "DeadlineExceeded: too long" },
+  });
+  const conditions = [{ type: "DisruptionTarget", status: "True" }];
+  assert.deepEqual(outcomeOf({ phase: "Failed", conditions, ...ended("") }), { type: "disrupted" });
+});
+
+test("the result counts although an injected sidecar keeps the pod running", () => {
+  const done = outcomeOf({ phase: "Running", ...ended('{"identity":{"clusterId":"abc"}}', 0) });
+  assert.equal(done?.type, "restored");
+  const failed = { phase: "Running", ...ended("the file is cut off") };
+  assert.deepEqual(outcomeOf(failed), { type: "failed", why: "the file is cut off" });
+  const conditions = [{ type: "DisruptionTarget", status: "True" }];
+  assert.deepEqual(outcomeOf({ ...failed, conditions }), { type: "disrupted" });
+});
+
+test("a pod that waits names its problem, and one of an earlier KVCluster is leaving", () => {
+  const waiting = { reason: "ImagePullBackOff" };
+  const status = { phase: "Pending", containerStatuses: [{ state: { waiting } }] };
+  assert.deepEqual(outcomeOf(status), { type: "running", problem: "ImagePullBackOff" });
+  const metadata = { ownerReferences: [{ ...owner, uid: "uid-of-an-earlier-store" }] };
+  const done = { phase: "Succeeded", ...ended('{"identity":{"clusterId":"abc"}}') };
+  const earlier = live(resources.pod, "store-restore", { metadata, status: done });
+  const { isLeaving, outcome } = observeRestorePod(clusterWith(), [earlier]) ?? {};
+  assert.deepEqual([isLeaving, outcome?.type], [true, "running"]);
+  assert.equal(observeRestorePod(clusterWith(), []), null);
+});
+
+test("a recovery's pod reports what is on a volume, and an incomplete report is a failure", () => {
+  const inspect = (result: object): unknown => {
+    const annotations = { "kvcluster.io/recovery-subject": "s" };
+    const pod = live(resources.pod, "store-0-inspect", {
+      metadata: { ownerReferences: [owner], annotations },
+      status: { phase: "Succeeded", ...ended(JSON.stringify(result)) },
+    });
+    return observeRecoveryPods(clusterWith(), [pod, live(resources.pod, "store-0", {})]).map(
+      ({ outcome }) => outcome,
+    );
+  };
+  const member = { state: "member", clusterId: "abc", lastTerm: 2, lastIndex: 9 };
+  for (const contents of [member, { state: "blank" }, { state: "damaged", reason: "a gap" }]) {
+    assert.deepEqual(inspect(contents), [{ type: "inspected", contents }]);
+  }
+  const failed = { type: "failed", why: "it ended without a result" };
+  assert.deepEqual(inspect({ ...member, lastIndex: undefined }), [failed]);
+});

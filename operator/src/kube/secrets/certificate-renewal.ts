@@ -1,0 +1,161 @@
+/** Issues a cluster's authority and certificates into Secrets. Keys appear in no error or log. */
+import { X509Certificate } from "node:crypto";
+import {
+  type CertificatePair,
+  createAuthority,
+  issueCertificate,
+  type Validity,
+} from "@kvcluster/certificates";
+import {
+  certificateHosts,
+  childNames,
+  clientsCertificate,
+  type KVCluster,
+  type Lifetime,
+  memberHosts,
+  needsClientsCertificate,
+  planRenewal,
+  type Renewal,
+  renewalWants,
+  retainedMetadata,
+} from "../../model/index.ts";
+import type { KubeConnection } from "../client/connection.ts";
+import type { LiveObject } from "../client/decode-json.ts";
+import { KubeError } from "../client/kube-error.ts";
+import { createObject, patchObject } from "../client/objects.ts";
+import { resources } from "../client/resources.ts";
+import {
+  authoritiesIn,
+  factsOf,
+  memberKey,
+  type OwnSecrets,
+  readOwnSecrets,
+  strangersAmong,
+} from "./certificate-secrets.ts";
+
+interface Signer extends CertificatePair {
+  /** Fingerprint. */
+  readonly id: string;
+}
+
+/**
+ * Issues what is due now. Stopped in between, the next pass goes on.
+ * @throws KubeError invalid: others have made a Secret of that name
+ */
+export async function renewCertificates(
+  connection: KubeConnection,
+  cluster: KVCluster,
+  now: number,
+): Promise<void> {
+  const secrets = await readOwnSecrets(connection, cluster);
+  const [stranger] = strangersAmong(cluster, secrets);
+  if (stranger !== undefined) throw new KubeError("invalid", `${stranger} is somebody else's`);
+  const renewal = planRenewal(factsOf(cluster, secrets), renewalWants(cluster, now));
+  if (renewal === null) return;
+  const known = authoritiesIn(secrets);
+  const kept = renewal.kept.flatMap(({ id }) => known.find((one) => one.id === id) ?? []);
+  const made = await makeAuthority(cluster, renewal);
+  const authorities: readonly Signer[] = [...made, ...kept];
+  const names = childNames(cluster.metadata.name);
+  const published = { "ca.crt": authorities.map(({ cert }) => cert).join("") };
+  // Before anything that it signs: a key that is lost can't sign the next certificate.
+  if (made.length > 0) {
+    const keys = { "ca.key": authorities.map(({ key }) => key).join("") };
+    const next = {
+      name: names.authoritySecret,
+      live: secrets.authority,
+      data: { ...published, ...keys },
+    };
+    await write(connection, cluster, next);
+  }
+  const { clients, members } = await issue(cluster, { renewal, authorities, secrets });
+  if (needsClientsCertificate(cluster)) {
+    await write(connection, cluster, {
+      name: names.certificateSecret,
+      live: secrets.certificate,
+      data: { ...published, ...clients },
+    });
+  }
+  await write(connection, cluster, {
+    name: names.peerCertificatesSecret,
+    live: secrets.peers,
+    data: { ...published, ...members },
+  });
+}
+
+const toValidity = ({ notBefore, notAfter }: Lifetime): Validity => ({
+  notBefore: new Date(notBefore),
+  notAfter: new Date(notAfter),
+});
+
+async function makeAuthority(
+  { metadata: { namespace, name } }: KVCluster,
+  { authority }: Renewal,
+): Promise<readonly Signer[]> {
+  if (authority === null) return [];
+  // X.509 allows no longer common name. Clients tell authorities apart by their keys.
+  const commonName = `KVCluster ${namespace}/${name}`.slice(0, 64);
+  const pair = await createAuthority(commonName, toValidity(authority));
+  return [{ ...pair, id: new X509Certificate(pair.cert).fingerprint256 }];
+}
+
+type Files = Readonly<Record<string, string>>;
+
+interface Issuing {
+  readonly renewal: Renewal;
+  readonly authorities: readonly Signer[];
+  readonly secrets: OwnSecrets;
+}
+
+/** Nothing for a certificate that stays. Members keep their keys: a pod that runs sees no other. */
+async function issue(
+  cluster: KVCluster,
+  { renewal: { names, signer, lifetime }, authorities, secrets }: Issuing,
+): Promise<{ readonly clients: Files; readonly members: Files }> {
+  const authority = authorities.find(({ id }) => signer === null || id === signer.id);
+  if (authority === undefined) throw new Error("no authority can sign the certificates");
+  const make = async (file: string, hosts: readonly string[], kept: object): Promise<Files> => {
+    const wanted = { ...toValidity(lifetime), ...kept };
+    const { cert, key } = await issueCertificate(authority, hosts, wanted);
+    return { [`${file}.crt`]: cert, [`${file}.key`]: key };
+  };
+  const members = names.filter((name) => name !== clientsCertificate);
+  const isClientsDue = names.includes(clientsCertificate);
+  const made = members.map((member) =>
+    make(member, memberHosts(cluster, member), memberKey(secrets, member)),
+  );
+  return {
+    clients: isClientsDue ? await make("tls", certificateHosts(cluster), {}) : {},
+    members: Object.assign({}, ...(await Promise.all(made))),
+  };
+}
+
+interface NextSecret {
+  readonly name: string;
+  readonly live: LiveObject | null;
+  readonly data: Readonly<Record<string, string>>;
+}
+
+/** @throws KubeError conflict, alreadyExists: somebody else was faster */
+async function write(
+  connection: KubeConnection,
+  cluster: KVCluster,
+  { name, live, data: texts }: NextSecret,
+): Promise<void> {
+  const { namespace } = cluster.metadata;
+  const encoded = Object.entries(texts).map(([key, text]) => [
+    key,
+    Buffer.from(text).toString("base64"),
+  ]);
+  const data = Object.fromEntries(encoded);
+  if (live !== null) {
+    const { resourceVersion } = live.metadata;
+    const target = { resource: resources.secret, key: { namespace, name } };
+    await patchObject(connection, target, { metadata: { resourceVersion }, data });
+    return;
+  }
+  const metadata = retainedMetadata(cluster, name);
+  const { apiVersion, kind } = resources.secret;
+  const secret = { apiVersion, kind, metadata, type: "Opaque", data };
+  await createObject(connection, secret, { isConcealed: true });
+}

@@ -1,0 +1,123 @@
+/**
+ * The contents of Secrets that the operator makes, once and never again, and what can be said about
+ * a Secret without telling what is in it. Contents appear in no error and no log.
+ */
+import { randomBytes } from "node:crypto";
+import {
+  type CreateSecretAction,
+  controllerRef,
+  type KubeObject,
+  type KVCluster,
+  keepAnnotations,
+  type ObservedKeyRing,
+  type ObservedSecret,
+  parseTime,
+} from "../../model/index.ts";
+import { at, isRecord, type LiveObject, ownersOf, textOf } from "../client/decode-json.ts";
+import { resources } from "../client/resources.ts";
+import { observeOwnership } from "../observe/ownership.ts";
+import { findCertificateFault } from "./certificate-secrets.ts";
+import { findRingFault, generateKeyRing, keyRingKey, observeKeyRing } from "./key-ring.ts";
+
+type Contents = CreateSecretAction["contents"];
+
+/** Keys in the Secrets; the files of `paths` are named by them. */
+export const secretKeys: Readonly<Record<Contents, string>> = {
+  jwtSecret: "jwt-secret",
+  keyRing: keyRingKey,
+  peerSecret: "peer-secret",
+};
+
+const SECRET_BYTES = 32;
+
+export function secretObject(cluster: KVCluster, action: CreateSecretAction): KubeObject {
+  const text = generate(action.contents);
+  return {
+    apiVersion: resources.secret.apiVersion,
+    kind: resources.secret.kind,
+    metadata: {
+      name: action.name,
+      namespace: cluster.metadata.namespace,
+      labels: action.labels,
+      annotations: keepAnnotations(),
+      ...(action.isOwned ? { ownerReferences: [controllerRef(cluster)] } : {}),
+    },
+    type: "Opaque",
+    data: { [secretKeys[action.contents]]: Buffer.from(text).toString("base64") },
+  };
+}
+
+function generate(contents: Contents): string {
+  switch (contents) {
+    case "jwtSecret":
+    case "peerSecret":
+      return randomBytes(SECRET_BYTES).toString("hex");
+    case "keyRing":
+      return generateKeyRing();
+  }
+}
+
+/** The bytes under a key of a Secret, as the node reads the file: without one line end. */
+export function secretBytes(secret: LiveObject, key: string): Uint8Array | null {
+  const encoded = textOf(at(secret, "data", key));
+  if (encoded === null) return null;
+  const bytes = Buffer.from(encoded, "base64");
+  const end = bytes.at(-1) !== 0x0a ? bytes.length : bytes.at(-2) === 0x0d ? -2 : -1;
+  return bytes.subarray(0, end);
+}
+
+/** @param key the key in it that pods need */
+export function observeSecret(secret: LiveObject, cluster: KVCluster, key: string): ObservedSecret {
+  const data = at(secret, "data");
+  const ring = key === secretKeys.keyRing ? observeRing(secret) : null;
+  return {
+    ...observeOwnership(secret, cluster),
+    uid: secret.metadata.uid,
+    keys: isRecord(data) ? Object.keys(data).sort() : [],
+    ...(ring === null ? {} : { keyRing: ring }),
+    fault:
+      findFault(secret, key) ?? (key === "tls.crt" ? findCertificateFault(secret, cluster) : null),
+  };
+}
+
+function observeRing(secret: LiveObject): ObservedKeyRing | null {
+  const bytes = secretBytes(secret, secretKeys.keyRing);
+  const createdAt = parseTime(secret.metadata.creationTimestamp ?? "") ?? 0;
+  const ring = bytes === null ? null : observeKeyRing(new TextDecoder().decode(bytes), createdAt);
+  const other = ownersOf(secret.metadata).find(
+    ({ kind, controller }) => controller === true && kind !== resources.kvCluster.kind,
+  );
+  if (ring === null || other === undefined) return ring;
+  return { ...ring, controller: `${other.kind} ${other.name}` };
+}
+
+/** Why nodes could not start with it; null when they can. */
+function findFault(secret: LiveObject, key: string): string | null {
+  const bytes = secretBytes(secret, key);
+  if (bytes === null) return `it has no key ${key}`;
+  if (key === secretKeys.keyRing) return findRingFault(new TextDecoder().decode(bytes));
+  if (key === secretKeys.peerSecret) return findPeerFault(bytes, key);
+  // The header for the download of a backup can be anything.
+  if (key !== secretKeys.jwtSecret) return null;
+  return findShort([bytes], key);
+}
+
+const findShort = (secrets: readonly Uint8Array[], key: string): string | null => {
+  const short = secrets.find(({ length }) => length < SECRET_BYTES);
+  if (short === undefined) return null;
+  return `${key} has ${short.length} bytes, at least ${SECRET_BYTES} are needed`;
+};
+
+/** One secret, or during a rotation the new and the old one, each on a line of its own. */
+function findPeerFault(bytes: Uint8Array, key: string): string | null {
+  const text = Buffer.from(bytes).toString("latin1");
+  // Random bytes are one secret, whatever line breaks they hold.
+  if (!/^[\x20-\x7e\r\n]*$/.test(text)) return findShort([bytes], key);
+  const lines = text.split(/\r?\n/).filter((line) => line !== "");
+  return lines.length === 1 || lines.length === 2
+    ? findShort(
+        lines.map((line) => Buffer.from(line, "latin1")),
+        key,
+      )
+    : `${key} has ${lines.length} secrets, one or two are needed`;
+}

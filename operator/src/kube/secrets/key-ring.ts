@@ -1,0 +1,134 @@
+/**
+ * The key ring in its Secret, in the nodes' format (docs/adr/0003-encryption.md): made, judged and
+ * changed. Keys appear in no error and no log.
+ */
+import { randomBytes } from "node:crypto";
+import { parseDocument } from "yaml";
+import type { KubeAction, KVCluster, ObservedKeyRing } from "../../model/index.ts";
+import type { KubeConnection } from "../client/connection.ts";
+import { isRecord, type LiveObject, textOf } from "../client/decode-json.ts";
+import { KubeError } from "../client/kube-error.ts";
+import { patchObject, readObject } from "../client/objects.ts";
+import { resources } from "../client/resources.ts";
+
+/** Key of the Secret. */
+export const keyRingKey = "key-ring.json";
+
+const KEY_BYTES = 32;
+const KEY_ID = /^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$/;
+const PLAIN_KEY = /^[A-Za-z0-9+/]{43}=$/;
+/** By a key service. */
+const WRAPPED_KEY = /^kms-v2:[A-Za-z0-9+/]+={0,2}$/;
+
+interface KeyRing {
+  readonly id: string;
+  readonly active: string;
+  readonly keys: Readonly<Record<string, string>>;
+}
+
+const newKeyId = (): string => `key-${randomBytes(4).toString("hex")}`;
+const newKey = (): string => randomBytes(KEY_BYTES).toString("base64");
+const write = (ring: KeyRing): string => `${JSON.stringify({ version: 1, ...ring }, null, 2)}\n`;
+
+export function generateKeyRing(): string {
+  const active = newKeyId();
+  const id = `ring-${randomBytes(8).toString("hex")}`;
+  return write({ id, active, keys: { [active]: newKey() } });
+}
+
+/** What the node would refuse, in the node's order; never quotes what may be a key. */
+export function findRingFault(text: string): string | null {
+  const ring = parseRing(text);
+  const fault = ring === null ? " is neither JSON nor YAML with a mapping" : faultOf(ring);
+  return fault === null ? null : `${keyRingKey}${fault}`;
+}
+
+function faultOf(ring: Readonly<Record<string, unknown>>): string | null {
+  const known = ["version", "id", "active", "keys"];
+  if (Object.keys(ring).some((field) => !known.includes(field))) {
+    return " has an unknown field beside version, id, active, keys";
+  }
+  if (ring["version"] !== "1") return ': "version" must be 1';
+  if (!KEY_ID.test(textOf(ring["id"]) ?? "")) return ': "id" is missing or no name';
+  const keys = ring["keys"];
+  if (!isRecord(keys) || Object.keys(keys).length === 0) return ': "keys" has no key';
+  const active = textOf(ring["active"]) ?? "";
+  if (!Object.hasOwn(keys, active)) return ': "active" names no key under "keys"';
+  const bad = Object.entries(keys).findIndex(([id, value]) => {
+    const key = textOf(value) ?? "";
+    return !KEY_ID.test(id) || !(PLAIN_KEY.test(key) || WRAPPED_KEY.test(key));
+  });
+  return bad === -1 ? null : `: key ${bad + 1} is not the base64 of ${KEY_BYTES} bytes`;
+}
+
+/** Every scalar stays text, as the node reads it. */
+function parseRing(text: string): Readonly<Record<string, unknown>> | null {
+  const document = parseDocument(text, { schema: "failsafe", prettyErrors: false });
+  if (document.errors.length > 0) return null;
+  try {
+    const ring: unknown = document.toJS({ maxAliasCount: 0 });
+    return isRecord(ring) ? ring : null;
+  } catch {
+    // An alias; the cause would quote the Secret, and the caller tells that it cannot be used.
+    return null;
+  }
+}
+
+/** @returns null for one that nodes would refuse */
+function readRing(text: string): KeyRing | null {
+  const ring = findRingFault(text) === null ? parseRing(text) : null;
+  if (ring === null || !isRecord(ring["keys"])) return null;
+  const keys = Object.entries(ring["keys"]).map(([id, key]) => [id, textOf(key) ?? ""]);
+  const [id = "", active = ""] = [ring["id"], ring["active"]].map((one) => textOf(one) ?? "");
+  return { id, active, keys: Object.fromEntries(keys) };
+}
+
+export function observeKeyRing(text: string, createdAt: number): ObservedKeyRing | null {
+  const ring = readRing(text);
+  if (ring === null) return null;
+  const isWrapped = Object.values(ring.keys).some((key) => WRAPPED_KEY.test(key));
+  return { active: ring.active, keys: Object.keys(ring.keys).sort(), isWrapped, createdAt };
+}
+
+export type KeyAction = Extract<KubeAction, { readonly type: "rotateKey" | "deleteKeys" }>;
+
+/** @returns null when there is nothing to do: somebody has changed the active key since */
+function changeRing(ring: KeyRing, action: KeyAction): KeyRing | null {
+  if (ring.active !== action.activeKey) return null;
+  if (action.type === "rotateKey") {
+    const active = newKeyId();
+    // An ID that is drawn twice must not replace a key.
+    return { ...ring, active, keys: { [active]: newKey(), ...ring.keys } };
+  }
+  const isKept = ([id]: readonly [string, string]): boolean =>
+    id === ring.active || !action.keys.includes(id);
+  return { ...ring, keys: Object.fromEntries(Object.entries(ring.keys).filter(isKept)) };
+}
+
+/**
+ * Works on the Secret as it is now, and writes only if nobody else does in between.
+ * @throws KubeError conflict, invalid
+ */
+export async function changeKeyRing(
+  connection: KubeConnection,
+  cluster: KVCluster,
+  action: KeyAction,
+): Promise<void> {
+  const key = { namespace: cluster.metadata.namespace, name: action.secret };
+  const target = { resource: resources.secret, key };
+  const live = await readObject(connection, target, { isConcealed: true });
+  const ring = live === null ? null : readRing(keyRingText(live));
+  if (live === null || ring === null) {
+    throw new KubeError("invalid", `Secret ${action.secret} has no key ring that can be changed`);
+  }
+  const next = changeRing(ring, action);
+  if (next === null) return;
+  const { resourceVersion } = live.metadata;
+  const data = { [keyRingKey]: Buffer.from(write(next)).toString("base64") };
+  await patchObject(connection, target, { metadata: { resourceVersion }, data });
+}
+
+const keyRingText = ({ data }: LiveObject): string => {
+  const encoded = isRecord(data) ? textOf(data[keyRingKey]) : null;
+  return Buffer.from(encoded ?? "", "base64").toString("utf8");
+};

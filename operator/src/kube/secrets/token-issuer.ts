@@ -1,0 +1,119 @@
+/**
+ * The API server's token issuer and signing keys, for the nodes to believe service accounts. Read
+ * every few minutes; what was known stays known while the API server does not answer. API servers
+ * behind one address may differ while the control plane migrates or rotates: an issuer is kept for
+ * a day after it was last seen, and a key goes when two readings of its issuer in a row lack it.
+ */
+import type { IssuerView } from "../../model/index.ts";
+import type { KubeConnection } from "../client/connection.ts";
+import { at, type JsonRecord, recordsOf, textOf } from "../client/decode-json.ts";
+import { KubeError } from "../client/kube-error.ts";
+import { type KubeClock, pause } from "../clock.ts";
+
+export interface TokenIssuerOptions {
+  readonly connection: KubeConnection;
+  readonly clock: KubeClock;
+  /** What is known has changed: every cluster has to be looked at. */
+  readonly onChange: () => void;
+  readonly onFailure?: (error: KubeError) => void;
+}
+
+const REFRESH_MS = 300_000;
+/** While nothing is known yet. */
+const RETRY_MS = 15_000;
+/** Each issuer that comes or goes restarts every node. */
+const ISSUER_KEPT_MS = 86_400_000;
+/** The ones seen last. */
+const ISSUERS_MAX = 4;
+
+interface Seen {
+  /** Of the last reading. */
+  readonly last: readonly string[];
+  /** Those and the ones of the reading before. */
+  readonly keys: readonly string[];
+  readonly at: number;
+}
+
+interface Reading {
+  readonly issuer: string;
+  /** By canonical JSON, sorted. */
+  readonly keys: readonly string[];
+}
+
+export class TokenIssuer {
+  readonly #options: TokenIssuerOptions;
+  /** By issuer, the one seen last at the end. */
+  readonly #seen = new Map<string, Seen>();
+  #firstAt: number | null = null;
+  #view: IssuerView = { type: "unknown", why: "the API server has not been asked yet" };
+
+  constructor(options: TokenIssuerOptions) {
+    this.#options = options;
+  }
+
+  get view(): IssuerView {
+    return this.#view;
+  }
+
+  /** Reads now and then until `signal` aborts. */
+  async run(signal: AbortSignal): Promise<void> {
+    while (!signal.aborted) {
+      await this.refresh(signal);
+      const isKnown = this.#view.type === "known";
+      await pause(this.#options.clock, isKnown ? REFRESH_MS : RETRY_MS, signal);
+    }
+  }
+
+  async refresh(signal: AbortSignal): Promise<void> {
+    try {
+      this.#take(await this.#read(signal));
+    } catch (error) {
+      if (!(error instanceof KubeError)) throw error;
+      if (signal.aborted) return;
+      this.#options.onFailure?.(error);
+      if (this.#view.type === "unknown") this.#show({ type: "unknown", why: error.message });
+    }
+  }
+
+  async #read(signal: AbortSignal): Promise<Reading> {
+    const { connection } = this.#options;
+    const get = (path: string): Promise<unknown> =>
+      connection.request({ method: "GET", path, signal });
+    const issuer = textOf(at(await get("/.well-known/openid-configuration"), "issuer")) ?? "";
+    const keys = recordsOf(at(await get("/openid/v1/jwks"), "keys"));
+    if (issuer === "" || keys.length === 0) {
+      const what = `the API server's discovery names issuer "${issuer}" and ${keys.length} keys`;
+      throw new KubeError("malformed", what);
+    }
+    return { issuer, keys: [...new Set(keys.map(canonical))].sort() };
+  }
+
+  #take({ issuer, keys }: Reading): void {
+    const now = this.#options.clock.monotonic();
+    this.#firstAt ??= now;
+    const before = this.#seen.get(issuer)?.last ?? [];
+    this.#seen.delete(issuer);
+    this.#seen.set(issuer, { last: keys, keys: [...before, ...keys], at: now });
+    for (const [known, { at: seenAt }] of this.#seen) {
+      const isSurplus = this.#seen.size > ISSUERS_MAX;
+      if (isSurplus || now - seenAt >= ISSUER_KEPT_MS) this.#seen.delete(known);
+    }
+    const all = new Set([...this.#seen.values()].flatMap((seen) => seen.keys));
+    this.#show({
+      type: "known",
+      issuers: [...this.#seen.keys()].sort(),
+      jwks: `{"keys":[${[...all].sort().join(",")}]}`,
+      isPartial: now - this.#firstAt < ISSUER_KEPT_MS,
+    });
+  }
+
+  #show(view: IssuerView): void {
+    const isNew = JSON.stringify(view) !== JSON.stringify(this.#view);
+    this.#view = view;
+    if (isNew) this.#options.onChange();
+  }
+}
+
+/** The same key in the same words, whatever the order of its fields. */
+const canonical = (key: JsonRecord): string =>
+  JSON.stringify(Object.fromEntries(Object.entries(key).sort(([a], [b]) => (a < b ? -1 : 1))));

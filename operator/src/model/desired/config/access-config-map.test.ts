@@ -1,0 +1,79 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import {
+  childOf,
+  inputsWith,
+  settled,
+  templateField,
+} from "../../../../testing/model/desired/desired.ts";
+import type { IssuerView } from "../../observed.ts";
+import { valueAt } from "../json.ts";
+import { issuerFaults, knownIssuer } from "./access-config-map.ts";
+
+const issuer: IssuerView = {
+  type: "known",
+  issuers: ["https://api.example"],
+  jwks: '{"keys":[7]}',
+};
+const silent = { type: "unknown", why: "no answer" } as const;
+
+test("nodes get the API server's keys as they are", () => {
+  const map = childOf(inputsWith({}, { issuer }), "ConfigMap/store-access");
+  assert.equal(valueAt(map, "data", "jwks.json"), '{"keys":[7]}');
+});
+
+test("no keys are handed out that nobody asked for", () => {
+  const off = inputsWith({ auth: { serviceAccountTokens: false } }, { issuer });
+  const map = childOf(off, "ConfigMap/store-access");
+  assert.deepEqual(Object.keys(map["data"] as object), ["policies.yaml"]);
+});
+
+test("an API server that does not answer takes no keys away from the nodes", () => {
+  const inputs = inputsWith({}, { issuer });
+  assert.deepEqual(knownIssuer(settled(inputs, { issuer: silent })), issuer);
+  const other = { ...issuer, jwks: '{"keys":[8]}' };
+  assert.deepEqual(knownIssuer(settled(inputs, { issuer: other })), other);
+});
+
+test("an issuer that this process hasn't seen yet is not taken away from the nodes", () => {
+  const both = { ...issuer, issuers: ["https://api.example", "https://old.example"] };
+  const inputs = inputsWith({}, { issuer: both });
+  const partial = { ...issuer, isPartial: true };
+  const known = knownIssuer(settled(inputs, { issuer: partial }));
+  assert.deepEqual(known, { ...both, isPartial: true });
+  assert.deepEqual(templateField(inputsWith({}, { issuer: known })), templateField(inputs));
+  assert.deepEqual(knownIssuer(settled(inputs, { issuer })), issuer);
+});
+
+test("keys stay until every issuer that nodes believe has been seen", () => {
+  const other = ["https://other.example"];
+  const both = { ...issuer, issuers: [...issuer.issuers, ...other], jwks: '{"keys":[7,8]}' };
+  const inputs = inputsWith({}, { issuer: both });
+  const partial = { ...issuer, issuers: other, jwks: '{"keys":[8,9]}', isPartial: true };
+  const known = knownIssuer(settled(inputs, { issuer: partial }));
+  assert.deepEqual(known, { ...both, jwks: '{"keys":[7,8,9]}', isPartial: true });
+  const all = { ...both, jwks: '{"keys":[9]}', isPartial: true };
+  assert.deepEqual(knownIssuer(settled(inputs, { issuer: all })), all);
+});
+
+test("what was never known stays unknown", () => {
+  const inputs = inputsWith({}, { issuer: silent });
+  assert.deepEqual(knownIssuer(settled(inputs)), silent);
+  assert.deepEqual(knownIssuer(settled(inputs, { children: new Map() })), silent);
+});
+
+test("it is told when applications cannot be let in, and only then", () => {
+  const inputs = inputsWith({}, { issuer: silent });
+  assert.deepEqual(issuerFaults(settled(inputs)), [
+    "service-account tokens are refused, for the API server's keys are unknown: no answer",
+  ]);
+  assert.deepEqual(issuerFaults(settled(inputsWith({}, { issuer }), { issuer: silent })), []);
+  const off = inputsWith({ auth: { serviceAccountTokens: false } }, { issuer: silent });
+  assert.deepEqual(issuerFaults(settled(off)), []);
+});
+
+test("the policies file has the quotas of the spec", () => {
+  const inputs = inputsWith({ auth: { quotas: [{ prefix: "q/", keys: 1 }] } });
+  const file = valueAt(childOf(inputs, "ConfigMap/store-access"), "data", "policies.yaml");
+  assert.deepEqual(JSON.parse(String(file)).quotas, [{ prefix: "q/", keys: 1 }]);
+});

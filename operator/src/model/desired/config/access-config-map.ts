@@ -1,0 +1,75 @@
+/**
+ * ConfigMap NAME-access: policies, the API server's keys and the authorities of clients. Nodes read
+ * it again without a restart.
+ * It also remembers the API server's issuer, for the time when it cannot be looked up.
+ */
+import { childNames, issuerAnnotation } from "../../names.ts";
+import type { IssuerView, KubeObject, Observed } from "../../observed.ts";
+import { childMetadata } from "../child-metadata.ts";
+import type { DesiredInputs } from "../inputs.ts";
+import { isJsonObject } from "../json.ts";
+import { policyFile } from "./policies.ts";
+
+export const buildAccessConfigMap = (inputs: DesiredInputs): KubeObject => {
+  const { cluster, issuer } = inputs;
+  const { clientAuthorities } = cluster.spec.etcd;
+  const isShared = cluster.spec.auth.serviceAccountTokens && issuer.type === "known";
+  return {
+    apiVersion: "v1",
+    kind: "ConfigMap",
+    metadata: childMetadata(cluster, childNames(cluster.metadata.name).accessConfigMap, {
+      annotations: isShared ? { [issuerAnnotation]: issuer.issuers.join(" ") } : {},
+    }),
+    data: {
+      "policies.yaml": `${JSON.stringify(policyFile(inputs), null, 2)}\n`,
+      ...(isShared ? { "jwks.json": issuer.jwks } : {}),
+      ...(clientAuthorities === undefined ? {} : { "client-authorities.crt": clientAuthorities }),
+    },
+  };
+};
+
+/**
+ * The issuers as they were just found, and as the nodes were last told. Taking one away because its
+ * API server did not answer would restart every node and lock applications out.
+ */
+export function knownIssuer({ cluster, issuer, children }: Observed): IssuerView {
+  if (issuer.type === "known" && issuer.isPartial !== true) return issuer;
+  const live = children.get(`ConfigMap/${childNames(cluster.metadata.name).accessConfigMap}`);
+  const remembered = live?.metadata.annotations?.[issuerAnnotation];
+  const issuers = remembered?.split(" ") ?? [];
+  const data = live?.["data"];
+  const jwks = isJsonObject(data) ? data["jwks.json"] : undefined;
+  if (issuer.type === "known") {
+    const unseen = issuers.filter((one) => !issuer.issuers.includes(one));
+    if (unseen.length === 0) return issuer;
+    // Nobody knows whose key is whose, so all of them stay until each issuer was seen.
+    const keys = new Set([...keysIn(issuer.jwks), ...keysIn(jwks)]);
+    return {
+      ...issuer,
+      issuers: [...issuer.issuers, ...unseen].sort(),
+      jwks: `{"keys":[${[...keys].sort().join(",")}]}`,
+    };
+  }
+  if (remembered === undefined || typeof jwks !== "string") return issuer;
+  return { type: "known", issuers, jwks };
+}
+
+/** Each as JSON. None in what a person has broken. */
+function keysIn(jwks: unknown): readonly string[] {
+  try {
+    const parsed: unknown = JSON.parse(String(jwks));
+    const keys = isJsonObject(parsed) ? parsed["keys"] : undefined;
+    return Array.isArray(keys) ? keys.map((key) => JSON.stringify(key)) : [];
+  } catch {
+    return [];
+  }
+}
+
+/** Told when applications cannot be let in by their service accounts, with why. */
+export function issuerFaults(observed: Observed): readonly string[] {
+  const issuer = knownIssuer(observed);
+  if (!observed.cluster.spec.auth.serviceAccountTokens || issuer.type === "known") return [];
+  return [
+    `service-account tokens are refused, for the API server's keys are unknown: ${issuer.why}`,
+  ];
+}

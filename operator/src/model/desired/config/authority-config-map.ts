@@ -1,0 +1,67 @@
+/**
+ * ConfigMap NAME-ca: the authorities that applications trust, so that they need no Secret. It stays
+ * when TLS is switched off, because applications that mount it couldn't start without it. For the
+ * same reason it is retained with the data when the KVCluster is deleted.
+ */
+import { childNames } from "../../names.ts";
+import type { KubeObject, Observed } from "../../observed.ts";
+import { retainedMetadata } from "../child-metadata.ts";
+import type { DesiredInputs } from "../inputs.ts";
+import { valueAt } from "../json.ts";
+import { certificateSecretName, hasTls } from "../tls.ts";
+
+const key = "ca.crt";
+
+/** None before the first authority is known. */
+export function authorityConfigMaps({
+  cluster,
+  authorities = "",
+}: DesiredInputs): readonly KubeObject[] {
+  if (authorities === "") return [];
+  return [
+    {
+      apiVersion: "v1",
+      kind: "ConfigMap",
+      metadata: retainedMetadata(cluster, childNames(cluster.metadata.name).authorityConfigMap),
+      data: { [key]: authorities },
+    },
+  ];
+}
+
+type Present = Pick<Observed, "cluster" | "children" | "certificates">;
+
+/** PEM. Empty: nothing is published yet. */
+function publishedAuthorities({ cluster, children }: Present): string {
+  const { authorityConfigMap } = childNames(cluster.metadata.name);
+  const text = valueAt(children.get(`ConfigMap/${authorityConfigMap}`), "data", key);
+  return typeof text === "string" ? text : "";
+}
+
+const certificatesIn = (pem: string): readonly string[] =>
+  pem.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----\n?/g) ?? [];
+
+/**
+ * PEM. When a cluster changes between the operator's certificates and the user's, the former
+ * authorities stay until all nodes have restarted: until then, some show the former certificate.
+ * With nothing new to publish, the ConfigMap keeps its contents, and only its metadata is updated.
+ */
+export function authoritiesToPublish(observed: Observed): string {
+  const { cluster, pods, certificates } = observed;
+  const next = hasTls(cluster) ? (certificates?.authoritiesText ?? "") : "";
+  if (next === "") return publishedAuthorities(observed);
+  const name = certificateSecretName(cluster);
+  const isSwitching = pods.some(({ certificateSecret = name }) => certificateSecret !== name);
+  if (!isSwitching) return next;
+  const former = certificatesIn(publishedAuthorities(observed));
+  return [next, ...former.filter((one) => !next.includes(one))].join("");
+}
+
+/**
+ * What the operator trusts when it connects to nodes, PEM: also without the ConfigMap, which
+ * somebody may have edited or deleted.
+ */
+export function trustedAuthorities(present: Present): string {
+  const issued = present.certificates?.authoritiesText ?? "";
+  const published = publishedAuthorities(present);
+  return issued === published ? issued : `${issued}${published}`;
+}

@@ -1,0 +1,105 @@
+/** The container of a node: environment, ports, probes and how it is stopped. */
+import type { KVCluster } from "../../api/types.ts";
+import { memberAddresses, nameVariable, nodeContainer, paths, ports } from "../../names.ts";
+import { bytesOf } from "../../quantity.ts";
+import type { DesiredInputs } from "../inputs.ts";
+import type { JsonObject } from "../json.ts";
+import { schemeOf, tlsEnvironment } from "../tls.ts";
+import { volumeMounts } from "./volumes.ts";
+
+/** preStop's program in the image: hands leadership over, bounded, always exits 0. */
+const preStopCommand = ["node", "/app/node/dist/pre-stop.js"];
+
+/**
+ * The main thread's share of the memory limit. The other thread has its own heap, of an eighth
+ * (`storage.heapBytes`). The rest is for RocksDB's caches, sockets and Buffers.
+ */
+const heapShare = 3 / 8;
+/** One of three parts of the space for new objects, up to V8's default. */
+const semiSpaceShare = 1 / 64;
+const semiSpaceMiBMax = 16;
+const mebibyte = 1024 * 1024;
+
+/** Without a limit, V8 chooses by itself. */
+function heapLimit(limit: string | undefined): readonly JsonObject[] {
+  const bytes = limit === undefined ? null : bytesOf(limit);
+  if (bytes === null) return [];
+  const partOf = (share: number): number => Math.floor((bytes * share) / mebibyte);
+  const semiSpaceMiB = Math.min(semiSpaceMiBMax, partOf(semiSpaceShare));
+  const flags = [
+    `--max-old-space-size=${partOf(heapShare)}`,
+    `--max-semi-space-size=${semiSpaceMiB}`,
+  ];
+  return [{ name: "NODE_OPTIONS", value: flags.join(" ") }];
+}
+
+const ownName: JsonObject = {
+  name: nameVariable,
+  valueFrom: { fieldRef: { apiVersion: "v1", fieldPath: "metadata.name" } },
+};
+
+function environment(cluster: KVCluster, own: readonly JsonObject[]): readonly JsonObject[] {
+  const { metadata, spec } = cluster;
+  const addresses = memberAddresses(metadata, `$(${nameVariable})`, schemeOf(cluster));
+  return [
+    ...own,
+    { name: "KVCLUSTER_CONFIG", value: paths.config },
+    { name: "KVCLUSTER_ADVERTISE_PEER_ADDRESS", value: addresses.peerAddress },
+    { name: "KVCLUSTER_ADVERTISE_CLIENT_ADDRESS", value: addresses.clientAddress },
+    ...heapLimit(spec.resources.limits?.["memory"]),
+    ...(spec.podTemplate.env ?? []),
+  ];
+}
+
+const get = (path: string): JsonObject => ({
+  httpGet: { path, port: "metrics", scheme: "HTTP" },
+});
+
+/**
+ * On the metrics port, which answers while the client port is full or drains. Liveness never
+ * depends on the other nodes; readiness follows within seconds, because the Service balances by it.
+ */
+const probes: JsonObject = {
+  // Recovery opens the log and the store; ten minutes are for a volume that is very slow.
+  startupProbe: { ...get("/startupz"), periodSeconds: 2, timeoutSeconds: 2, failureThreshold: 300 },
+  // A node that is busy is not killed for it: one minute without an answer.
+  livenessProbe: { ...get("/livez"), periodSeconds: 10, timeoutSeconds: 5, failureThreshold: 6 },
+  readinessProbe: { ...get("/readyz"), periodSeconds: 2, timeoutSeconds: 2, failureThreshold: 2 },
+};
+
+const defaultSecurityContext: JsonObject = {
+  allowPrivilegeEscalation: false,
+  readOnlyRootFilesystem: true,
+  capabilities: { drop: ["ALL"] },
+};
+
+/**
+ * What every container with the node's image has.
+ * @param variables its own, beginning with the node's name
+ */
+export const baseContainer = (
+  { cluster, image }: DesiredInputs,
+  variables: readonly JsonObject[],
+): JsonObject => ({
+  image,
+  imagePullPolicy: cluster.spec.imagePullPolicy,
+  env: environment(cluster, variables),
+  resources: cluster.spec.resources,
+  securityContext: cluster.spec.podTemplate.containerSecurityContext ?? defaultSecurityContext,
+});
+
+export const buildNodeContainer = (inputs: DesiredInputs): JsonObject => ({
+  name: nodeContainer,
+  ...baseContainer(inputs, [ownName, ...tlsEnvironment(inputs.cluster)]),
+  ports: [
+    { name: "http", containerPort: ports.http, protocol: "TCP" },
+    { name: "peer", containerPort: ports.peer, protocol: "TCP" },
+    { name: "metrics", containerPort: ports.metrics, protocol: "TCP" },
+    ...(inputs.cluster.spec.etcd.enabled
+      ? [{ name: "etcd", containerPort: ports.etcd, protocol: "TCP" }]
+      : []),
+  ],
+  ...probes,
+  lifecycle: { preStop: { exec: { command: preStopCommand } } },
+  volumeMounts: volumeMounts(inputs),
+});

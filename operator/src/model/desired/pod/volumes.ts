@@ -1,0 +1,136 @@
+/** What is mounted into a node: its volume, its configuration, its secrets. */
+import type { KVCluster } from "../../api/types.ts";
+import {
+  childNames,
+  claimTemplate,
+  claimTemplateName,
+  nameVariable,
+  paths,
+  tlsVolume,
+} from "../../names.ts";
+import { issuerFile } from "../config/node-config.ts";
+import type { DesiredInputs } from "../inputs.ts";
+import { isJsonObject, type JsonObject } from "../json.ts";
+import { certificateSecretName, hasTls, memberNames } from "../tls.ts";
+import { hidesOwn } from "./mount-error.ts";
+
+/** The kubelet adds the group's read bit for fsGroup; nobody else may read a secret. */
+const secretMode = 0o400;
+const plainMode = 0o644;
+
+const folderOf = (path: string): string => path.slice(0, path.lastIndexOf("/"));
+const fileOf = (path: string): string => path.slice(path.lastIndexOf("/") + 1);
+
+const configMap = (name: string, configMapName: string): JsonObject => ({
+  name,
+  configMap: { name: configMapName, defaultMode: plainMode },
+});
+
+/** Only the keys that the node needs, whatever else is in the Secret. */
+const secret = (name: string, secretName: string, ...files: readonly string[]): JsonObject => ({
+  name,
+  secret: {
+    secretName,
+    defaultMode: secretMode,
+    items: files.map((file) => ({ key: fileOf(file), path: fileOf(file) })),
+  },
+});
+
+const peerTlsName = "peer-tls";
+const peerKeysName = "peer-keys";
+
+/** Certificates and keys apart: a pod sees all certificates, and no key but its own. */
+function peerTlsVolumes(cluster: KVCluster): readonly JsonObject[] {
+  const { peerCertificatesSecret } = childNames(cluster.metadata.name);
+  const filesOf = (end: string): readonly string[] => memberNames(cluster).map((n) => n + end);
+  return [
+    secret(peerTlsName, peerCertificatesSecret, "ca.crt", ...filesOf(".crt")),
+    secret(peerKeysName, peerCertificatesSecret, ...filesOf(".key")),
+  ];
+}
+
+const tlsFiles = ["tls.crt", "tls.key", "ca.crt"] as const;
+
+function issuerVolumes({ spec }: KVCluster): readonly JsonObject[] {
+  const sources = spec.auth.issuers.flatMap((issuer) => {
+    const reference = (issuer.publicKey ?? issuer.jwks)?.configMapKeyRef;
+    if (reference === undefined) return [];
+    const { name, key } = reference;
+    // Optional: pods start without a ConfigMap or a key that is not there yet.
+    return [{ configMap: { name, items: [{ key, path: issuerFile(issuer) }], optional: true } }];
+  });
+  if (sources.length === 0) return [];
+  return [{ name: "issuers", projected: { defaultMode: plainMode, sources } }];
+}
+
+/** Name of the Secret with the key ring: the user's own, or the generated one. */
+export const keyRingSecretName = ({ metadata, spec }: KVCluster): string =>
+  spec.encryption.secretName ?? childNames(metadata.name).keyRingSecret;
+
+export function volumes({ cluster }: DesiredInputs): readonly JsonObject[] {
+  const names = childNames(cluster.metadata.name);
+  return [
+    configMap("config", names.configMap),
+    configMap("access", names.accessConfigMap),
+    secret("auth", names.authSecret, paths.authSecret),
+    secret("keyring", keyRingSecretName(cluster), paths.keyRing),
+    secret("peer", names.peerSecret, paths.peerSecret),
+    ...(hasTls(cluster) ? [secret(tlsVolume, certificateSecretName(cluster), ...tlsFiles)] : []),
+    ...peerTlsVolumes(cluster),
+    ...issuerVolumes(cluster),
+    ...(cluster.spec.podTemplate.volumes ?? []),
+  ];
+}
+
+/**
+ * The pod's own key among those of all members. A running container keeps the file that it has
+ * started with, so the operator renews certificates and leaves their keys as they are.
+ */
+const peerKeyMount: JsonObject = {
+  name: peerKeysName,
+  mountPath: paths.peerKey,
+  subPathExpr: `$(${nameVariable}).key`,
+  readOnly: true,
+};
+
+/** Name of the volume with a node's data, which changes with each recovery. */
+export const dataVolumeName = ({ status }: KVCluster): string =>
+  claimTemplateName(status?.volumeGeneration);
+
+/** In the spec, the data volume is always called `data`. */
+const toCurrentVolume = (cluster: KVCluster, mount: JsonObject): JsonObject =>
+  mount["name"] === claimTemplate ? { ...mount, name: dataVolumeName(cluster) } : mount;
+
+/** A container of the spec, with its mounts of `data` pointed at the current volume. */
+export function withCurrentVolume(cluster: KVCluster, container: JsonObject): JsonObject {
+  const mounts = container["volumeMounts"];
+  if (!Array.isArray(mounts)) return container;
+  const volumeMounts = mounts.map((mount: unknown) =>
+    isJsonObject(mount) ? toCurrentVolume(cluster, mount) : mount,
+  );
+  return { ...container, volumeMounts };
+}
+
+/** Whole folders but for one key, no `subPath`: only so do changes reach a running pod. */
+export function volumeMounts({ cluster }: DesiredInputs): readonly JsonObject[] {
+  const readOnly = (name: string, mountPath: string): JsonObject => ({
+    name,
+    mountPath,
+    readOnly: true,
+  });
+  return [
+    { name: dataVolumeName(cluster), mountPath: paths.volume },
+    readOnly("config", folderOf(paths.config)),
+    readOnly("access", folderOf(paths.policies)),
+    readOnly("auth", folderOf(paths.authSecret)),
+    readOnly("keyring", folderOf(paths.keyRing)),
+    readOnly("peer", folderOf(paths.peerSecret)),
+    ...(hasTls(cluster) ? [readOnly(tlsVolume, paths.tls)] : []),
+    readOnly(peerTlsName, paths.peerTls),
+    peerKeyMount,
+    ...(issuerVolumes(cluster).length > 0 ? [readOnly("issuers", paths.issuers)] : []),
+    ...(cluster.spec.podTemplate.volumeMounts ?? [])
+      .filter((mount) => !hidesOwn(mount))
+      .map((mount) => toCurrentVolume(cluster, mount)),
+  ];
+}

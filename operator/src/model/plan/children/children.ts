@@ -1,0 +1,152 @@
+/**
+ * Puts the children right: what is missing or differs is applied, what is no longer wanted goes,
+ * claims grow. Asks nothing of the store, so that a store that is away blocks none of it.
+ */
+
+import { childKey } from "../../desired/children.ts";
+import { differencesFrom } from "../../desired/difference.ts";
+import { valueAt } from "../../desired/json.ts";
+import { additionsTo } from "../../desired/pod/additions.ts";
+import { childNames } from "../../names.ts";
+import type { KubeObject, Observed, ObservedClaim } from "../../observed.ts";
+import { compareQuantities } from "../../quantity.ts";
+import type { KubeAction } from "../action.ts";
+import { currentGeneration } from "../recovery/volume-generation.ts";
+import { planCertificates } from "../secrets/certificates.ts";
+import { planKeyRotation } from "../secrets/key-rotation.ts";
+import { planSecrets } from "../secrets/secrets.ts";
+import { describeMutation, isAccepted } from "./mutations.ts";
+import { planOwnership } from "./ownership.ts";
+import { immutableDifference, withIdentityOf } from "./stateful-set-identity.ts";
+
+/** @param desired as `desiredChildren` gives them, in the order in which they are made */
+export function planChildren(
+  observed: Observed,
+  desired: readonly KubeObject[],
+): readonly KubeAction[] {
+  return [
+    ...planSecrets(observed),
+    ...planCertificates(observed),
+    ...planKeyRotation(observed),
+    ...desired.flatMap((object) => planChild(observed, object)),
+    ...planRemovals(observed, desired),
+    ...planOwnership(observed),
+    // Last: a storage class that cannot grow volumes refuses, and must hold up nothing else.
+    ...planResizes(observed),
+  ];
+}
+
+/** The uid of the controller of an object; null when it has none. */
+const controllerOf = ({ metadata }: KubeObject): string | null =>
+  metadata.ownerReferences?.find(({ controller }) => controller === true)?.uid ?? null;
+
+const isOurs = ({ cluster }: Observed, live: KubeObject): boolean =>
+  controllerOf(live) === cluster.metadata.uid;
+
+/**
+ * Children whose names are taken by an object with another controller: `KIND/NAME`. They are left
+ * alone. Those of a KVCluster of this name that was deleted go by themselves within seconds.
+ */
+export function foreignChildren(
+  observed: Observed,
+  desired: readonly KubeObject[],
+): readonly string[] {
+  return desired.map(childKey).filter((key) => {
+    const live = observed.children.get(key);
+    return live !== undefined && isForeign(observed, live);
+  });
+}
+
+/** Children that aren't as wanted, and won't be, because the API server changes what is applied. */
+export const mutatedChildren = (
+  { children, mutations }: Observed,
+  desired: readonly KubeObject[],
+): readonly string[] =>
+  desired.flatMap((object) => {
+    const live = children.get(childKey(object));
+    const mutation = mutations.get(childKey(object));
+    if (live === undefined || mutation === undefined) return [];
+    const differences = differencesFrom(object, live);
+    const isLasting = differences.length > 0 && isAccepted(mutation, object, differences);
+    return isLasting ? [describeMutation(object, mutation)] : [];
+  });
+
+const isForeign = (observed: Observed, live: KubeObject): boolean =>
+  controllerOf(live) !== null && !isOurs(observed, live);
+
+const isDeleting = ({ metadata }: KubeObject): boolean => metadata.deletionTimestamp !== undefined;
+
+function planChild(observed: Observed, object: KubeObject): readonly KubeAction[] {
+  const live = observed.children.get(childKey(object));
+  if (live === undefined) return [{ type: "apply", object, isNew: true, why: "created" }];
+  // What is going must be gone before it can be made anew: the next pass does it.
+  if (isForeign(observed, live) || isDeleting(live)) return [];
+  const differences = differencesFrom(object, live);
+  const [first] = differences;
+  if (first === undefined) return [];
+  if (isAccepted(observed.mutations.get(childKey(object)), object, differences)) return [];
+  const replacement = planReplacement(observed, object, live);
+  if (replacement !== null) return replacement;
+  const overwrite = additionsTo(object, live)?.patch;
+  const why = first.message;
+  return [{ type: "apply", object, ...(overwrite === undefined ? {} : { overwrite }), why }];
+}
+
+/** What no apply can put right because the field is immutable. */
+function planReplacement(
+  observed: Observed,
+  object: KubeObject,
+  live: KubeObject,
+): readonly KubeAction[] | null {
+  if (object.kind === "StatefulSet") {
+    const why = immutableDifference(object, live);
+    const { uid } = live.metadata;
+    if (why === null || uid === undefined) return null;
+    // After a recovery, any pods that it has are old members. Its successor must not adopt them.
+    if ((observed.statefulSet?.volumeGeneration ?? 1) < currentGeneration(observed)) {
+      return [{ type: "deleteChild", object: live, why: "a recovery replaced its volumes" }];
+    }
+    // A quota or a policy may forbid it forever: whatever can be changed in place comes first.
+    const changes = planChild(observed, withIdentityOf(live, object));
+    return changes.length > 0 ? changes : [{ type: "orphanStatefulSet", uid, object, why }];
+  }
+  const address = valueAt(live, "spec", "clusterIP");
+  if (valueAt(object, "spec", "clusterIP") !== "None" || address === "None") return null;
+  return [{ type: "deleteChild", object: live, why: `spec.clusterIP is ${address}, wanted None` }];
+}
+
+/** Children that the spec or the API server's kinds can switch off: `KIND/NAME`. */
+function optionalChildren({ cluster, capabilities }: Observed): readonly string[] {
+  const names = childNames(cluster.metadata.name);
+  return [
+    `NetworkPolicy/${names.networkPolicy}`,
+    `ConfigMap/${names.dashboard}`,
+    ...(capabilities.serviceMonitor ? [`ServiceMonitor/${names.serviceMonitor}`] : []),
+    ...(capabilities.prometheusRule ? [`PrometheusRule/${names.prometheusRule}`] : []),
+  ];
+}
+
+function planRemovals(observed: Observed, desired: readonly KubeObject[]): readonly KubeAction[] {
+  const wanted = new Set(desired.map(childKey));
+  return optionalChildren(observed).flatMap((key): readonly KubeAction[] => {
+    const live = observed.children.get(key);
+    if (wanted.has(key) || live === undefined) return [];
+    if (!isOurs(observed, live) || isDeleting(live)) return [];
+    return [{ type: "deleteChild", object: live, why: "switched off" }];
+  });
+}
+
+function planResizes({ cluster, claims }: Observed): readonly KubeAction[] {
+  const { size } = cluster.spec.storage;
+  return claims
+    .filter(({ isDeleting: isGoing, phase }) => !isGoing && phase === "Bound")
+    .filter((claim) => isResizable(claim, size))
+    .map(({ name }) => ({ type: "resizeClaim", claim: name, size }));
+}
+
+/** A request shrinks only if its volume has not grown yet, and stays above what the volume has. */
+function isResizable({ requested, capacity }: ObservedClaim, size: string): boolean {
+  const change = compareQuantities(size, requested) ?? 0;
+  if (change >= 0) return change > 0;
+  return capacity !== null && (compareQuantities(size, capacity) ?? 0) > 0;
+}

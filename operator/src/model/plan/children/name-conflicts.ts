@@ -1,0 +1,22 @@
+/**
+ * Secrets and volume claims of others that have the name of one of ours. They are left alone, and
+ * no pod may start with them: the StatefulSet would mount them by name.
+ */
+import { childLabels, clusterLabel } from "../../names.ts";
+import type { Observed } from "../../observed.ts";
+
+/**
+ * What to do about each, in words. Never to delete it: it may be ours and have lost its label.
+ */
+export function nameConflicts({ cluster, strangers }: Observed): readonly string[] {
+  const { name } = cluster.metadata;
+  return [...strangers].sort().map((key) => {
+    const [kind = "", object = ""] = key.split("/");
+    const labels = Object.entries(kind === "Secret" ? { [clusterLabel]: name } : childLabels(name));
+    const command = labels.map(([label, value]) => `${label}=${value}`).join(" ");
+    return (
+      `${kind} ${object} lacks the label of this KVCluster, so no pod starts with it: if it is ` +
+      `meant for ${name}, kubectl label ${kind} ${object} ${command}; if not, free the name`
+    );
+  });
+}

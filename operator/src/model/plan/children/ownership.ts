@@ -1,0 +1,98 @@
+/**
+ * Whether claims and generated Secrets go with the KVCluster, as `retention.whenDeleted` says: an
+ * owner reference makes them go, none lets them stay. The same action sets their labels and
+ * annotations, among them those that exclude them from pruning.
+ */
+import type { KVCluster, Retention } from "../../api/types.ts";
+import { isOwnedByRetention } from "../../desired/child-metadata.ts";
+import type { Observed, ObservedClaim, ObservedOwnership } from "../../observed.ts";
+import type { KubeAction } from "../action.ts";
+import { isGoing } from "../facts/store-views.ts";
+import { neededSecrets } from "../secrets/secrets.ts";
+import { describeMutation, explains } from "./mutations.ts";
+
+/**
+ * What is true of the claims and Secrets there are: `Retain` only once none has to be disowned. The
+ * deletion of a KVCluster waits for it (charts/kvcluster-operator/templates/retention-policy.yaml).
+ */
+export function appliedRetention(observed: Observed): Retention {
+  const { cluster, claims } = observed;
+  const owned = [...claims, ...generatedSecrets(observed)]
+    .filter(({ isOwned, isDoomed }) => isOwned || isDoomed === true)
+    .map(({ name }) => name);
+  const isLeft = planOwnership(observed).some(
+    (action) => action.type === "setOwned" && !action.isOwned && owned.includes(action.name),
+  );
+  return isLeft ? "Delete" : cluster.spec.storage.retention.whenDeleted;
+}
+
+export function planOwnership(observed: Observed): readonly KubeAction[] {
+  const { cluster, claims } = observed;
+  const isOwned = isOwnedByRetention(cluster);
+  return [
+    ...generatedSecrets(observed)
+      .filter((live) => {
+        const isRight = live.isOwned === isOwned && live.isDoomed !== true;
+        return !isRight || lacksMetadata(observed, "Secret", live);
+      })
+      .map(({ name }) => ({ type: "setOwned", kind: "Secret", name, isOwned }) as const),
+    ...claims
+      .filter((claim) => !isGoing(claim))
+      .filter(
+        (claim) =>
+          claim.isOwned !== isClaimOwned(cluster, claim) ||
+          lacksMetadata(observed, "PersistentVolumeClaim", claim),
+      )
+      .map((claim) => patchClaim(cluster, claim)),
+  ];
+}
+
+/** Updates the copy of the status on the claims (api/saved-status.ts). */
+export const planSavedStatus = (observed: Observed): readonly KubeAction[] =>
+  observed.claims
+    .filter((claim) => !isGoing(claim))
+    .filter(({ name, unsaved = [] }) =>
+      lacksMetadata(observed, "PersistentVolumeClaim", { name, lacks: unsaved }),
+    )
+    .map((claim) => patchClaim(observed.cluster, claim));
+
+/** The existing Secrets that the operator generated, including those with certificates. */
+const generatedSecrets = ({
+  cluster,
+  secrets,
+  certificates,
+}: Observed): readonly ObservedOwnership[] => [
+  ...neededSecrets(cluster).flatMap(({ name, contents }) =>
+    contents === null ? [] : (secrets.get(name) ?? []),
+  ),
+  ...(certificates?.secrets ?? []),
+];
+
+/** An unfinished restore's claim is deleted with the KVCluster, so that the next can start over. */
+const isClaimOwned = (cluster: KVCluster, { isForRestore }: ObservedClaim): boolean =>
+  isOwnedByRetention(cluster) || (isForRestore === true && cluster.status?.clusterId === undefined);
+
+const patchClaim = (cluster: KVCluster, claim: ObservedClaim): KubeAction => ({
+  type: "setOwned",
+  kind: "PersistentVolumeClaim",
+  name: claim.name,
+  isOwned: isClaimOwned(cluster, claim),
+});
+
+/** Claims whose labels and annotations a webhook changes. */
+export const mutatedClaims = ({ claims, mutations }: Observed): readonly string[] =>
+  claims.flatMap(({ name, lacks = [] }) => {
+    const kind = "PersistentVolumeClaim";
+    const mutation = mutations.get(`${kind}/${name}`);
+    if (mutation === undefined || lacks.length === 0) return [];
+    return explains(mutation, lacks)
+      ? [describeMutation({ kind, metadata: { name } }, mutation)]
+      : [];
+  });
+
+/** A webhook may refuse them: it would do so again. */
+const lacksMetadata = (
+  { mutations }: Observed,
+  kind: "PersistentVolumeClaim" | "Secret",
+  { name, lacks = [] }: Pick<ObservedClaim, "name" | "lacks">,
+): boolean => lacks.length > 0 && !explains(mutations.get(`${kind}/${name}`), lacks);

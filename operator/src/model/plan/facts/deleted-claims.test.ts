@@ -1,0 +1,122 @@
+/** After a mistaken `kubectl delete pvc`, each volume exists for as long as its pod. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { begin, condition, type Life, run, told } from "../../../../testing/model/plan/life.ts";
+import { makeSpec } from "../../../../testing/model/plan/plan.ts";
+import { answer } from "../../../../testing/model/plan/steps.ts";
+import { replaceMember } from "../steps/replace-member.ts";
+import { stuckPods } from "../steps/stuck-pods.ts";
+
+function deleteClaims({ world }: Life): void {
+  for (const claim of world.kubernetes.claims) claim.isDeleting = true;
+  world.remember();
+}
+
+/** The simulated world throws when a majority of the data is lost. */
+function isWhole({ world }: Life): boolean {
+  const { claims } = world.kubernetes;
+  return (
+    claims.length === 3 && claims.every(({ isDeleting, disk }) => !isDeleting && disk !== null)
+  );
+}
+
+test("members on deleted claims are replaced one at a time, and the store serves on", () => {
+  const life = begin();
+  told(life);
+  deleteClaims(life);
+  run(life, 1);
+  assert.equal(condition(life, "Degraded"), "True ClaimDeleted");
+  for (let pass = 0; pass < 200; pass++) {
+    run(life, 1);
+    assert.ok(life.world.store.leader !== null, `no quorum after ${pass} passes`);
+    assert.ok(life.world.store.voters().length >= 2);
+  }
+  assert.ok(isWhole(life));
+  assert.equal(condition(life, "Degraded"), "False AsExpected");
+  const [first = ""] = told(life).filter((text) => text.startsWith("ClaimDeleted:"));
+  assert.match(first, /demo-0: volume claim data-demo-0 was deleted, and its data exists only as/);
+});
+
+test("scaling to zero waits until no volume would go with its pod", () => {
+  const life = begin();
+  deleteClaims(life);
+  life.world.editSpec({ replicas: 0 });
+  run(life, 200);
+  assert.equal(life.world.kubernetes.pods.length, 0);
+  assert.equal(condition(life, "Available"), "False Hibernated");
+  life.world.editSpec({ replicas: 3 });
+  run(life, 80);
+  assert.ok(isWhole(life));
+  assert.equal(condition(life, "Available"), "True QuorumHealthy");
+});
+
+test("a scale-down keeps the members whose data outlives their pods", () => {
+  const life = begin({ repair: { ...makeSpec().repair, enabled: false } });
+  const [first] = life.world.kubernetes.claims;
+  assert.ok(first !== undefined);
+  first.isDeleting = true;
+  life.world.editSpec({ replicas: 1 });
+  run(life, 80);
+  assert.equal(life.world.store.voters().length, 3);
+  assert.match(
+    told(life).join(),
+    /ScaleDownBlocked: .*without demo-2 too much data would go with pods: .* of demo-0 were/,
+  );
+  life.world.editSpec({ repair: makeSpec().repair });
+  run(life, 200);
+  assert.deepEqual(
+    life.world.kubernetes.claims.map(({ ordinal, isDeleting }) => `${ordinal} ${isDeleting}`),
+    ["0 false"],
+  );
+});
+
+test("a single node can't be replaced: it is kept, and the message says what to do", () => {
+  const life = begin({ replicas: 1 });
+  deleteClaims(life);
+  for (const replicas of [1, 0]) {
+    life.world.editSpec({ replicas, image: "kv:2" });
+    run(life, 80);
+    assert.equal(life.world.restartsByUs, 0);
+    const { message = "" } = life.world.cluster.status?.conditions?.[1] ?? {};
+    assert.match(message, /it is the only voter. Set spec.replicas to 3 for a while/);
+  }
+  life.world.editSpec({ replicas: 3 });
+  run(life, 200);
+  assert.ok(isWhole(life));
+  assert.equal(condition(life, "Progressing"), "False AsSpecified");
+});
+
+test("once more nodes are wanted, a single node waits for them and asks for nothing", () => {
+  const life = begin({ replicas: 1 });
+  deleteClaims(life);
+  life.world.kubernetes.podsMax = 1;
+  life.world.editSpec({ replicas: 3 });
+  run(life, 20);
+  assert.equal(condition(life, "Progressing"), "True Replacing");
+  assert.doesNotMatch(JSON.stringify(life.world.cluster.status), /Set spec.replicas/);
+});
+
+test("a pod that crashes stays while it is all that keeps the data of a member", () => {
+  const crashing = { revision: "old", isReady: false, problem: "CrashLoopBackOff" } as const;
+  const doomed = { isDeleting: true };
+  const nodes = { 0: "unreachable", 1: "unreachable", 2: "unreachable" } as const;
+  const scene = {
+    ...{ leader: null, nodes, podChanges: { 0: crashing, 1: crashing, 2: crashing } },
+    claimChanges: { 0: doomed, 1: doomed, 2: doomed },
+  };
+  assert.match(
+    String(answer(stuckPods, scene)),
+    /^blocked RollFailing: .* and stay: .*data-demo-2/,
+  );
+  assert.deepEqual(answer(stuckPods, { ...scene, claimChanges: { 0: doomed, 1: doomed } }), [
+    "deletePod demo-2",
+  ]);
+});
+
+test("clients notice nothing: a leader hands over, and a node leaves the Service first", () => {
+  const claimChanges = { 2: { isDeleting: true } };
+  assert.deepEqual(answer(replaceMember, { claimChanges }), ["drainNode demo-2"]);
+  assert.deepEqual(answer(replaceMember, { claimChanges, leader: 2 }), [
+    "transferLeadership demo-0",
+  ]);
+});

@@ -1,0 +1,172 @@
+/**
+ * What follows from one observation, derived once: who leads, who the members are and how each
+ * fares, what stands at each ordinal. Steps and conditions read this, never `Observed`.
+ */
+import type { ClusterStatus } from "@kvcluster/protocol";
+import type {
+  EncryptionStatus,
+  KVCluster,
+  KVClusterSpec,
+  Retention,
+  StorageMoveStatus,
+  TlsStatus,
+} from "../../api/types.ts";
+import type {
+  Observed,
+  ObservedCertificates,
+  ObservedPod,
+  ObservedRestorePod,
+  ObservedStatefulSet,
+  RejectedPod,
+} from "../../observed.ts";
+import { appliedRetention } from "../children/ownership.ts";
+import { replicasOf, wantedReplicas } from "../children/replicas.ts";
+import { type Recovery, recoveryOf } from "../recovery/state.ts";
+import { tlsStatusOf } from "../secrets/certificates.ts";
+import { encryptionStatusOf } from "../secrets/key-rotation.ts";
+import { startFaults } from "../secrets/secrets.ts";
+import { type Place, placesOf } from "./instances.ts";
+import { type MemberFact, membersOf } from "./member-facts.ts";
+import { inheritedStatus } from "./recreation.ts";
+import { type RestoreState, restoreStateOf } from "./restore-state.ts";
+import { extraMembers, storageMoveOf } from "./storage-move.ts";
+import { storeViewsOf } from "./store-views.ts";
+
+export interface Quorum {
+  readonly voters: number;
+  readonly healthy: number;
+  /** A majority of `voters`. */
+  readonly needed: number;
+}
+
+export interface Facts {
+  readonly cluster: KVCluster;
+  /**
+   * As the user wants it; `replicas` is above 0 while stopping the nodes would lose data, and
+   * includes the extra member of a move to another storage class.
+   */
+  readonly spec: KVClusterSpec;
+  /** ms since the epoch. */
+  readonly now: number;
+  /** False in a plan that is made before the nodes were asked. */
+  readonly isSurveyed: boolean;
+  /** Recorded, or found on the nodes; null: there is no store yet. */
+  readonly clusterId: string | null;
+  /** ID of the cluster whose retained claims a recreated KVCluster found, until it has an ID. */
+  readonly inheritedId: string | null;
+  /** Nodes tell of more than one cluster, and none is recorded. */
+  readonly conflictingIds: readonly string[];
+  /** The leader's own answer; null when none is known for sure. */
+  readonly leaderView: ClusterStatus | null;
+  /** By ordinal. The leader's answer, else what the status remembers of it. */
+  readonly members: readonly MemberFact[];
+  readonly quorum: Quorum;
+  /** Ordinals with a pod or a claim, ascending. */
+  readonly places: readonly Place[];
+  readonly statefulSet: ObservedStatefulSet | null;
+  readonly rejectedPods: readonly RejectedPod[];
+  /** Revision that every pod should have; null while the controller has not told it. */
+  readonly updateRevision: string | null;
+  /** When pods were made whose members get no other certificates; null: none was. */
+  readonly formerKeys: ObservedCertificates["formerKeys"] | null;
+  /** Why a pod that starts now would hang or fail, in words. */
+  readonly startFaults: readonly string[];
+  /** Replicas that the StatefulSet is to have. */
+  readonly replicas: number;
+  readonly whenDeleted: Retention;
+  readonly storageMove: StorageMoveStatus | null;
+  readonly tls: TlsStatus;
+  /** Left out: keys aren't rotated. */
+  readonly encryption: EncryptionStatus | undefined;
+  readonly restore: RestoreState | null;
+  readonly restorePod: ObservedRestorePod | null;
+  readonly recovery: Recovery | null;
+}
+
+export const quorumOf = (voters: number): number => Math.floor(voters / 2) + 1;
+
+export function factsOf(observed: Observed): Facts {
+  const { cluster, statefulSet } = observed;
+  const store = storeViewsOf(observed);
+  const places = placesOf(observed, store);
+  const members = membersOf(cluster, store, places);
+  // A quorum can return after a request was accepted, for example while the KVCluster is paused.
+  const isServing = (statefulSet?.replicas ?? 0) > 0 && hasRespondingQuorum(members);
+  const recovery = isServing ? null : recoveryOf(observed);
+  const storageMove = storageMoveOf(observed, members);
+  const wanted = wantedReplicas(observed, store) + extraMembers(cluster, storageMove);
+  return {
+    cluster,
+    spec: { ...cluster.spec, replicas: wanted },
+    now: observed.now,
+    isSurveyed: observed.nodes.length > 0 || observed.pods.every(({ ip }) => ip === null),
+    clusterId: store.clusterId,
+    inheritedId: inheritedStatus(observed)?.clusterId ?? null,
+    conflictingIds: store.conflict,
+    leaderView: store.leaderView,
+    members,
+    quorum: countQuorum(members),
+    places,
+    statefulSet,
+    rejectedPods: observed.rejectedPods,
+    updateRevision: revisionOf(statefulSet),
+    formerKeys: observed.certificates?.formerKeys ?? null,
+    startFaults: startFaults(observed),
+    replicas: recovery === null ? replicasOf(observed, store, wanted) : 0,
+    whenDeleted: appliedRetention(observed),
+    storageMove,
+    tls: tlsStatusOf(observed),
+    encryption: encryptionStatusOf(observed),
+    restore: restoreStateOf(observed, store.clusterId),
+    restorePod: observed.restorePod,
+    recovery,
+  };
+}
+
+/** Among `members`, by the health of each voter. */
+export function countQuorum(members: readonly MemberFact[]): Quorum {
+  const voters = members.filter(({ isVoter }) => isVoter);
+  const healthy = voters.filter(({ isHealthy }) => isHealthy).length;
+  return { voters: voters.length, healthy, needed: quorumOf(voters.length) };
+}
+
+function hasRespondingQuorum(members: readonly MemberFact[]): boolean {
+  const voters = members.filter(({ isVoter }) => isVoter);
+  return voters.filter(({ takesPart }) => takesPart).length >= quorumOf(voters.length);
+}
+
+/** Whether the voters that stay are a healthy majority of themselves without this member. */
+export function isSafeWithout({ members }: Facts, removed: MemberFact): boolean {
+  const rest = countQuorum(members.filter(({ nodeId }) => nodeId !== removed.nodeId));
+  return rest.voters > 0 && rest.healthy >= rest.needed;
+}
+
+function revisionOf(statefulSet: ObservedStatefulSet | null): string | null {
+  if (statefulSet === null || statefulSet.isDeleting) return null;
+  const isSeen = statefulSet.observedGeneration >= statefulSet.generation;
+  return isSeen ? statefulSet.updateRevision : null;
+}
+
+/** Ordinals that the spec asks for. */
+export const isWanted = ({ spec }: Facts, ordinal: number): boolean => ordinal < spec.replicas;
+
+export const memberAt = ({ members }: Facts, place: Place): MemberFact | null =>
+  members.find(({ name }) => name === place.name) ?? null;
+
+/** Whether its node would have something else after a restart that it needs. */
+export const isOutdated = (facts: Facts, { pod }: Place): boolean =>
+  facts.updateRevision !== null &&
+  pod !== null &&
+  (pod.revision !== facts.updateRevision || hasFormerKey(facts, pod));
+
+function hasFormerKey({ formerKeys }: Facts, { createdAt = 0 }: ObservedPod): boolean {
+  if (formerKeys == null) return false;
+  return formerKeys.from <= createdAt && createdAt < formerKeys.until;
+}
+
+export const leaderOf = ({ members }: Facts): MemberFact | null =>
+  members.find(({ isLeader }) => isLeader) ?? null;
+
+/** `2 of 3 voters are healthy, 2 are needed` */
+export const describeQuorum = ({ voters, healthy, needed }: Quorum): string =>
+  `${healthy} of ${voters} voters are healthy, ${needed} are needed`;

@@ -1,0 +1,72 @@
+/**
+ * Distinguishes a quorum that can return from one that can't. A voter that is down may come back.
+ * One that has lost its data never votes again, and only a quorum could replace it.
+ */
+
+import { DEGRADED_AFTER_MS } from "../limits.ts";
+import { type Facts, quorumOf } from "./facts.ts";
+import type { MemberFact } from "./member-facts.ts";
+
+type Member = Pick<MemberFact, "name" | "nodeId">;
+
+/** Why a member's data is gone or unusable. Returns null if it may still exist. */
+export function whyDataIsGone(facts: Facts, { name, nodeId }: Member): string | null {
+  const place = facts.places.find((one) => one.name === name);
+  const standing = place?.standing;
+  if (standing === "blank" || standing === "corrupt") return `${name} is ${standing}`;
+  if (standing === "foreign") return `${name} has the data of another cluster`;
+  // The member list may predate this node's removal, which has lowered the quorum.
+  if (standing === "removed") return null;
+  if (place?.nodeId != null) return place.nodeId === nodeId ? null : `${name} has another node ID`;
+  return hasNoVolume(facts, name) ? `${name} has lost its volume` : null;
+}
+
+/** A member's claim was bound once, so an unbound one is new. Caches get time to catch up. */
+function hasNoVolume({ now, rejectedPods, places }: Facts, name: string): boolean {
+  const isOld = (since: number): boolean => now - since > DEGRADED_AFTER_MS;
+  const claim = places.find((place) => place.name === name)?.claim ?? null;
+  if (claim === null) {
+    return rejectedPods.some((pod) => pod.name === name && pod.why !== null && isOld(pod.since));
+  }
+  return claim.phase === "Lost" || (claim.isUnprovisioned === true && isOld(claim.createdAt));
+}
+
+const mayFormQuorum = (facts: Facts, voters: readonly Member[]): boolean =>
+  voters.filter((voter) => whyDataIsGone(facts, voter) === null).length >= quorumOf(voters.length);
+
+/**
+ * Without a leader, the member list comes from the status and may be out of date: leaders promote
+ * learners on their own. These are the sets of voters that the nodes may be using instead.
+ */
+function otherVoterSets(facts: Facts): readonly (readonly Member[])[] {
+  const reported = facts.places.flatMap(({ standing, node }) => {
+    if (standing !== "joined" || node?.type !== "answered" || node.status === null) return [];
+    const voters = node.status.members.filter(({ role }) => role === "voter");
+    return [voters.map(({ name, id }) => ({ name, nodeId: id }))];
+  });
+  const mayExist = (member: Member): boolean => whyDataIsGone(facts, member) === null;
+  const isAnySilent = facts.members.some((member) => !member.takesPart && mayExist(member));
+  const promoted = facts.members.filter((member) => member.isVoter || mayExist(member));
+  return isAnySilent ? [...reported, promoted] : reported;
+}
+
+/**
+ * Explains why waiting won't bring the quorum back, and what to do instead. Returns null if enough
+ * voters may still have their data.
+ */
+export function whyRecoveryIsRequired(facts: Facts): string | null {
+  const { members, quorum, cluster } = facts;
+  const lost = members.flatMap((member) => (member.isVoter && whyDataIsGone(facts, member)) || []);
+  const left = quorum.voters - lost.length;
+  if (lost.length === 0 || left >= quorum.needed) return null;
+  if (otherVoterSets(facts).some((voters) => mayFormQuorum(facts, voters))) return null;
+  const { name, namespace } = cluster.metadata;
+  const survivors = members.filter((member) => whyDataIsGone(facts, member) === null);
+  const remedy =
+    survivors.length === 0
+      ? "No member has usable data: restore a backup (docs/operations/backup.md)"
+      : `Don't delete the volumes of ${survivors.map((member) => member.name).join(", ")}. ` +
+        `To recover from them, run: kubectl kv recover ${name} -n ${namespace}`;
+  const count = `at most ${left} of ${quorum.voters} voters have their data`;
+  return `${count}, ${quorum.needed} are needed; ${lost.join("; ")}. Waiting won't help. ${remedy}`;
+}

@@ -1,0 +1,75 @@
+/**
+ * The state of a move to another storage class: which members are left, and whether the cluster has
+ * an extra member for it. The extra member proves that the class works before any member gives up
+ * its volume, and it keeps the number of voters at `spec.replicas` or above throughout.
+ */
+import type { KVCluster, StorageMoveStatus } from "../../api/types.ts";
+import { requestedClassOf } from "../../desired/stateful-set.ts";
+import { membersMax } from "../../desired/tls.ts";
+import { podName } from "../../names.ts";
+import type { Observed, ObservedClaim } from "../../observed.ts";
+import type { MemberFact } from "./member-facts.ts";
+
+/**
+ * Whether the spec names a class that the claim doesn't have. A claim that asked for the class
+ * counts as having it: if a webhook substitutes another, a new claim would be no different.
+ */
+export function hasWrongClass(cluster: KVCluster, claim: ObservedClaim): boolean {
+  const wanted = cluster.spec.storage.storageClassName;
+  if (wanted === undefined || claim.requestedClass === requestedClassOf(cluster)) return false;
+  return (claim.storageClassName ?? "") !== wanted;
+}
+
+/** Like `hasWrongClass`, but also true if the claim asked for a class and the spec names none. */
+export function hasFormerClass(cluster: KVCluster, claim: ObservedClaim): boolean {
+  if (cluster.spec.storage.storageClassName !== undefined) return hasWrongClass(cluster, claim);
+  return claim.requestedClass !== undefined && claim.requestedClass !== requestedClassOf(cluster);
+}
+
+/** Whether claims that are created now get the class of the spec. */
+export const isTemplateCurrent = ({
+  cluster,
+  statefulSet,
+}: Pick<Observed, "cluster" | "statefulSet">): boolean =>
+  statefulSet?.isDeleting === false && statefulSet.requestedClass === requestedClassOf(cluster);
+
+/** Null if no move is wanted or under way. */
+export function storageMoveOf(
+  observed: Observed,
+  members: readonly MemberFact[],
+): StorageMoveStatus | null {
+  const { cluster } = observed;
+  const { replicas } = cluster.spec;
+  const before = cluster.status?.storageMove;
+  const misplaced = members.filter(
+    ({ place }) => place?.claim != null && hasWrongClass(cluster, place.claim),
+  );
+  const remaining = misplaced.map(({ name }) => name);
+  if (replicas === 0) {
+    // The move continues when the cluster wakes up.
+    return before === undefined && remaining.length === 0 ? null : { ...before, remaining };
+  }
+  const isRegular = ({ ordinal }: MemberFact): boolean => ordinal !== null && ordinal < replicas;
+  const isStarted = before?.extraMember !== undefined;
+  const voters = members.filter((member) => member.isVoter && isRegular(member));
+  // The extra member stays until the last member that moved is a voter again.
+  const isFinishing = isStarted && voters.length < replicas;
+  if (!misplaced.some(isRegular) && !isFinishing) return null;
+  const hasExtra = replicas < membersMax && (isStarted || canStart(observed, members));
+  const extraMember = podName(cluster.metadata.name, replicas);
+  return hasExtra ? { remaining, extraMember } : { remaining };
+}
+
+/**
+ * The status has to announce the move first. From then on, the operator checks that nobody else has
+ * a claim with the extra member's name.
+ */
+function canStart(observed: Observed, members: readonly MemberFact[]): boolean {
+  const { spec, status } = observed.cluster;
+  if (spec.paused || spec.updatePolicy.pause || status?.storageMove === undefined) return false;
+  return isTemplateCurrent(observed) && members.some(({ isLeader }) => isLeader);
+}
+
+/** The number of members that a move adds to `spec.replicas`. */
+export const extraMembers = ({ spec }: KVCluster, move: StorageMoveStatus | null): number =>
+  spec.replicas > 0 && move?.extraMember !== undefined ? 1 : 0;

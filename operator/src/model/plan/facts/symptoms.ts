@@ -1,0 +1,49 @@
+/**
+ * Grace periods. A symptom is a state that is normal for a moment and a problem if it lasts.
+ * Kubernetes has no timestamp for most of them, so `status.symptoms` records when the operator
+ * first saw each one. A symptom that is absent in one pass starts over.
+ */
+import { statusLimits } from "../../api/status-schema.ts";
+import type { KVClusterStatus } from "../../api/types.ts";
+import { formatTime, parseTime } from "../../time.ts";
+import { STUCK_AFTER_MS } from "../limits.ts";
+
+export interface Grace {
+  /** Identifies the symptom from pass to pass, such as `PodNotReady/demo-1`. */
+  readonly symptom: string;
+  readonly ms: number;
+}
+
+/** A majority of the voters runs, and the operator knows no leader. Elections take seconds. */
+export const leaderless: Grace = { symptom: "NoLeader", ms: STUCK_AFTER_MS };
+
+/** The node in a pod is ready, and the pod isn't. */
+export const podNotReady = (pod: string): string => `PodNotReady/${pod}`;
+
+export interface History {
+  /** The status that the KVCluster has now. */
+  readonly live: KVClusterStatus | undefined;
+  /** ms since the epoch. */
+  readonly now: number;
+}
+
+/** A time in the future was written by a wrong clock, and would extend the grace period. */
+function firstSeen({ live, now }: History, symptom: string): number {
+  const recorded = live?.symptoms?.find(({ name }) => name === symptom);
+  return Math.min(now, parseTime(recorded?.since ?? "") ?? now);
+}
+
+/** Whether a symptom that is present now has outlasted its grace period. */
+export const hasLasted = (history: History, { symptom, ms }: Grace): boolean =>
+  history.now - firstSeen(history, symptom) >= ms;
+
+/** The `symptoms` field of a status in which exactly these symptoms are present. */
+export function recordSymptoms(
+  history: History,
+  present: readonly string[],
+): Pick<KVClusterStatus, "symptoms"> {
+  const symptoms = [...new Set(present)]
+    .slice(0, statusLimits.symptoms)
+    .map((name) => ({ name, since: formatTime(firstSeen(history, name)) }));
+  return symptoms.length === 0 ? {} : { symptoms };
+}

@@ -1,0 +1,93 @@
+/** The certificates of the nodes: which there are, when they are renewed and when they expire. */
+import type { KVCluster, TlsStatus } from "../../api/types.ts";
+import { valueAt } from "../../desired/json.ts";
+import {
+  certificateSecretName,
+  clientsCertificate,
+  foreignCertificate,
+  memberNames,
+  needsClientsCertificate,
+  tlsModeOf,
+  usedModeOf,
+} from "../../desired/tls.ts";
+import { childNames } from "../../names.ts";
+import type { Observed } from "../../observed.ts";
+import { formatTime } from "../../time.ts";
+import type { KubeAction } from "../action.ts";
+import { durationMs, type Lifetime, planRenewal, type RenewalWants } from "./renewal.ts";
+
+/** What the operator issues for a cluster. */
+export const renewalWants = (cluster: KVCluster, now: number): RenewalWants => ({
+  now,
+  lifetimeMs: durationMs(cluster.spec.tls.certificateLifetime),
+  names: [
+    ...(needsClientsCertificate(cluster) ? [clientsCertificate] : []),
+    ...memberNames(cluster),
+  ],
+});
+
+export function planCertificates(observed: Observed): readonly KubeAction[] {
+  const { cluster, certificates, now, strangers } = observed;
+  const wants = renewalWants(cluster, now);
+  if (certificates === undefined) return [];
+  const own = childNames(cluster.metadata.name);
+  const names = [own.authoritySecret, own.certificateSecret, own.peerCertificatesSecret];
+  if (names.some((name) => strangers.has(`Secret/${name}`))) return [];
+  const renewal = planRenewal(certificates, wants);
+  return renewal === null ? [] : [{ type: "renewCertificates", why: renewal.why }];
+}
+
+/** Why a pod that starts now would wait for its certificates, or show one that isn't valid. */
+export function certificateFaults({ cluster, certificates, now }: Observed): readonly string[] {
+  if (certificates === undefined) return [];
+  const present = new Set(certificates.certificates.map(({ name }) => name));
+  const own = childNames(cluster.metadata.name);
+  const secretOf = (name: string): string =>
+    name === clientsCertificate ? own.certificateSecret : own.peerCertificatesSecret;
+  const missing = renewalWants(cluster, now).names.filter((name) => !present.has(name));
+  const foreign = certificates.certificates.find(({ name }) => name === foreignCertificate);
+  return [
+    ...[...new Set(missing.map(secretOf))].map((name) => `Secret ${name} is being made`),
+    ...(foreign === undefined || (foreign.notBefore <= now && now < foreign.notAfter)
+      ? []
+      : [`Secret ${certificateSecretName(cluster)}: tls.crt is valid ${lifetimeText(foreign)}`]),
+  ];
+}
+
+const lifetimeText = ({ notBefore, notAfter }: Lifetime): string =>
+  `from ${formatTime(notBefore)} until ${formatTime(notAfter)} only`;
+
+/** Why cert-manager issues nothing, in words that say what to do. */
+export function certManagerFaults({
+  cluster,
+  capabilities,
+  children,
+}: Observed): readonly string[] {
+  if (tlsModeOf(cluster) !== "CertManager") return [];
+  if (capabilities.certificate !== true) {
+    return [
+      "spec.tls.mode is CertManager, and Kubernetes has no Certificates: install cert-manager",
+    ];
+  }
+  const name = certificateSecretName(cluster);
+  const conditions = valueAt(children.get(`Certificate/${name}`), "status", "conditions");
+  const ready = Array.isArray(conditions)
+    ? conditions.find((condition) => valueAt(condition, "type") === "Ready")
+    : undefined;
+  if (valueAt(ready, "status") === "True") return [];
+  const why = valueAt(ready, "message") ?? "cert-manager hasn't looked at it yet";
+  return [`Certificate ${name} isn't ready: ${why}`];
+}
+
+export function tlsStatusOf({ cluster, certificates, pods }: Observed): TlsStatus {
+  const mode = usedModeOf({ cluster, pods });
+  const wanted = mode === "Operator" ? clientsCertificate : foreignCertificate;
+  const shown = certificates?.certificates.find(({ name }) => name === wanted);
+  if (mode === "Disabled" || shown === undefined) return { mode };
+  const signer = certificates?.authorities.find(({ id }) => id === shown.issuer);
+  return {
+    mode,
+    notAfter: formatTime(shown.notAfter),
+    ...(signer === undefined ? {} : { authorityNotAfter: formatTime(signer.notAfter) }),
+  };
+}

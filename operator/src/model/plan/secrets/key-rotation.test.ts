@@ -1,0 +1,157 @@
+/** The operator's part in a rotation of encryption keys, from the first key to its deletion. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { CLUSTER_ID, NOW, observe } from "../../../../testing/model/plan/scene.ts";
+import type { KVClusterSpec, KVClusterStatus } from "../../api/types.ts";
+import type { Observed, ObservedKeyRing, ToldKeys } from "../../observed.ts";
+import { formatTime } from "../../time.ts";
+import { factsOf } from "../facts/facts.ts";
+import {
+  encryptionStatusOf,
+  keyRingFaults,
+  keyRotationFaults,
+  planKeyRotation,
+  RING_KEYS_MAX,
+} from "./key-rotation.ts";
+
+const HOUR = 3_600_000;
+const encryption = { rotateEvery: "10h", deleteOldKeysAfter: "3h" };
+const first: ObservedKeyRing = { active: "k1", keys: ["k1"], isWrapped: false, createdAt: NOW };
+
+interface Given {
+  readonly spec?: KVClusterSpec["encryption"];
+  readonly ring?: Partial<ObservedKeyRing>;
+  /** null: the leader didn't tell. Left out: all nodes need the active key only. */
+  readonly told?: ToldKeys | null;
+  readonly status?: KVClusterStatus["encryption"];
+  readonly hours?: number;
+}
+
+function observedWith({ spec = encryption, ring = {}, told, status, hours = 0 }: Given): Observed {
+  const keyRing = { ...first, ...ring };
+  const settled = {
+    sealingKey: keyRing.active,
+    needs: keyRing.keys.map((id) => ({ id, neededBy: id === keyRing.active ? ["demo-0"] : [] })),
+  };
+  const known = { clusterId: CLUSTER_ID, ...(status === undefined ? {} : { encryption: status }) };
+  const observed = observe({
+    spec: { encryption: spec },
+    status: known,
+    secretChanges: { "demo-keyring": { keyRing } },
+  });
+  const [leader, ...others] = observed.nodes;
+  assert.ok(leader?.type === "answered");
+  const keys = told === undefined ? settled : told;
+  const leading = keys === null ? leader : { ...leader, keys };
+  return { ...observed, now: NOW + hours * HOUR, nodes: [leading, ...others] };
+}
+
+const actionsFor = (given: Given): readonly string[] =>
+  planKeyRotation(observedWith(given)).map((action) =>
+    action.type === "deleteKeys" ? `delete ${action.keys.join()}` : action.type,
+  );
+
+const at = (hours: number): string => formatTime(NOW + hours * HOUR);
+const since = { activeKey: "k1", activeSince: at(0), olderKeys: [] };
+
+test("a key is replaced when it is old enough, and not before", () => {
+  assert.deepEqual(actionsFor({ status: since, hours: 9.9 }), []);
+  assert.deepEqual(actionsFor({ status: since, hours: 10 }), ["rotateKey"]);
+  assert.deepEqual(actionsFor({ spec: {}, status: since, hours: 10 }), [], "not asked for");
+  assert.deepEqual(actionsFor({ hours: 10 }), ["rotateKey"], "the first key came with its Secret");
+});
+
+test("no key is replaced or deleted while anything isn't known, or a rotation goes on", () => {
+  const ring = { active: "k2", keys: ["k1", "k2"] };
+  const olderKeys = [{ id: "k1", unneededSince: at(0) }];
+  const status = { activeKey: "k2", activeSince: at(0), olderKeys };
+  const due = { ring, status, hours: 20 };
+  assert.deepEqual(actionsFor(due), ["delete k1"]);
+  const needs = (neededBy: readonly string[]): ToldKeys["needs"] => [{ id: "k1", neededBy }];
+  const obstacles: readonly (ToldKeys | null)[] = [
+    null,
+    { sealingKey: null, needs: needs([]) },
+    { sealingKey: "k1", needs: needs([]) },
+    { sealingKey: "k2", needs: needs(["demo-2"]) },
+    { sealingKey: "k2", needs: [] },
+  ];
+  for (const told of obstacles) {
+    assert.deepEqual(actionsFor({ ...due, told }), [], JSON.stringify(told));
+  }
+});
+
+test("a rotation runs to its end, whatever is forgotten in between", () => {
+  let ring = first;
+  let sealingKey = "k1";
+  let status: KVClusterStatus["encryption"];
+  const told: string[] = [];
+  for (let hours = 0; hours <= 30; hours += 1) {
+    // The nodes get a new key within an hour, and need the former one for another hour.
+    const needs = ring.keys.map((id) => ({
+      id,
+      neededBy: id === ring.active || sealingKey !== ring.active ? ["demo-1"] : [],
+    }));
+    const observed = observedWith({ ring, told: { sealingKey, needs }, status, hours });
+    sealingKey = ring.active;
+    // The operator is killed after every third write to the Secret, before it writes the status.
+    for (const action of planKeyRotation(observed)) {
+      told.push(`${hours} ${action.type}`);
+      if (action.type === "rotateKey") {
+        const active = `k${hours}`;
+        ring = { ...ring, active, keys: [...ring.keys, active] };
+      }
+      if (action.type === "deleteKeys") {
+        ring = { ...ring, keys: ring.keys.filter((id) => !action.keys.includes(id)) };
+      }
+    }
+    if (hours % 3 !== 1) status = encryptionStatusOf(observed);
+  }
+  assert.deepEqual(told, ["10 rotateKey", "15 deleteKeys", "21 rotateKey", "26 deleteKeys"]);
+  assert.equal(ring.keys.length, 1);
+});
+
+test("without deleteOldKeysAfter, old keys stay, and the next rotation comes all the same", () => {
+  const ring = { active: "k2", keys: ["k1", "k2"] };
+  const status = { activeKey: "k2", activeSince: at(0), olderKeys: [{ id: "k1" }] };
+  const spec = { rotateEvery: "10h" };
+  assert.deepEqual(actionsFor({ spec, ring, status, hours: 9 }), []);
+  assert.deepEqual(actionsFor({ spec, ring, status, hours: 10 }), ["rotateKey"]);
+});
+
+test("a key ring that can't be rotated is a fault, which says what to do", () => {
+  const keys = Array.from({ length: RING_KEYS_MAX }, (_, at) => `k${at}`);
+  for (const [ring, message] of [
+    [{ isWrapped: true }, /keys of a key service, which the operator can't rotate/],
+    [{ controller: "ExternalSecret k" }, /made by ExternalSecret k, which would take new keys out/],
+    [{ keys }, /has 200 encryption keys, so no more are made: set spec.encryption.delete/],
+  ] as const) {
+    const given = { ring, hours: 10 };
+    assert.match(keyRotationFaults(observedWith(given)).join(), message);
+    assert.deepEqual(actionsFor(given), []);
+    assert.deepEqual(keyRotationFaults(observedWith({ ...given, spec: {} })), []);
+  }
+});
+
+test("a full key ring gets room again once old keys may be deleted", () => {
+  const keys = Array.from({ length: RING_KEYS_MAX }, (_, at) => `k${at}`);
+  const olderKeys = keys.slice(1).map((id) => ({ id, unneededSince: at(0) }));
+  const status = { activeKey: "k0", activeSince: at(0), olderKeys };
+  const full = { ring: { active: "k0", keys }, status, hours: 20 };
+  assert.deepEqual(actionsFor(full), [`delete ${keys.slice(1).join()}`]);
+  assert.deepEqual(actionsFor({ ...full, spec: { rotateEvery: "10h" } }), []);
+});
+
+test("a key ring that was replaced by an older one is a fault before a node restarts", () => {
+  const faultsWith = (neededBy: readonly string[]): string => {
+    const told = { sealingKey: "k2", needs: [{ id: "k2", neededBy }] };
+    const observed = observedWith({ spec: {}, told });
+    assert.deepEqual(factsOf(observed).startFaults, keyRingFaults(observed));
+    return keyRingFaults(observed).join();
+  };
+  assert.match(faultsWith(["demo-0", "demo-1"]), /^Secret demo-keyring lacks k2, which stored /);
+  assert.equal(faultsWith(["demo-1"]), "", "a member that hasn't announced what it needs");
+  const wrapped = { ring: { isWrapped: true }, spec: {} };
+  assert.match(keyRingFaults(observedWith(wrapped)).join(), /set spec.encryption.keyServiceSocket/);
+  const keyServiceSocket = "/run/kms/socket";
+  assert.deepEqual(keyRingFaults(observedWith({ ...wrapped, spec: { keyServiceSocket } })), []);
+});

@@ -1,0 +1,135 @@
+/**
+ * When the operator replaces and deletes encryption keys of the key ring that it has generated. The
+ * nodes use a new key once all of them have it, encrypt all values again, and report which keys
+ * they still need (docs/adr/0007-key-rotation.md). A deleted key can't be made again: nothing here
+ * may delete one on a guess.
+ */
+import type { EncryptionStatus } from "../../api/types.ts";
+import { keyRingSecretName } from "../../desired/pod/volumes.ts";
+import type { Observed, ObservedKeyRing, ToldKeys } from "../../observed.ts";
+import { formatTime, parseTime } from "../../time.ts";
+import type { KubeAction } from "../action.ts";
+import { storeViewsOf } from "../facts/store-views.ts";
+import { durationMs } from "./renewal.ts";
+
+/** Nodes take 256 at most. Somebody who prepares a rotation by hand must have room, too. */
+export const RING_KEYS_MAX = 200;
+
+const keyRingOf = ({ cluster, secrets }: Observed): ObservedKeyRing | null =>
+  secrets.get(keyRingSecretName(cluster))?.keyRing ?? null;
+
+/** As the leader told; null: it isn't known. */
+function toldKeysOf(observed: Observed): ToldKeys | null {
+  const { leaderView } = storeViewsOf(observed);
+  if (leaderView === null) return null;
+  const leader = observed.nodes.find(
+    (node) => node.type === "answered" && node.status === leaderView,
+  );
+  return leader?.type === "answered" ? (leader.keys ?? null) : null;
+}
+
+/** Whether all nodes have said that they don't need a key. */
+const isUnneeded = (told: ToldKeys | null, ring: ObservedKeyRing, id: string): boolean =>
+  told !== null &&
+  told.sealingKey === ring.active &&
+  id !== ring.active &&
+  told.needs.some((key) => key.id === id && key.neededBy.length === 0);
+
+/** What status remembers. Left out without rotation. */
+export function encryptionStatusOf(observed: Observed): EncryptionStatus | undefined {
+  const { cluster, now } = observed;
+  if (cluster.spec.encryption.rotateEvery === undefined) return undefined;
+  const before = cluster.status?.encryption;
+  const ring = keyRingOf(observed);
+  if (ring === null) return before;
+  const told = toldKeysOf(observed);
+  const olderKeys = ring.keys
+    .filter((id) => id !== ring.active)
+    .map((id) => {
+      const known = before?.olderKeys.find((key) => key.id === id)?.unneededSince;
+      const since = known ?? (isUnneeded(told, ring, id) ? formatTime(now) : undefined);
+      return { id, ...(since === undefined ? {} : { unneededSince: since }) };
+    });
+  return { activeKey: ring.active, activeSince: activeSinceOf(observed, ring), olderKeys };
+}
+
+/** The only key of a key ring is as old as its Secret. Others may be younger. */
+function activeSinceOf({ cluster, now }: Observed, ring: ObservedKeyRing): string {
+  const before = cluster.status?.encryption;
+  if (before?.activeKey === ring.active) return before.activeSince;
+  const isFirst = before === undefined && ring.keys.length === 1;
+  return formatTime(isFirst ? ring.createdAt : now);
+}
+
+const isDue = (since: string | undefined, duration: string | undefined, now: number): boolean => {
+  const begin = since === undefined ? null : parseTime(since);
+  return begin !== null && duration !== undefined && now - begin >= durationMs(duration);
+};
+
+/** One change at a time, and none while a rotation is under way. */
+export function planKeyRotation(observed: Observed): readonly KubeAction[] {
+  const { cluster, now } = observed;
+  const { rotateEvery, deleteOldKeysAfter } = cluster.spec.encryption;
+  const status = encryptionStatusOf(observed);
+  const ring = keyRingOf(observed);
+  const told = toldKeysOf(observed);
+  if (status === undefined || ring === null || foreignFault(observed, ring) !== null) return [];
+  const isSettled = status.olderKeys.every(({ id }) => isUnneeded(told, ring, id));
+  if (!isSettled || told?.sealingKey !== ring.active) return [];
+  const change = { secret: keyRingSecretName(cluster), activeKey: ring.active };
+  const old = status.olderKeys.filter(({ unneededSince }) =>
+    isDue(unneededSince, deleteOldKeysAfter, now),
+  );
+  if (old.length > 0) return [{ type: "deleteKeys", ...change, keys: old.map(({ id }) => id) }];
+  const hasRoom = ring.keys.length < RING_KEYS_MAX;
+  const isOld = isDue(status.activeSince, rotateEvery, now);
+  return hasRoom && isOld ? [{ type: "rotateKey", ...change }] : [];
+}
+
+/** Why the operator must not change a key ring; null: it may. */
+function foreignFault({ cluster }: Observed, ring: ObservedKeyRing): string | null {
+  const secret = `Secret ${keyRingSecretName(cluster)}`;
+  const remedy = "rotate them by hand, and take spec.encryption.rotateEvery out";
+  if (ring.isWrapped) {
+    return `${secret} has keys of a key service, which the operator can't rotate: ${remedy}`;
+  }
+  if (ring.controller === undefined) return null;
+  // Values that are encrypted with the new key would be lost.
+  return `${secret} is made by ${ring.controller}, which would take new keys out again: ${remedy}`;
+}
+
+/** Why keys aren't rotated although they should be. */
+export function keyRotationFaults(observed: Observed): readonly string[] {
+  const { cluster } = observed;
+  const ring = keyRingOf(observed);
+  if (ring === null || cluster.spec.encryption.rotateEvery === undefined) return [];
+  const secret = `Secret ${keyRingSecretName(cluster)}`;
+  const foreign = foreignFault(observed, ring);
+  if (foreign !== null) return [foreign];
+  if (ring.keys.length < RING_KEYS_MAX) return [];
+  return [
+    `${secret} has ${ring.keys.length} encryption keys, so no more are made: set ` +
+      "spec.encryption.deleteOldKeysAfter, or delete those that no backup needs",
+  ];
+}
+
+/** Why a node that starts now couldn't read the stored values. */
+export function keyRingFaults(observed: Observed): readonly string[] {
+  const { cluster } = observed;
+  const ring = keyRingOf(observed);
+  if (ring === null) return [];
+  const secret = `Secret ${keyRingSecretName(cluster)}`;
+  if (ring.isWrapped && cluster.spec.encryption.keyServiceSocket === undefined) {
+    return [`${secret} has keys of a key service: set spec.encryption.keyServiceSocket`];
+  }
+  const leader = storeViewsOf(observed).leaderView?.node.name ?? "";
+  // The leader answers for itself. Of others, it may just not know yet that they need no key.
+  const lost = (toldKeysOf(observed)?.needs ?? [])
+    .filter(({ id, neededBy }) => neededBy.includes(leader) && !ring.keys.includes(id))
+    .map(({ id }) => id);
+  if (lost.length === 0) return [];
+  return [
+    `${secret} lacks ${lost.join(", ")}, which stored values need: put back a copy that has it ` +
+      "(nodes that run still know it; none may restart before)",
+  ];
+}

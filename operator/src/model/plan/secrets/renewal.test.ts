@@ -1,0 +1,133 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { ObservedAuthority, ObservedCertificates } from "../../observed.ts";
+import { durationMs, planRenewal, type RenewalWants } from "./renewal.ts";
+
+const DAY = 86_400_000;
+const lifetimeMs = durationMs("2160h");
+const START = Date.UTC(2026, 0, 1);
+
+const names = ["clients"];
+const nothing: ObservedCertificates = { authorities: [], authoritiesText: "", certificates: [] };
+
+const wanted = (now: number, ms = lifetimeMs): RenewalWants => ({ now, lifetimeMs: ms, names });
+
+/** What the Secrets hold after the operator has done what was planned. */
+function renew(
+  state: ObservedCertificates,
+  wants: RenewalWants,
+  made: () => string,
+): ObservedCertificates {
+  const renewal = planRenewal(state, wants);
+  if (renewal === null) return state;
+  const { authority, kept, signer, lifetime } = renewal;
+  const added: readonly ObservedAuthority[] =
+    authority === null ? [] : [{ id: made(), hasKey: true, ...authority }];
+  const authorities = [...added, ...kept];
+  const issuer = signer?.id ?? added[0]?.id ?? assert.fail("nobody signs");
+  const issued = renewal.names.map((name) => ({ name, ...lifetime, issuer, lacks: [] }));
+  return { ...state, authorities, certificates: issued.length > 0 ? issued : state.certificates };
+}
+
+test("over forty years, clients that are a year late always trust a valid certificate", () => {
+  let count = 0;
+  const made = (): string => `authority ${++count}`;
+  let state = nothing;
+  const told: { readonly at: number; readonly trusted: ReadonlySet<string> }[] = [];
+  let renewals = 0;
+  for (let now = START; now < START + 40 * 365 * DAY; now += 5 * DAY) {
+    const next = renew(state, wanted(now), made);
+    if (next.certificates !== state.certificates) renewals += 1;
+    state = next;
+    told.push({ at: now, trusted: new Set(state.authorities.map(({ id }) => id)) });
+    const { certificates, authorities } = state;
+    const [certificate] = certificates;
+    assert.ok(certificate !== undefined && certificate.notBefore <= now);
+    // A third is left, but for the days between two looks.
+    assert.ok(certificate.notAfter - now > lifetimeMs / 3 - 6 * DAY, new Date(now).toISOString());
+    const late = told.findLast(({ at }) => at <= now - 365 * DAY) ?? told[0];
+    assert.ok(late?.trusted.has(certificate.issuer ?? ""), new Date(now).toISOString());
+    const signer = authorities.find(({ id }) => id === certificate.issuer);
+    assert.ok((signer?.notAfter ?? 0) >= certificate.notAfter, "it outlives its authority");
+    assert.ok(authorities.length <= 2, "old authorities go");
+  }
+  assert.ok(count >= 5 && count <= 7, `${count} authorities`);
+  assert.ok(renewals >= 240 && renewals <= 260, `${renewals} certificates`);
+});
+
+for (const trial of ["24h", "5m"]) {
+  test(`a longer lifetime than ${trial} leaves no client without a valid certificate`, () => {
+    let count = 0;
+    const made = (): string => `authority ${++count}`;
+    const trialMs = durationMs(trial);
+    const told = [renew(nothing, wanted(START, trialMs), made)];
+    const stepsPerTrial = 10;
+    for (let step = 1; step < 45 * stepsPerTrial; step += 1) {
+      const now = START + (step * trialMs) / stepsPerTrial;
+      const before = told.at(-1) ?? nothing;
+      const state = renew(before, wanted(now, step < stepsPerTrial ? trialMs : lifetimeMs), made);
+      told.push(state);
+      const [certificate] = state.certificates;
+      assert.ok((certificate?.notAfter ?? 0) - now > trialMs / 5, `expires at step ${step}`);
+      // As late as a certificate of the trial was valid.
+      const known = told[Math.max(0, step - stepsPerTrial)]?.authorities ?? [];
+      assert.ok(
+        known.some(({ id }) => id === certificate?.issuer),
+        `not trusted at step ${step}`,
+      );
+    }
+    assert.equal(count, 2, "the first authority and its successor");
+  });
+}
+
+const settled = renew(nothing, wanted(START), () => "first");
+const at = (days: number, state = settled): string | null =>
+  planRenewal(state, { now: START + days * DAY, lifetimeMs, names })?.why ?? null;
+
+test("a certificate is renewed when it's due, and for no other reason", () => {
+  const certificate = settled.certificates[0] ?? assert.fail("there is one");
+  const changed = (changes: object): ObservedCertificates => ({
+    ...settled,
+    certificates: [{ ...certificate, ...changes }],
+  });
+  assert.equal(at(0), null);
+  assert.equal(at(59), null);
+  assert.match(at(61) ?? "", /is due/);
+  assert.match(at(1, { ...settled, certificates: [] }) ?? "", /is new/);
+  assert.match(at(1, changed({ lacks: ["a.example.com"] })) ?? "", /lacks a\.example\.com/);
+  assert.match(at(1, changed({ issuer: null })) ?? "", /isn't trusted/);
+  const shorter = planRenewal(settled, { now: START + DAY, lifetimeMs: durationMs("5m"), names });
+  assert.match(shorter?.why ?? "", /shortened/);
+});
+
+test("if the authority's key is lost, its certificate stays until clients know the new one", () => {
+  const [first] = settled.authorities;
+  assert.ok(first !== undefined);
+  const lost = { ...settled, authorities: [{ ...first, hasKey: false }] };
+  const renewal = planRenewal(lost, { now: START + DAY, lifetimeMs, names });
+  assert.ok(renewal !== null && renewal.authority !== null);
+  assert.deepEqual(renewal.names, []);
+  assert.deepEqual(renewal.kept, lost.authorities);
+});
+
+test("what a clock that was ahead has made is replaced", () => {
+  for (const days of [90, 40 * 365]) {
+    const ahead = renew(settled, wanted(START + days * DAY), () => "of the future");
+    const { authorities, certificates } = renew(ahead, wanted(START + DAY), () => "right");
+    const [certificate] = certificates;
+    assert.ok(certificate !== undefined && certificate.notBefore <= START + DAY);
+    const signer = authorities.find(({ id }) => id === certificate.issuer);
+    assert.equal(signer?.id, days === 90 ? "first" : "right");
+  }
+});
+
+test("certificates of minutes are possible, and reach the nodes in time", () => {
+  const minute = 60_000;
+  const first = planRenewal(nothing, { now: START, lifetimeMs: durationMs("5m"), names });
+  const lifetime = { notBefore: START - minute / 2, notAfter: START + 5 * minute };
+  assert.deepEqual(first?.lifetime, lifetime);
+  const trialMs = durationMs("5m");
+  const state = renew(nothing, wanted(START, trialMs), () => "first");
+  assert.equal(planRenewal(state, wanted(START + 1.9 * minute, trialMs)), null);
+  assert.match(planRenewal(state, wanted(START + 2 * minute, trialMs))?.why ?? "", /is due/);
+});

@@ -1,0 +1,119 @@
+/**
+ * When a cluster's authority and certificates are issued anew. An authority gets a successor after
+ * two thirds of its lifetime. The successor is published at once, and signs only when the old one
+ * has a sixth left, so that every client trusts it by then. The old one stays published until it
+ * expires.
+ */
+import type {
+  ObservedAuthority,
+  ObservedCertificate,
+  ObservedCertificates,
+} from "../../observed.ts";
+
+export interface Lifetime {
+  /** ms since the epoch. */
+  readonly notBefore: number;
+  readonly notAfter: number;
+}
+
+/** An authority lives as long as so many certificates. */
+const certificatesPerAuthority = 40;
+const renewedAfter = 2 / 3;
+const signsFor = 5 / 6;
+/** Until every node uses a new certificate: kubelets update pods every 60 to 90 s. */
+const deliveryMsMax = 180_000;
+/** For clocks that are behind, or have the time of another zone. */
+const backdatedMsMax = 86_400_000;
+const backdatedPart = 1 / 10;
+
+/** `2160h` or `5m`, as the schema allows them, in ms. */
+export function durationMs(text: string): number {
+  const minutes = Number.parseInt(text, 10) * (text.endsWith("h") ? 60 : 1);
+  return minutes * 60_000;
+}
+
+const lifetimeFrom = (now: number, ms: number): Lifetime => ({
+  notBefore: now - Math.min(backdatedMsMax, ms * backdatedPart),
+  notAfter: now + ms,
+});
+
+/** Their order is that of their beginnings, so it begins after the one before. */
+function successorOf(newest: Lifetime | undefined, { now, lifetimeMs }: RenewalWants): Lifetime {
+  const { notBefore, notAfter } = lifetimeFrom(now, lifetimeMs * certificatesPerAuthority);
+  return { notBefore: Math.max(notBefore, (newest?.notBefore ?? 0) + 1_000), notAfter };
+}
+
+const isPast = ({ notBefore, notAfter }: Lifetime, part: number, now: number): boolean =>
+  now >= notBefore + (notAfter - notBefore) * part;
+
+const isDue = (lifetime: Lifetime, now: number): boolean =>
+  isPast(lifetime, renewedAfter, now) || now >= lifetime.notAfter - deliveryMsMax;
+
+export interface Renewal {
+  /** Those that stay published, newest first. */
+  readonly kept: readonly ObservedAuthority[];
+  /** An authority to make. */
+  readonly authority: Lifetime | null;
+  /** Who signs the certificates; null: the new authority. */
+  readonly signer: ObservedAuthority | null;
+  /** Certificates to issue. */
+  readonly names: readonly string[];
+  readonly lifetime: Lifetime;
+  readonly why: string;
+}
+
+export interface RenewalWants {
+  readonly now: number;
+  /** Of certificates, ms. */
+  readonly lifetimeMs: number;
+  /** Certificates that there should be. */
+  readonly names: readonly string[];
+}
+
+/** Null: nothing has to be renewed. */
+export function planRenewal(
+  { authorities, certificates }: ObservedCertificates,
+  wants: RenewalWants,
+): Renewal | null {
+  const { now, lifetimeMs } = wants;
+  const kept = authorities
+    .filter(({ notAfter }) => notAfter > now)
+    .toSorted((a, b) => b.notBefore - a.notBefore);
+  // One of the future was made by a clock that was wrong.
+  const signers = kept.filter(({ hasKey, notBefore }) => hasKey && notBefore <= now);
+  const [newest] = signers;
+  const isLast = newest === undefined || isDue(newest, now);
+  const authority = isLast ? successorOf(newest, wants) : null;
+  const faults = wants.names.flatMap((name) => {
+    const certificate = certificates.find((one) => one.name === name);
+    const why = certificate === undefined ? "it is new" : findFault(certificate, kept, wants);
+    return why === null ? [] : [{ name, why }];
+  });
+  const [first] = faults;
+  if (first === undefined && authority === null) return null;
+  const signer = signers.findLast((one) => !isPast(one, signsFor, now)) ?? newest ?? null;
+  const leftMs = (signer?.notAfter ?? Number.POSITIVE_INFINITY) - now;
+  return {
+    kept,
+    authority,
+    signer,
+    names: faults.map(({ name }) => name),
+    lifetime: lifetimeFrom(now, Math.min(lifetimeMs, leftMs)),
+    why: first?.why ?? "the authority gets a successor",
+  };
+}
+
+/** Why a certificate has to be issued anew, or null. */
+function findFault(
+  certificate: ObservedCertificate,
+  trusted: readonly ObservedAuthority[],
+  { now, lifetimeMs }: RenewalWants,
+): string | null {
+  const { notBefore, notAfter, issuer, lacks } = certificate;
+  if (trusted.every(({ id }) => id !== issuer)) return "its authority isn't trusted any more";
+  if (lacks.length > 0) return `it lacks ${lacks.join(", ")}`;
+  if (notBefore > now) return "it isn't valid yet";
+  if (isDue(certificate, now)) return "it is due";
+  // The backdated part is less than this.
+  return notAfter - notBefore > 1.5 * lifetimeMs ? "its lifetime was shortened" : null;
+}

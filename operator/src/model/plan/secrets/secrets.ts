@@ -1,0 +1,148 @@
+/** Secrets that the operator generates: made where they are missing, never written again. */
+
+import type { KVCluster } from "../../api/types.ts";
+import { isOwnedByRetention } from "../../desired/child-metadata.ts";
+import { keyRingSecretName } from "../../desired/pod/volumes.ts";
+import { certificateSecretName, hasForeignCertificate } from "../../desired/tls.ts";
+import { childLabels, childNames, paths } from "../../names.ts";
+import type { Observed } from "../../observed.ts";
+import type { CreateSecretAction, KubeAction } from "../action.ts";
+import { nameConflicts } from "../children/name-conflicts.ts";
+import { isGoing } from "../facts/store-views.ts";
+import { certificateFaults } from "./certificates.ts";
+import { keyRingFaults } from "./key-rotation.ts";
+
+type Contents = CreateSecretAction["contents"];
+
+/** A Secret that pods mount: name, and the key in it that they need. */
+export interface NeededSecret {
+  readonly name: string;
+  readonly key: string;
+  /** null: of the user or cert-manager. The operator never makes, changes or owns it. */
+  readonly contents: Contents | null;
+  /** The field of the spec that names it, if it is the user's own. */
+  readonly namedBy?: string;
+}
+
+/** Every Secret without which no pod starts. */
+export function neededSecrets(cluster: KVCluster): readonly NeededSecret[] {
+  const names = childNames(cluster.metadata.name);
+  const isOwn = cluster.spec.encryption.secretName === undefined;
+  return [
+    { name: names.authSecret, key: "jwt-secret", contents: "jwtSecret" },
+    {
+      name: keyRingSecretName(cluster),
+      key: "key-ring.json",
+      contents: isOwn ? "keyRing" : null,
+      namedBy: "spec.encryption.secretName",
+    },
+    { name: names.peerSecret, key: "peer-secret", contents: "peerSecret" },
+    ...foreignCertificates(cluster),
+    ...downloadSecrets(cluster),
+  ];
+}
+
+/** Those that the operator issues are looked at by themselves (`certificates.ts`). */
+function foreignCertificates(cluster: KVCluster): readonly NeededSecret[] {
+  if (!hasForeignCertificate(cluster)) return [];
+  const secret = { name: certificateSecretName(cluster), key: "tls.crt", contents: null };
+  const isUsers = cluster.spec.tls.secretName !== undefined;
+  return [isUsers ? { ...secret, namedBy: "spec.tls.secretName" } : secret];
+}
+
+/** What the pod that restores a backup mounts; not needed once the store exists. */
+function downloadSecrets({ spec, status }: KVCluster): readonly NeededSecret[] {
+  const reference = spec.bootstrap.restore?.http?.authorization?.secretKeyRef;
+  if (reference === undefined || status?.clusterId !== undefined) return [];
+  return [{ ...reference, contents: null, namedBy: "spec.bootstrap.restore" }];
+}
+
+/**
+ * Nodes may have begun to store values. The cluster's ID says so later, and a cache later still: a
+ * Secret that is deleted right after the start must not be made anew.
+ */
+const holdsData = ({ cluster, claims }: Observed): boolean =>
+  cluster.status?.clusterId !== undefined ||
+  claims.some((claim) => claim.phase === "Bound" && !isGoing(claim) && claim.isEmpty !== true);
+
+/**
+ * Whether a Secret of ours must not be made anew because the one that is gone is still in use. A
+ * node that started with another peer secret could not reach the others. A new key ring would look
+ * as if all were well until the nodes restart, and the way back, a restore of the Secret, would be
+ * taken; a backup needs the one that it was made with.
+ */
+function isIrreplaceable(observed: Observed, contents: Contents | null): boolean {
+  const isRestored = observed.cluster.spec.bootstrap.restore !== undefined;
+  if (contents === "keyRing") return isRestored || holdsData(observed);
+  return contents === "peerSecret" && holdsData(observed);
+}
+
+const isStranger = ({ strangers }: Observed, name: string): boolean =>
+  strangers.has(`Secret/${name}`);
+
+const isToBeRestored = ({ spec, status }: KVCluster): boolean =>
+  spec.bootstrap.restore !== undefined && status?.clusterId === undefined;
+
+export function planSecrets(observed: Observed): readonly KubeAction[] {
+  const { cluster, secrets } = observed;
+  return neededSecrets(cluster).flatMap(({ name, contents }): readonly KubeAction[] => {
+    if (contents === null || secrets.has(name) || isStranger(observed, name)) return [];
+    if (isIrreplaceable(observed, contents)) return [];
+    const labels = childLabels(cluster.metadata.name);
+    const isOwned = isOwnedByRetention(cluster);
+    return [{ type: "createSecret", name, contents, labels, isOwned }];
+  });
+}
+
+/** As `secretFaults`, and those that the operator has still to make. */
+export function startFaults(observed: Observed): readonly string[] {
+  const toMake = planSecrets(observed).flatMap((action) =>
+    action.type === "createSecret" ? [`Secret ${action.name} is being made`] : [],
+  );
+  // A claim of others is in the way of a new node, not of one that restarts.
+  const strangers = new Set([...observed.strangers].filter((key) => key.startsWith("Secret/")));
+  return [
+    ...secretFaults(observed),
+    ...nameConflicts({ ...observed, strangers }),
+    ...toMake,
+    ...certificateFaults(observed),
+  ];
+}
+
+/** Nodes that run keep the files of a Secret that is gone. */
+function lossOf({ name, key, contents }: NeededSecret, cluster: KVCluster): string {
+  if (contents === "peerSecret") {
+    return (
+      `Secret ${name}, by which the nodes know each other, is gone: restore it or copy it from a ` +
+      `node that runs (${paths.peerSecret}); no pod is restarted before`
+    );
+  }
+  if (isToBeRestored(cluster)) {
+    return `Secret ${name} with the key ring of the backup does not exist: make it, key ${key}`;
+  }
+  return (
+    `Secret ${name} with the keys of the stored values is gone: restore it, no other opens them ` +
+    "(nodes that run still have its keys; none may restart before)"
+  );
+}
+
+/** What keeps pods from starting, in words that say what to do. Never what is in a Secret. */
+export function secretFaults(observed: Observed): readonly string[] {
+  const { cluster, secrets } = observed;
+  const faults = neededSecrets(cluster).flatMap(({ name, key, contents, namedBy }) => {
+    const live = secrets.get(name);
+    if (live === undefined) {
+      if (contents === null && namedBy === undefined) {
+        return [`Secret ${name} does not exist: cert-manager makes it for the Certificate`];
+      }
+      if (contents === null) {
+        return [`Secret ${name} of ${namedBy} does not exist: make it, key ${key}`];
+      }
+      if (isStranger(observed, name)) return [];
+      return isIrreplaceable(observed, contents) ? [lossOf({ name, key, contents }, cluster)] : [];
+    }
+    if (!live.keys.includes(key)) return [`Secret ${name} has no key ${key}: add it`];
+    return live.fault === null ? [] : [`Secret ${name}: ${live.fault}`];
+  });
+  return [...faults, ...keyRingFaults(observed)];
+}

@@ -1,0 +1,123 @@
+/** Can clients of the Service read and write? The operator only reports this condition. */
+import { selectorLabels } from "../../names.ts";
+import type { ChildrenPlan } from "../children/children-planner.ts";
+import { isEndpoint, whyWritesAreRejected } from "../facts/clients.ts";
+import { describeQuorum, type Facts, leaderOf } from "../facts/facts.ts";
+import { describePlace } from "../facts/instances.ts";
+import { whyRecoveryIsRequired } from "../facts/lost-quorum.ts";
+import type { MemberFact } from "../facts/member-facts.ts";
+import { describeRecovery } from "../recovery/step.ts";
+import { conditionOf, type Finding } from "./condition.ts";
+import type { AvailableReason } from "./reasons.ts";
+
+type Availability = Finding<AvailableReason>;
+
+const unavailable = (reason: AvailableReason, message: string): Availability => ({
+  status: "False",
+  reason,
+  message,
+});
+
+export function findAvailable(facts: Facts, children: ChildrenPlan): Availability {
+  const { spec, clusterId, conflictingIds, leaderView, quorum, restore } = facts;
+  if (spec.replicas === 0) {
+    return unavailable("Hibernated", "spec.replicas is 0: the nodes are stopped, data are kept");
+  }
+  if (facts.recovery !== null) return unavailable("Recovering", describeRecovery(facts.recovery));
+  if (conflictingIds.length > 0) {
+    return unavailable("ForeignData", `nodes belong to clusters ${conflictingIds.join(" and ")}`);
+  }
+  if (clusterId === null) {
+    const message = restore?.why ?? "the store is made once every node answers";
+    return unavailable("NotBootstrapped", message);
+  }
+  if (isDataLost(facts)) {
+    const what = `every node is blank, and the store was ${clusterId}`;
+    return unavailable("DataLost", `${what}. ${RECOVERY}`);
+  }
+  const leader = leaderOf(facts);
+  if (leaderView !== null && leader?.isHealthy === true) {
+    const message = `${leader.name} leads; ${describeQuorum(quorum)}`;
+    return findUnserved(facts, children) ?? { status: "True", reason: "QuorumHealthy", message };
+  }
+  const lost = whyRecoveryIsRequired(facts);
+  return lost === null ? findWithoutLeader(facts) : unavailable("RecoveryRequired", lost);
+}
+
+/** Why clients fail although there is a quorum. Returns null if they are served. */
+function findUnserved(facts: Facts, { whyUnroutable }: ChildrenPlan): Availability | null {
+  if (whyUnroutable != null) return unavailable("NoEndpoints", whyUnroutable);
+  if (!facts.places.some(isEndpoint)) {
+    const pods = facts.members.map(describeMember).join("; ");
+    return unavailable("NoEndpoints", `the store has a quorum, but no pod is ready: ${pods}`);
+  }
+  const rejected = whyWritesAreRejected(facts);
+  return rejected === null ? null : unavailable("WritesRejected", rejected);
+}
+
+/** Whether only a recovery or a backup can bring the store back. */
+export const isBeyondRepair = ({ reason }: Availability): boolean =>
+  reason === "RecoveryRequired" || reason === "DataLost";
+
+/** Whether a majority of the voters runs, and the operator still knows no leader. */
+export function isLeaderless({ leaderView, members, quorum }: Facts): boolean {
+  const runs = ({ takesPart, place }: MemberFact): boolean =>
+    takesPart ||
+    (place?.standing === "unreachable" &&
+      place.pod?.isStarted === true &&
+      !place.pod.isMachineSilent);
+  const running = members.filter((member) => member.isVoter && runs(member));
+  return leaderView === null && running.length >= quorum.needed;
+}
+
+const RECOVERY =
+  "It is never bootstrapped again. To restore a backup, save the key ring's Secret, delete this " +
+  "KVCluster and its volume claims, and create it again with spec.bootstrap.restore " +
+  "(docs/operations/backup.md)";
+
+/** Every wanted node answered that it has no data, although there was a store. */
+export function isDataLost({ clusterId, places, replicas, spec }: Facts): boolean {
+  if (clusterId === null || spec.replicas === 0) return false;
+  const blank = places.filter(({ standing }) => standing === "blank");
+  return blank.length >= replicas && places.every(({ pod, standing }) => isNothing(pod, standing));
+}
+
+const isNothing = (pod: unknown, standing: string): boolean => pod === null || standing === "blank";
+
+function findWithoutLeader(facts: Facts): Availability {
+  const { needed } = facts.quorum;
+  const voters = facts.members.filter(({ isVoter }) => isVoter);
+  const taking = voters.filter(({ takesPart }) => takesPart);
+  const count = `${taking.length} of ${voters.length} voters take part, ${needed} are needed`;
+  if (taking.length >= needed) {
+    return unavailable("NoLeader", `${count}: they have not elected a leader yet`);
+  }
+  const mute = voters.filter((member) => !member.takesPart && isEndpoint(member.place));
+  if (taking.length + mute.length >= needed) {
+    const names = mute.map(({ name }) => name).join(", ");
+    const message = `${names}: ready for Kubernetes, and the operator cannot reach them`;
+    return { status: "Unknown", reason: "StoreUnreachable", message };
+  }
+  const away = voters.filter(({ takesPart }) => !takesPart).map(describeMember);
+  const message = voters.length === 0 ? "no node has answered yet" : `${count}; ${away.join("; ")}`;
+  // Nodes that start for the first time, or after a hibernation, have lost nothing.
+  const before = conditionOf(facts.cluster.status, "Available")?.reason;
+  const isStarting = before !== undefined && STARTS.has(before);
+  if (isStarting) return unavailable("WaitingForNodes", message);
+  return unavailable("QuorumLost", `${message}. See: ${showPods(facts)}`);
+}
+
+const STARTS: ReadonlySet<string> = new Set<AvailableReason>([
+  "NotBootstrapped",
+  "Hibernated",
+  "Recovering",
+  "WaitingForNodes",
+]);
+
+const describeMember = ({ place, name }: MemberFact): string =>
+  place === null ? `pod ${name} does not exist` : describePlace(place);
+
+function showPods({ cluster: { metadata } }: Facts): string {
+  const labels = Object.entries(selectorLabels(metadata.name)).map(([k, v]) => `${k}=${v}`);
+  return `kubectl -n ${metadata.namespace} get pods -o wide -l ${labels.join(",")}`;
+}

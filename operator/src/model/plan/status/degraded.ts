@@ -1,0 +1,176 @@
+/** What is wrong, also while the store still serves. The gravest gives the reason. */
+import type { ChildrenPlan } from "../children/children-planner.ts";
+import { findAlarms, isNodeReady } from "../facts/clients.ts";
+import { type Facts, isOutdated, memberAt } from "../facts/facts.ts";
+import { describePlace, isFailing, isStuck, type Place } from "../facts/instances.ts";
+import { lossOf, whyDoomed, whyUnreachable } from "../facts/loss.ts";
+import { findVolumeProblems } from "../facts/object-health.ts";
+import { podNotReady } from "../facts/symptoms.ts";
+import { DEGRADED_AFTER_MS, stallsAfterMs } from "../limits.ts";
+import type { StepsOutcome } from "../steps/steps.ts";
+import type { Finding } from "./condition.ts";
+import type { Problem } from "./problem.ts";
+import type { AvailableReason, DegradedReason } from "./reasons.ts";
+
+export interface DegradedSources {
+  readonly available: Finding<AvailableReason>;
+  readonly outcome: StepsOutcome;
+  readonly children: ChildrenPlan;
+}
+
+/** @param problems those whose grace period is over, most severe first */
+export function findDegraded(problems: readonly Problem[]): Finding<DegradedReason> {
+  const [first] = problems;
+  if (first === undefined) {
+    return { status: "False", reason: "AsExpected", message: "nothing is wrong" };
+  }
+  const messages = problems.map((problem) => problem.message);
+  return { status: "True", reason: first.reason, message: withoutRepeats(messages).join("; ") };
+}
+
+/** What another message says as well is left out. */
+const withoutRepeats = (messages: readonly string[]): readonly string[] =>
+  messages.filter(
+    (message, i) =>
+      messages.indexOf(message) === i &&
+      !messages.some((other) => other !== message && other.includes(message)),
+  );
+
+/** All problems, including those in their grace period, most severe first. */
+export function findProblems(facts: Facts, sources: DegradedSources): readonly Problem[] {
+  const { available, outcome, children } = sources;
+  const faults = children.faults.map((message) => toChildProblem(facts, message));
+  if (facts.spec.replicas === 0) return faults;
+  if (facts.recovery !== null) {
+    return [{ reason: "Recovering", message: available.message }, ...faults];
+  }
+  const { reason, message } = available;
+  const isLost = reason === "DataLost" || reason === "RecoveryRequired";
+  const hasNoQuorum = isLost || reason === "QuorumLost";
+  const pods = facts.places.flatMap((place) => findPodProblem(facts, place) ?? []);
+  return [
+    ...(isLost ? [{ reason, message, stallsAfterMs: 0 }] : []),
+    ...findForeign(facts),
+    ...(reason === "QuorumLost" ? [{ reason, message }] : []),
+    ...faults,
+    ...findBraked(outcome),
+    ...findIncompatible(facts),
+    ...findDoomed(facts),
+    ...findSickMembers(facts),
+    ...findRejected(facts),
+    ...pods.filter((problem) => !hasNoQuorum || problem.reason === "PodFailing"),
+    ...findAlarms(facts),
+    ...findVolumeProblems(facts),
+    ...(children.problems ?? []),
+  ];
+}
+
+function toChildProblem({ startFaults, tls }: Facts, message: string): Problem {
+  const problem = { reason: "ChildrenFaulty", message } as const;
+  if (!startFaults.includes(message)) return problem;
+  const isIssuing = tls.mode === "CertManager";
+  return { ...problem, stallsAfterMs: isIssuing ? stallsAfterMs.slow : stallsAfterMs.rejected };
+}
+
+function findForeign({ places, conflictingIds, clusterId }: Facts): readonly Problem[] {
+  const foreign = places.filter(({ standing }) => standing === "foreign");
+  if (foreign.length === 0) return [];
+  const names = foreign.map(({ name }) => name).join(", ");
+  const ours = clusterId === null ? "" : `; this one is ${clusterId}`;
+  const ids = conflictingIds.length === 0 ? "another cluster" : conflictingIds.join(" and ");
+  const message = `${names}: data of ${ids}${ours}; delete the claims that are not wanted`;
+  return [{ reason: "ForeignData", message, stallsAfterMs: stallsAfterMs.rejected }];
+}
+
+/** A downgrade went too far. The data is whole, so nothing of it may be replaced. */
+const findIncompatible = (facts: Facts): readonly Problem[] =>
+  facts.places
+    .filter(({ standing }) => standing === "incompatible")
+    .map((place) => ({
+      reason: "MemberIncompatible",
+      message: describePlace(place),
+      ...stallOf(facts, place, stallsAfterMs.rejected),
+    }));
+
+/** A mistaken `kubectl delete pvc`: nothing is lost yet, and deleting a pod would lose it. */
+const findDoomed = (facts: Facts): readonly Problem[] =>
+  facts.places.flatMap((place): readonly Problem[] => {
+    const why = place.pod === null || memberAt(facts, place) === null ? null : whyDoomed(place);
+    return why === null ? [] : [{ reason: "ClaimDeleted", message: `${place.name}: ${why}` }];
+  });
+
+/** Members that will be replaced, or would be if they were allowed to. */
+function findSickMembers(facts: Facts): readonly Problem[] {
+  if (facts.leaderView === null) return [];
+  return facts.members.flatMap((member): readonly Problem[] => {
+    const loss = member.isVoter ? lossOf(facts, member) : null;
+    if (loss === null || loss.data === "doomed") return [];
+    const isCorrupt = member.place?.standing === "corrupt";
+    const message = `${member.name} (node ${member.nodeId}): ${loss.why}`;
+    return [{ reason: isCorrupt ? "MemberCorrupt" : "MemberLost", message }];
+  });
+}
+
+/** Nothing but the StatefulSet's Events tells why these pods don't exist, and some are dropped. */
+const findRejected = ({ rejectedPods, now }: Facts): readonly Problem[] =>
+  rejectedPods
+    .filter(({ since }) => now - since > DEGRADED_AFTER_MS)
+    .map(({ name, why }) => ({
+      reason: "PodFailing",
+      message:
+        why === null
+          ? `pod ${name} does not exist, and no Event of the StatefulSet tells why`
+          : `pod ${name} is rejected by the API server: ${why}`,
+      stallsAfterMs: why === null ? stallsAfterMs.slow : stallsAfterMs.rejected,
+    }));
+
+/** Events of blocked steps that are reasons here, too. */
+const BLOCKED = ["RestoreFailed", "ReplacementBraked", "RollFailing"] as const;
+
+function findBraked({ pending }: StepsOutcome): readonly Problem[] {
+  return pending.flatMap((result): readonly Problem[] => {
+    if (result.type !== "blocked") return [];
+    const reason = BLOCKED.find((one) => one === result.event);
+    return reason === undefined ? [] : [{ reason, message: result.message }];
+  });
+}
+
+function findPodProblem(facts: Facts, place: Place): Problem | null {
+  const { pod, ordinal, name, standing } = place;
+  if (pod === null || ordinal >= facts.replicas) return null;
+  const message = describePlace(place);
+  if (isFailing(pod) && pod.deletingUntil === null) {
+    return { reason: "PodFailing", message, ...stallOf(facts, place, stallsAfterMs.failing) };
+  }
+  const stall = stallOf(facts, place, stallsAfterMs.slow);
+  if (isStuck(pod, facts.now) && standing === "unreachable") {
+    return { reason: "PodFailing", message, ...stall };
+  }
+  if (!pod.isReady && isNodeReady(place)) {
+    const grace = { symptom: podNotReady(name), ms: DEGRADED_AFTER_MS };
+    const hint = "check its other containers and its readiness gates";
+    return { reason: "PodFailing", message: `${message}: ${hint}`, grace, ...stall };
+  }
+  const member = memberAt(facts, place);
+  if (pod.isReady) {
+    // Probes use the metrics port, so a pod can be ready while its client port is unusable.
+    if (standing === "joined" || pod.deletingUntil !== null) return null;
+    const grace = { symptom: `EndpointFailing/${name}`, ms: DEGRADED_AFTER_MS };
+    const why = place.node?.type === "unreachable" ? ` (${place.node.why})` : "";
+    const text = `${message}${why}, although the Service sends clients to it`;
+    return { reason: "MemberUnhealthy", message: text, grace, ...stall };
+  }
+  // A restart takes less time. One that the leader hears is catching up, however long that takes.
+  const isLasting = facts.now - pod.readySince > DEGRADED_AFTER_MS;
+  const isSilent = standing === "unreachable" || standing === "starting";
+  const isDown = isLasting && (member?.isVoter === true ? !member.isHealthy : isSilent);
+  return isDown
+    ? { reason: "MemberUnhealthy", message, ...(member?.isHeard === true ? {} : stall) }
+    : null;
+}
+
+/** A pod that the operator will restart or replace doesn't stall the cluster. */
+function stallOf(facts: Facts, place: Place, ms: number): Pick<Problem, "stallsAfterMs"> {
+  const isCurrent = facts.updateRevision !== null && !isOutdated(facts, place);
+  return isCurrent && whyUnreachable(facts, place) === null ? { stallsAfterMs: ms } : {};
+}

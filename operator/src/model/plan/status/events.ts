@@ -1,0 +1,211 @@
+/**
+ * Events that are no action of ours: what has changed since the status was written. Read off the
+ * difference of two statuses and told before the new one is written, so that none is lost in a
+ * crash and one that is told again counts as the same.
+ */
+import type { KVClusterStatus, MemberStatus } from "../../api/types.ts";
+import type { EventIntent } from "../action.ts";
+import type { Facts } from "../facts/facts.ts";
+import { recoveryEvents } from "../recovery/step.ts";
+import { event } from "../steps/step.ts";
+import type { StepsOutcome } from "../steps/steps.ts";
+import { conditionOf } from "./condition.ts";
+import { describeMutated } from "./progressing.ts";
+import type { EventReason } from "./reasons.ts";
+
+export function tellStory(
+  facts: Facts,
+  status: KVClusterStatus,
+  outcome: StepsOutcome,
+): readonly EventIntent[] {
+  const before = facts.cluster.status ?? {};
+  return [
+    ...tellSpec(facts),
+    ...tellRestored(facts, before),
+    ...recoveryEvents(facts),
+    ...(facts.leaderView === null ? [] : tellMembers(facts, before, status)),
+    ...tellAvailable(before, status),
+    ...tellDegraded(before, status),
+    ...reportStalled(before, status),
+    ...tellProgress(before, status),
+    ...tellBlocked(before, outcome),
+    ...tellMutated(before, status),
+    ...tellKeys(before, status),
+    ...reportMove(before, status),
+  ];
+}
+
+/** Once for each change of the spec. */
+function tellSpec({ cluster }: Facts): readonly EventIntent[] {
+  const { replicas } = cluster.spec;
+  if (cluster.status?.observedGeneration === cluster.metadata.generation) return [];
+  if (replicas === 0 || replicas % 2 === 1) return [];
+  const survived = replicas / 2 - 1;
+  const note = `${replicas} nodes survive the loss of ${survived}, as ${replicas - 1} do`;
+  return [event("EvenReplicas", `${note}: an odd number is advised`)];
+}
+
+/** When the store's id is recorded. */
+function tellRestored({ restorePod }: Facts, before: KVClusterStatus): readonly EventIntent[] {
+  const outcome = restorePod?.outcome;
+  if (outcome?.type !== "restored" || before.clusterId !== undefined) return [];
+  const { clusterId, keys, revision } = outcome;
+  const content =
+    keys === null ? "" : ` with ${keys} keys, which continues at revision ${revision}`;
+  return [event("Restored", `the backup is now cluster ${clusterId}${content}`)];
+}
+
+function tellMembers(
+  { members, leaderView }: Facts,
+  before: KVClusterStatus,
+  status: KVClusterStatus,
+): readonly EventIntent[] {
+  const known = before.members ?? [];
+  const now = status.members ?? [];
+  const events = now.flatMap((member) => {
+    const lag = members.find(({ nodeId }) => nodeId === member.nodeId)?.lag ?? null;
+    return tellMember(member, { lag, voters: countVoters(now), known });
+  });
+  const gone = known
+    .filter(({ nodeId }) => now.every((member) => member.nodeId !== nodeId))
+    .map(({ name, nodeId }) =>
+      event("MemberRemoved", `${name} (node ${nodeId}) is no member any more: ${now.length} are`),
+    );
+  const isNewLeader = status.leader !== undefined && status.leader !== before.leader;
+  const note = `${status.leader} leads in term ${leaderView?.node.term}`;
+  return [...events, ...gone, ...(isNewLeader ? [event("LeaderChanged", note)] : [])];
+}
+
+const countVoters = (members: readonly MemberStatus[]): number =>
+  members.filter(({ role }) => role !== "learner").length;
+
+interface MemberNews {
+  /** Entries that it is behind; null when the leader did not tell. */
+  readonly lag: number | null;
+  readonly voters: number;
+  readonly known: readonly MemberStatus[];
+}
+
+function tellMember(member: MemberStatus, news: MemberNews): readonly EventIntent[] {
+  const { name, nodeId, role } = member;
+  const before = news.known.find((one) => one.nodeId === nodeId);
+  const who = `${name} (node ${nodeId})`;
+  const lag = news.lag === null ? "" : `, ${news.lag} entries behind the leader`;
+  const admitted = event("MemberAdmitted", `${who} is admitted as a learner${lag}`);
+  const promoted = event("MemberPromoted", `${who} has caught up${lag}: voter ${news.voters}`);
+  if (before !== undefined) {
+    return before.role === "learner" && role !== "learner" ? [promoted] : [];
+  }
+  if (role === "learner") return [admitted];
+  // Whom the store is made of never learned; whoever comes later did, if only between two passes.
+  if (news.known.length === 0) return [event("MemberAdmitted", `${who} is a voter`)];
+  return [event("MemberAdmitted", `${who} is admitted as a learner`), promoted];
+}
+
+function tellAvailable(before: KVClusterStatus, status: KVClusterStatus): readonly EventIntent[] {
+  const was = conditionOf(before, "Available");
+  const is = conditionOf(status, "Available");
+  if (is === null || was?.reason === is.reason) return [];
+  if (is.reason === "QuorumLost") return [event("QuorumLost", is.message)];
+  if (is.reason === "RecoveryRequired") return [event("RecoveryRequired", is.message)];
+  if (is.reason === "DataLost") return [event("DataLost", is.message)];
+  if (is.reason === "Hibernated") return [event("Hibernated", is.message)];
+  const hasLeader = ["QuorumHealthy", "NoEndpoints", "WritesRejected"].includes(is.reason);
+  const wasLost = was?.reason === "QuorumLost" || was?.reason === "RecoveryRequired";
+  const isBack = hasLeader || is.reason === "NoLeader";
+  if (wasLost && isBack) return [event("QuorumRegained", is.message)];
+  const isFirst = was === null || was.reason === "NotBootstrapped";
+  if (!hasLeader || !isFirst) return [];
+  return [event("Bootstrapped", `cluster ${status.clusterId}: ${status.leader} leads`)];
+}
+
+/** What is told by no other Event. */
+const FAULTS: readonly EventReason[] = [
+  "ForeignData",
+  "ChildrenFaulty",
+  "ClaimDeleted",
+  "MemberCorrupt",
+  "MemberIncompatible",
+  "MemberLost",
+  "PodFailing",
+  "DiskFull",
+  "WritesFailing",
+  "VolumeFailing",
+  "ObjectFailing",
+];
+
+function tellDegraded(before: KVClusterStatus, status: KVClusterStatus): readonly EventIntent[] {
+  const was = conditionOf(before, "Degraded")?.reason;
+  const is = conditionOf(status, "Degraded");
+  const fault = FAULTS.find((reason) => reason === is?.reason);
+  return fault === undefined || fault === was ? [] : [event(fault, is?.message ?? "")];
+}
+
+function reportStalled(before: KVClusterStatus, status: KVClusterStatus): readonly EventIntent[] {
+  const stalled = conditionOf(status, "Stalled");
+  const isNew = stalled?.status === "True" && conditionOf(before, "Stalled")?.status !== "True";
+  return isNew ? [event("Stalled", stalled.message)] : [];
+}
+
+const ROLLS: ReadonlySet<string> = new Set(["Rolling", "RollPaused", "RollFailing"]);
+const SCALES: ReadonlySet<string> = new Set(["ScalingUp", "ScalingDown", "ScaleDownBlocked"]);
+
+function tellProgress(before: KVClusterStatus, status: KVClusterStatus): readonly EventIntent[] {
+  const was = conditionOf(before, "Progressing")?.reason ?? "";
+  const is = conditionOf(status, "Progressing");
+  if (is === null || was === is.reason) return [];
+  const { reason, message } = is;
+  const isOwnEvent = reason === "ScalingUp" || reason === "ScalingDown" || reason === "Restoring";
+  if (isOwnEvent) return [event(reason, message)];
+  if (reason === "Rolling" && !ROLLS.has(was)) return [event("RollStarted", message)];
+  if (reason !== "AsSpecified") return [];
+  if (ROLLS.has(was)) return [event("RollDone", message)];
+  return SCALES.has(was) ? [event("ScalingDone", message)] : [];
+}
+
+/** Once for each reason, until it is no longer blocked. */
+function tellBlocked(before: KVClusterStatus, { pending }: StepsOutcome): readonly EventIntent[] {
+  const told = new Set(before.blocked);
+  return pending.flatMap((result) => {
+    if (result.type !== "blocked" || told.has(result.event)) return [];
+    told.add(result.event);
+    return [event(result.event, result.message)];
+  });
+}
+
+/** When the active encryption key changes, and when others are deleted. */
+function tellKeys(
+  { encryption: before }: KVClusterStatus,
+  { encryption: now }: KVClusterStatus,
+): readonly EventIntent[] {
+  if (before === undefined || now === undefined) return [];
+  const present = new Set([now.activeKey, ...now.olderKeys.map(({ id }) => id)]);
+  const deleted = before.olderKeys.filter(({ id }) => !present.has(id)).map(({ id }) => id);
+  const replaced = `${now.activeKey} replaces ${before.activeKey} once every node has it`;
+  const isRotated = now.activeKey !== before.activeKey;
+  return [
+    ...(isRotated ? [event("EncryptionKeyRotated", replaced)] : []),
+    ...(deleted.length > 0 ? [event("EncryptionKeysDeleted", deleted.join(", "))] : []),
+  ];
+}
+
+/** When a move to another storage class starts or ends. */
+function reportMove(
+  { storageMove: before }: KVClusterStatus,
+  { storageMove: now }: KVClusterStatus,
+): readonly EventIntent[] {
+  if (before === undefined && now !== undefined) {
+    return [event("MoveStarted", `${now.remaining.join(", ")} will move to another storage class`)];
+  }
+  const isDone = before !== undefined && now === undefined;
+  return isDone ? [event("MoveDone", "no member is left to move to another storage class")] : [];
+}
+
+/** When a mutating webhook changes something new. */
+function tellMutated(
+  { mutated: told = [] }: KVClusterStatus,
+  { mutated = [] }: KVClusterStatus,
+): readonly EventIntent[] {
+  if (mutated.every((one) => told.includes(one))) return [];
+  return [event("ObjectsMutated", describeMutated(mutated))];
+}

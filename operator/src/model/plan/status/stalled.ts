@@ -1,0 +1,96 @@
+/**
+ * The condition Stalled, as kstatus defines it: the controller has hit an error or makes
+ * insufficient progress (kubernetes-sigs/cli-utils, pkg/kstatus). Helm 4 and Flux fail a release as
+ * soon as it is True, so every cause has to last first, and a new spec gets its own grace period.
+ */
+import type { KVClusterStatus } from "../../api/types.ts";
+import { type History, hasLasted, recordSymptoms } from "../facts/symptoms.ts";
+import { stallsAfterMs } from "../limits.ts";
+import type { StepsOutcome } from "../steps/steps.ts";
+import { conditionOf, type Finding, toCondition } from "./condition.ts";
+import type { Problem } from "./problem.ts";
+import type { DegradedReason, EventReason, ProgressingReason } from "./reasons.ts";
+
+type StalledReason = DegradedReason | ProgressingReason;
+
+/** Something that keeps the cluster from becoming Ready. */
+export interface Obstacle {
+  readonly reason: StalledReason;
+  readonly message: string;
+  readonly stallsAfterMs: number;
+}
+
+export interface Stall {
+  readonly finding: Finding<StalledReason>;
+  /** To be recorded in the status. */
+  readonly symptoms: readonly string[];
+}
+
+interface StallHistory extends History {
+  readonly live: KVClusterStatus;
+  /** Of the spec. */
+  readonly generation: number;
+}
+
+/** @param obstacles most severe first */
+export function findStalled(obstacles: readonly Obstacle[], history: StallHistory): Stall {
+  const { live, generation } = history;
+  const symptomOf = ({ reason, stallsAfterMs: ms }: Obstacle): string =>
+    `Stalled/${generation}/${reason}/${ms / 1000}s`;
+  const before = conditionOf(live, "Stalled");
+  // One cause often turns into another, such as PodFailing into RollFailing.
+  const wasStalled = before?.status === "True" && before.observedGeneration === generation;
+  const lasting = obstacles.find((obstacle) =>
+    hasLasted(history, { symptom: symptomOf(obstacle), ms: obstacle.stallsAfterMs }),
+  );
+  const cause = lasting ?? (wasStalled ? obstacles[0] : undefined);
+  const finding: Stall["finding"] =
+    cause === undefined
+      ? { status: "False", reason: "AsExpected", message: "no lasting obstacle is known" }
+      : { status: "True", reason: cause.reason, message: cause.message };
+  return { finding, symptoms: obstacles.map(symptomOf) };
+}
+
+/**
+ * The obstacles of a cluster that isn't Ready.
+ * @param problems those that Degraded reports
+ */
+export function findObstacles(
+  problems: readonly Problem[],
+  outcome: StepsOutcome,
+): readonly Obstacle[] {
+  if (outcome.act !== null) return [];
+  const lasting = problems.flatMap(({ reason, message, stallsAfterMs: ms }) =>
+    ms === undefined ? [] : [{ reason, message, stallsAfterMs: ms }],
+  );
+  const blocked = outcome.pending.flatMap((result) => {
+    if (result.type !== "blocked" || result.reason === "RollPaused") return [];
+    const { reason, message, event } = result;
+    return [{ reason, message, stallsAfterMs: patienceWith(event) }];
+  });
+  return [...lasting, ...blocked];
+}
+
+/** Adds an action that keeps failing to the obstacles of a planned status. */
+export function withFailedAction(
+  status: KVClusterStatus,
+  message: string,
+  history: StallHistory,
+): KVClusterStatus {
+  const planned = conditionOf(status, "Stalled");
+  if (planned?.status !== "False" || conditionOf(status, "Ready")?.status === "True") return status;
+  const { finding, symptoms } = findStalled(
+    [{ reason: "ActionFailed", message, stallsAfterMs: stallsAfterMs.rejected }],
+    history,
+  );
+  const stalled = toCondition("Stalled", finding, history);
+  return {
+    ...status,
+    conditions: (status.conditions ?? []).map((one) => (one === planned ? stalled : one)),
+    ...recordSymptoms(history, [...(status.symptoms ?? []).map(({ name }) => name), ...symptoms]),
+  };
+}
+
+/** Most steps are blocked by members that are down, and a machine takes minutes to reboot. */
+const patienceWith = (event: EventReason): number =>
+  event === "RestoreFailed" ? stallsAfterMs.rejected : stallsAfterMs.slow;

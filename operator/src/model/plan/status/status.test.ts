@@ -1,0 +1,303 @@
+/** Each reason of each condition, and what brings it about. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { makeSpec, planStatefulSetOnly } from "../../../../testing/model/plan/plan.ts";
+import { CLUSTER_ID, NOW, observe, type Scene } from "../../../../testing/model/plan/scene.ts";
+import type { Condition, KVClusterStatus } from "../../api/types.ts";
+import { createPlanner } from "../plan.ts";
+import { conditionReasons } from "./reasons.ts";
+
+const defaults = { image: "kv:1", operatorNamespace: "system", operatorLabels: {} };
+const planner = createPlanner(planStatefulSetOnly);
+const faultyPlanner = createPlanner(() => ({
+  actions: [],
+  mutated: [],
+  faults: ["Secret demo-auth is gone"],
+}));
+
+function conditionsOf(scene: Scene, plan = planner): readonly Condition[] {
+  return plan(observe(scene), defaults).status.conditions ?? [];
+}
+
+function given(type: Condition["type"], reason: string, status: Condition["status"]): Condition {
+  const lastTransitionTime = "2026-01-01T00:00:00Z";
+  return { type, status, reason, message: "", observedGeneration: 1, lastTransitionTime };
+}
+
+const before = (condition: Condition): KVClusterStatus => ({
+  clusterId: CLUSTER_ID,
+  conditions: [condition],
+});
+
+const all = (what: "blank" | "unreachable"): NonNullable<Scene["nodes"]> => ({
+  0: what,
+  1: what,
+  2: what,
+});
+const members = [0, 1, 2].map(
+  (i) => ({ name: `demo-${i}`, nodeId: 10 + i, role: "voter", health: "healthy" }) as const,
+);
+const remembered = { clusterId: CLUSTER_ID, members };
+const notReady = { isReady: false };
+const noPodReady = { 0: notReady, 1: notReady, 2: notReady };
+const ready = { 0: { isReady: true }, 1: { isReady: true }, 2: { isReady: true } };
+const old = { revision: "old" };
+const crashing = { ...notReady, problem: "CrashLoopBackOff" };
+const retained = { spec: { repair: { ...makeSpec().repair, enabled: false } } };
+
+const lost: Scene = { status: remembered, nodes: all("unreachable"), podChanges: noPodReady };
+const foreign: Scene = { status: {}, clusterIds: { 1: "b".repeat(32) } };
+const failingRoll: Scene = { nodes: { 2: "unreachable" }, podChanges: { 0: old, 2: crashing } };
+
+const blankMajority: Scene = {
+  status: remembered,
+  leader: null,
+  nodes: { 1: "blank", 2: "blank" },
+};
+const fullLeader: Scene = { alarms: { 0: "DISK_FULL" } };
+
+const available: Readonly<Record<string, Scene>> = {
+  QuorumHealthy: {},
+  QuorumLost: lost,
+  RecoveryRequired: blankMajority,
+  NoEndpoints: { podChanges: noPodReady },
+  WritesRejected: fullLeader,
+  NoLeader: { leader: null },
+  StoreUnreachable: { status: remembered, nodes: all("unreachable"), podChanges: ready },
+  NotBootstrapped: { status: {}, nodes: all("blank") },
+  WaitingForNodes: {
+    ...lost,
+    status: { ...remembered, ...before(given("Available", "Hibernated", "False")) },
+  },
+  Hibernated: { spec: { replicas: 0 }, pods: 0, claims: 3 },
+  DataLost: { status: remembered, nodes: all("blank") },
+  ForeignData: foreign,
+};
+
+const backup = { persistentVolumeClaim: { claimName: "backups", path: "a" }, timeoutSeconds: 60 };
+const beforeRestore: Scene = {
+  ...{ spec: { bootstrap: { restore: backup } }, status: {} },
+  ...{ pods: 0, claims: 0, statefulSet: null },
+};
+
+const fastStorage = { ...makeSpec().storage, storageClassName: "fast" };
+
+const progressing: Readonly<Record<string, Scene>> = {
+  AsSpecified: {},
+  Paused: { spec: { paused: true } },
+  Hibernated: { spec: { replicas: 0 }, pods: 0, claims: 3 },
+  Restoring: beforeRestore,
+  RestoreFailed: { ...beforeRestore, claims: 3 },
+  Bootstrapping: { status: {}, nodes: all("blank") },
+  ScalingUp: { voters: [0, 1], nodes: { 2: "blank" } },
+  ScalingDown: { spec: { replicas: 1 }, pods: 3 },
+  ScaleDownBlocked: { spec: { replicas: 2 }, pods: 3, nodes: { 1: "starting" } },
+  Rolling: { podChanges: { 2: old } },
+  MovingVolumes: { spec: { storage: fastStorage } },
+  MoveBlocked: {
+    spec: { replicas: 9, storage: fastStorage },
+    statefulSet: { requestedClass: "fast" },
+  },
+  RollPaused: { spec: { updatePolicy: { pause: true } }, podChanges: { 2: old } },
+  RollFailing: failingRoll,
+  Replacing: { nodes: { 2: "blank" } },
+  Repairing: { statefulSet: { image: "kv:0" }, spec: { image: "kv:1" } },
+  WaitingForNodes: { nodes: { 2: "starting" } },
+  RecoveryRequired: blankMajority,
+};
+
+const degraded: Readonly<Record<string, Scene>> = {
+  AsExpected: {},
+  DataLost: { status: remembered, nodes: all("blank") },
+  ForeignData: foreign,
+  QuorumLost: lost,
+  RestoreFailed: { ...beforeRestore, claims: 3 },
+  ClaimDeleted: { claimChanges: { 2: { isDeleting: true } } },
+  MemberCorrupt: { nodes: { 2: "corrupt" } },
+  MemberIncompatible: { nodes: { 2: "incompatible" } },
+  MemberLost: { nodes: { 2: "blank" } },
+  ReplacementBraked: { ...retained, nodes: { 2: "blank" } },
+  RollFailing: failingRoll,
+  PodFailing: { nodes: { 2: "unreachable" }, podChanges: { 2: crashing } },
+  MemberUnhealthy: { nodes: { 2: "starting" } },
+  RecoveryRequired: blankMajority,
+  DiskFull: fullLeader,
+  WritesFailing: { alarms: { 1: "WRITES_FAILING" } },
+  VolumeFailing: { claimChanges: { 1: { phase: "Lost" } } },
+};
+
+/** tests/simulation/operator/recovery.test.ts covers it. */
+const RECOVERING = "Recovering";
+
+test("each reason of Available has its cause", () => {
+  assert.deepEqual(
+    [...Object.keys(available), RECOVERING].sort(),
+    [...conditionReasons.Available].sort(),
+  );
+  for (const [reason, scene] of Object.entries(available)) {
+    assert.equal(conditionsOf(scene)[0]?.reason, reason);
+  }
+});
+
+test("each reason of Progressing has its cause", () => {
+  assert.deepEqual(
+    [...Object.keys(progressing), RECOVERING].sort(),
+    [...conditionReasons.Progressing].sort(),
+  );
+  for (const [reason, scene] of Object.entries(progressing)) {
+    assert.equal(conditionsOf(scene)[1]?.reason, reason);
+  }
+});
+
+test("each reason of Degraded has its cause", () => {
+  // The first two need children, and the last is the reconciler's.
+  const elsewhere = ["ChildrenFaulty", "ObjectFailing", "ActionFailed"];
+  const known = [...Object.keys(degraded), ...elsewhere, RECOVERING];
+  assert.deepEqual(known.sort(), [...conditionReasons.Degraded].sort());
+  for (const [reason, scene] of Object.entries(degraded)) {
+    assert.equal(conditionsOf(scene)[2]?.reason, reason);
+  }
+  const faulty = conditionsOf({}, faultyPlanner)[2];
+  assert.deepEqual(
+    [faulty?.reason, faulty?.message],
+    ["ChildrenFaulty", "Secret demo-auth is gone"],
+  );
+});
+
+test("Ready is True once the store serves as specified, and when people hold changes back", () => {
+  const ready = (scene: Scene): unknown => {
+    const [, , , { type, status, reason } = {}] = conditionsOf(scene);
+    return [type, status, reason];
+  };
+  assert.deepEqual(ready({}), ["Ready", "True", "AsSpecified"]);
+  for (const [reason, scene] of Object.entries(available)) {
+    const isReady = reason === "QuorumHealthy" || reason === "Hibernated";
+    assert.equal(conditionsOf(scene)[3]?.status === "True", isReady, reason);
+  }
+  for (const reason of ["Rolling", "ScalingUp", "Replacing", "Repairing", "WaitingForNodes"]) {
+    assert.deepEqual(ready(progressing[reason] ?? {}), ["Ready", "False", reason]);
+  }
+  for (const reason of ["RollFailing", "ScaleDownBlocked"]) {
+    assert.equal(conditionsOf(progressing[reason] ?? {})[3]?.status, "False", reason);
+  }
+  for (const reason of ["Paused", "RollPaused"]) {
+    assert.deepEqual(ready(progressing[reason] ?? {}), ["Ready", "True", reason]);
+  }
+});
+
+test("a replacement counts although the cluster was sent to sleep right after it", () => {
+  const status = { clusterId: CLUSTER_ID, members };
+  const scene = { spec: { replicas: 0 }, pods: 3, status, voters: [0, 1] };
+  const planned = planner(observe(scene), defaults);
+  assert.equal(planned.status.replacements?.length, 1);
+});
+
+test("Ready waits until Kubernetes has seen a changed pod template", () => {
+  const statefulSet = { generation: 2, observedGeneration: 1 };
+  const ready = conditionsOf({ statefulSet })[3];
+  assert.deepEqual([ready?.status, ready?.reason], ["False", "Repairing"]);
+});
+
+test("a lost quorum is told with the numbers, the members that are away, and a command", () => {
+  assert.equal(
+    conditionsOf(lost)[0]?.message,
+    "0 of 3 voters take part, 2 are needed; demo-0 does not answer; demo-1 does not answer; " +
+      "demo-2 does not answer. See: kubectl -n test get pods -o wide -l " +
+      "app.kubernetes.io/name=kvcluster,app.kubernetes.io/instance=demo",
+  );
+});
+
+test("the status says whether waiting can bring a quorum back", () => {
+  const verdict = (changes: Scene): readonly string[] => {
+    const [available, progressing, , , stalled] = conditionsOf({ ...blankMajority, ...changes });
+    return [
+      `${available?.reason} ${progressing?.status} ${stalled?.status}`,
+      `${stalled?.message}`,
+    ];
+  };
+  const down = { 1: "unreachable", 2: "unreachable" } as const;
+  const unbound = { phase: "Pending", isUnprovisioned: true } as const;
+  const waiting: readonly Scene[] = [
+    { nodes: down },
+    { nodes: { 1: "blank", 2: "unreachable" } },
+    { nodes: { 1: "incompatible", 2: "incompatible" } },
+    { nodes: { 1: "blank", 2: "removed" } },
+    { nodes: down, claimChanges: { 1: unbound, 2: { ...unbound, createdAt: NOW } } },
+  ];
+  // The status lists demo-2 as a learner, but it has been promoted since.
+  const learner = { name: "demo-2", nodeId: 12, role: "learner", health: "healthy" } as const;
+  const status = { ...remembered, members: [...members.slice(0, 2), learner] };
+  assert.equal(verdict({ status, nodes: { 1: "blank" } })[0], "QuorumLost True False");
+  const stillLearner = { status, learners: [2], nodes: { 1: "blank" } } as const;
+  assert.equal(verdict(stillLearner)[0], "RecoveryRequired False True");
+  for (const scene of waiting) assert.equal(verdict(scene)[0], "QuorumLost True False");
+  const hopeless: readonly Scene[] = [
+    {},
+    { nodes: { 1: "blank", 2: "corrupt" } },
+    { nodes: { 0: "unreachable", 1: "blank", 2: "blank" } },
+    { nodes: down, claimChanges: { 1: { phase: "Lost" }, 2: unbound } },
+  ];
+  for (const scene of hopeless) {
+    const [summary, message = ""] = verdict(scene);
+    assert.equal(summary, "RecoveryRequired False True");
+    assert.match(message, /volumes of demo-0\. .* kubectl kv recover demo -n test$/);
+  }
+  const [, message = ""] = verdict({ nodes: { 0: "corrupt", 1: "blank", 2: "blank" } });
+  assert.match(message, /No member has usable data: restore a backup/);
+  assert.equal(verdict({ nodes: all("blank") })[0], "DataLost False True");
+});
+
+test("a grace period survives the operator, and a clock that was ahead doesn't extend it", () => {
+  const scene = { podChanges: { 2: notReady } };
+  const statusAt = (now: number, status: KVClusterStatus): KVClusterStatus =>
+    planner({ ...observe({ ...scene, status }), now }, defaults).status;
+  const ahead = statusAt(NOW + 3_600_000, remembered);
+  const first = statusAt(NOW, ahead);
+  assert.deepEqual(statusAt(NOW + 59_000, first), first);
+  assert.equal(statusAt(NOW + 60_000, first).conditions?.[2]?.reason, "PodFailing");
+});
+
+test("a node that restarts does not make the cluster Degraded", () => {
+  const podChanges = { 2: { ...notReady, readySince: NOW - 59_000 } };
+  const [, , condition] = conditionsOf({ nodes: { 2: "unreachable" }, podChanges });
+  assert.equal(condition?.reason, "AsExpected");
+});
+
+test("members keep their last known version, and unreachable ones are called so", () => {
+  const known = members.map((member) => ({ ...member, version: "0.9.0" }));
+  const status = { clusterId: CLUSTER_ID, members: known };
+  const planned = planner(observe({ status, nodes: { 2: "unreachable" } }), defaults).status;
+  assert.deepEqual(
+    planned.members?.map(({ name, role, health, version }) => [name, role, health, version]),
+    [
+      ["demo-0", "leader", "healthy", "1.0.0"],
+      ["demo-1", "voter", "healthy", "1.0.0"],
+      ["demo-2", "voter", "unreachable", "0.9.0"],
+    ],
+  );
+});
+
+test("the version is told once all nodes have the same", () => {
+  const status = { clusterId: CLUSTER_ID, currentVersion: "0.9.0" };
+  const observed = observe({ status });
+  assert.equal(planner(observed, defaults).status.currentVersion, "1.0.0");
+  const nodes = observed.nodes.map((node, i) =>
+    i === 0 && node.type === "answered" ? { ...node, version: "1.1.0" } : node,
+  );
+  assert.equal(planner({ ...observed, nodes }, defaults).status.currentVersion, "0.9.0");
+});
+
+test("what is wrong is told once as an Event, too", () => {
+  for (const reason of ["ForeignData", "MemberCorrupt", "MemberIncompatible", "PodFailing"]) {
+    const scene = degraded[reason] ?? {};
+    const first = planner(observe(scene), defaults);
+    const isTold = first.story.some((one) => one.reason === reason && one.type === "Warning");
+    assert.ok(isTold, reason);
+    const again = planner(observe({ ...scene, status: first.status }), defaults);
+    assert.equal(
+      again.story.some((one) => one.reason === reason),
+      false,
+      reason,
+    );
+  }
+});

@@ -1,0 +1,153 @@
+/** The complete status that an observation leads to. Equal to the live one when nothing changed. */
+import { statusLimits } from "../../api/status-schema.ts";
+import type { KVClusterStatus, MemberStatus } from "../../api/types.ts";
+import { selectorLabels } from "../../names.ts";
+import type { ChildrenPlan } from "../children/children-planner.ts";
+import { type Facts, leaderOf } from "../facts/facts.ts";
+import type { MemberFact } from "../facts/member-facts.ts";
+import { missingOf } from "../facts/missing.ts";
+import { restartedAtOf } from "../facts/recreation.ts";
+import { replacementsOf, replacingOf } from "../facts/replacements.ts";
+import { hasLasted, leaderless, recordSymptoms } from "../facts/symptoms.ts";
+import type { StepsOutcome } from "../steps/steps.ts";
+import { findAvailable, isLeaderless } from "./available.ts";
+import { type Finding, toCondition } from "./condition.ts";
+import { type DegradedSources, findDegraded, findProblems } from "./degraded.ts";
+import { findProgressing } from "./progressing.ts";
+import { findReady } from "./ready.ts";
+import type { AvailableReason } from "./reasons.ts";
+import { findObstacles, findStalled } from "./stalled.ts";
+
+export interface StatusSources {
+  readonly outcome: StepsOutcome;
+  readonly children: ChildrenPlan;
+  readonly image: string;
+}
+
+export function statusOf(facts: Facts, sources: StatusSources): KVClusterStatus {
+  const { cluster, clusterId, members, spec, statefulSet, places } = facts;
+  const { outcome, children, image } = sources;
+  const available = findAvailable(facts, children);
+  const version = versionOf(facts);
+  const restartedAt = restartedAtOf(facts);
+  const leader = leaderOf(facts);
+  const replacements = replacementsOf(facts);
+  const replacing = replacingOf(facts);
+  const blocked = blockedOf(outcome);
+  const mutated = mutatedOf(children);
+  const readyReplicas = places.filter(({ pod }) => pod?.isReady === true).length;
+  return {
+    observedGeneration: cluster.metadata.generation,
+    ...conditionsOf(facts, { available, outcome, children }),
+    ...(clusterId === null ? {} : { clusterId }),
+    ...lineageOf(cluster.status ?? {}),
+    image,
+    ...(restartedAt === undefined ? {} : { restartedAt }),
+    tls: facts.tls,
+    ...(facts.encryption === undefined ? {} : { encryption: facts.encryption }),
+    ...(version === null ? {} : { currentVersion: version }),
+    ...(leader === null ? {} : { leader: leader.name }),
+    members: members.map((member) => ({
+      ...toMemberStatus(facts, member),
+      ...toMissing(facts, member, available),
+    })),
+    memberCount: members.length,
+    replicas: statefulSet?.replicas ?? 0,
+    readyReplicas,
+    whenDeleted: facts.whenDeleted,
+    ready: `${readyReplicas}/${spec.replicas}`,
+    selector: Object.entries(selectorLabels(cluster.metadata.name))
+      .map(([label, value]) => `${label}=${value}`)
+      .join(","),
+    ...(replacements.length === 0 ? {} : { replacements }),
+    ...(replacing.length === 0 ? {} : { replacing }),
+    ...(facts.storageMove === null ? {} : { storageMove: facts.storageMove }),
+    ...(blocked.length === 0 ? {} : { blocked }),
+    ...(mutated.length === 0 ? {} : { mutated }),
+  };
+}
+
+/** `withCurrentGeneration` has brought these fields up to date. */
+const lineageOf = ({ recoveredFrom, volumeGeneration }: KVClusterStatus): KVClusterStatus => ({
+  ...(recoveredFrom === undefined ? {} : { recoveredFrom }),
+  ...(volumeGeneration === undefined ? {} : { volumeGeneration }),
+});
+
+function conditionsOf(
+  facts: Facts,
+  sources: DegradedSources,
+): Pick<KVClusterStatus, "conditions" | "symptoms"> {
+  const { cluster, now } = facts;
+  const { available, outcome } = sources;
+  const history = { live: cluster.status ?? {}, generation: cluster.metadata.generation, now };
+  const suspected = findProblems(facts, sources);
+  const problems = suspected.filter(
+    ({ grace }) => grace === undefined || hasLasted(history, grace),
+  );
+  const progressing = findProgressing(facts, sources);
+  const ready = findReady(available, progressing);
+  const obstacles = ready.status === "True" ? [] : findObstacles(problems, outcome);
+  const stalled = findStalled(obstacles, history);
+  const isStalled = stalled.finding.status === "True";
+  return {
+    conditions: [
+      toCondition("Available", available, history),
+      toCondition(
+        "Progressing",
+        isStalled ? { ...progressing, status: "False" } : progressing,
+        history,
+      ),
+      toCondition("Degraded", findDegraded(problems), history),
+      toCondition("Ready", ready, history),
+      toCondition("Stalled", stalled.finding, history),
+    ],
+    ...recordSymptoms(history, [
+      ...stalled.symptoms,
+      ...(isLeaderless(facts) ? [leaderless.symptom] : []),
+      ...suspected.flatMap(({ grace }) => grace?.symptom ?? []),
+    ]),
+  };
+}
+
+const blockedOf = ({ pending }: StepsOutcome): readonly string[] => [
+  ...new Set(pending.flatMap((result) => (result.type === "blocked" ? [result.event] : []))),
+];
+
+const mutatedOf = ({ mutated }: ChildrenPlan): readonly string[] =>
+  mutated
+    .slice(0, statusLimits.mutated)
+    .map((text) => text.slice(0, statusLimits.mutatedCharacters));
+
+function toMemberStatus({ cluster }: Facts, member: MemberFact): MemberStatus {
+  const { name, nodeId, isVoter, isLeader, health, place } = member;
+  const told = place?.node?.type === "answered" ? place.node.version : null;
+  const before = cluster.status?.members?.find((one) => one.nodeId === nodeId)?.version;
+  const version = told ?? before ?? null;
+  return {
+    name,
+    nodeId,
+    role: isLeader ? "leader" : isVoter ? "voter" : "learner",
+    health,
+    ...(version === null ? {} : { version }),
+  };
+}
+
+/** A quorum that was lost and is back has nodes that are still starting: the count begins anew. */
+function toMissing(
+  facts: Facts,
+  member: MemberFact,
+  { reason }: Finding<AvailableReason>,
+): Pick<MemberStatus, "missing"> {
+  const hasNoQuorum = reason === "QuorumLost" || reason === "RecoveryRequired";
+  const missing = hasNoQuorum ? null : missingOf(facts, member);
+  return missing === null ? {} : { missing };
+}
+
+/** The version that all nodes have; in between, the one that they had before. */
+function versionOf({ cluster, places }: Facts): string | null {
+  const versions = places.flatMap(({ node, pod }) =>
+    pod !== null && node?.type === "answered" && node.version !== null ? [node.version] : [],
+  );
+  const isOne = versions.length > 0 && new Set(versions).size === 1;
+  return isOne ? (versions[0] ?? null) : (cluster.status?.currentVersion ?? null);
+}

@@ -1,0 +1,57 @@
+/**
+ * Makes the store, once: at ordinal 0, when nothing says that there ever was one and every node has
+ * answered that it is blank. One node with an identity, or one that does not answer, forbids it.
+ */
+import { savedStatusAnnotation } from "../../names.ts";
+import type { Facts } from "../facts/facts.ts";
+import { describePlace } from "../facts/instances.ts";
+import { isGoing } from "../facts/store-views.ts";
+import { event, type Step } from "./step.ts";
+
+export const bootstrap: Step = (facts) => {
+  const { cluster, clusterId, replicas, places, conflictingIds, restore } = facts;
+  if (clusterId !== null || conflictingIds.length > 0 || replicas === 0) return null;
+  if (restore !== null) return null;
+  const remembered = cluster.status?.members?.length ?? 0;
+  if (remembered > 0) {
+    const message = `status.members has ${remembered} members and status.clusterId is missing`;
+    return { type: "blocked", reason: "Bootstrapping", message, event: "DataLost" };
+  }
+  const needed = Array.from({ length: replicas }, (_, ordinal) => ordinal);
+  const awaited = needed.flatMap((ordinal) => whyAwaited(facts, ordinal));
+  if (awaited.length > 0) {
+    return { type: "wait", reason: "Bootstrapping", message: `waits: ${awaited.join("; ")}` };
+  }
+  if (facts.inheritedId !== null) {
+    const claims = places.flatMap(({ claim }) => claim?.name ?? []).join(" ");
+    const message =
+      `all nodes are blank, but their volume claims held cluster ${facts.inheritedId}. Put the ` +
+      "volumes back or restore a backup. To start with an empty store: kubectl -n " +
+      `${cluster.metadata.namespace} annotate pvc ${claims} ${savedStatusAnnotation}-`;
+    return { type: "blocked", reason: "Bootstrapping", message, event: "DataLost" };
+  }
+  if (cluster.spec.bootstrap.restore !== undefined) {
+    const message =
+      "all nodes are blank, and spec.bootstrap.restore names a backup: delete the StatefulSet " +
+      `${cluster.metadata.name} and its volume claims to restore it`;
+    return { type: "blocked", reason: "RestoreFailed", message, event: "RestoreFailed" };
+  }
+  const pod = places[0]?.name ?? "";
+  const message = `all ${replicas} nodes are blank: makes the store at ${pod}`;
+  return {
+    type: "act",
+    reason: "Bootstrapping",
+    message,
+    actions: [{ type: "bootstrap", pod }],
+    events: [event("Bootstrapping", message)],
+  };
+};
+
+function whyAwaited({ places, cluster }: Facts, ordinal: number): readonly string[] {
+  const place = places.find((one) => one.ordinal === ordinal);
+  if (place === undefined) return [`pod ${cluster.metadata.name}-${ordinal} does not exist yet`];
+  const { standing, pod, claim, name } = place;
+  if (standing !== "blank" || pod?.deletingUntil !== null) return [describePlace(place)];
+  if (claim === null) return [`the volume claim of ${name} lacks the label of this KVCluster`];
+  return isGoing(claim) ? [`the claim of ${name} is being deleted`] : [];
+}

@@ -1,0 +1,173 @@
+/**
+ * Moves members to `spec.storage.storageClassName` by replacing them one at a time, the leader
+ * last. A voter is retired only while all others are caught up, including the extra member on the
+ * new class (storage-move.ts). The steps for removed nodes and scaling bring it back.
+ */
+import { requestedClassOf } from "../../desired/stateful-set.ts";
+import { membersMax } from "../../desired/tls.ts";
+import { podName } from "../../names.ts";
+import { type Facts, isOutdated, isSafeWithout, isWanted, memberAt } from "../facts/facts.ts";
+import { describePlace, isStuck, type Place } from "../facts/instances.ts";
+import { whyDoomed } from "../facts/loss.ts";
+import { describeLag, type MemberFact } from "../facts/member-facts.ts";
+import { replacingOf } from "../facts/replacements.ts";
+import { hasFormerClass, isTemplateCurrent } from "../facts/storage-move.ts";
+import { STUCK_AFTER_MS } from "../limits.ts";
+import { deleteClaim, deletePod } from "./pod-actions.ts";
+import { retireMember } from "./retire-member.ts";
+import { event, type Step, type StepResult } from "./step.ts";
+
+const reason = "MovingVolumes";
+
+const wait = (message: string): StepResult => ({ type: "wait", reason, message });
+
+const blocked = (message: string): StepResult => ({
+  type: "blocked",
+  reason: "MoveBlocked",
+  message,
+  event: "MoveBlocked",
+});
+
+export const moveVolumes: Step = (facts) => {
+  const { cluster, storageMove, leaderView } = facts;
+  if (cluster.spec.replicas === 0) return null;
+  const unused = facts.places.filter((place) => hasUnusedClaim(facts, place));
+  if (facts.clusterId === null) return explainUnboundClaims(facts, unused);
+  if (storageMove === null && unused.length === 0) return null;
+  const left = storageMove?.remaining.join(", ") || "none";
+  const task = `moving to storage class ${requestedClassOf(cluster)} (members left: ${left})`;
+  if (cluster.spec.updatePolicy.pause) {
+    const message = `${task}; spec.updatePolicy.pause is true`;
+    return { type: "blocked", reason: "RollPaused", message, event: "RollPaused" };
+  }
+  if (leaderView === null) return wait(`${task}; waiting for a leader`);
+  if (!isTemplateCurrent(facts)) return wait(`${task}; waiting for the new StatefulSet`);
+  const [discarded] = unused;
+  return discarded === undefined ? moveNext(facts, task) : discard(facts, discarded, task);
+};
+
+/** Whether a pod that should join has a claim of a former class, with no data worth keeping. */
+function hasUnusedClaim(facts: Facts, place: Place): boolean {
+  const { claim, pod, standing, ordinal, name } = place;
+  if (claim === null || claim.isDeleting || !hasFormerClass(facts.cluster, claim)) return false;
+  if (!isWanted(facts, ordinal) || memberAt(facts, place) !== null) return false;
+  if (claim.phase === "Pending" || standing === "blank") return true;
+  if (standing !== "unreachable" || pod === null) return false;
+  // A prepared claim may hold another cluster's data, which the operator never deletes.
+  const isOurs = claim.requestedClass !== undefined || replacingOf(facts).includes(name);
+  return isOurs && isStuck(pod, facts.now);
+}
+
+/** Without a leader to confirm that a claim is unused, the operator doesn't delete it. */
+function explainUnboundClaims({ cluster }: Facts, unused: readonly Place[]): StepResult | null {
+  const unbound = unused.filter(({ claim }) => claim?.phase === "Pending");
+  if (unbound.length === 0) return null;
+  const objects = unbound.flatMap(({ claim, pod }) => [
+    `pvc/${claim?.name}`,
+    ...(pod === null ? [] : [`pod/${pod.name}`]),
+  ]);
+  return blocked(
+    "volume claims that have no volume yet ask for another storage class than the spec. To " +
+      `recreate them: kubectl -n ${cluster.metadata.namespace} delete ${objects.join(" ")}`,
+  );
+}
+
+function discard(facts: Facts, place: Place, task: string): StepResult {
+  const why = `${place.name} isn't a member, and its volume claim has another storage class`;
+  return {
+    type: "act",
+    reason,
+    message: `${task}; ${why}: recreating it`,
+    actions: [...deleteClaim(place, why), ...deletePod(facts, place, why)],
+    events: [event("DiscardingNode", why)],
+  };
+}
+
+function moveNext(facts: Facts, task: string): StepResult {
+  const { storageMove } = facts;
+  if (facts.cluster.spec.replicas >= membersMax) {
+    const limit = `the move needs an extra member, and ${membersMax} is the maximum`;
+    return blocked(`${task}; ${limit}. Lower spec.replicas until it is done`);
+  }
+  if (storageMove?.extraMember === undefined) return wait(`${task}; adding an extra member`);
+  const { remaining } = storageMove;
+  const rank = (member: MemberFact): number => turnOf(facts, member);
+  const [next] = facts.members
+    .filter(({ name, ordinal }) => remaining.includes(name) && isWanted(facts, ordinal ?? Infinity))
+    .sort((a, b) => rank(a) - rank(b) || (b.ordinal ?? 0) - (a.ordinal ?? 0));
+  // A learner has no vote and no data of its own, so it doesn't have to wait for the others.
+  if (next?.isVoter === false && isSafeWithout(facts, next)) {
+    return retireMember(facts, next, { reason, task, isReplacement: false });
+  }
+  const others = Array.from({ length: facts.spec.replicas }, (_, ordinal) =>
+    podName(facts.cluster.metadata.name, ordinal),
+  ).filter((name) => name !== next?.name);
+  const failed = others.map((name) => whyNotProvisioned(facts, name)).find((why) => why !== null);
+  if (failed !== undefined) {
+    const remedy = "Fix that, or set spec.storage.storageClassName back";
+    return blocked(`${task}; ${failed}. No further member is moved. ${remedy}`);
+  }
+  const awaited = others.map((name) => whyAwaited(facts, name)).find((why) => why !== null);
+  if (next === undefined || awaited !== undefined) {
+    return wait(`${task}; waiting: ${awaited ?? "the last member is joining"}`);
+  }
+  if (facts.startFaults.length > 0) {
+    return blocked(`${task}; a new pod wouldn't start: ${facts.startFaults.join("; ")}`);
+  }
+  if (isAwaitingUpdate(facts, next)) return wait(`${task}; waiting for pod updates`);
+  if (!isSafeWithout(facts, next)) return wait(`${task}; waiting for a healthy majority`);
+  return retireMember(facts, next, { reason, task, isReplacement: true });
+}
+
+/**
+ * A rolling update goes first: it shows whether new pods work, at no cost in data. A member that is
+ * down would stop that update, so it moves as soon as another one runs the new revision.
+ */
+function isAwaitingUpdate(facts: Facts, next: MemberFact): boolean {
+  if (facts.updateRevision === null) return true;
+  const isOld = ({ place }: MemberFact): boolean => place !== null && isOutdated(facts, place);
+  const others = facts.members.filter((member) => member !== next);
+  return next.isHealthy ? facts.members.some(isOld) : others.every(isOld);
+}
+
+/**
+ * Lower goes first. After another change of the class, the extra member has to prove the new one
+ * before others move. A member that is down goes early, because a new volume may be its cure.
+ */
+function turnOf({ members, storageMove }: Facts, member: MemberFact): number {
+  const hasMoved = ({ name, isVoter, isHealthy }: MemberFact): boolean =>
+    isVoter && isHealthy && storageMove?.remaining.includes(name) === false;
+  if (!member.isVoter) return 0;
+  if (!member.isHealthy && members.some(hasMoved)) return 1;
+  if (member.name === storageMove?.extraMember) return 2;
+  // It is being drained.
+  if (member.place?.pod?.isReady !== true) return 3;
+  return member.isLeader ? 5 : 4;
+}
+
+/** Why a pod that should join hasn't started for a long time. Null if it has, or still may. */
+function whyNotProvisioned(facts: Facts, name: string): string | null {
+  const { now, members, places, rejectedPods } = facts;
+  if (members.some((member) => member.name === name)) return null;
+  const rejected = rejectedPods.find((pod) => pod.name === name);
+  if (rejected?.why != null && now - rejected.since > STUCK_AFTER_MS) {
+    return `pod ${name} is rejected by the API server: ${rejected.why}`;
+  }
+  const place = places.find((one) => one.name === name);
+  if (place?.pod == null || place.standing !== "unreachable") return null;
+  const { pod, claim } = place;
+  if (!isStuck(pod, now) || now - pod.readySince <= STUCK_AFTER_MS) return null;
+  const unbound =
+    claim?.phase === "Pending" ? `volume claim ${claim.name} has no volume, and ` : "";
+  return `${unbound}${describePlace(place)}`;
+}
+
+/** Why the cluster can't rely on this member yet. Null if it can. */
+function whyAwaited({ members, places }: Facts, name: string): string | null {
+  const member = members.find((one) => one.name === name);
+  const place = places.find((one) => one.name === name);
+  if (place === undefined) return `pod ${name} does not exist yet`;
+  if (member?.isVoter !== true) return `${name} isn't a voter yet`;
+  if (!member.isHealthy || place.pod?.isReady !== true) return describePlace(place);
+  return member.isCaughtUp ? whyDoomed(place) : `${name} is ${describeLag(member.lag ?? 0)}`;
+}

@@ -1,0 +1,43 @@
+/** Restarts and deletes of pods, and deletes of claims. */
+import { evictionsMax } from "../../desired/pod-disruption-budget.ts";
+import type { Action } from "../action.ts";
+import type { Facts } from "../facts/facts.ts";
+import type { Place } from "../facts/instances.ts";
+import type { MemberFact } from "../facts/member-facts.ts";
+
+/** A pod that is being deleted already is deleted once more only when its grace has run out. */
+export function deletePod({ now }: Facts, { pod }: Place, why: string): readonly Action[] {
+  if (pod === null) return [];
+  const isOverdue = pod.deletingUntil !== null && now > pod.deletingUntil;
+  if (pod.deletingUntil !== null && !isOverdue) return [];
+  return [{ type: "deletePod", pod: pod.name, uid: pod.uid, force: isOverdue, why }];
+}
+
+/**
+ * An eviction while the node is well, so that it shares one budget with drains. A pod that isn't
+ * ready already counts against that budget. Where the budget allows nothing, no drain can take
+ * another node, but the roll must go on all the same.
+ */
+export function restartPod(
+  facts: Facts,
+  { place, isHealthy }: MemberFact,
+  why: string,
+): readonly Action[] {
+  if (place?.pod == null) return [];
+  const isServing = place.pod.isReady && (isHealthy || facts.leaderView === null);
+  if (!isServing || !isEvictionAllowed(facts)) return deletePod(facts, place, why);
+  return [{ type: "evictPod", pod: place.pod.name, uid: place.pod.uid, why }];
+}
+
+/** As the disruption controller counts: pods that are wanted and not ready use the budget up. */
+function isEvictionAllowed({ quorum, spec, statefulSet, places }: Facts): boolean {
+  const allowed = evictionsMax(quorum.voters, spec.replicas);
+  if (typeof allowed === "string") return true;
+  const ready = places.filter(({ pod }) => pod?.isReady === true && pod.deletingUntil === null);
+  return (statefulSet?.replicas ?? spec.replicas) - ready.length < allowed;
+}
+
+export function deleteClaim({ claim, name }: Place, why: string): readonly Action[] {
+  if (claim === null || claim.isDeleting) return [];
+  return [{ type: "deleteClaim", claim: claim.name, uid: claim.uid, member: name, why }];
+}

@@ -1,0 +1,124 @@
+/**
+ * Which outdated member restarts next, and what it has to wait for. The new revision may be the
+ * cure, so impaired members go first and don't wait for each other. No restart may cost a quorum.
+ */
+import { isEndpoint, isNodeReady } from "../facts/clients.ts";
+import type { Facts } from "../facts/facts.ts";
+import { isFailing, type Place } from "../facts/instances.ts";
+import type { MemberFact } from "../facts/member-facts.ts";
+import {
+  CAUGHT_UP_LAG_MAX,
+  DEGRADED_AFTER_MS,
+  ROLL_READY_WITHIN_MS,
+  STUCK_AFTER_MS,
+} from "../limits.ts";
+
+/** The member counts toward a quorum and serves, even if its pod isn't ready. */
+const isSound = ({ isCaughtUp, place }: MemberFact): boolean => isCaughtUp && isNodeReady(place);
+
+/** Sound, or the operator can't reach it while the leader reports that it is caught up. */
+function isReliable(member: MemberFact): boolean {
+  const { place, isHeard, lag } = member;
+  if (place?.standing !== "unreachable") return isSound(member);
+  const isStaying = place.pod?.deletingUntil === null;
+  return isStaying && isHeard && lag !== null && lag <= CAUGHT_UP_LAG_MAX;
+}
+
+const isSteady = (member: MemberFact): boolean => isSound(member) && isEndpoint(member.place);
+
+const isUnreadyFor = ({ now }: Facts, place: Place | null, ms: number): boolean =>
+  place?.pod != null && !place.pod.isReady && now - place.pod.readySince > ms;
+
+/** Its pod gets no clients, and that isn't just the aftermath of an election. */
+export const isOutOfService = (facts: Facts, { place }: MemberFact): boolean =>
+  (place?.pod != null && isFailing(place.pod)) || isUnreadyFor(facts, place, DEGRADED_AFTER_MS);
+
+/** By its own report, or else by its readiness probe. */
+const serves = (place: Place | null): boolean =>
+  place?.node?.type === "answered" ? isNodeReady(place) : isEndpoint(place);
+
+/** Such a member isn't part of any working quorum. */
+const knowsNoLeader = ({ place }: MemberFact): boolean =>
+  place?.node?.type === "answered" && place.node.status?.leader === null;
+
+/** The less a member contributes, the lower its rank. */
+function rankOf(facts: Facts, member: MemberFact): number {
+  if (facts.leaderView === null) {
+    if (knowsNoLeader(member) && facts.places.some(serves)) return 0;
+    return 1 + Number(isEndpoint(member.place)) + Number(member.takesPart);
+  }
+  if (member.isLeader) return isOutOfService(facts, member) ? 4 : 6;
+  if (!member.isHeard) return 0;
+  if (member.isHealthy && !member.isCaughtUp) return 1;
+  if (!isSound(member)) return 2;
+  return isEndpoint(member.place) ? 5 : 3;
+}
+
+/** Impaired members first, then followers by descending ordinal, and a working leader last. */
+export const inRestartOrder = (facts: Facts, members: readonly MemberFact[]): MemberFact[] =>
+  members.toSorted(
+    (a, b) => rankOf(facts, a) - rankOf(facts, b) || (b.ordinal ?? 0) - (a.ordinal ?? 0),
+  );
+
+/**
+ * The member that has to recover before `next` restarts. Returns null if there is none.
+ * @param outdated members that will restart too
+ */
+export function findAwaited(
+  facts: Facts,
+  next: MemberFact,
+  outdated: readonly MemberFact[],
+): MemberFact | null {
+  const others = facts.members.filter((member) => member !== next);
+  const unsteady = others.filter((member) => !isSteady(member) && !isSlowLearner(facts, member));
+  const isUseless = isOutOfService(facts, next);
+  if (isSound(next) && !isUseless) return unsteady[0] ?? null;
+  const reliable = others.filter((member) => member.isVoter && isReliable(member)).length;
+  const keepsQuorum = !next.isVoter || reliable >= facts.quorum.needed;
+  // While no client is served, the spare voter of a large cluster is worth less than a cure.
+  const isOutage = isUseless && !facts.places.some(isEndpoint);
+  const isExcused = (member: MemberFact): boolean => {
+    if (isSound(member)) return isUseless || outdated.includes(member);
+    if (!keepsQuorum) return false;
+    return outdated.includes(member) || (isOutage && isLongGone(facts, member));
+  };
+  return unsteady.find((member) => !isExcused(member)) ?? null;
+}
+
+/** A learner has no vote, and the old revision of the leader may be what holds it back. */
+const isSlowLearner = (facts: Facts, { isVoter, takesPart, place }: MemberFact): boolean =>
+  !isVoter && takesPart && isUnreadyFor(facts, place, ROLL_READY_WITHIN_MS);
+
+/** It has been down for longer than a restart takes. */
+const isLongGone = (facts: Facts, { place }: MemberFact): boolean =>
+  isUnreadyFor(facts, place, STUCK_AFTER_MS);
+
+/**
+ * Like `findAwaited`, when the operator has known no leader for a long time. Either the store works
+ * and the operator can't reach it: then readiness is the only evidence of a quorum. Or the voters
+ * can't elect a leader: then there is no quorum to lose.
+ */
+export function findAwaitedWithoutLeader(
+  facts: Facts,
+  next: MemberFact,
+  outdated: readonly MemberFact[],
+): MemberFact | null {
+  // The list of members is old, so a learner may have become a voter, unless it never joined.
+  const mayVote = ({ isVoter, isGhost }: MemberFact): boolean => isVoter || !isGhost;
+  const others = facts.members.filter((member) => member !== next && mayVote(member));
+  const voters = others.filter(({ isVoter }) => isVoter);
+  if (!facts.places.some(serves)) {
+    const isBack = (member: MemberFact): boolean =>
+      member.place?.pod?.deletingUntil === null && (member.takesPart || isLongGone(facts, member));
+    return voters.find((member) => !isBack(member)) ?? null;
+  }
+  // The new revision may be what hides a pod from the operator.
+  const hidden = others.find(
+    (member) => !outdated.includes(member) && member.place?.standing === "unreachable",
+  );
+  if (hidden !== undefined) return hidden;
+  const hasQuorum = voters.filter(({ place }) => serves(place)).length >= facts.quorum.needed;
+  const isSpare = knowsNoLeader(next) || (!serves(next.place) && hasQuorum);
+  const isExcused = (member: MemberFact): boolean => isSpare && outdated.includes(member);
+  return others.find((member) => !serves(member.place) && !isExcused(member)) ?? null;
+}

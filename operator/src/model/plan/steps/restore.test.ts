@@ -1,0 +1,151 @@
+// A backup is restored once, before there is a store, and never over data.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { defaults } from "../../../../testing/model/plan/plan.ts";
+import { CLUSTER_ID, observe, type Scene } from "../../../../testing/model/plan/scene.ts";
+import type { RestoreSpec } from "../../api/types.ts";
+import { intentAnnotation } from "../../names.ts";
+import type { ObservedRestorePod, RestoreOutcome } from "../../observed.ts";
+import type { Plan } from "../action.ts";
+import { plan } from "../plan.ts";
+import { conditionOf } from "../status/condition.ts";
+
+const restore: RestoreSpec = {
+  persistentVolumeClaim: { claimName: "backups", path: "monday.kvsnap" },
+  timeoutSeconds: 600,
+};
+const first: Scene = {
+  ...{ spec: { bootstrap: { restore } }, status: {} },
+  ...{ pods: 0, claims: 0, statefulSet: null },
+};
+const ownClaim: Scene = { ...first, claims: 1, claimChanges: { 0: { isForRestore: true } } };
+const restored: RestoreOutcome = {
+  ...{ type: "restored", clusterId: CLUSTER_ID },
+  ...{ keys: 5, revision: 1_000_000 },
+};
+
+const planFor = (scene: Scene): Plan => plan(observe(scene), defaults);
+
+/** Made objects of the kinds that decide about data, and deletions. */
+const actionsFor = (scene: Scene): readonly string[] =>
+  planFor(scene).actions.flatMap((action) => {
+    if (action.type === "deletePod") return [`delete ${action.pod}`];
+    if (action.type !== "apply") return action.type === "bootstrap" ? ["bootstrap"] : [];
+    const { kind, metadata } = action.object;
+    const isTold = ["PersistentVolumeClaim", "Pod", "StatefulSet"].includes(kind);
+    return isTold ? [`${kind} ${metadata.name}`] : [];
+  });
+
+const intentOfPod = (scene: Scene): string => {
+  const made = planFor(scene).actions.flatMap((action) =>
+    action.type === "apply" && action.object.kind === "Pod" ? [action.object.metadata] : [],
+  );
+  return made[0]?.annotations?.[intentAnnotation] ?? assert.fail("no pod is made");
+};
+
+const podWith = (outcome: RestoreOutcome): ObservedRestorePod => ({
+  ...{ name: "demo-restore", uid: "uid-restore", intent: intentOfPod(first) },
+  ...{ isLeaving: false, outcome },
+});
+
+const reasonsFor = (scene: Scene): readonly (string | undefined)[] => {
+  const { status } = planFor(scene);
+  return (["Available", "Progressing", "Degraded"] as const).map(
+    (type) => conditionOf(status, type)?.reason,
+  );
+};
+
+test("the backup is restored into the first volume before there are nodes", () => {
+  assert.deepEqual(actionsFor(first), ["PersistentVolumeClaim data-demo-0", "Pod demo-restore"]);
+  assert.deepEqual(actionsFor(ownClaim), ["Pod demo-restore"]);
+  const running = podWith({ type: "running", problem: null });
+  assert.deepEqual(actionsFor({ ...ownClaim, restorePod: running }), []);
+  assert.deepEqual(actionsFor({ ...first, restorePod: running }), [
+    "PersistentVolumeClaim data-demo-0",
+  ]);
+  assert.deepEqual(reasonsFor(first), ["NotBootstrapped", "Restoring", "AsExpected"]);
+});
+
+test("the nodes start once the backup is restored, and the pod goes once that is recorded", () => {
+  const done = { ...ownClaim, restorePod: podWith(restored) };
+  assert.deepEqual(actionsFor(done), ["StatefulSet demo"]);
+  const { status, story } = planFor(done);
+  assert.equal(status.clusterId, CLUSTER_ID);
+  const told = story.find(({ reason }) => reason === "Restored")?.note;
+  assert.match(told ?? "", /with 5 keys, which continues at revision 1000000$/);
+  const recorded = { ...done, status, statefulSet: {} };
+  assert.deepEqual(actionsFor(recorded), ["StatefulSet demo", "delete demo-restore"]);
+});
+
+test("a store that existed is never restored again, whatever is lost", () => {
+  const status = { clusterId: CLUSTER_ID };
+  assert.deepEqual(actionsFor({ ...first, status }), ["StatefulSet demo"]);
+  const blank = { 0: "blank", 1: "blank", 2: "blank" } as const;
+  const lost: Scene = { spec: { bootstrap: { restore } }, status, nodes: blank };
+  assert.deepEqual(actionsFor(lost), ["StatefulSet demo"]);
+  assert.equal(reasonsFor(lost)[0], "DataLost");
+  const unrecorded = { ...lost, status: {} };
+  assert.deepEqual(actionsFor(unrecorded), ["StatefulSet demo"], "nor made empty");
+  assert.deepEqual(reasonsFor(unrecorded).slice(1), ["RestoreFailed", "RestoreFailed"]);
+});
+
+test("volume claims of an earlier cluster are left alone, and the user decides", () => {
+  const scene = { ...first, claims: 2 };
+  assert.deepEqual(actionsFor(scene), []);
+  const { status, story } = planFor(scene);
+  const message = conditionOf(status, "Degraded")?.message ?? "";
+  assert.match(message, /claims data-demo-0, data-demo-1 of an earlier cluster exist: delete them/);
+  assert.deepEqual(
+    story.filter(({ type }) => type === "Warning").map(({ reason, note }) => [reason, note]),
+    [["RestoreFailed", message]],
+  );
+  const going = { 0: { isDeleting: true }, 1: { isDoomed: true } };
+  assert.deepEqual(reasonsFor({ ...scene, claimChanges: going }).slice(1), [
+    "Restoring",
+    "AsExpected",
+  ]);
+});
+
+test("a rejected backup is reported, and tried again when the spec changes", () => {
+  const why = "the file is cut off after 5000 bytes";
+  const failed = { ...ownClaim, restorePod: podWith({ type: "failed", why }) };
+  assert.deepEqual(actionsFor(failed), []);
+  assert.deepEqual(reasonsFor(failed), ["NotBootstrapped", "RestoreFailed", "RestoreFailed"]);
+  assert.match(conditionOf(planFor(failed).status, "Available")?.message ?? "", /after 5000 bytes/);
+  const corrected = { bootstrap: { restore: { ...restore, timeoutSeconds: 700 } } };
+  assert.deepEqual(actionsFor({ ...failed, spec: corrected }), ["delete demo-restore"]);
+});
+
+test("an evicted pod is made again", () => {
+  const restorePod = podWith({ type: "disrupted" });
+  assert.deepEqual(actionsFor({ ...ownClaim, restorePod }), ["delete demo-restore"]);
+  assert.deepEqual(actionsFor({ ...ownClaim, restorePod: { ...restorePod, isLeaving: true } }), []);
+});
+
+test("a claim whose restore has not ended goes with the KVCluster", () => {
+  const owned = (scene: Scene): unknown =>
+    planFor(scene).actions.find(({ type }) => type === "setOwned");
+  const expected = { type: "setOwned", kind: "PersistentVolumeClaim", name: "data-demo-0" };
+  assert.deepEqual(owned(ownClaim), { ...expected, isOwned: true });
+  const claimChanges = { 0: { isForRestore: true, isOwned: true } };
+  assert.equal(owned({ ...ownClaim, claimChanges }), undefined);
+  const status = { clusterId: CLUSTER_ID };
+  assert.deepEqual(owned({ ...ownClaim, claimChanges, status }), { ...expected, isOwned: false });
+});
+
+test("a missing Secret for the download is named", () => {
+  const authorization = { secretKeyRef: { name: "access", key: "token" } };
+  const http = { url: "https://backups.example/a", authorization };
+  const spec = { bootstrap: { restore: { http, timeoutSeconds: 600 } } };
+  const { status } = planFor({ ...first, spec, secretChanges: { access: null } });
+  const message = "Secret access of spec.bootstrap.restore does not exist: make it, key token";
+  assert.equal(conditionOf(status, "Degraded")?.message, message);
+});
+
+test("the key ring of a backup is never made anew", () => {
+  const scene = { ...first, secretChanges: { "demo-keyring": null } };
+  assert.deepEqual(actionsFor(scene), []);
+  assert.ok(planFor(scene).actions.every(({ type }) => type !== "createSecret"));
+  const message = conditionOf(planFor(scene).status, "Degraded")?.message;
+  assert.match(message ?? "", /demo-keyring with the key ring of the backup does not exist: make/);
+});

@@ -1,0 +1,73 @@
+/**
+ * Takes a member that serves out of the store, without an error for its clients. A leader hands
+ * over first. Then the node is taken out of the Service, because a removed member can't serve the
+ * clients that still reach it.
+ */
+import type { Facts } from "../facts/facts.ts";
+import type { MemberFact } from "../facts/member-facts.ts";
+import { OUT_OF_SERVICE_AFTER_MS } from "../limits.ts";
+import type { ProgressingReason } from "../status/reasons.ts";
+import { event, type StepResult } from "./step.ts";
+import { substituteLeader, transferTarget } from "./transfer-target.ts";
+
+export interface Retirement {
+  readonly reason: ProgressingReason;
+  /** Why it goes: every message starts with it. */
+  readonly task: string;
+  /** Its node is to come back as another member. */
+  readonly isReplacement: boolean;
+}
+
+export function retireMember(facts: Facts, member: MemberFact, retirement: Retirement): StepResult {
+  if (member.isLeader) return handOver(facts, member, retirement);
+  if (isInService(facts, member)) return drain(member, retirement);
+  const { reason, task, isReplacement } = retirement;
+  const { name, nodeId } = member;
+  const why = `${task}; removes ${name} (node ${nodeId})`;
+  return {
+    type: "act",
+    reason,
+    message: why,
+    actions: [{ type: "removeMember", member: name, nodeId, why, isReplacement }],
+    events: [event(isReplacement ? "ReplacingMember" : "RemovingMember", why)],
+  };
+}
+
+/** Whether clients of the Service may still be sent to the member's pod. */
+function isInService({ now }: Facts, { place }: MemberFact): boolean {
+  if (place?.pod == null) return false;
+  const { isReady, readySince } = place.pod;
+  return isReady || now - readySince < OUT_OF_SERVICE_AFTER_MS;
+}
+
+function handOver(facts: Facts, leader: MemberFact, retirement: Retirement): StepResult {
+  const { reason, task, isReplacement } = retirement;
+  const target = isReplacement ? substituteLeader(facts) : transferTarget(facts);
+  if (target === null) {
+    const message = `${task}; ${leader.name} leads, and no voter that stays is caught up`;
+    return { type: "wait", reason, message };
+  }
+  const why = `${task}; ${leader.name} leads and hands over to ${target.name} before it goes`;
+  return {
+    type: "act",
+    reason,
+    message: why,
+    actions: [{ type: "transferLeadership", to: target.name, why }],
+    events: [event("TransferringLeadership", why)],
+  };
+}
+
+function drain({ name, takesPart }: MemberFact, { reason, task }: Retirement): StepResult {
+  if (!takesPart) {
+    const message = `${task}; ${name} can't be drained: waits until its pod isn't ready`;
+    return { type: "wait", reason, message };
+  }
+  const why = `${task}; takes ${name} out of the Service before it is removed`;
+  return {
+    type: "act",
+    reason,
+    message: why,
+    actions: [{ type: "drainNode", pod: name, why }],
+    events: [event("DrainingNode", why)],
+  };
+}

@@ -1,0 +1,160 @@
+/**
+ * Brings pods to the revision of the template, one at a time, while every other member is ready and
+ * caught up; followers first, the leader last and after it has handed over to an updated voter: one
+ * election a roll. It stops when an updated pod does not become ready. `restart-order.ts` has the
+ * exceptions that let a correction reach pods that are already impaired.
+ */
+import { formatTime, parseTime } from "../../time.ts";
+import { isAuditBlocked, isNodeReady } from "../facts/clients.ts";
+import { type Facts, isOutdated, memberAt } from "../facts/facts.ts";
+import { describePlace, type Place } from "../facts/instances.ts";
+import { whyDoomed } from "../facts/loss.ts";
+import { describeLag, type MemberFact } from "../facts/member-facts.ts";
+import { othersNeeded } from "../facts/replacements.ts";
+import { hasLasted, leaderless, podNotReady } from "../facts/symptoms.ts";
+import { ROLL_READY_WITHIN_MS } from "../limits.ts";
+import { isLeaderless } from "../status/available.ts";
+import { restartPod } from "./pod-actions.ts";
+import {
+  findAwaited,
+  findAwaitedWithoutLeader,
+  inRestartOrder,
+  isOutOfService,
+} from "./restart-order.ts";
+import { event, type Step, type StepResult } from "./step.ts";
+import { transferTarget } from "./transfer-target.ts";
+
+export const rollingUpdate: Step = (facts) => {
+  const outdated = facts.places.filter(
+    (place) => isOutdated(facts, place) && isToStay(facts, place),
+  );
+  if (outdated.length === 0) return null;
+  const isOld = outdated.some(({ pod }) => pod?.revision !== facts.updateRevision);
+  const what = isOld ? "an old revision" : "the key of a Secret that was deleted";
+  const task = `${outdated.length} of ${facts.replicas} pods have ${what}`;
+  if (facts.spec.updatePolicy.pause) {
+    const message = `${task}; spec.updatePolicy.pause is true`;
+    return { type: "blocked", reason: "RollPaused", message, event: "RollPaused" };
+  }
+  const candidates = facts.members.filter(
+    ({ place }) => place !== null && outdated.includes(place),
+  );
+  const [next] = inRestartOrder(facts, candidates);
+  const awaited = next === undefined ? null : awaitedBy(facts, next, candidates);
+  const failing = facts.places.find((place) => isFailedUpdate(facts, place));
+  // A pod that gets no clients can't do worse with the new revision.
+  const mayCure = next !== undefined && awaited === null && isOutOfService(facts, next);
+  if (failing !== undefined && !mayCure) return failure(failing, task);
+  if (facts.startFaults.length > 0) return unstartable(facts, task);
+  const history = { live: facts.cluster.status, now: facts.now };
+  const staysLeaderless = facts.isSurveyed && isLeaderless(facts) && hasLasted(history, leaderless);
+  if (facts.leaderView === null && !staysLeaderless) {
+    return { type: "wait", reason: "Rolling", message: `${task}; waits for a leader` };
+  }
+  if (next?.place == null || awaited !== null) {
+    const why = awaited === null ? "they are no members yet" : describeAwaited(awaited);
+    return { type: "wait", reason: "Rolling", message: `${task}; waits: ${why}` };
+  }
+  const kept = whyDoomed(next.place) ?? whyIndispensable(facts, next);
+  if (kept !== null) return { type: "wait", reason: "Rolling", message: `${task}; waits: ${kept}` };
+  return next.isLeader && facts.quorum.voters > 1 && canHandOver(facts, next)
+    ? handOver(facts, next, task)
+    : restart(facts, next, task);
+};
+
+const awaitedBy = (
+  facts: Facts,
+  next: MemberFact,
+  outdated: readonly MemberFact[],
+): MemberFact | null =>
+  facts.leaderView === null
+    ? findAwaitedWithoutLeader(facts, next, outdated)
+    : findAwaited(facts, next, outdated);
+
+/** Above `replicas` the StatefulSet removes it anyway. */
+const isToStay = ({ replicas }: Facts, { pod, ordinal }: Place): boolean =>
+  ordinal < replicas && pod?.deletingUntil === null;
+
+/** With too few others, a new revision that doesn't start would take the store down. */
+function whyIndispensable(facts: Facts, member: MemberFact): string | null {
+  const { name, isVoter, isHeard, place } = member;
+  const { quorum, spec } = facts;
+  // No voter can be added without a leader, and one that contributes nothing can't be missed.
+  const isIdle = !isHeard && !isNodeReady(place) && isOutOfService(facts, member);
+  if (facts.leaderView === null || isIdle) return null;
+  const others = quorum.voters - 1;
+  const needed = Math.max(othersNeeded(facts), Math.min(spec.replicas, 3) - 1);
+  if (!isVoter || others >= needed) return null;
+  return `${name} restarts when there are ${needed} other voters, and there are ${others}`;
+}
+
+function describeAwaited({ place, name, lag, isHealthy }: MemberFact): string {
+  if (isHealthy && lag !== null && place?.pod?.isReady === true) {
+    return `${name} is ${describeLag(lag)}`;
+  }
+  return place === null ? `pod ${name} does not exist yet` : describePlace(place);
+}
+
+function isFailedUpdate(facts: Facts, place: Place): boolean {
+  const { pod } = place;
+  if (pod === null || isOutdated(facts, place) || !isToStay(facts, place)) return false;
+  // A pod of a scale-up that finds no room says nothing about the revision.
+  if (memberAt(facts, place) === null) return false;
+  if (pod.isReady || place.standing === "blank") return false;
+  if (place.standing === "joined") {
+    // Time in which the node was catching up, or had no leader, doesn't count.
+    const grace = { symptom: podNotReady(place.name), ms: ROLL_READY_WITHIN_MS };
+    return hasLasted({ live: facts.cluster.status, now: facts.now }, grace);
+  }
+  return facts.now - pod.readySince > ROLL_READY_WITHIN_MS;
+}
+
+function failure(place: Place, task: string): StepResult {
+  const since = formatTime(place.pod?.readySince ?? 0);
+  const what = `${place.name} has the new revision and is not ready since ${since}`;
+  const message = `${task}; the roll stops: ${what} (${describePlace(place)})`;
+  return { type: "blocked", reason: "RollFailing", message, event: "RollFailing" };
+}
+
+/** Pods that run have what they started with; the first that restarts would be down for good. */
+function unstartable({ startFaults }: Facts, task: string): StepResult {
+  const message = `${task}; the roll stops: a pod would not start: ${startFaults.join("; ")}`;
+  return { type: "blocked", reason: "RollFailing", message, event: "RollFailing" };
+}
+
+/** If it can't, the restart costs an election, and the other voters are caught up for that. */
+function canHandOver({ cluster, now }: Facts, { place }: MemberFact): boolean {
+  // A blocked audit log rejects the operator's requests, too.
+  if (isAuditBlocked(place)) return false;
+  const refusal = cluster.status?.refusals?.find(({ code }) => code === "LEADER_UNCHANGED");
+  return now - (parseTime(refusal?.since ?? "") ?? now) <= ROLL_READY_WITHIN_MS;
+}
+
+function handOver(facts: Facts, leader: MemberFact, task: string): StepResult {
+  const target = transferTarget(facts);
+  if (target === null) {
+    const message = `${task}; no caught-up voter can take over from ${leader.name}`;
+    return { type: "wait", reason: "Rolling", message };
+  }
+  const why = `${task}; ${leader.name} leads and hands over to ${target.name} before it restarts`;
+  return {
+    type: "act",
+    reason: "Rolling",
+    message: why,
+    actions: [{ type: "transferLeadership", to: target.name, why }],
+    events: [event("TransferringLeadership", why)],
+  };
+}
+
+function restart(facts: Facts, member: MemberFact, task: string): StepResult {
+  const { voters } = facts.quorum;
+  const cost = voters < 3 ? `; with ${voters} voters no write succeeds until it is back` : "";
+  const why = `${task}; restarts ${member.name}${cost}`;
+  return {
+    type: "act",
+    reason: "Rolling",
+    message: why,
+    actions: restartPod(facts, member, why),
+    events: [event("RestartingPod", why)],
+  };
+}

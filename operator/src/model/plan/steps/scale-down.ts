@@ -1,0 +1,64 @@
+/**
+ * Removes members above `spec.replicas`, one at a time, highest ordinal first, and only while the
+ * remaining voters are a healthy majority whose data outlives their pods. The StatefulSet shrinks
+ * afterwards.
+ */
+import {
+  countQuorum,
+  describeQuorum,
+  type Facts,
+  isSafeWithout,
+  isWanted,
+} from "../facts/facts.ts";
+import { whyDoomed } from "../facts/loss.ts";
+import type { MemberFact } from "../facts/member-facts.ts";
+import { retireMember } from "./retire-member.ts";
+import type { Step, StepResult } from "./step.ts";
+
+export const scaleDown: Step = (facts) => {
+  const { spec, leaderView } = facts;
+  if (spec.replicas === 0) return null;
+  const surplus = facts.members
+    .filter(({ ordinal }) => ordinal !== null && !isWanted(facts, ordinal))
+    .reverse();
+  const [highest] = surplus;
+  if (highest === undefined) return null;
+  const task = `${facts.members.length} members, ${spec.replicas} are wanted`;
+  if (leaderView === null) {
+    return { type: "wait", reason: "ScalingDown", message: `${task}; waits for a leader` };
+  }
+  // A dead member may have to go before a healthy one can.
+  const next = surplus.find(
+    (member) => isSafeWithout(facts, member) && doomedWithout(facts, member).length === 0,
+  );
+  if (next === undefined) return refusal(facts, highest, task);
+  return retireMember(facts, next, { reason: "ScalingDown", task, isReplacement: false });
+};
+
+/** Members whose data would go with their pods, if a majority of it needs this member. */
+function doomedWithout({ members }: Facts, removed: MemberFact): readonly MemberFact[] {
+  if (!removed.isVoter || !hasLastingData(removed)) return [];
+  const rest = members.filter(({ nodeId }) => nodeId !== removed.nodeId);
+  const { healthy, needed } = countQuorum(rest);
+  const doomed = rest.filter((member) => member.isVoter && member.isHealthy && isDoomed(member));
+  return healthy - doomed.length >= needed ? [] : doomed;
+}
+
+function hasLastingData({ place, isGhost }: MemberFact): boolean {
+  const isWhole = place?.claim != null && place.claim.phase !== "Lost" && !isGhost;
+  return isWhole && whyDoomed(place) === null && place.standing !== "corrupt";
+}
+
+const isDoomed = ({ place }: MemberFact): boolean => place !== null && whyDoomed(place) !== null;
+
+function refusal(facts: Facts, member: MemberFact, task: string): StepResult {
+  const rest = facts.members.filter(({ nodeId }) => nodeId !== member.nodeId);
+  const doomed = isSafeWithout(facts, member) ? doomedWithout(facts, member) : [];
+  const names = doomed.map(({ name }) => name).join(", ");
+  const why =
+    names === ""
+      ? describeQuorum(countQuorum(rest))
+      : `too much data would go with pods: the volume claims of ${names} were deleted`;
+  const message = `${task}; without ${member.name} ${why}`;
+  return { type: "blocked", reason: "ScaleDownBlocked", message, event: "ScaleDownBlocked" };
+}

@@ -1,0 +1,71 @@
+/**
+ * The one ordered list of what a pass may do to pods, claims and store. The first step that can act
+ * does; the others wait for the next pass, which sees its effect. `docs/operations/conditions.md`
+ * shares this list.
+ */
+
+import type { StoreAction } from "../action.ts";
+import { isAuditBlocked } from "../facts/clients.ts";
+import { type Facts, leaderOf } from "../facts/facts.ts";
+import { recoveryResult } from "../recovery/step.ts";
+import { addresses } from "./addresses.ts";
+import { bootstrap } from "./bootstrap.ts";
+import { leftoverClaims } from "./leftover-claims.ts";
+import { moveVolumes } from "./move-volumes.ts";
+import { removedNodes } from "./removed-nodes.ts";
+import { ghostLearners, replaceMember } from "./replace-member.ts";
+import { restore } from "./restore.ts";
+import { rollingUpdate } from "./rolling-update.ts";
+import { scaleDown } from "./scale-down.ts";
+import { scaleUp } from "./scale-up.ts";
+import type { Step, StepResult } from "./step.ts";
+import { stuckPods } from "./stuck-pods.ts";
+
+export const steps: readonly { readonly name: string; readonly run: Step }[] = [
+  { name: "stuck-pods", run: stuckPods },
+  { name: "restore", run: restore },
+  { name: "bootstrap", run: bootstrap },
+  { name: "removed-nodes", run: removedNodes },
+  { name: "ghost-learners", run: ghostLearners },
+  { name: "replace-member", run: replaceMember },
+  { name: "scale-down", run: scaleDown },
+  { name: "move-volumes", run: moveVolumes },
+  { name: "scale-up", run: scaleUp },
+  { name: "addresses", run: addresses },
+  { name: "rolling-update", run: rollingUpdate },
+  { name: "leftover-claims", run: leftoverClaims },
+];
+
+export interface StepsOutcome {
+  readonly act: Extract<StepResult, { readonly type: "act" }> | null;
+  /** What is wanted and cannot be done now, in the order of the steps. */
+  readonly pending: readonly Exclude<StepResult, { readonly type: "act" }>[];
+}
+
+/**
+ * A leader whose audit log is blocked rejects the operator's requests, too. A step that kept trying
+ * would starve the rolling update that brings the correction.
+ */
+function unlessRejected(facts: Facts, result: StepResult | null): StepResult | null {
+  if (result?.type !== "act" || !isAuditBlocked(leaderOf(facts)?.place ?? null)) return result;
+  const needsLeader = result.actions.some(({ type }) => LEADER_REQUESTS.has(type));
+  const message = `${result.message}; waits: the leader's audit log is blocked`;
+  return needsLeader ? { type: "wait", reason: result.reason, message } : result;
+}
+
+const LEADER_REQUESTS: ReadonlySet<string> = new Set<StoreAction["type"]>([
+  ...(["addMember", "removeMember", "updateAddresses"] as const),
+  ...(["transferLeadership", "drainNode"] as const),
+]);
+
+export function runSteps(facts: Facts): StepsOutcome {
+  const pending: Exclude<StepResult, { readonly type: "act" }>[] = [];
+  if (facts.spec.replicas === 0 || facts.spec.paused) return { act: null, pending };
+  if (facts.recovery !== null) return { act: null, pending: [recoveryResult(facts.recovery)] };
+  for (const { run } of steps) {
+    const result = unlessRejected(facts, run(facts));
+    if (result?.type === "act") return { act: result, pending };
+    if (result !== null) pending.push(result);
+  }
+  return { act: null, pending };
+}

@@ -1,0 +1,121 @@
+/**
+ * A request for every route that needs a token: complete and well-formed, so that nothing but
+ * access control refuses it. A new route needs a line here; the matrix says so when it is missing.
+ */
+import type { Verb } from "@kvcluster/protocol";
+import type { InjectOptions } from "fastify";
+import type { RegisteredRoute } from "./matrix.test-kit.ts";
+
+export interface Sample {
+  readonly verb: Verb;
+  readonly request: InjectOptions;
+}
+
+const json = (method: "POST" | "PATCH", url: string, body: object): InjectOptions => ({
+  method,
+  url,
+  payload: JSON.stringify(body),
+  headers: { "content-type": "application/json" },
+});
+
+const member = {
+  id: 1,
+  incarnation: "1".repeat(32),
+  name: "node-1",
+  role: "voter",
+  peerAddress: "127.0.0.1:5101",
+  clientAddress: "http://127.0.0.1:5001",
+};
+
+const learner = {
+  incarnation: "9".repeat(32),
+  featureVersionSupported: 1,
+  name: "node-9",
+  peerAddress: "127.0.0.1:5109",
+  clientAddress: "http://127.0.0.1:5009",
+};
+
+const batch = { operations: [{ type: "put", key: "app/a", value: "YQ==" }] };
+const transaction = { success: batch.operations };
+const joining = { clusterId: "0".repeat(32), nodeId: 2, members: [member] };
+const addresses = { peerAddress: "127.0.0.1:6101" };
+
+const admin = (request: InjectOptions): Sample => ({ verb: "admin", request });
+
+const samples: Readonly<Record<string, Sample>> = {
+  "GET /v1/kv/{key}": { verb: "read", request: { method: "GET", url: "/v1/kv/app/a" } },
+  "HEAD /v1/kv/{key}": { verb: "read", request: { method: "HEAD", url: "/v1/kv/app/a" } },
+  "PUT /v1/kv/{key}": {
+    verb: "write",
+    request: { method: "PUT", url: "/v1/kv/app/a", payload: "x" },
+  },
+  "DELETE /v1/kv/{key}": { verb: "write", request: { method: "DELETE", url: "/v1/kv/app/a" } },
+  "GET /v1/kv": { verb: "read", request: { method: "GET", url: "/v1/kv?prefix=app/" } },
+  "GET /v1/watch": { verb: "read", request: { method: "GET", url: "/v1/watch?prefix=app/" } },
+  "DELETE /v1/kv": { verb: "write", request: { method: "DELETE", url: "/v1/kv?prefix=app/" } },
+  "POST /v1/batch": { verb: "write", request: json("POST", "/v1/batch", batch) },
+  "POST /v1/txn": { verb: "write", request: json("POST", "/v1/txn", transaction) },
+  "POST /v1/leases": { verb: "write", request: json("POST", "/v1/leases", { ttlMs: 5000 }) },
+  "GET /v1/leases": admin({ method: "GET", url: "/v1/leases" }),
+  "GET /v1/leases/:id": { verb: "write", request: { method: "GET", url: "/v1/leases/7" } },
+  "DELETE /v1/leases/:id": { verb: "write", request: { method: "DELETE", url: "/v1/leases/7" } },
+  "POST /v1/leases/:id/renew": {
+    verb: "write",
+    request: { method: "POST", url: "/v1/leases/7/renew" },
+  },
+  "POST /v1/compact": admin(json("POST", "/v1/compact", { revision: 1 })),
+  "GET /v1/cluster": admin({ method: "GET", url: "/v1/cluster" }),
+  "GET /v1/cluster/history": admin({ method: "GET", url: "/v1/cluster/history?own=true" }),
+  "GET /v1/cluster/watches": admin({ method: "GET", url: "/v1/cluster/watches?own=true" }),
+  "GET /v1/cluster/security": admin({ method: "GET", url: "/v1/cluster/security?own=true" }),
+  "POST /v1/cluster/bootstrap": admin({ method: "POST", url: "/v1/cluster/bootstrap" }),
+  "POST /v1/cluster/join": admin(json("POST", "/v1/cluster/join", joining)),
+  "GET /v1/cluster/members": admin({ method: "GET", url: "/v1/cluster/members" }),
+  "POST /v1/cluster/members": admin(json("POST", "/v1/cluster/members", learner)),
+  "POST /v1/cluster/members/:id/promote": admin({
+    method: "POST",
+    url: "/v1/cluster/members/1/promote",
+  }),
+  "POST /v1/cluster/members/:id/demote": admin({
+    method: "POST",
+    url: "/v1/cluster/members/1/demote",
+  }),
+  "DELETE /v1/cluster/members/:id": admin({ method: "DELETE", url: "/v1/cluster/members/9" }),
+  "PATCH /v1/cluster/members/:id": admin(json("PATCH", "/v1/cluster/members/1", addresses)),
+  "POST /v1/cluster/leader": admin(json("POST", "/v1/cluster/leader", {})),
+  "POST /v1/cluster/drain": admin({ method: "POST", url: "/v1/cluster/drain" }),
+  "POST /v1/cluster/members/:id/drain": admin({
+    method: "POST",
+    url: "/v1/cluster/members/1/drain",
+  }),
+  "GET /v1/access": { verb: "read", request: { method: "GET", url: "/v1/access" } },
+  "GET /v1/access/rules": admin({ method: "GET", url: "/v1/access/rules?verb=write&key=app/a" }),
+  "GET /v1/status": admin({ method: "GET", url: "/v1/status" }),
+  "GET /v1/maintenance/hash": admin({ method: "GET", url: "/v1/maintenance/hash" }),
+  "GET /v1/maintenance/snapshot": admin({ method: "GET", url: "/v1/maintenance/snapshot" }),
+};
+
+/** @throws Error for a route without a sample: every route is in the matrix. */
+export function sampleOf({ method, url }: RegisteredRoute): Sample {
+  const sample = samples[`${method} ${url}`];
+  if (sample !== undefined) return sample;
+  throw new Error(
+    `${method} ${url} has no sample in tests/integration/auth-matrix/samples.test-kit.ts`,
+  );
+}
+
+/**
+ * Whoever may write anything can have leases. What they do to keys is checked for each key
+ * (node/src/api/http/routes/leases.test.ts).
+ */
+export const isBoundToKeys = (route: RegisteredRoute): boolean =>
+  !route.url.startsWith("/v1/leases") && !isForAnyVerb(route);
+
+/** Any verb will do, on any key: it tells a token what the token may do. */
+export const isForAnyVerb = ({ url }: RegisteredRoute): boolean => url === "/v1/access";
+
+/** Samples whose routes are gone. */
+export const staleSamples = (routes: readonly RegisteredRoute[]): string[] => {
+  const names = new Set(routes.map(({ method, url }) => `${method} ${url}`));
+  return Object.keys(samples).filter((name) => !names.has(name));
+};

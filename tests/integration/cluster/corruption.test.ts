@@ -1,0 +1,71 @@
+/** Real processes of which one has another state than the rest: the majority decides. */
+import assert from "node:assert/strict";
+import { join } from "node:path";
+import { test } from "node:test";
+import { decodeFigures, encodeFigures, FIGURES_KEY } from "../../../node/src/mvcc/meta.ts";
+import { ROCKS_DEFAULTS, RocksEngine } from "../../../node/src/storage/engine/rocksdb.ts";
+import { DEADLINE, onCluster, type TestCluster } from "../harness/cluster.test-kit.ts";
+import { startLoad, verify } from "../harness/load.test-kit.ts";
+import type { TestNode } from "../harness/node.test-kit.ts";
+import { eventually } from "../harness/polling.test-kit.ts";
+
+/** More than lie between two checkpoints of the hash. */
+const WRITES_PER_CHECK = 1100;
+
+/** Changes one bit of the hash of a stopped node's state. */
+async function flipHash({ dataFolder }: TestNode): Promise<void> {
+  const engine = await RocksEngine.open(join(dataFolder, "member/state-1"), ROCKS_DEFAULTS);
+  const [row] = engine.getMany([FIGURES_KEY]);
+  assert.ok(row !== undefined);
+  const figures = decodeFigures(row);
+  const batch = engine.createBatch();
+  batch.put(FIGURES_KEY, encodeFigures({ ...figures, hash: (figures.hash ^ 1) >>> 0 }));
+  engine.write(batch, { sync: true });
+  await engine.close();
+}
+
+const isCorrupt = (cluster: TestCluster, node: TestNode): Promise<true> =>
+  eventually(`${node.name} is corrupt`, async () => {
+    const { phase } = await cluster.at(node).readiness({ timeoutMs: 1_000 });
+    return phase === "corrupt" ? true : null;
+  });
+
+test(
+  "a leader with another state convicts itself, and serves nothing after a restart either",
+  DEADLINE,
+  onCluster(
+    async (cluster, t) => {
+      const before = await startLoad(cluster, { prefix: "before/" });
+      await before.progresses();
+      await before.stop();
+      const [wrong] = cluster.nodes;
+      assert.ok(wrong !== undefined);
+      const healthy = cluster.others(wrong);
+      await wrong.terminate();
+      await flipHash(wrong);
+      wrong.start();
+      await cluster.isReady(wrong);
+      await cluster.change("lead", (admin) => admin.transferLeader(wrong.name));
+      const load = await startLoad(cluster);
+      await load.progresses(WRITES_PER_CHECK);
+      await isCorrupt(cluster, wrong);
+      await cluster.leader(healthy);
+      const names = healthy.map(({ name }) => name).join(", ");
+      const verdict = `corrupt: ${wrong.name}; healthy: ${names}`;
+      assert.ok(
+        cluster.nodes.some((node) => node.log().includes(verdict)),
+        wrong.logTail(),
+      );
+      await wrong.kill();
+      wrong.start();
+      await isCorrupt(cluster, wrong);
+      await assert.rejects(cluster.at(wrong).get("k"), { code: "CORRUPT" });
+      await load.progresses();
+      await cluster.areReady(healthy);
+      await wrong.terminate();
+      t.diagnostic(await verify(cluster, load));
+      t.diagnostic(await verify(cluster, before));
+    },
+    { settings: { replica: { hashCheckMs: 200 } } },
+  ),
+);

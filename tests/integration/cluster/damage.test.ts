@@ -1,0 +1,210 @@
+/** What a node finds on its disk: it serves no damaged data, and it recovers from a torn tail. */
+import assert from "node:assert/strict";
+import { randomBytes } from "node:crypto";
+import {
+  closeSync,
+  fstatSync,
+  openSync,
+  readdirSync,
+  readSync,
+  writeFileSync,
+  writeSync,
+} from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import {
+  DEADLINE,
+  onCluster,
+  shareCluster,
+  type TestCluster,
+} from "../harness/cluster.test-kit.ts";
+import { startLoad, verify } from "../harness/load.test-kit.ts";
+import { TestNode } from "../harness/node.test-kit.ts";
+import { eventually } from "../harness/polling.test-kit.ts";
+import type { Workload } from "../linearizability/workload.test-kit.ts";
+
+const onShared = shareCluster();
+
+const SECTOR_BYTES = 512;
+const STOPPED_IN_ORDER = { code: 0, signal: null };
+const DATA_FOLDER_REFUSED = { code: 3, signal: null };
+
+const filesOf = (folder: string, suffix: string): readonly string[] =>
+  readdirSync(folder, { recursive: true, encoding: "utf8" })
+    .filter((name) => name.endsWith(suffix))
+    .sort()
+    .map((name) => join(folder, name));
+
+/**
+ * Flips bits of some bytes at a fraction of the part of a file that is not zeros: never of zeros,
+ * which may fill up a sector and mean nothing.
+ */
+function damage(path: string, fraction: number): void {
+  const file = openSync(path, "r+");
+  const bytes = Buffer.alloc(fstatSync(file).size);
+  readSync(file, bytes, 0, bytes.length, 0);
+  const from = Math.floor(usedBytes(bytes) * fraction);
+  const at = from + bytes.subarray(from).findIndex((byte) => byte !== 0);
+  writeSync(
+    file,
+    Uint8Array.from(bytes.subarray(at, at + 8), (byte) => byte ^ 0x5a),
+    0,
+    8,
+    at,
+  );
+  closeSync(file);
+}
+
+function usedBytes(bytes: Buffer): number {
+  let end = bytes.length;
+  while (end > 0 && bytes[end - 1] === 0) end -= 1;
+  return end;
+}
+
+/** Reads all keys of the node again and again until it is corrupt. @returns answered reads */
+async function readUntilCorrupt(cluster: TestCluster, node: TestNode): Promise<number> {
+  let answered = 0;
+  await eventually(`${node.name} is corrupt`, async () => {
+    const { phase } = await cluster.at(node).readiness({ timeoutMs: 1_000 });
+    if (phase === "corrupt") return true;
+    const options = { prefix: "load/", consistency: "stale" } as const;
+    for await (const entry of cluster.at(node).list(options)) assert.ok(entry.value.length > 0);
+    answered += 1;
+    return false;
+  });
+  return answered;
+}
+
+/**
+ * A follower with a few hundred writes on its disk, stopped. No key is written twice: most
+ * of the disk is what a list reads, not history.
+ */
+async function stopFollower(cluster: TestCluster): Promise<readonly [TestNode, Workload]> {
+  const load = await startLoad(cluster, { mix: "inserts", valueBytes: 500 });
+  await load.progresses(200);
+  const [node] = cluster.others(await cluster.leader());
+  assert.ok(node !== undefined);
+  await node.terminate();
+  await load.progresses();
+  return [node, load];
+}
+
+/** The process stays, so that the operator learns why and replaces the volume. */
+async function isCorrupt(cluster: TestCluster, node: TestNode, path: string): Promise<void> {
+  await eventually(`${node.name} is corrupt`, async () => {
+    const { phase, ready, reasons } = await cluster.at(node).readiness({ timeoutMs: 1_000 });
+    return phase === "corrupt" && !ready && reasons.join().includes(path);
+  });
+  await assert.rejects(cluster.at(node).get("k"), { code: "CORRUPT" });
+  await assert.rejects(cluster.at(node).set("k", "v"), { code: "CORRUPT" });
+  assert.deepEqual(await node.terminate(), STOPPED_IN_ORDER, node.logTail());
+}
+
+test(
+  "a node with a damaged log record before good ones serves nothing and names the file",
+  DEADLINE,
+  onCluster(async (cluster, t) => {
+    const [node, load] = await stopFollower(cluster);
+    const [segment] = filesOf(node.dataFolder, ".log").filter((path) => path.includes("/log/"));
+    assert.ok(segment !== undefined);
+    damage(segment, 0.5);
+    node.start();
+    await isCorrupt(cluster, node, segment);
+    t.diagnostic(await verify(cluster, load));
+  }),
+);
+
+test(
+  "a damaged table file is found and named, and nothing of it is served",
+  DEADLINE,
+  onCluster(async (cluster, t) => {
+    const [node, load] = await stopFollower(cluster);
+    // RocksDB writes what it recovers into a table file.
+    node.start();
+    await cluster.isReady(node);
+    await node.terminate();
+    const tables = filesOf(node.dataFolder, ".sst");
+    assert.ok(tables.length > 0, "no table file");
+    for (const table of tables) damage(table, 0.3);
+    node.start();
+    const answered = await readUntilCorrupt(cluster, node);
+    assert.equal(answered, 0, "a damaged table was read as if it were whole");
+    await isCorrupt(cluster, node, ".sst");
+    t.diagnostic(await verify(cluster, load));
+  }),
+);
+
+/**
+ * What power loss leaves of a write: a later sector of a frame reached the disk, its header did
+ * not. Nobody was told of that frame.
+ */
+function tearWrite(segment: string): void {
+  const file = openSync(segment, "r+");
+  const bytes = Buffer.alloc(fstatSync(file).size);
+  readSync(file, bytes, 0, bytes.length, 0);
+  const sector = (Math.ceil(usedBytes(bytes) / SECTOR_BYTES) + 1) * SECTOR_BYTES;
+  assert.ok(sector + SECTOR_BYTES < bytes.length, "there is room in the file");
+  writeSync(file, randomBytes(SECTOR_BYTES), 0, SECTOR_BYTES, sector);
+  closeSync(file);
+}
+
+test(
+  "a torn last record of the log is cut off and the node goes on",
+  DEADLINE,
+  onShared(async (cluster, t) => {
+    const load = await startLoad(cluster, { valueBytes: 500 });
+    await load.progresses(200);
+    const [node] = cluster.others(await cluster.leader());
+    assert.ok(node !== undefined);
+    await node.kill();
+    await load.progresses();
+    tearWrite(filesOf(join(node.dataFolder, "member/log"), ".log").at(-1) ?? "");
+    node.start();
+    await cluster.isReady(node);
+    const notice = node
+      .log()
+      .split("\n")
+      .find((line) => /torn|cut/.test(line));
+    assert.ok(notice !== undefined, `nothing is told of it:\n${node.logTail()}`);
+    t.diagnostic(`told: ${JSON.parse(notice).msg}`);
+    await load.progresses();
+    t.diagnostic(await verify(cluster, load));
+  }),
+);
+
+test(
+  "a second process on a data folder is refused",
+  DEADLINE,
+  onShared(async (cluster, t) => {
+    const [first] = cluster.nodes;
+    assert.ok(first !== undefined);
+    const second = await TestNode.make({
+      name: first.name,
+      folder: join(cluster.folder, "second"),
+      secrets: cluster.secrets,
+      peerTls: await cluster.peers.issue(first.name),
+      settings: {},
+      dataFolder: first.dataFolder,
+    });
+    second.start();
+    assert.deepEqual(await second.ends(), DATA_FOLDER_REFUSED, second.logTail());
+    assert.ok(second.log().includes(`process ${first.pid}`), second.logTail());
+    const load = await startLoad(cluster);
+    await load.progresses();
+    t.diagnostic(await verify(cluster, load));
+  }),
+);
+
+test(
+  "a node whose identity is unreadable serves nothing and names the file",
+  DEADLINE,
+  onShared(async (cluster) => {
+    const [node] = cluster.others(await cluster.leader());
+    assert.ok(node !== undefined);
+    await node.terminate();
+    const identity = join(node.dataFolder, "member/identity.json");
+    writeFileSync(identity, "{");
+    node.start();
+    await isCorrupt(cluster, node, identity);
+  }),
+);

@@ -1,0 +1,200 @@
+/**
+ * A node whose disk is full. With a reserve (the default) it refuses writes in time and lives;
+ * without one it ends with a clear message. The others go on, and with room it comes back.
+ */
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { mkdirSync, mkdtempSync, rmSync, statfsSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { type TestContext, test } from "node:test";
+import type { KVStoreClient } from "@kvcluster/client";
+import { runScenario, type TestCluster } from "../harness/cluster.test-kit.ts";
+import { startLoad, verify } from "../harness/load.test-kit.ts";
+import type { Settings, TestNode } from "../harness/node.test-kit.ts";
+import { eventually } from "../harness/polling.test-kit.ts";
+
+const MIB = 1_048_576;
+/** 64 MiB: the reserve. */
+const FLOOD_PUTS_MAX = 1_000;
+const ENDED_BY_FULL_DISK = { code: 1, signal: null };
+
+/** A small file system of its own; only root may mount one. */
+class SmallDisk {
+  readonly path = mkdtempSync(join(tmpdir(), "kvcluster-disk-"));
+  readonly #ballast = join(this.path, "lost+found");
+  #isMounted = false;
+  readonly #removeAtExit = (): void => this.remove();
+
+  constructor() {
+    process.once("exit", this.#removeAtExit);
+  }
+
+  mount(bytes: number): void {
+    const options = `size=${bytes},mode=0700`;
+    execFileSync("mount", ["-t", "tmpfs", "-o", options, "kvcluster-test", this.path]);
+    this.#isMounted = true;
+    mkdirSync(this.#ballast);
+  }
+
+  get data(): string {
+    return join(this.path, "data");
+  }
+
+  /** Leaves so many bytes free, or none: the node writes at the same time. */
+  fill(freeBytes: number): void {
+    const { bavail, bsize } = statfsSync(this.path);
+    const bytes = Math.max(0, bavail * bsize - freeBytes);
+    try {
+      writeFileSync(join(this.#ballast, "ballast"), Buffer.alloc(bytes, 1));
+    } catch (error) {
+      if (!(error instanceof Error && "code" in error && error.code === "ENOSPC")) throw error;
+    }
+  }
+
+  empty(): void {
+    rmSync(join(this.#ballast, "ballast"));
+  }
+
+  remove(): void {
+    process.off("exit", this.#removeAtExit);
+    if (this.#isMounted) execFileSync("umount", ["--lazy", this.path]);
+    rmSync(this.path, { recursive: true, force: true });
+  }
+}
+
+type DiskScenario = (
+  parts: { readonly cluster: TestCluster; readonly node: TestNode; readonly disk: SmallDisk },
+  t: TestContext,
+) => Promise<void>;
+
+interface DiskSettings {
+  readonly diskBytes: number;
+  readonly freeBytesMin: number;
+  readonly log?: Settings[string];
+}
+
+/** `node-2` has a small disk. */
+function diskTest(
+  name: string,
+  { diskBytes, freeBytesMin, log = {} }: DiskSettings,
+  scenario: DiskScenario,
+): void {
+  test(name, { timeout: 180_000 }, async (t) => {
+    if (process.getuid?.() !== 0) {
+      t.skip("only root may mount a file system");
+      return;
+    }
+    const disk = new SmallDisk();
+    try {
+      disk.mount(diskBytes);
+      const run = (cluster: TestCluster): Promise<void> =>
+        scenario({ cluster, node: cluster.node("node-2"), disk }, t);
+      const settings = { storage: { freeBytesMin }, log };
+      await runScenario(t, run, { settings, dataFolders: { "node-2": disk.data } });
+    } finally {
+      disk.remove();
+    }
+  });
+}
+
+/** Puts until it is refused. @returns the number of puts, and why no more are taken */
+async function flood(client: KVStoreClient): Promise<readonly [number, Error]> {
+  const value = Buffer.alloc(64 * 1024, 1);
+  for (let puts = 0; puts < FLOOD_PUTS_MAX; puts += 1) {
+    try {
+      await client.set(`flood/${puts}`, value);
+    } catch (error) {
+      assert.ok(error instanceof Error);
+      return [puts, error];
+    }
+  }
+  assert.fail("the flood was never stopped");
+}
+
+diskTest(
+  "a node whose disk is full ends and says so; with room it recovers",
+  { diskBytes: 48 * MIB, freeBytesMin: 0 },
+  async ({ cluster, node, disk }, t) => {
+    const load = await startLoad(cluster, { valueBytes: 4_000 });
+    await load.progresses();
+    const ending = node.ends();
+    disk.fill(256 * 1024);
+    assert.deepEqual(await ending, ENDED_BY_FULL_DISK);
+    assert.match(node.log(), /disk full[^"]*; free space or grow the volume, then restart/);
+    await load.progresses(100);
+    disk.empty();
+    node.start();
+    await cluster.isReady(node);
+    await load.progresses();
+    t.diagnostic(await verify(cluster, load));
+  },
+);
+
+diskTest(
+  "a node at its disk reserve refuses writes, and one writer can't use up the room of others",
+  { diskBytes: 256 * MIB, freeBytesMin: 64 * MIB },
+  async ({ cluster, node, disk }, t) => {
+    const load = await startLoad(cluster, { client: cluster.client(cluster.others(node)) });
+    await load.progresses();
+    const client = cluster.at(node);
+    await client.set("reserve/before", "x");
+    disk.fill(60 * MIB);
+    const refusal = await eventually("writes are refused", async () => {
+      try {
+        await client.set("reserve/during", "x");
+        return null;
+      } catch (error) {
+        return error instanceof Error ? error : null;
+      }
+    });
+    assert.match(refusal.message, /OVERLOADED: disk almost full: .* are kept in reserve/);
+    const alarms = async (): Promise<readonly string[]> =>
+      ((await client.status()).alarms ?? []).map(({ code }) => code);
+    assert.deepEqual(await alarms(), ["DISK_FULL"]);
+    assert.equal((await client.get("reserve/before"))?.text(), "x", "reads go on");
+    assert.equal((await client.delete("reserve/before")).deleted, 1, "deletes go on");
+    await load.progresses();
+    disk.empty();
+    await eventually("writes are taken again", () => client.set("reserve/after", "x"));
+    assert.deepEqual(await alarms(), []);
+
+    // A writer who floods the disk is stopped while there is room for others.
+    const options = { endpoints: [node.clientAddress], limits: { attemptsMax: 1 } };
+    const greedy = cluster.connect(options, "greedy");
+    await greedy.set("flood/first", "x");
+    disk.fill(120 * MIB);
+    const [puts, stopped] = await flood(greedy);
+    assert.match(stopped.message, /OVERLOADED: the disk fills up, and greedy has stored/);
+    assert.deepEqual(await alarms(), ["DISK_LOW"]);
+    t.diagnostic(`stopped after ${puts} puts of 64 KiB`);
+    assert.equal((await greedy.get("flood/first"))?.text(), "x", "it reads");
+    assert.equal((await greedy.delete("flood/first")).deleted, 1, "it makes room");
+    await load.progresses(500);
+    disk.empty();
+    await eventually("the flood is let in again", () => greedy.set("flood/again", "x"));
+    t.diagnostic(await verify(cluster, load));
+  },
+);
+
+diskTest(
+  "a node without room for a snapshot refuses it, lives, and catches up with room",
+  {
+    diskBytes: 160 * MIB,
+    freeBytesMin: 64 * MIB,
+    log: { entriesKept: 50, entriesKeptMax: 100, trimEntries: 20 },
+  },
+  async ({ cluster, node, disk }, t) => {
+    const load = await startLoad(cluster, { mix: "inserts", valueBytes: 36_000 });
+    await load.progresses(300);
+    await node.kill();
+    await load.progresses(300);
+    await load.stop();
+    disk.fill(20 * MIB);
+    node.start();
+    await eventually("it refuses a snapshot", async () => /refused a snapshot/.test(node.log()));
+    disk.empty();
+    await cluster.isReady(node);
+    t.diagnostic(await verify(cluster, load));
+  },
+);

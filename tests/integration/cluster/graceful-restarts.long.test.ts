@@ -1,0 +1,48 @@
+/**
+ * Ordinary clients see no error while nodes restart gracefully. tests/integration/ordinary-clients tries the
+ * same with curl, Go and Python.
+ */
+import assert from "node:assert/strict";
+import { type TestContext, test } from "node:test";
+import { getCACertificates, setDefaultCACertificates } from "node:tls";
+import { DEADLINE, onCluster, type TestCluster } from "../harness/cluster.test-kit.ts";
+import { restartInTurn } from "../harness/ordinary-clients.test-kit.ts";
+import {
+  OrdinaryClient,
+  viaAgent,
+  viaFetch,
+} from "../ordinary-clients/ordinary-client.test-kit.ts";
+import { CertificateFolder } from "../security/certificates.test-kit.ts";
+
+const SMALL = 100;
+/** Too long for the balancer to hold, so it can send it only once. */
+const LARGE = 300_000;
+
+const assertNoFailure = (restarts: number) => async (cluster: TestCluster, t: TestContext) => {
+  const clients = await restartInTurn(cluster, restarts, (target, prefix) =>
+    [SMALL, LARGE].flatMap((valueBytes) => [
+      OrdinaryClient.start(`${prefix}fetch-${valueBytes}`, viaFetch(target), { valueBytes }),
+      OrdinaryClient.start(`${prefix}agent-${valueBytes}`, viaAgent(target), { valueBytes }),
+    ]),
+  );
+  const requests = clients.reduce((sum, client) => sum + client.requests, 0);
+  t.diagnostic(`${requests} requests, ${restarts} restarts`);
+  const failures = clients.flatMap((client) => client.failures);
+  assert.deepEqual(failures, []);
+};
+
+test(
+  "clients that send each request once see no error while nodes restart in turn",
+  DEADLINE,
+  onCluster(assertNoFailure(3)),
+);
+
+const files = await CertificateFolder.make();
+const ca = files.authority.cert;
+setDefaultCACertificates([...getCACertificates("default"), ca]);
+
+test(
+  "nor do they with TLS",
+  DEADLINE,
+  onCluster(assertNoFailure(1), { settings: files.settings, ca }),
+);

@@ -1,0 +1,62 @@
+/** `kv login` at a real identity provider, whose tokens real nodes verify. */
+import assert from "node:assert/strict";
+import { execFile, spawn } from "node:child_process";
+import { once } from "node:events";
+import { mkdtempSync, rmSync, statSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { text } from "node:stream/consumers";
+import { test } from "node:test";
+import { promisify } from "node:util";
+import { programOf } from "../../program.test-kit.ts";
+import { DEADLINE, onCluster } from "../harness/cluster.test-kit.ts";
+import {
+  clientId,
+  signInAt,
+  startProvider,
+  trustProvider,
+} from "../harness/identity-provider.test-kit.ts";
+
+const kv = programOf("client/src/cli/kv.ts");
+const run = promisify(execFile);
+
+/** `kv` renews a token that has less than 30 s left, so it renews this one each time. */
+const TOKEN_SECONDS = 25;
+
+test(
+  "people sign in with a code, and their tokens are renewed by one process at a time",
+  DEADLINE,
+  onCluster(
+    async (cluster, t) => {
+      const folder = mkdtempSync(join(tmpdir(), "kv-login-"));
+      t.after(() => rmSync(folder, { recursive: true }));
+      await using provider = await startProvider({ tokenSeconds: TOKEN_SECONDS });
+      const node = await trustProvider(provider, { cluster, verbs: ["read", "write"] });
+
+      const env = { PATH: process.env["PATH"], KV_CONFIG: join(folder, "config.json") };
+      const ask = (...args: string[]) => run(process.execPath, [kv, ...args], { env });
+      await ask("context", "add", "prod", "--endpoints", node.clientAddress);
+      await ask("context", "use", "prod");
+      await assert.rejects(ask("login"), /needs --issuer/);
+      const args = [kv, "login", "--issuer", provider.issuer, "--client-id", clientId];
+      const login = spawn(process.execPath, args, { env, stdio: ["ignore", "pipe", "pipe"] });
+      const said = text(login.stdout);
+      const [shown] = await once(login.stderr, "data");
+      const [, url = ""] = /^Open (\S+)\nand enter the code [A-Z-]+\n$/.exec(String(shown)) ?? [];
+      await signInAt(url, "anna");
+      const [code] = await once(login, "exit");
+      assert.deepEqual([code, await said], [0, "signed in to prod as anna\n"]);
+      assert.equal(statSync(join(folder, "logins/prod.json")).mode & 0o777, 0o600);
+
+      // The provider ends the sign-in if one of them sends a refresh token that is used up.
+      await Promise.all(["a", "b", "c", "d"].map((key) => ask("put", key, "1")));
+      assert.equal((await ask("get", "a")).stdout, "1");
+      await ask("logout");
+      await assert.rejects(
+        ask("get", "a"),
+        /you aren't signed in to prod: kv --context prod login/,
+      );
+    },
+    { nodes: 1 },
+  ),
+);

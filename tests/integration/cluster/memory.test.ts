@@ -1,0 +1,232 @@
+/**
+ * Nodes that may use 512 MiB of memory get every command and query at its largest size, many at a
+ * time, from clients that are slow to read. Each request must be served or rejected. A peak above
+ * 512 MiB fails the test, because the kernel would have killed the node: the kernel's own record of
+ * the peak misses nothing, and needs no control group of the test's own.
+ */
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { Agent, type IncomingMessage, request as send } from "node:http";
+import { test } from "node:test";
+import { mintToken } from "@kvcluster/client";
+import { defaultLimits, encodeKeyPath, headers } from "@kvcluster/protocol";
+import { isLong } from "../../budget.test-kit.ts";
+import { onCluster, type TestCluster } from "../harness/cluster.test-kit.ts";
+import { environmentWith, MIB, peakMiB } from "../harness/memory-limit.test-kit.ts";
+import { metric } from "../harness/metric.test-kit.ts";
+import type { TestNode } from "../harness/node.test-kit.ts";
+
+/** From 1 GiB on, a node lets its heap grow further before it collects garbage. */
+const MEMORIES_MIB = isLong ? [512, 1024] : [512];
+const SMALLEST_MIB = 256;
+const KEYS = 96;
+const VALUE = Buffer.alloc(defaultLimits.valueBytesMax, "v");
+/** Served or rejected. 404: the put of the key was rejected. 504: the cluster was too busy. */
+const EXPECTED = new Set([200, 201, 404, 503, 504]);
+/** A follower that was away for 64 MiB needs a snapshot. */
+const settings = { log: { bytesMax: 64 * MIB } };
+
+interface Call {
+  readonly method: "GET" | "PUT" | "POST" | "DELETE";
+  readonly path: string;
+  readonly body?: Uint8Array | string;
+}
+
+/** The answer's status when its headers are there; the body waits until `read` is called. */
+interface Answered {
+  readonly status: number;
+  read(): Promise<void>;
+}
+
+class Caller {
+  readonly #agent = new Agent({ keepAlive: true });
+  readonly #token: string;
+
+  constructor(cluster: TestCluster) {
+    const secret = readFileSync(cluster.secrets.tokenSecret, "utf8").trim();
+    const grants = [{ prefix: "", verbs: ["read", "write", "admin"] }] as const;
+    const about = { subject: "tests", ttlSeconds: 600, grants };
+    this.#token = mintToken({ secret: Buffer.from(secret), ...about });
+  }
+
+  call(node: TestNode, { method, path, body }: Call): Promise<Answered> {
+    return new Promise((resolve, reject) => {
+      const fields = {
+        authorization: `Bearer ${this.#token}`,
+        [headers.timeoutMs]: "10000",
+        ...(typeof body === "string" ? { "content-type": "application/json" } : {}),
+      };
+      const url = `${node.clientAddress}${path}`;
+      const request = send(url, { method, headers: fields, agent: this.#agent });
+      request.once("error", reject);
+      request.once("response", (response: IncomingMessage) => {
+        const read = (): Promise<void> =>
+          new Promise((done) => {
+            if (response.closed) done();
+            else response.once("close", done).resume();
+          });
+        resolve({ status: response.statusCode ?? 0, read });
+      });
+      request.end(body);
+    });
+  }
+
+  /** Sends all at once and reads nothing before every answer has begun or was rejected. */
+  async burst(node: TestNode, calls: readonly Call[]): Promise<ReadonlyMap<number, number>> {
+    const counts = new Map<number, number>();
+    const answers = await Promise.all(calls.map((call) => this.call(node, call)));
+    for (const { status } of answers) counts.set(status, (counts.get(status) ?? 0) + 1);
+    await Promise.all(answers.map(({ read }) => read()));
+    return counts;
+  }
+
+  close(): void {
+    this.#agent.destroy();
+  }
+}
+
+const snapshotsInstalled = (node: TestNode): Promise<number> =>
+  metric(node, "kvcluster_snapshots_installed_total");
+
+const repeat = <T>(count: number, make: (n: number) => T): readonly T[] =>
+  Array.from({ length: count }, (_, n) => make(n));
+const keyPath = (n: number): string => `/v1/kv/${encodeKeyPath(Buffer.from(`large/${n}`))}`;
+const put = (n: number): Call => ({ method: "PUT", path: keyPath(n), body: VALUE });
+const get =
+  (query: string) =>
+  (n: number): Call => ({ method: "GET", path: keyPath(n) + query });
+const list = (query: string) => (): Call => ({ method: "GET", path: `/v1/kv?${query}` });
+const deleteRange = (range: string): Call => ({ method: "DELETE", path: `/v1/kv?${range}` });
+const backup = (): Call => ({ method: "GET", path: "/v1/maintenance/snapshot" });
+const batch = (operations: readonly object[]): Call => ({
+  method: "POST",
+  path: "/v1/batch",
+  body: JSON.stringify({ operations }),
+});
+
+/** Three values fill the longest body. */
+const longestBatch = (n: number): Call => {
+  const value = VALUE.subarray(0, MIB - 1024).toString("base64");
+  return batch([0, 1, 2].map((at) => ({ type: "put", key: `batch/${n}/${at}`, value })));
+};
+
+/** Eighty of these have as many keys as one range delete may delete. */
+const smallValues = (n: number): Call => {
+  const value = VALUE.subarray(0, 1_000).toString("base64");
+  return batch(repeat(125, (at) => ({ type: "put", key: `small/${n}/${at}`, value })));
+};
+
+/** Sends calls at once and checks their answers and every node's memory. */
+type Check = (what: string, on: TestNode, calls: readonly Call[]) => Promise<void>;
+
+const writeLargest = async (check: Check, leader: TestNode, follower: TestNode): Promise<void> => {
+  await check("puts", leader, repeat(KEYS, put));
+  await check("forwarded puts", follower, repeat(KEYS, put));
+  await check("batches", follower, repeat(16, longestBatch));
+  await check("small values", leader, repeat(80, smallValues));
+};
+
+const readLargest = async (check: Check, leader: TestNode, follower: TestNode): Promise<void> => {
+  await check("gets", leader, repeat(KEYS, get("")));
+  await check("stale gets", follower, repeat(KEYS, get("?consistency=stale")));
+  await check("gets of the past", leader, repeat(KEYS, get("?revision=20")));
+  await check("pages", leader, repeat(32, list("prefix=&limit=1000&count=true")));
+  await check("pages of the past", follower, repeat(16, list("prefix=&limit=1000&revision=20")));
+  await check("keys", follower, repeat(32, list("prefix=small&limit=1000&keysOnly=true")));
+  await check("backups", leader, repeat(4, backup));
+};
+
+/** The follower misses more than the log keeps, then a range delete, then all start again. */
+const recover = async (cluster: TestCluster, check: Check, leader: TestNode): Promise<void> => {
+  const [absent] = cluster.others(leader);
+  assert.ok(absent !== undefined);
+  await absent.kill();
+  for (let from = 0; from < KEYS; from += 16) {
+    await check(
+      "puts that a node misses",
+      leader,
+      repeat(16, (n) => put(from + n)),
+    );
+  }
+  absent.start();
+  await cluster.isReady(absent);
+  assert.ok((await snapshotsInstalled(absent)) >= 1, "it caught up without a snapshot");
+  await check("puts after a snapshot", absent, repeat(16, put));
+  await absent.kill();
+  await check("range deletes", leader, [deleteRange("prefix=small/"), deleteRange("all=true")]);
+  absent.start();
+  await cluster.isReady(absent);
+  for (const node of cluster.nodes) await node.kill();
+  for (const node of cluster.nodes) node.start();
+  await cluster.areReady();
+  await check("puts after a restart", absent, repeat(16, put));
+};
+
+const scenario = async (
+  cluster: TestCluster,
+  memoryMiB: number,
+  note: (text: string) => void,
+): Promise<void> => {
+  const caller = new Caller(cluster);
+  const leader = await cluster.leader();
+  const [follower] = cluster.others(leader);
+  assert.ok(follower !== undefined);
+  const check: Check = async (what, on, calls) => {
+    const counts = await caller.burst(on, calls);
+    const peaks = cluster.runningMembers().map((node) => Math.round(peakMiB(node)));
+    note(`${what}: ${JSON.stringify([...counts])}, peaks ${peaks.join(" ")} MiB`);
+    cluster.assertNoUnexpectedEnd();
+    for (const status of counts.keys()) assert.ok(EXPECTED.has(status), `${what}: ${status}`);
+    for (const peak of peaks) assert.ok(peak < memoryMiB, `${what}: ${peak} MiB`);
+  };
+  try {
+    await writeLargest(check, leader, follower);
+    await readLargest(check, leader, follower);
+    await recover(cluster, check, await cluster.leader());
+  } finally {
+    caller.close();
+  }
+};
+
+for (const memoryMiB of MEMORIES_MIB) {
+  test(
+    `nodes with ${memoryMiB} MiB serve or reject every request at its largest size`,
+    { timeout: 600_000 },
+    onCluster((cluster, t) => scenario(cluster, memoryMiB, (text) => t.diagnostic(text)), {
+      environment: environmentWith(memoryMiB),
+      settings,
+    }),
+  );
+}
+
+/** Pages of all keys for many readers at a time, while the keys are written again. */
+const readMany = async (cluster: TestCluster, note: (text: string) => void): Promise<void> => {
+  const caller = new Caller(cluster);
+  const leader = await cluster.leader();
+  try {
+    for (let from = 0; from < 144; from += 8) {
+      await caller.burst(
+        leader,
+        repeat(8, (n) => smallValues(from + n)),
+      );
+    }
+    for (let round = 0; round < 4; round += 1) {
+      const readers = repeat(32, list("prefix=small&limit=1000"));
+      await caller.burst(leader, [...readers, ...repeat(8, smallValues)]);
+    }
+    const peaks = cluster.runningMembers().map((node) => Math.round(peakMiB(node)));
+    note(`peaks ${peaks.join(" ")} MiB`);
+    cluster.assertNoUnexpectedEnd();
+    for (const peak of peaks) assert.ok(peak < SMALLEST_MIB, `${peak} MiB`);
+  } finally {
+    caller.close();
+  }
+};
+
+test(
+  "nodes with the smallest memory limit serve 32 readers of 18,000 keys",
+  { timeout: 300_000 },
+  onCluster((cluster, t) => readMany(cluster, (text) => t.diagnostic(text)), {
+    environment: environmentWith(SMALLEST_MIB),
+  }),
+);

@@ -1,0 +1,99 @@
+/** The packed client in an empty folder: its documented examples, on our Node and on older ones. */
+import assert from "node:assert/strict";
+import { execFile, execFileSync } from "node:child_process";
+import { accessSync, constants, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { delimiter, join } from "node:path";
+import { after, before, test } from "node:test";
+import { promisify } from "node:util";
+import { mintToken } from "@kvcluster/client";
+import { packClient } from "../../../scripts/packages.ts";
+import { DEADLINE, onCluster, type TestCluster } from "../harness/cluster.test-kit.ts";
+
+const NODE_MAJOR_MIN = 20;
+const run = promisify(execFile);
+
+const folder = mkdtempSync(join(tmpdir(), "kv-packages-"));
+after(() => rmSync(folder, { recursive: true }));
+const installed = join(folder, "node_modules/@kvcluster/client");
+
+before(async () => {
+  const archive = await packClient(folder);
+  writeFileSync(join(folder, "package.json"), '{"type":"module"}');
+  await run("npm", ["install", "--offline", archive], { cwd: folder });
+});
+
+/** The Node that runs this test, and each other one of this machine that the client supports. */
+function findNodes(): string[] {
+  const folders = (process.env["PATH"] ?? "").split(delimiter);
+  const versions = new Map([[process.version, process.execPath]]);
+  for (const path of folders.map((one) => join(one, "node"))) {
+    try {
+      accessSync(path, constants.X_OK);
+    } catch {
+      // There is none in this folder.
+      continue;
+    }
+    const version = execFileSync(path, ["--version"]).toString().trim();
+    const isSupported = Number(/^v(\d+)/.exec(version)?.[1]) >= NODE_MAJOR_MIN;
+    if (isSupported && !versions.has(version)) versions.set(version, path);
+  }
+  return [...versions.values()];
+}
+
+function environmentOf(cluster: TestCluster): NodeJS.ProcessEnv {
+  const secret = Buffer.from(readFileSync(cluster.secrets.tokenSecret, "utf8").trim());
+  const grants = [{ prefix: "", verbs: ["read" as const, "write" as const] }];
+  const file = join(folder, "token");
+  const token = mintToken({ secret, subject: "reader", ttlSeconds: 3_600, grants });
+  writeFileSync(file, token, { mode: 0o600 });
+  const endpoints = cluster.nodes.map((node) => node.clientAddress).join();
+  return { PATH: process.env["PATH"], KV_ENDPOINTS: endpoints, KV_TOKEN_FILE: file };
+}
+
+test(
+  "the packed client works in an empty folder",
+  DEADLINE,
+  onCluster(
+    async (cluster) => {
+      const env = environmentOf(cluster);
+      const readme = readFileSync(join(installed, "README.md"), "utf8");
+      const examples = [...readme.matchAll(/^```js\n(.*?)^```/gms)].map(([, code = ""]) => code);
+      assert.ok(examples.length >= 2);
+      for (const node of findNodes()) {
+        for (const [i, code] of examples.entries()) {
+          const path = join(folder, `example-${i}.js`);
+          writeFileSync(path, code);
+          const { stdout } = await run(node, [path], { env });
+          assert.match(
+            stdout,
+            i === 0 ? /^set\napp\/colour green\n/ : /^holding the lock number\n/,
+          );
+        }
+        const kv = [join(installed, "bin/kv.js"), "get", "app/colour"];
+        assert.equal((await run(node, kv, { env })).stdout, "green");
+        if (!(await run(node, ["--version"])).stdout.startsWith("v20.")) continue;
+        const traced = await run(node, ["--trace-wasm-compilation-times", ...kv], { env });
+        assert.doesNotMatch(traced.stdout, /function .* using TurboFan/, "it doubles the time");
+      }
+    },
+    { nodes: 1 },
+  ),
+);
+
+test("the types of the packed client are complete", async () => {
+  const code = `import { KVStoreClient, type Entry } from "@kvcluster/client";
+    const store = new KVStoreClient({ endpoints: "http://a:1" });
+    const entry: Entry | null = await store.get("a");
+    const { members } = await store.cluster();
+    const names: readonly string[] = members.map((member) => member.name);
+    // @ts-expect-error
+    const wrong: number = entry;
+    console.log(names, wrong);`;
+  writeFileSync(join(folder, "types.ts"), code);
+  const modules = join(import.meta.dirname, "../../../node_modules");
+  const flags =
+    "--noEmit --strict --module nodenext --target es2024 --skipLibCheck false --types node";
+  const args = [...flags.split(" "), "--typeRoots", join(modules, "@types"), "types.ts"];
+  await run(join(modules, ".bin/tsc"), args, { cwd: folder });
+});

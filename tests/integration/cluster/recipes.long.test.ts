@@ -1,0 +1,198 @@
+/** The programs of docs/recipes as their readers run them, and what can go wrong with them. */
+import assert from "node:assert/strict";
+import { type ChildProcess, spawn } from "node:child_process";
+import { once } from "node:events";
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { createInterface } from "node:readline";
+import { after, test } from "node:test";
+import { type KVStoreClient, mintToken } from "@kvcluster/client";
+import { request } from "undici";
+import { DEADLINE, shareCluster, type TestCluster } from "../harness/cluster.test-kit.ts";
+import { eventually } from "../harness/polling.test-kit.ts";
+import { choosePort } from "../harness/ports.test-kit.ts";
+
+const recipes = join(import.meta.dirname, "../../../docs/recipes");
+const onSharedCluster = shareCluster({ nodes: 1 });
+
+const running = new Set<ChildProcess>();
+after(() => {
+  for (const child of running) child.kill("SIGKILL");
+});
+
+function makeTokenFile({ folder, secrets }: TestCluster): string {
+  const secret = Buffer.from(readFileSync(secrets.tokenSecret, "utf8").trim());
+  const grants = [{ prefix: "", verbs: ["read" as const, "write" as const] }];
+  const file = join(folder, "recipe-token");
+  const token = mintToken({ secret, subject: "recipes", ttlSeconds: 3_600, grants });
+  writeFileSync(file, token, { mode: 0o600 });
+  return file;
+}
+
+class Recipe {
+  readonly #process: ChildProcess;
+  readonly #lines: AsyncIterator<string>;
+  readonly ended: Promise<number | null>;
+
+  constructor(cluster: TestCluster, name: string, env: NodeJS.ProcessEnv = {}) {
+    this.#process = spawn(process.execPath, [join(recipes, `${name}.ts`)], {
+      env: {
+        ...process.env,
+        KV_ENDPOINTS: cluster.nodes.map((node) => node.clientAddress).join(),
+        KV_TOKEN_FILE: makeTokenFile(cluster),
+        ...env,
+      },
+      stdio: ["ignore", "pipe", "inherit"],
+    });
+    running.add(this.#process);
+    this.ended = once(this.#process, "exit").then(([code]) => {
+      running.delete(this.#process);
+      return code;
+    });
+    const { stdout } = this.#process;
+    assert.ok(stdout !== null);
+    this.#lines = createInterface(stdout)[Symbol.asyncIterator]();
+  }
+
+  /** The next line that it prints; null at its end. */
+  async line(): Promise<string | null> {
+    const { value, done } = await this.#lines.next();
+    return done === true ? null : value;
+  }
+
+  /** The next line that matches. */
+  async prints(pattern: RegExp): Promise<RegExpExecArray> {
+    for (;;) {
+      const line = (await this.line()) ?? assert.fail(`it has ended without ${pattern}`);
+      const match = pattern.exec(line);
+      if (match !== null) return match;
+    }
+  }
+
+  async end(signal: NodeJS.Signals): Promise<number | null> {
+    this.#process.kill(signal);
+    return await this.ended;
+  }
+}
+
+async function keysOf(store: KVStoreClient, prefix: string): Promise<readonly string[]> {
+  const keys: string[] = [];
+  for await (const entry of store.list({ prefix })) keys.push(entry.keyText());
+  return keys;
+}
+
+test(
+  "reload-configuration applies every change, and ignores a broken one",
+  DEADLINE,
+  onSharedCluster(async (cluster) => {
+    const store = cluster.client();
+    const service = new Recipe(cluster, "reload-configuration");
+    await service.prints(/^ready$/);
+    await store.set("config/shop.json", '{"greeting":"Hi","usersMax":5}');
+    assert.match(String(await service.line()), /^revision \d+: Hi, up to 5 users$/);
+    await store.set("config/shop.json", '{"greeting":');
+    await store.set("config/shop.json", '{"greeting":"Ahoy","usersMax":7}');
+    assert.match(String(await service.line()), /^revision \d+: Ahoy, up to 7 users$/);
+    await service.end("SIGTERM");
+  }),
+);
+
+test(
+  "leader-election has one leader, also when the first one loses its lease",
+  DEADLINE,
+  onSharedCluster(async (cluster) => {
+    const store = cluster.client();
+    const first = new Recipe(cluster, "leader-election");
+    const [, token = ""] = await first.prints(/^leading with token (\d+)$/);
+    await first.prints(/"count":1}$/);
+    const second = new Recipe(cluster, "leader-election");
+    await eventually("the second one waits", async () => {
+      return (await keysOf(store, "counting/leader/")).length === 2;
+    });
+    const leader = await store.leaders("counting/leader").next();
+    await store.leases.revoke(leader.value?.lease ?? assert.fail("nobody leads"));
+    const [, nextToken = ""] = await second.prints(/^leading with token (\d+)$/);
+    assert.ok(Number(nextToken) > Number(token));
+    const [, counted] = await second.prints(/"count":(\d+)}$/);
+    const [, next] = await second.prints(/"count":(\d+)}$/);
+    assert.equal(Number(next), Number(counted) + 1);
+    // The first one is in line again.
+    const stopped = second.end("SIGTERM");
+    await first.prints(/^leading with token \d+$/);
+    assert.equal(await stopped, 0);
+    assert.equal(await first.end("SIGTERM"), 0);
+  }),
+);
+
+test(
+  "migration runs each step once, and goes on where another one has stopped",
+  DEADLINE,
+  onSharedCluster(async (cluster) => {
+    const store = cluster.client();
+    await store.set("users/1", '{"name":"anna"}');
+    await store.set("users/2", "bob");
+    const copies = [new Recipe(cluster, "migration"), new Recipe(cluster, "migration")];
+    const lines: string[] = [];
+    for (const copy of copies) {
+      for (let line = await copy.line(); line !== null; line = await copy.line()) lines.push(line);
+      assert.equal(await copy.ended, 0);
+    }
+    const done = "the users are up to date";
+    assert.deepEqual(lines.sort(), ["step 1 of 2 is done", "step 2 of 2 is done", done, done]);
+    assert.deepEqual((await store.get("users/1"))?.json(), { role: "guest", name: "anna" });
+    assert.deepEqual((await store.get("users/2"))?.json(), { role: "guest", name: "bob" });
+  }),
+);
+
+test(
+  "rate-limiter allows ten requests in each window over all servers",
+  DEADLINE,
+  onSharedCluster(async (cluster) => {
+    const ports = [await choosePort(), await choosePort()];
+    // A busy machine must not look like a lost store, which ends the limit.
+    const env = { KV_TIMEOUT_MS: "30000" };
+    const servers = ports.map(
+      (port) => new Recipe(cluster, "rate-limiter", { ...env, PORT: `${port}` }),
+    );
+    for (const server of servers) await server.prints(/^ready$/);
+    const windowOf = (): number => Math.floor(Date.now() / 60_000);
+    const first = windowOf();
+    const statuses: number[] = [];
+    for (let i = 0; i < 12; i += 1) {
+      const answers = ports.map(async (port) => {
+        const answer = await request(`http://127.0.0.1:${port}/`, {
+          headers: { "x-user": "anna" },
+        });
+        await answer.body.dump();
+        return answer.statusCode;
+      });
+      statuses.push(...(await Promise.all(answers)));
+    }
+    const allowed = statuses.filter((status) => status === 200).length;
+    assert.ok(allowed >= 10 && allowed <= 10 * (windowOf() - first + 1), `allowed ${allowed}`);
+    assert.equal(statuses.filter((status) => status === 429).length, statuses.length - allowed);
+    for (const server of servers) await server.end("SIGTERM");
+  }),
+);
+
+test(
+  "job-queue gives the job of a killed worker to another one",
+  DEADLINE,
+  onSharedCluster(async (cluster) => {
+    const store = cluster.client();
+    const first = new Recipe(cluster, "job-queue");
+    await first.prints(/^ready$/);
+    await store.set("jobs/waiting/1", "a");
+    assert.equal(await first.line(), "jobs/done/1: A");
+    // This one would take an hour.
+    await store.set("jobs/waiting/2", "b".repeat(36_000));
+    await eventually("job 2 is claimed", () => store.get("jobs/claimed/2"));
+    await first.end("SIGKILL");
+    await store.set("jobs/waiting/2", "b");
+    const second = new Recipe(cluster, "job-queue");
+    await second.prints(/^ready$/);
+    assert.equal(await second.line(), "jobs/done/2: B");
+    assert.deepEqual(await keysOf(store, "jobs/"), ["jobs/done/1", "jobs/done/2"]);
+    await second.end("SIGKILL");
+  }),
+);

@@ -1,0 +1,203 @@
+/** Keys and policies of running nodes: what is on the disk, what is refused, what is read again. */
+import assert from "node:assert/strict";
+import { readdirSync, readFileSync, statSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import { isDeepStrictEqual } from "node:util";
+import { KVStoreClient } from "@kvcluster/client";
+import { DEADLINE, newKey, onCluster, shareCluster } from "../harness/cluster.test-kit.ts";
+import {
+  keyIdIn,
+  readRing,
+  replaceSecretly,
+  rotate,
+  sealWith,
+  writeSecretly,
+} from "../harness/key-ring.test-kit.ts";
+import { startLoad, verify } from "../harness/load.test-kit.ts";
+import type { TestNode } from "../harness/node.test-kit.ts";
+import { eventually } from "../harness/polling.test-kit.ts";
+
+const onShared = shareCluster();
+
+const CONFIGURATION_REFUSED = { code: 2, signal: null };
+const PLAINTEXT = "the-plaintext-that-nobody-may-find-on-a-disk";
+
+const filesBelow = (folder: string): readonly string[] =>
+  readdirSync(folder, { recursive: true, encoding: "utf8" })
+    .map((name) => join(folder, name))
+    .filter((path) => statSync(path).isFile());
+
+async function bytesOf(chunks: AsyncIterable<Uint8Array>): Promise<Buffer> {
+  const parts: Uint8Array[] = [];
+  for await (const chunk of chunks) parts.push(chunk);
+  return Buffer.concat(parts);
+}
+
+test(
+  "a new key seals nothing before every member has it, and the leader says who lacks it",
+  DEADLINE,
+  onShared(async (cluster) => {
+    const [first, ...others] = cluster.nodes;
+    assert.ok(first !== undefined);
+    const rotated = rotate(readRing(first));
+    writeSecretly(first.keyRing, rotated);
+    await eventually(`${first.name} has loaded key-2`, async () => {
+      return (await keyIdIn("kvcluster_keyring_active_key_info", first)) === "key-2";
+    });
+    await cluster.at(first).set("rotation/early", "written where key-2 is active");
+    for (const node of others) {
+      const entry = await cluster.at(node).get("rotation/early");
+      assert.equal(entry?.text(), "written where key-2 is active", node.name);
+    }
+    const awaited = others.map(({ name }) => name);
+    await eventually(`the leader waits for ${awaited.join(" and ")}`, async () => {
+      const { pendingChanges } = await cluster.at(await cluster.leader()).status();
+      return isDeepStrictEqual(pendingChanges, [{ change: "sealingKey", to: "key-2", awaited }]);
+    });
+    for (const node of others) writeSecretly(node.keyRing, rotated);
+    await sealWith(cluster, "key-2");
+  }),
+);
+
+test(
+  "a new active key seals, the old one still opens; without it no start",
+  DEADLINE,
+  onCluster(async (cluster, t) => {
+    const load = await startLoad(cluster);
+    await load.progresses();
+    const client = cluster.client();
+    await client.set("rotation/old", "sealed with key-1");
+    const [node] = cluster.others(await cluster.leader());
+    assert.ok(node !== undefined);
+    const rotated = rotate(readRing(node));
+    for (const { keyRing } of cluster.nodes) writeSecretly(keyRing, rotated);
+    await sealWith(cluster, "key-2");
+    await client.set("rotation/new", "sealed with key-2");
+    for (const one of cluster.nodes) {
+      assert.equal((await cluster.at(one).get("rotation/old"))?.text(), "sealed with key-1");
+      assert.equal((await cluster.at(one).get("rotation/new"))?.text(), "sealed with key-2");
+    }
+    await node.terminate();
+    writeSecretly(node.keyRing, { ...rotated, keys: { "key-2": rotated.keys["key-2"] } });
+    node.start();
+    assert.deepEqual(await node.ends(), CONFIGURATION_REFUSED, node.logTail());
+    assert.match(node.log(), /lacks key key-1, which data here may be sealed with/);
+    writeSecretly(node.keyRing, rotated);
+    node.start();
+    await cluster.isReady(node);
+    assert.equal((await cluster.at(node).get("rotation/old"))?.text(), "sealed with key-1");
+    t.diagnostic(await verify(cluster, load));
+  }),
+);
+
+test(
+  "a change of the policies file takes effect without a restart",
+  DEADLINE,
+  onShared(async (cluster, t) => {
+    const policiesFile = join(cluster.folder, "policies.json");
+    const grant = (verbs: readonly string[]): object => ({
+      policies: [
+        {
+          name: "app",
+          match: { iss: "kvcluster", sub: "app" },
+          grants: [{ prefix: "app/", verbs }],
+        },
+      ],
+    });
+    writeSecretly(policiesFile, grant(["read"]));
+    for (const node of cluster.nodes) {
+      await node.terminate();
+      node.start({ auth: { policiesFile } });
+    }
+    await cluster.areReady();
+    const pids = cluster.nodes.map((node) => node.pid);
+    const app = new KVStoreClient({
+      endpoints: cluster.nodes.map((node) => node.clientAddress),
+      auth: { secretFile: cluster.secrets.tokenSecret, user: "app" },
+    });
+    try {
+      assert.equal(await app.get("app/x"), null);
+      await assert.rejects(app.set("app/x", "1"), { code: "FORBIDDEN", status: 403 });
+      writeSecretly(policiesFile, grant(["read", "write"]));
+      await eventually("the application may write", () => app.set("app/x", "1"));
+      await assert.rejects(app.set("apq", "1"), { code: "FORBIDDEN" }, "the prefix next door");
+      writeSecretly(policiesFile, { policies: [] });
+      const isRefused = (error: unknown): boolean =>
+        error instanceof Error && "status" in error && error.status === 403;
+      await eventually("nothing is left to the application", () =>
+        app.get("app/x").then(() => false, isRefused),
+      );
+      assert.deepEqual(
+        cluster.nodes.map((node) => node.pid),
+        pids,
+      );
+      t.diagnostic("read → read and write → nothing, with the same processes");
+    } finally {
+      await app.close();
+    }
+  }),
+);
+
+async function peerSecretReloads({ metricsAddress }: TestNode): Promise<string | undefined> {
+  const page = await (await fetch(`${metricsAddress}/metrics`)).text();
+  return /^kvcluster_auth_reloads_total\{[^}]*source="peerSecrets"[^}]*\} (\d+)$/m.exec(page)?.[1];
+}
+
+test(
+  "the peer secret is rotated without a restart, and nodes that restart meanwhile rejoin",
+  DEADLINE,
+  onShared(async (cluster, t) => {
+    const { peerSecret } = cluster.secrets;
+    const load = await startLoad(cluster);
+    await load.progresses();
+    const former = readFileSync(peerSecret, "utf8");
+    const next = `${newKey()}\n`;
+    const restart = async (node: TestNode | undefined): Promise<void> => {
+      assert.ok(node !== undefined);
+      await node.terminate();
+      node.start();
+      await cluster.isReady(node);
+    };
+    const [first, second] = cluster.others(await cluster.leader());
+    replaceSecretly(peerSecret, next + former);
+    await restart(first);
+    await eventually("every node has loaded both secrets", async () => {
+      const counts = cluster.nodes.filter((node) => node !== first).map(peerSecretReloads);
+      return (await Promise.all(counts)).every((count) => count === "1");
+    });
+    replaceSecretly(peerSecret, next);
+    await restart(second);
+    t.diagnostic(await verify(cluster, load));
+  }),
+);
+
+test(
+  "a value is nowhere in log, state or snapshot, its key is",
+  DEADLINE,
+  onShared(async (cluster, t) => {
+    const client = cluster.client();
+    for (let i = 0; i < 50; i += 1) await client.set(`plain/key-${i}`, PLAINTEXT);
+    await client.batch([{ type: "put", key: "plain/batch", value: PLAINTEXT }]);
+    assert.equal((await client.get("plain/batch"))?.text(), PLAINTEXT);
+    await client.set("plain/erased", PLAINTEXT);
+    await client.delete("plain/erased");
+    const snapshots = await Promise.all(
+      cluster.nodes.map(async (node) => bytesOf((await cluster.at(node).snapshot()).body)),
+    );
+    for (const snapshot of snapshots) {
+      assert.ok(snapshot.includes("plain/key-7"), "the snapshot holds the keys");
+      assert.ok(!snapshot.includes(PLAINTEXT), "the snapshot holds a value");
+      assert.ok(!snapshot.includes("plain/erased"), "the snapshot holds a deleted key");
+    }
+    for (const node of cluster.nodes) await node.terminate();
+    const files = cluster.nodes.flatMap((node) => filesBelow(node.dataFolder));
+    const withKey = files.filter((path) => readFileSync(path).includes("plain/key-7"));
+    assert.ok(withKey.length >= cluster.nodes.length, "the files are not where this test looks");
+    for (const path of [...files, ...cluster.nodes.map((node) => node.logFile)]) {
+      assert.ok(!readFileSync(path).includes(PLAINTEXT), `${path} holds a value`);
+    }
+    const names = new Set(withKey.map((path) => path.replace(/^.*\/data\//, "").split("/")[1]));
+    t.diagnostic(`${files.length} files searched; the key is in ${[...names].join(", ")}`);
+  }),
+);

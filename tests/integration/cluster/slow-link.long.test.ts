@@ -1,0 +1,52 @@
+/** Nodes that reach each other over slow lines keep their leader, whatever clients write. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { DEADLINE, onCluster, type TestCluster } from "../harness/cluster.test-kit.ts";
+import { haveUrgentConnections, writeLargestBatch } from "../harness/largest-batch.test-kit.ts";
+import { startLoad, verify } from "../harness/load.test-kit.ts";
+import { FaultNetwork, Line } from "../linearizability/fault-network.test-kit.ts";
+
+const MEGABITS_PER_SECOND = 10;
+const ONE_WAY_MS = 25;
+/**
+ * Even the longest that is drawn, twice this, ends while a batch is on its way. Shorter ones would
+ * also end when a busy machine stops this process for a moment, and all lines with it.
+ */
+const ELECTION_TIMEOUT_MS = 2_000;
+
+/** What a node sends to all others together has one line. */
+function slowDown(network: FaultNetwork, cluster: TestCluster): void {
+  for (const from of cluster.nodes) {
+    const line = new Line(MEGABITS_PER_SECOND);
+    for (const to of cluster.others(from)) {
+      network.set(from.name, to.name, { type: "slow", delayMs: ONE_WAY_MS, line });
+    }
+  }
+}
+
+test("the largest batches over 10 Mbit/s cost no leader", DEADLINE, async (t) => {
+  const network = new FaultNetwork();
+  t.after(() => network.close());
+  const scenario = onCluster(
+    async (cluster) => {
+      await haveUrgentConnections(cluster);
+      const load = await startLoad(cluster, { timeoutMs: 30_000 });
+      await load.progresses();
+      const leader = await cluster.leader();
+      const { node: before } = await cluster.at(leader).cluster();
+      slowDown(network, cluster);
+      for (const via of [leader, ...cluster.others(leader)]) {
+        await writeLargestBatch(cluster, via);
+        const { node: after } = await cluster.at(leader).cluster();
+        assert.deepEqual([after.role, after.term], ["leader", before.term], `via ${via.name}`);
+      }
+      network.heal();
+      t.diagnostic(await verify(cluster, load));
+    },
+    {
+      network,
+      settings: { raft: { electionTimeoutMs: ELECTION_TIMEOUT_MS } },
+    },
+  );
+  await scenario(t);
+});

@@ -1,0 +1,72 @@
+/** A node that needs more than the log that is kept gets a snapshot, also under load. */
+import assert from "node:assert/strict";
+import { randomBytes } from "node:crypto";
+import { test } from "node:test";
+import { DEADLINE, shareCluster, type TestCluster } from "../harness/cluster.test-kit.ts";
+import { startLoad, verify } from "../harness/load.test-kit.ts";
+import { metric } from "../harness/metric.test-kit.ts";
+import type { TestNode } from "../harness/node.test-kit.ts";
+
+/** So small that a moment's absence needs a snapshot. */
+const settings = {
+  log: { entriesKept: 50, entriesKeptMax: 100, trimEntries: 20 },
+};
+const onShared = shareCluster({ settings });
+
+/** Sending them takes longer than clients need to write more than the log keeps. */
+const LARGE_VALUES = 64;
+const LARGE_VALUE_BYTES = 1_000_000;
+
+async function compactTo(cluster: TestCluster, node: TestNode): Promise<number> {
+  const { revision } = await cluster.at(node).hash();
+  const { compactRevision } = await cluster.client(cluster.runningMembers()).compact(revision);
+  return compactRevision;
+}
+
+test(
+  "a node that was away past the log's and the history's end catches up by a snapshot",
+  DEADLINE,
+  onShared(async (cluster, t) => {
+    let load = await startLoad(cluster, { valueBytes: 1_000 });
+    await load.progresses();
+    const leader = await cluster.leader();
+    const [away] = cluster.others(leader);
+    assert.ok(away !== undefined);
+    const { appliedIndex: leftAt } = await cluster.at(away).hash();
+    await away.kill();
+    await load.progresses(600);
+    t.diagnostic(await verify(cluster, load));
+    // The next load begins with the state that the first one left, and is checked against it.
+    const compactRevision = await compactTo(cluster, leader);
+    load = await startLoad(cluster, { valueBytes: 1_000 });
+    await load.progresses(200);
+    away.start();
+    await cluster.isReady(away);
+    await load.progresses();
+    const installed = await metric(away, "kvcluster_snapshots_installed_total");
+    t.diagnostic(`${away.name} left at index ${leftAt}, history before ${compactRevision} is gone`);
+    assert.ok(installed >= 1, "it caught up without a snapshot");
+    t.diagnostic(await verify(cluster, load));
+  }),
+);
+
+test(
+  "a new node catches up although clients write more during a snapshot than the log keeps",
+  DEADLINE,
+  onShared(async (cluster, t) => {
+    const large = cluster.client();
+    for (let n = 0; n < LARGE_VALUES; n += 1) {
+      await large.set(`large/${n}`, randomBytes(LARGE_VALUE_BYTES));
+    }
+    const load = await startLoad(cluster, { writers: 32 });
+    await load.progresses(500);
+    const before = load.written;
+    const joining = await cluster.addProcess();
+    await cluster.admit(joining);
+    await cluster.isComplete();
+    const snapshots = await metric(joining, "kvcluster_snapshots_installed_total");
+    t.diagnostic(`${load.written - before} writes and ${snapshots} snapshots until it was a voter`);
+    assert.ok(snapshots >= 1, "it caught up without a snapshot");
+    t.diagnostic(await verify(cluster, load));
+  }),
+);

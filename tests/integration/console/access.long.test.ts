@@ -1,0 +1,101 @@
+/** Who may do what, as a real node has it in force. */
+import assert from "node:assert/strict";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { after, test } from "node:test";
+import { shareCluster } from "../harness/cluster.test-kit.ts";
+import {
+  assertAccessible,
+  assertFits,
+  keepShot,
+  phone,
+  tokenFor,
+  visit,
+} from "./browser.test-kit.ts";
+
+const folder = mkdtempSync(join(tmpdir(), "kvcluster-policies-"));
+after(() => rmSync(folder, { recursive: true }));
+const policiesFile = join(folder, "policies.json");
+const policies = [
+  {
+    name: "shop",
+    match: { iss: "kvcluster", sub: "system:serviceaccount:shop:*" },
+    grants: [
+      { prefix: "shop/", verbs: ["read", "write"] },
+      { prefix: "config/", verbs: ["read"] },
+    ],
+  },
+  {
+    name: "operators",
+    match: { iss: "kvcluster", groups: ["kv-admins", "sre"], email_verified: "true" },
+    grants: [{ prefix: "", verbs: ["read", "write", "admin"] }],
+  },
+  {
+    name: "former-identity-provider",
+    match: { iss: "https://login.example.com", sub: "*" },
+    grants: [{ prefix: "config/", verbs: ["read"] }],
+  },
+];
+writeFileSync(policiesFile, JSON.stringify({ policies }), { mode: 0o600 });
+
+const scenario = shareCluster({ nodes: 1, settings: { auth: { policiesFile } } });
+const path = "/console/access";
+
+test(
+  "administrators see the rules, and which of them allow something",
+  scenario(async (cluster, t) => {
+    const token = await tokenFor(cluster);
+    const address = cluster.nodes[0]?.clientAddress ?? assert.fail();
+    const size = { width: 1440, height: 900 };
+    const page = await visit(t, { address, path, token, size });
+    await page.getByRole("heading", { name: "1 policy matches nobody" }).waitFor();
+    await page.getByText("Signed in as lena@example.test").waitFor();
+    await page.getByText(/Token ends in \d+ min/).waitFor();
+    await assertAccessible(page);
+    await keepShot(page, "access");
+    assert.equal(await page.getByText("At most").count(), 0, "no policy has limits");
+    await page.getByRole("button", { name: "New token…" }).click();
+    await page.getByLabel("Prefix").fill("anna's/");
+    await page.getByLabel("Lifetime").fill("15m");
+    await page
+      .getByText(`--verbs read --ttl 15m --prefix 'anna'\\''s/' --issuer kvcluster`)
+      .waitFor();
+    await assertAccessible(page);
+    await keepShot(page, "access-token");
+    await page.getByRole("button", { name: "Close" }).click();
+    await page.getByRole("button", { name: "Write" }).focus();
+    await page.keyboard.press("Enter");
+    await page.getByRole("textbox", { name: "Key" }).fill("shop/basket");
+    await page.getByRole("heading", { name: "2 policies allow writing shop/basket" }).waitFor();
+    assert.equal(await page.getByRole("cell", { name: "config/" }).count(), 0);
+    await page.getByRole("heading", { name: "Trusted keys" }).waitFor();
+    await assertAccessible(page);
+    await keepShot(page, "access-question");
+    for (const theme of ["light", "dark"] as const) {
+      const small = await visit(t, { address, path, token, size: phone, theme });
+      await small.getByRole("heading", { name: "1 policy matches nobody" }).waitFor();
+      await assertFits(small);
+      await assertAccessible(small);
+      await keepShot(small, `access-phone-${theme}`);
+    }
+    const dark = await visit(t, { address, path, token, size, theme: "dark" });
+    await dark.getByRole("heading", { name: "1 policy matches nobody" }).waitFor();
+    await assertAccessible(dark);
+    await keepShot(dark, "access-dark");
+  }),
+);
+
+test(
+  "others see what their own token allows, and no rules",
+  scenario(async (cluster, t) => {
+    const token = await tokenFor(cluster, { grants: [{ prefix: "app/", verbs: ["read"] }] });
+    const address = cluster.nodes[0]?.clientAddress ?? assert.fail();
+    const page = await visit(t, { address, path, token });
+    await page.getByRole("heading", { name: "This is what your token allows" }).waitFor();
+    await page.getByText("app/").waitFor();
+    assert.equal(await page.getByRole("table").count(), 0);
+    await assertAccessible(page);
+    await keepShot(page, "access-own");
+  }),
+);

@@ -1,0 +1,86 @@
+/** Locks and their queues as real clients make them. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { shareCluster } from "../harness/cluster.test-kit.ts";
+import {
+  assertAccessible,
+  assertFits,
+  keepShot,
+  phone,
+  tokenFor,
+  visit,
+} from "./browser.test-kit.ts";
+
+const scenario = shareCluster();
+
+/** The page handles this answer, but the browser reports every 404. */
+const endedLease = /status of 404 .*\/v1\/leases\/\d+/;
+
+test(
+  "watches are shown by client, whichever member has them",
+  scenario(async (cluster, t) => {
+    const abort = new AbortController();
+    const { signal } = abort;
+    const open = cluster.nodes.map(async (node) => {
+      const changes = cluster.at(node).watch({ prefix: "flags/", signal });
+      await changes.next().catch(() => null);
+    });
+    const token = await tokenFor(cluster);
+    const address = cluster.nodes[0]?.clientAddress ?? assert.fail();
+    const path = "/console/coordination";
+    const size = { width: 1440, height: 900 };
+    const page = await visit(t, { address, path, token, size });
+    for (const { name } of cluster.nodes) {
+      await page
+        .getByRole("row")
+        .filter({ hasText: "flags/…" })
+        .filter({ hasText: name })
+        .waitFor();
+    }
+    await assertAccessible(page);
+    await keepShot(page, "watches");
+    const small = await visit(t, { address, path, token, size: phone, theme: "dark" });
+    await small.getByText("flags/…").first().waitFor();
+    await assertFits(small);
+    await assertAccessible(small);
+    await keepShot(small, "watches-phone");
+    abort.abort();
+    await Promise.all(open);
+  }),
+);
+
+test(
+  "a lock is shown with its holder and who waits, and passes on",
+  scenario(async (cluster, t) => {
+    const client = cluster.client();
+    const first = await client.lock("deploy/checkout", { ttlMs: 30_000 });
+    const waiting = client.lock("deploy/checkout", { ttlMs: 30_000 });
+    const other = await client.lock("migrations/orders", { ttlMs: 30_000 });
+    const token = await tokenFor(cluster);
+    const address = cluster.nodes[0]?.clientAddress ?? assert.fail();
+    const path = "/console/coordination";
+    const page = await visit(t, { address, path, token, expected: endedLease });
+    await page.getByRole("heading", { name: "2 locks are held, 1 client waits" }).waitFor();
+    await page.getByText("Gets it next").waitFor();
+    await assertAccessible(page);
+    await keepShot(page, "coordination");
+    // The worst moment: the page has listed the holder's lease, and now asks for it.
+    let released: Promise<void> | null = null;
+    await page.route("**/v1/leases/*", async (route) => {
+      released ??= first.release();
+      await released;
+      await route.continue();
+    });
+    await page.getByRole("heading", { name: "2 locks are held, nobody waits" }).waitFor();
+    await page.unrouteAll({ behavior: "wait" });
+    await page.getByRole("link", { name: "migrations/orders" }).click();
+    await page.waitForURL(/lock=migrations/);
+    const onPhone = { size: phone, theme: "dark", expected: endedLease } as const;
+    const small = await visit(t, { address, path, token, ...onPhone });
+    await small.getByRole("heading", { name: /2 locks are held/ }).waitFor();
+    await assertFits(small);
+    await assertAccessible(small);
+    await keepShot(small, "coordination-phone");
+    await Promise.all([(await waiting).release(), other.release()]);
+  }),
+);

@@ -1,0 +1,106 @@
+/** What happens to a copy from one etcd to another while it compares them. */
+import assert from "node:assert/strict";
+import { type TestContext, test } from "node:test";
+import { EtcdClient } from "../../../client/src/cli/etcd/etcd-client.ts";
+import { EtcdCopy } from "../../../client/src/cli/etcd/etcd-copy.ts";
+import { rangeOfPrefix } from "../../../client/src/cli/etcd/etcd-keys.ts";
+import { eventually } from "../harness/polling.test-kit.ts";
+import { type Etcd, startEtcd } from "./etcd-server.test-kit.ts";
+
+/** More than a first page, and less than a transaction. */
+const KEYS = 20;
+const nameOf = (n: number): string => `key/${String(n).padStart(2, "0")}`;
+
+interface Stores {
+  readonly source: Etcd;
+  readonly target: Etcd;
+  /** A new run of the command. */
+  readonly start: (onKey?: (n: number) => Promise<void>) => EtcdCopy;
+}
+
+async function startStores(t: TestContext): Promise<Stores> {
+  const [source, target] = await Promise.all([startEtcd(t), startEtcd(t)]);
+  const start: Stores["start"] = (onKey) => {
+    // Nothing listens at the first one.
+    const [from, to] = [source, target].map(
+      ({ url }) => new EtcdClient({ endpoints: ["http://127.0.0.1:1", url], tls: {} }),
+    );
+    assert.ok(from !== undefined && to !== undefined);
+    t.after(() => [from, to].forEach((client) => void client.close()));
+    let compared = 0;
+    return new EtcdCopy({
+      source: from,
+      target: to,
+      range: rangeOfPrefix(Buffer.from("key/")),
+      deletes: false,
+      onKey: async () => {
+        compared += 1;
+        await onKey?.(compared);
+      },
+    });
+  };
+  return { source, target, start };
+}
+
+async function putKeys({ source }: Stores): Promise<void> {
+  for (let n = 0; n < KEYS; n += 1) await source.ctl("put", nameOf(n), "value");
+}
+
+async function grantLease({ ctl }: Etcd, ttlSeconds: number): Promise<string> {
+  return /lease (\w+)/.exec(await ctl("lease", "grant", `${ttlSeconds}`))?.[1] ?? "";
+}
+
+const keysOf = async ({ ctl }: Etcd): Promise<readonly string[]> =>
+  (await ctl("get", "--prefix", "key/", "--keys-only")).split("\n").filter((line) => line !== "");
+
+test("a key that is deleted before a compaction isn't written after it", async (t) => {
+  const stores = await startStores(t);
+  const { source, target } = stores;
+  await putKeys(stores);
+  const copy = stores.start(async (n) => {
+    if (n !== 10) return;
+    await source.ctl("del", nameOf(0));
+    const { header } = JSON.parse(await source.ctl("get", "none", "-w", "json"));
+    await source.ctl("compaction", String(header.revision));
+  });
+  const { keys, additional } = await copy.synchronize();
+  assert.deepEqual({ keys, additional }, { keys: KEYS - 1, additional: 0 });
+  assert.deepEqual(await keysOf(target), await keysOf(source));
+});
+
+test("a lease that ends while its key waits to be written takes the key with it", async (t) => {
+  const stores = await startStores(t);
+  const { source, target } = stores;
+  await putKeys(stores);
+  const lease = await grantLease(source, 600);
+  await source.ctl("put", nameOf(0), "value", "--lease", lease);
+  const copy = stores.start(async (n) => {
+    if (n !== 10) return;
+    await source.ctl("lease", "revoke", lease);
+    await target.ctl("lease", "revoke", lease);
+  });
+  // Each key once: those without a lease are written with the others.
+  assert.equal((await copy.synchronize()).changed, KEYS);
+  assert.equal((await keysOf(source)).length, KEYS - 1);
+  assert.deepEqual(await keysOf(target), await keysOf(source));
+});
+
+test("a second run renews the leases that the first one has copied", async (t) => {
+  const stores = await startStores(t);
+  const { source, target } = stores;
+  const lease = await grantLease(source, 100);
+  await source.ctl("put", nameOf(0), "value", "--lease", lease);
+  assert.equal((await stores.start().synchronize()).changed, 1);
+  const remaining = async (): Promise<number> =>
+    Number(/remaining\((\d+)s\)/.exec(await target.ctl("lease", "timetolive", lease))?.[1]);
+  await eventually("some of the lease's time is over", async () => {
+    assert.ok((await remaining()) < 97);
+  });
+  assert.equal((await stores.start().synchronize()).changed, 0);
+  assert.ok((await remaining()) > 97);
+});
+
+test("an empty source is refused before its target is emptied", async (t) => {
+  const { start } = await startStores(t);
+  await assert.rejects(start().assertSourceHasKeys(), /the source has no such keys/);
+});

@@ -1,0 +1,392 @@
+/**
+ * A cluster of real node processes with ports, secrets and a folder of its own: formed, observed
+ * and taken down. Everything is used through the public client.
+ */
+import assert from "node:assert/strict";
+import { execFile } from "node:child_process";
+import { randomBytes } from "node:crypto";
+import { copyFileSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { basename, join } from "node:path";
+import { after, type TestContext } from "node:test";
+import { promisify } from "node:util";
+import { KVStoreClient, type KVStoreClientOptions } from "@kvcluster/client";
+import type { AddMemberAnswer, KvClaim, Readiness } from "@kvcluster/protocol";
+import { programOf } from "../../program.test-kit.ts";
+import { type Host, type Secrets, type Settings, TestNode } from "./node.test-kit.ts";
+import { PeerCertificates } from "./peer-certificates.test-kit.ts";
+import { eventually, WAIT_MS, type WaitOptions } from "./polling.test-kit.ts";
+import { choosePort } from "./ports.test-kit.ts";
+
+const everything: KvClaim = [{ prefix: "", verbs: ["read", "write", "admin"] }];
+
+/** Folders of clusters that stand: removed also when the run is cut short. */
+const folders = new Set<string>();
+process.on("exit", () => {
+  for (const folder of folders) rmSync(folder, { recursive: true, force: true });
+});
+
+/** A busy machine can stall a process for longer than the default of 700 ms. */
+const ELECTION_TIMEOUT_MS = 1_500;
+
+export interface ClusterOptions {
+  readonly nodes?: number;
+  readonly settings?: Settings;
+  /** Where a node's data is, by name, when not in its own folder. */
+  readonly dataFolders?: Readonly<Record<string, string>>;
+  /** Where nodes run, by name, when not beside the tests. */
+  readonly hosts?: Readonly<Record<string, Host>>;
+  /** Another node than the one that ships. */
+  readonly program?: string;
+  /** Nodes also listen for clients of etcd. */
+  readonly servesEtcd?: boolean;
+  /** PEM of who signed the nodes' certificates, when `settings.tls` has some. */
+  readonly ca?: string;
+  /** Of every node's process, beside PATH. */
+  readonly environment?: Readonly<Record<string, string>>;
+  /** Between the nodes, unless they reach each other directly. */
+  readonly network?: PeerNetwork;
+  /** Starts from the backup of an empty store, so that its revisions have 16 digits. */
+  readonly isRestored?: boolean;
+}
+
+/** Options of every cluster in this process, for a file that runs other files' tests. */
+export const defaultOptions: { isRestored?: boolean } = {};
+
+export interface PeerNetwork {
+  /** @returns where others reach a node's peer port, given where it listens */
+  lay(name: string, peerAddress: string): Promise<string>;
+  /** What a node needs to take part. */
+  environmentOf(name: string): Readonly<Record<string, string>>;
+}
+
+export class TestCluster {
+  readonly folder: string;
+  readonly secrets: Secrets;
+  readonly peers: PeerCertificates;
+  readonly nodes: TestNode[] = [];
+  readonly #options: ClusterOptions;
+  readonly #clients: KVStoreClient[] = [];
+  readonly #single = new Map<TestNode, KVStoreClient>();
+
+  constructor(options: ClusterOptions = {}) {
+    this.#options = { ...defaultOptions, ...options };
+    this.folder = mkdtempSync(join(tmpdir(), "kvcluster-test-"));
+    folders.add(this.folder);
+    this.secrets = makeSecrets(join(this.folder, "secrets"));
+    this.peers = new PeerCertificates(join(this.folder, "peers"));
+  }
+
+  /** Nodes that run, bootstrapped and joined, all voters and ready. */
+  async form(): Promise<void> {
+    const count = this.#options.nodes ?? 3;
+    while (this.nodes.length < count) await this.addProcess();
+    const [first, ...others] = this.nodes;
+    assert.ok(first !== undefined);
+    await this.answers(first);
+    await this.at(first).admin.bootstrap({ timeoutMs: WAIT_MS });
+    if (this.#options.isRestored) await this.#restore(first);
+    for (const node of others) await this.admit(node);
+    await this.isComplete();
+  }
+
+  async #restore(node: TestNode): Promise<void> {
+    await this.isReady(node);
+    const backup = join(this.folder, "empty.kvsnap");
+    await writeFile(backup, (await this.at(node).snapshot()).body);
+    await node.terminate();
+    rmSync(node.dataFolder, { recursive: true });
+    const tool = [programOf("node/src/bin/snapshot-tool.ts"), "restore", backup];
+    await promisify(execFile)(process.execPath, [...tool, "--config", node.configFile], {
+      env: {},
+    });
+    node.start();
+    await this.isReady(node);
+  }
+
+  /** A blank node's process, no member yet. */
+  async addProcess(name: string = `node-${this.nodes.length + 1}`): Promise<TestNode> {
+    const { program, environment, network } = this.#options;
+    const dataFolder = this.#options.dataFolders?.[name];
+    const host = this.#options.hosts?.[name];
+    const folder = join(this.folder, name);
+    const node = await TestNode.make({
+      name,
+      folder,
+      secrets: { ...this.secrets, keyRing: copyInto(folder, this.secrets.keyRing) },
+      peerTls: await this.peers.issue(name),
+      settings: await this.#settings(),
+      ...(dataFolder === undefined ? {} : { dataFolder }),
+      ...(host === undefined ? {} : { host }),
+      ...(program === undefined ? {} : { program }),
+      environment: { ...environment, ...network?.environmentOf(name) },
+      ...(network === undefined ? {} : { layPeerLink: (at) => network.lay(name, at) }),
+    });
+    this.nodes.push(node);
+    node.start();
+    return node;
+  }
+
+  async #settings(): Promise<Settings> {
+    const { settings: given = {}, servesEtcd } = this.#options;
+    // A single node can't lose its leadership, and would only wait longer for its first election.
+    const patient = this.#options.nodes === 1 ? {} : { electionTimeoutMs: ELECTION_TIMEOUT_MS };
+    const raft = { ...patient, ...given["raft"] };
+    const settings = { ...given, raft };
+    if (servesEtcd !== true) return settings;
+    return { ...settings, listen: { etcd: `127.0.0.1:${await choosePort()}` } };
+  }
+
+  /**
+   * Restarts the nodes in turn with timeouts that outlast a test. Afterwards only a hand-over can
+   * change the leader, and a shutdown that waits for its grace period hangs. A cluster can't be
+   * formed this way, because its first leader is elected after a timeout.
+   */
+  async disableTimeouts(): Promise<void> {
+    for (const node of this.nodes) {
+      await node.terminate();
+      node.start({ raft: { electionTimeoutMs: 60_000 }, timeouts: { shutdownGraceMs: 3_600_000 } });
+      await this.isReady(node);
+    }
+  }
+
+  /** Makes a blank node a learner; it becomes a voter by itself. @returns its id */
+  async admit(node: TestNode): Promise<number> {
+    await this.answers(node);
+    const { name, peerAddress, clientAddress } = node;
+    const { incarnation, featureVersionSupported } = await this.at(node).status();
+    const body = { incarnation, featureVersionSupported, name, peerAddress, clientAddress };
+    const added = await this.change<AddMemberAnswer>(`add ${name}`, (admin) =>
+      admin.addMember(body),
+    );
+    const { clusterId, nodeId, members } = added;
+    await this.at(node).admin.join({ clusterId, nodeId, members }, { timeoutMs: WAIT_MS });
+    return nodeId;
+  }
+
+  /** A membership change, tried until the cluster takes it: another one may be under way. */
+  async change<T>(
+    what: string,
+    task: (admin: KVStoreClient["admin"]) => Promise<T>,
+    via: readonly TestNode[] = this.runningMembers(),
+  ): Promise<T> {
+    const client = this.client(via);
+    return await eventually(what, () => task(client.admin), { everyMs: 50 });
+  }
+
+  /** All nodes that run are ready and every member is a voter. */
+  async isComplete(options: WaitOptions = {}): Promise<void> {
+    const nodes = this.nodes.filter((node) => node.isRunning);
+    await eventually("all nodes are ready voters", () => this.#areVoters(nodes), options);
+  }
+
+  async #areVoters(nodes: readonly TestNode[]): Promise<boolean> {
+    for (const node of nodes) {
+      const { ready } = await this.at(node).readiness({ timeoutMs: 1_000 });
+      if (!ready) return false;
+      const { members } = await this.at(node).cluster({ timeoutMs: 1_000 });
+      if (members.some(({ role }) => role === "learner")) return false;
+      if (!nodes.every(({ name }) => members.some((member) => member.name === name))) return false;
+    }
+    return true;
+  }
+
+  async answers(node: TestNode): Promise<Readiness> {
+    return await eventually(`${node.name} answers`, async () => {
+      const readiness = await this.at(node).readiness({ timeoutMs: 1_000 });
+      return readiness.phase === "starting" ? null : readiness;
+    });
+  }
+
+  async isReady(node: TestNode, options: WaitOptions = {}): Promise<void> {
+    const ask = async (): Promise<boolean> =>
+      node.unexpectedEnd !== null || (await this.at(node).readiness({ timeoutMs: 1_000 })).ready;
+    await eventually(`${node.name} is ready`, ask, options);
+    assert.equal(node.unexpectedEnd, null, `${node.name} ended by itself`);
+  }
+
+  async areReady(nodes: readonly TestNode[] = this.nodes): Promise<void> {
+    for (const node of nodes) await this.isReady(node);
+  }
+
+  /** The node that says of itself that it leads, among some. */
+  async leader(
+    among: readonly TestNode[] = this.runningMembers(),
+    options: WaitOptions = {},
+  ): Promise<TestNode> {
+    const names = among.map(({ name }) => name).join(", ");
+    return await eventually(`one of ${names} leads`, () => this.#findLeader(among), options);
+  }
+
+  async #findLeader(among: readonly TestNode[]): Promise<TestNode | null> {
+    const roles = await Promise.all(
+      among.map(async (node) => {
+        try {
+          return (await this.at(node).readiness({ timeoutMs: 500 })).role;
+        } catch {
+          // A node that is down or paused leads nobody.
+          return null;
+        }
+      }),
+    );
+    return among[roles.indexOf("leader")] ?? null;
+  }
+
+  runningMembers(): readonly TestNode[] {
+    return this.nodes.filter((node) => node.isRunning);
+  }
+
+  others(...excluded: readonly TestNode[]): readonly TestNode[] {
+    return this.nodes.filter((node) => !excluded.includes(node));
+  }
+
+  node(name: string): TestNode {
+    return this.nodes.find((node) => node.name === name) ?? assert.fail(`no ${name}`);
+  }
+
+  /** A client over several nodes, closed with the cluster. */
+  client(
+    nodes: readonly TestNode[] = this.nodes,
+    limits: KVStoreClientOptions["limits"] = {},
+  ): KVStoreClient {
+    return this.connect({ endpoints: nodes.map((node) => node.clientAddress), limits });
+  }
+
+  connect(
+    options: Pick<KVStoreClientOptions, "endpoints" | "limits" | "tls">,
+    user = "tests",
+  ): KVStoreClient {
+    const { ca } = this.#options;
+    const client = new KVStoreClient({
+      ...(ca === undefined ? {} : { tls: { ca } }),
+      ...options,
+      auth: { secretFile: this.secrets.tokenSecret, user, grants: everything },
+    });
+    this.#clients.push(client);
+    return client;
+  }
+
+  /** The client of one node that tries everything once. */
+  at(node: TestNode): KVStoreClient {
+    const known = this.#single.get(node);
+    if (known !== undefined) return known;
+    const made = this.client([node], { attemptsMax: 1, timeoutMs: 10_000 });
+    this.#single.set(node, made);
+    return made;
+  }
+
+  assertNoUnexpectedEnd(): void {
+    for (const { name, unexpectedEnd } of this.nodes) {
+      assert.equal(unexpectedEnd, null, `${name} ended by itself`);
+    }
+  }
+
+  /** Before `destroy` after a failure: the end of every node's log. */
+  showLogs(): void {
+    for (const node of this.nodes) {
+      const ended = node.unexpectedEnd === null ? "" : `, ${JSON.stringify(node.unexpectedEnd)}`;
+      process.stderr.write(`  the end of the log of ${node.name}${ended}:\n${node.logTail()}\n`);
+    }
+  }
+
+  async destroy(): Promise<void> {
+    await Promise.all(this.#clients.map((client) => client.close()));
+    await Promise.all(this.nodes.map((node) => node.destroy()));
+    rmSync(this.folder, { recursive: true, force: true });
+    folders.delete(this.folder);
+  }
+}
+
+function makeSecrets(folder: string): Secrets {
+  mkdirSync(folder);
+  const write = (name: string, text: string): string => {
+    const path = join(folder, name);
+    writeFileSync(path, text, { mode: 0o600 });
+    return path;
+  };
+  const ring = { version: 1, id: "ring-1", active: "key-1", keys: { "key-1": newKey() } };
+  return {
+    tokenSecret: write("jwt-secret", `${randomBytes(32).toString("base64url")}\n`),
+    peerSecret: write("peer-secret", `${randomBytes(32).toString("base64url")}\n`),
+    keyRing: write("key-ring.json", JSON.stringify(ring)),
+  };
+}
+
+/** Nodes read their files from places of their own: a change may reach one before another. */
+function copyInto(folder: string, file: string): string {
+  mkdirSync(folder, { recursive: true });
+  const copy = join(folder, basename(file));
+  copyFileSync(file, copy);
+  return copy;
+}
+
+/** A key of a key ring. */
+export const newKey = (): string => randomBytes(32).toString("base64");
+
+export type Scenario = (cluster: TestCluster, t: TestContext) => Promise<void>;
+
+/** A test that takes longer hangs. */
+export const DEADLINE: { readonly timeout: number } = { timeout: 180_000 };
+
+/** A test's body on a cluster of its own. */
+export const onCluster =
+  (scenario: Scenario, options: ClusterOptions = {}) =>
+  (t: TestContext): Promise<void> =>
+    runScenario(t, scenario, options);
+
+/** Processes and folders are gone afterwards, whatever happened. */
+export async function runScenario(
+  t: TestContext,
+  scenario: Scenario,
+  options: ClusterOptions = {},
+): Promise<void> {
+  const cluster = new TestCluster(options);
+  try {
+    await play(scenario, cluster, t);
+  } finally {
+    await cluster.destroy();
+  }
+}
+
+/**
+ * For tests of one file that leave their cluster whole: they run on the same one, because forming
+ * it takes longer than most of them. After a failure, the next test gets a new cluster. The last
+ * test may leave behind what it likes.
+ */
+export function shareCluster(
+  options: ClusterOptions = {},
+): (scenario: Scenario) => (t: TestContext) => Promise<void> {
+  let shared: TestCluster | null = null;
+  const destroy = async (): Promise<void> => {
+    await shared?.destroy();
+    shared = null;
+  };
+  after(destroy);
+  return (scenario) => async (t) => {
+    shared ??= new TestCluster(options);
+    await play(scenario, shared, t).catch(async (error: unknown) => {
+      await destroy();
+      throw error;
+    });
+  };
+}
+
+/** Deletes what the load of the test before has written: the next one judges the same keys. */
+async function forgetLoad(cluster: TestCluster): Promise<void> {
+  await cluster.isComplete();
+  await cluster.client(cluster.runningMembers()).deleteRange({ prefix: "load/" });
+}
+
+/** A failure shows the end of every node's log. */
+async function play(scenario: Scenario, cluster: TestCluster, t: TestContext): Promise<void> {
+  try {
+    if (cluster.nodes.length === 0) await cluster.form();
+    else await forgetLoad(cluster);
+    await scenario(cluster, t);
+    cluster.assertNoUnexpectedEnd();
+  } catch (error) {
+    cluster.showLogs();
+    throw error;
+  }
+}

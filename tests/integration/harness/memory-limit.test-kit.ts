@@ -1,0 +1,39 @@
+/** Nodes that may use so much memory, and how much they have used. */
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { container, inputsWith } from "../../../operator/testing/model/desired/desired.ts";
+import type { TestNode } from "./node.test-kit.ts";
+
+export const MIB = 1_048_576;
+
+/** As the image has it: `MALLOC_ARENA_MAX=2` and the like. */
+const allocator = (): Readonly<Record<string, string>> => {
+  const image = readFileSync(join(import.meta.dirname, "../../../node/Containerfile"), "utf8");
+  const found = [...image.matchAll(/\b(MALLOC_\w+)=(\d+)/g)];
+  return Object.fromEntries(found.map(([, name = "", value = ""]) => [name, value]));
+};
+
+/** As the operator starts a node with this memory limit. */
+export function environmentWith(memoryMiB: number): Readonly<Record<string, string>> {
+  const resources = { limits: { memory: `${memoryMiB}Mi` } };
+  const variables = container(inputsWith({ resources }))["env"] as Variable[];
+  const options = variables.find(({ name }) => name === "NODE_OPTIONS")?.value;
+  return {
+    ...allocator(),
+    KVCLUSTER_MEMORY_BYTES: `${memoryMiB * MIB}`,
+    NODE_OPTIONS: options ?? assert.fail("the operator sets no limit of the heap"),
+  };
+}
+
+interface Variable {
+  readonly name: string;
+  readonly value?: string;
+}
+
+/** Resident memory, mapped files included, at its highest since the process began. */
+export const peakMiB = (node: TestNode): number => {
+  const status = readFileSync(`/proc/${node.pid}/status`, "utf8");
+  const [, kibibytes] = /VmHWM:\s+(\d+) kB/.exec(status) ?? [];
+  return Number(kibibytes) / 1024;
+};

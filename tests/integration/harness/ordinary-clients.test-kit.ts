@@ -1,0 +1,113 @@
+/**
+ * Restarts nodes in turn under clients that never retry: behind the balancer, and behind an address
+ * that leads to any ready node.
+ */
+import { once } from "node:events";
+import { type AddressInfo, connect, createServer, type Server, type Socket } from "node:net";
+import { mintToken, readSecret } from "@kvcluster/client";
+import { Balancer } from "../../../local/src/index.ts";
+import type { OrdinaryClient, Target } from "../ordinary-clients/ordinary-client.test-kit.ts";
+import type { TestCluster } from "./cluster.test-kit.ts";
+import type { TestNode } from "./node.test-kit.ts";
+import { eventually } from "./polling.test-kit.ts";
+
+/** Requests that each client completes between two restarts. */
+const REQUESTS_BETWEEN = 10;
+
+/**
+ * As a Service of Kubernetes: a new connection leads to a ready node, and then stays there. A node
+ * gets no new connections once it is about to stop.
+ */
+class Service {
+  readonly #server: Server = createServer({ allowHalfOpen: true }, (client) => this.#lead(client));
+  readonly #sockets = new Set<Socket>();
+  readonly #ready: TestNode[];
+
+  constructor(nodes: readonly TestNode[]) {
+    this.#ready = [...nodes];
+  }
+
+  async start(): Promise<string> {
+    await once(this.#server.listen(0, "127.0.0.1"), "listening");
+    const { protocol } = new URL(this.#ready[0]?.clientAddress ?? "");
+    return `${protocol}//127.0.0.1:${(this.#server.address() as AddressInfo).port}`;
+  }
+
+  leave(node: TestNode): void {
+    this.#ready.splice(this.#ready.indexOf(node), 1);
+  }
+
+  join(node: TestNode): void {
+    this.#ready.push(node);
+  }
+
+  close(): void {
+    this.#server.close();
+    for (const socket of this.#sockets) socket.destroy();
+  }
+
+  #lead(client: Socket): void {
+    const next = this.#ready.shift();
+    if (next === undefined) throw new Error("no node is ready");
+    this.#ready.push(next);
+    const { hostname: host, port } = new URL(next.clientAddress);
+    const node = connect({ host, port: Number(port), allowHalfOpen: true });
+    const directions = [
+      [node, client],
+      [client, node],
+    ] as const;
+    for (const [from, to] of directions) {
+      this.#sockets.add(from);
+      from.once("error", () => to.destroy()).once("close", () => this.#sockets.delete(from));
+      from.pipe(to);
+    }
+  }
+}
+
+async function restart(cluster: TestCluster, service: Service, node: TestNode): Promise<void> {
+  service.leave(node);
+  await node.terminate();
+  node.start();
+  await cluster.isReady(node);
+  service.join(node);
+}
+
+/** Restarts one node after the other, so many times, while all clients continue. */
+export async function restartInTurn(
+  cluster: TestCluster,
+  restarts: number,
+  startClients: (target: Target, prefix: string) => readonly OrdinaryClient[],
+): Promise<readonly OrdinaryClient[]> {
+  const secret = await readSecret(cluster.secrets.tokenSecret);
+  const grants = [{ prefix: "ordinary/", verbs: ["read", "write"] }] as const;
+  const token = mintToken({ secret, subject: "ordinary", ttlSeconds: 36_000, grants });
+  const nodes = cluster.nodes.map((node) => node.clientAddress);
+  const balancer = new Balancer({ host: "127.0.0.1", port: 0, nodes });
+  await balancer.start();
+  const service = new Service(cluster.nodes);
+  // With TLS, the balancer's own listener would be what clients see.
+  const isPlain = nodes.every((address) => address.startsWith("http:"));
+  const addresses = [...(isPlain ? [balancer.address] : []), await service.start()];
+  const clients = addresses.flatMap((base, i) =>
+    startClients({ base, token: () => token }, `ordinary/${i}/`),
+  );
+  const allContinue = async (): Promise<void> => {
+    const enough = clients.map(({ requests }) => requests + REQUESTS_BETWEEN);
+    await eventually("every client continues", () =>
+      clients.every(({ requests }, i) => requests >= (enough[i] ?? 0)),
+    );
+  };
+  try {
+    for (let i = 0; i < restarts; i += 1) {
+      await allContinue();
+      const node = cluster.nodes[i % cluster.nodes.length];
+      if (node !== undefined) await restart(cluster, service, node);
+    }
+    await allContinue();
+  } finally {
+    await Promise.all(clients.map((client) => client.stop()));
+    service.close();
+    await balancer.close();
+  }
+  return clients;
+}

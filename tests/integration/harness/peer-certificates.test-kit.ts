@@ -1,0 +1,54 @@
+/** The authority of a test's cluster, and the certificates by which its nodes know each other. */
+import { mkdirSync, renameSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import {
+  type CertificatePair,
+  createAuthority,
+  issueCertificate,
+  type Validity,
+  validForDays,
+} from "../../../local/src/index.ts";
+
+/** Settings in `peers.tls`. */
+export type PeerTlsFiles = Readonly<Record<"certificateFile" | "keyFile" | "caFile", string>>;
+
+export const peerUri = (member: string, cluster = "tests"): string =>
+  `kvcluster://${cluster}/${member}`;
+
+export class PeerCertificates {
+  readonly #folder: string;
+  #authority: Promise<CertificatePair> | null = null;
+
+  constructor(folder: string) {
+    this.#folder = folder;
+  }
+
+  /** Made when it's first needed. */
+  authority(): Promise<CertificatePair> {
+    this.#authority ??= createAuthority("Peers", validForDays(1));
+    return this.#authority;
+  }
+
+  /** Writes a certificate for a node, in place of the one before. */
+  async issue(member: string, validity: Validity = validForDays(1)): Promise<PeerTlsFiles> {
+    const authority = await this.authority();
+    const pair = await issueCertificate(authority, [member, peerUri(member)], validity);
+    return this.write(member, { ...pair, ca: authority.cert });
+  }
+
+  write(member: string, { cert, key, ca }: CertificatePair & { ca: string }): PeerTlsFiles {
+    mkdirSync(this.#folder, { recursive: true });
+    return {
+      caFile: this.#replace(`${member}-ca.pem`, ca),
+      keyFile: this.#replace(`${member}-key.pem`, key),
+      certificateFile: this.#replace(`${member}.pem`, cert),
+    };
+  }
+
+  #replace(name: string, text: string): string {
+    const path = join(this.#folder, name);
+    writeFileSync(`${path}.next`, text, { mode: 0o600 });
+    renameSync(`${path}.next`, path);
+    return path;
+  }
+}

@@ -1,0 +1,100 @@
+/** Clients that compete for a lock while nodes fail. Two holders at a time are a violation. */
+import { KVClientError, type Lock } from "@kvcluster/client";
+import { eventually, pause } from "../harness/polling.test-kit.ts";
+import type { Violation } from "./operation.test-kit.ts";
+
+export const LOCK = "lock";
+/** So short that elections and cut lines cost holders their lock. */
+const TTL_MS = 2_000;
+const HOLD_MS = 300;
+const REFUSED_PAUSE_MS = 150;
+
+interface Held {
+  readonly token: number;
+  readonly fromMs: number;
+  /** When its holder gave it back or knew that it was lost. */
+  untilMs: number;
+}
+
+/** Waits for the lock, with any kind of client. @throws KVClientError */
+export type TakeLock = (
+  name: string,
+  options: { readonly ttlMs: number; readonly signal: AbortSignal },
+) => Promise<Pick<Lock, "token" | "signal" | "release">>;
+
+export class LockContest {
+  readonly #held: Held[] = [];
+  readonly #stopping = new AbortController();
+  readonly #running: Promise<unknown>;
+
+  /** Each client competes once. */
+  constructor(clients: readonly TakeLock[]) {
+    this.#running = Promise.all(clients.map((client) => this.#compete(client)));
+    // Told when it ends.
+    this.#running.catch(() => undefined);
+  }
+
+  /** How often the lock was taken. */
+  get taken(): number {
+    return this.#held.length;
+  }
+
+  /** Waits until the lock is taken once more, and ends. @throws what no client may meet */
+  async end(): Promise<readonly Violation[]> {
+    const before = this.taken;
+    await Promise.race([this.#running, eventually("the lock is free", () => this.taken > before)]);
+    await this.stop();
+    await this.#running;
+    return findLockFaults(this.#held);
+  }
+
+  async stop(): Promise<void> {
+    this.#stopping.abort();
+    await this.#running.catch(() => undefined);
+  }
+
+  async #compete(client: TakeLock): Promise<void> {
+    const { signal } = this.#stopping;
+    while (!signal.aborted) {
+      try {
+        await this.#hold(client);
+      } catch (error) {
+        if (signal.aborted) return;
+        if (!(error instanceof KVClientError)) throw error;
+        await pause(REFUSED_PAUSE_MS);
+      }
+    }
+  }
+
+  async #hold(take: TakeLock): Promise<void> {
+    const { signal: stopping } = this.#stopping;
+    const lock = await take(LOCK, { ttlMs: TTL_MS, signal: stopping });
+    const fromMs = performance.now();
+    const held: Held = { token: lock.token, fromMs, untilMs: Number.POSITIVE_INFINITY };
+    this.#held.push(held);
+    const lose = (): void => {
+      held.untilMs = Math.min(held.untilMs, performance.now());
+    };
+    lock.signal.addEventListener("abort", lose);
+    if (lock.signal.aborted) lose();
+    await pause(HOLD_MS);
+    lose();
+    await lock.release();
+  }
+}
+
+/** @param held in the order in which the lock was taken */
+export function findLockFaults(held: readonly Readonly<Held>[]): readonly Violation[] {
+  return held.flatMap((one, at): readonly Violation[] => {
+    const before = held[at - 1];
+    if (before === undefined) return [];
+    const { token, fromMs } = one;
+    if (fromMs < before.untilMs) {
+      const had = `${before.token} had it until ${before.untilMs}`;
+      const message = `${token} took the lock at ${fromMs}, and ${had}`;
+      return [{ rule: "one holder at a time", message }];
+    }
+    if (token > before.token) return [];
+    return [{ rule: "tokens grow", message: `${token} came after ${before.token}` }];
+  });
+}

@@ -1,0 +1,76 @@
+/**
+ * Injects every kind of fault into real nodes, in rounds, and checks each round's history.
+ *
+ *   node tests/integration/linearizability/main.ts --minutes 30 [--seed 7] [--report docs/reports/robustness.md]
+ *
+ * `--only "power loss" --cuts 100` injects only the faults whose names begin with "power loss",
+ * until 100 file systems have lost their power.
+ */
+import { writeFileSync } from "node:fs";
+import { parseArgs } from "node:util";
+import { whyNoPowerLoss } from "../../../scripts/power-loss.ts";
+import { diskFaults, plainFaults } from "./faults.test-kit.ts";
+import { writeReport } from "./robustness-report.test-kit.ts";
+import { runRobustness } from "./robustness-run.test-kit.ts";
+
+const { values } = parseArgs({
+  options: {
+    minutes: { type: "string", default: "30" },
+    seed: { type: "string" },
+    /** Plays only the faults whose names begin with this. */
+    only: { type: "string", default: "" },
+    /** Ends the run after so many power cuts, and fails it when the minutes end first. */
+    cuts: { type: "string" },
+    /** Left out: no report is written. */
+    report: { type: "string" },
+  },
+});
+
+/** A round holds what it records in memory until it has been checked. */
+const FAULTS_OF_ROUND_MIN = 12;
+
+const minutes = Number(values.minutes);
+const seed = Number(values.seed ?? Date.now() % 1_000_000_000);
+const cuts = Number(values.cuts ?? Number.POSITIVE_INFINITY);
+if (!(minutes > 0) || !(cuts > 0) || !Number.isSafeInteger(seed)) {
+  const given = `--minutes ${values.minutes} --seed ${values.seed} --cuts ${values.cuts}`;
+  throw new RangeError(`${given}: want numbers`);
+}
+
+const noPowerLoss = whyNoPowerLoss();
+if (noPowerLoss !== null) console.log(`POWER LOSS IS NOT PLAYED HERE: ${noPowerLoss}`);
+const possible = noPowerLoss === null ? { ...plainFaults, ...diskFaults } : plainFaults;
+const chosen = Object.entries(possible).filter(([name]) => name.startsWith(values.only));
+const faults = Object.fromEntries(chosen);
+const startedMs = performance.now();
+const figures = await runRobustness({
+  seed,
+  faults,
+  site: { hasPowerLoss: noPowerLoss === null },
+  // Each kind at least once, in about a minute and a half.
+  faultsOfRound: Math.max(chosen.length, FAULTS_OF_ROUND_MIN),
+  goesOn: ({ rounds, faultsPlayed, powerCuts }) => {
+    const goesOn = performance.now() - startedMs < minutes * 60_000 && powerCuts < cuts;
+    const soFar = `${faultsPlayed} faults and ${powerCuts} power cuts so far`;
+    if (goesOn) console.log(`round ${rounds + 1}, ${soFar}`);
+    return goesOn;
+  },
+  log: console.log,
+});
+for (const line of figures.lines()) console.log(line);
+const tooFew = values.cuts !== undefined && figures.powerCuts < cuts;
+const shortcomings = [
+  ...figures.shortcomings(),
+  ...(tooFew ? [`${figures.powerCuts} power cuts, wanted ${cuts}`] : []),
+];
+for (const line of shortcomings) console.log(`✖ ${line}`);
+if (shortcomings.length === 0 && values.report !== undefined) {
+  const command =
+    values.cuts === undefined
+      ? `make test-long SUITE=robustness WRITE=1 MINUTES=${minutes}`
+      : `make test-long SUITE=power-cuts WRITE=1 CUTS=${cuts}`;
+  writeFileSync(values.report, writeReport({ figures, seed, command, noPowerLoss }));
+  console.log(`${values.report} is written`);
+}
+if (noPowerLoss !== null) console.log(`POWER LOSS WAS NOT PLAYED HERE: ${noPowerLoss}`);
+process.exitCode = shortcomings.length === 0 ? 0 : 1;

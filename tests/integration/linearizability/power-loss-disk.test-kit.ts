@@ -1,0 +1,96 @@
+/**
+ * A disk whose power can be cut: an ext4 file system of its own on a loop device. The ioctl
+ * EXT4_IOC_SHUTDOWN drops everything that the kernel hasn't written yet, and nothing more reaches
+ * the disk. Mounting it again replays the journal, as a machine does when it comes back. The disk
+ * can also be frozen, like one that stalls.
+ */
+import { execFile, execFileSync } from "node:child_process";
+import { mkdirSync, rmSync, truncateSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { promisify } from "node:util";
+import { eventually } from "../harness/polling.test-kit.ts";
+
+const MIB = 1_048_576;
+/** The file is sparse: only what was written takes space. */
+const DISK_BYTES = 2_048 * MIB;
+/** Node has no ioctl. EXT4_GOING_FLAGS_NOLOGFLUSH: the journal isn't written either. */
+const SHUTDOWN = `
+  open(my $disk, "<", $ARGV[0]) or die "open: $!";
+  my $flags = pack("L", 2);
+  ioctl($disk, 0x8004587d, $flags) // die "ioctl: $!";`;
+
+const run = promisify(execFile);
+
+export class PowerLossDisk {
+  readonly #image: string;
+  readonly #mount: string;
+  #isMounted = false;
+  #isFrozen = false;
+  readonly #removeAtExit = (): void => this.remove();
+
+  /** @param folder gets the image and the mount point */
+  constructor(folder: string, bytes: number = DISK_BYTES) {
+    this.#image = join(folder, "disk.ext4");
+    this.#mount = join(folder, "disk");
+    mkdirSync(this.#mount, { recursive: true });
+    writeFileSync(this.#image, "");
+    truncateSync(this.#image, bytes);
+    execFileSync("mkfs.ext4", ["-q", "-F", this.#image]);
+    execFileSync("mount", ["-o", "loop", this.#image, this.#mount]);
+    this.#isMounted = true;
+    process.once("exit", this.#removeAtExit);
+  }
+
+  /** A folder on the disk for a node's data. */
+  get data(): string {
+    return join(this.#mount, "data");
+  }
+
+  get isFrozen(): boolean {
+    return this.#isFrozen;
+  }
+
+  /** From here on nothing reaches the disk; every call on it fails. Then end the processes. */
+  async cutPower(): Promise<void> {
+    await run("perl", ["-e", SHUTDOWN, this.#mount]);
+  }
+
+  /** After `cutPower`, when no process has a file open any more: what was synced is back. */
+  async comeBack(): Promise<void> {
+    if (this.#isMounted) await run("umount", [this.#mount]);
+    this.#isMounted = false;
+    await eventually("the file system is gone", () => this.#isDetached());
+    await run("mount", ["-o", "loop", this.#image, this.#mount]);
+    this.#isMounted = true;
+  }
+
+  /**
+   * Each container starts with a copy of all mounts and soon gives it up. Until then the file
+   * system lives on, and mounting the image would show the one without power.
+   */
+  async #isDetached(): Promise<boolean> {
+    const { stdout } = await run("losetup", ["--associated", this.#image]);
+    return stdout === "";
+  }
+
+  /** Every write and sync waits until `thaw`. A process that waits cannot be killed. */
+  async freeze(): Promise<void> {
+    await run("fsfreeze", ["--freeze", this.#mount]);
+    this.#isFrozen = true;
+  }
+
+  async thaw(): Promise<void> {
+    if (!this.#isFrozen) return;
+    await run("fsfreeze", ["--unfreeze", this.#mount]);
+    this.#isFrozen = false;
+  }
+
+  remove(): void {
+    process.off("exit", this.#removeAtExit);
+    if (this.#isFrozen) execFileSync("fsfreeze", ["--unfreeze", this.#mount]);
+    if (this.#isMounted) execFileSync("umount", ["--lazy", this.#mount]);
+    this.#isFrozen = false;
+    this.#isMounted = false;
+    rmSync(this.#image, { force: true });
+  }
+}

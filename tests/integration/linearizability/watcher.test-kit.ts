@@ -1,0 +1,67 @@
+/** Watches while nodes fail, and compares the events with the store's own account. */
+import type { KVStoreClient } from "@kvcluster/client";
+import { eventually } from "../harness/polling.test-kit.ts";
+import type { Change, RevisionChanges, Violation } from "./operation.test-kit.ts";
+import { toNamedRecord } from "./product-client.test-kit.ts";
+import { PREFIX } from "./workload.test-kit.ts";
+
+export class Watcher {
+  readonly #told: RevisionChanges[] = [];
+  readonly #stopping = new AbortController();
+  readonly #running: Promise<void>;
+
+  /** @param revision where the watch starts */
+  constructor(client: Pick<KVStoreClient, "watch">, revision: number) {
+    this.#running = this.#run(client, revision);
+    // Told when it's compared.
+    this.#running.catch(() => undefined);
+  }
+
+  async stop(): Promise<void> {
+    this.#stopping.abort();
+    await this.#running.catch(() => undefined);
+  }
+
+  /** Waits until it was told the last change, ends, and says where it differs from the account. */
+  async compare(account: readonly RevisionChanges[]): Promise<readonly Violation[]> {
+    const wanted = account.filter(({ changes }) => changes.length > 0);
+    const last = wanted.at(-1)?.revision ?? 0;
+    const isComplete = (): boolean => (this.#told.at(-1)?.revision ?? 0) >= last;
+    await Promise.race([this.#running, eventually("a watch has told all changes", isComplete)]);
+    await this.stop();
+    const told = this.#told.filter(({ revision }) => revision <= last);
+    const at = wanted.findIndex((changes, i) => textOf(changes) !== textOf(told[i]));
+    if (at === -1 && told.length === wanted.length) return [];
+    const [want, got] = [wanted[at], told[at === -1 ? wanted.length : at]].map(textOf);
+    return [{ rule: "a watch tells each change once", message: `wanted ${want}, was told ${got}` }];
+  }
+
+  async #run(client: Pick<KVStoreClient, "watch">, from: number): Promise<void> {
+    const { signal } = this.#stopping;
+    for await (const { revision, changes } of client.watch({
+      prefix: PREFIX,
+      revision: from,
+      signal,
+    })) {
+      this.#told.push({
+        revision,
+        changes: changes.map(({ key, entry }): Change => {
+          if (entry === null) return { key: new TextDecoder().decode(key), record: null };
+          const { key: name, ...record } = toNamedRecord(entry);
+          return { key: name, record };
+        }),
+      });
+    }
+  }
+}
+
+/** The same for the same changes, in whatever order and with whatever order of fields. */
+function textOf(one: RevisionChanges | undefined): string {
+  if (one === undefined) return "nothing";
+  const changes = one.changes.map(({ key, record }) =>
+    record === null
+      ? `${key} deleted`
+      : `${key}=${record.value} ${record.modRevision} ${record.createRevision} ${record.version}`,
+  );
+  return `revision ${one.revision}: ${changes.sort().join(", ")}`;
+}

@@ -1,0 +1,26 @@
+/**
+ * Real nodes whose disks lose their power while clients write: one node, the leader, all at the
+ * same moment. No acknowledged write may be missing, and the state hashes must agree. A node whose
+ * state has a gap refuses to start, which fails the run. See also the long test.
+ */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { seed } from "../../budget.test-kit.ts";
+import { diskFaults } from "../linearizability/faults.test-kit.ts";
+import { runRobustness } from "../linearizability/robustness-run.test-kit.ts";
+
+const LIMIT = { timeout: 600_000 } as const;
+
+test("no acknowledged write is lost when disks fail", LIMIT, async (t) => {
+  const figures = await runRobustness({
+    seed,
+    faults: diskFaults,
+    site: { hasPowerLoss: true },
+    faultsOfRound: Object.keys(diskFaults).length,
+    pauseMs: 20,
+    goesOn: () => false,
+    log: (line) => t.diagnostic(line),
+  });
+  for (const line of figures.lines()) t.diagnostic(line);
+  assert.deepEqual(figures.shortcomings(), []);
+});

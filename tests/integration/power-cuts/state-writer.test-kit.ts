@@ -1,0 +1,65 @@
+/**
+ * A process that applies puts to a state until it's killed: `node state-writer.test-kit.ts FOLDER`.
+ * Entry n writes the key n, so after a crash every key up to the applied index must be there. It
+ * reports `recovered n` once it has checked that, then `synced n` or `written n` after each batch.
+ */
+
+import {
+  STATE_MACHINE_DEFAULTS,
+  StateMachine,
+} from "../../../node/src/mvcc/apply/state-machine.ts";
+import type { Engine } from "../../../node/src/mvcc/index.ts";
+import { ROCKS_DEFAULTS } from "../../../node/src/storage/engine/rocksdb.ts";
+import { RocksFolders } from "../../../node/src/storage/engine/rocksdb-folders.ts";
+import { bytes, commandEntry, ORIGIN, put } from "../../../node/testing/mvcc/state.ts";
+
+const MIB = 1_048_576;
+/** RocksDB begins another log after each MiB. */
+const ROCKS = { ...ROCKS_DEFAULTS, memtableBytes: 4 * MIB };
+const OPTIONS = { ...STATE_MACHINE_DEFAULTS, writeBackBytes: MIB / 4 };
+const ENTRIES_OF_BATCH = 50;
+const BATCHES_BETWEEN_SYNCS = 150;
+const VALUE = "v".repeat(200);
+
+const report = (text: string): void => {
+  process.stdout.write(`${text}\n`);
+};
+
+const fail = (error: unknown): never => {
+  report(`failed ${error instanceof Error ? error.message : error}`);
+  process.exit(1);
+};
+
+/** Numbers of keys that are missing although their entries were applied. */
+const findMissing = (engine: Engine, applied: number): readonly number[] => {
+  const numbers = Array.from({ length: applied }, (_, at) => at + 1);
+  const rows = engine.getMany(numbers.map((n) => Buffer.concat([Uint8Array.of(2), bytes(`${n}`)])));
+  return numbers.filter((_, at) => rows[at] === undefined);
+};
+
+const write = async (engine: Engine): Promise<void> => {
+  const state = StateMachine.open(engine, OPTIONS);
+  const missing = findMissing(engine, state.summary.appliedIndex);
+  if (missing.length > 0) throw new Error(`${missing.length} keys from ${missing[0]} are missing`);
+  report(`recovered ${state.summary.appliedIndex}`);
+  for (let batch = 1; ; batch += 1) {
+    const next = state.summary.appliedIndex + 1;
+    const entries = Array.from({ length: ENTRIES_OF_BATCH }, (_, at) =>
+      commandEntry(next + at, put(`${next + at}`, VALUE)),
+    );
+    state.apply(entries, ORIGIN);
+    if (state.isWriteBackDue) {
+      await new Promise<void>((resolve) => {
+        state.writeBack((error) => (error === undefined ? resolve() : fail(error)));
+      });
+    }
+    const isSynced = batch % BATCHES_BETWEEN_SYNCS === 0;
+    if (isSynced) state.sync();
+    report(`${isSynced ? "synced" : "written"} ${state.summary.appliedIndex}`);
+  }
+};
+
+const [folder = ""] = process.argv.slice(2);
+new RocksFolders(folder, ROCKS, fail).open("state-1", (engine) => {
+  write(engine).catch(fail);
+});

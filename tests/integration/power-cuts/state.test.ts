@@ -1,0 +1,80 @@
+/**
+ * The state by itself under power cuts, as fast as it can write: many cuts in a short time.
+ * POWER_CUTS=100 in the environment makes more of them.
+ */
+import assert from "node:assert/strict";
+import { type ChildProcess, spawn } from "node:child_process";
+import { once } from "node:events";
+import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { createInterface } from "node:readline";
+import { test } from "node:test";
+import { seed } from "../../budget.test-kit.ts";
+import { Random } from "../../simulation/random.test-kit.ts";
+import { PowerLossDisk } from "../linearizability/power-loss-disk.test-kit.ts";
+
+const WRITER = join(import.meta.dirname, "state-writer.test-kit.ts");
+const CUTS = Number(process.env["POWER_CUTS"] ?? 6);
+/** Entries before a cut: enough for several logs of RocksDB. */
+const ENTRIES_MIN = 2_000;
+const ENTRIES_MAX = 12_000;
+
+/** A process that writes to the disk, and what it reported. */
+class Writer {
+  readonly #child: ChildProcess;
+  readonly #lines: AsyncIterator<string>;
+  /** As it reported last. */
+  synced = 0;
+
+  constructor(folder: string) {
+    this.#child = spawn(process.execPath, [WRITER, folder], { stdio: ["ignore", "pipe", 2] });
+    const { stdout } = this.#child;
+    assert.ok(stdout !== null);
+    this.#lines = createInterface({ input: stdout })[Symbol.asyncIterator]();
+  }
+
+  /** Waits until it has this many entries. @returns how many it has */
+  async reaches(entries: number): Promise<number> {
+    for (;;) {
+      const { value: line, done } = await this.#lines.next();
+      const [what, index] = `${line}`.split(" ");
+      if (done === true || what === "failed") throw new Error(`the writer ended: ${line}`);
+      if (what !== "written") this.synced = Number(index);
+      if (Number(index) >= entries) return Number(index);
+    }
+  }
+
+  async kill(): Promise<void> {
+    const isOver = this.#child.exitCode !== null || this.#child.signalCode !== null;
+    const ended = isOver ? null : once(this.#child, "exit");
+    this.#child.kill("SIGKILL");
+    await ended;
+  }
+}
+
+test("a state under load is whole after each of many power cuts", async (t) => {
+  const folder = mkdtempSync(join(tmpdir(), "kvcluster-power-"));
+  const disk = new PowerLossDisk(folder);
+  const random = new Random(seed);
+  let writer: Writer | null = null;
+  try {
+    let synced = 0;
+    for (let cut = 0; cut <= CUTS; cut += 1) {
+      mkdirSync(disk.data, { recursive: true });
+      writer = new Writer(disk.data);
+      const recovered = await writer.reaches(0);
+      t.diagnostic(`cut ${cut}: ${recovered} entries, ${synced} synced`);
+      assert.ok(recovered >= synced, `${recovered} entries are left of ${synced} synced ones`);
+      await writer.reaches(recovered + random.integer(ENTRIES_MIN, ENTRIES_MAX));
+      await disk.cutPower();
+      await writer.kill();
+      synced = writer.synced;
+      await disk.comeBack();
+    }
+  } finally {
+    await writer?.kill();
+    disk.remove();
+    rmSync(folder, { recursive: true, force: true });
+  }
+});

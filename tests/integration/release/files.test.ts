@@ -1,0 +1,69 @@
+/** A release without images, for this machine only. */
+import assert from "node:assert/strict";
+import { execFileSync, spawnSync } from "node:child_process";
+import { generateKeyPairSync, verify } from "node:crypto";
+import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { test } from "node:test";
+import { makeRelease } from "../../../scripts/release.ts";
+
+const scripts = join(import.meta.dirname, "../../../scripts");
+
+test("a release is the same each time, signed, and names its registry", async (t) => {
+  const folder = mkdtempSync(join(tmpdir(), "kvcluster-release-"));
+  t.after(() => rmSync(folder, { recursive: true }));
+  const { privateKey, publicKey } = generateKeyPairSync("ed25519");
+  const pem = privateKey.export({ type: "pkcs8", format: "pem" }).toString();
+  const options = {
+    registry: "registry.test/shop",
+    url: null,
+    executables: [],
+    node: null,
+    privateKey: pem,
+  };
+  const [first, second] = [join(folder, "1"), join(folder, "2")];
+  await makeRelease({ ...options, target: first });
+  // The compiler keeps the declarations of sources that were deleted.
+  const stale = join(import.meta.dirname, "../../../client/dist/deleted-source.d.ts");
+  writeFileSync(stale, "export {};");
+  t.after(() => rmSync(stale));
+  await makeRelease({ ...options, target: second });
+  const sums = readFileSync(join(first, "SHA256SUMS"), "utf8");
+  assert.equal(readFileSync(join(second, "SHA256SUMS"), "utf8"), sums);
+  const listed = sums.split("\n").flatMap((line) => line.split("  ")[1] ?? []);
+  const files = readdirSync(first).filter((name) => !name.startsWith("SHA256SUMS"));
+  assert.deepEqual(listed, files.sort());
+  execFileSync("sha256sum", ["--check", "--quiet", "SHA256SUMS"], { cwd: first });
+  const signature = readFileSync(join(first, "SHA256SUMS.sig"));
+  assert.ok(verify(null, Buffer.from(sums), publicKey, signature));
+
+  const { metadata } = JSON.parse(readFileSync(join(first, "sbom.cdx.json"), "utf8"));
+  assert.equal(metadata.component.name, "kvcluster", "not the name of the clone's folder");
+
+  const manifest = readFileSync(join(first, "install.yaml"), "utf8");
+  assert.match(manifest, /image: registry\.test\/shop\/kvcluster\/operator:/);
+  assert.doesNotMatch(manifest, /localhost\/kvcluster/);
+  const chart = listed.find((name) => name.startsWith("kvcluster-operator-")) ?? "";
+  const inside = ["-xzOf", join(first, chart), "kvcluster-operator/values.yaml"];
+  const values = execFileSync("tar", inside, { encoding: "utf8" });
+  assert.match(values, /^ {2}repository: registry\.test\/shop\/kvcluster\/operator$/m);
+  assert.match(values, /^ {2}repository: registry\.test\/shop\/kvcluster\/node$/m);
+});
+
+test("a real or signed release requires the Node project's builds", () => {
+  for (const env of [{}, { DRY_RUN: "1", RELEASE_KEY: "key.pem" }]) {
+    const options = { cwd: scripts, env, encoding: "utf8" } as const;
+    const { status, stderr } = spawnSync(process.execPath, ["release.ts"], options);
+    assert.equal(status, 1);
+    assert.match(stderr, /^Set NODE_DIST/);
+  }
+});
+
+test("images have the time of the commit, not of the build", () => {
+  const env = { ...process.env, TOOL: "echo", IMAGES: "operator" };
+  const options = { cwd: scripts, env, encoding: "utf8" } as const;
+  const seconds = execFileSync("git", ["log", "-1", "--format=%ct"], options).trim();
+  const output = execFileSync(process.execPath, ["images.ts"], options);
+  assert.match(output, new RegExp(`^build .*--timestamp=${seconds} `, "m"));
+});

@@ -1,0 +1,34 @@
+/** A client that ignores its limit. `make bench ONLY=flood` measures what it costs the others. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { refusalsPerSecond } from "../../../node/src/service/limits/clients.ts";
+import { makeFolder } from "../../../node/testing/auth/auth.ts";
+import { DEADLINE, everything, refusalOf, startTarget } from "./target.test-kit.ts";
+
+const CONNECTIONS = 16;
+const limits = { requestsPerSecond: 5 };
+
+test("a flood gets few answers, and others are served meanwhile", DEADLINE, async () => {
+  using folder = makeFolder();
+  const policies = [{ name: "p", match: { iss: "kvcluster", sub: "flood" }, limits, grants: [] }];
+  const policiesFile = folder.write("policies.json", JSON.stringify({ policies }));
+  const target = await startTarget({ auth: { policiesFile } });
+  const headers = { authorization: `Bearer ${target.token(everything, "flood")}` };
+  const counts = { served: 0, refused: 0 };
+  const isOver = (): boolean => counts.refused >= 4 * refusalsPerSecond;
+  const flood = async (method: string): Promise<void> => {
+    while (!isOver()) {
+      const answer = await fetch(`${target.node.clientAddress}/v1/kv/a`, { method, headers });
+      counts[answer.status === 429 ? "refused" : "served"] += 1;
+      await (answer.status === 429 ? refusalOf(answer, 429, "LIMIT_REACHED") : answer.text());
+    }
+  };
+  const startedMs = performance.now();
+  // Puts bypass node:http, and deletes don't.
+  const floods = Array.from({ length: CONNECTIONS }, (_, i) => flood(i % 2 ? "PUT" : "DELETE"));
+  await Promise.all([...floods, target.isUnharmed()]);
+  // A second's worth can come at once.
+  const seconds = (performance.now() - startedMs) / 1000 + 1.1;
+  assert.ok(counts.served <= seconds * limits.requestsPerSecond, `${counts.served} served`);
+  assert.ok(counts.refused <= seconds * refusalsPerSecond, `${counts.refused} refused`);
+});

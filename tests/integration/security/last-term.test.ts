@@ -1,0 +1,58 @@
+/**
+ * A store whose term was raised to the last one can never elect a leader again. Its nodes must stay
+ * up, since a stale backup is the way out.
+ */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { toTerm } from "../../../node/src/raft/index.ts";
+import { readMember } from "../../../node/src/storage/data-dir/member-files.ts";
+import { realFiles } from "../../../node/src/storage/files.ts";
+import { SegmentedLog } from "../../../node/src/storage/log/log.ts";
+import { DEADLINE, onCluster } from "../harness/cluster.test-kit.ts";
+import { eventually } from "../harness/polling.test-kit.ts";
+
+function raiseTerm(dataFolder: string): void {
+  const member = `${dataFolder}/member`;
+  const log = SegmentedLog.open(realFiles, `${member}/log`, {
+    clusterId: readMember(realFiles, member).identity.clusterId,
+    segmentBytes: 2 ** 26,
+    zeroFillBytes: 2 ** 20,
+    tailBytesMax: 0,
+    random: Math.random,
+    onNotice: () => undefined,
+  });
+  log.append({ currentTerm: toTerm(Number.MAX_SAFE_INTEGER), votedFor: null }, []);
+  log.close();
+}
+
+test(
+  "a store that is at the last term can still be read and saved",
+  DEADLINE,
+  onCluster(
+    async (cluster) => {
+      const [node] = cluster.nodes;
+      assert.ok(node !== undefined);
+      const client = cluster.at(node);
+      await client.put("kept", "yes");
+      await node.terminate();
+      raiseTerm(node.dataFolder);
+      node.start();
+      const read = async (): Promise<boolean> => {
+        cluster.assertNoUnexpectedEnd();
+        return (await client.get("kept", { consistency: "stale" }))?.text() === "yes";
+      };
+      await eventually("the store is read without a leader", read);
+      // Waits for a leader for longer than an election takes.
+      await assert.rejects(client.put("kept", "no", { timeoutMs: 5_000 }), { code: "NO_LEADER" });
+      assert.ok(await read());
+      const { term } = (await client.cluster()).node;
+      assert.equal(term, Number.MAX_SAFE_INTEGER);
+      const { body } = await client.snapshot({ consistency: "stale" });
+      let bytes = 0;
+      // The client checks that the backup is complete.
+      for await (const chunk of body) bytes += chunk.length;
+      assert.ok(bytes > 0);
+    },
+    { nodes: 1 },
+  ),
+);

@@ -1,0 +1,232 @@
+/**
+ * Who can connect to a node's peer port, and as whom. The attackers know the peer secret
+ * unless a test says otherwise, and run the node's own code with certificates of their choice.
+ */
+import assert from "node:assert/strict";
+import { createServer, type Socket } from "node:net";
+import { before, type TestContext, test } from "node:test";
+import { connect, createServer as createTlsServer } from "node:tls";
+import {
+  type CertificatePair,
+  createAuthority,
+  issueCertificate,
+  type Validity,
+  validForDays,
+} from "../../../local/src/index.ts";
+import type { NodeId } from "../../../node/src/raft/index.ts";
+import { readPeerName } from "../../../node/src/tls/index.ts";
+import {
+  dial,
+  type HandshakeOutcome,
+} from "../../../node/src/transport/connection/handshake-socket.ts";
+import { SecureSockets } from "../../../node/src/transport/connection/secure-sockets.ts";
+import { boundPort, type HostPort, parseAddress } from "../../../node/src/transport/options.ts";
+import { peerUri } from "../harness/peer-certificates.test-kit.ts";
+import { eventually } from "../harness/polling.test-kit.ts";
+import { expired, notYetValid } from "./certificates.test-kit.ts";
+import { type Caller, PeerPort } from "./peer-port.test-kit.ts";
+import { DEADLINE, startTarget, type Target } from "./target.test-kit.ts";
+
+const NODE = "node-1";
+const MEMBER = "node-2";
+
+let target: Target;
+let port: PeerPort;
+let member: NodeId;
+let authority: CertificatePair;
+
+before(async () => {
+  target = await startTarget({});
+  port = await PeerPort.of(target);
+  member = await port.admit(MEMBER);
+  authority = await target.cluster.peers.authority();
+});
+
+const issue = (
+  name: string,
+  { by = authority, validity = validForDays(1), cluster = "tests" }: Partial<Issued> = {},
+): Promise<CertificatePair> => issueCertificate(by, [name, peerUri(name, cluster)], validity);
+
+interface Issued {
+  readonly by: CertificatePair;
+  readonly validity: Validity;
+  readonly cluster: string;
+}
+
+const addressOf = (hostPort: string): HostPort => {
+  const address = parseAddress(hostPort);
+  assert.ok(address !== null);
+  return address;
+};
+
+interface Attack extends Caller {
+  readonly shows: CertificatePair;
+  readonly at?: HostPort;
+}
+
+/** Connects as the member, or as somebody else. */
+function attack(t: TestContext, { shows, at, ...caller }: Attack): Promise<HandshakeOutcome> {
+  const certificate = {
+    cert: shows.cert,
+    key: Buffer.from(shows.key),
+    ca: authority.cert,
+    notAfter: new Date(),
+    name: { cluster: "tests", member: MEMBER },
+  };
+  const secure = new SecureSockets({ current: () => certificate }, undefined);
+  const as = { self: member, ...caller };
+  const address = at ?? addressOf(target.node.peerAddress);
+  return new Promise((resolve) => {
+    dial(
+      { ...port.aimOf(as), address, name: NODE },
+      {
+        handshake: port.proofOf(as),
+        secure,
+        track: (socket) => t.after(() => socket.destroy()),
+        runtime: { after: () => () => undefined },
+        connectMsMax: 0,
+      },
+      resolve,
+    );
+  });
+}
+
+/** The node closes the connection and logs why: not each time, if many are refused at once. */
+async function isRefused(t: TestContext, attempt: Attack, reason: RegExp): Promise<void> {
+  const before = target.node.log().length;
+  await eventually(`the log has ${reason}`, async () => {
+    const { type } = await attack(t, attempt);
+    return type === "refused" && reason.test(target.node.log().slice(before));
+  });
+  await target.isUnharmed();
+}
+
+test("a member connects with its certificate, and as nobody else", DEADLINE, async (t) => {
+  const shows = await issue(MEMBER);
+  const outcome = await attack(t, { shows });
+  assert.equal(outcome.type, "proved", JSON.stringify(outcome));
+  const other = await port.admit("node-3");
+  await isRefused(t, { shows, self: other }, /"badCertificate".*its certificate is that of node-2/);
+});
+
+test("a certificate alone is no proof", DEADLINE, async (t) => {
+  const secret = Buffer.alloc(64, "guess");
+  await isRefused(t, { shows: await issue(MEMBER), secret }, /"wrongProof"/);
+});
+
+test("certificates that prove nothing are refused, and the log says why", DEADLINE, async (t) => {
+  const strangers = await createAuthority("Peers", validForDays(1));
+  const attempts: readonly (readonly [CertificatePair, RegExp])[] = [
+    [await issue(MEMBER, { by: strangers }), /"badCertificate".*(SIGNATURE|ISSUER|VERIFY)/],
+    [await issue(MEMBER, { cluster: "other" }), /must name kvcluster:\/\/tests\/node-2/],
+    [await issueCertificate(authority, [MEMBER], validForDays(1)), /must name kvcluster:/],
+    [await issue(MEMBER, { validity: expired }), /CERT_HAS_EXPIRED by this node's clock, 20/],
+    [await issue(MEMBER, { validity: notYetValid }), /CERT_NOT_YET_VALID by this node's clock, 20/],
+  ];
+  for (const [shows, reason] of attempts) await isRefused(t, { shows }, reason);
+});
+
+test("TLS can't be left out, weakened or used without a certificate", DEADLINE, async (t) => {
+  await eventually("the log has a connection without TLS", async () => {
+    const plain = port.connectPlain(t);
+    plain.socket.write(port.hello({ self: member }));
+    return (await plain.closed()).length === 0 && /"unencrypted"/.test(target.node.log());
+  });
+  const address = addressOf(target.node.peerAddress);
+  const attempts: readonly (readonly [object, RegExp])[] = [
+    [{ maxVersion: "TLSv1.2" }, /"tlsFailed"/],
+    [{}, /"badCertificate"/],
+  ];
+  for (const [options, reason] of attempts) {
+    const before = target.node.log().length;
+    await eventually(`the log has ${reason}`, async () => {
+      const socket = connect({ ...address, ...options, ca: authority.cert, checkServerIdentity });
+      socket.on("error", () => undefined).resume();
+      await new Promise((resolve) => socket.once("close", resolve));
+      return reason.test(target.node.log().slice(before));
+    });
+  }
+});
+
+const checkServerIdentity = (): undefined => undefined;
+
+/** Ends TLS on both sides with stolen certificates, and passes on what's inside. */
+async function startRelay(t: TestContext): Promise<HostPort> {
+  const [front, back] = [await issue(NODE), await issue(MEMBER)];
+  const sockets: Socket[] = [];
+  const server = createTlsServer({ ...front, ca: authority.cert, requestCert: true }, (near) => {
+    const address = addressOf(target.node.peerAddress);
+    const far = connect({ ...address, ...back, ca: authority.cert, checkServerIdentity });
+    for (const [one, other] of [
+      [near, far],
+      [far, near],
+    ] as const) {
+      sockets.push(one);
+      one.on("error", () => undefined).on("close", () => other.destroy());
+      one.pipe(other);
+    }
+  });
+  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
+  t.after(() => {
+    server.close();
+    for (const socket of sockets) socket.destroy();
+  });
+  return { host: "127.0.0.1", port: boundPort(server) };
+}
+
+test("a relay with everybody's certificates can't pass on a proof", DEADLINE, async (t) => {
+  await isRefused(t, { shows: await issue(MEMBER), at: await startRelay(t) }, /"wrongProof"/);
+});
+
+test("a node tells its secret to nobody who has another member's certificate", async (t) => {
+  const server = createTlsServer({ ...(await issue("node-3")), ca: authority.cert });
+  let received = 0;
+  server.on("secureConnection", (socket) => {
+    socket
+      .on("error", () => undefined)
+      .on("data", ({ length }: Buffer) => {
+        received += length;
+      });
+  });
+  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
+  t.after(() => server.close());
+  const at = { host: "127.0.0.1", port: boundPort(server) };
+  const outcome = await attack(t, { shows: await issue(MEMBER), at });
+  assert.ok(outcome.type === "refused" && outcome.reason === "badCertificate");
+  assert.match(outcome.detail, /must name kvcluster:\/\/tests\/node-1, and names .*node-3/);
+  assert.equal(received, 0);
+});
+
+test("who cuts TLS off gets no plain connection instead", async (t) => {
+  let connections = 0;
+  const server = createServer((socket) => {
+    connections += 1;
+    socket.once("data", () => socket.destroy());
+  });
+  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
+  t.after(() => server.close());
+  const at = { host: "127.0.0.1", port: boundPort(server) };
+  const outcome = await attack(t, { shows: await issue(MEMBER), at });
+  assert.ok(outcome.type === "refused" && outcome.reason === "tlsFailed");
+  assert.equal(connections, 1);
+});
+
+test("a certificate names one member, whatever else it names", () => {
+  const uri = "URI:kvcluster://tests/node-1";
+  const name = { cluster: "tests", member: "node-1" };
+  assert.deepEqual(readPeerName(`DNS:node-9, ${uri}`), name);
+  assert.deepEqual(readPeerName("URI:kvcluster://shop/store/store-0"), {
+    cluster: "shop/store",
+    member: "store-0",
+  });
+  const bad = [
+    undefined,
+    "DNS:node-1",
+    `${uri}, URI:kvcluster://tests/node-2`,
+    'URI:"kvcluster://tests/node-1\\u002c x"',
+    "URI:kvcluster://tests/",
+    "URI:kvcluster:///node-1",
+    "URI:kvcluster://node-1",
+  ];
+  for (const names of bad) assert.equal(readPeerName(names), null, String(names));
+});

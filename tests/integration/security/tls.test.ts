@@ -1,0 +1,149 @@
+/** Attacks on the encryption between clients and nodes. */
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { after, before, test } from "node:test";
+import { type ConnectionOptions, connect, type TLSSocket } from "node:tls";
+import { KVClientError, type TlsSettings } from "@kvcluster/client";
+import { TestCluster } from "../harness/cluster.test-kit.ts";
+import type { TestNode } from "../harness/node.test-kit.ts";
+import { eventually } from "../harness/polling.test-kit.ts";
+import { CertificateFolder, expired, notYetValid } from "./certificates.test-kit.ts";
+import { exchangeRaw, RawConnection } from "./raw-connection.test-kit.ts";
+import { DEADLINE, quick } from "./target.test-kit.ts";
+
+let files: CertificateFolder;
+let strangers: CertificateFolder;
+let cluster: TestCluster;
+let node: TestNode;
+
+before(async () => {
+  files = await CertificateFolder.make();
+  strangers = await CertificateFolder.make();
+  const settings = { ...quick, ...files.settings };
+  cluster = new TestCluster({ nodes: 1, settings, ca: files.authority.cert });
+  node = await cluster.addProcess();
+  await cluster.answers(node);
+});
+after(() => cluster.destroy());
+
+/** A handshake of its own making. @returns the code of the error; null: TLS stands */
+async function shakeHands(options: ConnectionOptions): Promise<string | null> {
+  const socket = open(options);
+  try {
+    await once(socket, "secureConnect");
+    return null;
+  } catch (error) {
+    return String(Reflect.get(Object(error), "code"));
+  } finally {
+    socket.destroy();
+  }
+}
+
+function open(options: ConnectionOptions): TLSSocket {
+  const { hostname: host, port } = new URL(node.clientAddress);
+  return connect({ host, port: Number(port), ca: files.authority.cert, ...options });
+}
+
+const only = (version: "TLSv1.1" | "TLSv1.2" | "TLSv1.3"): ConnectionOptions => ({
+  minVersion: version,
+  maxVersion: version,
+});
+
+test("only TLS 1.2 and 1.3 with HTTP/1.1 are spoken, whatever a client asks for", async () => {
+  assert.equal(await shakeHands(only("TLSv1.3")), null);
+  assert.equal(await shakeHands(only("TLSv1.2")), null);
+  const old = { ...only("TLSv1.1"), ciphers: "DEFAULT@SECLEVEL=0" };
+  assert.equal(await shakeHands(old), "ERR_SSL_TLSV1_ALERT_PROTOCOL_VERSION");
+  const weak = { ...only("TLSv1.2"), ciphers: "ECDHE-ECDSA-AES128-SHA" };
+  assert.match(String(await shakeHands(weak)), /HANDSHAKE_FAILURE/);
+  assert.match(String(await shakeHands({ ALPNProtocols: ["h2"] })), /NO_APPLICATION_PROTOCOL/);
+});
+
+test("a client can't have the node compute one handshake after the other", async () => {
+  const socket = open(only("TLSv1.2"));
+  await once(socket, "secureConnect");
+  socket.renegotiate({}, () => undefined);
+  const [error] = await once(socket, "error");
+  assert.match(String(error), /no renegotiation/);
+  socket.destroy();
+});
+
+const statusesOver = (tls: TlsSettings): Promise<string> =>
+  connectWith(tls).then(
+    () => "answered",
+    (error: unknown) => {
+      assert.ok(error instanceof KVClientError, String(error));
+      return `${error.code} ${error.message}`;
+    },
+  );
+
+const connectWith = (tls: TlsSettings): Promise<unknown> =>
+  cluster
+    .connect({ endpoints: node.clientAddress, tls, limits: { attemptsMax: 1 } })
+    .set("a", "value");
+
+test("a client refuses a node that it has no reason to trust", async () => {
+  assert.match(await statusesOver({ ca: strangers.authority.cert }), /^UNREACHABLE .*certificate/);
+  assert.match(await statusesOver({}), /^UNREACHABLE .*certificate/);
+  process.env["NODE_TLS_REJECT_UNAUTHORIZED"] = "0";
+  try {
+    assert.match(await statusesOver({}), /^UNREACHABLE .*certificate/);
+  } finally {
+    delete process.env["NODE_TLS_REJECT_UNAUTHORIZED"];
+  }
+});
+
+test("plain HTTP gets no answer, and a flood of it no line in the log", async (t) => {
+  const before = node.log().length;
+  const request = "GET /livez HTTP/1.1\r\nHost: x\r\n\r\n";
+  for (let n = 0; n < 50; n += 1) {
+    const answer = await exchangeRaw(t, node.clientAddress, request);
+    assert.doesNotMatch(answer, /HTTP/);
+  }
+  assert.equal(node.log().length, before, node.logTail());
+});
+
+test("handshakes that never end are cut, and others are served meanwhile", DEADLINE, async (t) => {
+  const silent = await Promise.all(
+    Array.from({ length: 500 }, () => RawConnection.open(t, node.clientAddress)),
+  );
+  const slow = await RawConnection.open(t, node.clientAddress);
+  // The beginning of a ClientHello of 512 bytes, then a byte now and then.
+  slow.write("\x16\x03\x01\x02\x00");
+  const drip = setInterval(() => slow.write("\x01"), 100);
+  assert.equal(await shakeHands({}), null);
+  await Promise.all([...silent, slow].map((connection) => connection.closed()));
+  clearInterval(drip);
+});
+
+test("a node with a certificate that isn't valid now starts and names the clock", async () => {
+  files.write(await files.issue(expired));
+  await node.terminate();
+  node.start();
+  const clock = /this machine's clock/;
+  await eventually("the node says so", () => /expired at .* clock is wrong/.test(node.log()));
+  await eventually("the client says so", async () =>
+    clock.test(await statusesOver({ ca: files.authority.cert })),
+  );
+  files.write(await files.issue(notYetValid));
+  await eventually("the client says that it isn't valid yet", async () =>
+    /not yet valid.*clock/.test(await statusesOver({ ca: files.authority.cert })),
+  );
+  files.write(await files.issue());
+  await cluster.answers(node);
+});
+
+test("with an authority for clients, only its certificates get in", async () => {
+  const ca = files.authority.cert;
+  const clientCaFile = files.add("clients.pem", strangers.authority.cert);
+  await node.terminate();
+  node.start({ tls: { clientCaFile } });
+  const right = { ca, ...(await strangers.issue()) };
+  // A blank node stores nothing: this is its own answer.
+  await eventually("it is served", async () => /^NOT_BOOTSTRAPPED/.test(await statusesOver(right)));
+  for (const wrong of [{}, await files.issue()]) {
+    assert.match(await statusesOver({ ca, ...wrong }), /^FORBIDDEN .* no such client certificate/);
+  }
+  const late = { ca, ...(await strangers.issue(expired)) };
+  assert.match(await statusesOver(late), /^FORBIDDEN .*CERT_HAS_EXPIRED by this node's clock/);
+});

@@ -1,0 +1,95 @@
+/**
+ * ServiceMonitor, PrometheusRule and dashboard on a real API server: nothing of them is refused or
+ * dropped, and what is read back is the intent, so that a settled KVCluster causes no writes.
+ */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { differsFrom } from "../../../operator/src/model/desired/difference.ts";
+import {
+  childKey,
+  type DesiredInputs,
+  decodeKVCluster,
+  desiredChildren,
+  fieldManager,
+  type Json,
+  type KubeObject,
+  type KVCluster,
+} from "../../../operator/src/model/index.ts";
+import { atApiServer } from "./api-server.test-kit.ts";
+import { fullSpec, put } from "./specs.test-kit.ts";
+
+const server = atApiServer("monitors");
+
+const plurals: Readonly<Record<string, string>> = {
+  ServiceMonitor: "servicemonitors",
+  PrometheusRule: "prometheusrules",
+  ConfigMap: "configmaps",
+};
+
+function pathOf({ apiVersion, kind, metadata }: KubeObject): string {
+  const group = apiVersion.includes("/") ? `/apis/${apiVersion}` : `/api/${apiVersion}`;
+  return `${group}/namespaces/${metadata.namespace}/${plurals[kind]}/${metadata.name}`;
+}
+
+async function create(name: string, spec: Json): Promise<KVCluster> {
+  const answer = await server().create(put(spec, ["paused"], true), name);
+  const decoded = decodeKVCluster(answer.type === "accepted" ? answer.object : null);
+  if (decoded.type === "fault") assert.fail(decoded.why);
+  return decoded.cluster;
+}
+
+const inputsFor = (cluster: KVCluster, areOffered: boolean): DesiredInputs => ({
+  cluster,
+  image: "localhost/kvcluster/node:none",
+  replicas: 0,
+  voters: 3,
+  issuer: { type: "unknown", why: "nobody asked" },
+  defaults: { image: "none", operatorNamespace: "kvcluster-system", operatorLabels: {} },
+  capabilities: { serviceMonitor: areOffered, prometheusRule: areOffered },
+});
+
+/** Server-side apply, as the operator does it. @returns what the API server then has */
+async function apply(object: KubeObject): Promise<KubeObject> {
+  const query = `fieldManager=${fieldManager}&force=true&fieldValidation=Strict`;
+  await server().kube.text(`${pathOf(object)}?${query}`, {
+    method: "PATCH",
+    headers: { "content-type": "application/apply-patch+yaml" },
+    body: JSON.stringify(object),
+  });
+  return await server().kube.get<KubeObject & { metadata: never }>(pathOf(object));
+}
+
+async function monitorsOf(cluster: KVCluster): Promise<readonly KubeObject[]> {
+  const crd = "servicemonitors.monitoring.coreos.com";
+  const path = `/apis/apiextensions.k8s.io/v1/customresourcedefinitions/${crd}`;
+  const areOffered = (await server().kube.find(path)) !== null;
+  const keys = [
+    ...(areOffered ? ["ServiceMonitor", "PrometheusRule"] : []).map(
+      (kind) => `${kind}/${cluster.metadata.name}`,
+    ),
+    `ConfigMap/${cluster.metadata.name}-dashboard`,
+  ];
+  return desiredChildren(inputsFor(cluster, areOffered)).filter((child) =>
+    keys.includes(childKey(child)),
+  );
+}
+
+const specs: Readonly<Record<string, Json>> = {
+  plain: { monitoring: { dashboard: { enabled: true } } },
+  full: put(fullSpec, ["monitoring", "prometheusRule", "enabled"], true),
+  stopped: { replicas: 0, monitoring: { dashboard: { enabled: true } } },
+};
+
+for (const [name, spec] of Object.entries(specs)) {
+  test(`what tells Prometheus and Grafana of the ${name} cluster is kept as it is`, async (t) => {
+    const monitors = await monitorsOf(await create(name, spec));
+    for (const intent of monitors) {
+      const live = await apply(intent);
+      assert.equal(differsFrom(intent, live), null, childKey(intent));
+      const again = await apply(intent);
+      assert.equal(again.metadata.resourceVersion, live.metadata.resourceVersion);
+    }
+    if (monitors.length === 3) return;
+    t.skip("the dashboard only: `lab addon prometheus` brings the kinds of prometheus-operator");
+  });
+}

@@ -1,0 +1,347 @@
+/**
+ * The rights that the chart gives are those that the operator uses: fewer and something is refused,
+ * more and one is never used. The operator's own parts work here on a real API server, as its
+ * account, with every kind of action; only the store is missing, which needs no rights.
+ */
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { after, before, test } from "node:test";
+import { KubeConfig } from "@kubernetes/client-node";
+import {
+  Caches,
+  checkCrd,
+  createKubePort,
+  EventRecorder,
+  KubeConnection,
+  LeaseElector,
+  systemClock,
+  TokenIssuer,
+} from "../../../operator/src/kube/index.ts";
+import { type KubeAction, plan } from "../../../operator/src/model/index.ts";
+import {
+  type KubePort,
+  type MembersPort,
+  type ReconcileParts,
+  reconcile,
+} from "../../../operator/src/reconcile/index.ts";
+import { run } from "../harness/kube.test-kit.ts";
+import { reachKubernetes } from "../harness/provider.test-kit.ts";
+import { becomes, NotYet } from "../harness/waiting.test-kit.ts";
+import { exists, getsRight, isServed, kubectl, renderRights, root } from "./helm.test-kit.ts";
+import { RecordedRights, type Right } from "./recorded-rights.test-kit.ts";
+
+const namespace = `kvcluster-rights-${process.pid}`;
+const key = { namespace, name: "store" };
+const release = "trial-kvcluster-operator";
+const account = `system:serviceaccount:${namespace}:${release}`;
+const crds = "customresourcedefinitions.apiextensions.k8s.io";
+/** Kinds of others that the operator uses if they're there, with their groups. */
+const optional = {
+  servicemonitors: ["ServiceMonitor", "monitoring.coreos.com"],
+  prometheusrules: ["PrometheusRule", "monitoring.coreos.com"],
+  certificates: ["Certificate", "cert-manager.io"],
+} as const;
+const life = new AbortController();
+/** What was not there before. */
+const ours: string[] = [];
+let rights: RecordedRights;
+let port: KubePort;
+let caches: Caches;
+let events: EventRecorder;
+let connection: KubeConnection;
+
+/** As much of a definition as it takes to be served. */
+const definitionOf = (plural: string, [kind, group]: readonly [string, string]): string => {
+  const open = { type: "object", "x-kubernetes-preserve-unknown-fields": true };
+  const version = { name: "v1", served: true, storage: true, schema: { openAPIV3Schema: open } };
+  return JSON.stringify({
+    apiVersion: "apiextensions.k8s.io/v1",
+    kind: "CustomResourceDefinition",
+    metadata: { name: `${plural}.${group}` },
+    spec: {
+      group,
+      names: { kind, plural },
+      scope: "Namespaced",
+      versions: [version],
+    },
+  });
+};
+
+async function provide(definition: string, name: string): Promise<void> {
+  if (await exists(["crd", name])) return;
+  await kubectl(["apply", "--server-side", "-f", "-"], definition);
+  ours.push(name);
+  await isServed(name);
+}
+
+/** The chart's accounts, roles and bindings for one namespace. */
+async function provideRights(): Promise<readonly Right[]> {
+  const roles = await renderRights(namespace, [`watchNamespaces={${namespace}}`]);
+  const list = { apiVersion: "v1", kind: "List", items: roles };
+  await kubectl(["apply", "-f", "-"], JSON.stringify(list));
+  await getsRight(account, ["get", `${crds}/kvclusters.kvcluster.io`], null);
+  await getsRight(account, ["list", "kvclusters.kvcluster.io"], namespace);
+  await getsRight(account, ["create", "leases.coordination.k8s.io"], namespace);
+  const rules = roles.flatMap((role) => role.rules ?? []);
+  return rules.flatMap(({ apiGroups: [group], resources: [resource], verbs }) =>
+    verbs.map((verb) => `${verb} ${group}/${resource}`),
+  );
+}
+
+let granted: readonly Right[] = [];
+
+before(async () => {
+  await reachKubernetes();
+  await kubectl(["create", "namespace", namespace]);
+  for (const name of ["kvclusters.kvcluster.io", "kvrestores.kvcluster.io"]) {
+    await provide(readFileSync(join(root, `crds/${name}.yaml`), "utf8"), name);
+  }
+  for (const [plural, kind] of Object.entries(optional)) {
+    await provide(definitionOf(plural, kind), `${plural}.${kind[1]}`);
+  }
+  granted = await provideRights();
+  rights = await RecordedRights.start(account);
+  const config = new KubeConfig();
+  config.loadFromClusterAndUser(
+    { name: "api", server: rights.url, skipTLSVerify: true },
+    {
+      name: "operator",
+    },
+  );
+  const parts = { clock: systemClock, random: Math.random };
+  connection = new KubeConnection({ config, ...parts });
+  const watchNamespaces = [namespace];
+  caches = new Caches({ connection, ...parts, watchNamespaces, onChange: () => undefined });
+  events = new EventRecorder({ connection, clock: systemClock, instance: "test" });
+  const issuer = new TokenIssuer({ connection, clock: systemClock, onChange: () => undefined });
+  await issuer.refresh(life.signal);
+  assert.equal(issuer.view.type, "known", JSON.stringify(issuer.view));
+  port = createKubePort({ connection, caches, issuer, events, clock: systemClock });
+  caches.run(life.signal).catch((error: unknown) => assert.fail(String(error)));
+});
+
+after(async () => {
+  life.abort();
+  rights.close();
+  await kubectl(["delete", "namespace", namespace, "--timeout=120s"]);
+  const cluster = `${namespace}-${release}`;
+  await kubectl(["delete", "clusterrole,clusterrolebinding", cluster, "--ignore-not-found"]);
+  for (const name of ours) await kubectl(["delete", "crd", name, "--timeout=60s"]);
+});
+
+/** A store that never answers. */
+const silent: MembersPort = {
+  survey: async (_, { pods }) =>
+    pods.map(({ name }) => ({ pod: name, type: "unreachable", why: "nobody is there" })),
+  execute: async () => assert.fail("a store that does not answer is asked for nothing"),
+  confirmMembers: async () => new Set(),
+  forget: () => undefined,
+};
+
+async function applyCluster(spec: object): Promise<void> {
+  const kind = { apiVersion: "kvcluster.io/v1alpha1", kind: "KVCluster" };
+  const object = { ...kind, metadata: { name: key.name }, spec };
+  await kubectl(["apply", "-n", namespace, "-f", "-"], JSON.stringify(object));
+}
+
+/** Passes until one has nothing more to do to Kubernetes' objects. */
+async function settle(): Promise<void> {
+  const defaults = {
+    image: "localhost/kvcluster/none:0",
+    operatorNamespace: namespace,
+    operatorLabels: {},
+  };
+  const parts: ReconcileParts = {
+    ...{ kube: port, members: silent, plan, defaults, operatorClass: "test" },
+    clock: { now: Date.now },
+  };
+  await becomes(
+    "the objects are as the spec wants them",
+    async () => {
+      const result = await reconcile(parts, key);
+      assert.equal(result.type, "reconciled");
+      assert.ok(result.type === "reconciled");
+      const refused = result.failures.filter(({ code }) => code === "forbidden");
+      assert.deepEqual(refused, []);
+      return result.done.length + result.failures.length === 0 || new NotYet(result.done.join());
+    },
+    { withinMs: 60_000 },
+  );
+}
+
+async function act(...actions: readonly KubeAction[]): Promise<void> {
+  const cluster = await port.cluster(key, "fresh");
+  assert.ok(cluster !== null);
+  for (const action of actions) await port.execute(cluster, action);
+}
+
+const uidOf = (what: string): Promise<string> =>
+  kubectl(["get", what, "-n", namespace, "-o", "jsonpath={.metadata.uid}"]);
+
+const holds = (what: string, check: () => Promise<boolean>): Promise<unknown> =>
+  becomes(what, async () => (await check()) || new NotYet("no"), { withinMs: 90_000 });
+
+/** Everything that can be switched on and off. */
+const switched = (enabled: boolean): object => ({
+  replicas: 1,
+  networkPolicy: { enabled },
+  ...(enabled ? { tls: { mode: "CertManager", issuerRef: { name: "company" } } } : {}),
+  monitoring: {
+    serviceMonitor: { enabled },
+    prometheusRule: { enabled },
+    dashboard: { enabled },
+  },
+});
+
+test("the operator's parts work with the chart's rights", { timeout: 300_000 }, async () => {
+  assert.equal(await checkCrd(connection), null);
+  await caches.waitForSync(AbortSignal.timeout(30_000));
+  await holds("prometheus-operator is known", async () => {
+    const { prometheusRule, serviceMonitor } = caches.capabilities;
+    return prometheusRule && serviceMonitor;
+  });
+  await applyCluster(switched(true));
+  await holds("the cluster is seen", async () => (await port.cluster(key)) !== null);
+  await settle();
+  const told = { type: "Normal", reason: "Scaling", note: "from 1 to 3" } as const;
+  const cluster = await port.cluster(key, "fresh");
+  assert.ok(cluster !== null);
+  await port.recordEvent(cluster, told);
+  // Another process tells the same, and counts.
+  const restarted = new EventRecorder({ connection, clock: systemClock, instance: "other" });
+  await restarted.record(cluster, told);
+
+  await applyCluster({ ...switched(false), podTemplate: { labels: { a: "b" } } });
+  await holds("the change is seen", async () => {
+    const seen = await port.cluster(key);
+    return seen?.spec.networkPolicy.enabled === false;
+  });
+  await settle();
+  await port.look(cluster, "fresh");
+});
+
+/**
+ * Kubernetes enforces a quota once it has counted what there is. It puts that off for half a minute
+ * when definitions come and go, as they do here, and a pod that is made until then stays.
+ */
+async function isEnforced(quota: string): Promise<boolean> {
+  const pod = ["run", "probe", "--image=none", "--dry-run=server", "-n", namespace];
+  const { stderr } = await run("kubectl", pod);
+  return stderr.includes(`exceeded quota: ${quota}`);
+}
+
+test("why a quota rejects a pod is read from the Events", { timeout: 400_000 }, async (t) => {
+  await holds("there is a pod", () => exists(["pod", "store-0", "-n", namespace]));
+  const removeQuota = ["delete", "quota", "none", "--ignore-not-found", "-n", namespace];
+  t.after(() => kubectl(removeQuota));
+  await kubectl(["create", "quota", "none", "--hard=pods=0", "-n", namespace]);
+  await holds("the quota is enforced", () => isEnforced("none"));
+  // A changed template may have deleted it already.
+  await kubectl(["delete", "pod", "store-0", "--ignore-not-found", "-n", namespace]);
+  const cluster = await port.cluster(key, "fresh");
+  assert.ok(cluster !== null);
+  await holds("it is rejected", async () => {
+    const [rejected] = (await port.look(cluster, "fresh")).rejectedPods;
+    return rejected?.name === "store-0" && rejected.why?.includes("exceeded quota") === true;
+  });
+  await kubectl(removeQuota);
+  await holds("it is made anew", () => exists(["pod", "store-0", "-n", namespace]));
+});
+
+test("so do the actions that only a store gives cause for", { timeout: 120_000 }, async () => {
+  const claim = "data-store-0";
+  await holds("there is a claim", () => exists(["pvc", claim, "-n", namespace]));
+  const headless = { kind: "Service", apiVersion: "v1" };
+  const why = "test";
+  const evicted = await uidOf("pod/store-0");
+  await act({ type: "evictPod", pod: "store-0", uid: evicted, why });
+  await holds("it is made anew", async () => (await uidOf("pod/store-0")) !== evicted);
+  const cluster = await port.cluster(key, "fresh");
+  assert.ok(cluster !== null);
+  const { children } = await port.look(cluster, "fresh");
+  const set = children.get("StatefulSet/store");
+  assert.ok(set !== undefined);
+  const { apiVersion, kind, spec } = set;
+  const object = { apiVersion, kind, metadata: { namespace, name: "store" }, spec };
+  await act(
+    { type: "setOwned", kind: "PersistentVolumeClaim", name: claim, isOwned: true },
+    { type: "setOwned", kind: "Secret", name: "store-auth", isOwned: true },
+    { type: "orphanStatefulSet", uid: await uidOf("statefulset/store"), object, why },
+  );
+  // One that is being made anew has another uid a moment later.
+  await holds("the pod is deleted", async () => {
+    await act({
+      type: "deletePod",
+      pod: "store-0",
+      uid: await uidOf("pod/store-0"),
+      force: true,
+      why,
+    });
+    return true;
+  });
+  const uid = await uidOf("service/store-peers");
+  const metadata = { namespace, name: "store-peers", uid };
+  await act(
+    { type: "deleteChild", object: { ...headless, metadata }, why },
+    { type: "deleteClaim", claim, uid: await uidOf(`pvc/${claim}`), member: "store-0", why },
+  );
+});
+
+test("so does the start of a restore", { timeout: 60_000 }, async () => {
+  const metadata = { name: "restored", namespace };
+  const labels = { "kvcluster.io/cluster": key.name };
+  const size = { requests: { storage: "1Gi" } };
+  const claim = { accessModes: ["ReadWriteOnce"], resources: size };
+  const containers = [{ name: "restore", image: "localhost/kvcluster/none:0" }];
+  const parts = [
+    { kind: "PersistentVolumeClaim", spec: claim },
+    { kind: "Pod", spec: { containers } },
+  ];
+  for (const part of parts) {
+    const object = { apiVersion: "v1", metadata: { ...metadata, labels }, ...part };
+    await act({ type: "apply", object, isNew: true, why: "test" });
+  }
+});
+
+test("so does a recovery, whose request can't be redirected", { timeout: 60_000 }, async () => {
+  const salvage = { clusterId: "a".repeat(32) };
+  const kind = { apiVersion: "kvcluster.io/v1alpha1", kind: "KVRestore" };
+  const request = { ...kind, metadata: { name: "again" }, spec: { cluster: key.name, salvage } };
+  await kubectl(["create", "-n", namespace, "-f", "-"], JSON.stringify(request));
+  const merge = ["patch", "kvrestore/again", "-n", namespace, "--type=merge", "-p"];
+  const patch = (spec: object): Promise<string> => kubectl([...merge, JSON.stringify({ spec })]);
+  await patch({ salvage: { skipMembers: ["store-1"] } });
+  await assert.rejects(patch({ salvage: { clusterId: "b" } }), /immutable/);
+  await assert.rejects(patch({ cluster: "other" }), /immutable/);
+  const cluster = await port.cluster(key, "fresh");
+  assert.ok(cluster !== null);
+  const [restore] = (await port.look(cluster, "fresh")).restores;
+  assert.deepEqual(restore?.status, { observedGeneration: -1, phase: "Pending" });
+  const { name, resourceVersion } = restore.metadata;
+  const status = { observedGeneration: 2, phase: "Running" } as const;
+  const write = { type: "writeRestoreStatus", name, resourceVersion, status } as const;
+  const claim = { claim: "restored", uid: await uidOf("pvc/restored") };
+  const recovered = { from: "a", to: "b" };
+  await act(write, { type: "commitRecovery", ...claim, recovered });
+  await act({ type: "supersedeClaim", ...claim });
+  await assert.rejects(act(write), { code: "conflict" });
+  await assert.rejects(act({ type: "supersedeClaim", ...claim, uid: "x" }), { code: "conflict" });
+});
+
+test("the Lease can be taken, renewed and given back", { timeout: 60_000 }, async () => {
+  const lease = { namespace, name: release };
+  const parts = { connection, clock: systemClock, random: Math.random, lease };
+  for (const identity of ["first", "second"]) {
+    const elector = new LeaseElector({ ...parts, identity });
+    const stop = new AbortController();
+    await elector.run(stop.signal, async () => stop.abort());
+  }
+  const transitions = ["get", "lease", release, "-n", namespace, "-o"];
+  assert.equal(await kubectl([...transitions, "jsonpath={.spec.leaseTransitions}"]), "1");
+});
+
+test("nothing was refused, and every right that the chart gives was used", () => {
+  assert.deepEqual([...rights.refused], []);
+  assert.deepEqual([...rights.used].sort(), [...new Set(granted)].sort());
+});

@@ -1,0 +1,392 @@
+/**
+ * Every rule (CEL) of the schema, broken in front of a real API server: refused at its field with
+ * its own words. The last test fails when a rule of the CRD was broken by none of the cases.
+ */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import {
+  isJsonObject,
+  type Json,
+  type JsonObject,
+  rootStructure,
+} from "../../../operator/src/model/index.ts";
+import { type Answer, atApiServer } from "./api-server.test-kit.ts";
+import { fullSpec, type Path, put, shownPath } from "./specs.test-kit.ts";
+
+const server = atApiServer("rules");
+
+interface Told {
+  readonly path: string;
+  readonly message: string;
+}
+
+/** Every refusal seen, to be held against the schema. */
+const told: Told[] = [];
+const withoutPlaces = (path: string): string => path.replaceAll(/\[\d+\]/g, "[]");
+
+function assertRefused(answer: Answer, expected: { field: string; says: string }): void {
+  const { field, says } = expected;
+  assert.equal(answer.type, "refused", `${field} was accepted; expected: ${says}`);
+  const causes = answer.type === "refused" ? answer.causes : [];
+  const hit = causes.find((cause) => cause.field === field && cause.message.includes(`: ${says}`));
+  assert.ok(hit, `${field}: ${says}\nin ${JSON.stringify(causes, null, 1)}`);
+  told.push({ path: withoutPlaces(field), message: hit.message });
+}
+
+/** [where, what is put there, how the message begins, where the message is said if elsewhere] */
+type Case = readonly [Path, Json | undefined, string, Path?];
+
+const labelCases = (path: Path): Case[] => [
+  [path, { "not a key": "x" }, "keys must be label names such as team"],
+  [path, { team: "-x-" }, "keys must be label names such as team"],
+  [path, { "kvcluster.io/cluster": "x" }, "choose other keys"],
+  [path, { "app.kubernetes.io/name": "x" }, "choose other keys"],
+  [path, { "app.kubernetes.io/managed-by": "helm" }, "choose other keys"],
+];
+const annotationCases = (path: Path): Case[] => [
+  [path, { "not a key": "x" }, "keys must be annotation names"],
+  [path, { "kvcluster.io/intent": "x" }, "choose other keys"],
+];
+const nameCases = (path: Path): Case[] => [
+  [path, "Upper", "must be the name of an object"],
+  [path, "ends-", "must be the name of an object"],
+];
+const labelNameCases = (path: Path): Case[] => [
+  [path, "dots.in", "must be lower-case letters, digits and '-'"],
+  [path, "-a", "must be lower-case letters, digits and '-'"],
+];
+
+const issuer = ["auth", "issuers", 0] as const;
+const policy = ["auth", "policies", 0] as const;
+const onlyNamespaces = { name: "p", namespaces: ["a"], grants: [{ prefix: "", verbs: ["read"] }] };
+
+const backup = ["bootstrap", "restore"] as const;
+const restore = { persistentVolumeClaim: { claimName: "backups", path: "a" } };
+const backupUrl = [...backup, "http", "url"] as const;
+const fromWeb = (url: string, name = "access"): JsonObject => ({
+  http: { url, authorization: { secretKeyRef: { name, key: "a" } } },
+});
+
+const encryption = ["encryption"] as const;
+const rotateEvery = [...encryption, "rotateEvery"] as const;
+const tokens = ["settings", "auth"] as const;
+const variable = ["podTemplate", "env", 0] as const;
+const volume = ["podTemplate", "volumes", 0] as const;
+
+const cases: readonly Case[] = [
+  ...nameCases([...backup, "persistentVolumeClaim", "claimName"]),
+  [[...backup, "persistentVolumeClaim", "path"], "/a", "must be a path within the volume"],
+  [[...backup, "persistentVolumeClaim", "path"], "../a", "must be a path within the volume"],
+  [[...backup, "persistentVolumeClaim"], undefined, "give exactly one of persistent", backup],
+  [[...backup, "http"], { url: "https://a/b" }, "give exactly one of persistent", backup],
+  [backup, fromWeb("ftp://a/b"), "must be an http or https address", backupUrl],
+  [backup, fromWeb("https://user:password@a/b"), "must be an http or https address", backupUrl],
+  [backup, fromWeb("https://a"), "must be an http or https address", backupUrl],
+  [
+    backup,
+    fromWeb("https://a/b", "Upper"),
+    "must be the name of an object",
+    [...backup, "http", "authorization", "secretKeyRef", "name"],
+  ],
+  [["image"], "two words", "must be an image such as"],
+  [["image"], "name@sha256:12", "must be an image such as"],
+  [["storage", "size"], "ten", "must be a quantity such as 10Gi"],
+  [["storage", "size"], "10GB", "must be a quantity such as 10Gi"],
+  [["storage", "size"], "255Mi", "must be at least 256Mi"],
+  [["storage", "size"], "-1Gi", "must be at least 256Mi"],
+  ...labelCases(["storage", "labels"]),
+  ...annotationCases(["storage", "annotations"]),
+  [["resources", "requests"], { cpu: "half" }, "each value must be a quantity"],
+  [["resources", "limits"], { memory: "1GB" }, "each value must be a quantity"],
+  [["resources", "limits", "cpu"], "499m", "a request is above its limit", ["resources"]],
+  [["resources", "requests", "memory"], "3Gi", "a request is above its limit", ["resources"]],
+  [["resources"], { limits: { memory: "255Mi" } }, "limits.memory must be at least 256Mi"],
+  ...labelNameCases([...issuer, "name"]),
+  [[...issuer, "name"], "kubernetes", "choose another name"],
+  [[...issuer, "name"], "admin", "choose another name"],
+  [[...issuer, "name"], "kvcluster", "choose another name"],
+  [[...issuer, "issuer"], "kvcluster", "choose another issuer"],
+  [[...issuer, "issuer"], "client-certificate", "choose another issuer"],
+  [[...issuer, "consoleClientId"], "stranger", "consoleClientId must be one of", issuer],
+  [[...issuer, "jwks"], undefined, "give exactly one of publicKey, jwks and jwksUrl", issuer],
+  [
+    [...issuer, "publicKey"],
+    { algorithm: "ES256", configMapKeyRef: { name: "a", key: "b" } },
+    "give exactly one of publicKey, jwks and jwksUrl",
+    issuer,
+  ],
+  [[...issuer, "jwksUrl"], "http://id.example", "must be a URL such as https://id.example/keys"],
+  ...nameCases([...issuer, "jwks", "configMapKeyRef", "name"]),
+  ...nameCases(["auth", "issuers", 1, "publicKey", "configMapKeyRef", "name"]),
+  ...labelNameCases([...policy, "name"]),
+  ...nameCases([...policy, "serviceAccounts", 0, "name"]),
+  ...labelNameCases([...policy, "serviceAccounts", 1, "namespace"]),
+  ...labelNameCases([...policy, "namespaces", 0]),
+  [policy, { name: "p", grants: onlyNamespaces.grants }, "say who is meant: give at least one of"],
+  [[...policy, "claims", "issuer"], "https://nobody.example", "claims.issuer must be", ["auth"]],
+  [["auth", "serviceAccountTokens"], false, "these policies need service-account", ["auth"]],
+  [
+    ["auth"],
+    { serviceAccountTokens: false, policies: [onlyNamespaces] },
+    "these policies need service-account tokens",
+  ],
+  [["auth", "quotas", 0], { prefix: "a" }, "give at least one of keys and bytes"],
+  ...nameCases(["encryption", "secretName"]),
+  [["encryption", "keyServiceSocket"], "run/kms", "must be a path such as /run/kms/socket"],
+  [encryption, { rotateEvery: "30d" }, "must be a number of hours", rotateEvery],
+  [encryption, { rotateEvery: "87601h" }, "must be a number of hours", rotateEvery],
+  [
+    encryption,
+    { rotateEvery: "24h", deleteOldKeysAfter: "0h" },
+    "must be a number of hours",
+    [...encryption, "deleteOldKeysAfter"],
+  ],
+  [encryption, { deleteOldKeysAfter: "24h" }, "deleteOldKeysAfter needs rotateEvery"],
+  [rotateEvery, "24h", "the operator rotates only keys that it has made", encryption],
+  ...nameCases(["tls", "secretName"]),
+  [["tls", "secretName"], undefined, "secretName belongs to the mode Secret", ["tls"]],
+  [["tls", "mode"], "Operator", "secretName belongs to the mode Secret", ["tls"]],
+  [["tls"], { mode: "CertManager" }, "issuerRef belongs to the mode CertManager"],
+  [["tls"], { issuerRef: { name: "company" } }, "issuerRef belongs to the mode CertManager"],
+  [
+    ["tls"],
+    { mode: "CertManager", issuerRef: { name: "company" }, certificateLifetime: "59m" },
+    "cert-manager needs a certificateLifetime of 1h or more",
+  ],
+  [
+    ["tls"],
+    { mode: "CertManager", issuerRef: { name: "not a name" } },
+    "must be the name of an object",
+    ["tls", "issuerRef", "name"],
+  ],
+  [["tls", "hosts", 0], "Store.example.com", "must be a host name in lower case"],
+  [["tls", "hosts", 0], "https://store.example.com", "must be a host name in lower case"],
+  [["tls", "certificateLifetime"], "4m", "must be a number of minutes or hours such as 2160h"],
+  [["tls", "certificateLifetime"], "90d", "must be a number of minutes or hours such as 2160h"],
+  [["tls", "certificateLifetime"], "8761h", "must be a number of minutes or hours such as 2160h"],
+  [["tls"], { mode: "Disabled" }, "etcd.clientAuthorities needs TLS", []],
+  [["etcd", "clientAuthorities"], "ca.crt", "must be certificates in PEM"],
+  [
+    ["etcd", "clientAuthorities"],
+    "-----BEGIN CERTIFICATE-----\n…\n-----END CERTIFICATE-----\n",
+    "must be certificates in PEM",
+  ],
+  ...labelCases(["service", "labels"]),
+  ...annotationCases(["service", "annotations"]),
+  [["service", "loadBalancerClass"], "not a name", "must be a name such as internal"],
+  [["service", "loadBalancerSourceRanges", 0], "10.0.0.1", "must be a CIDR such as 10.0.0.0/8"],
+  [[], { service: { type: "NodePort" } }, "clients outside of Kubernetes would send"],
+  [
+    [],
+    { service: { type: "NodePort" }, tls: { mode: "Operator", acceptPlainHttp: true } },
+    "clients outside of Kubernetes would send",
+  ],
+  [["service"], { nodePort: 30_000 }, "nodePort and externalTrafficPolicy need the type"],
+  [["service"], { externalTrafficPolicy: "Local" }, "nodePort and externalTrafficPolicy need"],
+  [["service"], { loadBalancerClass: "a" }, "loadBalancerClass and loadBalancerSourceRanges need"],
+  ...annotationCases(["serviceAccount", "annotations"]),
+  [["settings", "auth", "tokenLifetimeMaxMs"], 599_999, "tokenLifetimeMaxMs must be 0 or", tokens],
+  [["monitoring", "serviceMonitor", "interval"], "0s", "must be a number of seconds or minutes"],
+  [["monitoring", "serviceMonitor", "interval"], "1h", "must be a number of seconds or minutes"],
+  [["monitoring", "serviceMonitor", "interval"], "3m", "must be a number of seconds or minutes"],
+  [["monitoring", "serviceMonitor", "interval"], "121s", "must be a number of seconds or minutes"],
+  ...labelCases(["monitoring", "serviceMonitor", "labels"]),
+  ...labelCases(["monitoring", "prometheusRule", "labels"]),
+  ...labelCases(["monitoring", "dashboard", "labels"]),
+  [
+    ["raft"],
+    { electionTimeoutMs: 499, heartbeatIntervalMs: 100 },
+    "electionTimeoutMs must be at least 5 times heartbeatIntervalMs",
+  ],
+  [["raft"], { heartbeatIntervalMs: 141 }, "electionTimeoutMs must be at least 5 times"],
+  ...labelCases(["podTemplate", "labels"]),
+  ...annotationCases(["podTemplate", "annotations"]),
+  [["podTemplate", "env"], [{ name: "KVCLUSTER_NAME" }], "choose another name: KVCL", variable],
+  [["podTemplate", "env"], [{ name: "NODE_OPTIONS" }], "choose another name: KVCL", variable],
+  [["podTemplate", "volumes", 0, "name"], "keyring", "choose another name: data", volume],
+  ...(["initContainers", "containers"] as const).map(
+    (list): Case => [
+      ["podTemplate", list, 0, "name"],
+      "node",
+      "choose another name: the container of the node",
+      ["podTemplate", list, 0],
+    ],
+  ),
+  ...nameCases(["podTemplate", "priorityClassName"]),
+  ...nameCases(["podTemplate", "imagePullSecrets", 0, "name"]),
+];
+
+test("a spec against a rule is refused at its field, and told what to do", async () => {
+  for (const [path, value, says, where = path] of cases) {
+    const answer = await server().tryCreate(put(fullSpec, path, value));
+    assertRefused(answer, { field: shownPath(where), says });
+  }
+});
+
+test("values that look odd and are legal are taken", async () => {
+  const legal: readonly (readonly [Path, Json | undefined])[] = [
+    [["storage", "size"], "0.25Gi"],
+    [["storage", "size"], "268435456"],
+    [["storage", "storageClassName"], ""],
+    [["image"], `node@sha256:${"0".repeat(64)}`],
+    [["image"], `registry.example/node:1@sha256:${"a".repeat(64)}`],
+    [["resources"], {}],
+    [["resources"], { requests: { cpu: "2000m" }, limits: { cpu: 2 } }],
+    [["resources", "limits"], undefined],
+    [["resources"], { limits: { memory: "268435456" } }],
+    [["service", "labels"], { "example.com/team": "", tier: "a.b_c-D" }],
+    [["auth", "serviceAccountTokens"], true],
+    [policy, { ...onlyNamespaces, name: "a".repeat(63) }],
+    [["raft"], { electionTimeoutMs: 500, heartbeatIntervalMs: 100 }],
+    [["auth", "policies"], []],
+    [[...policy, "claims", "issuer"], "client-certificate"],
+    [["replicas"], 4],
+    [["tls"], { mode: "CertManager", issuerRef: { name: "company" } }],
+    [["monitoring", "serviceMonitor", "interval"], "2m"],
+    [["monitoring", "serviceMonitor", "interval"], "120s"],
+  ];
+  for (const [path, value] of legal) {
+    const answer = await server().tryCreate(put(fullSpec, path, value));
+    assert.equal(answer.type, "accepted", `${shownPath(path)} ${JSON.stringify(answer)}`);
+  }
+  const withTokens = put(fullSpec, ["etcd", "clientAuthorities"], undefined);
+  const plainHttp = put(withTokens, ["tls"], { mode: "Disabled" });
+  const answer = await server().tryCreate(plainHttp);
+  assert.equal(answer.type, "accepted", JSON.stringify(answer));
+});
+
+test("a name or a value that must be unique is refused the second time", async () => {
+  const grants = onlyNamespaces.grants;
+  const verbs = ["read", "read"];
+  const issuers = Array.isArray(at(["auth", "issuers"])) ? at(["auth", "issuers"]) : [];
+  const twice: readonly (readonly [Path, Json, string])[] = [
+    [["auth", "policies"], [onlyNamespaces, onlyNamespaces], "spec.auth.policies[1]"],
+    [["auth", "issuers"], [...issuers, ...issuers], "spec.auth.issuers[3]"],
+    [["auth", "audiences"], ["a", "a"], "spec.auth.audiences[1]"],
+    [[...issuer, "audiences"], ["a", "a"], "spec.auth.issuers[0].audiences[1]"],
+    [[...policy, "namespaces"], ["a", "a"], "spec.auth.policies[0].namespaces[1]"],
+    [[...policy, "grants"], [{ ...grants[0], prefix: "", verbs }], "grants[0].verbs[1]"],
+    [
+      ["podTemplate", "imagePullSecrets"],
+      [{ name: "a" }, { name: "a" }],
+      "spec.podTemplate.imagePullSecrets[1]",
+    ],
+  ];
+  for (const [path, value, where] of twice) {
+    const answer = await server().tryCreate(put(fullSpec, path, value));
+    const causes = answer.type === "refused" ? answer.causes : [];
+    const isTold = causes.some(
+      (cause) => cause.field.endsWith(where) && cause.message.startsWith("Duplicate value"),
+    );
+    assert.ok(isTold, `${where}: ${JSON.stringify(answer)}`);
+  }
+});
+
+const at = (path: readonly string[]): readonly Json[] => {
+  const value = path.reduce<unknown>((inner, step) => Reflect.get(Object(inner), step), fullSpec);
+  return Array.isArray(value) ? value : [];
+};
+
+test("a name that pods and Services could not bear is refused", async () => {
+  const says = "metadata.name must be at most 52 lower-case letters";
+  for (const name of ["a".repeat(53), "a.b", "1st"]) {
+    assertRefused(await server().tryCreate({}, name), { field: "<nil>", says });
+  }
+  assertRefused(await server().tryCreate({}, "store-peers"), {
+    field: "<nil>",
+    says: "metadata.name must not end in -peers",
+  });
+  for (const name of ["a".repeat(52), "a", "peers", "store-1"]) {
+    assert.equal((await server().tryCreate({}, name)).type, "accepted", name);
+  }
+});
+
+test("a size can be corrected: the operator knows what the volumes have", async () => {
+  const created = await server().create({ paused: true, storage: { size: "1Gi" } }, "grown");
+  assert.equal(created.type, "accepted", JSON.stringify(created));
+  const resize = (size: string): JsonObject => ({ spec: { storage: { size } } });
+  for (const size of ["1024Mi", "1Gi", "1.5Gi"]) {
+    assert.equal((await server().tryPatch("grown", resize(size))).type, "accepted", size);
+  }
+  assert.equal((await server().patch("grown", resize("2Gi"))).type, "accepted");
+  assert.equal((await server().tryPatch("grown", resize("1Gi"))).type, "accepted");
+});
+
+test("the class of a load balancer changes only with the type", async () => {
+  const balancer = { type: "LoadBalancer", allowPlainHttp: true };
+  await server().create({ paused: true, service: balancer }, "balanced");
+  const change = (service: JsonObject): Promise<Answer> =>
+    server().tryPatch("balanced", { spec: { service } });
+  assertRefused(await change({ loadBalancerClass: "internal" }), {
+    field: "spec.service",
+    says: "loadBalancerClass can't be changed while",
+  });
+  assert.equal((await change({ type: "ClusterIP" })).type, "accepted");
+});
+
+test("the key ring's Secret is immutable, and the storage class isn't", async () => {
+  const given = { storage: { storageClassName: "fast" }, encryption: { secretName: "ring" } };
+  await server().create({ paused: true, ...given }, "with");
+  await server().create({ paused: true }, "without");
+  const changes: readonly (readonly [string, string, string | null])[] = [
+    ["with", "slow", "other"],
+    ["with", "", null],
+    ["without", "fast", "ring"],
+  ];
+  for (const [name, storageClassName, secretName] of changes) {
+    const moved = { spec: { storage: { storageClassName: storageClassName || null } } };
+    assert.equal((await server().tryPatch(name, moved)).type, "accepted");
+    assertRefused(await server().tryPatch(name, { spec: { encryption: { secretName } } }), {
+      field: "spec.encryption",
+      says: "secretName is immutable",
+    });
+  }
+  const unchanged = await server().tryPatch("with", { spec: { ...given, replicas: 5 } });
+  assert.equal(unchanged.type, "accepted", JSON.stringify(unchanged));
+});
+
+test("the backup can be corrected until the store exists, and never changed later", async () => {
+  const created = await server().create({ paused: true, bootstrap: { restore } }, "restored");
+  assert.equal(created.type, "accepted", JSON.stringify(created));
+  const corrected = { spec: { bootstrap: { restore: { persistentVolumeClaim: { path: "b" } } } } };
+  assert.equal((await server().patch("restored", corrected)).type, "accepted");
+  const status = { clusterId: "5f0c" };
+  await server().kube.patch(`${server().pathOf("restored")}/status`, { status });
+  for (const bootstrap of [{ restore }, null]) {
+    assertRefused(await server().tryPatch("restored", { spec: { bootstrap } }), {
+      field: "<nil>",
+      says: "spec.bootstrap is used only when the store is created",
+    });
+  }
+  const scaled = await server().tryPatch("restored", { spec: { replicas: 5 } });
+  assert.equal(scaled.type, "accepted", JSON.stringify(scaled));
+});
+
+/** Every rule of a schema, with the path that the API server gives its refusals. */
+function* rulesIn(schema: Json | undefined, path: string): Iterable<Told> {
+  if (!isJsonObject(schema)) return;
+  const rules = schema["x-kubernetes-validations"];
+  for (const rule of Array.isArray(rules) ? rules : []) {
+    yield {
+      path: path === "" ? "<nil>" : path,
+      message: isJsonObject(rule) ? `${rule["message"]}` : "",
+    };
+  }
+  const properties = schema["properties"];
+  for (const [name, inner] of Object.entries(isJsonObject(properties) ? properties : {})) {
+    yield* rulesIn(inner, path === "" ? name : `${path}.${name}`);
+  }
+  yield* rulesIn(schema["items"], `${path}[]`);
+  yield* rulesIn(schema["additionalProperties"], `${path}.*`);
+}
+
+test("each rule of the CRD was broken by a case above", () => {
+  const rules = [...rulesIn(rootStructure, "")];
+  assert.ok(rules.length >= 40, `${rules.length} rules`);
+  const isTold = ({ path, message }: Told): boolean =>
+    told.some((refusal) => refusal.path === path && refusal.message.endsWith(`: ${message}`));
+  assert.deepEqual(
+    rules.filter((rule) => !isTold(rule)),
+    [],
+  );
+});

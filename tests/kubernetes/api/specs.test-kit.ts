@@ -1,0 +1,222 @@
+/** A legal spec that uses every field, and ways to change one field of it. */
+import { isJsonObject, type Json, type JsonObject } from "../../../operator/src/model/index.ts";
+
+const quantities = { cpu: "500m", memory: "1Gi" };
+
+/** Of a container, where pod security is restricted. */
+const restricted = {
+  allowPrivilegeEscalation: false,
+  readOnlyRootFilesystem: true,
+  capabilities: { drop: ["ALL"] },
+};
+
+/** Every field of the schema is in it or in one of the specs below: a test holds them to that. */
+export const fullSpec: JsonObject = {
+  replicas: 5,
+  image: "registry.example:5000/kvcluster/node:1.2.3",
+  imagePullPolicy: "Always",
+  bootstrap: {
+    restore: {
+      persistentVolumeClaim: { claimName: "backups", path: "daily/store.kvsnap" },
+      timeoutSeconds: 600,
+    },
+  },
+  storage: {
+    size: "20Gi",
+    storageClassName: "fast",
+    retention: { whenDeleted: "Delete", whenScaled: "Retain" },
+    labels: { "backup.example/policy": "daily" },
+    annotations: { "backup.example/keep": "30d" },
+  },
+  resources: { requests: quantities, limits: { cpu: 2, memory: "2Gi" } },
+  auth: {
+    serviceAccountTokens: true,
+    audiences: ["store", "https://store.example"],
+    issuers: [
+      {
+        name: "corporate",
+        issuer: "https://login.example",
+        audiences: ["kv"],
+        consoleClientId: "kv",
+        jwks: { configMapKeyRef: { name: "login", key: "jwks.json" } },
+      },
+      {
+        name: "partner",
+        issuer: "https://partner.example",
+        audiences: ["kv"],
+        publicKey: { algorithm: "ES256", configMapKeyRef: { name: "partner", key: "key.pem" } },
+      },
+      {
+        name: "id",
+        issuer: "https://id.example",
+        audiences: ["kv"],
+        jwksUrl: "https://id.example/keys",
+      },
+    ],
+    policies: [
+      {
+        name: "app",
+        serviceAccounts: [{ name: "app" }, { name: "job", namespace: "batch" }],
+        namespaces: ["batch"],
+        claims: { issuer: "https://login.example", match: { groups: ["kv-users", "kv-admins"] } },
+        grants: [
+          { prefix: "app/", verbs: ["read", "write"] },
+          { prefix: "", verbs: ["admin"] },
+        ],
+        limits: {
+          requestsPerSecond: 500,
+          bytesPerSecond: 10_485_760,
+          requestsInFlight: 100,
+          watches: 50,
+          leases: 1000,
+        },
+      },
+    ],
+    quotas: [{ prefix: "app/", keys: 100_000, bytes: 1_073_741_824 }],
+  },
+  encryption: { secretName: "my-ring", keyServiceSocket: "/run/kms/socket" },
+  tls: {
+    mode: "Secret",
+    secretName: "store-certificate",
+    acceptPlainHttp: false,
+    hosts: ["store.example.com", "*.stores.example.com", "10.0.0.1"],
+    certificateLifetime: "720h",
+  },
+  service: {
+    type: "LoadBalancer",
+    annotations: { "example.com/Pool": "internal" },
+    labels: { team: "storage" },
+    allowPlainHttp: true,
+    nodePort: 30_500,
+    externalTrafficPolicy: "Local",
+    loadBalancerClass: "example.com/internal",
+    loadBalancerSourceRanges: ["10.0.0.0/8"],
+    ipFamilyPolicy: "PreferDualStack",
+    ipFamilies: ["IPv4"],
+  },
+  serviceAccount: { annotations: { "example.com/role": "backups" } },
+  monitoring: {
+    serviceMonitor: { enabled: true, interval: "15s", labels: { release: "prometheus" } },
+    prometheusRule: { enabled: false, labels: { release: "prometheus" } },
+    dashboard: { enabled: true, labels: { "example.com/folder": "Stores" } },
+  },
+  etcd: {
+    enabled: true,
+    clientAuthorities: "-----BEGIN CERTIFICATE-----\nMIIB\n-----END CERTIFICATE-----\n",
+  },
+  networkPolicy: {
+    enabled: true,
+    clients: [{ namespaceSelector: { matchLabels: { "kubernetes.io/metadata.name": "shop" } } }],
+    egress: [{ to: [{ ipBlock: { cidr: "10.0.0.0/8" } }] }],
+  },
+  raft: { electionTimeoutMs: 60_000, heartbeatIntervalMs: 50, entriesKept: 5000 },
+  repair: { enabled: true, replaceAfterSeconds: 300, replacementsPerDayMax: 2 },
+  logLevel: "debug",
+  settings: {
+    limits: {
+      keyBytesMax: 1024,
+      valueBytesMax: 4_194_304,
+      batchOperationsMax: 64,
+      pageItemsMax: 500,
+      rangeDeleteKeysMax: 1000,
+      connectionsMax: 2000,
+      requestsInFlightMax: 4000,
+      leasesMax: 5000,
+    },
+    storage: {
+      blockCacheBytes: 16_777_216,
+      writeBufferBytes: 33_554_432,
+      recordCacheBytes: 8_388_608,
+    },
+    compaction: { revisionsKept: 50_000, historyBytesMax: 1_073_741_824, olderKeysKeptMs: 60_000 },
+    auth: { tokenLifetimeMaxMs: 86_400_000 },
+    audit: {
+      file: "/var/lib/kvcluster/audit.log",
+      whenFull: "block",
+      readPrefixes: ["hr/", "payments/"],
+    },
+  },
+  podTemplate: {
+    labels: { team: "storage" },
+    annotations: { "example.com/owner": "storage" },
+    nodeSelector: { disk: "ssd" },
+    affinity: { podAntiAffinity: { preferredDuringSchedulingIgnoredDuringExecution: [] } },
+    tolerations: [{ key: "dedicated", operator: "Exists" }],
+    topologySpreadConstraints: [
+      { maxSkew: 1, topologyKey: "zone", whenUnsatisfiable: "ScheduleAnyway" },
+    ],
+    priorityClassName: "high",
+    imagePullSecrets: [{ name: "registry" }],
+    securityContext: {
+      runAsNonRoot: true,
+      runAsUser: 1000,
+      fsGroup: 1000,
+      seccompProfile: { type: "RuntimeDefault" },
+    },
+    containerSecurityContext: restricted,
+    env: [{ name: "TZ", value: "UTC" }],
+    volumes: [{ name: "scratch", emptyDir: {} }],
+    volumeMounts: [{ name: "scratch", mountPath: "/scratch" }],
+    initContainers: [{ name: "prepare", image: "example/prepare:1", securityContext: restricted }],
+    containers: [{ name: "proxy", image: "example/proxy:1", securityContext: restricted }],
+  },
+  updatePolicy: { pause: false },
+  operatorClass: "stores/kvcluster-operator",
+  paused: true,
+};
+
+/** Steps into a value: names of fields and places in lists. */
+export type Path = readonly (string | number)[];
+
+/** `value` with what is at `path` put there; `undefined` takes the field out. */
+export function put(value: Json, path: Path, replacement: Json | undefined): Json {
+  const [step, ...rest] = path;
+  if (step === undefined) return replacement ?? null;
+  if (typeof step === "number") {
+    const list = Array.isArray(value) ? value : [];
+    return list.map((item, i) => (i === step ? put(item, rest, replacement) : item));
+  }
+  const object = isJsonObject(value) ? value : {};
+  if (rest.length === 0 && replacement === undefined) {
+    return Object.fromEntries(Object.entries(object).filter(([name]) => name !== step));
+  }
+  return { ...object, [step]: put(object[step] ?? {}, rest, replacement) };
+}
+
+/** Certificates by cert-manager. */
+export const certManagerSpec: Json = put(fullSpec, ["tls"], {
+  mode: "CertManager",
+  issuerRef: { name: "company", kind: "ClusterIssuer", group: "cert-manager.io" },
+});
+
+const webRestore = {
+  http: {
+    url: "https://backups.example/store.kvsnap?version=3",
+    authorization: { secretKeyRef: { name: "backup-access", key: "authorization" } },
+  },
+  timeoutSeconds: 600,
+};
+
+/** The other source of a backup, and the operator's own encryption keys. */
+export const webRestoreSpec: Json = put(
+  put(fullSpec, ["bootstrap", "restore"], webRestore),
+  ["encryption"],
+  { rotateEvery: "2160h", deleteOldKeysAfter: "8760h" },
+);
+
+/** What is at `path`. */
+export function at(value: Json, path: Path): Json | undefined {
+  const [step, ...rest] = path;
+  if (step === undefined) return value;
+  const next: unknown = Reflect.get(Object(value), step);
+  return next === undefined ? undefined : at(JSON.parse(JSON.stringify(next)), rest);
+}
+
+/** As the API server writes a path: `spec.auth.policies[0].name`. */
+export const shownPath = (path: Path): string =>
+  ["spec", ...path]
+    .reduce<string>(
+      (shown, step) => (typeof step === "number" ? `${shown}[${step}]` : `${shown}.${step}`),
+      "",
+    )
+    .slice(1);

@@ -1,0 +1,33 @@
+/** Upgrades of the chart of a store after kubectl has changed the KVCluster. No operator runs. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { mustRun } from "../harness/kube.test-kit.ts";
+import { atApiServer } from "./api-server.test-kit.ts";
+import { clusterChart, helms, kubectl } from "./helm.test-kit.ts";
+
+const server = atApiServer("store-chart");
+
+for (const [i, helm] of helms.entries()) {
+  test(`${helm} doesn't start a store that kubectl has stopped`, async () => {
+    const name = `store-${i}`;
+    const at = ["-n", server().namespace];
+    const upgrade = (replicas: number): Promise<string> =>
+      mustRun(helm, [
+        ...["upgrade", "--install", name, clusterChart, ...at],
+        // No operator may create pods for it.
+        ...["--set", `spec.replicas=${replicas},spec.paused=true`],
+      ]);
+    const readReplicas = (): Promise<string> =>
+      kubectl(["get", "kvc", name, ...at, "-o", "jsonpath={.spec.replicas}"]);
+
+    assert.match(await upgrade(3), /helm upgrade .*--force-conflicts/);
+    await kubectl(["scale", "kvc", name, ...at, "--replicas=0"]);
+    await assert.rejects(upgrade(3), /was scaled to 0 outside of Helm/);
+    assert.equal(await readReplicas(), "0");
+
+    // Once the values have stopped it, they can start it.
+    await upgrade(0);
+    await upgrade(3);
+    assert.equal(await readReplicas(), "3");
+  });
+}

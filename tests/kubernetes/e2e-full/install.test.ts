@@ -1,0 +1,93 @@
+/** Both ways to install and the sample, by the lines that the documents tell people to type. */
+import assert from "node:assert/strict";
+import { after, test } from "node:test";
+import {
+  createSample,
+  installWithHelm,
+  installWithManifest,
+  OPERATOR_NAMESPACE,
+  SAMPLE_NAME,
+  uninstall,
+} from "../e2e/steps/install.test-kit.ts";
+import { Reader, shellBlocks } from "../harness/readme.test-kit.ts";
+import { setStage } from "../harness/stage.test-kit.ts";
+import type { Store } from "../harness/store.test-kit.ts";
+import { becomes, NotYet, timed } from "../harness/waiting.test-kit.ts";
+
+let store: Store;
+let reader: Reader;
+const stage = setStage("install", {
+  withOperator: false,
+  operatorNamespace: OPERATOR_NAMESPACE,
+  prepare: async (it) => {
+    store = it.store(SAMPLE_NAME);
+    reader = await Reader.sitDown(it.namespace);
+  },
+});
+after(() => reader?.leave());
+
+const [application = [], byHand = [], administrators = []] = shellBlocks(
+  "docs/operations/install.md",
+  "Use the store",
+);
+
+test("helm install, the unchanged sample, and it serves", { timeout: 600_000 }, async (t) => {
+  const { seconds } = await timed(() => installWithHelm(reader, stage().operator));
+  const toServe = await createSample(reader, store);
+  stage().measure(t, { "operator ready after s": seconds, "sample serves after s": toServe });
+});
+
+test("the sample application reads and writes with its own token", {
+  timeout: 180_000,
+}, async () => {
+  const follow = application.at(-1) ?? assert.fail();
+  await reader.type(application.slice(0, -1));
+  await becomes(
+    "it has read what it wrote",
+    async () => {
+      const log = await reader.type([follow.replace("--follow", "--tail=10")]);
+      return /put 20[01][\s\S]*get 200 hello at/.test(log) || new NotYet(log);
+    },
+    { withinMs: 90_000, everyMs: 2_000 },
+  );
+});
+
+test("curl by hand: written, read, refused", { timeout: 120_000 }, async () => {
+  const printed = await reader.type(byHand);
+  const codes = [...printed.matchAll(/^HTTP\/1\.1 (\d+)/gm)].map(([, code]) => code);
+  assert.deepEqual(codes, ["200", "403"], printed);
+  assert.match(printed, /"revision":\d+/);
+  assert.match(printed, /^blue/m);
+});
+
+test("administrators with kv and the generated secret; five nodes", {
+  timeout: 480_000,
+}, async () => {
+  const lines = byHand.filter((line) => /port-forward|^export/.test(line));
+  const printed = await reader.type([...lines, ...administrators, "rm .data/store-secret"]);
+  assert.match(printed, /store-0 +voter/);
+  await store.settles();
+  assert.equal((await store.status()).members?.length, 5);
+});
+
+test("kubectl describe tells the story of the scale-up", { timeout: 240_000 }, async () => {
+  const described = await reader.type(["kubectl describe kvc store"]);
+  for (const pod of ["store-3", "store-4"]) {
+    assert.match(described, new RegExp(`MemberAdmitted .*${pod}`));
+    assert.match(described, new RegExp(`MemberPromoted .*${pod}`));
+  }
+  await store.resize(3);
+});
+
+test("kubectl apply of the manifest takes over what helm left", { timeout: 600_000 }, async (t) => {
+  await uninstall(stage().operator, store);
+  const before = await store.uids();
+  const { seconds } = await timed(async () => {
+    await installWithManifest(reader, stage().operator);
+    await store.settles();
+  });
+  assert.deepEqual(await store.uids(), before);
+  await store.delete();
+  const toServe = await createSample(reader, store);
+  stage().measure(t, { "operator took over after s": seconds, "sample serves after s": toServe });
+});

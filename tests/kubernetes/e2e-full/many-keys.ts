@@ -1,0 +1,78 @@
+/**
+ * Runs in a pod beside the store: puts many keys, and reads them back when it's asked to.
+ *
+ *   GET /        how many were put, and what the last check found
+ *   GET /check   begins to read all of them at every node
+ */
+import { KVStoreClient } from "@kvcluster/client";
+import { serveProgram } from "../harness/program-server.ts";
+
+const { LOAD_ENDPOINT = "", LOAD_NODES = "", LOAD_KEYS = "0" } = process.env;
+const PREFIX = "load/many/";
+const PER_BATCH = 128;
+const FILLERS = 8;
+const PAGE = 1_000;
+
+export interface ManyKeys {
+  readonly put: number;
+  /** Keys with the right value, by node; null while they're read. */
+  readonly found: readonly number[] | null;
+  readonly hashes: readonly string[];
+}
+
+const count = Number(LOAD_KEYS);
+const state = { put: 0, found: null as readonly number[] | null, hashes: [] as string[] };
+const textOf = (number: number): string => `${number}.`.padEnd(64, "v");
+
+const connect = (endpoints: string): KVStoreClient =>
+  new KVStoreClient({
+    endpoints,
+    auth: { tokenFile: "/var/run/secrets/kvcluster/token" },
+  });
+
+let next = 0;
+
+async function fill(): Promise<void> {
+  await using client = connect(LOAD_ENDPOINT);
+  while (next < count) {
+    const from = next;
+    next = Math.min(next + PER_BATCH, count);
+    const numbers = Array.from({ length: next - from }, (_, at) => from + at);
+    await client.batch(
+      numbers.map((one) => ({ type: "put", key: `${PREFIX}${one}`, value: textOf(one) })),
+    );
+    state.put += numbers.length;
+  }
+}
+
+async function countAt(node: string): Promise<number> {
+  await using client = connect(node);
+  let right = 0;
+  for await (const entry of client.list({ prefix: PREFIX, pageSize: PAGE, timeoutMs: 60_000 })) {
+    const number = Number(entry.keyText().slice(PREFIX.length));
+    if (entry.text() === textOf(number)) right += 1;
+  }
+  return right;
+}
+
+async function hashAt(node: string): Promise<string> {
+  await using client = connect(node);
+  const { appliedIndex, hash } = await client.hash();
+  return `${appliedIndex} ${hash}`;
+}
+
+async function check(): Promise<void> {
+  state.found = null;
+  const found: number[] = [];
+  for (const node of LOAD_NODES.split(",")) found.push(await countAt(node));
+  state.hashes = await Promise.all(LOAD_NODES.split(",").map(hashAt));
+  state.found = found;
+}
+
+/** An error ends the program, and its pod. */
+serveProgram(async (path) => {
+  if (path === "/check") void check();
+  return state;
+});
+
+await Promise.all(Array.from({ length: FILLERS }, fill));

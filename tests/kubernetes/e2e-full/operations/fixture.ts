@@ -1,0 +1,14 @@
+/** The operator and the store that the scenarios of this directory share. */
+import { beforeEach } from "node:test";
+import { type Stage, setStage } from "../../harness/stage.test-kit.ts";
+import type { Store } from "../../harness/store.test-kit.ts";
+
+export const stage: () => Stage = setStage("operations", {
+  prepare: (it) => it.store("kv").create(),
+});
+
+export const store = (): Store => stage().store("kv");
+
+beforeEach(async () => {
+  await store().settles();
+});

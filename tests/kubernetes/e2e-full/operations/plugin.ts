@@ -1,0 +1,91 @@
+/** `kubectl kv` as a platform engineer uses it, on a real store. */
+
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { mkdtempSync, rmSync, symlinkSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { after, test } from "node:test";
+import { mustRun, type Ran, run } from "../../harness/kube.test-kit.ts";
+import { stage, store } from "./fixture.ts";
+
+const folder = mkdtempSync(join(tmpdir(), "kvcluster-plugin-"));
+after(() => rmSync(folder, { recursive: true }));
+// In a clone, a link makes it a plugin.
+symlinkSync(join(import.meta.dirname, "../../../../client/bin/kv.js"), join(folder, "kubectl-kv"));
+
+const withPlugin = (): { env: NodeJS.ProcessEnv } => ({
+  env: { ...process.env, PATH: `${folder}:${process.env["PATH"]}` },
+});
+
+const tryKv = (...words: readonly string[]): Promise<Ran> =>
+  run("kubectl", ["kv", ...words, "-n", store().namespace], {
+    ...withPlugin(),
+    timeoutMs: 600_000,
+  });
+
+async function kubectlKv(...words: readonly string[]): Promise<string> {
+  const { code, stdout, stderr } = await tryKv(...words);
+  assert.equal(code, 0, `kubectl kv ${words.join(" ")}: ${stderr}`);
+  return stdout;
+}
+
+test("keys, members and a backup, without a port-forward and a secret", async () => {
+  await kubectlKv("put", "kv", "load/greeting", "hello");
+  assert.equal(await kubectlKv("get", "kv", "load/greeting"), "hello");
+  assert.equal(await kubectlKv("list", "kv", "--prefix", "load/g"), "load/greeting\thello\n");
+  const members: readonly { readonly name: string }[] = JSON.parse(
+    await kubectlKv("members", "kv", "--json"),
+  );
+  assert.deepEqual(members.map(({ name }) => name).sort(), ["kv-0", "kv-1", "kv-2"]);
+  const status = await kubectlKv("status", "kv");
+  for (const { name } of members)
+    assert.match(status, new RegExp(`^https://${name}\\.\\S+ +${name} `, "m"));
+  assert.match(await kubectlKv("check", "kv"), /No problems found/);
+  assert.match(await kubectlKv("backup", "kv", join(folder, "kv.kvsnap")), /bytes, revision \d+/);
+});
+
+test("a service account has the rights of its policies", async () => {
+  const as = ["--service-account", "load"];
+  assert.equal(await kubectlKv("get", "kv", "load/greeting", ...as), "hello");
+  assert.equal((await tryKv("get", "kv", "other", ...as)).code, 5);
+});
+
+test("a KVCluster that doesn't exist and a person without rights get a useful answer", async () => {
+  const { code, stderr } = await tryKv("status", "nobody");
+  assert.equal(code, 3);
+  assert.match(stderr, /no such KVCluster: nobody \(there are kv;/);
+  const refused = await tryKv("status", "kv", "--as", "ann");
+  assert.equal(refused.code, 5, refused.stderr);
+  assert.match(refused.stderr, /User "ann" cannot get/);
+});
+
+test("a restart replaces every pod, and the store serves on", async () => {
+  const uids = async (): Promise<string[]> =>
+    (await stage().kube.pods(store().namespace, "app.kubernetes.io/instance=kv")).map(
+      ({ metadata }) => metadata.uid,
+    );
+  const before = await uids();
+  assert.equal(await kubectlKv("restart", "kv"), "restarted 3 pods\n");
+  const now = await uids();
+  assert.deepEqual([now.length, now.filter((uid) => before.includes(uid))], [3, []]);
+  assert.equal(await kubectlKv("get", "kv", "load/greeting"), "hello");
+});
+
+test("a support bundle has none of the store's secrets", async () => {
+  const file = join(folder, "bundle.tar.gz");
+  await kubectlKv("support-bundle", "kv", file);
+  const options = { maxBuffer: 1_000_000_000 };
+  const all = execFileSync("tar", ["-xzOf", file], options).toString();
+  assert.match(all, /kvcluster_raft_term|kvcluster_/);
+  assert.match(execFileSync("tar", ["-tzf", file]).toString(), /kv-2\.status\.yaml/);
+  for (const name of ["kv-auth", "kv-keyring", "kv-peer"]) {
+    const flags = ["-n", store().namespace, "get", "secret", name, "-o", "json"];
+    const data: Record<string, string> = JSON.parse(await mustRun("kubectl", flags)).data;
+    for (const encoded of Object.values(data)) {
+      const text = Buffer.from(encoded, "base64").toString().trim();
+      const parts = [encoded, text, ...(text.match(/[\w+/]{40,}={0,2}/g) ?? [])];
+      for (const part of parts) assert.ok(!all.includes(part), `${name} is in the bundle`);
+    }
+  }
+});

@@ -1,0 +1,27 @@
+/** Waits for nodes to load new certificates. */
+import type { Store } from "../harness/store.test-kit.ts";
+import { becomes, NotYet } from "../harness/waiting.test-kit.ts";
+
+/** Two thirds of five minutes, until the kubelets have it. */
+const RENEWED_WITHIN_MS = 330_000;
+const notAfterMetric = 'kvcluster_certificate_not_after_timestamp_seconds{port="client"}';
+
+/** When the certificate expires that each node uses, seconds since the epoch. */
+async function expiries(store: Store): Promise<readonly number[]> {
+  const pods = await store.pods();
+  return await Promise.all(pods.map(({ metadata }) => store.metric(metadata.name, notAfterMetric)));
+}
+
+/** Every node has loaded a newer certificate. */
+export async function areRenewed(store: Store, cause?: () => Promise<void>): Promise<void> {
+  const before = Math.max(...(await expiries(store)));
+  await cause?.();
+  await becomes(
+    "every node has a new certificate",
+    async () => {
+      const now = await expiries(store);
+      return now.every((expiry) => expiry > before) || new NotYet(`${now} after ${before}`);
+    },
+    { withinMs: RENEWED_WITHIN_MS, everyMs: 2_000 },
+  );
+}

@@ -1,0 +1,81 @@
+/**
+ * TLS between clients and nodes, as the operator provides it: certificates are renewed and nodes
+ * restart under load, and a cluster with clients is switched to TLS and back. No request fails.
+ * A pod has no peer key but its own.
+ */
+import assert from "node:assert/strict";
+import { type TestContext, test } from "node:test";
+import { setStage } from "../harness/stage.test-kit.ts";
+import type { Store } from "../harness/store.test-kit.ts";
+import { underLoad } from "../harness/under-load.test-kit.ts";
+import { areRenewed } from "./renewals.test-kit.ts";
+
+// Both stores use the account, and would race to create it.
+const stage = setStage("tls", { prepare: (it) => it.store("secure").createAccount("load") });
+
+const RENEWALS = 3;
+
+// The first mostly waits for its certificates to age, so the second runs at the same time.
+test("no request fails", { concurrency: true, timeout: 1_800_000 }, async (t) => {
+  await Promise.all([
+    t.test("while certificates of minutes are renewed and nodes restart", renewAndRestart),
+    t.test("while a cluster with clients is switched to TLS and back", switchOnAndOff),
+  ]);
+});
+
+async function renewAndRestart(t: TestContext): Promise<void> {
+  const store = stage().store("secure");
+  await store.create({ tls: { certificateLifetime: "5m" } });
+  await store.settles();
+  assert.deepEqual(await foldersWithKeys(store), ["peer-key", "tls"], "one file each");
+  const { figures } = await underLoad(stage(), store, {
+    isPlanned: true,
+    act: async () => {
+      for (let renewal = 0; renewal < RENEWALS; renewal += 1) await areRenewed(store);
+      await store.roll();
+    },
+  });
+  stage().measure(t, { renewals: RENEWALS, ...figures });
+  const { tls } = await store.status();
+  assert.equal(tls?.mode, "Operator");
+  await store.delete();
+}
+
+async function switchOnAndOff(t: TestContext): Promise<void> {
+  const store = stage().store("switched");
+  await store.create({ tls: { mode: "Disabled" } });
+  await store.settles();
+  const change = async (scheme: Store["scheme"], tls: object): Promise<void> => {
+    store.scheme = scheme;
+    const { elections, figures } = await underLoad(stage(), store, {
+      isPlanned: true,
+      act: async () => {
+        const pods = await store.uids();
+        await store.change({ tls });
+        await store.areMadeAnew(pods);
+        await store.settles();
+      },
+    });
+    stage().measure(t, { "clients use": scheme, ...figures });
+    assert.ok(elections <= 1, `${elections} elections`);
+  };
+  await change("http", { mode: "Operator", acceptPlainHttp: true });
+  // Now the applications are switched over, one after the other.
+  await change("https", { acceptPlainHttp: false });
+  const shell = await stage().startShell(store, "applicant");
+  assert.equal((await shell.curl("", "/readyz")).status, 200);
+  store.scheme = "http";
+  const plain = await stage().startShell(store, "straggler");
+  assert.equal((await plain.curl("", "/readyz")).status, 0, "tokens are never sent in plain text");
+  await change("https", { acceptPlainHttp: true });
+  await change("http", { mode: "Disabled", acceptPlainHttp: false });
+  await store.delete();
+}
+
+/** The folders below `/etc/kvcluster` with private keys, as the first node sees them. */
+async function foldersWithKeys({ kube, namespace, name }: Store): Promise<readonly string[]> {
+  const find = ["grep", "-rl", "PRIVATE KEY", "/etc/kvcluster"];
+  const exec = ["-n", namespace, "exec", `${name}-0`, "-c", "node", "--", ...find];
+  const files = (await kube.kubectl(exec)).trim().split("\n");
+  return files.map((file) => file.split("/")[3] ?? "").sort();
+}

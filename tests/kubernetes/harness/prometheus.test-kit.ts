@@ -1,0 +1,53 @@
+/** A real Prometheus under prometheus-operator: the lab's addon, or the published images. */
+import { join } from "node:path";
+import type { Kube } from "./kube.test-kit.ts";
+import { addPrometheusToLab } from "./lab.test-kit.ts";
+import { chooseProvider } from "./provider.test-kit.ts";
+import { becomes, isEstablished, NotYet } from "./waiting.test-kit.ts";
+
+const RELEASES = "https://github.com/prometheus-operator/prometheus-operator/releases";
+const CRDS = `${RELEASES}/download/v0.85.0/stripped-down-crds.yaml`;
+const CRD_API = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
+
+export class Prometheus {
+  readonly #kube: Kube;
+  readonly #pod: { readonly namespace: string; readonly name: string; readonly port: number };
+
+  private constructor(kube: Kube, namespace: string, name: string) {
+    this.#kube = kube;
+    this.#pod = { namespace, name, port: 9_090 };
+  }
+
+  /** Installs it and waits until it's ready. */
+  static async install(kube: Kube): Promise<Prometheus> {
+    if (chooseProvider() === "lab") {
+      await addPrometheusToLab();
+      return new Prometheus(kube, "monitoring", "prometheus-lab-0");
+    }
+    await kube.kubectl(["apply", "--server-side", "-f", CRDS]);
+    for (const plural of ["prometheuses", "servicemonitors", "prometheusrules"]) {
+      await isEstablished(plural, () => kube.get(`${CRD_API}/${plural}.monitoring.coreos.com`));
+    }
+    await kube.kubectl(["apply", "-f", join(import.meta.dirname, "prometheus.yaml")]);
+    const prometheus = new Prometheus(kube, "e2e-prometheus", "prometheus-e2e-0");
+    await becomes(
+      "Prometheus is ready",
+      async () => {
+        const text = await kube.fromPod(prometheus.#pod, "/-/ready");
+        return text.includes("Ready") || new NotYet(text);
+      },
+      { withinMs: 300_000 },
+    );
+    return prometheus;
+  }
+
+  /** The `data` of a response of the HTTP API. */
+  async get<T>(path: string): Promise<T> {
+    return JSON.parse(await this.#kube.fromPod(this.#pod, `/api/v1${path}`)).data;
+  }
+
+  /** Keeps the CRDs: tests/kubernetes/api validates our monitoring objects against them. */
+  async remove(): Promise<void> {
+    await this.#kube.kubectl(["delete", "namespace", this.#pod.namespace, "--wait=false"]);
+  }
+}

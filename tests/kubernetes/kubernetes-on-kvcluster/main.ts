@@ -1,0 +1,184 @@
+/**
+ * A whole Kubernetes keeps its objects in three nodes of KVCluster
+ * instead of etcd. Our own operator makes a KVCluster on it and restarts its pods, while thousands
+ * of objects are made and the leader of the store is killed twice. Needs the lab, which must be
+ * down. With names of end-to-end tests as arguments, those run there afterwards.
+ */
+import assert from "node:assert/strict";
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { join } from "node:path";
+import { requireLab } from "../../../scripts/lab.ts";
+import { TestCluster } from "../../integration/harness/cluster.test-kit.ts";
+import { eventually, forEachAtMost } from "../../integration/harness/polling.test-kit.ts";
+import { CertificateFolder } from "../../integration/security/certificates.test-kit.ts";
+import { bringUpLab } from "../harness/lab.test-kit.ts";
+import { Stage } from "../harness/stage.test-kit.ts";
+import { timed } from "../harness/waiting.test-kit.ts";
+import { useLabOn } from "./lab-on-store.ts";
+import { Watched } from "./watched.ts";
+
+const root = join(import.meta.dirname, "../../..");
+const OBJECTS = 5_000;
+const CREATORS_MAX = 16;
+const PER_PAGE = 500;
+/** The leader is killed when so many objects are there. */
+const KILLS_AT: readonly number[] = [1_500, 3_500];
+const path = "/api/v1/namespaces/default/configmaps";
+
+const files = await CertificateFolder.make();
+const caFile = files.add("ca.pem", files.authority.cert);
+// The API server shows a certificate of this machine. Its common name is 127.0.0.1.
+const policies = {
+  policies: [
+    {
+      name: "kubernetes",
+      match: { iss: "client-certificate", sub: "127.0.0.1" },
+      grants: [{ prefix: "", verbs: ["read", "write", "admin"] }],
+    },
+  ],
+};
+const tls = { ...files.settings["tls"], identityCaFile: caFile } as Readonly<
+  Record<"certificateFile" | "keyFile" | "identityCaFile", string>
+>;
+const store = new TestCluster({
+  servesEtcd: true,
+  ca: files.authority.cert,
+  settings: {
+    tls,
+    auth: { policiesFile: files.add("policies.json", JSON.stringify(policies)) },
+  },
+});
+
+const nameOf = (n: number): string => `object-${String(n).padStart(5, "0")}`;
+
+/** Kills the leader, and starts it again once another one leads. */
+async function killLeader(): Promise<void> {
+  const leader = await store.leader();
+  await leader.kill();
+  await store.leader(store.others(leader));
+  leader.start();
+  await store.isReady(leader);
+}
+
+async function create({ kube }: Stage, n: number): Promise<void> {
+  const metadata = { name: nameOf(n) };
+  const data = { text: "x".repeat(500) };
+  const body = JSON.stringify({ apiVersion: "v1", kind: "ConfigMap", metadata, data });
+  const headers = { "content-type": "application/json" };
+  await eventually(`${nameOf(n)} is there`, async () => {
+    const { status } = await kube.send(path, { method: "POST", headers, body });
+    // 409: an earlier attempt, whose answer got lost, has made it.
+    return status === 201 || status === 409;
+  });
+}
+
+/** Makes all objects, with the deaths of leaders in between. */
+async function createAll(stage: Stage): Promise<void> {
+  const deaths: Promise<void>[] = [];
+  const numbers = Array.from({ length: OBJECTS }, (_, n) => n);
+  await forEachAtMost(numbers, CREATORS_MAX, async (n) => {
+    if (KILLS_AT.includes(n)) deaths.push((deaths.at(-1) ?? Promise.resolve()).then(killLeader));
+    await create(stage, n);
+  });
+  await Promise.all(deaths);
+}
+
+interface List {
+  readonly items: readonly { readonly metadata: { readonly name: string } }[];
+  readonly metadata: { readonly continue?: string; readonly resourceVersion: string };
+}
+
+async function listInPages({ kube }: Stage): Promise<readonly string[]> {
+  const names: string[] = [];
+  for (let next = ""; ; ) {
+    const query = `limit=${PER_PAGE}&continue=${encodeURIComponent(next)}`;
+    const { items, metadata } = await kube.get<List>(`${path}?${query}`);
+    assert.ok(items.length <= PER_PAGE, `${items.length} objects in a page of ${PER_PAGE}`);
+    names.push(...items.map((item) => item.metadata.name));
+    if (!metadata.continue) return names;
+    next = metadata.continue;
+  }
+}
+
+/** The sum of the API server's counters that begin like this. */
+async function count({ kube }: Stage, beginning: string): Promise<number> {
+  const lines = (await kube.text("/metrics")).split("\n");
+  const samples = lines.filter((line) => line.startsWith(beginning));
+  return samples.reduce((sum, line) => sum + Number(line.slice(line.lastIndexOf(" ") + 1)), 0);
+}
+
+const CACHES_FILLED = "apiserver_watch_cache_initializations_total";
+const READ_FROM_CACHE = 'apiserver_watch_cache_consistent_read_total{fallback="false"';
+
+/** Our own operator makes the sample, and restarts its pods at the same time as all the rest. */
+async function play(stage: Stage): Promise<void> {
+  const { kube, namespace, operator } = stage;
+  await operator.install();
+  await kube.kubectl([
+    "apply",
+    "-n",
+    namespace,
+    "-f",
+    join(root, "manifests/samples/kvcluster.yaml"),
+  ]);
+  const sample = stage.store("store");
+  await sample.settles();
+  const { metadata } = await kube.get<List>(`${path}?limit=1`);
+  const from = `watch=1&resourceVersion=${metadata.resourceVersion}`;
+  const watched = new Watched(kube.urlOf(`${path}?${from}`));
+  const caches = await count(stage, CACHES_FILLED);
+  const before = await sample.uids();
+  await kube.kubectl(["-n", namespace, "rollout", "restart", "statefulset/store"]);
+  const { seconds } = await timed(() => createAll(stage));
+  await sample.areMadeAnew(before);
+  await sample.settles();
+  const expected = Array.from({ length: OBJECTS }, (_, n) => nameOf(n));
+  const isOurs = (name: string): boolean => name.startsWith("object-");
+  assert.deepEqual((await listInPages(stage)).filter(isOurs), expected);
+  await eventually("the watch has told of every object", () => watched.names.length >= OBJECTS);
+  assert.deepEqual(watched.names.filter(isOurs).toSorted(), expected);
+  await watched.close();
+  const again = (await count(stage, CACHES_FILLED)) - caches;
+  const fromCache = await count(stage, READ_FROM_CACHE);
+  assert.equal(again, 0, `the API server had to list ${again} kinds anew`);
+  assert.ok(fromCache > 0, "no consistent list came from the watch cache");
+  console.log(`${OBJECTS} objects in ${seconds} s, with ${KILLS_AT.length} deaths of leaders`);
+  console.log(
+    `${fromCache} consistent lists came from the watch cache, and no kind was listed anew`,
+  );
+}
+
+async function runTests(names: readonly string[]): Promise<void> {
+  const args = [join(root, "scripts/test.ts"), "--tier=test-long", ...names];
+  const run = spawn(process.execPath, args, { cwd: root, stdio: "inherit" });
+  assert.deepEqual(await once(run, "exit"), [0, null], "end-to-end tests");
+}
+
+const lab = requireLab();
+try {
+  await store.form();
+  useLabOn(lab, {
+    servers: store.nodes.map(({ etcdAddress }) => `https://${etcdAddress}`),
+    caFile,
+    ...tls,
+  });
+  await bringUpLab(lab);
+  const stage = await Stage.open("on-kvcluster");
+  try {
+    await play(stage);
+  } catch (error) {
+    console.log(`logs of the failure: ${await stage.keepLogs()}`);
+    throw error;
+  } finally {
+    stage.kube.close();
+  }
+  const tests = process.argv.slice(2);
+  if (tests.length > 0) await runTests(tests);
+  store.assertNoUnexpectedEnd();
+} catch (error) {
+  store.showLogs();
+  throw error;
+} finally {
+  await store.destroy();
+}

@@ -1,0 +1,10 @@
+/** A whole Kubernetes that stores its objects in KVCluster. Needs the lab. */
+import { test } from "node:test";
+import { requireLab } from "../../../scripts/lab.ts";
+import { runCommand, runScript } from "../../program.test-kit.ts";
+
+test("Kubernetes runs on KVCluster while the store's leaders are killed", async () => {
+  // A lab that earlier suites have left running uses the same addresses.
+  await runCommand(requireLab(), ["down"]);
+  await runScript("tests/kubernetes/kubernetes-on-kvcluster/main.ts");
+});

@@ -1,8 +1,0 @@
-/** Real HTTP clients in their default configuration. RESTARTS=n sets the length. */
-import { test } from "node:test";
-import { runScript } from "../program.test-kit.ts";
-
-const restarts = process.env["RESTARTS"] || "20";
-
-test("curl, Go, Python and fetch see no error while nodes restart gracefully", () =>
-  runScript("tests/ordinary-clients/main.ts", `--restarts=${restarts}`));

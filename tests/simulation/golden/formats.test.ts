@@ -1,0 +1,243 @@
+/**
+ * Every format on disk and between nodes, byte by byte. A difference means that nodes of two
+ * releases can't share a cluster or a data folder, unless the change waits for a feature version
+ * (docs/adr/0006-formats.md). `UPDATE=1` records anew.
+ */
+import assert from "node:assert/strict";
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import {
+  type Command,
+  type Condition,
+  encodeCommand,
+  toRevision,
+} from "../../../node/src/kv/index.ts";
+import type { EngineRow } from "../../../node/src/mvcc/index.ts";
+import {
+  encodeConfiguration,
+  toClusterId,
+  toLogIndex,
+  toTerm,
+} from "../../../node/src/raft/index.ts";
+import { readWhole } from "../../../node/src/storage/files.ts";
+import { writePeerMessage } from "../../../node/src/transport/codec/peer-message.ts";
+import { SegmentWriter } from "../../../node/src/transport/codec/segment-writer.ts";
+import { route } from "../../../node/src/transport/connection/frame.ts";
+import { DialHandshake } from "../../../node/src/transport/connection/handshake.ts";
+import { SIMULATED_ROOT } from "../../../node/testing/storage/simulated.ts";
+import {
+  append,
+  apply,
+  CONFIGURATION,
+  exportFrom,
+  newDisk,
+  openOn,
+} from "../../../node/testing/storage/storage.ts";
+import { direction, messages } from "../../../node/testing/transport/codec/messages.ts";
+
+const BYTES_PER_LINE = 32;
+const CLUSTER = toClusterId("00112233445566778899aabbccddeeff");
+const KEY = Buffer.from("key");
+const LARGE = Buffer.from("large");
+
+const put = (
+  key: string,
+  valueBytes: number,
+  condition: Condition = { type: "none" },
+): Extract<Command, { type: "put" }> => {
+  const value = new Uint8Array(valueBytes).fill(0xaa);
+  return { type: "put", key: Buffer.from(key), value, condition };
+};
+
+const one = (start: Uint8Array) => ({ start, end: null });
+const none = { comparisons: [], success: [], failure: [] };
+const putKey = { type: "put", key: KEY, value: KEY, returnsPrevious: true } as const;
+
+/** Has every kind of comparison and operation. Its nested transaction puts `b`. */
+const transaction: Command = {
+  type: "transaction",
+  keysMax: 2 ** 32 - 1,
+  bytesMax: 2 ** 31,
+  comparisons: [
+    { range: one(KEY), target: "version", operator: "=", operand: 0 },
+    { range: one(KEY), target: "createRevision", operator: ">", operand: -1 },
+    { range: one(KEY), target: "modRevision", operator: "<", operand: 2 ** 53 },
+    { range: { start: KEY, end: LARGE }, target: "lease", operator: "!=", operand: 2n ** 64n - 1n },
+    { range: one(KEY), target: "value", holds: true, keys: 0, revision: toRevision(2 ** 40) },
+  ],
+  success: [
+    { type: "transaction", ...none, success: [{ ...put("b", 1), returnsPrevious: false }] },
+  ],
+  failure: [
+    { ...putKey, lease: 7n, mustExist: true },
+    { ...putKey, lease: "kept", keepsValue: true, valueRevision: toRevision(2 ** 40) },
+    { type: "delete", range: one(KEY), returnsPrevious: true },
+    {
+      type: "range",
+      range: { start: KEY, end: new Uint8Array(0) },
+      limit: 2 ** 40,
+      keysOnly: true,
+    },
+    { type: "reject", code: "KEY_NOT_FOUND" },
+  ],
+};
+
+/** Of the entry that begins it. */
+const REENCRYPTION_INDEX = 26;
+
+const mark = { id: Buffer.from("id of a request."), fingerprint: Buffer.from("its fingerprint.") };
+
+const commands: readonly Command[] = [
+  put("key", 3),
+  put("large", 2000),
+  put("key", 4, { type: "modRevision", revision: toRevision(2) }),
+  put("large", 1),
+  { type: "delete", key: KEY, condition: { type: "exists" } },
+  { type: "batch", operations: [put("a", 1), { type: "delete", key: LARGE }] },
+  transaction,
+  { type: "deleteRange", start: KEY, end: new Uint8Array(0), keysMax: 9 },
+  { type: "compact", revision: toRevision(3) },
+  { type: "verifyHash", index: 1024, hash: 5 },
+  {
+    type: "changeSettings",
+    settings: { featureVersion: 1, sealingKey: { id: "k1", fingerprint: "f1" } },
+    configurationIndex: 1,
+  },
+  { type: "grantLease", lease: 2n ** 64n - 1n, ttlMs: 2 ** 40, owner: "o", leasesMax: 2 ** 32 - 1 },
+  { ...put("c", 1), lease: 2n ** 64n - 1n },
+  { type: "batch", operations: [{ ...put("c", 2), lease: "kept" }] },
+  { type: "grantLease", lease: 1n, ttlMs: 1000, owner: "", leasesMax: 2 },
+  { type: "revokeLease", lease: 1n },
+  { type: "grantLease", lease: 1n, ttlMs: 1000, owner: "o", leasesMax: 2 },
+  { type: "expireLease", lease: 1n, term: 2 ** 40, grantedAt: 18 },
+  { type: "expireLease", lease: 1n, term: 1, grantedAt: 2 ** 40 },
+  { type: "once", mark, command: put("d", 1) },
+  { type: "once", mark, command: put("d", 1) },
+  {
+    type: "once",
+    mark: { ...mark, id: mark.fingerprint },
+    command: { type: "refuse", code: "LEASE_NOT_FOUND" },
+  },
+  put("a", 3),
+  {
+    type: "changeSettings",
+    settings: { featureVersion: 1, sealingKey: { id: "k2", fingerprint: "f2" } },
+    configurationIndex: 1,
+  },
+  { type: "beginReencryption" },
+  {
+    ...{ type: "reencrypt", startedAt: REENCRYPTION_INDEX, from: new Uint8Array(0) },
+    ...{ next: Buffer.from("b"), keys: 1 },
+    values: [
+      { key: Buffer.from("a"), modRevision: toRevision(12), value: Buffer.from("\x01\x02k2") },
+    ],
+  },
+  {
+    type: "once",
+    mark: { ...mark, id: Buffer.from("id of one more..") },
+    command: { type: "readOnlyTransaction", revision: toRevision(3), succeeded: true },
+  },
+  {
+    ...{ type: "checkpointLeases", term: 1, clockMs: 2 ** 40 },
+    ...{
+      idle: [{ lease: 1n, grantedAt: 18 }],
+      renewed: [{ lease: 2n ** 64n - 1n, grantedAt: 13 }],
+    },
+  },
+];
+
+/** Hexadecimal digits; a byte that is repeated often is written once, with its count. */
+const toHex = (bytes: Uint8Array): string[] => {
+  const lines: string[] = [];
+  let line = "";
+  const end = (): void => {
+    if (line !== "") lines.push(line);
+    line = "";
+  };
+  for (let at = 0; at < bytes.length; ) {
+    let next = at;
+    while (next < bytes.length && bytes[next] === bytes[at]) next += 1;
+    const digits = (bytes[at] ?? 0).toString(16).padStart(2, "0");
+    if (next - at >= BYTES_PER_LINE) {
+      end();
+      lines.push(`${digits} × ${next - at}`);
+      at = next;
+      continue;
+    }
+    line += digits;
+    at += 1;
+    if (line.length === 2 * BYTES_PER_LINE) end();
+  }
+  end();
+  return lines;
+};
+
+const section = (title: string, lines: readonly string[]): string =>
+  [`# ${title}`, ...lines, ""].join("\n");
+
+const compare = (name: string, found: string): void => {
+  const path = join(import.meta.dirname, "formats", name);
+  if (process.env["UPDATE"] === "1") writeFileSync(path, found);
+  assert.equal(found, readFileSync(path, "utf8"), "UPDATE=1 shows the difference");
+};
+
+test("what a node writes to its disk", () => {
+  const disk = newDisk(1);
+  const storage = openOn(disk);
+  const term = toTerm(1);
+  const entries = commands.map((command, at) => {
+    const header = { origin: 2 ** 48 - 1, sequence: 2 ** 32 + at, timestampMs: 2 ** 41 };
+    const data = encodeCommand(header, command);
+    return { index: toLogIndex(2 + at), term, type: "command", data } as const;
+  });
+  const last = toLogIndex(2 + entries.length);
+  const data = encodeConfiguration(CONFIGURATION);
+  append(storage, [...entries, { index: last, term, type: "configuration", data }]);
+  apply(storage, last);
+  const { chunks } = exportFrom(storage);
+  const member = `${SIMULATED_ROOT}/member`;
+  const read = (path: string): Uint8Array => readWhole(disk.files, `${member}/${path}`);
+  const text = (path: string): string =>
+    section(path, [Buffer.from(read(path)).toString().trimEnd()]);
+  const rows: EngineRow[] = [];
+  disk.states.open("state-1", (engine) => {
+    const all = engine.iterate({ start: Uint8Array.of(0), end: Uint8Array.of(0xff) });
+    rows.push(...all.next(1000));
+    all.close();
+  });
+  const found = [
+    text("identity.json"),
+    text("CURRENT"),
+    ...disk.files.list(`${member}/log`).map((name) => section(name, toHex(read(`log/${name}`)))),
+    ...rows.map(({ key, value }) => section(`row ${toHex(key).join("")}`, toHex(value))),
+    ...chunks.map((chunk, at) => section(`chunk ${at} of a snapshot`, toHex(chunk))),
+  ];
+  compare("disk.txt", found.join("\n"));
+});
+
+test("what nodes send to each other", () => {
+  const [member] = CONFIGURATION.members;
+  assert.ok(member !== undefined);
+  const { incarnation } = member;
+  const { hello } = new DialHandshake(
+    {
+      clusterId: CLUSTER,
+      self: direction.from,
+      incarnation,
+      secrets: [],
+      binding: () => new Uint8Array(0),
+      nonce: () => new Uint8Array(32).fill(1),
+    },
+    { peer: direction.to, incarnation, purpose: "messages" },
+  );
+  const bodies = messages.map((message) => {
+    const out = new SegmentWriter();
+    writePeerMessage(out, message);
+    const { type } = message.type === "raft" ? message.message : message;
+    return section(type, toHex(Buffer.concat(out.finish())));
+  });
+  const addresses = toHex(route(CLUSTER, direction.from, direction.to));
+  const found = [section("hello", toHex(hello)), section("addresses of a frame", addresses)];
+  compare("peers.txt", [...found, ...bodies].join("\n"));
+});

@@ -1,0 +1,60 @@
+/** Stopped before, in or after a write, started again: the end is that of the undisturbed run. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { draw } from "../../budget.test-kit.ts";
+import type { Kill, Moment } from "./operator-process.test-kit.ts";
+import { endState, run, runUndisturbed, Stage } from "./scenario.test-kit.ts";
+import { loseVolume, scenarios } from "./scenarios.test-kit.ts";
+
+/** Every crash point of a run. Only `addMember` has two parts, and so a middle. */
+function killsAround(writes: readonly string[]): readonly Kill[] {
+  return writes.flatMap((what, write) => {
+    const middle: readonly Moment[] = what.startsWith("addMember") ? ["middle"] : [];
+    return (["before", ...middle, "after"] as const).map((moment) => ({ write, moment }));
+  });
+}
+
+for (const [index, [name, steps]] of Object.entries(scenarios).entries()) {
+  test(`${name}: killed around a write, it ends as if nothing had happened`, async (t) => {
+    const undisturbed = await runUndisturbed(steps);
+    assert.equal(undisturbed.world.store.bootstraps, 1);
+    const wanted = endState(undisturbed.world);
+    // Most scenarios start with the same install, so each one draws from another offset.
+    const all = killsAround(undisturbed.writes);
+    const kills = draw([...all.slice(3 * index), ...all.slice(0, 3 * index)], 41);
+    for (const kill of kills) {
+      const { world, wasKilled } = await run(steps, { kill });
+      const { write, moment } = kill;
+      assert.ok(wasKilled, `write ${write} was not reached`);
+      const what = undisturbed.writes[write];
+      assert.deepEqual(endState(world), wanted, `killed ${moment} write ${write}, ${what}`);
+    }
+    t.diagnostic(`${undisturbed.writes.length} writes, ${kills.length} runs`);
+  });
+}
+
+/** One replacement a day is allowed, and two volumes are lost. @returns the writes until the end */
+async function loseTwo(kill: Kill | null): Promise<readonly string[]> {
+  const repair = { enabled: true, replaceAfterSeconds: 60, replacementsPerDayMax: 1 };
+  const stage = new Stage({ kill });
+  stage.world.create({ repair });
+  await stage.settle("install");
+  loseVolume(1)(stage.world);
+  await stage.settle("the first replacement");
+  loseVolume(2)(stage.world);
+  for (let pass = 0; pass < 40; pass += 1) await stage.pass();
+  assert.deepEqual(stage.world.store.replacements.length, 1, JSON.stringify(kill));
+  assert.equal(stage.world.cluster.status?.replacements?.length, 1);
+  return stage.writes;
+}
+
+test("the brake of repair holds, wherever in a replacement the operator is killed", async () => {
+  const writes = await loseTwo(null);
+  const removal = writes.findIndex((write) => write.startsWith("removeMember"));
+  assert.ok(removal > 0);
+  const crashPoints = [...writes.keys()].slice(removal - 2);
+  // The writes around the removal always run: that is where the brake could lose count.
+  for (const write of [...crashPoints.slice(0, 4), ...draw(crashPoints.slice(4), 4)]) {
+    await loseTwo({ write, moment: "after" });
+  }
+});

@@ -1,0 +1,71 @@
+/** That these tests can fail: planners with a fault are caught by them. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { type Action, type Observed, plan } from "../../../operator/src/model/index.ts";
+import type { Planner } from "../../../operator/src/reconcile/index.ts";
+import { run, Stage, type Step } from "./scenario.test-kit.ts";
+
+const install: Step = (world) => world.create();
+
+/** The planner without some of its actions. */
+const without =
+  (isLeftOut: (action: Action, observed: Observed) => boolean): Planner =>
+  (observed, defaults) => {
+    const planned = plan(observed, defaults);
+    const actions = planned.actions.filter((action) => !isLeftOut(action, observed));
+    return { ...planned, actions };
+  };
+
+test("a planner that leaves a learner which never joined is caught", async () => {
+  const faulty = without(
+    ({ type }, { cluster }) => type === "removeMember" && cluster.spec.replicas === 3,
+  );
+  const { writes } = await run([install]);
+  const write = writes.findIndex((what) => what.startsWith("addMember"));
+  const killed = run([install], { plan: faulty, kill: { write, moment: "middle" } });
+  await assert.rejects(killed, /does not settle|not deeply equal/);
+});
+
+test("a planner that forgets a child after a crash is caught", async () => {
+  const faulty = without(
+    (action, { secrets }) =>
+      action.type === "apply" && action.object.kind === "Service" && secrets.size > 0,
+  );
+  const killed = run([install], { plan: faulty, kill: { write: 2, moment: "after" } });
+  await assert.rejects(killed, /does not settle/);
+});
+
+test("a planner that makes the store whenever the first node is blank is caught", async () => {
+  const eager: Planner = (observed, defaults) => {
+    const planned = plan(observed, defaults);
+    const first = observed.nodes.find(({ pod }) => pod === "demo-0");
+    const isBlank = first?.type === "answered" && first.phase === "blank";
+    const kube = planned.actions.filter(({ type }) => type === "apply");
+    return isBlank
+      ? { ...planned, actions: [...kube, { type: "bootstrap", pod: "demo-0" }] }
+      : planned;
+  };
+  const stage = new Stage({ plan: eager });
+  install(stage.world);
+  await stage.settle("install");
+  stage.world.loseData();
+  await assert.rejects(async () => {
+    for (let pass = 0; pass < 20; pass += 1) await stage.pass();
+  }, /bootstrapped twice/);
+});
+
+test("a planner that removes a member which clients still reach is caught", async () => {
+  const hasty: Planner = (observed, defaults) => {
+    const planned = plan(observed, defaults);
+    const actions = planned.actions.map((action): Action => {
+      if (action.type !== "drainNode") return action;
+      const node = observed.nodes.find(({ pod }) => pod === action.pod);
+      const nodeId = (node?.type === "answered" ? node.status?.node.id : undefined) ?? 0;
+      const { pod: member, why } = action;
+      return { type: "removeMember", member, nodeId, why, isReplacement: false };
+    });
+    return { ...planned, actions };
+  };
+  const shrink: Step = (world) => world.editSpec({ replicas: 1 });
+  await assert.rejects(run([install, shrink], { plan: hasty }), /while the Service sends clients/);
+});

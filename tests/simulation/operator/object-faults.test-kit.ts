@@ -1,0 +1,69 @@
+/** What people, quotas and policy engines do to the Kubernetes objects of a cluster. */
+import type { KubeObject } from "../../../operator/src/model/index.ts";
+import type { World } from "../../../operator/testing/model/plan/world.ts";
+import type { Random } from "../../../operator/testing/model/plan/world-random.ts";
+import { mutate } from "./scenarios.test-kit.ts";
+
+type Fault = (world: World, random: Random) => void;
+
+const generated = [
+  { name: "demo-auth", key: "jwt-secret" },
+  { name: "demo-keyring", key: "key-ring.json" },
+  { name: "demo-peer", key: "peer-secret" },
+];
+
+/** `kubectl delete`: of a StatefulSet with its pods left alone. */
+const deleteChild: Fault = (world, random) => {
+  const keys = [...world.children.keys()];
+  if (keys.length > 0) world.deleteChild(random.pick(keys));
+};
+
+const deleteSecret: Fault = ({ secrets }, random) =>
+  void secrets.delete(random.pick(generated).name);
+
+const forbidden = ["Service", "NetworkPolicy", "PodDisruptionBudget", "ConfigMap", "StatefulSet"];
+
+const forbid: Fault = (world, random) => {
+  const kind = random.pick(forbidden);
+  world.forbid = (object: KubeObject) => (object.kind === kind ? "exceeded quota" : null);
+};
+
+const allow: Fault = (world) => {
+  world.forbid = () => null;
+  world.replacementFault = null;
+};
+
+const forbidReplacement: Fault = (world) => {
+  world.replacementFault = "exceeded quota: count/statefulsets.apps=1";
+};
+
+const installWebhook: Fault = (world) => mutate(world);
+
+const removeWebhook: Fault = (world) => {
+  world.webhook = (object) => object;
+};
+
+const faults: readonly Fault[] = [
+  ...[deleteChild, deleteChild, deleteSecret, forbid, allow, forbidReplacement],
+  ...[installWebhook, removeWebhook],
+];
+
+export const disturb = (world: World, random: Random): void => random.pick(faults)(world, random);
+
+/** Quotas are raised, webhooks are gone, and lost Secrets are put back as the messages advise. */
+export function repairObjects(world: World, random: Random): void {
+  allow(world, random);
+  removeWebhook(world, random);
+  // Without a volume, the operator makes them anew.
+  if (world.kubernetes.claims.length === 0) return;
+  for (const { name, key } of generated) {
+    if (world.secrets.has(name)) continue;
+    world.secrets.set(name, {
+      name,
+      uid: `${name}-back`,
+      keys: [key],
+      isOwned: false,
+      fault: null,
+    });
+  }
+}

@@ -1,0 +1,219 @@
+/**
+ * The operator's process over the model: its ports count every write, may be killed right before,
+ * after or in the middle of one (from then on nothing it does has any effect), and its caches may
+ * be late, each kind by itself, as if events were lost until the next list.
+ */
+import { MutationMemory } from "../../../operator/src/kube/cache/mutation-memory.ts";
+import type { KVCluster, OperatorDefaults } from "../../../operator/src/model/index.ts";
+import { childKey, plan } from "../../../operator/src/model/index.ts";
+import {
+  type KubePort,
+  type KubeView,
+  type MembersPort,
+  type Planner,
+  type ReadMode,
+  type ReconcileResult,
+  reconcile,
+  type StoreAccess,
+} from "../../../operator/src/reconcile/index.ts";
+import type { World } from "../../../operator/testing/model/plan/world.ts";
+import { SimKubeError } from "../../../operator/testing/model/plan/world-error.ts";
+import type { Random } from "../../../operator/testing/model/plan/world-random.ts";
+
+/** Where in a write the process is killed. `middle`: a member is added and has not joined. */
+export type Moment = "before" | "middle" | "after";
+
+export interface Kill {
+  /** Number of the write, from 0. */
+  readonly write: number;
+  readonly moment: Moment;
+}
+
+export interface ProcessOptions {
+  readonly kill?: Kill | null;
+  /** Caches are behind by up to so many looks. */
+  readonly lateBy?: number;
+  readonly random?: Random;
+  readonly plan?: Planner;
+  readonly operatorClass?: string;
+}
+
+/** Everything at one moment. A cache shows an older one. */
+interface Snapshot {
+  readonly cluster: KVCluster | null;
+  readonly view: Omit<KubeView, "cluster">;
+}
+
+const defaults: OperatorDefaults = {
+  image: "kv:1",
+  operatorNamespace: "kvcluster-system",
+  operatorLabels: { "app.kubernetes.io/name": "kvcluster-operator" },
+  runbookBaseUrl: "",
+};
+
+const key = { namespace: "test", name: "demo" };
+
+/** A killed process never hears of anything again. */
+const never = (): Promise<never> => new Promise(() => {});
+
+export class OperatorProcess {
+  readonly writes: string[] = [];
+  readonly #world: World;
+  readonly #options: ProcessOptions;
+  readonly #history: Snapshot[] = [];
+  /** By kind of cache: how many snapshots it has seen. It never goes back. */
+  readonly #seen = new Map<string, number>();
+  #taken = 0;
+  readonly #mutations = new MutationMemory();
+  readonly #killed = Promise.withResolvers<"killed">();
+  isKilled = false;
+
+  constructor(world: World, options: ProcessOptions = {}) {
+    this.#world = world;
+    this.#options = options;
+    this.#remember();
+  }
+
+  /** One pass, or as much of it as the process lives through. */
+  async pass(): Promise<ReconcileResult | "killed"> {
+    this.#remember();
+    const parts = {
+      kube: this.#kube(),
+      members: this.#members(),
+      clock: { now: () => this.#world.now + this.#world.clockErrorMs },
+      plan: this.#options.plan ?? plan,
+      operatorClass: this.#options.operatorClass ?? "kvcluster-system/kvcluster-operator",
+      defaults,
+    };
+    return await Promise.race([this.#killed.promise, reconcile(parts, key)]);
+  }
+
+  #snapshot(): Snapshot {
+    return { cluster: this.#world.findCluster(), view: this.#world.view() };
+  }
+
+  #remember(): void {
+    this.#history.push(this.#snapshot());
+    this.#taken += 1;
+    const kept = (this.#options.lateBy ?? 0) + 1;
+    while (this.#history.length > kept) this.#history.shift();
+  }
+
+  /** What the cache of one kind shows: never older than before, at worst `lateBy` behind. */
+  #cached(kind: string): Snapshot {
+    const { lateBy = 0, random } = this.#options;
+    // Half of the time nothing has arrived for as long as may be: an event was lost.
+    const behind = random === undefined || random.chance(0.5) ? lateBy : random.below(lateBy + 1);
+    const at = Math.max(this.#seen.get(kind) ?? 0, this.#taken - 1 - behind);
+    this.#seen.set(kind, at);
+    const oldest = this.#taken - this.#history.length;
+    return this.#history[Math.max(0, at - oldest)] ?? this.#snapshot();
+  }
+
+  /** Carries a write out, unless the process is killed before it. */
+  async #write<T>(what: string, act: () => T, half: () => void = () => {}): Promise<T> {
+    if (this.isKilled) return await never();
+    const number = this.writes.length;
+    this.writes.push(what);
+    const { kill } = this.#options;
+    const moment = kill?.write === number ? kill.moment : null;
+    if (moment === "before") return await this.#die();
+    if (moment === "middle") half();
+    if (moment === "middle") return await this.#die();
+    try {
+      return act();
+    } finally {
+      if (moment === "after") await this.#die();
+    }
+  }
+
+  #die(): Promise<never> {
+    this.isKilled = true;
+    this.#killed.resolve("killed");
+    return never();
+  }
+
+  #kube(): KubePort {
+    const world = this.#world;
+    return {
+      cluster: async (_key, mode = "cached") =>
+        mode === "fresh" ? world.findCluster() : this.#cached("clusters").cluster,
+      look: async (cluster, mode = "cached") => ({ cluster, ...this.#look(mode) }),
+      adminSecret: async () => (world.secrets.has("demo-auth") ? new Uint8Array(32) : null),
+      recordEvent: async () => {},
+      execute: (cluster, action) =>
+        this.#write(`${action.type} ${nameOf(action)}`, () => {
+          if (world.findCluster()?.metadata.uid !== cluster.metadata.uid) {
+            throw new SimKubeError("notFound", "the owner is gone");
+          }
+          world.execute(action);
+          if (action.type !== "apply") return;
+          const stored = world.children.get(childKey(action.object)) ?? action.object;
+          this.#mutations.note(cluster.metadata, action.object, stored);
+        }),
+      writeStatus: (cluster, status) =>
+        this.#write("status", () => {
+          if (world.writeStatus(cluster, status)) return;
+          throw new SimKubeError("conflict", "the object has been modified");
+        }),
+    };
+  }
+
+  #look(mode: ReadMode): Omit<KubeView, "cluster"> {
+    const mutations = this.#mutations.of(key);
+    if (mode === "fresh") return { ...this.#world.view(), mutations };
+    const { secrets, strangers, configMaps, issuer, capabilities, certificates } =
+      this.#world.view();
+    return {
+      ...(certificates === undefined ? {} : { certificates }),
+      secrets,
+      // Claims are looked for on a fresh read only.
+      strangers: new Set([...strangers].filter((key) => key.startsWith("Secret/"))),
+      configMaps,
+      issuer,
+      capabilities,
+      mutations,
+      children: this.#cached("children").view.children,
+      statefulSet: this.#cached("children").view.statefulSet,
+      pods: this.#cached("pods").view.pods,
+      rejectedPods: this.#cached("pods").view.rejectedPods,
+      claims: this.#cached("claims").view.claims,
+      restorePod: this.#cached("pods").view.restorePod,
+      restores: this.#cached("restores").view.restores,
+      recoveryPods: this.#cached("pods").view.recoveryPods,
+    };
+  }
+
+  #members(): MembersPort {
+    const world = this.#world;
+    return {
+      survey: async (_cluster, { pods }) => world.nodes.survey(pods, 0),
+      execute: (_cluster, action) =>
+        this.#write(
+          `${action.type} ${nameOf(action)}`,
+          () => {
+            world.execute(action);
+            const { clusterId } = world.store;
+            return action.type === "bootstrap" && clusterId !== null
+              ? { type: "bootstrapped" as const, clusterId }
+              : { type: "done" as const };
+          },
+          () => {
+            if (action.type === "addMember") world.store.addLearner(action.pod);
+          },
+        ),
+      confirmMembers: async (_cluster: unknown, _access: StoreAccess) => {
+        if (world.store.leader === null) throw new SimKubeError("unavailable", "no leader");
+        return new Set(world.store.members.map(({ name }) => name));
+      },
+      forget: () => {},
+    };
+  }
+}
+
+function nameOf(action: object): string {
+  const { pod, member, claim, name, object } = action as Record<string, unknown>;
+  const ofObject = object as { kind: string; metadata: { name: string } } | undefined;
+  const kind = ofObject === undefined ? "" : `${ofObject.kind}/${ofObject.metadata.name}`;
+  return String(pod ?? member ?? claim ?? name ?? kind);
+}

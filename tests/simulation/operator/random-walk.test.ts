@@ -1,0 +1,96 @@
+/**
+ * Whole operators in random worlds. Users change their minds, machines and volumes fail, people
+ * delete objects, quotas forbid them, webhooks change them, caches are late, clocks jump and the
+ * operator is killed. Whatever came before, the end is that of the last spec.
+ */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { KVClusterSpec } from "../../../operator/src/model/index.ts";
+import { makeSpec } from "../../../operator/testing/model/plan/plan.ts";
+import {
+  accidents,
+  repairMachines,
+  strike,
+} from "../../../operator/testing/model/plan/world-faults.ts";
+import { createRandom, type Random } from "../../../operator/testing/model/plan/world-random.ts";
+import { seed as firstSeed, isLong } from "../../budget.test-kit.ts";
+import { disturb, repairObjects } from "./object-faults.test-kit.ts";
+import type { Kill } from "./operator-process.test-kit.ts";
+import { endState, run, Stage } from "./scenario.test-kit.ts";
+
+/** `SEED=17 WALKS=1 node …` replays one walk. */
+const walks = Number(process.env["WALKS"] || (isLong ? 300 : 8));
+const seeds = Array.from({ length: walks }, (_, i) => firstSeed + i);
+const EDITS = 6;
+/** Some don't start, until the next edit. */
+const IMAGES = ["kv:1", "kv:2", "kv:3", "kv:1", "kv:2", "broken:1", "huge:1", "mute:1"];
+
+const enabled = (random: Random): { enabled: boolean; labels: Record<string, string> } => ({
+  enabled: random.chance(0.5),
+  labels: {},
+});
+
+/** Any legal spec of this cluster; the image stands in it, because a cluster keeps the last one. */
+function randomSpec(random: Random): KVClusterSpec {
+  const whenDeleted = random.pick(["Retain", "Delete"] as const);
+  return makeSpec({
+    replicas: random.below(6),
+    image: random.pick(IMAGES),
+    repair: { enabled: true, replaceAfterSeconds: 60, replacementsPerDayMax: 100 },
+    storage: { size: "1Gi", retention: { whenDeleted, whenScaled: "Delete" } },
+    resources: random.chance(0.5) ? {} : { limits: { memory: `${256 + random.below(4)}Mi` } },
+    logLevel: random.pick(["info", "debug"] as const),
+    service: {
+      type: random.pick(["ClusterIP", "NodePort"] as const),
+      allowPlainHttp: true,
+      annotations: random.chance(0.5) ? { team: "shop" } : {},
+      labels: {},
+    },
+    networkPolicy: { enabled: random.chance(0.5), clients: [] },
+    monitoring: {
+      serviceMonitor: { ...enabled(random), interval: "30s" },
+      prometheusRule: enabled(random),
+      dashboard: enabled(random),
+    },
+    updatePolicy: { pause: random.chance(0.2) },
+    paused: random.chance(0.1),
+  });
+}
+
+const lastSpec = (random: Random): KVClusterSpec => ({
+  ...randomSpec(random),
+  // A single node whose claim was deleted can't be replaced.
+  replicas: 2 + random.below(4),
+  image: "kv:4",
+  updatePolicy: { pause: false },
+  paused: false,
+});
+
+const randomKill = (random: Random): Kill | null =>
+  random.chance(0.15)
+    ? { write: random.below(4), moment: random.pick(["before", "middle", "after"] as const) }
+    : null;
+
+test("after any walk the cluster is that of a fresh install of the last spec", async () => {
+  for (const seed of seeds) {
+    const random = createRandom(seed);
+    const stage = new Stage({ lateBy: random.below(6), seed });
+    stage.world.create(randomSpec(random));
+    for (let edit = 0; edit < EDITS; edit += 1) {
+      const passes = random.below(12);
+      for (let pass = 0; pass < passes; pass += 1) {
+        if (random.chance(0.1)) strike(stage.world, accidents);
+        if (random.chance(0.1)) disturb(stage.world, random);
+        await stage.pass(randomKill(random));
+      }
+      stage.world.editSpec(randomSpec(random));
+    }
+    const spec = lastSpec(random);
+    repairMachines(stage.world);
+    repairObjects(stage.world, random);
+    stage.world.editSpec(spec);
+    await stage.settle(`walk ${seed}`);
+    const fresh = await run([(world) => world.create(spec)]);
+    assert.deepEqual(endState(stage.world), endState(fresh.world), `walk ${seed}`);
+  }
+});

@@ -1,0 +1,446 @@
+/** Recovery from a lost quorum with a KVRestore, in the simulated world. */
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import { conditionOf, type KVClusterSpec } from "../../../operator/src/model/index.ts";
+import { restoreReasons } from "../../../operator/src/model/plan/recovery/requests.ts";
+import type { World } from "../../../operator/testing/model/plan/world.ts";
+import { draw, seed } from "../../budget.test-kit.ts";
+import { endState, type RunOptions, Stage } from "./scenario.test-kit.ts";
+import { loseVolume } from "./scenarios.test-kit.ts";
+
+async function install(
+  options: RunOptions = {},
+  spec: Partial<KVClusterSpec> = {},
+): Promise<Stage> {
+  const stage = new Stage(options);
+  stage.world.create(spec);
+  await stage.settle("install");
+  return stage;
+}
+
+async function passes(stage: Stage, count: number): Promise<void> {
+  for (let pass = 0; pass < count; pass += 1) await stage.pass();
+}
+
+async function until(stage: Stage, isDone: (world: World) => boolean): Promise<void> {
+  for (let pass = 0; !isDone(stage.world); pass += 1) {
+    assert.ok(pass < 200, JSON.stringify(stage.world.recovery.restores, null, 1));
+    await stage.pass();
+  }
+}
+
+async function lose(stage: Stage, ...ordinals: readonly number[]): Promise<void> {
+  stage.world.mayLoseData = true;
+  for (const ordinal of ordinals) loseVolume(ordinal)(stage.world);
+  await passes(stage, 12);
+}
+
+/** `PHASE REASON` of a KVRestore. */
+function stateOf({ recovery }: World, name?: string): string {
+  const { phase, conditions = [] } = recovery.get(name).status ?? {};
+  return `${phase} ${conditions[0]?.reason}`;
+}
+
+const isRecovered = (world: World): boolean => stateOf(world) === "Succeeded Recovered";
+const messageOf = ({ recovery }: World): string =>
+  recovery.get().status?.conditions?.[0]?.message ?? "";
+const claimsOf = (world: World): readonly string[] =>
+  world
+    .view()
+    .claims.map(({ name, isSuperseded }) => `${name}${isSuperseded ? " superseded" : ""}`)
+    .toSorted();
+
+function assertReady({ cluster, store }: World): void {
+  assert.equal(conditionOf(cluster.status, "Ready")?.status, "True");
+  assert.equal(cluster.status?.clusterId, store.clusterId);
+  assert.equal(store.voters().length, cluster.spec.replicas);
+}
+
+async function loseTwoAndRecover(
+  options: RunOptions = {},
+): Promise<{ stage: Stage; from: number }> {
+  const stage = await install(options);
+  await lose(stage, 0, 1);
+  const from = stage.writes.length;
+  stage.world.recovery.request();
+  await until(stage, isRecovered);
+  await stage.settle("the recovery");
+  return { stage, from };
+}
+
+test("the survivor's data becomes a new cluster, and the old volumes are kept", async () => {
+  const stage = await install();
+  const { world } = stage;
+  const before = world.store.clusterId;
+  await lose(stage, 0, 1);
+  const survivor = structuredClone(world.kubernetes.claimAt(2));
+  world.recovery.request();
+  await until(stage, () => stateOf(world) === "Running Salvaging");
+  await stage.pass();
+  assert.equal(conditionOf(world.cluster.status, "Available")?.reason, "Recovering");
+  assert.equal(conditionOf(world.cluster.status, "Progressing")?.reason, "Recovering");
+  assert.equal(conditionOf(world.cluster.status, "Degraded")?.reason, "Recovering");
+  await until(stage, isRecovered);
+  await stage.settle("the recovery");
+  assertReady(world);
+  const { source, clusterId, keys, volumes = [] } = world.recovery.get().status ?? {};
+  assert.deepEqual([source, clusterId, keys], ["demo-2", world.store.clusterId, 1]);
+  assert.deepEqual(
+    volumes.map(({ state }) => state),
+    ["Blank", "Blank", "Intact"],
+  );
+  assert.notEqual(clusterId, before);
+  assert.equal(world.cluster.status?.recoveredFrom, before);
+  assert.deepEqual(claimsOf(world), [
+    ...[0, 1, 2].map((ordinal) => `data-demo-${ordinal} superseded`),
+    ...[0, 1, 2].map((ordinal) => `data2-demo-${ordinal}`),
+  ]);
+  const kept = world.kubernetes.inactiveClaims.find(({ uid }) => uid === survivor?.uid);
+  assert.deepEqual(kept?.disk, survivor?.disk);
+  assert.deepEqual(world.recovery.pods, []);
+});
+
+test("killed around any write, the operator ends the same recovery", async () => {
+  const { stage, from } = await loseTwoAndRecover();
+  const wanted = endState(stage.world);
+  const all = [...stage.writes.keys()]
+    .slice(from)
+    .flatMap((write) => (["before", "after"] as const).map((moment) => ({ write, moment })));
+  // The writes around the commit always run.
+  const commit = stage.writes.findIndex((write) => write.startsWith("commitRecovery"));
+  const isClose = ({ write }: { write: number }): boolean => write >= commit && write < commit + 4;
+  for (const kill of [...all.filter(isClose), ...draw(all, 11)]) {
+    const { world, wasKilled } = (await loseTwoAndRecover({ kill })).stage;
+    const what = `killed ${kill.moment} ${stage.writes[kill.write]}`;
+    assert.ok(wasKilled, what);
+    assert.deepEqual(endState(world), wanted, what);
+    assert.equal(world.recovery.commits, 1, what);
+  }
+});
+
+test("late caches change nothing but the time that it takes", async () => {
+  const wanted = endState((await loseTwoAndRecover()).stage.world);
+  for (const offset of [0, 1, 2]) {
+    const { stage } = await loseTwoAndRecover({ lateBy: 8, seed: seed + offset });
+    assert.deepEqual(endState(stage.world), wanted, `seed ${seed + offset}`);
+  }
+});
+
+for (const best of [1, 3]) {
+  test(`the most advanced of two survivors is used: demo-${best}`, async () => {
+    const stage = await install({}, { replicas: 5 });
+    await lose(stage, 0, 2, 4);
+    const { disk } = stage.world.kubernetes.claimAt(best) ?? {};
+    assert.ok(disk);
+    disk.matchIndex += 1;
+    stage.world.recovery.request();
+    await until(stage, isRecovered);
+    assert.equal(stage.world.recovery.get().status?.source, `demo-${best}`);
+  });
+}
+
+test("a request beside a quorum fails, and doesn't run in a later outage", async () => {
+  const stage = await install();
+  const { world } = stage;
+  await lose(stage, 0);
+  world.recovery.request();
+  await passes(stage, 2);
+  assert.equal(stateOf(world), "Failed QuorumAvailable");
+  await lose(stage, 1);
+  assert.equal(stateOf(world), "Failed QuorumAvailable");
+  assert.equal(world.kubernetes.statefulSet?.replicas, 3);
+});
+
+test("a request for another ID, a second one and a repeated one change nothing", async () => {
+  const stage = await install();
+  const { world } = stage;
+  await lose(stage, 0, 1);
+  const clusterId = world.store.clusterId ?? "";
+  world.recovery.request("other", { clusterId: "f".repeat(32) });
+  world.recovery.request();
+  world.recovery.request("second");
+  await until(stage, isRecovered);
+  await stage.settle("the recovery");
+  assert.equal(stateOf(world, "other"), "Failed ClusterIdMismatch");
+  assert.equal(stateOf(world, "second"), "Failed AnotherRestoreRunning");
+  // A GitOps tool creates it again during the next outage.
+  await lose(stage, 0, 1);
+  world.recovery.cancel();
+  world.recovery.request("recovery", { clusterId });
+  await passes(stage, 30);
+  assert.equal(world.recovery.commits, 1);
+  assert.equal(world.kubernetes.pods.length, 3);
+  world.recovery.request("next");
+  await until(stage, () => stateOf(world, "next") === "Succeeded Recovered");
+  await stage.settle("the second recovery");
+  assertReady(world);
+  assert.equal(world.cluster.status?.volumeGeneration, 3);
+});
+
+test("deleting the request at any point cancels the recovery or lets it finish", async () => {
+  const outcomes = new Set<number>();
+  for (const after of draw([...Array(24).keys()], 3)) {
+    const stage = await install();
+    const { world } = stage;
+    await lose(stage, 0, 1);
+    world.recovery.request();
+    await passes(stage, after);
+    world.recovery.cancel();
+    await passes(stage, 60);
+    const { commits, pods } = world.recovery;
+    outcomes.add(commits);
+    assert.deepEqual([pods, world.kubernetes.pods.length], [[], 3]);
+    assert.equal(claimsOf(world).length, 3 + 3 * commits);
+    if (commits === 1) assertReady(world);
+    else assert.equal(world.cluster.status?.volumeGeneration, undefined);
+  }
+  assert.deepEqual([...outcomes], [0, 1]);
+});
+
+test("a volume on a machine that is gone is awaited until it is skipped", async () => {
+  const stage = await install();
+  const { world } = stage;
+  const { kubernetes } = world;
+  const [claim, machine = ""] = [kubernetes.claimAt(1), kubernetes.podAt(1)?.nodeName ?? ""];
+  assert.ok(claim);
+  claim.nodeName = machine;
+  kubernetes.nodes.set(machine, world.now);
+  await lose(stage, 0);
+  world.recovery.request();
+  await passes(stage, 40);
+  assert.equal(stateOf(world), "Running Inspecting");
+  assert.match(messageOf(world), /Unschedulable.*add demo-1 to spec\.salvage\.skipMembers/);
+  world.recovery.skip(["demo-1"]);
+  await until(stage, isRecovered);
+  await stage.settle("the recovery");
+  assertReady(world);
+});
+
+test("a log that can't be replayed stalls the recovery until its member is skipped", async () => {
+  const stage = await install({}, { replicas: 5 });
+  const { world } = stage;
+  await lose(stage, 0, 1, 2);
+  world.recovery.unreplayable.add("data-demo-3");
+  world.recovery.request();
+  await passes(stage, 30);
+  assert.equal(world.recovery.get().status?.conditions?.[1]?.status, "True");
+  assert.match(messageOf(world), /demo-3-salvage failed: the log is damaged/);
+  assert.equal(conditionOf(world.cluster.status, "Progressing")?.status, "False");
+  world.recovery.skip(["demo-3"]);
+  await until(stage, isRecovered);
+  await stage.settle("the recovery");
+  assertReady(world);
+  assert.equal(world.recovery.get().status?.source, "demo-4");
+});
+
+test("without a usable volume the request fails, and the nodes start again", async () => {
+  const stage = await install();
+  const { world } = stage;
+  const { disk } = world.kubernetes.claimAt(2) ?? {};
+  assert.ok(disk);
+  disk.isCorrupt = true;
+  await lose(stage, 0, 1);
+  world.recovery.request();
+  await passes(stage, 40);
+  assert.equal(stateOf(world), "Failed NoSurvivor");
+  assert.deepEqual([world.kubernetes.pods.length, world.recovery.pods], [3, []]);
+});
+
+test("no node stops while its pod holds the only copy of its data or of the keys", async () => {
+  const hazards: readonly (readonly [RegExp, (world: World) => void])[] = [
+    [/demo-keyring/, ({ secrets }) => void secrets.delete("demo-keyring")],
+    [/data-demo-2 was deleted/, (w) => Object.assign(w.kubernetes.claimAt(2) ?? {}, deleted)],
+  ];
+  const deleted = { isDeleting: true };
+  for (const [message, cause] of hazards) {
+    const stage = await install();
+    const { world } = stage;
+    await lose(stage, 0, 1);
+    cause(world);
+    world.recovery.request();
+    await passes(stage, 20);
+    assert.equal(stateOf(world), "Pending UnsafeToStop");
+    assert.match(messageOf(world), message);
+    assert.equal(world.kubernetes.podAt(2)?.deletingUntil, null);
+  }
+});
+
+test("a recreated KVCluster uses the recovered volumes, never the superseded ones", async () => {
+  const { stage } = await loseTwoAndRecover();
+  const { world } = stage;
+  const { clusterId } = world.store;
+  world.delete();
+  await stage.settle("the deletion");
+  world.create();
+  await stage.settle("the recreation");
+  assertReady(world);
+  assert.equal(world.cluster.status?.clusterId, clusterId);
+  world.delete();
+  await stage.settle("the second deletion");
+  world.kubernetes.claims = [];
+  world.create();
+  await until(stage, ({ kubernetes }) => kubernetes.claims.length > 0);
+  assert.equal(world.kubernetes.claimAt(0)?.name, "data2-demo-0");
+});
+
+test("a request older than the KVCluster's status doesn't run while nodes start", async () => {
+  const stage = await install();
+  const { world } = stage;
+  const clusterId = world.store.clusterId ?? "";
+  world.delete();
+  await stage.settle("the deletion");
+  // A namespace is restored from a backup, without statuses, and one node starts first.
+  world.kubernetes.podsMax = 1;
+  world.create();
+  world.recovery.request("recovery", { clusterId });
+  await passes(stage, 30);
+  assert.equal(stateOf(world), "Failed ClusterIdMismatch");
+  assert.equal(world.recovery.commits, 0);
+});
+
+test("a request beside ready nodes that reject the operator never runs", async () => {
+  const stage = await install();
+  const { world } = stage;
+  world.nodes.rejectsOperator = true;
+  world.recovery.request();
+  await passes(stage, 3);
+  assert.equal(stateOf(world), "Pending WaitingForCluster");
+  world.tick(300_000);
+  await passes(stage, 2);
+  assert.equal(stateOf(world), "Failed QuorumAvailable");
+  assert.equal(world.kubernetes.statefulSet?.replicas, 3);
+});
+
+test("an accepted request doesn't stop a quorum that returned during a pause", async () => {
+  const stage = await install();
+  const { world } = stage;
+  const { kubernetes } = world;
+  const machines = [0, 1].map((ordinal) => kubernetes.podAt(ordinal)?.nodeName ?? "");
+  for (const machine of machines) kubernetes.nodes.set(machine, world.now);
+  await passes(stage, 6);
+  world.recovery.request();
+  await until(stage, () => stateOf(world) === "Running Stopping");
+  world.editSpec({ paused: true });
+  for (const machine of machines) kubernetes.nodes.set(machine, null);
+  await until(stage, () => kubernetes.pods.every(({ isReady }) => isReady));
+  world.editSpec({ paused: false });
+  await passes(stage, 3);
+  assert.equal(stateOf(world), "Failed QuorumAvailable");
+  assert.equal(kubernetes.statefulSet?.generation, 1);
+});
+
+test("the volume that a scale-down left long ago is no survivor", async () => {
+  const retention = { whenDeleted: "Retain", whenScaled: "Retain" } as const;
+  const stage = await install({}, { replicas: 5, storage: { size: "1Gi", retention } });
+  const { world } = stage;
+  world.editSpec({ replicas: 3 });
+  await stage.settle("the scale-down");
+  await lose(stage, 0, 1, 2);
+  world.recovery.request();
+  await passes(stage, 30);
+  assert.equal(stateOf(world), "Failed NoSurvivor");
+  assert.match(messageOf(world), /demo-3, demo-4 .*no longer members/);
+});
+
+test("old members that somebody starts around the commit are stopped", async () => {
+  const stage = await install();
+  const { world } = stage;
+  const { kubernetes } = world;
+  await lose(stage, 0, 1);
+  world.recovery.request();
+  await until(stage, () => world.recovery.commits === 1);
+  Object.assign(kubernetes.statefulSet ?? {}, { replicas: 3 });
+  world.tick();
+  const old = kubernetes.pods.map(({ uid }) => uid);
+  assert.equal(old.length, 3);
+  await until(stage, isRecovered);
+  assert.ok(kubernetes.pods.every(({ uid }) => !old.includes(uid)));
+});
+
+test("a recovery continues when the machine of its own pod dies", async () => {
+  const stage = await install();
+  const { world } = stage;
+  await lose(stage, 0, 1);
+  world.recovery.request();
+  await until(stage, ({ recovery }) => recovery.pods.some(({ target }) => target !== null));
+  world.recovery.loseMachines();
+  await until(stage, isRecovered);
+});
+
+test("a recovery says so when a quota rejects its volume claim", async () => {
+  const stage = await install();
+  const { world } = stage;
+  await lose(stage, 0, 1);
+  world.forbid = ({ kind }) => (kind === "PersistentVolumeClaim" ? "exceeded quota" : null);
+  world.recovery.request();
+  await passes(stage, 20);
+  assert.match(messageOf(world), /waiting for pod demo-2-salvage to be created.*KVCluster/);
+  world.forbid = () => null;
+  await until(stage, isRecovered);
+});
+
+test("a finished request applied again succeeds, in an outage or a new KVCluster", async () => {
+  const { stage } = await loseTwoAndRecover();
+  const { world } = stage;
+  const { salvage } = world.recovery.get().spec;
+  world.delete();
+  await stage.settle("the deletion");
+  world.create();
+  world.recovery.request("recovery", salvage);
+  await stage.settle("the recreation");
+  assert.equal(stateOf(world), "Succeeded Recovered");
+  // If it stayed Running, `kubectl kv recover` would follow it instead of creating another.
+  await lose(stage, 0, 1);
+  world.recovery.request("recovery", salvage);
+  await passes(stage, 2);
+  assert.equal(stateOf(world), "Succeeded Recovered");
+});
+
+test("losing the new volume before its node starts stalls the request", async () => {
+  const stage = await install();
+  const { world } = stage;
+  await lose(stage, 0, 1);
+  world.recovery.request();
+  await until(stage, ({ kubernetes }) => kubernetes.volumeGeneration === 2);
+  await lose(stage, 0);
+  assert.equal(world.recovery.get().status?.conditions?.[1]?.status, "True");
+  assert.match(messageOf(world), /demo-0 is blank.*old volume claims/);
+});
+
+test("a recovery during a move to another class needs no extra member afterwards", async () => {
+  const stage = await install();
+  const { world } = stage;
+  world.editSpec({ storage: { ...world.cluster.spec.storage, storageClassName: "fast" } });
+  await until(stage, ({ store }) => store.voters().length === 4);
+  await lose(stage, 0, 1, 3);
+  world.recovery.request();
+  await until(stage, isRecovered);
+  assert.equal(world.kubernetes.statefulSet?.replicas, 3);
+  assert.equal(conditionOf(world.cluster.status, "Stalled")?.status, "False");
+  await stage.settle("the recovery");
+  assertReady(world);
+});
+
+test("a recovery continues once a storage class that provisions nothing is corrected", async () => {
+  const stage = await install();
+  const { world } = stage;
+  const { storage } = world.cluster.spec;
+  await lose(stage, 0, 1);
+  world.editSpec({ storage: { ...storage, storageClassName: "missing" } });
+  world.recovery.request();
+  await passes(stage, 25);
+  assert.match(messageOf(world), /demo-2-salvage can't start.*unbound/);
+  world.editSpec({ storage });
+  await until(stage, isRecovered);
+});
+
+test("the documentation explains every reason of a KVRestore", () => {
+  const page = readFileSync(
+    join(import.meta.dirname, "../../../docs/operations/recovery.md"),
+    "utf8",
+  );
+  const documented = [...page.matchAll(/^\| \w+ \| `(\w+)` \|/gm)].map(([, reason]) => reason);
+  assert.deepEqual(documented.toSorted(), restoreReasons.toSorted());
+});

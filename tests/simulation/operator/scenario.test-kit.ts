@@ -1,0 +1,155 @@
+/** Scripts of what users and machines do, run until all is quiet, and what is left at the end. */
+import assert from "node:assert/strict";
+import type { KVCluster } from "../../../operator/src/model/index.ts";
+import type { Planner, ReconcileResult } from "../../../operator/src/reconcile/index.ts";
+import { World } from "../../../operator/testing/model/plan/world.ts";
+import { createRandom } from "../../../operator/testing/model/plan/world-random.ts";
+import { type Kill, OperatorProcess, type ProcessOptions } from "./operator-process.test-kit.ts";
+
+/** One thing that happens; the cluster settles after it. */
+export type Step = (world: World) => void;
+
+export interface RunOptions {
+  readonly kill?: Kill | null;
+  readonly lateBy?: number;
+  /** Of the caches' lateness. */
+  readonly seed?: number;
+  readonly worldSeed?: number;
+  readonly plan?: Planner;
+}
+
+export interface Run {
+  readonly world: World;
+  /** Every write that the operator made, in order. */
+  readonly writes: readonly string[];
+  readonly wasKilled: boolean;
+}
+
+/** A pod takes some to end and to start again, and nothing is written meanwhile. */
+const QUIET_PASSES = 8;
+const PASSES_MAX = 600;
+
+/** A world and the operator in it: a killed process is started again, fresh. */
+export class Stage {
+  readonly world: World;
+  wasKilled = false;
+  readonly #options: ProcessOptions;
+  readonly #lateBy: number;
+  readonly #writes: string[] = [];
+  #process: OperatorProcess;
+
+  constructor({ kill = null, lateBy = 0, seed = 11, worldSeed = 7, plan }: RunOptions = {}) {
+    this.world = new World(worldSeed);
+    const random = createRandom(seed);
+    this.#lateBy = lateBy;
+    this.#options = { lateBy, random, ...(plan === undefined ? {} : { plan }) };
+    this.#process = new OperatorProcess(this.world, { ...this.#options, kill });
+  }
+
+  get writes(): readonly string[] {
+    return [...this.#writes, ...this.#process.writes];
+  }
+
+  /** A pass, then time. @param kill of this pass's writes, from 0 */
+  async pass(kill: Kill | null = null): Promise<ReconcileResult | "killed"> {
+    if (kill !== null) this.#restart(kill);
+    const result = await this.#process.pass();
+    if (result === "killed") this.wasKilled = true;
+    if (result === "killed") this.#restart(null);
+    assert.deepEqual(this.world.violations.map(String), []);
+    this.world.tick();
+    return result;
+  }
+
+  #restart(kill: Kill | null): void {
+    this.#writes.push(...this.#process.writes);
+    this.#process = new OperatorProcess(this.world, { ...this.#options, kill });
+  }
+
+  /** Passes and time until nothing is written and nothing is left to do. */
+  async settle(what: string): Promise<void> {
+    let quiet = 0;
+    let last: ReconcileResult | "killed" = "killed";
+    for (let passes = 0; passes < PASSES_MAX; passes += 1) {
+      const before = this.writes.length;
+      last = await this.pass();
+      quiet = this.writes.length === before && isAtRest(last) ? quiet + 1 : 0;
+      if (quiet >= QUIET_PASSES + this.#lateBy) return;
+    }
+    const told = last === "killed" || last.type === "gone" ? last : { ...last, cluster: null };
+    const recent = this.writes.slice(-20).join("; ");
+    assert.fail(`${what} does not settle: ${JSON.stringify(told, null, 1)} after ${recent}`);
+  }
+}
+
+/** Runs a scenario from nothing. */
+export async function run(steps: readonly Step[], options: RunOptions = {}): Promise<Run> {
+  const stage = new Stage(options);
+  for (const [index, step] of steps.entries()) {
+    step(stage.world);
+    await stage.settle(`step ${index}`);
+  }
+  const { world, writes, wasKilled } = stage;
+  return { world, writes, wasKilled };
+}
+
+const undisturbedRuns = new Map<readonly Step[], Promise<Run>>();
+
+/** Runs a scenario without faults, once per process. Callers must not change the result. */
+export function runUndisturbed(steps: readonly Step[]): Promise<Run> {
+  const result = undisturbedRuns.get(steps) ?? run(steps);
+  undisturbedRuns.set(steps, result);
+  return result;
+}
+
+function isAtRest(result: ReconcileResult | "killed"): boolean {
+  if (result === "killed") return false;
+  if (result.type === "gone") return true;
+  const { failures, status } = result;
+  const progressing = status.conditions?.find(({ type }) => type === "Progressing");
+  // A repair that never ends makes the cluster Stalled, and Progressing False.
+  return (
+    failures.length === 0 && progressing?.status === "False" && progressing.reason !== "Repairing"
+  );
+}
+
+/** What counts at the end: no ids, versions or times, which differ from run to run. */
+export function endState(world: World): object {
+  const { children, secrets } = world;
+  const cluster = world.findCluster();
+  const { members, bootstraps } = world.store;
+  return {
+    bootstraps,
+    members: members.map(({ name, role }) => `${name} ${role}`).toSorted(),
+    children: Object.fromEntries(
+      [...children.entries()].toSorted().map(([key, object]) => [key, withoutIds(object)]),
+    ),
+    secrets: [...secrets.values()].map(({ name, isOwned }) => `${name} ${isOwned}`).toSorted(),
+    ...(world.view().statefulSet === null ? {} : { replicas: world.view().statefulSet?.replicas }),
+    pods: world.view().pods.map(({ name, revision, isReady }) => `${name} ${revision} ${isReady}`),
+    claims: world.view().claims.map(({ name, isOwned }) => `${name} ${isOwned}`),
+    status: cluster === null ? null : statusOf(cluster),
+  };
+}
+
+function statusOf({ status = {} }: KVCluster): object {
+  const { conditions, members, ready, replicas, readyReplicas, image, selector } = status;
+  return {
+    conditions: conditions?.map(({ type, status: value, reason }) => `${type} ${value} ${reason}`),
+    members: members?.map(({ name, health }) => `${name} ${health}`).toSorted(),
+    hasClusterId: status.clusterId !== undefined,
+    ...{ ready, replicas, readyReplicas, image, selector },
+  };
+}
+
+const idFields: ReadonlySet<string> = new Set(["uid", "resourceVersion", "filledIn"]);
+
+function withoutIds(value: unknown): unknown {
+  if (Array.isArray(value)) return value.map(withoutIds);
+  if (typeof value !== "object" || value === null) return value;
+  return Object.fromEntries(
+    Object.entries(value)
+      .filter(([name]) => !idFields.has(name))
+      .map(([name, inner]) => [name, withoutIds(inner)]),
+  );
+}

@@ -1,0 +1,106 @@
+/** What happens to clusters in these tests. */
+import type { KubeObject } from "../../../operator/src/model/index.ts";
+import { setStorageClass } from "../../../operator/testing/model/plan/world-faults.ts";
+import type { Step } from "./scenario.test-kit.ts";
+
+const retainAll = { whenDeleted: "Retain", whenScaled: "Retain" } as const;
+const deleteAll = { whenDeleted: "Delete", whenScaled: "Delete" } as const;
+
+const install: Step = (world) => world.create();
+const scaleTo =
+  (replicas: number): Step =>
+  (world) =>
+    world.editSpec({ replicas });
+export const loseVolume =
+  (ordinal: number): Step =>
+  ({ kubernetes }) => {
+    const pod = kubernetes.podAt(ordinal);
+    kubernetes.claims = kubernetes.claims.filter((claim) => claim.ordinal !== ordinal);
+    if (pod !== undefined) kubernetes.removePod(pod);
+  };
+
+/** With the key ring of the cluster that the backup came from. */
+const restoreBackup: Step = (world) => {
+  const ring = { name: "demo-keyring", keys: ["key-ring.json"], isOwned: false, fault: null };
+  world.secrets.set(ring.name, { ...ring, uid: "uid-ring" });
+  const persistentVolumeClaim = { claimName: "backups", path: "a" };
+  world.create({ bootstrap: { restore: { persistentVolumeClaim, timeoutSeconds: 600 } } });
+};
+/** As a policy engine does that knows a registry's mirror and pulls every image anew. */
+export const mutate: Step = (world) => {
+  world.webhook = (object) => {
+    if (object.kind !== "StatefulSet") return object;
+    const mutated = structuredClone(object) as MutableStatefulSet;
+    for (const container of mutated.spec.template.spec.containers) {
+      container.image = `mirror.corp/${container.image}`;
+      container.imagePullPolicy = "Always";
+    }
+    return mutated;
+  };
+};
+type MutableStatefulSet = KubeObject & {
+  spec: { template: { spec: { containers: { image: string; imagePullPolicy: string }[] } } };
+};
+const peerSecret = "demo-peer";
+const loseSecret =
+  (name: string): Step =>
+  ({ secrets }) =>
+    void secrets.delete(name);
+const putBackPeerSecret: Step = ({ secrets }) => {
+  const secret = { name: peerSecret, keys: ["peer-secret"], isOwned: false, fault: null };
+  secrets.set(peerSecret, { ...secret, uid: "uid-peer" });
+};
+/** Its StatefulSet has other claim templates, which nobody may change. */
+export const makeOlder: Step = ({ children }) => {
+  const set = structuredClone(children.get("StatefulSet/demo")) as OlderStatefulSet;
+  for (const { metadata } of set.spec.volumeClaimTemplates) {
+    delete metadata.annotations["argocd.argoproj.io/sync-options"];
+  }
+  children.set("StatefulSet/demo", set);
+};
+type OlderStatefulSet = KubeObject & {
+  spec: { volumeClaimTemplates: { metadata: { annotations: Record<string, string> } }[] };
+};
+const loseStatefulSet: Step = (world) => world.deleteChild("StatefulSet/demo");
+
+/** By name, each from nothing. */
+export const scenarios: Readonly<Record<string, readonly Step[]>> = {
+  install: [install],
+  "scale 3→5→3→1→3": [install, scaleTo(5), scaleTo(3), scaleTo(1), scaleTo(3)],
+  roll: [install, (world) => world.editSpec({ image: "kv:2" })],
+  "roll under a mutating webhook": [mutate, install, (world) => world.editSpec({ image: "kv:2" })],
+  "lost volume": [install, loseVolume(1)],
+  retention: [
+    (world) => world.create({ storage: { size: "1Gi", retention: retainAll } }),
+    scaleTo(1),
+    scaleTo(3),
+  ],
+  "deletion that retains, and re-creation": [
+    (world) => world.create({ storage: { size: "1Gi", retention: retainAll } }),
+    (world) => world.delete(),
+    (world) => world.create({ storage: { size: "1Gi", retention: retainAll } }),
+  ],
+  "deletion that deletes": [
+    (world) => world.create({ storage: { size: "1Gi", retention: deleteAll } }),
+    (world) => world.delete(),
+  ],
+  "a restored backup, and lost objects": [restoreBackup, loseVolume(0), loseStatefulSet],
+  "a lost peer Secret stops a roll until it is put back": [
+    install,
+    loseSecret(peerSecret),
+    (world) => world.editSpec({ image: "kv:2" }),
+    putBackPeerSecret,
+  ],
+  "an upgrade of the operator, larger volumes and a roll": [
+    install,
+    (world) => {
+      makeOlder(world);
+      world.editSpec({ image: "kv:2", storage: { size: "2Gi", retention: retainAll } });
+    },
+  ],
+  "another storage class": [
+    (world) => world.create({ replicas: 1 }),
+    (world) => setStorageClass(world, "fast"),
+  ],
+  "to zero and back": [install, scaleTo(0), scaleTo(3)],
+};

@@ -1,0 +1,196 @@
+/** `spec.storage.storageClassName` changes on a running cluster. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { conditionOf, type KVClusterSpec } from "../../../operator/src/model/index.ts";
+import { setStorageClass } from "../../../operator/testing/model/plan/world-faults.ts";
+import { Stage } from "./scenario.test-kit.ts";
+import { loseVolume } from "./scenarios.test-kit.ts";
+
+const PASSES_MAX = 200;
+
+async function install(spec: Partial<KVClusterSpec> = {}): Promise<Stage> {
+  const stage = new Stage();
+  stage.world.create(spec);
+  await stage.settle("install");
+  return stage;
+}
+
+async function until(stage: Stage, isReached: () => boolean): Promise<void> {
+  for (let pass = 0; !isReached(); pass += 1) {
+    assert.ok(pass < PASSES_MAX, progressOf(stage));
+    await stage.pass();
+  }
+}
+
+const classesOf = ({ world }: Stage): string =>
+  world
+    .view()
+    .claims.map(({ storageClassName }) => storageClassName)
+    .join(" ");
+
+function progressOf({ world }: Stage): string {
+  const { reason, message } = conditionOf(world.cluster.status, "Progressing") ?? {};
+  return `${reason}: ${message}`;
+}
+
+const removalsOf = ({ writes }: Stage): readonly string[] =>
+  writes.flatMap((write) => /^removeMember (.*)/.exec(write)?.[1] ?? []);
+
+const isBlocked = (stage: Stage): boolean => progressOf(stage).startsWith("MoveBlocked");
+
+test("members move one at a time, the leader last, and no vote is ever missing", async () => {
+  const stage = await install();
+  const { world } = stage;
+  const { store } = world;
+  store.lead(store.voters().find(({ name }) => name === "demo-2")?.id ?? null);
+  const { term } = store;
+  setStorageClass(world, "fast");
+  await until(stage, () => {
+    assert.ok(store.voters().length >= 3 && store.leader !== null);
+    assert.equal(conditionOf(world.cluster.status, "Degraded")?.status, "False");
+    return classesOf(stage) === "fast fast fast";
+  });
+  await stage.settle("the move");
+  assert.deepEqual(removalsOf(stage), ["demo-1", "demo-0", "demo-2", "demo-3"]);
+  assert.equal(store.term, term + 1);
+  const { replacements, storageMove } = world.cluster.status ?? {};
+  assert.deepEqual([replacements, storageMove], [undefined, undefined]);
+});
+
+test("a single node moves although repairs are disabled", async () => {
+  const repair = { enabled: false, replaceAfterSeconds: 60, replacementsPerDayMax: 1 };
+  const stage = await install({ replicas: 1, repair });
+  setStorageClass(stage.world, "fast");
+  await stage.settle("the move");
+  assert.equal(classesOf(stage), "fast");
+});
+
+for (const [correction, classes] of [
+  ["standard", "standard standard standard"],
+  [undefined, "standard standard standard"],
+  ["fast", "fast fast fast"],
+] as const) {
+  test(`a missing class costs no member its volume, and ${correction} corrects it`, async () => {
+    const stage = await install();
+    setStorageClass(stage.world, "missing");
+    await until(stage, () => isBlocked(stage));
+    assert.match(progressOf(stage), /data-demo-3 has no volume.*storageClassName back/);
+    assert.deepEqual(removalsOf(stage), []);
+    setStorageClass(stage.world, correction);
+    await until(stage, () => classesOf(stage) === classes);
+    stage.world.editSpec({ replicas: 4 });
+    await stage.settle("a new member gets a volume");
+    assert.match(progressOf(stage), /^AsSpecified/);
+  });
+}
+
+test("a class that runs out of volumes stops the move, and going back heals it", async () => {
+  const stage = await install();
+  const { world } = stage;
+  setStorageClass(world, "fast");
+  await until(stage, () => removalsOf(stage).length === 2);
+  world.kubernetes.brokenClasses.add("fast");
+  await until(stage, () => isBlocked(stage));
+  assert.deepEqual([removalsOf(stage).length, world.store.voters().length], [2, 3]);
+  setStorageClass(world, "standard");
+  await until(stage, () => classesOf(stage) === "standard standard standard");
+});
+
+test("a volume that is lost under a missing class is replaced after the correction", async () => {
+  const stage = await install();
+  const { world } = stage;
+  setStorageClass(world, "missing");
+  await until(stage, () => isBlocked(stage));
+  loseVolume(1)(world);
+  await until(stage, () => classesOf(stage) === "standard missing standard missing");
+  setStorageClass(world, undefined);
+  await until(stage, () => classesOf(stage) === "standard standard standard");
+});
+
+test("without room for the extra member, deleting one claim at a time moves them", async () => {
+  const stage = await install();
+  const { kubernetes, store } = stage.world;
+  kubernetes.noRoomFrom = 3;
+  setStorageClass(stage.world, "fast");
+  await until(stage, () => isBlocked(stage));
+  for (const ordinal of [2, 1, 0]) {
+    const claim = kubernetes.claimAt(ordinal) ?? assert.fail("no claim");
+    claim.isDeleting = true;
+    await until(stage, () => kubernetes.claimAt(ordinal) !== claim && store.voters().length === 3);
+  }
+  await until(stage, () => classesOf(stage) === "fast fast fast");
+});
+
+test("a paused update starts no move, and finishes only the current member", async () => {
+  const stage = await install({ updatePolicy: { pause: true } });
+  const { world } = stage;
+  setStorageClass(world, "fast");
+  await stage.settle("the pause");
+  assert.match(progressOf(stage), /^RollPaused: moving to storage class fast/);
+  assert.equal(classesOf(stage), "standard standard standard");
+  world.editSpec({ updatePolicy: { pause: false } });
+  await until(stage, () => removalsOf(stage).length === 1);
+  world.editSpec({ updatePolicy: { pause: true } });
+  await until(stage, () => classesOf(stage) === "standard standard fast fast");
+  await until(stage, () => world.store.voters().length === 4);
+  await stage.settle("the second pause");
+  assert.equal(removalsOf(stage).length, 1);
+});
+
+test("a hibernated cluster moves when it wakes up", async () => {
+  const stage = await install();
+  const { world } = stage;
+  world.editSpec({ replicas: 0 });
+  setStorageClass(world, "fast");
+  await stage.settle("hibernation");
+  assert.deepEqual(world.cluster.status?.storageMove, {
+    remaining: ["demo-0", "demo-1", "demo-2"],
+  });
+  assert.equal(world.kubernetes.pods.length, 0);
+  world.editSpec({ replicas: 3 });
+  await stage.settle("the move");
+  assert.equal(classesOf(stage), "fast fast fast");
+});
+
+test("a move continues after hibernation and after the KVCluster is recreated", async () => {
+  const stage = await install({ replicas: 1 });
+  const { world } = stage;
+  setStorageClass(world, "fast");
+  await until(stage, () => removalsOf(stage).length === 1);
+  const { spec } = world.cluster;
+  world.editSpec({ replicas: 0 });
+  await stage.settle("hibernation");
+  world.delete();
+  world.create(spec);
+  await stage.settle("the move");
+  assert.equal(classesOf(stage), "fast");
+});
+
+test("a class that a webhook substitutes doesn't cause endless moves", async () => {
+  const stage = await install({ replicas: 1 });
+  stage.world.webhook = (object) =>
+    JSON.parse(
+      JSON.stringify(object).replace('"storageClassName":"fast"', '"storageClassName":"x"'),
+    );
+  setStorageClass(stage.world, "fast");
+  await stage.settle("the move");
+  assert.equal(classesOf(stage), "x");
+});
+
+test("a new cluster with a mistyped class says how to recreate its claims", async () => {
+  const stage = new Stage();
+  const { world } = stage;
+  world.create({ replicas: 1 });
+  setStorageClass(world, "missing");
+  await until(stage, () => classesOf(stage) === "missing");
+  setStorageClass(world, "fast");
+  await until(stage, () => isBlocked(stage));
+  assert.match(progressOf(stage), /kubectl -n test delete pvc\/data-demo-0 pod\/demo-0$/);
+});
+
+test("nine members leave no room for the extra one, and the status says so", async () => {
+  const stage = await install({ replicas: 9 });
+  setStorageClass(stage.world, "fast");
+  await until(stage, () => isBlocked(stage));
+  assert.match(progressOf(stage), /Lower spec.replicas/);
+});

@@ -1,0 +1,45 @@
+/** Mutating webhooks: what they change is accepted and reported, and the work goes on. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { KubeObject } from "../../../operator/src/model/index.ts";
+import { Stage } from "./scenario.test-kit.ts";
+import { mutate } from "./scenarios.test-kit.ts";
+
+const conditionOf = ({ world }: Stage, type: string): { status: string; message: string } => {
+  const found = world.cluster.status?.conditions?.find((one) => one.type === type);
+  return found ?? assert.fail(`no condition ${type}`);
+};
+
+test("a webhook that rewrites the pod template stops neither rolls nor rest", async () => {
+  const stage = new Stage();
+  const { world } = stage;
+  mutate(world);
+  world.create();
+  await stage.settle("install");
+  world.editSpec({ image: "kv:2" });
+  await stage.settle("the roll");
+  assert.deepEqual(
+    world.view().pods.map(({ image }) => image),
+    ["mirror.corp/kv:2", "mirror.corp/kv:2", "mirror.corp/kv:2"],
+  );
+  const { message } = conditionOf(stage, "Progressing");
+  assert.match(message, /; changed by a mutating webhook: StatefulSet demo \(/);
+  assert.match(message, /image is "mirror\.corp\/kv:2", wanted "kv:2", and 1 more\)$/);
+  const before = stage.writes.length;
+  for (let pass = 0; pass < 20; pass += 1) await stage.pass();
+  assert.deepEqual(stage.writes.slice(before), []);
+});
+
+test("what a person changes afterwards is still put right", async () => {
+  const stage = new Stage();
+  const { world } = stage;
+  mutate(world);
+  world.create();
+  await stage.settle("install");
+  const key = "StatefulSet/demo";
+  const live = world.children.get(key) as KubeObject & { spec: object };
+  world.children.set(key, { ...live, spec: { ...live.spec, serviceName: "other" } });
+  const before = stage.writes.length;
+  await stage.pass();
+  assert.match(stage.writes.slice(before).join(), /orphanStatefulSet/);
+});
