@@ -20,7 +20,7 @@ export function readExamples(path: string): readonly Example[] {
     command,
     expected,
   }));
-  assert.equal(examples.length, page.match(/^```sh$/gm)?.length, "every command shows its answer");
+  assert.equal(examples.length, page.match(/^```sh$/gm)?.length, "every command shows its response");
   return examples;
 }
 

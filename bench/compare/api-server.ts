@@ -31,7 +31,7 @@ interface Setup {
   readonly path?: string;
 }
 
-interface Answer {
+interface Response {
   readonly status: number;
   readonly body: string;
 }
@@ -110,7 +110,7 @@ export class ApiServer implements Disposable {
     return readFileSync(this.#logFile, "utf8").split("\n").slice(-20).join("\n");
   }
 
-  ask(method: string, path: string, document?: object): Promise<Answer> {
+  ask(method: string, path: string, document?: object): Promise<Response> {
     return new Promise((resolve, reject) => {
       const headers = {
         authorization: `Bearer ${this.token}`,

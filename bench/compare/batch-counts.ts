@@ -13,8 +13,8 @@ const counted: ReadonlyMap<string, string> = new Map([
 export const batchCounts = async (): Promise<ReadonlyMap<string, number>> => {
   const counts = new Map<string, number>();
   for (const id of NODES) {
-    const answer = await fetch(`http://127.0.0.1:${METRICS_PORT_BASE + id}/metrics`);
-    for (const line of (await answer.text()).split("\n")) {
+    const response = await fetch(`http://127.0.0.1:${METRICS_PORT_BASE + id}/metrics`);
+    for (const line of (await response.text()).split("\n")) {
       const [series = "", value] = line.split(" ");
       const name = counted.get(series.replace(/\{.*/, ""));
       if (name !== undefined) counts.set(name, (counts.get(name) ?? 0) + Number(value));

@@ -2,7 +2,7 @@
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import { closeSync, existsSync, mkdirSync, openSync } from "node:fs";
 import { delimiter, join } from "node:path";
-import { agreed, answers, PORT_OFFSET, type RunningSystem, waitFor } from "./running-system.ts";
+import { agreed, responses, PORT_OFFSET, type RunningSystem, waitFor } from "./running-system.ts";
 import { createTlsFiles, type TlsFiles, trustAuthority } from "./tls-files.ts";
 
 const CLIENT_PORT_BASE = 25_200 + PORT_OFFSET;
@@ -84,13 +84,13 @@ const spawnMember = (installation: Installation, member: number): ChildProcess =
 /** What a member says of itself and of the leader: ids. */
 const statusOf = async (url: string): Promise<{ self: string; leader: string } | null> => {
   try {
-    const answer = await fetch(`${url}/v3/maintenance/status`, {
+    const response = await fetch(`${url}/v3/maintenance/status`, {
       method: "POST",
       body: "{}",
       signal: AbortSignal.timeout(1000),
     });
     const { header, leader }: { header: { member_id: string }; leader: string } = JSON.parse(
-      await answer.text(),
+      await response.text(),
     );
     return { self: header.member_id, leader };
   } catch {
@@ -121,7 +121,7 @@ export const startEtcd = async (
   };
   try {
     await waitFor("etcd to be ready", START_MS, async () => {
-      return (await Promise.all(urls.map((url) => answers(`${url}/health`)))).every(Boolean);
+      return (await Promise.all(urls.map((url) => responses(`${url}/health`)))).every(Boolean);
     });
   } catch (error) {
     await stop();

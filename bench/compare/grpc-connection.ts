@@ -1,7 +1,7 @@
 /**
  * A load connection to etcd: gRPC over HTTP/2 frames made by hand (RFC 9113, and HPACK literals
  * without indexing, RFC 7541 §6.2.2), one request at a time. A response with a message is a
- * success; gRPC answers errors with trailers only.
+ * success; gRPC responses errors with trailers only.
  */
 import type { Socket } from "node:net";
 import { grpcMessage, readRangePage } from "./etcd-messages.ts";
@@ -22,7 +22,7 @@ const FLAG_ACK = 1;
 const FLAG_END_STREAM = 1;
 const FLAG_END_HEADERS = 4;
 const SETTING_INITIAL_WINDOW = 4;
-/** An answer fits into its stream's window whole. */
+/** A response fits into its stream's window whole. */
 const STREAM_WINDOW = 1 << 30;
 /** The connection's window is opened wide at the start and again each time half was received. */
 const WINDOW_STEP = 1 << 24;
@@ -183,7 +183,7 @@ export class GrpcConnection implements LoadConnection {
     const isEnd =
       (type === FRAME_DATA || type === FRAME_HEADERS) && (flags & FLAG_END_STREAM) !== 0;
     if (isEnd) {
-      this.#finish(this.#message.length > 0 ? null : "etcd answered an error (trailers only)");
+      this.#finish(this.#message.length > 0 ? null : "etcd responded to an error (trailers only)");
     }
   }
 
@@ -203,7 +203,7 @@ export class GrpcConnection implements LoadConnection {
     this.#sendOn();
   }
 
-  /** The connection's window; a stream's is large enough for any answer. */
+  /** The connection's window; a stream's is large enough for any response. */
   #countReceived(bytes: number): void {
     this.#sinceUpdate += bytes;
     if (this.#sinceUpdate < WINDOW_STEP / 2) return;

@@ -28,7 +28,7 @@ export class HttpConnection implements LoadConnection {
   #chunks: Buffer[] = [];
   #received = 0;
   #bodyAt = 0;
-  /** Bytes of the whole answer; 0 until its head is here. */
+  /** Bytes of the whole response; 0 until its head is here. */
   #expected = 0;
 
   constructor(endpoint: string, { token, caFile = "" }: Target) {

@@ -3,7 +3,7 @@ import { spawn } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { agreed, answers, PORT_OFFSET, type RunningSystem, waitFor } from "./running-system.ts";
+import { agreed, responses, PORT_OFFSET, type RunningSystem, waitFor } from "./running-system.ts";
 import { trustAuthority } from "./tls-files.ts";
 
 const CHECKOUT = fileURLToPath(new URL("../..", import.meta.url));
@@ -42,11 +42,11 @@ export const nodePid = (folder: string, id: number): number =>
 /** The position of the node that a node takes for the leader; null when it knows none. */
 const leaderAccordingTo = async (url: string, token: string): Promise<number | null> => {
   try {
-    const answer = await fetch(`${url}/v1/cluster`, {
+    const response = await fetch(`${url}/v1/cluster`, {
       headers: { authorization: `Bearer ${token}` },
       signal: AbortSignal.timeout(1000),
     });
-    const { leader }: { leader?: { name: string } | null } = JSON.parse(await answer.text());
+    const { leader }: { leader?: { name: string } | null } = JSON.parse(await response.text());
     const id = Number(/\d+$/.exec(leader?.name ?? "")?.[0]);
     return NODES.includes(id) ? NODES.indexOf(id) : null;
   } catch {
@@ -94,7 +94,7 @@ export const startKvCluster = async (
     await waitFor("KVCluster to start", START_MS, isUp);
     if (isSecure) trustAuthority(caFile);
     await waitFor("KVCluster to be ready", START_MS, async () => {
-      const ready = await Promise.all(NODES.map((_, at) => answers(readyUrl(at))));
+      const ready = await Promise.all(NODES.map((_, at) => responses(readyUrl(at))));
       return ready.every(Boolean);
     });
   } catch (error) {

@@ -1,4 +1,4 @@
-/** What main.ts asks of a load process, and what that answers. */
+/** What main.ts asks of a load process, and what that responds. */
 import { parseArgs } from "node:util";
 import type { Target } from "./protocol.ts";
 

@@ -6,7 +6,7 @@ import { Operations } from "./operations.ts";
 import { PacedLoad } from "./paced-load.ts";
 import type { Done, LoadConnection } from "./protocol.ts";
 
-/** A connection whose answers the test gives. */
+/** A connection whose responses the test gives. */
 class HeldConnection implements LoadConnection {
   readonly ready: Promise<void> = Promise.resolve();
   readonly waiting: Done[] = [];

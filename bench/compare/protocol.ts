@@ -30,7 +30,7 @@ export type Operation =
   /** The same, if a key has a version that it has. */
   | { readonly kind: "txn"; readonly puts: readonly Put[] }
   | { readonly kind: "grant" | "renew"; readonly lease: number }
-  /** Only etcd has locks on the server. The answer names the key that releases the lock. */
+  /** Only etcd has locks on the server. The response names the key that releases the lock. */
   | { readonly kind: "lock"; readonly lease: number }
   | { readonly kind: "unlock"; readonly key: Buffer }
   | ({ readonly kind: "page" } & PageRequest);
@@ -38,7 +38,7 @@ export type Operation =
 /** Time to live of the leases that a load renews. */
 export const LEASE_SECONDS = 60;
 
-/** @param error null, or why the request failed; `body` is what the answer holds */
+/** @param error null, or why the request failed; `body` is what the response holds */
 export type Done = (error: string | null, body: Buffer) => void;
 
 export interface Page {
@@ -53,7 +53,7 @@ export interface LoadConnection {
   /** Resolves once the connection may be used. */
   readonly ready: Promise<void>;
   send(operation: Operation, done: Done): void;
-  /** Takes the body of the answer to `page` apart. */
+  /** Takes the body of the response to `page` apart. */
   readPage(request: PageRequest, body: Buffer): Page;
   close(): void;
 }
@@ -73,7 +73,7 @@ export const splitEndpoint = (endpoint: string): { host: string; port: number } 
   return { host: endpoint.slice(0, at), port: Number(endpoint.slice(at + 1)) };
 };
 
-/** Sends one operation and waits for its answer. @throws Error with what the server said */
+/** Sends one operation and waits for its response. @throws Error with what the server said */
 export const ask = (connection: LoadConnection, operation: Operation): Promise<Buffer> =>
   new Promise((resolve, reject) => {
     connection.send(operation, (error, body) => {

@@ -57,7 +57,7 @@ export const processAgeMs = (pid: number): number => {
   return Number(uptime) * 1000 - (Number(fields[19]) / TICKS_PER_SECOND) * 1000;
 };
 
-/** Asks `probe` until it answers true. @throws Error naming `what` after the deadline. */
+/** Asks `probe` until it responds with true. @throws Error naming `what` after the deadline. */
 export const waitFor = async (
   what: string,
   deadlineMs: number,
@@ -74,7 +74,7 @@ export const waitFor = async (
 };
 
 /** True when the address answers `GET` with a success. */
-export const answers = async (url: string): Promise<boolean> => {
+export const responses = async (url: string): Promise<boolean> => {
   try {
     const response = await fetch(url, { signal: AbortSignal.timeout(1000) });
     await response.arrayBuffer();
@@ -91,7 +91,7 @@ export const waitForLeader = async (
 ): Promise<number> => {
   let leader: number | null = null;
   await waitFor("one leader and all members ready", deadlineMs, async () => {
-    const members = running.target.endpoints.map((_, at) => answers(running.readyUrl(at)));
+    const members = running.target.endpoints.map((_, at) => responses(running.readyUrl(at)));
     leader = (await Promise.all(members)).every(Boolean) ? await running.leader() : null;
     return leader !== null;
   });

@@ -26,7 +26,7 @@ export interface WatchResult {
   readonly max: number;
 }
 
-/** Resolves with the first answer: it watches from then on. */
+/** Resolves with the first response: it watches from then on. */
 type Open = (endpoint: string, prefix: string, take: (chunk: Uint8Array) => void) => Promise<void>;
 
 const watchEtcd: Open = (endpoint, prefix, take) =>

@@ -131,7 +131,7 @@ func open(method, url, body string) io.ReadCloser {
 func send(method, url, body string) {
 	answer := open(method, url, body)
 	must(io.Copy(io.Discard, answer))
-	check(answer.Close())
+	check(response.Close())
 }
 
 func overHTTP(load, value string) operation {

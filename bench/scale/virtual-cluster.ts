@@ -18,7 +18,7 @@ import {
 import { Replica, type Runtime, type SealingKeys } from "../../node/src/replica/index.ts";
 import { createMember } from "../../node/src/storage/data-dir/member-files.ts";
 import type { StorageOptions } from "../../node/src/storage/options.ts";
-import type { WriterAnswer } from "../../node/src/storage/writer/messages.ts";
+import type { WriterResponse } from "../../node/src/storage/writer/messages.ts";
 import {
   openSimulatedStorage,
   SIMULATED_ROOT,
@@ -262,7 +262,7 @@ export class VirtualCluster {
         monotonicMs: () => time.nowUs / 1000,
         later: (delayUs, task) => void time.schedule(delayUs, task),
         hopUs: HOP_US,
-        workUs: (answers) => this.#workUs(answers),
+        workUs: (responses) => this.#workUs(responses),
         syncUs: () => {
           this.#syncs += 1;
           return SYNC_US;
@@ -276,14 +276,14 @@ export class VirtualCluster {
   }
 
   /** What the work behind answers takes: syncs that were waited for, and applies. */
-  #workUs(answers: readonly WriterAnswer[]): number {
+  #workUs(responses: readonly WriterResponse[]): number {
     let us = 0;
-    for (const answer of answers) {
-      if (answer.type === "appended") {
+    for (const response of responses) {
+      if (response.type === "appended") {
         this.#syncs += 1;
-        us += SYNC_US + answer.bytes / DISK_BYTES_PER_US;
-      } else if (answer.type === "applied") {
-        us += answer.entries * APPLY_US;
+        us += SYNC_US + response.bytes / DISK_BYTES_PER_US;
+      } else if (response.type === "applied") {
+        us += response.entries * APPLY_US;
       }
     }
     return us;

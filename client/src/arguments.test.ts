@@ -214,7 +214,7 @@ for (const [name, calls] of Object.entries(methods)) {
     const requests = (): number => node.received.length + node.checks;
     for (const args of calls) {
       const before = requests();
-      // The backend's answer is none of KVCluster's: only whether it was asked matters.
+      // The backend's response is none of KVCluster's: only whether it was asked matters.
       await invoke(client, name, usableArguments(args)).catch(() => null);
       assert.equal(requests(), before + 1, "the usable arguments are usable");
       const none = isEveryArgumentOptional ? [] : [{ title: "no arguments", args: [] }];

@@ -1,12 +1,12 @@
 /**
  * What one attempt means: for repeating it, for the endpoint's figures, and for the caller's error.
- * Pure. The rule for writes: only an answer that says so, or not a byte sent, proves "no effect".
+ * Pure. The rule for writes: only a response that says so, or not a byte sent, proves "no effect".
  */
 import { concernsNode, errorInfo, isErrorCode, type Problem } from "@kvcluster/protocol";
 import { KVClientError, UnknownOutcomeError } from "./errors.ts";
-import { AnswerTooLargeError } from "./http/answer-too-large.ts";
-import { decodeProblem } from "./http/decode-answer.ts";
-import { type ExchangeOutcome, type HttpAnswer, QueuedTooLongError } from "./http/exchange.ts";
+import { ResponseTooLargeError } from "./http/response-too-large.ts";
+import { decodeProblem } from "./http/decode-response.ts";
+import { type ExchangeOutcome, type HttpResponse, QueuedTooLongError } from "./http/exchange.ts";
 import type { AttemptOutcome } from "./picking/picker.ts";
 import type { AttemptFailure, RequestKind, RetryVerdict } from "./picking/retry-policy.ts";
 
@@ -26,40 +26,40 @@ export interface Endings {
 /** null: it succeeded. `accept` lists statuses beyond 2xx that are answers. */
 export function classify(view: AttemptView, accept: readonly number[]): AttemptFailure | null {
   if (view.outcome.type === "failed") {
-    if (view.outcome.error instanceof AnswerTooLargeError && view.call.kind === "read") {
+    if (view.outcome.error instanceof ResponseTooLargeError && view.call.kind === "read") {
       return { type: "final" };
     }
     return { type: view.outcome.sent ? "broken" : "notSent" };
   }
-  const { answer } = view.outcome;
-  const problem = decodeProblem(answer);
-  if (answer.status < 300) return null;
+  const { response } = view.outcome;
+  const problem = decodeProblem(response);
+  if (response.status < 300) return null;
   // A page of another server's isn't about a key.
-  const isOurs = answer.status !== 404 || problem !== null;
-  if (isOurs && accept.includes(answer.status)) return null;
-  return problem === null ? classifyStranger(answer) : classifyProblem(problem, answer);
+  const isOurs = response.status !== 404 || problem !== null;
+  if (isOurs && accept.includes(response.status)) return null;
+  return problem === null ? classifyStranger(response) : classifyProblem(problem, response);
 }
 
-function classifyProblem(problem: Problem, answer: HttpAnswer): AttemptFailure {
+function classifyProblem(problem: Problem, response: HttpResponse): AttemptFailure {
   if (problem.outcome === "unknown") return { type: "broken" };
   if (!problem.retryable) {
     // INTERNAL: "A write may or may not have taken effect", whether or not it is said again.
     return { type: problem.status >= 500 && !isWithoutEffect(problem) ? "broken" : "final" };
   }
-  return { type: "refused", retryAfterMs: retryAfterMs(answer) };
+  return { type: "refused", retryAfterMs: retryAfterMs(response) };
 }
 
 /** Codes of the 5xx range, not retryable, of which the table says that nothing was written. */
 const isWithoutEffect = (problem: Problem): boolean => problem.code === "VALUE_UNREADABLE";
 
-/** An answer without a problem document: some proxy's. Of its 5xx nothing certain is known. */
-function classifyStranger(answer: HttpAnswer): AttemptFailure {
-  return { type: answer.status >= 500 ? "broken" : "final" };
+/** A response without a problem document: some proxy's. Of its 5xx nothing certain is known. */
+function classifyStranger(response: HttpResponse): AttemptFailure {
+  return { type: response.status >= 500 ? "broken" : "final" };
 }
 
 /** Retry-After in milliseconds; its date form is not used by any node and is ignored. */
-function retryAfterMs(answer: HttpAnswer): number | null {
-  const text = answer.headers["retry-after"];
+function retryAfterMs(response: HttpResponse): number | null {
+  const text = response.headers["retry-after"];
   return typeof text === "string" && /^\d{1,6}$/.test(text) ? Number(text) * 1_000 : null;
 }
 
@@ -72,10 +72,10 @@ export function describeFailure(view: AttemptView, endings: Endings): AttemptOut
     if (endings.isCaller || endings.isClosed || isOurEnd || isQueued) return { type: "abandoned" };
     return { type: "failed", reason: describeError(outcome.error) };
   }
-  const { answer } = outcome;
-  if (answer.status < 500) return { type: "answered", latencyMs: answer.latencyMs };
-  const problem = decodeProblem(answer);
-  if (problem === null) return { type: "failed", reason: `status ${answer.status}` };
+  const { response } = outcome;
+  if (response.status < 500) return { type: "responded", latencyMs: response.latencyMs };
+  const problem = decodeProblem(response);
+  if (problem === null) return { type: "failed", reason: `status ${response.status}` };
   return concernsNode(problem.code)
     ? { type: "failed", reason: problem.code }
     : { type: "abandoned" };
@@ -116,7 +116,7 @@ export function toError(failed: FailedCall): KVClientError {
       ...context(view),
     });
   }
-  if (view.outcome.type === "answer") return answerError(attempted, view, view.outcome.answer);
+  if (view.outcome.type === "response") return respondToError(attempted, view, view.outcome.response);
   return connectionError(attempted, failed, view.outcome.error);
 }
 
@@ -130,22 +130,22 @@ function context(view: AttemptView): {
   if (outcome.type === "failed") {
     return { endpoint, status: null, problem: null, cause: outcome.error };
   }
-  const { answer } = outcome;
-  return { endpoint, status: answer.status, problem: decodeProblem(answer), cause: undefined };
+  const { response } = outcome;
+  return { endpoint, status: response.status, problem: decodeProblem(response), cause: undefined };
 }
 
 function describe(view: AttemptView): string {
   if (view.outcome.type === "failed") return describeError(view.outcome.error);
-  const problem = decodeProblem(view.outcome.answer);
+  const problem = decodeProblem(view.outcome.response);
   return problem === null
-    ? `status ${view.outcome.answer.status} without a problem document, so not from a KVCluster`
+    ? `status ${view.outcome.response.status} without a problem document, so not from a KVCluster`
     : `${problem.code}: ${problem.detail}`;
 }
 
-function answerError(attempted: string, view: AttemptView, answer: HttpAnswer): KVClientError {
-  const problem = decodeProblem(answer);
+function respondToError(attempted: string, view: AttemptView, response: HttpResponse): KVClientError {
+  const problem = decodeProblem(response);
   const message = `${attempted}: ${describe(view)}`;
-  if (problem === null) return new KVClientError("BAD_ANSWER", { message, ...context(view) });
+  if (problem === null) return new KVClientError("BAD_RESPONSE", { message, ...context(view) });
   const { code, retryable } = problem;
   const known = isErrorCode(code) ? errorInfo(code).retryable : retryable;
   return new KVClientError(code, { message, ...context(view), retryable: retryable && known });
@@ -156,7 +156,7 @@ function connectionError(attempted: string, failed: FailedCall, error: Error): K
   const details = { message: `${attempted}: ${describeError(error)}`, ...context(view) };
   if (signals.isClosed) return new KVClientError("CLOSED", details);
   if (signals.isCaller) return new KVClientError("ABORTED", details);
-  if (error instanceof AnswerTooLargeError) return new KVClientError("ANSWER_TOO_LARGE", details);
+  if (error instanceof ResponseTooLargeError) return new KVClientError("RESPONSE_TOO_LARGE", details);
   if (signals.isDeadline) {
     // This attempt may only have had a millisecond.
     const message = details.message + (earlier === null ? "" : `; before that: ${earlier.message}`);

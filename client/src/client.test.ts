@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { test } from "node:test";
-import { breakOff, failure, open, putAnswer } from "../testing/client.ts";
+import { breakOff, failure, open, putResponse } from "../testing/client.ts";
 import { type Backend, refuse, startBackend, until } from "../testing/http/backend.ts";
 import { UnknownOutcomeError } from "./errors.ts";
 
@@ -15,7 +15,7 @@ async function deadEndpoint(): Promise<string> {
 test("a write that was refused without effect is repeated, at another node first", async () => {
   const [a, b] = [await startBackend("a"), await startBackend("b")];
   a.behaviour = refuse("SHUTTING_DOWN");
-  b.behaviour = putAnswer;
+  b.behaviour = putResponse;
   const client = open([a, b]);
   for (let i = 0; i < 10; i += 1) await client.set("k", "v");
   assert.equal(b.received.length, 10);
@@ -27,7 +27,7 @@ test("a single node that refuses is asked again, until it serves", async () => {
   let refusals = 3;
   node.behaviour = (request, response, body) => {
     refusals -= 1;
-    (refusals >= 0 ? refuse("NO_LEADER") : putAnswer)(request, response, body);
+    (refusals >= 0 ? refuse("NO_LEADER") : putResponse)(request, response, body);
   };
   assert.equal((await open([node]).set("k", "v")).revision, 7);
   assert.equal(node.received.length, 4);
@@ -52,7 +52,7 @@ test("the retry budget bounds repetition over all calls", async () => {
 
 test("a refused connection costs neither reads nor writes when another node lives", async () => {
   const node = await startBackend("a");
-  node.behaviour = putAnswer;
+  node.behaviour = putResponse;
   const client = open([await deadEndpoint(), node]);
   for (let i = 0; i < 10; i += 1) await client.set("k", "v");
   assert.equal(node.received.length, 10);
@@ -66,11 +66,11 @@ test("nothing listens anywhere: UNREACHABLE, and nothing was sent", async () => 
 
 test("a read is repeated after a broken connection and after any 5xx", async () => {
   const [a, b] = [await startBackend("a"), await startBackend("b")];
-  const answer = (_request: IncomingMessage, response: ServerResponse): void => {
+  const response = (_request: IncomingMessage, response: ServerResponse): void => {
     response.writeHead(200, { etag: '"5"', "x-kv-create-revision": "4", "x-kv-version": "2" });
     response.end("value");
   };
-  b.behaviour = answer;
+  b.behaviour = response;
   const client = open([a, b]);
   for (const behaviour of [breakOff, refuse("INTERNAL", { status: 500, retryable: false })]) {
     a.behaviour = behaviour;
@@ -82,7 +82,7 @@ test("a read is repeated after a broken connection and after any 5xx", async () 
   }
 });
 
-test("a node that does not answer a read is given up for another", async () => {
+test("a node that does not respond to a read is given up for another", async () => {
   const [a, b] = [await startBackend("a"), await startBackend("b")];
   a.behaviour = () => {};
   b.behaviour = refuse("KEY_NOT_FOUND", { status: 404, retryable: false });
@@ -123,7 +123,7 @@ test("compareAndSet tells a conflict with the revision that is", async () => {
   assert.equal(seen["if-match"], '"3"');
   await client.compareAndSet("k", null, { value: "v" });
   assert.equal(seen["if-none-match"], "*");
-  node.behaviour = putAnswer;
+  node.behaviour = putResponse;
   const set = await client.compareAndSet("k", 3, { value: "v" });
   assert.deepEqual(set, { type: "set", revision: 7, created: false });
 });
@@ -186,28 +186,28 @@ test("calls beyond the limit are refused at once", async () => {
   await first;
 });
 
-test("an answer longer than the limit is cut off", async () => {
+test("a response longer than the limit is cut off", async () => {
   const node = await startBackend("a");
   node.behaviour = (_request, response) => response.end(Buffer.alloc(2_000));
-  const error = await failure(open([node], { limits: { answerBytesMax: 1_000 } }).get("k"));
-  assert.equal(error.code, "ANSWER_TOO_LARGE");
+  const error = await failure(open([node], { limits: { responseBytesMax: 1_000 } }).get("k"));
+  assert.equal(error.code, "RESPONSE_TOO_LARGE");
   assert.equal(node.received.length, 1);
 });
 
-test("answers that are none of KVCluster's are BAD_ANSWER", async () => {
+test("answers that are none of KVCluster's are BAD_RESPONSE", async () => {
   const node = await startBackend("a");
   const client = open([node]);
   node.behaviour = (_request, response) => response.end("<html>");
   const write = await failure(client.set("k", "v"));
-  assert.ok(write instanceof UnknownOutcomeError, "a write with such an answer may be done");
-  assert.equal((await failure(client.get("k"))).code, "BAD_ANSWER");
-  assert.equal((await failure(client.cluster())).code, "BAD_ANSWER");
+  assert.ok(write instanceof UnknownOutcomeError, "a write with such a response may be done");
+  assert.equal((await failure(client.get("k"))).code, "BAD_RESPONSE");
+  assert.equal((await failure(client.cluster())).code, "BAD_RESPONSE");
   node.behaviour = (_request, response) => {
     response.statusCode = 404;
     response.end("not found");
   };
-  assert.equal((await failure(client.get("k"))).code, "BAD_ANSWER");
-  assert.equal((await failure(client.delete("k"))).code, "BAD_ANSWER");
+  assert.equal((await failure(client.get("k"))).code, "BAD_RESPONSE");
+  assert.equal((await failure(client.delete("k"))).code, "BAD_RESPONSE");
 });
 
 test("the node is told a deadline a little shorter than the client's own", async () => {
@@ -215,7 +215,7 @@ test("the node is told a deadline a little shorter than the client's own", async
   let told = 0;
   node.behaviour = (request, response) => {
     told = Number(request.headers["x-kv-timeout-ms"]);
-    putAnswer(request, response);
+    putResponse(request, response);
   };
   await open([node]).set("k", "v", { timeoutMs: 2_000 });
   assert.ok(told > 1_500 && told < 2_000, String(told));
@@ -225,7 +225,7 @@ test("writes go to the leader once it is known, and to the next one when it move
   const nodes = [await startBackend("a"), await startBackend("b"), await startBackend("c")];
   const lead = (leader: Backend | undefined): void => {
     for (const node of nodes) {
-      node.behaviour = putAnswer;
+      node.behaviour = putResponse;
       node.role = node === leader ? "leader" : "follower";
       if (leader !== undefined) node.leader = { name: leader.name, clientAddress: leader.url };
     }

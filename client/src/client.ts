@@ -4,13 +4,13 @@
  * write may or may not have taken effect.
  */
 import type {
-  BatchAnswer,
+  BatchResponse,
   ClusterMember,
   ClusterStatus,
-  CompactAnswer,
-  DeleteAnswer,
+  CompactResponse,
+  DeleteResponse,
   NodeStatus,
-  PutAnswer,
+  PutResponse,
   Readiness,
   StateHash,
 } from "@kvcluster/protocol";
@@ -50,12 +50,12 @@ import {
   decodeMembers,
   decodePage,
   decodePut,
-  decodeReadinessAnswer,
+  decodeReadinessResponse,
   decodeStatus,
   decodeTransaction,
   type EntryPage,
 } from "./http/decode-documents.ts";
-import type { HttpAnswer } from "./http/exchange.ts";
+import type { HttpResponse } from "./http/exchange.ts";
 import { LeaderTracker } from "./leader-tracker.ts";
 import { grantLease, Lease, type LeaseOptions } from "./lease.ts";
 import { Leases } from "./leases.ts";
@@ -144,9 +144,9 @@ export class KVStoreClient implements AsyncDisposable {
   }
 
   /** Writes a value, whatever was there, unless a condition is given. @throws CONDITION_FAILED */
-  async set(key: Bytes, value: Bytes, options: SetOptions = {}): Promise<PutAnswer> {
+  async set(key: Bytes, value: Bytes, options: SetOptions = {}): Promise<PutResponse> {
     const callOptions = callOptionsOf(options, setChecks);
-    const answer = await this.#requester.send(
+    const response = await this.#requester.send(
       {
         kind: "idempotentWrite",
         method: "PUT",
@@ -159,11 +159,11 @@ export class KVStoreClient implements AsyncDisposable {
       },
       callOptions,
     );
-    return decodePut(answer);
+    return decodePut(response);
   }
 
   /** The same as `set`. */
-  put(key: Bytes, value: Bytes, options: SetOptions = {}): Promise<PutAnswer> {
+  put(key: Bytes, value: Bytes, options: SetOptions = {}): Promise<PutResponse> {
     return this.set(key, value, options);
   }
 
@@ -188,9 +188,9 @@ export class KVStoreClient implements AsyncDisposable {
   }
 
   /** `deleted` is 0 when there was nothing. @throws CONDITION_FAILED */
-  async delete(key: Bytes, options: DeleteOptions = {}): Promise<DeleteAnswer> {
+  async delete(key: Bytes, options: DeleteOptions = {}): Promise<DeleteResponse> {
     const callOptions = callOptionsOf(options, deleteChecks);
-    const answer = await this.#requester.send(
+    const response = await this.#requester.send(
       {
         kind: "idempotentWrite",
         method: "DELETE",
@@ -200,7 +200,7 @@ export class KVStoreClient implements AsyncDisposable {
       },
       callOptions,
     );
-    return decodeDelete(answer);
+    return decodeDelete(response);
   }
 
   /** Every key of a range, in order, at one revision, fetched page by page as it is iterated. */
@@ -224,13 +224,13 @@ export class KVStoreClient implements AsyncDisposable {
   }
 
   /** Deletes a prefix or a range in one revision. @throws RANGE_TOO_LARGE, and then does nothing */
-  async deleteRange(range: RangeToDelete, options: CallOptions = {}): Promise<DeleteAnswer> {
+  async deleteRange(range: RangeToDelete, options: CallOptions = {}): Promise<DeleteResponse> {
     const call = { kind: "idempotentWrite", method: "DELETE", path: deletePath(range) } as const;
     return decodeDelete(await this.#requester.send(call, options));
   }
 
   /** Puts and deletes in one revision, all or nothing; each key at most once. */
-  async batch(items: readonly BatchItem[], options: CallOptions = {}): Promise<BatchAnswer> {
+  async batch(items: readonly BatchItem[], options: CallOptions = {}): Promise<BatchResponse> {
     return decodeBatch(await this.#post("/v1/batch", batchBody(items), options));
   }
 
@@ -324,7 +324,7 @@ export class KVStoreClient implements AsyncDisposable {
   }
 
   /** Forgets history before a revision. */
-  async compact(revision: number, options: CallOptions = {}): Promise<CompactAnswer> {
+  async compact(revision: number, options: CallOptions = {}): Promise<CompactResponse> {
     check("the revision", revision, revisionRule);
     return decodeCompact(await this.#post("/v1/compact", jsonBody({ revision }), options));
   }
@@ -338,20 +338,20 @@ export class KVStoreClient implements AsyncDisposable {
     return decodeMembers(await this.#read("/v1/cluster/members", options)).members;
   }
 
-  /** The node that answers, with its effective configuration. */
+  /** The node that responds, with its effective configuration. */
   async status(options: CallOptions = {}): Promise<NodeStatus> {
     return decodeStatus(await this.#read("/v1/status", options));
   }
 
-  /** The state hash of the node that answers. */
+  /** The state hash of the node that responds. */
   async hash(options: CallOptions = {}): Promise<StateHash> {
     return decodeHash(await this.#read("/v1/maintenance/hash", options));
   }
 
-  /** What the answering node says of itself, also when it is not ready. */
+  /** What the responding node says of itself, also when it is not ready. */
   async readiness(options: CallOptions = {}): Promise<Readiness> {
     const call = { kind: "read", method: "GET", path: "/readyz", accept: [503] } as const;
-    return decodeReadinessAnswer(await this.#requester.send(call, options));
+    return decodeReadinessResponse(await this.#requester.send(call, options));
   }
 
   /** A consistent copy of the whole store. The caller reads it to its end or destroys it. */
@@ -385,12 +385,12 @@ export class KVStoreClient implements AsyncDisposable {
     await this.close();
   }
 
-  #read(path: string, options: CallOptions): Promise<HttpAnswer> {
+  #read(path: string, options: CallOptions): Promise<HttpResponse> {
     const prefersLeader = path.startsWith("/v1/cluster");
     return this.#requester.send({ kind: "read", method: "GET", path, prefersLeader }, options);
   }
 
-  #post(path: string, body: Uint8Array, options: CallOptions): Promise<HttpAnswer> {
+  #post(path: string, body: Uint8Array, options: CallOptions): Promise<HttpResponse> {
     // Compacting twice does no harm, and is refused with a key.
     const kind = path === "/v1/compact" ? "write" : "idempotentWrite";
     const call = { kind, method: "POST", path, headers: jsonHeaders, body } as const;

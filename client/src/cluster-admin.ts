@@ -4,14 +4,14 @@
  * endpoint.
  */
 import type {
-  AccessAnswer,
+  AccessResponse,
   AccessRules,
-  AddMemberAnswer,
+  AddMemberResponse,
   AddMemberBody,
-  ChangeAnswer,
+  ChangeResponse,
   Claims,
   JoinBody,
-  LeaderAnswer,
+  LeaderResponse,
   MemberAddressesBody,
   NodeIdentity,
   Verb,
@@ -35,7 +35,7 @@ import {
   decodeIdentity,
   decodeLeader,
 } from "./http/decode-documents.ts";
-import type { HttpAnswer } from "./http/exchange.ts";
+import type { HttpResponse } from "./http/exchange.ts";
 import type { CallOptions } from "./options.ts";
 import type { Requester } from "./requester.ts";
 import { jsonBody, jsonHeaders } from "./requests.ts";
@@ -87,29 +87,29 @@ export class ClusterAdmin {
     return decodeIdentity(await this.#post("/v1/cluster/bootstrap", null, options));
   }
 
-  /** Gives a blank node the identity that adding it answered. @throws ALREADY_BOOTSTRAPPED */
+  /** Gives a blank node the identity that adding it responded. @throws ALREADY_BOOTSTRAPPED */
   async join(body: JoinBody, options: CallOptions = {}): Promise<NodeIdentity> {
     check("the admission", body, objectRule);
     return decodeIdentity(await this.#post("/v1/cluster/join", body, options));
   }
 
   /** Admits a node as a learner; it becomes a voter by itself once it has caught up. */
-  async addMember(member: AddMemberBody, options: CallOptions = {}): Promise<AddMemberAnswer> {
+  async addMember(member: AddMemberBody, options: CallOptions = {}): Promise<AddMemberResponse> {
     check("the member", member, objectRule);
     return decodeAddMember(await this.#post("/v1/cluster/members", member, options));
   }
 
   /** Makes a learner a voter now. @throws CHANGE_REJECTED while it lags */
-  async promote(member: MemberRef, options: CallOptions = {}): Promise<ChangeAnswer> {
+  async promote(member: MemberRef, options: CallOptions = {}): Promise<ChangeResponse> {
     return decodeChange(await this.#post(`${memberPath(member)}/promote`, null, options));
   }
 
   /** Makes a voter a learner. */
-  async demote(member: MemberRef, options: CallOptions = {}): Promise<ChangeAnswer> {
+  async demote(member: MemberRef, options: CallOptions = {}): Promise<ChangeResponse> {
     return decodeChange(await this.#post(`${memberPath(member)}/demote`, null, options));
   }
 
-  async removeMember(member: MemberRef, options: CallOptions = {}): Promise<ChangeAnswer> {
+  async removeMember(member: MemberRef, options: CallOptions = {}): Promise<ChangeResponse> {
     const call = { kind: "write", method: "DELETE", path: memberPath(member) } as const;
     return decodeChange(await this.#requester.send(call, options));
   }
@@ -117,24 +117,24 @@ export class ClusterAdmin {
   async updateMember(
     member: MemberRef,
     addresses: MemberAddressesBody & CallOptions,
-  ): Promise<ChangeAnswer> {
+  ): Promise<ChangeResponse> {
     const options = callOptionsOf(addresses, { peerAddress: textRule, clientAddress: textRule });
     const { signal: _signal, timeoutMs: _timeoutMs, ...body } = addresses;
     return decodeChange(await this.#send("PATCH", { path: memberPath(member), body }, options));
   }
 
   /** Hands leadership to a voter; null: to the best one. */
-  async transferLeader(target: MemberRef | null, options: CallOptions = {}): Promise<LeaderAnswer> {
+  async transferLeader(target: MemberRef | null, options: CallOptions = {}): Promise<LeaderResponse> {
     if (target !== null) check("the target", target, memberRule);
     const body = target === null ? {} : { target };
     return decodeLeader(await this.#post("/v1/cluster/leader", body, options));
   }
 
   /**
-   * Makes the answering node hand leadership over and fail its readiness. It still serves requests.
+   * Makes the responding node hand leadership over and fail its readiness. It still serves requests.
    * With `durationMs`, it may be ready again after that time.
    */
-  async drain(options: CallOptions & { readonly durationMs?: number } = {}): Promise<LeaderAnswer> {
+  async drain(options: CallOptions & { readonly durationMs?: number } = {}): Promise<LeaderResponse> {
     const call = callOptionsOf(options, { durationMs: durationRule });
     const { durationMs } = options;
     const query = durationMs === undefined ? "" : `?duration=${durationMs}`;
@@ -142,7 +142,7 @@ export class ClusterAdmin {
   }
 
   /** What the token of this client may do. Any token may ask. */
-  async access(options: CallOptions = {}): Promise<AccessAnswer> {
+  async access(options: CallOptions = {}): Promise<AccessResponse> {
     const call = { kind: "read", method: "GET", path: "/v1/access" } as const;
     return decodeAccess(await this.#requester.send(call, options));
   }
@@ -162,7 +162,7 @@ export class ClusterAdmin {
     );
   }
 
-  #post(path: string, body: object | null, options: CallOptions): Promise<HttpAnswer> {
+  #post(path: string, body: object | null, options: CallOptions): Promise<HttpResponse> {
     return this.#send("POST", { path, body }, options);
   }
 
@@ -170,7 +170,7 @@ export class ClusterAdmin {
     method: "POST" | "PATCH",
     request: { readonly path: string; readonly body: object | null },
     options: CallOptions,
-  ): Promise<HttpAnswer> {
+  ): Promise<HttpResponse> {
     const { path, body } = request;
     const content =
       body === null ? { headers: {}, body: null } : { headers: jsonHeaders, body: jsonBody(body) };

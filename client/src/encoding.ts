@@ -7,7 +7,7 @@ export function textOf(bytes: Uint8Array): string | null {
   try {
     return decoder.decode(bytes);
   } catch {
-    // Not UTF-8: that is the answer.
+    // Not UTF-8: that is the response.
     return null;
   }
 }

@@ -9,14 +9,14 @@ import type { ErrorCode, Problem } from "@kvcluster/protocol";
 export type ClientErrorCode =
   /** No endpoint could be reached; the request was never sent. */
   | "UNREACHABLE"
-  /** A read was sent, and the connection broke before the answer was complete. */
+  /** A read was sent, and the connection broke before the response was complete. */
   | "CONNECTION_BROKEN"
   /** The caller's AbortSignal fired; nothing was changed. */
   | "ABORTED"
-  /** An answer that is not one of KVCluster, or not one this client understands. */
-  | "BAD_ANSWER"
-  /** An answer longer than `limits.answerBytesMax`. */
-  | "ANSWER_TOO_LARGE"
+  /** A response that is not one of KVCluster, or not one this client understands. */
+  | "BAD_RESPONSE"
+  /** A response longer than `limits.responseBytesMax`. */
+  | "RESPONSE_TOO_LARGE"
   /** The lease has ended, or may at any time; with it, the lock or the leadership. */
   | "LEASE_LOST"
   /** The client was closed. */
@@ -28,7 +28,7 @@ export type ClientErrorCode =
 
 export interface KVClientErrorDetails {
   readonly message: string;
-  /** HTTP status of the answer, null when there was none. */
+  /** HTTP status of the response, null when there was none. */
   readonly status?: number | null;
   readonly problem?: Problem | null;
   /** Base URL of the endpoint of the last attempt. */

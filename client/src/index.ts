@@ -20,7 +20,7 @@ export {
   createAgent,
   type TlsSettings,
 } from "./http/connections.ts";
-export { decodeProblem } from "./http/decode-answer.ts";
+export { decodeProblem } from "./http/decode-response.ts";
 export type { EntryPage, LeaseDetails } from "./http/decode-documents.ts";
 export { normalizeEndpoint, type ProbeOutcome, probeReadiness } from "./http/probe.ts";
 export { leaderAmong, type ProbedEndpoint } from "./leader-tracker.ts";

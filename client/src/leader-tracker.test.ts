@@ -4,15 +4,15 @@ import { after, test } from "node:test";
 import { type Backend, startBackend, until } from "../testing/http/backend.ts";
 import { KVStoreClient } from "./client.ts";
 
-const putAnswer: Backend["behaviour"] = (_request, response) => {
+const putResponse: Backend["behaviour"] = (_request, response) => {
   response.end('{"revision":7,"created":false}');
 };
 
 test("a node that is about to stop gets no more writes", async () => {
   const [a, b] = [await startBackend("a"), await startBackend("b")];
   a.role = "leader";
-  a.behaviour = putAnswer;
-  b.behaviour = putAnswer;
+  a.behaviour = putResponse;
+  b.behaviour = putResponse;
   const limits = { timeoutMs: 60_000, leaderRefreshMs: 600_000 };
   const client = new KVStoreClient({ endpoints: [a.url, b.url], limits });
   after(() => client.close());
@@ -23,7 +23,7 @@ test("a node that is about to stop gets no more writes", async () => {
   a.readiness = "unready";
   a.behaviour = (...exchange) => {
     exchange[1].setHeader("connection", "close");
-    putAnswer(...exchange);
+    putResponse(...exchange);
   };
   await until("the client notices", async () => {
     await client.set("k", "v");
@@ -34,11 +34,11 @@ test("a node that is about to stop gets no more writes", async () => {
   assert.equal(a.received.length, before);
 });
 
-test("a leader that freezes gets no more writes, until it answers again", async () => {
+test("a leader that freezes gets no more writes, until it responds again", async () => {
   const [a, b] = [await startBackend("a"), await startBackend("b")];
   a.role = "leader";
   for (const node of [a, b]) {
-    node.behaviour = putAnswer;
+    node.behaviour = putResponse;
     // The follower hasn't noticed: it still names the leader that is frozen.
     node.leader = { name: "a", clientAddress: a.url };
   }
@@ -62,7 +62,7 @@ test("a leader that freezes gets no more writes, until it answers again", async 
   assert.equal(a.received.length, before);
 
   a.readiness = "ready";
-  a.behaviour = putAnswer;
+  a.behaviour = putResponse;
   await until("writes go to the leader again", isLeaderUsed);
   caller.abort();
   await stuck;

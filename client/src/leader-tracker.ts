@@ -1,7 +1,7 @@
 /**
  * Learns who leads, from the nodes' own /readyz, while there are writes and a choice of endpoints.
  * It has no timer: it looks when it is asked and what it knows is old. A request never waits for
- * it. Nodes that don't answer or aren't ready get no requests while others are.
+ * it. Nodes that don't respond or aren't ready get no requests while others are.
  */
 import type { Dispatcher } from "undici";
 import { type ProbeOutcome, probeReadiness } from "./http/probe.ts";
@@ -15,7 +15,7 @@ export interface LeaderTrackerSettings {
 /** After a failure the leader is looked for again, but not more often than this. */
 const SUSPECT_REFRESH_MS = 250;
 
-/** An attempt without an answer for so long is a reason to look again. Its node may be frozen. */
+/** An attempt without a response for so long is a reason to look again. Its node may be frozen. */
 export const SLOW_ATTEMPT_MS = 500;
 
 export class LeaderTracker {
@@ -67,10 +67,10 @@ export class LeaderTracker {
   }
 
   async #probe(url: string): Promise<ProbedEndpoint> {
-    const answered = this.#answered(url);
+    const responded = this.#responded(url);
     const outcome = await probeReadiness(this.#dispatcher, url, this.#settings.probeTimeoutMs);
     // Requests may leave no connection to a busy node for the probe.
-    const isBusy = outcome.type === "unreachable" && this.#answered(url) !== answered;
+    const isBusy = outcome.type === "unreachable" && this.#responded(url) !== responded;
     if (outcome.type !== "ready" && !isBusy) {
       const isSilent = outcome.type === "unreachable";
       this.#leftOut.add(url);
@@ -85,8 +85,8 @@ export class LeaderTracker {
     return { url, outcome };
   }
 
-  #answered(url: string): number | undefined {
-    return this.#picker.view().find((endpoint) => endpoint.url === url)?.answered;
+  #responded(url: string): number | undefined {
+    return this.#picker.view().find((endpoint) => endpoint.url === url)?.responded;
   }
 }
 

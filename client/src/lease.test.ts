@@ -65,9 +65,9 @@ test("the owner learns at once that the lease has ended", async () => {
   await client.close();
 });
 
-test("a lease that nobody answers for is lost when its time is over, and not before", async () => {
+test("a lease that nobody responds for is lost when its time is over, and not before", async () => {
   const { node, client, lease } = await open();
-  // Every renewal from now on stays without an answer.
+  // Every renewal from now on stays without a response.
   node.behaviour = () => undefined;
   const sinceMs = performance.now();
   const leftMs = lease.remainingMs();

@@ -5,7 +5,7 @@
 import { type Checks, callOptionsOf, check, ttlRule } from "./argument-checks.ts";
 import { KVClientError } from "./errors.ts";
 import { decodeLeaseRenewal, decodeLeaseSummary } from "./http/decode-documents.ts";
-import type { HttpAnswer } from "./http/exchange.ts";
+import type { HttpResponse } from "./http/exchange.ts";
 import type { CallOptions } from "./options.ts";
 import { pause } from "./pause.ts";
 import type { Requester } from "./requester.ts";
@@ -86,8 +86,8 @@ export class Lease implements AsyncDisposable {
     const timeoutMs = Math.max(1, this.ttlMs / RENEWALS_PER_TTL);
     try {
       const call = { kind: "read", method: "POST", path, prefersLeader: true } as const;
-      const answer = await this.#requester.send(call, { signal, timeoutMs });
-      this.#endsAtMs = sentAtMs + decodeLeaseRenewal(answer).remainingMs;
+      const response = await this.#requester.send(call, { signal, timeoutMs });
+      this.#endsAtMs = sentAtMs + decodeLeaseRenewal(response).remainingMs;
       this.#watchEnd();
       return true;
     } catch (error) {
@@ -125,7 +125,7 @@ export async function revokeLease(
   requester: Requester,
   id: string,
   options: CallOptions,
-): Promise<HttpAnswer> {
+): Promise<HttpResponse> {
   // One that is gone already is what was asked for, so this can be repeated.
   const call = { kind: "read", method: "DELETE", path: `/v1/leases/${id}`, accept: [404] } as const;
   return await requester.send(call, options);
@@ -158,11 +158,11 @@ export async function grantLease(
   const request = { path: "/v1/leases", headers: jsonHeaders, body: jsonBody({ id, ttlMs }) };
   const call = { kind: "read", method: "POST", prefersLeader: true, ...request } as const;
   try {
-    const answer = await requester.send(call, callOptions);
-    return { ...decodeLeaseSummary(answer), endsAtMs };
+    const response = await requester.send(call, callOptions);
+    return { ...decodeLeaseSummary(response), endsAtMs };
   } catch (error) {
     const code = error instanceof KVClientError ? error.code : "";
-    // It's the one of an earlier attempt that had no answer.
+    // It's the one of an earlier attempt that had no response.
     if (code === "LEASE_EXISTS") return { id, ttlMs, endsAtMs };
     // If this fails too, the lease ends by itself.
     if (code === "ABORTED") {

@@ -2,7 +2,7 @@
  * Leases by their ID, for whoever renews them by other means than `KVStoreClient.lease`: scripts,
  * and administrators who look after what others have left.
  */
-import type { DeleteAnswer, LeaseRenewal, LeaseSummary } from "@kvcluster/protocol";
+import type { DeleteResponse, LeaseRenewal, LeaseSummary } from "@kvcluster/protocol";
 import { type Check, callOptionsOf, check } from "./argument-checks.ts";
 import {
   decodeDelete,
@@ -50,10 +50,10 @@ export class Leases {
   }
 
   /** Ends a lease and deletes its keys; null: there was none. */
-  async revoke(id: string, options: CallOptions = {}): Promise<DeleteAnswer | null> {
+  async revoke(id: string, options: CallOptions = {}): Promise<DeleteResponse | null> {
     pathOf(id);
-    const answer = await revokeLease(this.#requester, id, callOptionsOf(options, {}));
-    return answer.status === 404 ? null : decodeDelete(answer);
+    const response = await revokeLease(this.#requester, id, callOptionsOf(options, {}));
+    return response.status === 404 ? null : decodeDelete(response);
   }
 
   /** All leases by ID, for administrators. */

@@ -9,7 +9,7 @@ import { timerMsMax } from "./pause.ts";
 export interface ClientLimits {
   /** Deadline of a call, retries included; each call may set its own. */
   readonly timeoutMs: number;
-  /** A read whose answer doesn't begin or stops for so long is tried on another endpoint. */
+  /** A read whose response doesn't begin or stops for so long is tried on another endpoint. */
   readonly readAttemptTimeoutMs: number;
   /** The first attempt included. */
   readonly attemptsMax: number;
@@ -28,8 +28,8 @@ export interface ClientLimits {
   readonly connectionsPerEndpointMax: number;
   readonly connectTimeoutMs: number;
   readonly idleTimeoutMs: number;
-  /** Bytes of one answer; a snapshot is streamed and has no such limit. */
-  readonly answerBytesMax: number;
+  /** Bytes of one response; a snapshot is streamed and has no such limit. */
+  readonly responseBytesMax: number;
   /** How often the leader is looked for while there are writes, with several endpoints. */
   readonly leaderRefreshMs: number;
   readonly probeTimeoutMs: number;
@@ -49,7 +49,7 @@ export const defaultClientLimits: ClientLimits = {
   connectionsPerEndpointMax: 256,
   connectTimeoutMs: 2_000,
   idleTimeoutMs: 20_000,
-  answerBytesMax: 67_108_864,
+  responseBytesMax: 67_108_864,
   leaderRefreshMs: 5_000,
   probeTimeoutMs: 1_000,
 };

@@ -99,7 +99,7 @@ test("a token that is gone after a write was sent doesn't settle it", async (t) 
   const client = open([node], { auth: { secretFile, user: "u" } });
   node.behaviour = (request, response, body) => {
     rmSync(secretFile, { force: true });
-    // The first answer has the client make a new token.
+    // The first response has the client make a new token.
     const isFirst = node.received.length === 1;
     if (isFirst) breakOff(request);
     else refuse("TOKEN_EXPIRED", { status: 401, retryable: false })(request, response, body);

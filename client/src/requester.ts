@@ -16,8 +16,8 @@ import { callOptionsOf } from "./argument-checks.ts";
 import { type AttemptView, classify, describeCall, describeFailure, toError } from "./attempt.ts";
 import type { TokenSource } from "./credentials.ts";
 import { KVClientError } from "./errors.ts";
-import { decodeProblem } from "./http/decode-answer.ts";
-import { exchange, type HttpAnswer } from "./http/exchange.ts";
+import { decodeProblem } from "./http/decode-response.ts";
+import { exchange, type HttpResponse } from "./http/exchange.ts";
 import { type LeaderTracker, SLOW_ATTEMPT_MS } from "./leader-tracker.ts";
 import type { CallOptions, ClientLimits } from "./options.ts";
 import { pause } from "./pause.ts";
@@ -64,7 +64,7 @@ interface CallState {
 }
 
 type Step =
-  | { readonly type: "answer"; readonly answer: HttpAnswer }
+  | { readonly type: "response"; readonly response: HttpResponse }
   | { readonly type: "again"; readonly afterMs: number };
 
 /** No further attempt of a write begins so shortly before the deadline. */
@@ -88,7 +88,7 @@ export class Requester {
   }
 
   /**
-   * The start of the cluster's ID, from the last answer with an ETag: revisions that the caller has
+   * The start of the cluster's ID, from the last response with an ETag: revisions that the caller has
    * are from there. null before the first one.
    */
   get clusterId(): string | null {
@@ -96,7 +96,7 @@ export class Requester {
   }
 
   /** @throws KVClientError; UnknownOutcomeError when a write may or may not have taken effect */
-  async send(call: Call, options: CallOptions = {}): Promise<HttpAnswer> {
+  async send(call: Call, options: CallOptions = {}): Promise<HttpResponse> {
     const { limits } = this.#parts;
     const { timeoutMs = limits.timeoutMs, signal } = callOptionsOf(options, {});
     if (this.#closing.signal.aborted) throw closedError();
@@ -142,10 +142,10 @@ export class Requester {
     this.#closing.abort(closedError());
   }
 
-  async #run(state: CallState): Promise<HttpAnswer> {
+  async #run(state: CallState): Promise<HttpResponse> {
     for (;;) {
       const step = await this.#attempt(state);
-      if (step.type === "answer") return step.answer;
+      if (step.type === "response") return step.response;
       await pause(step.afterMs, state.signal);
       // Nothing is under way now and nothing had an effect: the failure before says why.
       if (state.signal.aborted || isTooLate(state)) throw this.#endedBetweenAttempts(state);
@@ -161,7 +161,7 @@ export class Requester {
     return state.lastError ?? new KVClientError("DEADLINE_EXCEEDED", { message, retryable: true });
   }
 
-  /** One attempt: an answer, or the permission to try again, or the call's error is thrown. */
+  /** One attempt: a response, or the permission to try again, or the call's error is thrown. */
   async #attempt(state: CallState): Promise<Step> {
     const { picker, leader, limits } = this.#parts;
     const { call, tried } = state;
@@ -175,7 +175,7 @@ export class Requester {
     this.#learnCluster(view);
     if (endsConnection(view)) leader.suspect();
     const failure = classify(view, call.accept ?? []);
-    if (failure === null) return answered(view);
+    if (failure === null) return responded(view);
     if (this.#mayRenewToken(state, view)) return { type: "again", afterMs: 0 };
     const judged = judge(kindOf(state), failure);
     state.isUncertain ||= failure.type === "broken" && call.kind !== "read";
@@ -216,7 +216,7 @@ export class Requester {
     const attempt = new AbortController();
     const timer =
       attemptMs < remainingMs
-        ? setTimeout(() => attempt.abort(new Error(`no answer within ${attemptMs} ms`)), attemptMs)
+        ? setTimeout(() => attempt.abort(new Error(`no response within ${attemptMs} ms`)), attemptMs)
         : undefined;
     const slow = setInterval(() => {
       leader.suspect();
@@ -228,7 +228,7 @@ export class Requester {
       path: call.path,
       headers: requestHeaders(state, token, attemptMs),
       body: call.body ?? null,
-      answerBytesMax: limits.answerBytesMax,
+      responseBytesMax: limits.responseBytesMax,
       signal: AbortSignal.any([state.signal, attempt.signal]),
       // A large value on a slow line takes its time, but it keeps coming.
       onProgress: () => {
@@ -245,7 +245,7 @@ export class Requester {
 
   #learnCluster({ outcome }: AttemptView): void {
     if (outcome.type === "failed") return;
-    this.#clusterId = parseEtag(outcome.answer.headers.etag ?? "")?.clusterId ?? this.#clusterId;
+    this.#clusterId = parseEtag(outcome.response.headers.etag ?? "")?.clusterId ?? this.#clusterId;
   }
 
   #endings(state: CallState): { isCaller: boolean; isClosed: boolean; isDeadline: boolean } {
@@ -258,7 +258,7 @@ export class Requester {
 
   /** A token that was refused once may have been replaced in its file: 401 changed nothing. */
   #mayRenewToken(state: CallState, view: AttemptView): boolean {
-    const isRefused = view.outcome.type === "answer" && view.outcome.answer.status === 401;
+    const isRefused = view.outcome.type === "response" && view.outcome.response.status === 401;
     if (!isRefused || state.hasRenewedToken || !this.#parts.tokens.renew()) return false;
     state.hasRenewedToken = true;
     state.tried.clear();
@@ -281,11 +281,11 @@ export class Requester {
 
 /** A node that is about to stop says so. A write on a new connection there could be lost. */
 const endsConnection = ({ outcome }: AttemptView): boolean =>
-  outcome.type === "answer" && outcome.answer.headers.connection === "close";
+  outcome.type === "response" && outcome.response.headers.connection === "close";
 
-function answered(view: AttemptView): Step {
-  if (view.outcome.type !== "answer") throw new Error("a failed exchange has no answer");
-  return { type: "answer", answer: view.outcome.answer };
+function responded(view: AttemptView): Step {
+  if (view.outcome.type !== "response") throw new Error("a failed exchange has no response");
+  return { type: "response", response: view.outcome.response };
 }
 
 /** A write that's cut off in its last moment may have taken effect: better not to begin it. */
@@ -308,8 +308,8 @@ const copyCodes: ReadonlySet<string> = new Set<ErrorCode>([
  * reasons in the data are remembered with the key.
  */
 const isSettled = ({ outcome }: AttemptView): boolean => {
-  if (outcome.type !== "answer") return false;
-  const code = decodeProblem(outcome.answer)?.code ?? "";
+  if (outcome.type !== "response") return false;
+  const code = decodeProblem(outcome.response)?.code ?? "";
   return concernsData(code) && !copyCodes.has(code);
 };
 

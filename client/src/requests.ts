@@ -24,7 +24,7 @@ import { type Bytes, toBytes, toJsonKey, toKey } from "./entries.ts";
 import type { CallOptions } from "./options.ts";
 
 export interface ReadOptions extends CallOptions {
-  /** `stale`: what the answering node has, without asking the leader. */
+  /** `stale`: what the responding node has, without asking the leader. */
   readonly consistency?: "linearizable" | "stale";
   /** With `stale`: refuse data that may be older than this. */
   readonly maxStalenessMs?: number;

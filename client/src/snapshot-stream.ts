@@ -86,11 +86,11 @@ async function rankByLog(agent: Agent, request: SnapshotRequest): Promise<readon
     const outcome = await exchange(agent, {
       ...{ origin, method: "GET", path: "/v1/cluster", body: null },
       headers: authorizationOf(token),
-      answerBytesMax: limits.answerBytesMax,
+      responseBytesMax: limits.responseBytesMax,
       signal: AbortSignal.any(signals),
     });
-    if (outcome.type !== "answer" || outcome.answer.status !== 200) return [];
-    return [{ origin, ...decodeCluster(outcome.answer).node }];
+    if (outcome.type !== "response" || outcome.response.status !== 200) return [];
+    return [{ origin, ...decodeCluster(outcome.response).node }];
   };
   const members = (await Promise.all(picker.urls.map(ask))).flat();
   return members
@@ -114,7 +114,7 @@ async function openAt(
 ): Promise<SnapshotStream> {
   const { token, attemptMs, signal } = request;
   const startedMs = performance.now();
-  const answer = await agent
+  const response = await agent
     .request({
       origin: picked.url,
       path: `${PATH}?consistency=${request.consistency ?? "linearizable"}`,
@@ -134,11 +134,11 @@ async function openAt(
         retryable: true,
       });
     });
-  picked.settle({ type: "answered", latencyMs: performance.now() - startedMs });
-  const text = (name: string): string => String(answer.headers[name] ?? "");
-  if (answer.statusCode === 200) {
+  picked.settle({ type: "responded", latencyMs: performance.now() - startedMs });
+  const text = (name: string): string => String(response.headers[name] ?? "");
+  if (response.statusCode === 200) {
     return {
-      body: Readable.from(checkBackup(answer.body), { objectMode: false }),
+      body: Readable.from(checkBackup(response.body), { objectMode: false }),
       index: Number(text(headers.snapshotIndex)),
       term: Number(text(headers.snapshotTerm)),
       revision: Number(text(headers.revision)),
@@ -146,5 +146,5 @@ async function openAt(
       node: text(headers.node),
     };
   }
-  throw await refusalOf(picked.url, `GET ${PATH}`, answer);
+  throw await refusalOf(picked.url, `GET ${PATH}`, response);
 }

@@ -76,8 +76,8 @@ test("a page instead of a stream, and an event that is too long, end a watch", a
   node.behaviour = (_request, response) => {
     response.writeHead(200, { "content-type": "text/html" }).end("<h1>Log in</h1>");
   };
-  await assert.rejects(take(open(node), 1), { code: "BAD_ANSWER" });
+  await assert.rejects(take(open(node), 1), { code: "BAD_RESPONSE" });
   node.behaviour = stream(put(7), false);
-  await assert.rejects(take(open(node, { answerBytesMax: 50 }), 1), { code: "ANSWER_TOO_LARGE" });
+  await assert.rejects(take(open(node, { responseBytesMax: 50 }), 1), { code: "RESPONSE_TOO_LARGE" });
   assert.equal(node.received.length, 2);
 });

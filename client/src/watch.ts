@@ -26,7 +26,7 @@ import type { TokenSource } from "./credentials.ts";
 import { fromBase64 } from "./encoding.ts";
 import { type Bytes, type Entry, toBytes, toKey } from "./entries.ts";
 import { KVClientError } from "./errors.ts";
-import { AnswerTooLargeError } from "./http/answer-too-large.ts";
+import { ResponseTooLargeError } from "./http/response-too-large.ts";
 import { decodeWatchedRevision, type EntryPage, entryOf } from "./http/decode-documents.ts";
 import { refusalOf } from "./http/refusal.ts";
 import { readServerEvents, type ServerEvent } from "./http/server-events.ts";
@@ -190,7 +190,7 @@ async function* follow(
   }
   let isFirst = true;
   try {
-    for await (const event of readServerEvents(body, parts.limits.answerBytesMax)) {
+    for await (const event of readServerEvents(body, parts.limits.responseBytesMax)) {
       const told = toRevision(event, url);
       // The first event only says where the watch begins: a node that then fails told nothing.
       if (!isFirst || told.changes.length > 0) position.failures = 0;
@@ -219,7 +219,7 @@ async function connect(
   const { url, settle } = picker.pick({ preferLeader: false });
   const startedMs = performance.now();
   try {
-    const answer = await agent.request({
+    const response = await agent.request({
       origin: url,
       path,
       method: "GET",
@@ -230,11 +230,11 @@ async function connect(
       reset: true,
       signal,
     });
-    const isStream = String(answer.headers["content-type"]).startsWith("text/event-stream");
-    if (!isStream) throw await refusalOf(url, "GET /v1/watch", answer);
-    settle({ type: "answered", latencyMs: performance.now() - startedMs });
-    const clusterId = answer.headers[headers.clusterId];
-    return { url, body: answer.body, clusterId: typeof clusterId === "string" ? clusterId : null };
+    const isStream = String(response.headers["content-type"]).startsWith("text/event-stream");
+    if (!isStream) throw await refusalOf(url, "GET /v1/watch", response);
+    settle({ type: "responded", latencyMs: performance.now() - startedMs });
+    const clusterId = response.headers[headers.clusterId];
+    return { url, body: response.body, clusterId: typeof clusterId === "string" ? clusterId : null };
   } catch (cause) {
     const error = toClientError(cause, url);
     const isOfNode = error.problem === null || concernsNode(error.problem.code);
@@ -249,7 +249,7 @@ function toClientError(cause: unknown, endpoint: string): KVClientError {
   const why = cause instanceof Error ? describeError(cause) : String(cause);
   const details = { message: `GET /v1/watch at ${endpoint}: ${why}`, endpoint, cause };
   // The same event would come again.
-  if (cause instanceof AnswerTooLargeError) return new KVClientError("ANSWER_TOO_LARGE", details);
+  if (cause instanceof ResponseTooLargeError) return new KVClientError("RESPONSE_TOO_LARGE", details);
   return new KVClientError("CONNECTION_BROKEN", { ...details, retryable: true });
 }
 

@@ -23,7 +23,7 @@ export function open(
   return client;
 }
 
-export const putAnswer = (_request: IncomingMessage, response: ServerResponse): void => {
+export const putResponse = (_request: IncomingMessage, response: ServerResponse): void => {
   response.writeHead(200, { "content-type": "application/json" });
   response.end('{"revision":7,"created":false}');
 };

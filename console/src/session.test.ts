@@ -31,7 +31,7 @@ const metadata = {
   authorization_endpoint: `${issuer.issuer}/authorize`,
   token_endpoint: `${issuer.issuer}/token`,
 };
-const answerWith = (body: unknown) => async (): Promise<Response> => Response.json(body);
+const respondWith = (body: unknown) => async (): Promise<Response> => Response.json(body);
 
 beforeEach(() => {
   location.href = "https://store.example/console";
@@ -39,24 +39,24 @@ beforeEach(() => {
 });
 
 test("after a failure, people can try the identity provider again", async (t) => {
-  t.mock.method(globalThis, "fetch", () => Promise.reject(new TypeError("no answer")));
+  t.mock.method(globalThis, "fetch", () => Promise.reject(new TypeError("no response")));
   const leaves = signInAt(issuer);
   assert.equal(leavingFor.value, "people");
   await leaves;
   assert.equal(leavingFor.value, null);
-  assert.match(JSON.stringify(session.value), /signedOut.*people failed: it doesn’t answer/);
+  assert.match(JSON.stringify(session.value), /signedOut.*people failed: it doesn’t respond/);
 });
 
 test("a page without TLS says why nobody can sign in at an identity provider", async (t) => {
-  t.mock.method(globalThis, "fetch", answerWith(metadata));
+  t.mock.method(globalThis, "fetch", respondWith(metadata));
   Object.assign(globalThis, { isSecureContext: false });
   t.after(() => Object.assign(globalThis, { isSecureContext: true }));
   await signInAt(issuer);
   assert.match(JSON.stringify(session.value), /must begin with https:/);
 });
 
-test("only the answer that was asked for signs in, and no code stays in the address", async (t) => {
-  t.mock.method(globalThis, "fetch", answerWith(metadata));
+test("only the response that was asked for signs in, and no code stays in the address", async (t) => {
+  t.mock.method(globalThis, "fetch", respondWith(metadata));
   const strange = "https://store.example/console?code=stolen&state=other";
   location.href = strange;
   await begin();
@@ -68,8 +68,8 @@ test("only the answer that was asked for signs in, and no code stays in the addr
   assert.equal(storage.size, 0);
 });
 
-test("a strange answer doesn't end the session of whoever signed in with a token", async (t) => {
-  t.mock.method(globalThis, "fetch", answerWith(metadata));
+test("a strange response doesn't end the session of whoever signed in with a token", async (t) => {
+  t.mock.method(globalThis, "fetch", respondWith(metadata));
   await signInAt(issuer);
   await signIn("token");
   location.href = "https://store.example/console?state=other";

@@ -4,7 +4,7 @@
  * that signing in leads back to it.
  */
 import { KVClientError } from "@kvcluster/client/browser";
-import type { AccessAnswer, SignInIssuer, Verb } from "@kvcluster/protocol";
+import type { AccessResponse, SignInIssuer, Verb } from "@kvcluster/protocol";
 import { type ReadonlySignal, type Signal, signal } from "@preact/signals";
 import { ask, onTokenRefused, setToken } from "./api/request.ts";
 import { messageOf } from "./api/words.ts";
@@ -12,7 +12,7 @@ import { grantsVerb } from "./grants.ts";
 import { home, navigate } from "./route.ts";
 
 const tokenName = "kvcluster.token";
-/** What an identity provider's answer needs. It's of no use to others, and used once. */
+/** What an identity provider's response needs. It's of no use to others, and used once. */
 const attemptName = "kvcluster.attempt";
 
 export type Session =
@@ -20,7 +20,7 @@ export type Session =
   | { readonly type: "opening" }
   /** @param why the last session ended, or the last attempt failed; null: nobody tried yet */
   | { readonly type: "signedOut"; readonly why: string | null }
-  | { readonly type: "signedIn"; readonly access: AccessAnswer };
+  | { readonly type: "signedIn"; readonly access: AccessResponse };
 
 const current: Signal<Session> = signal({ type: "opening" });
 export const session: ReadonlySignal<Session> = current;
@@ -35,7 +35,7 @@ export function may(verb: Verb): boolean {
 export async function signIn(token: string): Promise<void> {
   setToken(token);
   try {
-    const access = await ask<AccessAnswer>("/v1/access");
+    const access = await ask<AccessResponse>("/v1/access");
     sessionStorage.setItem(tokenName, token);
     sessionStorage.removeItem(attemptName);
     current.value = { type: "signedIn", access };
@@ -89,10 +89,10 @@ export async function signInAt(issuer: SignInIssuer): Promise<void> {
   }
 }
 
-async function comeBack(attempt: string, answer: URLSearchParams): Promise<void> {
+async function comeBack(attempt: string, response: URLSearchParams): Promise<void> {
   try {
     const { endSignIn } = await import("./api/provider.ts");
-    const { token, wanted } = await endSignIn(attempt, answer);
+    const { token, wanted } = await endSignIn(attempt, response);
     navigate(wanted, { replace: true });
     await signIn(token);
   } catch (error) {
@@ -103,13 +103,13 @@ async function comeBack(attempt: string, answer: URLSearchParams): Promise<void>
 /** Takes the code of the address, or the token that this tab already has. */
 export async function begin(): Promise<void> {
   onTokenRefused(endSession);
-  const answer = new URLSearchParams(location.search);
-  if (answer.has("state")) {
+  const response = new URLSearchParams(location.search);
+  if (response.has("state")) {
     const attempt = sessionStorage.getItem(attemptName);
     sessionStorage.removeItem(attemptName);
     // It belongs into no history, whoever asked for it.
     navigate(home, { replace: true });
-    if (attempt !== null) return await comeBack(attempt, answer);
+    if (attempt !== null) return await comeBack(attempt, response);
   }
   const code = new URLSearchParams(location.hash.slice(1)).get("code");
   if (code !== null) {

@@ -187,7 +187,7 @@ paths:
             type: string
         - name: Idempotency-Key
           in: header
-          description: Names the request, so that copies of it have no effect and get the same answer
+          description: Names the request, so that copies of it have no effect and get the same response
           required: false
           schema:
             type: string
@@ -204,13 +204,13 @@ paths:
           content:
             application/json:
               schema:
-                $ref: "#/components/schemas/PutAnswer"
+                $ref: "#/components/schemas/PutResponse"
         "201":
           description: Done
           content:
             application/json:
               schema:
-                $ref: "#/components/schemas/PutAnswer"
+                $ref: "#/components/schemas/PutResponse"
         default:
           $ref: "#/components/responses/Problem"
     delete:
@@ -244,7 +244,7 @@ paths:
             type: string
         - name: Idempotency-Key
           in: header
-          description: Names the request, so that copies of it have no effect and get the same answer
+          description: Names the request, so that copies of it have no effect and get the same response
           required: false
           schema:
             type: string
@@ -254,7 +254,7 @@ paths:
           content:
             application/json:
               schema:
-                $ref: "#/components/schemas/DeleteAnswer"
+                $ref: "#/components/schemas/DeleteResponse"
         default:
           $ref: "#/components/responses/Problem"
   /v1/kv:
@@ -393,7 +393,7 @@ paths:
             type: integer
         - name: Idempotency-Key
           in: header
-          description: Names the request, so that copies of it have no effect and get the same answer
+          description: Names the request, so that copies of it have no effect and get the same response
           required: false
           schema:
             type: string
@@ -403,7 +403,7 @@ paths:
           content:
             application/json:
               schema:
-                $ref: "#/components/schemas/DeleteAnswer"
+                $ref: "#/components/schemas/DeleteResponse"
         default:
           $ref: "#/components/responses/Problem"
   /v1/batch:
@@ -426,7 +426,7 @@ paths:
             type: integer
         - name: Idempotency-Key
           in: header
-          description: Names the request, so that copies of it have no effect and get the same answer
+          description: Names the request, so that copies of it have no effect and get the same response
           required: false
           schema:
             type: string
@@ -442,7 +442,7 @@ paths:
           content:
             application/json:
               schema:
-                $ref: "#/components/schemas/BatchAnswer"
+                $ref: "#/components/schemas/BatchResponse"
         default:
           $ref: "#/components/responses/Problem"
   /v1/compact:
@@ -475,7 +475,7 @@ paths:
           content:
             application/json:
               schema:
-                $ref: "#/components/schemas/CompactAnswer"
+                $ref: "#/components/schemas/CompactResponse"
         default:
           $ref: "#/components/responses/Problem"
   /v1/txn:
@@ -498,7 +498,7 @@ paths:
             type: integer
         - name: Idempotency-Key
           in: header
-          description: Names the request, so that copies of it have no effect and get the same answer
+          description: Names the request, so that copies of it have no effect and get the same response
           required: false
           schema:
             type: string
@@ -514,7 +514,7 @@ paths:
           content:
             application/json:
               schema:
-                $ref: "#/components/schemas/TransactionAnswer"
+                $ref: "#/components/schemas/TransactionResponse"
         default:
           $ref: "#/components/responses/Problem"
   /v1/leases:
@@ -537,7 +537,7 @@ paths:
             type: integer
         - name: Idempotency-Key
           in: header
-          description: Names the request, so that copies of it have no effect and get the same answer
+          description: Names the request, so that copies of it have no effect and get the same response
           required: false
           schema:
             type: string
@@ -650,7 +650,7 @@ paths:
           content:
             application/json:
               schema:
-                $ref: "#/components/schemas/DeleteAnswer"
+                $ref: "#/components/schemas/DeleteResponse"
         default:
           $ref: "#/components/responses/Problem"
   /v1/leases/{id}/renew:
@@ -859,7 +859,7 @@ paths:
           $ref: "#/components/responses/Problem"
     post:
       operationId: postV1ClusterMembers
-      summary: Admit a node as a learner; the answer is the body of its join
+      summary: Admit a node as a learner; the response is the body of its join
       description: Needs the verb `admin`.
       parameters:
         - name: timeout
@@ -886,7 +886,7 @@ paths:
           content:
             application/json:
               schema:
-                $ref: "#/components/schemas/AddMemberAnswer"
+                $ref: "#/components/schemas/AddMemberResponse"
         default:
           $ref: "#/components/responses/Problem"
   /v1/cluster/members/{id}/promote:
@@ -919,7 +919,7 @@ paths:
           content:
             application/json:
               schema:
-                $ref: "#/components/schemas/ChangeAnswer"
+                $ref: "#/components/schemas/ChangeResponse"
         default:
           $ref: "#/components/responses/Problem"
   /v1/cluster/members/{id}/demote:
@@ -952,7 +952,7 @@ paths:
           content:
             application/json:
               schema:
-                $ref: "#/components/schemas/ChangeAnswer"
+                $ref: "#/components/schemas/ChangeResponse"
         default:
           $ref: "#/components/responses/Problem"
   /v1/cluster/members/{id}:
@@ -985,7 +985,7 @@ paths:
           content:
             application/json:
               schema:
-                $ref: "#/components/schemas/ChangeAnswer"
+                $ref: "#/components/schemas/ChangeResponse"
         default:
           $ref: "#/components/responses/Problem"
     patch:
@@ -1023,7 +1023,7 @@ paths:
           content:
             application/json:
               schema:
-                $ref: "#/components/schemas/ChangeAnswer"
+                $ref: "#/components/schemas/ChangeResponse"
         default:
           $ref: "#/components/responses/Problem"
   /v1/cluster/leader:
@@ -1056,7 +1056,7 @@ paths:
           content:
             application/json:
               schema:
-                $ref: "#/components/schemas/LeaderAnswer"
+                $ref: "#/components/schemas/LeaderResponse"
         default:
           $ref: "#/components/responses/Problem"
   /v1/cluster/drain:
@@ -1089,13 +1089,13 @@ paths:
           content:
             application/json:
               schema:
-                $ref: "#/components/schemas/LeaderAnswer"
+                $ref: "#/components/schemas/LeaderResponse"
         default:
           $ref: "#/components/responses/Problem"
   /v1/cluster/members/{id}/drain:
     post:
       operationId: postV1ClusterMembersIdDrain
-      summary: The same for any member, which the answering node asks
+      summary: The same for any member, which the responding node asks
       description: Needs the verb `admin`.
       parameters:
         - name: id
@@ -1128,7 +1128,7 @@ paths:
           content:
             application/json:
               schema:
-                $ref: "#/components/schemas/LeaderAnswer"
+                $ref: "#/components/schemas/LeaderResponse"
         default:
           $ref: "#/components/responses/Problem"
   /v1/cluster/watches:
@@ -1139,7 +1139,7 @@ paths:
       parameters:
         - name: own
           in: query
-          description: Only those of the answering node
+          description: Only those of the responding node
           required: false
           schema:
             type: boolean
@@ -1172,7 +1172,7 @@ paths:
       parameters:
         - name: own
           in: query
-          description: Only those of the answering node
+          description: Only those of the responding node
           required: false
           schema:
             type: boolean
@@ -1217,7 +1217,7 @@ paths:
             type: integer
         - name: own
           in: query
-          description: Only those of the answering node
+          description: Only those of the responding node
           required: false
           schema:
             type: boolean
@@ -1266,7 +1266,7 @@ paths:
           content:
             application/json:
               schema:
-                $ref: "#/components/schemas/AccessAnswer"
+                $ref: "#/components/schemas/AccessResponse"
         default:
           $ref: "#/components/responses/Problem"
   /v1/access/rules:
@@ -1509,7 +1509,7 @@ components:
           schema:
             $ref: "#/components/schemas/Problem"
   schemas:
-    AccessAnswer:
+    AccessResponse:
       type: object
       required:
         - subject
@@ -1566,7 +1566,7 @@ components:
               maximum: 1000000000
             requestsInFlight:
               type: integer
-              description: Requests that have no answer yet
+              description: Requests that have no response yet
               minimum: 1
               maximum: 1000000000
             watches:
@@ -1580,7 +1580,7 @@ components:
               minimum: 1
               maximum: 1000000000
           description: How much of each node one client may use
-      title: AccessAnswer
+      title: AccessResponse
     AccessRules:
       type: object
       required:
@@ -1649,7 +1649,7 @@ components:
                     maximum: 1000000000
                   requestsInFlight:
                     type: integer
-                    description: Requests that have no answer yet
+                    description: Requests that have no response yet
                     minimum: 1
                     maximum: 1000000000
                   watches:
@@ -1729,7 +1729,7 @@ components:
                     type: integer
           description: How much may be stored under each prefix
       title: AccessRules
-    AddMemberAnswer:
+    AddMemberResponse:
       type: object
       required:
         - index
@@ -1795,7 +1795,7 @@ components:
                 minLength: 1
                 maxLength: 270
                 description: Base URL of the HTTP listener
-      title: AddMemberAnswer
+      title: AddMemberResponse
     AddMemberBody:
       type: object
       required:
@@ -1829,7 +1829,7 @@ components:
           description: Base URL of the HTTP listener
       title: AddMemberBody
       additionalProperties: false
-    BatchAnswer:
+    BatchResponse:
       type: object
       required:
         - revision
@@ -1847,7 +1847,7 @@ components:
           type: integer
           minimum: 0
           description: Deletes that found their key
-      title: BatchAnswer
+      title: BatchResponse
     BatchRequest:
       type: object
       required:
@@ -1897,7 +1897,7 @@ components:
           description: Each key at most once
       title: BatchRequest
       additionalProperties: false
-    ChangeAnswer:
+    ChangeResponse:
       type: object
       required:
         - index
@@ -1906,7 +1906,7 @@ components:
           type: integer
           minimum: 0
           description: Log index
-      title: ChangeAnswer
+      title: ChangeResponse
     ClusterHistory:
       type: object
       required:
@@ -2188,7 +2188,7 @@ components:
                           items:
                             type: string
                           description: Members that can't follow yet
-                    description: Upgrades and key rotations that wait for members; the leader's answer only
+                    description: Upgrades and key rotations that wait for members; the leader's response only
                   encryption:
                     type: object
                     required:
@@ -2234,7 +2234,7 @@ components:
                             type: string
                             description: Why it can't be decrypted
                         description: The value that keeps a rotation from going on
-                    description: Encryption keys and who needs them; the leader's answer only
+                    description: Encryption keys and who needs them; the leader's response only
               clients:
                 type: array
                 items:
@@ -2269,7 +2269,7 @@ components:
                           maximum: 1000000000
                         requestsInFlight:
                           type: integer
-                          description: Requests that have no answer yet
+                          description: Requests that have no response yet
                           minimum: 1
                           maximum: 1000000000
                         watches:
@@ -2446,10 +2446,10 @@ components:
                 description: Base URL of the HTTP listener
               matchIndex:
                 type: integer
-                description: Highest index known durable there; the leader's answer only
+                description: Highest index known durable there; the leader's response only
               healthy:
                 type: boolean
-                description: Heard from lately; the leader's answer only
+                description: Heard from lately; the leader's response only
       title: ClusterStatus
     ClusterWatches:
       type: object
@@ -2530,7 +2530,7 @@ components:
                 type: string
           description: Members that didn't answer
       title: ClusterWatches
-    CompactAnswer:
+    CompactResponse:
       type: object
       required:
         - revision
@@ -2543,7 +2543,7 @@ components:
         compactRevision:
           type: integer
           description: The oldest revision that can be read
-      title: CompactAnswer
+      title: CompactResponse
     CompactRequest:
       type: object
       required:
@@ -2553,10 +2553,10 @@ components:
           type: integer
           minimum: 1
           maximum: 9007199254740991
-          description: Reads before it answer 410 afterwards
+          description: Reads before it respond with 410 afterwards
       title: CompactRequest
       additionalProperties: false
-    DeleteAnswer:
+    DeleteResponse:
       type: object
       required:
         - revision
@@ -2570,7 +2570,7 @@ components:
           type: integer
           minimum: 0
           description: Keys deleted
-      title: DeleteAnswer
+      title: DeleteResponse
     Health:
       type: object
       required:
@@ -2663,7 +2663,7 @@ components:
           maxItems: 64
       title: JoinBody
       additionalProperties: false
-    LeaderAnswer:
+    LeaderResponse:
       type: object
       required:
         - leader
@@ -2685,7 +2685,7 @@ components:
                   pattern: ^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$
                   description: A DNS label
             - type: "null"
-      title: LeaderAnswer
+      title: LeaderResponse
     LeaseDetails:
       type: object
       required:
@@ -2918,10 +2918,10 @@ components:
                 description: Base URL of the HTTP listener
               matchIndex:
                 type: integer
-                description: Highest index known durable there; the leader's answer only
+                description: Highest index known durable there; the leader's response only
               healthy:
                 type: boolean
-                description: Heard from lately; the leader's answer only
+                description: Heard from lately; the leader's response only
       title: MemberList
     NodeIdentity:
       type: object
@@ -3039,7 +3039,7 @@ components:
                 items:
                   type: string
                 description: Members that can't follow yet
-          description: Upgrades and key rotations that wait for members; the leader's answer only
+          description: Upgrades and key rotations that wait for members; the leader's response only
         encryption:
           type: object
           required:
@@ -3085,7 +3085,7 @@ components:
                   type: string
                   description: Why it can't be decrypted
               description: The value that keeps a rotation from going on
-          description: Encryption keys and who needs them; the leader's answer only
+          description: Encryption keys and who needs them; the leader's response only
         certificateNotAfter:
           type: string
           description: When the first of the node's certificates expires; omitted without TLS
@@ -3159,7 +3159,7 @@ components:
           type: string
           description: As in X-Request-Id and the node's log
       title: Problem
-    PutAnswer:
+    PutResponse:
       type: object
       required:
         - revision
@@ -3172,7 +3172,7 @@ components:
         created:
           type: boolean
           description: The key did not exist before
-      title: PutAnswer
+      title: PutResponse
     Readiness:
       type: object
       required:
@@ -3273,7 +3273,7 @@ components:
           pattern: ^[0-9a-f]{8}$
           description: Rolling CRC-32 of all effects
       title: StateHash
-    TransactionAnswer:
+    TransactionResponse:
       type: object
       required:
         - revision

@@ -45,7 +45,7 @@ export class ConsoleSignIn {
     return `${address}/console#code=${this.#code.toString("base64url")}`;
   }
 
-  async answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
+  async respond(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const code = await readCode(request);
     // Nothing is awaited between the comparison and the next code: it works once.
     if (code.length !== codeBytes || !timingSafeEqual(code, this.#code)) {

@@ -27,7 +27,7 @@ export function decodeClusterRecord(text: string): ClusterRecord | { readonly fa
   try {
     document = Object(JSON.parse(text));
   } catch {
-    // Not JSON: an interrupted or foreign write, told by the answer.
+    // Not JSON: an interrupted or foreign write, told by the response.
     return { fault: "it is not JSON" };
   }
   const { format, version, createdAt, clusterId, nodes, peerPortBase } = document;

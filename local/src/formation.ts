@@ -12,8 +12,8 @@ import { describeLostQuorum, findLostQuorum, type LostQuorum } from "./lost-quor
 import { poll } from "./polling.ts";
 
 export interface FormationLimits {
-  /** A node that was started must answer within this. */
-  readonly answerMs: number;
+  /** A node that was started must respond within this. */
+  readonly responseMs: number;
   /** From there all must be voters and ready within this: elections and catching up included. */
   readonly settleMs: number;
   readonly pollMs: number;
@@ -22,7 +22,7 @@ export interface FormationLimits {
 }
 
 export const defaultFormationLimits: FormationLimits = {
-  answerMs: 30_000,
+  responseMs: 30_000,
   settleMs: 90_000,
   pollMs: 50,
   requestMs: 10_000,
@@ -55,7 +55,7 @@ export interface FormationParts {
 
 interface Seen {
   readonly process: FormationNode;
-  /** null: it does not answer. */
+  /** null: it does not respond. */
   readonly phase: NodePhase | null;
   readonly isReady: boolean;
   readonly reasons: readonly string[];
@@ -92,7 +92,7 @@ export class Formation {
   /** @throws LaunchError with the reason when the cluster does not come to be in time */
   async settle(): Promise<void> {
     const { limits, signal } = this.#parts;
-    await this.#waitForAnswers();
+    await this.#waitForResponses();
     let why = "";
     const outcome = await poll(
       async () => {
@@ -111,7 +111,7 @@ export class Formation {
    * @throws LaunchError if a node doesn't start or respond
    */
   async hasQuorum(): Promise<boolean> {
-    await this.#waitForAnswers();
+    await this.#waitForResponses();
     const seen = await this.#look();
     if (seen.every(isWithoutData)) return false;
     return (await this.#findLostQuorum(seen)) === null;
@@ -132,8 +132,8 @@ export class Formation {
     }
   }
 
-  /** Every process must answer, ready or not; one that dies first is told with its log. */
-  async #waitForAnswers(): Promise<void> {
+  /** Every process must respond, ready or not; one that dies first is told with its log. */
+  async #waitForResponses(): Promise<void> {
     const { limits, signal } = this.#parts;
     let silent: readonly Seen[] = [];
     const outcome = await poll(
@@ -144,11 +144,11 @@ export class Formation {
         silent = (await this.#look()).filter(({ phase }) => phase === null || phase === "starting");
         return silent.length === 0 ? true : null;
       },
-      { everyMs: limits.pollMs, withinMs: limits.answerMs, signal },
+      { everyMs: limits.pollMs, withinMs: limits.responseMs, signal },
     );
     const [first] = silent;
     if (outcome.type !== "timedOut" || first === undefined) return;
-    throw first.process.explainFailure(`does not answer after ${limits.answerMs / 1_000} s`);
+    throw first.process.explainFailure(`does not respond after ${limits.responseMs / 1_000} s`);
   }
 
   async #look(): Promise<readonly Seen[]> {

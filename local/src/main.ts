@@ -43,7 +43,7 @@ function describe(error: unknown): string {
 async function showSamples({ address, token }: Launcher): Promise<void> {
   say("Samples:\n");
   const unexpected = await runSamples({ address, token, say });
-  if (unexpected > 0) say(`${unexpected} of the samples did not answer as expected`);
+  if (unexpected > 0) say(`${unexpected} of the samples did not respond as expected`);
 }
 
 const partsOf = (launcher: Launcher, { dataFolder }: LaunchSettings): Found => {

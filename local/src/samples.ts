@@ -1,6 +1,6 @@
 /**
  * The sample operations of `make run`: real requests through the balancer, shown with their
- * answers. They write and delete only under a prefix that is picked at random for each run, so
+ * responses. They write and delete only under a prefix that is picked at random for each run, so
  * they can't touch anybody's data.
  */
 import { randomBytes } from "node:crypto";
@@ -23,7 +23,7 @@ interface SampleRequest {
   readonly expect: readonly number[];
 }
 
-interface SampleAnswer {
+interface SampleResponse {
   readonly status: number;
   readonly etag: string;
   readonly body: string;
@@ -44,18 +44,18 @@ class SampleRun {
     this.#parts = parts;
   }
 
-  async send(request: SampleRequest): Promise<SampleAnswer> {
+  async send(request: SampleRequest): Promise<SampleResponse> {
     const { address, token, say } = this.#parts;
-    const answer = await httpRequest(`${address}${request.path}`, {
+    const response = await httpRequest(`${address}${request.path}`, {
       method: request.method,
       headers: { ...request.headers, authorization: `Bearer ${token}` },
       signal: AbortSignal.timeout(REQUEST_TIMEOUT_MS),
       ...(request.body === undefined ? {} : { body: request.body }),
     });
-    const body = await answer.body.text();
-    const status = answer.statusCode;
-    const etag = String(answer.headers["etag"] ?? "");
-    const node = String(answer.headers[headers.node] ?? "?");
+    const body = await response.body.text();
+    const status = response.statusCode;
+    const etag = String(response.headers["etag"] ?? "");
+    const node = String(response.headers[headers.node] ?? "?");
     const isExpected = request.expect.includes(status);
     if (!isExpected) this.unexpected += 1;
     const condition = Object.entries(request.headers ?? {})
@@ -90,7 +90,7 @@ function summary(status: number, body: string): string {
   }
 }
 
-/** @returns how many answers were not as expected */
+/** @returns how many responses were not as expected */
 export async function runSamples(parts: SampleParts): Promise<number> {
   const run = new SampleRun(parts);
   await runSingleKeys(run);
@@ -176,7 +176,7 @@ function continuationOf(body: string): string | null {
     const { continue: next } = Object(JSON.parse(body));
     return typeof next === "string" ? next : null;
   } catch {
-    // The answer was no page, which was pointed out when it was shown.
+    // The response was no page, which was pointed out when it was shown.
     return null;
   }
 }

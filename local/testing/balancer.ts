@@ -42,7 +42,7 @@ export function lead(leader: Backend, all: readonly Backend[]): void {
   }
 }
 
-export async function problemOf(answer: Response): Promise<Record<string, unknown>> {
-  assert.equal(answer.headers.get("content-type"), "application/problem+json");
-  return (await answer.json()) as Record<string, unknown>;
+export async function problemOf(response: Response): Promise<Record<string, unknown>> {
+  assert.equal(response.headers.get("content-type"), "application/problem+json");
+  return (await response.json()) as Record<string, unknown>;
 }

@@ -82,7 +82,7 @@ async function main(): Promise<number> {
       config: loadKubeConfig(process.env),
       clock: systemClock,
       random: Math.random,
-      onAnswer: (answer) => metrics.noteKubeAnswer(answer),
+      onResponse: (response) => metrics.noteKubeResponse(response),
     });
     const parts = { settings, log, connection, metrics, view };
     return exitCodeOf(await runOperator(parts, stopAtSignal(log)), log);

@@ -34,7 +34,7 @@ import { whileLeading } from "./while-leading.ts";
 export interface OperatorParts {
   readonly settings: OperatorSettings;
   readonly log: Logger;
-  /** Made with `onAnswer` leading to `metrics`, which therefore is made before it. */
+  /** Made with `onResponse` leading to `metrics`, which therefore is made before it. */
   readonly connection: KubeConnection;
   readonly metrics: OperatorMetrics;
   readonly view: OperatorView;
@@ -99,7 +99,7 @@ async function untilCrdIsKnown(
       return await checkCrd(connection);
     } catch (error) {
       if (!isKubeError(error, "unavailable", "timeout", "tooManyRequests")) throw error;
-      log.warn({ err: error }, "the API server does not answer yet");
+      log.warn({ err: error }, "the API server does not respond yet");
       await pause(CRD_RETRY_MS, signal);
     }
   }

@@ -51,15 +51,15 @@ const limit = (description: string) =>
 const limitFields = {
   requestsPerSecond: limit("Requests a second; as many may come at once"),
   bytesPerSecond: limit("Bytes a second, of request bodies and answers. Watches don't count"),
-  requestsInFlight: limit("Requests that have no answer yet"),
+  requestsInFlight: limit("Requests that have no response yet"),
   watches: limit("Watches that are open"),
   leases: limit("Leases that were created there, one for each write with `ttl`"),
 };
-/** Of answers: a newer node may know other limits. */
+/** Of responses: a newer node may know other limits. */
 export const clientLimitsSchema: JsonSchema<ClientLimits> = schemaOf<ClientLimits>()(
   Type.Object(limitFields, { description: "How much of each node one client may use" }),
 );
-const limitsAnswer = Type.Optional(clientLimitsSchema);
+const limitsResponse = Type.Optional(clientLimitsSchema);
 
 /** Gives grants to tokens whose claims match, and limits what each of their subjects may use. */
 export interface Policy {
@@ -126,7 +126,7 @@ export const policyFileSchema: JsonSchema<PolicyFile> = schemaOf<PolicyFile>()(
 );
 
 /** Answer to `GET /v1/access`: what the token of the request may do. */
-export interface AccessAnswer {
+export interface AccessResponse {
   /** `sub` of the token; empty when it has none. */
   readonly subject: string;
   readonly issuer: string;
@@ -137,7 +137,7 @@ export interface AccessAnswer {
   /** Those of the policies that match it. */
   readonly limits?: ClientLimits;
 }
-export const accessAnswerSchema: JsonSchema<AccessAnswer> = schemaOf<AccessAnswer>()(
+export const accessResponseSchema: JsonSchema<AccessResponse> = schemaOf<AccessResponse>()(
   Type.Object(
     {
       subject: Type.String({ description: "`sub` of the token; empty when it has none" }),
@@ -146,9 +146,9 @@ export const accessAnswerSchema: JsonSchema<AccessAnswer> = schemaOf<AccessAnswe
       grants: Type.Array(grantFields, {
         description: "Its own and those of the policies that match it",
       }),
-      limits: limitsAnswer,
+      limits: limitsResponse,
     },
-    { title: "AccessAnswer" },
+    { title: "AccessResponse" },
   ),
 );
 
@@ -207,7 +207,7 @@ export const accessRulesSchema: JsonSchema<AccessRules> = schemaOf<AccessRules>(
           name: Type.String(),
           match: matchField,
           grants: Type.Array(grantFields),
-          limits: limitsAnswer,
+          limits: limitsResponse,
           warning: Type.Optional(Type.String({ description: "Why the policy matches nobody" })),
         }),
       ),

@@ -61,18 +61,18 @@ export interface MemberInfo {
 
 /** A member with what the leader knows of it. */
 export interface ClusterMember extends MemberInfo {
-  /** Highest log index known durable there; on the leader's answer only. */
+  /** Highest log index known durable there; on the leader's response only. */
   readonly matchIndex?: number;
-  /** Heard from within the last election timeout; on the leader's answer only. */
+  /** Heard from within the last election timeout; on the leader's response only. */
   readonly healthy?: boolean;
 }
 const clusterMemberFields = {
   ...plainMemberFields,
   matchIndex: Type.Optional(
-    Type.Integer({ description: "Highest index known durable there; the leader's answer only" }),
+    Type.Integer({ description: "Highest index known durable there; the leader's response only" }),
   ),
   healthy: Type.Optional(
-    Type.Boolean({ description: "Heard from lately; the leader's answer only" }),
+    Type.Boolean({ description: "Heard from lately; the leader's response only" }),
   ),
 };
 
@@ -146,7 +146,7 @@ export const nodeIdentitySchema: JsonSchema<NodeIdentity> = schemaOf<NodeIdentit
 );
 
 /**
- * Body of `POST /v1/cluster/join`: as the answer to adding the member gave it. `members` lists the
+ * Body of `POST /v1/cluster/join`: as the response to adding the member gave it. `members` lists the
  * new member too, and the node refuses the body unless its own incarnation is the one listed there.
  */
 export interface JoinBody {
@@ -198,11 +198,11 @@ export const addMemberBodySchema: JsonSchema<AddMemberBody> = schemaOf<AddMember
  * Answer to `POST /v1/cluster/members`. Its `clusterId`, `nodeId` and `members` are the body of the
  * new node's join.
  */
-export interface AddMemberAnswer extends JoinBody {
+export interface AddMemberResponse extends JoinBody {
   /** Log index of the change. */
   readonly index: number;
 }
-export const addMemberAnswerSchema: JsonSchema<AddMemberAnswer> = schemaOf<AddMemberAnswer>()(
+export const addMemberResponseSchema: JsonSchema<AddMemberResponse> = schemaOf<AddMemberResponse>()(
   Type.Object(
     {
       index: indexField,
@@ -210,7 +210,7 @@ export const addMemberAnswerSchema: JsonSchema<AddMemberAnswer> = schemaOf<AddMe
       nodeId: nodeIdField,
       members: Type.Array(Type.Object(plainMemberFields)),
     },
-    { title: "AddMemberAnswer" },
+    { title: "AddMemberResponse" },
   ),
 );
 
@@ -231,12 +231,12 @@ export const memberAddressesBodySchema: JsonSchema<MemberAddressesBody> =
   );
 
 /** Answer to promote, demote, remove and address changes: the change is committed and applied. */
-export interface ChangeAnswer {
+export interface ChangeResponse {
   /** Log index of the change. */
   readonly index: number;
 }
-export const changeAnswerSchema: JsonSchema<ChangeAnswer> = schemaOf<ChangeAnswer>()(
-  Type.Object({ index: indexField }, { title: "ChangeAnswer" }),
+export const changeResponseSchema: JsonSchema<ChangeResponse> = schemaOf<ChangeResponse>()(
+  Type.Object({ index: indexField }, { title: "ChangeResponse" }),
 );
 
 /** Body of `POST /v1/cluster/leader`: hand leadership to `target`, or to the best voter. */
@@ -256,13 +256,13 @@ export const transferBodySchema: JsonSchema<TransferBody> = schemaOf<TransferBod
 );
 
 /** Answer to a transfer and to drain. */
-export interface LeaderAnswer {
+export interface LeaderResponse {
   /** The leader as this node knows it afterwards. */
   readonly leader: { readonly id: number; readonly name: string } | null;
 }
-export const leaderAnswerSchema: JsonSchema<LeaderAnswer> = schemaOf<LeaderAnswer>()(
+export const leaderResponseSchema: JsonSchema<LeaderResponse> = schemaOf<LeaderResponse>()(
   Type.Object(
     { leader: Type.Union([Type.Object({ id: nodeIdField, name: nameField }), Type.Null()]) },
-    { title: "LeaderAnswer" },
+    { title: "LeaderResponse" },
   ),
 );

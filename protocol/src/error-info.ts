@@ -2,7 +2,7 @@
 
 /** One row of the error table. */
 export interface ErrorInfo {
-  /** HTTP status of the answer. */
+  /** HTTP status of the response. */
   readonly status: number;
   /** A short summary that is the same for every occurrence (RFC 9457 `title`). */
   readonly title: string;

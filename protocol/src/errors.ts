@@ -1,6 +1,6 @@
 /**
  * The one table of errors: what each code means, its HTTP status, whether the same request may be
- * sent again and what to do. The node answers from it, the client decides from it, docs are made
+ * sent again and what to do. The node responds from it, the client decides from it, docs are made
  * from it. A code is never renamed or given another meaning.
  */
 
@@ -28,14 +28,14 @@ const balancerErrors: Readonly<Record<BalancerErrorCode, ErrorInfo>> = {
     status: 503,
     title: "No node reachable",
     retryable: true,
-    meaning: "The balancer reaches no node that could answer; nothing was sent to any.",
+    meaning: "The balancer reaches no node that could respond; nothing was sent to any.",
     action: "Try again after Retry-After; look at /balancer/status.",
   },
   NODE_LOST: {
     status: 502,
     title: "Node lost",
     retryable: true,
-    meaning: "The node stopped answering in the middle of a read, and no other could take over.",
+    meaning: "The node stopped responding in the middle of a read, and no other could take over.",
     action: "Try again. A write that meets this answers OUTCOME_UNKNOWN instead.",
   },
 };
@@ -72,7 +72,7 @@ export const errorGroups: readonly {
   { title: "The balancer", codes: Object.keys(balancerErrors) },
 ];
 
-/** True for a code of the table: an answer of a newer server may carry others. */
+/** True for a code of the table: a response of a newer server may carry others. */
 export const isErrorCode = (code: unknown): code is ErrorCode =>
   typeof code === "string" && Object.hasOwn(errorTable, code);
 

@@ -1,7 +1,7 @@
 /** Names of the headers of the HTTP API, in lower case as Node gives them, and the ETag's form. */
 
 export const headers = {
-  /** Response: the store's revision that the answer reflects. */
+  /** Response: the store's revision that the response reflects. */
   revision: "x-kv-revision",
   /** Response: revision at which the key came into being. */
   createRevision: "x-kv-create-revision",
@@ -9,7 +9,7 @@ export const headers = {
   version: "x-kv-version",
   /** Response: the lease of a key that was read, or that a write with `?ttl=` made for its key. */
   lease: "x-kv-lease",
-  /** Response: name of the node that answered. */
+  /** Response: name of the node that responded. */
   node: "x-kv-node",
   /** Response to a stale read: at most so many milliseconds behind the leader; 0 on the leader. */
   staleness: "x-kv-staleness",
@@ -29,7 +29,7 @@ export const headers = {
 /**
  * The ETag of a key: the first 8 digits of the cluster's ID and the key's modRevision. A cluster
  * that replaces another one may have the same revision with another value.
- * @param clusterId null for a condition that means the revision of whichever cluster answers
+ * @param clusterId null for a condition that means the revision of whichever cluster responds
  */
 export const formatEtag = (clusterId: string | null, modRevision: number): string =>
   clusterId === null ? `"${modRevision}"` : `"${clusterId.slice(0, 8)}-${modRevision}"`;

@@ -56,7 +56,7 @@ export interface MemberHistory {
 /** Answer to `GET /v1/cluster/history`. */
 export interface ClusterHistory {
   readonly members: readonly MemberHistory[];
-  /** Members that didn't answer, and why. */
+  /** Members that didn't respond, and why. */
   readonly silent: readonly { readonly name: string; readonly why: string }[];
 }
 
@@ -101,7 +101,7 @@ export const clusterHistorySchema: JsonSchema<ClusterHistory> = schemaOf<Cluster
         }),
       ),
       silent: Type.Array(Type.Object({ name: Type.String(), why: Type.String() }), {
-        description: "Members that didn't answer",
+        description: "Members that didn't respond",
       }),
     },
     { title: "ClusterHistory" },

@@ -1,9 +1,9 @@
 /** The HTTP contract of KVCluster, shared by node, client and operator. */
 
 export {
-  type AccessAnswer,
+  type AccessResponse,
   type AccessRules,
-  accessAnswerSchema,
+  accessResponseSchema,
   accessRulesSchema,
   type Claims,
   type ClientLimitName,
@@ -46,19 +46,19 @@ export {
   isBackupEnd,
 } from "./backup.ts";
 export {
-  type AddMemberAnswer,
+  type AddMemberResponse,
   type AddMemberBody,
-  addMemberAnswerSchema,
+  addMemberResponseSchema,
   addMemberBodySchema,
-  type ChangeAnswer,
+  type ChangeResponse,
   type ClusterMember,
   type ClusterStatus,
-  changeAnswerSchema,
+  changeResponseSchema,
   clusterStatusSchema,
   type JoinBody,
   joinBodySchema,
-  type LeaderAnswer,
-  leaderAnswerSchema,
+  type LeaderResponse,
+  leaderResponseSchema,
   type MemberAddressesBody,
   type MemberInfo,
   type MemberList,
@@ -95,23 +95,23 @@ export {
 } from "./history.ts";
 export { encodeKeyPath, encodeKeyQuery, type JsonKey, prefixEnd } from "./keys.ts";
 export {
-  type BatchAnswer,
+  type BatchResponse,
   type BatchOperation,
   type BatchRequest,
-  batchAnswerSchema,
+  batchResponseSchema,
   batchRequestSchema,
-  type CompactAnswer,
+  type CompactResponse,
   type CompactRequest,
-  compactAnswerSchema,
+  compactResponseSchema,
   compactRequestSchema,
-  type DeleteAnswer,
-  deleteAnswerSchema,
+  type DeleteResponse,
+  deleteResponseSchema,
   type ListItem,
   type ListPage,
   listItemSchema,
   listPageSchema,
-  type PutAnswer,
-  putAnswerSchema,
+  type PutResponse,
+  putResponseSchema,
 } from "./kv.ts";
 export {
   type LeaseDetails,
@@ -161,13 +161,13 @@ export {
 export {
   type ComparisonOperator,
   type JsonRange,
-  type TransactionAnswer,
+  type TransactionResponse,
   type TransactionComparison,
   type TransactionOutcome,
   type TransactionRequest,
   type TransactionStep,
   type TransactionStepResult,
-  transactionAnswerSchema,
+  transactionResponseSchema,
   transactionRequestSchema,
 } from "./transaction.ts";
 export { type WatchedChange, type WatchedRevision, watchedRevisionSchema } from "./watch.ts";

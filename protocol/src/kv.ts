@@ -12,35 +12,35 @@ const revisionField = Type.Integer({ minimum: 0, description: "The store's revis
 const base64Field = Type.String({ description: "The value in base64" });
 
 /** Answer to `PUT /v1/kv/{key}`. */
-export interface PutAnswer {
+export interface PutResponse {
   /** Revision of this change; also the key's new modRevision. */
   readonly revision: number;
   /** The key did not exist before. */
   readonly created: boolean;
 }
-export const putAnswerSchema: JsonSchema<PutAnswer> = schemaOf<PutAnswer>()(
+export const putResponseSchema: JsonSchema<PutResponse> = schemaOf<PutResponse>()(
   Type.Object(
     {
       revision: revisionField,
       created: Type.Boolean({ description: "The key did not exist before" }),
     },
-    { title: "PutAnswer" },
+    { title: "PutResponse" },
   ),
 );
 
 /** Answer to `DELETE /v1/kv/{key}` and to `DELETE /v1/kv?prefix=`. */
-export interface DeleteAnswer {
+export interface DeleteResponse {
   readonly revision: number;
   /** Keys deleted. */
   readonly deleted: number;
 }
-export const deleteAnswerSchema: JsonSchema<DeleteAnswer> = schemaOf<DeleteAnswer>()(
+export const deleteResponseSchema: JsonSchema<DeleteResponse> = schemaOf<DeleteResponse>()(
   Type.Object(
     {
       revision: revisionField,
       deleted: Type.Integer({ minimum: 0, description: "Keys deleted" }),
     },
-    { title: "DeleteAnswer" },
+    { title: "DeleteResponse" },
   ),
 );
 
@@ -146,20 +146,20 @@ export const batchRequestSchema: JsonSchema<BatchRequest> = schemaOf<BatchReques
 );
 
 /** Answer to `POST /v1/batch`. */
-export interface BatchAnswer {
+export interface BatchResponse {
   readonly revision: number;
   readonly puts: number;
   /** Deletes that found their key. */
   readonly deletes: number;
 }
-export const batchAnswerSchema: JsonSchema<BatchAnswer> = schemaOf<BatchAnswer>()(
+export const batchResponseSchema: JsonSchema<BatchResponse> = schemaOf<BatchResponse>()(
   Type.Object(
     {
       revision: revisionField,
       puts: Type.Integer({ minimum: 0 }),
       deletes: Type.Integer({ minimum: 0, description: "Deletes that found their key" }),
     },
-    { title: "BatchAnswer" },
+    { title: "BatchResponse" },
   ),
 );
 
@@ -173,7 +173,7 @@ export const compactRequestSchema: JsonSchema<CompactRequest> = schemaOf<Compact
       revision: Type.Integer({
         minimum: 1,
         maximum: Number.MAX_SAFE_INTEGER,
-        description: "Reads before it answer 410 afterwards",
+        description: "Reads before it respond with 410 afterwards",
       }),
     },
     { title: "CompactRequest", additionalProperties: false },
@@ -181,16 +181,16 @@ export const compactRequestSchema: JsonSchema<CompactRequest> = schemaOf<Compact
 );
 
 /** Answer to `POST /v1/compact`. */
-export interface CompactAnswer {
+export interface CompactResponse {
   readonly revision: number;
   readonly compactRevision: number;
 }
-export const compactAnswerSchema: JsonSchema<CompactAnswer> = schemaOf<CompactAnswer>()(
+export const compactResponseSchema: JsonSchema<CompactResponse> = schemaOf<CompactResponse>()(
   Type.Object(
     {
       revision: revisionField,
       compactRevision: Type.Integer({ description: "The oldest revision that can be read" }),
     },
-    { title: "CompactAnswer" },
+    { title: "CompactResponse" },
   ),
 );

@@ -90,7 +90,7 @@ const encryptionField = Type.Object(
       ),
     ),
   },
-  { description: "Encryption keys and who needs them; the leader's answer only" },
+  { description: "Encryption keys and who needs them; the leader's response only" },
 );
 
 const keysField = Type.Integer({ description: "Keys that exist" });
@@ -98,7 +98,7 @@ const sealingKeyField = Type.Union([Type.String(), Type.Null()], {
   description: "Id of the key that new values are encrypted with",
 });
 const pendingChangesField = Type.Array(pendingChangeField, {
-  description: "Upgrades and key rotations that wait for members; the leader's answer only",
+  description: "Upgrades and key rotations that wait for members; the leader's response only",
 });
 
 /** A reason why a node rejects or fails writes. It clears by itself when the cause is gone. */
@@ -148,9 +148,9 @@ export interface NodeStatus {
   readonly featureVersionSupported: number;
   /** Id of the key that the cluster encrypts new values with; null while it isn't known. */
   readonly sealingKey: string | null;
-  /** On the leader's answer only; else empty. */
+  /** On the leader's response only; else empty. */
   readonly pendingChanges: readonly PendingChange[];
-  /** On the leader's answer only. */
+  /** On the leader's response only. */
   readonly encryption?: EncryptionStatus;
   /** When the first of the node's certificates expires, RFC 3339. Left out without TLS. */
   readonly certificateNotAfter?: string;
@@ -232,7 +232,7 @@ export const stateHashSchema: JsonSchema<StateHash> = schemaOf<StateHash>()(
   ),
 );
 
-/** One named part of a health answer. */
+/** One named part of a health response. */
 export interface HealthCheck {
   readonly name: string;
   readonly ok: boolean;
@@ -260,7 +260,7 @@ export const healthSchema: JsonSchema<Health> = schemaOf<Health>()(
 /** Answer to `GET /readyz`; 503 when not ready. Needs no token, so that balancers can use it. */
 export interface Readiness {
   readonly ready: boolean;
-  /** Name of the node that answers. */
+  /** Name of the node that responds. */
   readonly node: string;
   /** null while it has no identity. */
   readonly role: NodeRole | null;
@@ -275,7 +275,7 @@ export const readinessSchema: JsonSchema<Readiness> = schemaOf<Readiness>()(
   Type.Object(
     {
       ready: Type.Boolean(),
-      node: Type.String({ description: "Name of the node that answers" }),
+      node: Type.String({ description: "Name of the node that responds" }),
       role: Type.Union([
         Type.Literal("leader"),
         Type.Literal("follower"),

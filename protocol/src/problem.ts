@@ -1,11 +1,11 @@
-/** The problem document (RFC 9457) that every error answer of the HTTP API carries. */
+/** The problem document (RFC 9457) that every error response of the HTTP API carries. */
 import Type from "typebox";
 import { type JsonSchema, schemaOf } from "./schema.ts";
 
 /** Content type of a problem document. */
 export const problemMediaType = "application/problem+json";
 
-/** An error answer. */
+/** An error response. */
 export interface Problem {
   /** URI of the code's documentation. */
   readonly type: string;

@@ -1,6 +1,6 @@
 /**
- * Closes a connection whose client still sends the body of a request that has its answer. If it
- * were closed at once, the system would reset it, and a client that reads the answer only after its
+ * Closes a connection whose client still sends the body of a request that has its response. If it
+ * were closed at once, the system would reset it, and a client that reads the response only after its
  * upload would never see it (RFC 9112, 9.6).
  */
 
@@ -14,13 +14,13 @@ interface IncomingUpload {
 }
 
 /**
- * Call before the answer ends. From then on, the rest of the body is read and discarded, until the
+ * Call before the response ends. From then on, the rest of the body is read and discarded, until the
  * server's time limit for a whole request.
  */
 export function closeAfterUpload(request: IncomingUpload): void {
   const { socket } = request;
   const { destroySoon } = socket;
-  // The server of node:http calls this once the last answer of the connection is written.
+  // The server of node:http calls this once the last response of the connection is written.
   socket.destroySoon = () => {
     socket.destroySoon = destroySoon;
     if (request.complete) {

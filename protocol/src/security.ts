@@ -64,7 +64,7 @@ export interface MemberSecurity {
 
 export interface ClusterSecurity {
   readonly members: readonly MemberSecurity[];
-  /** Members that didn't answer, and why. */
+  /** Members that didn't respond, and why. */
   readonly silent: readonly { readonly name: string; readonly why: string }[];
 }
 
@@ -116,7 +116,7 @@ export const clusterSecuritySchema: JsonSchema<ClusterSecurity> = schemaOf<Clust
         }),
       ),
       silent: Type.Array(Type.Object({ name: Type.String(), why: Type.String() }), {
-        description: "Members that didn't answer",
+        description: "Members that didn't respond",
       }),
     },
     { title: "ClusterSecurity" },

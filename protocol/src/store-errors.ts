@@ -7,7 +7,7 @@ export const dataErrors = {
     title: "No such key",
     retryable: false,
     meaning: "The key does not exist (at the revision asked for), or there was nothing to delete.",
-    action: "None: this is an answer.",
+    action: "None: this is a response.",
   },
   CONDITION_FAILED: {
     status: 412,
@@ -87,7 +87,7 @@ export const dataErrors = {
     title: "Revision in the future",
     retryable: false,
     meaning: "The revision asked for has not been written yet.",
-    action: "Ask for a revision that a node has answered before.",
+    action: "Ask for a revision that a node has responded before.",
   },
   REVISION_COMPACTED: {
     status: 410,

@@ -71,7 +71,7 @@ export interface TransactionOutcome {
 }
 
 /** Answer to `POST /v1/txn`. */
-export interface TransactionAnswer extends TransactionOutcome {
+export interface TransactionResponse extends TransactionOutcome {
   /** Of all effects and all results. */
   readonly revision: number;
 }
@@ -203,17 +203,17 @@ const stepResult = Type.Union([
   }),
   Type.Object({ type: Type.Literal("txn"), ...outcome }),
 ]);
-export const transactionAnswerSchema: JsonSchema<TransactionAnswer> =
-  Type.Unsafe<TransactionAnswer>(
+export const transactionResponseSchema: JsonSchema<TransactionResponse> =
+  Type.Unsafe<TransactionResponse>(
     Type.Cyclic(
       {
         TransactionStepResult: stepResult,
-        TransactionAnswer: Type.Object({
+        TransactionResponse: Type.Object({
           revision: Type.Integer({ description: "Of all effects and all results" }),
           ...outcome,
         }),
       },
-      "TransactionAnswer",
-      { title: "TransactionAnswer" },
+      "TransactionResponse",
+      { title: "TransactionResponse" },
     ),
   );

@@ -29,7 +29,7 @@ export interface MemberWatches {
 
 export interface ClusterWatches {
   readonly members: readonly MemberWatches[];
-  /** Members that didn't answer, and why. */
+  /** Members that didn't respond, and why. */
   readonly silent: readonly { readonly name: string; readonly why: string }[];
 }
 
@@ -63,7 +63,7 @@ export const clusterWatchesSchema: JsonSchema<ClusterWatches> = schemaOf<Cluster
         }),
       ),
       silent: Type.Array(Type.Object({ name: Type.String(), why: Type.String() }), {
-        description: "Members that didn't answer",
+        description: "Members that didn't respond",
       }),
     },
     { title: "ClusterWatches" },

@@ -1,4 +1,4 @@
-/** What `helm test` runs, against servers that answer as operator and API server do. */
+/** What `helm test` runs, against servers that response as operator and API server do. */
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";

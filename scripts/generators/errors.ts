@@ -18,7 +18,7 @@ const page =
 
 # Errors
 
-Every error answer is a problem document (RFC 9457, \`application/problem+json\`):
+Every error response is a problem document (RFC 9457, \`application/problem+json\`):
 
 \`\`\`json
 {
@@ -34,7 +34,7 @@ Every error answer is a problem document (RFC 9457, \`application/problem+json\`
 \`\`\`
 
 \`code\` is stable. \`retryable\` is true when the request had no effect and the identical one may
-succeed later or on another node; such answers of status 503 have a Retry-After header. \`outcome:
+succeed later or on another node; such responses of status 503 have a Retry-After header. \`outcome:
 "unknown"\` marks a write that may or may not have taken effect.
 
 ${errorGroups.map(({ title, codes }) => `## ${title}\n\n${codes.map(row).join("\n")}`).join("\n")}`;

@@ -33,9 +33,9 @@ var Shared = sync.OnceValue(func() *Cluster { return NewCluster(nil, nil) })
 
 func NewCluster(testing.TB, *ClusterConfig) *Cluster {
 	answer := must(http.Get(os.Getenv("NEW_STORES")))
-	defer answer.Body.Close()
+	defer response.Body.Close()
 	c := &Cluster{}
-	must(c, json.NewDecoder(answer.Body).Decode(c))
+	must(c, json.NewDecoder(response.Body).Decode(c))
 	for node := range c.Endpoints {
 		c.clients = append(c.clients, c.connect(node))
 	}

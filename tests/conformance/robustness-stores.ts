@@ -84,8 +84,8 @@ class RobustnessStore {
 export class RobustnessStores {
   #store: RobustnessStore | null = null;
   readonly #server = createServer((request, response) => {
-    this.#answer(request).then(
-      (answer) => response.end(JSON.stringify(answer)),
+    this.#respond(request).then(
+      (reply) => response.end(JSON.stringify(reply)),
       (error: unknown) => {
         this.#store?.cluster.showLogs();
         response.writeHead(500).end(String(error));
@@ -107,7 +107,7 @@ export class RobustnessStores {
     await this.#store?.destroy();
   }
 
-  async #answer({ url = "" }: IncomingMessage): Promise<object> {
+  async #respond({ url = "" }: IncomingMessage): Promise<object> {
     if (url === "/new") return await this.#begin();
     const store = this.#store;
     if (store === null) throw new Error("there is no store yet");

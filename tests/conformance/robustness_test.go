@@ -53,18 +53,18 @@ func TestRobustness(t *testing.T) {
 	}
 }
 
-// ask sends a request to who has the stores, and reads the answer into result.
+// ask sends a request to who has the stores, and reads the response into result.
 func ask(path string, result any) error {
 	answer, err := http.Get(os.Getenv("STORES") + path)
 	if err != nil {
 		return err
 	}
-	defer answer.Body.Close()
-	body, err := io.ReadAll(answer.Body)
+	defer response.Body.Close()
+	body, err := io.ReadAll(response.Body)
 	if err != nil {
 		return err
 	}
-	if answer.StatusCode != http.StatusOK {
+	if response.StatusCode != http.StatusOK {
 		return fmt.Errorf("%s: %s", path, body)
 	}
 	return json.Unmarshal(body, result)

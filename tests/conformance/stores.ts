@@ -31,9 +31,9 @@ class NewStores {
 
   constructor() {
     this.#server = createServer((request, response) => {
-      const answering = request.method === "GET" ? this.#give() : this.#take(request.url ?? "");
-      answering.then(
-        (answer) => response.end(JSON.stringify(answer)),
+      const responding = request.method === "GET" ? this.#give() : this.#take(request.url ?? "");
+      responding.then(
+        (reply) => response.end(JSON.stringify(reply)),
         (error: unknown) => {
           this.faults.push(String(error));
           response.destroy();

@@ -152,7 +152,7 @@ export class CommittedLog {
     const index = this.#proposals.get(proposal);
     promise(index !== undefined, "answer only what is committed", () => proposal);
     const expected = this.#milestones[index]?.result;
-    promise(isDeepStrictEqual(result, expected), "same answer everywhere", () => {
+    promise(isDeepStrictEqual(result, expected), "same response everywhere", () => {
       return `${proposal} at ${index}: ${inspect(result)}, not ${inspect(expected)}`;
     });
   }

@@ -77,7 +77,7 @@ export class Disk {
         syncUs: () => this.#busyUs(),
       },
       onPowerLoss: (error) => {
-        // There is nobody left to answer.
+        // There is nobody left to respond.
         throw error;
       },
       onFatal: (error) => {

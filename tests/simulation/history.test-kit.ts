@@ -1,7 +1,7 @@
 /**
  * What clients were told, held against the committed log. The revision orders everything, so
- * linearizability is: an answer's revision is above those of all answers given before its question
- * was asked, and the answer is what the history says at a revision between then and now.
+ * linearizability is: a response's revision is above those of all responses given before its question
+ * was asked, and the response is what the history says at a revision between then and now.
  */
 import { isDeepStrictEqual } from "node:util";
 import {
@@ -18,7 +18,7 @@ import { promise } from "./violation.test-kit.ts";
 
 /** A question as it was asked. */
 export interface Asked {
-  /** The highest revision in any answer so far. */
+  /** The highest revision in any response so far. */
   readonly floor: number;
 }
 

@@ -71,7 +71,7 @@ class Cluster {
     this.rings = rings;
   }
 
-  /** Puts through each node in turn. Those without an answer are sent again. */
+  /** Puts through each node in turn. Those without a response are sent again. */
   async write(keys: readonly number[]): Promise<void> {
     let left = keys.length;
     const put = (number: number): void => {

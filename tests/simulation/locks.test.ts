@@ -157,12 +157,12 @@ class Contest {
     }
   }
 
-  /** Asks any living node. @returns null when it refuses, or dies before it answers */
+  /** Asks any living node. @returns null when it refuses, or dies before it responds */
   async #ask<T>(request: (replica: Replica) => Promise<T>): Promise<T | null> {
     const { living, random } = this.#trio;
     const at = living[Math.floor(random() * living.length)] ?? 0;
-    const answer = request(this.#trio.replica(at)).catch(() => null);
-    return await Promise.race([answer, this.#sleep(2 * DEADLINE_MS).then(() => null)]);
+    const response = request(this.#trio.replica(at)).catch(() => null);
+    return await Promise.race([response, this.#sleep(2 * DEADLINE_MS).then(() => null)]);
   }
 
   #sleep(ms: number): Promise<void> {

@@ -42,7 +42,7 @@ export interface Station {
 export interface Plug {
   readonly station: Station;
   handlers: TransportHandlers | null;
-  /** Hosts of members heard from: an answer goes back on the connection of the question. */
+  /** Hosts of members heard from: a response goes back on the connection of the question. */
   readonly contacts: Map<NodeId, string>;
 }
 

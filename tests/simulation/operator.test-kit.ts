@@ -161,11 +161,11 @@ export class Operator {
     life.run(() => {
       const { replica } = life;
       if (replica === null) return;
-      const answer = replica.admin(request, DEADLINE_MS).then(
+      const response = replica.admin(request, DEADLINE_MS).then(
         () => end("done"),
         (error: unknown) => end(reasonOf(error)),
       );
-      answer.catch(failed);
+      response.catch(failed);
     });
   }
 

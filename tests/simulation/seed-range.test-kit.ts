@@ -7,7 +7,7 @@ import { loadSystem, type System, shippedSource } from "./system.test-kit.ts";
 import { inYears } from "./tally.test-kit.ts";
 
 /** Questions answered in one run; one that did less proved nothing. */
-const ANSWERS_MIN = 50;
+const RESPONSES_MIN = 50;
 
 /** What thirty seeds must have reached, and fewer in proportion; far below what they do reach. */
 const REACHED_MIN: Readonly<Record<string, number>> = {
@@ -87,8 +87,8 @@ export class SeedRange {
   async play(first: number, last: number): Promise<void> {
     for (let seed = first; seed <= last; seed += 1) {
       const outcome = await this.playOne(seed);
-      const answers = outcome.coverage.sum("answered ");
-      assert.ok(answers >= ANSWERS_MIN, `seed ${seed} did too little: ${answers} answers`);
+      const responses = outcome.coverage.sum("answered ");
+      assert.ok(responses >= RESPONSES_MIN, `seed ${seed} did too little: ${responses} answers`);
       this.#reached.add(outcome.coverage);
       this.#traces.set(seed, traceOf(outcome));
       this.#steps += outcome.steps;

@@ -53,8 +53,8 @@ export class SnapshotStream {
         this.#onFailed = onFailed;
         this.#pull();
       },
-      reject: () => this.#answer(false),
-      accept: () => this.#answer(true),
+      reject: () => this.#respond(false),
+      accept: () => this.#respond(true),
     };
     receiver.station.run(() => receiver.handlers?.onSnapshot(incoming));
   }
@@ -96,7 +96,7 @@ export class SnapshotStream {
     });
   }
 
-  #answer(delivered: boolean): void {
+  #respond(delivered: boolean): void {
     this.#after(() => this.#end(delivered));
   }
 

@@ -24,13 +24,13 @@ const optionsOf = (seed: number): ModelOptions => {
   return { seed, engine: "memory", entries: 10_000 };
 };
 
-const total: ModelFigures = { commands: 0, answers: 0, restarts: 0, snapshots: 0, rotations: 0 };
+const total: ModelFigures = { commands: 0, responses: 0, restarts: 0, snapshots: 0, rotations: 0 };
 const { commands, seed: first } = readArguments();
 let seed = first;
 for (; total.commands < commands; seed += 1) {
   const figures = await runModel(optionsOf(seed));
   total.commands += figures.commands;
-  total.answers += figures.answers;
+  total.responses += figures.responses;
   total.restarts += figures.restarts;
   total.snapshots += figures.snapshots;
   total.rotations += figures.rotations;
@@ -39,6 +39,6 @@ for (; total.commands < commands; seed += 1) {
 const seconds = Math.round(process.cpuUsage().user / 1e6);
 console.log(
   `no difference in seeds ${first} to ${seed - 1}: ${total.commands} commands, ` +
-    `${total.answers} answers, ${total.restarts} restarts, ${total.snapshots} snapshots, ` +
+    `${total.responses} answers, ${total.restarts} restarts, ${total.snapshots} snapshots, ` +
     `${total.rotations} rotations of the encryption key, ${seconds} s of processor time`,
 );

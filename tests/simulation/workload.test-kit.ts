@@ -1,6 +1,6 @@
 /**
  * Clients: each asks one thing at a time of a random node, through the service that the HTTP layer
- * uses, and writes down what it was told. An answer that did not come is of unknown outcome.
+ * uses, and writes down what it was told. A response that did not come is of unknown outcome.
  */
 
 import type { EventQueue } from "../../bench/scale/event-queue.ts";
@@ -27,7 +27,7 @@ export interface WorkloadSetup {
   readonly coverage: Coverage;
   readonly history: History;
   readonly scenario: Pick<Scenario, "keys" | "thinkUs" | "clients">;
-  /** Nodes that answer now. */
+  /** Nodes that response now. */
   readonly serving: () => readonly Life[];
   /** A row of its state is rotten: a read of that may fail, never lie. */
   readonly hasRot: (life: Life) => boolean;
@@ -138,7 +138,7 @@ export class Workload {
     this.#watch(life, done, (end) => {
       const { replica } = life;
       if (replica === null) return;
-      const answer = replica.propose(command, DEADLINE_MS).then(
+      const response = replica.propose(command, DEADLINE_MS).then(
         (result) => {
           history.wrote(asked, command, result);
           end(true);
@@ -151,7 +151,7 @@ export class Workload {
           end(false);
         },
       );
-      answer.catch(failed);
+      response.catch(failed);
     });
   }
 
@@ -174,8 +174,8 @@ export class Workload {
       return;
     }
     this.#watch(life, done, (end) => {
-      const answer = replica.readBarrier(DEADLINE_MS).then(
-        () => (life.isAlive ? this.#answerRead(life, asked) : undefined),
+      const response = replica.readBarrier(DEADLINE_MS).then(
+        () => (life.isAlive ? this.#respondToRead(life, asked) : undefined),
         (error: unknown) => {
           coverage.count(`read ended ${codeOf(error)}`);
           if (codeOf(error) === "") throw error;
@@ -183,7 +183,7 @@ export class Workload {
       );
       const isRot = (error: unknown): boolean =>
         codeOf(error) === "CORRUPT" && this.#setup.hasRot(life);
-      answer
+      response
         .then(() => end(true))
         .catch((error: unknown) => {
           if (hasOutlived(life, error)) return end(false);
@@ -195,7 +195,7 @@ export class Workload {
   }
 
   /** After the barrier: what the local state says. */
-  async #answerRead(life: Life, asked: Asked): Promise<void> {
+  async #respondToRead(life: Life, asked: Asked): Promise<void> {
     const { history, random } = this.#setup;
     const { replica } = life;
     if (replica === null) return;

@@ -14,7 +14,7 @@ import {
 import { openConnection } from "../connections.ts";
 import { Operations } from "../operations.ts";
 import { measure } from "../run-load.ts";
-import { answers, type RunningSystem, waitFor, waitForLeader } from "../running-system.ts";
+import { responses, type RunningSystem, waitFor, waitForLeader } from "../running-system.ts";
 
 const READY_MS_MAX = 60_000;
 /** A put begins so often, on a connection of its own, whatever became of those before. */
@@ -63,7 +63,7 @@ const failover = async (running: RunningSystem): Promise<number> => {
   running.kill(leader);
   const ms = await nextPut(running, leader, killedAt);
   await waitFor("the killed leader to be gone", READY_MS_MAX, async () => {
-    return performance.now() - killedAt > 1000 || !(await answers(running.readyUrl(leader)));
+    return performance.now() - killedAt > 1000 || !(await responses(running.readyUrl(leader)));
   });
   running.revive(leader);
   return ms;

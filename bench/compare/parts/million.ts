@@ -18,7 +18,7 @@ import { fill } from "../fill.ts";
 import { measure } from "../run-load.ts";
 import {
   anonymousBytes,
-  answers,
+  responses,
   processAgeMs,
   type RunningSystem,
   residentBytes,
@@ -53,10 +53,10 @@ const restart = async (running: RunningSystem): Promise<number> => {
   const before = running.pids()[member] ?? 0;
   running.kill(member);
   await waitFor("the killed member to be gone", RESTART_MS_MAX, async () => {
-    return !(await answers(running.readyUrl(member)));
+    return !(await responses(running.readyUrl(member)));
   });
   running.revive(member);
-  await waitFor("the member to be ready", RESTART_MS_MAX, () => answers(running.readyUrl(member)));
+  await waitFor("the member to be ready", RESTART_MS_MAX, () => responses(running.readyUrl(member)));
   const pid = running.pids()[member] ?? 0;
   if (pid === before) throw new Error(`process ${pid} is ready though it was killed`);
   return processAgeMs(pid);

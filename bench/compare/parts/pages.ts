@@ -36,7 +36,7 @@ interface Walk {
 }
 
 interface Walks {
-  /** 0: everything in one answer. */
+  /** 0: everything in one response. */
   readonly limit: number;
   readonly walks: readonly Walk[];
 }
@@ -119,7 +119,7 @@ const explore = async (running: RunningSystem, context: BenchContext): Promise<W
   const order = { from: 0, to: pagedKeys, valueBytes: VALUE_BYTES, secondsMax: FILL_SECONDS_MAX };
   const { to } = await fill(running.target, order);
   if (to < pagedKeys) throw new Error(`only ${to} keys within ${FILL_SECONDS_MAX} s`);
-  // KVCluster bounds its pages; etcd gives everything in one answer if asked to.
+  // KVCluster bounds its pages; etcd gives everything in one response if asked to.
   const limits = running.target.system === "etcd" ? [...PAGE_SIZES, 0] : PAGE_SIZES;
   return besidePuts(running, pagedKeys, async () => {
     const all: Walks[] = [];
@@ -150,10 +150,10 @@ const run = async (context: BenchContext): Promise<PartReport> => {
     const [ours, theirs] = [find(both.kvcluster), find(both.etcd)];
     const pair: Both<Walks> | null = ours === null ? null : { kvcluster: ours, etcd: theirs };
     const ratio = pair === null ? null : ratioOf(pair, (one) => 1 / wholeMs(one));
-    const name = limit === 0 ? "all in one answer" : String(limit);
+    const name = limit === 0 ? "all in one response" : String(limit);
     return [name, ...cells(ours), ...cells(theirs), showRatio(ratio)];
   };
-  const head = ["pages/s", "keys/s", "MiB/s of answers", "the whole, ms"];
+  const head = ["pages/s", "keys/s", "MiB/s of responses", "the whole, ms"];
   return {
     text: [
       `${count(context.sizes.pagedKeys)} keys of ${VALUE_BYTES} bytes in one prefix, read from ` +

@@ -586,7 +586,7 @@ spec:
                                 format: int32
                               requestsInFlight:
                                 type: integer
-                                description: Requests that have no answer yet.
+                                description: Requests that have no response yet.
                                 minimum: 1
                                 maximum: 1000000000
                                 format: int32

@@ -39,7 +39,7 @@ for (const [name, calls] of Object.entries(commands)) {
     const run = (args: readonly unknown[]) =>
       kv([...name.split(" "), ...args.map(String)], { env, stdin: imported });
     for (const args of calls) {
-      // The backend's answer is none of KVCluster's: only whether it was asked matters.
+      // The backend's response is none of KVCluster's: only whether it was asked matters.
       if (name !== "members add") {
         const before = node.received.length;
         await run(usableArguments(args));

@@ -47,7 +47,7 @@ interface Limits {
   readonly signal: AbortSignal;
 }
 
-/** Each client sends its next request after an answer. What is under way at the end counts. */
+/** Each client sends its next request after a response. What is under way at the end counts. */
 async function measure(
   { timeMs, count, clients, signal }: Limits,
   request: (i: number) => Promise<unknown>,

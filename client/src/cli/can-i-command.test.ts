@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { AccessAnswer, AccessRules } from "@kvcluster/protocol";
+import type { AccessResponse, AccessRules } from "@kvcluster/protocol";
 import { kv } from "../../testing/cli/cli.ts";
 import { startBackend } from "../../testing/http/backend.ts";
 import { exitCodes } from "./exit-codes.ts";
 
-async function answering(document: AccessAnswer | AccessRules) {
+async function responding(document: AccessResponse | AccessRules) {
   const node = await startBackend("a");
   const asked: string[] = [];
   node.behaviour = ({ url = "" }, response) => {
@@ -19,7 +19,7 @@ const grants = [{ prefix: "app/", verbs: ["read", "write"] as const }];
 
 test("a token learns what it may do, and by which grant", async () => {
   const about = { subject: "anna", issuer: "kvcluster", expiresAt: "2030-01-01T00:00:00Z" };
-  const { env } = await answering({ ...about, grants });
+  const { env } = await responding({ ...about, grants });
   const yes = await kv(["can-i", "write", "app/x"], { env });
   assert.deepEqual(
     [yes.code, yes.out],
@@ -37,7 +37,7 @@ test("a token learns what it may do, and by which grant", async () => {
 
 test("administrators learn which policy decides about somebody else", async () => {
   const match = { iss: "https://a.test", sub: "shop:*" };
-  const { env, asked } = await answering({
+  const { env, asked } = await responding({
     policies: [{ name: "shop", match, grants }],
     keys: [],
     quotas: [],
@@ -51,19 +51,19 @@ test("administrators learn which policy decides about somebody else", async () =
 
 test("a policy that matches nobody allows nothing, and a trusted key is mentioned", async () => {
   const dead = { name: "old", match: { iss: "b" }, grants, warning: "no key verifies b" };
-  const first = await answering({ policies: [dead], keys: [], quotas: [] });
+  const first = await responding({ policies: [dead], keys: [], quotas: [] });
   const no = await kv(["can-i", "read", "app/x", "--for", "anna"], first);
   assert.deepEqual([no.code, no.out], [exitCodes.notAllowed, "no\n"]);
   assert.match(no.err, /policy old grants .* \(no key verifies b\)/);
   const key = { name: "k", algorithm: "HS256", issuer: "kvcluster", audiences: ["kvcluster"] };
   const trusted = { ...key, grants: "trusted", fingerprint: "0" } as const;
-  const second = await answering({ policies: [], keys: [trusted], quotas: [] });
+  const second = await responding({ policies: [], keys: [trusted], quotas: [] });
   const { err } = await kv(["can-i", "admin", "--for", "anna"], second);
   assert.match(err, /no policy grants admin. Tokens of kvcluster can carry grants of their own/);
 });
 
 test("what makes no sense isn't asked", async () => {
-  const { env, asked } = await answering({ policies: [], keys: [], quotas: [] });
+  const { env, asked } = await responding({ policies: [], keys: [], quotas: [] });
   for (const words of [["delete", "a"], ["read"], ["admin", "a"], ["read", "a", "--for", "sub="]]) {
     assert.equal((await kv(["can-i", ...words], { env })).code, exitCodes.usage, words.join(" "));
   }

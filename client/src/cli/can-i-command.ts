@@ -105,8 +105,8 @@ async function canI(
       ? judgeOwnToken(client, { verb, key })
       : judgeClaims(client, { verb, key, as: claimsOf(claims) }),
   );
-  const answer = allowed ? "yes" : "no";
-  await session.print({ allowed, ...document }, allowed ? `yes: ${why}` : answer, answer);
+  const response = allowed ? "yes" : "no";
+  await session.print({ allowed, ...document }, allowed ? `yes: ${why}` : response, response);
   if (!allowed) throw new CommandFailedError(why, exitCodes.notAllowed);
 }
 

@@ -30,12 +30,12 @@ async function askEach(session: Session): Promise<EndpointReport[]> {
   throwWhenAllFailed(outcomes);
   return outcomes.map(({ endpoint, result }) =>
     result.status === "fulfilled"
-      ? { endpoint, answer: result.value, error: "" }
-      : { endpoint, answer: null, error: messageOf(result.reason) },
+      ? { endpoint, response: result.value, error: "" }
+      : { endpoint, response: null, error: messageOf(result.reason) },
   );
 }
 
-/** The members that no endpoint has answered for, at the addresses that they announce. */
+/** The members that no endpoint has responded for, at the addresses that they announce. */
 async function askMembers(
   session: Session,
   reports: readonly EndpointReport[],
@@ -46,9 +46,9 @@ async function askMembers(
     unaskedMembers(reports).map(async ({ name: member, clientAddress: endpoint }) => {
       try {
         await using client = await createClient({ ...options, endpoints: endpoint, limits: own });
-        return { endpoint, member, answer: await ask(client), error: "" };
+        return { endpoint, member, response: await ask(client), error: "" };
       } catch (error) {
-        return { endpoint, member, answer: null, error: messageOf(error) };
+        return { endpoint, member, response: null, error: messageOf(error) };
       }
     }),
   );

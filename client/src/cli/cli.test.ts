@@ -73,7 +73,7 @@ test("wrong usage is told without anything being sent", async () => {
   assert.deepEqual(node.received, []);
 });
 
-test("help is an answer, with examples, environment and exit codes", async () => {
+test("help is a response, with examples, environment and exit codes", async () => {
   const { code, out } = await kv(["--help"]);
   assert.equal(code, 0);
   for (const part of ["Examples:", "KV_ENDPOINTS", "Exit codes:", "outcome is unknown"]) {
@@ -286,7 +286,7 @@ test("a snapshot appears under its name only when it is whole", async () => {
       response.writeHead(200, { ...head, "content-length": "100" });
       response.write("half", () => response.destroy());
     },
-    // Complete answers, as far as HTTP can tell.
+    // Complete responses, as far as HTTP can tell.
     ...[store, whole.subarray(0, -1), Buffer.alloc(0), damaged].map(
       (body): Behaviour =>
         (_request, response) => {

@@ -66,7 +66,7 @@ async function status(
     }),
   );
   throwWhenAllFailed(outcomes);
-  const answered = outcomes.flatMap(({ result }) =>
+  const responded = outcomes.flatMap(({ result }) =>
     result.status === "fulfilled" ? [result.value] : [],
   );
   if (session.wantsDocuments) {
@@ -83,32 +83,32 @@ async function status(
         : [endpoint, "-", messageOf(result.reason)],
     );
     await session.printTable([statusHead, ...rows]);
-    await printAnswers(session, answered, flags);
+    await printResponses(session, responded, flags);
   }
   throwWhenAnyFailed(outcomes);
-  if (answered.some(({ cluster }) => cluster.leader !== null)) return;
+  if (responded.some(({ cluster }) => cluster.leader !== null)) return;
   throw new KVClientError("NO_LEADER", { message: "the cluster has no leader", retryable: true });
 }
 
-async function printAnswers(
+async function printResponses(
   session: Session,
-  answered: readonly EndpointStatus[],
+  responded: readonly EndpointStatus[],
   flags: StatusFlags,
 ): Promise<void> {
   // The leader knows who is healthy and how far each member is.
-  const telling = answered.find(({ cluster }) => cluster.node.role === "leader") ?? answered[0];
+  const telling = responded.find(({ cluster }) => cluster.node.role === "leader") ?? responded[0];
   if (telling !== undefined) {
     await session.printLine("");
     await printMembers(session, telling.cluster);
     for (const change of telling.node.pendingChanges) await printPending(session, change);
   }
-  await printExpiry(session, answered);
-  if (flags.config === true) for (const { node } of answered) await printConfig(session, node);
+  await printExpiry(session, responded);
+  if (flags.config === true) for (const { node } of responded) await printConfig(session, node);
 }
 
-/** Of the nodes that answered, the one whose certificate expires first. */
-async function printExpiry(session: Session, answered: readonly EndpointStatus[]): Promise<void> {
-  const [first] = answered
+/** Of the nodes that responded, the one whose certificate expires first. */
+async function printExpiry(session: Session, responded: readonly EndpointStatus[]): Promise<void> {
+  const [first] = responded
     .flatMap(({ node: { name, certificateNotAfter: at } }) =>
       at === undefined ? [] : { name, at },
     )
@@ -125,7 +125,7 @@ async function printPending(session: Session, pending: PendingChange): Promise<v
 
 const statusHead = "ENDPOINT NODE ROLE REVISION KEYS BYTES VERSION".split(" ");
 
-/** Behind a balancer, the two answers may come from different nodes: the row is about one. */
+/** Behind a balancer, the two responses may come from different nodes: the row is about one. */
 function figuresOf({ cluster, node }: EndpointStatus): string[] {
   const { name, revision, keys, stateBytes, version } = node;
   const member = cluster.members.find((one) => one.name === name);
@@ -193,14 +193,14 @@ async function changeMember(
   change: MemberChange,
 ): Promise<void> {
   const member = /^\d+$/.test(ref) ? Number(ref) : ref;
-  const answer = await session.withClient((client) => client.admin[change](member));
-  await session.print(answer, `done at log index ${answer.index}`);
+  const response = await session.withClient((client) => client.admin[change](member));
+  await session.print(response, `done at log index ${response.index}`);
 }
 
 async function transferLeader(session: Session, [target]: readonly string[]): Promise<void> {
   const ref = target === undefined ? null : /^\d+$/.test(target) ? Number(target) : target;
-  const answer = await session.withClient((client) => client.admin.transferLeader(ref));
-  await session.print(answer, `the leader is ${answer.leader?.name ?? "not known yet"}`);
+  const response = await session.withClient((client) => client.admin.transferLeader(ref));
+  await session.print(response, `the leader is ${response.leader?.name ?? "not known yet"}`);
 }
 
 async function hash(session: Session): Promise<void> {

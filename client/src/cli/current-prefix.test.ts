@@ -27,11 +27,11 @@ test("after cd, the keys of each command are below the prefix, and nothing else 
   node.behaviour = (request, response, body) => {
     if (request.method === "POST") bodies.push(body.toString());
     const item = { key: "app/name", modRevision: 7, createRevision: 1, version: 1, value: "eA==" };
-    const answer = { revision: 7, created: true, deleted: 1, items: [item], count: 1, puts: 1 };
+    const reply = { revision: 7, created: true, deleted: 1, items: [item], count: 1, puts: 1 };
     response.setHeader("etag", '"7"');
     response.setHeader("x-kv-create-revision", "1");
     response.setHeader("x-kv-version", "1");
-    response.end(JSON.stringify({ ...answer, deletes: 0, succeeded: true, results: [] }));
+    response.end(JSON.stringify({ ...reply, deletes: 0, succeeded: true, results: [] }));
   };
   const lines = [
     ["cd app"],

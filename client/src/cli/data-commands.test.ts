@@ -129,7 +129,7 @@ test("kv history shows versions back to when the key was created, or to a compac
       response.end(`value ${modRevision}`);
     };
   };
-  const answers: Readonly<Record<string, Behaviour>> = {
+  const responses: Readonly<Record<string, Behaviour>> = {
     "/v1/kv/k": version(9),
     "/v1/kv/k?revision=8": version(5),
     "/v1/kv/k?revision=4": version(3),
@@ -138,9 +138,9 @@ test("kv history shows versions back to when the key was created, or to a compac
     "/v1/kv/none": refuse("KEY_NOT_FOUND", { status: 404, retryable: false }),
   };
   const env = await environmentOf((...exchange) => {
-    const answer = answers[exchange[0].url ?? ""];
-    assert.ok(answer !== undefined, `${exchange[0].url}`);
-    answer(...exchange);
+    const respond = responses[exchange[0].url ?? ""];
+    assert.ok(respond !== undefined, `${exchange[0].url}`);
+    respond(...exchange);
   });
   assert.equal((await kv(["history", "k"], { env })).out, "9\tvalue 9\n5\tvalue 5\n3\tvalue 3\n");
   const cut = await kv(["history", "k", "--limit", "1"], { env });

@@ -39,10 +39,10 @@ function reportOf(members: ClusterStatus["members"], given: Given = {}): Endpoin
     ...{ featureVersion: 1, featureVersionSupported: 1, sealingKey: "k", pendingChanges: [] },
     ...{ config: {}, ...node },
   };
-  return { endpoint: "http://h:1", answer: { cluster, node: status }, error: "" };
+  return { endpoint: "http://h:1", response: { cluster, node: status }, error: "" };
 }
 
-/** The first member leads, and all that the leader hears from answer. */
+/** The first member leads, and all that the leader hears from response. */
 const allOf = (members: ClusterStatus["members"], given: Given = {}): EndpointReport[] =>
   members
     .filter(({ healthy }) => healthy !== false)
@@ -96,7 +96,7 @@ test("what is wrong is named with its runbook, the most severe first", () => {
   const expiring = reportOf(healthy, { node: { certificateNotAfter: "2026-01-03T00:00:00Z" } });
   assert.deepEqual(runbooksOf([expiring, expiring, ...others]), ["KVClusterCertificateExpiring"]);
   assert.deepEqual(runbooksOf(allOf([member(1, true)])), ["advice"]);
-  const away = { endpoint: "http://h:2", answer: null, error: "ECONNREFUSED" };
+  const away = { endpoint: "http://h:2", response: null, error: "ECONNREFUSED" };
   assert.deepEqual(runbooksOf([...allOf(healthy), away]), ["warning"]);
 });
 
@@ -104,12 +104,12 @@ test("what couldn't be asked is unknown, and not healthy", () => {
   const [leading, ...others] = allOf(healthy);
   const [finding, ...rest] = diagnose(others, now);
   assert.deepEqual([finding?.severity, rest], ["unknown", []]);
-  assert.match(finding?.message ?? "", /^node-1 didn't answer\. Without the leader's answer/);
-  const away = { endpoint: "http://n1:1", member: "node-1", answer: null, error: "ENOTFOUND n1" };
+  assert.match(finding?.message ?? "", /^node-1 didn't answer\. Without the leader's response/);
+  const away = { endpoint: "http://n1:1", member: "node-1", response: null, error: "ENOTFOUND n1" };
   assert.match(diagnose([...others, away], now)[0]?.message ?? "", /^node-1 .*\(ENOTFOUND n1\)/);
   assert.ok(leading);
   assert.deepEqual(runbooksOf([leading]), ["unknown"]);
-  // An election meanwhile: all have answered, and none of them as the leader.
+  // An election meanwhile: all have responded, and none of them as the leader.
   assert.deepEqual(runbooksOf(allOf(healthy, { role: "follower" })), ["unknown"]);
 });
 

@@ -19,8 +19,8 @@ export interface EndpointReport {
   readonly endpoint: string;
   /** The member that announces this address. Left out: the user named the endpoint. */
   readonly member?: string;
-  readonly answer: { readonly cluster: ClusterStatus; readonly node: NodeStatus } | null;
-  /** Why there is no answer. */
+  readonly response: { readonly cluster: ClusterStatus; readonly node: NodeStatus } | null;
+  /** Why there is no response. */
   readonly error: string;
 }
 
@@ -29,48 +29,48 @@ const LAG_MAX = 5_000;
 const CERTIFICATE_DAYS_MIN = 7;
 const DAY_MS = 86_400_000;
 
-type Answer = NonNullable<EndpointReport["answer"]>;
+type Response = NonNullable<EndpointReport["response"]>;
 type Member = ClusterStatus["members"][number];
 
 function findUnreachable(reports: readonly EndpointReport[]): Finding[] {
-  return reports.flatMap(({ answer, error, member }) => {
-    if (answer !== null || member !== undefined) return [];
+  return reports.flatMap(({ response, error, member }) => {
+    if (response !== null || member !== undefined) return [];
     const remedy =
       "Start the node, or check the network on the way. Its last log line says why it stopped.";
-    return [{ severity: "warning", message: `An endpoint doesn't answer: ${error}`, remedy }];
+    return [{ severity: "warning", message: `An endpoint doesn't respond: ${error}`, remedy }];
   });
 }
 
-/** Both parts of an answer: behind a balancer, they may come from different nodes. */
-const isAbout = ({ cluster, node }: Answer, name: string): boolean =>
+/** Both parts of a response: behind a balancer, they may come from different nodes. */
+const isAbout = ({ cluster, node }: Response, name: string): boolean =>
   cluster.node.name === name && node.name === name;
 
-/** Members that haven't answered, except those that the leader knows to be silent. */
+/** Members that haven't responded, except those that the leader knows to be silent. */
 export function unaskedMembers(reports: readonly EndpointReport[]): readonly Member[] {
-  const answers = reports.flatMap(({ answer }) => answer ?? []);
-  const members = answers.flatMap(({ cluster }) => cluster.members);
+  const responses = reports.flatMap(({ response }) => response ?? []);
+  const members = responses.flatMap(({ cluster }) => cluster.members);
   const isSilent = (name: string): boolean =>
     members.some((member) => member.name === name && member.healthy === false);
   return [...new Map(members.map((member) => [member.name, member])).values()].filter(
-    ({ name }) => !isSilent(name) && !answers.some((answer) => isAbout(answer, name)),
+    ({ name }) => !isSilent(name) && !responses.some((response) => isAbout(response, name)),
   );
 }
 
 /**
  * What couldn't be checked. Members announce addresses for each other, which may lead nowhere from
  * outside.
- * @param leading null: the leader didn't answer
+ * @param leading null: the leader didn't respond
  */
-function findUnchecked(reports: readonly EndpointReport[], leading: Answer | null): Finding[] {
+function findUnchecked(reports: readonly EndpointReport[], leading: Response | null): Finding[] {
   const unasked = unaskedMembers(reports);
-  const isLed = reports.some(({ answer }) => (answer?.cluster.leader ?? null) !== null);
+  const isLed = reports.some(({ response }) => (response?.cluster.leader ?? null) !== null);
   const isLeaderMissing = leading === null && isLed;
   if (unasked.length === 0 && !isLeaderMissing) return [];
   const errors = unasked.map(({ name }) => {
     const error = reports.find((report) => report.member === name)?.error;
     return `${name} didn't answer${error === undefined ? "" : ` (${error})`}.`;
   });
-  const missing = "Without the leader's answer, nothing is known about the members' health.";
+  const missing = "Without the leader's response, nothing is known about the members' health.";
   const operated = operatedBy(unasked);
   return [
     {
@@ -100,7 +100,7 @@ function findVoterProblems({ members }: ClusterStatus): Finding[] {
   const voters = members.filter(({ role }) => role === "voter");
   const silent = members.filter(({ healthy }) => healthy === false);
   const majority = Math.floor(voters.length / 2) + 1;
-  const answering = voters.filter(({ healthy }) => healthy !== false).length;
+  const responding = voters.filter(({ healthy }) => healthy !== false).length;
   const operated = operatedBy(members);
   const findings: Finding[] = silent.map(({ name }) => ({
     severity: "warning",
@@ -108,7 +108,7 @@ function findVoterProblems({ members }: ClusterStatus): Finding[] {
     remedy: remedyForSilent(name, operated),
     runbook: "KVClusterMemberUnreachable",
   }));
-  if (answering <= majority && answering < voters.length) {
+  if (responding <= majority && responding < voters.length) {
     findings.unshift({
       severity: "critical",
       message: "The cluster can't survive another failure: too many voters are unreachable.",
@@ -142,9 +142,9 @@ function findLagging({ members, node }: ClusterStatus): Finding[] {
   });
 }
 
-function findCertificates(answers: readonly Answer[], nowMs: number): Finding[] {
+function findCertificates(responses: readonly Response[], nowMs: number): Finding[] {
   // A balancer and the node itself may have given the same one.
-  const byName = new Map(answers.map((answer) => [answer.node.name, answer]));
+  const byName = new Map(responses.map((response) => [response.node.name, response]));
   return [...byName.values()].flatMap(({ node: { name, certificateNotAfter } }) => {
     if (certificateNotAfter === undefined) return [];
     const days = Math.floor((Date.parse(certificateNotAfter) - nowMs) / DAY_MS);
@@ -160,7 +160,7 @@ function findCertificates(answers: readonly Answer[], nowMs: number): Finding[] 
   });
 }
 
-function findPending({ node }: Answer): Finding[] {
+function findPending({ node }: Response): Finding[] {
   return node.pendingChanges.map(({ change, to, awaited }) => {
     const isKey = change === "sealingKey";
     const what = isKey ? `encryption key ${to}` : `feature version ${to}`;
@@ -182,18 +182,18 @@ export function diagnose(
   nowMs: number,
   rules: AccessRules | null = null,
 ): Finding[] {
-  const answers = reports.flatMap(({ answer }) => answer ?? []);
-  const leading = answers.find(({ cluster }) => cluster.node.role === "leader") ?? null;
+  const responses = reports.flatMap(({ response }) => response ?? []);
+  const leading = responses.find(({ cluster }) => cluster.node.role === "leader") ?? null;
   const findings = [
     ...findUnreachable(reports),
     ...findUnchecked(reports, leading),
-    ...findCertificates(answers, nowMs),
+    ...findCertificates(responses, nowMs),
     ...(rules === null ? [] : findAccessProblems(rules)),
   ];
   if (leading !== null) {
     const { cluster } = leading;
     findings.push(...findVoterProblems(cluster), ...findLagging(cluster), ...findPending(leading));
-  } else if (answers.every(({ cluster }) => cluster.leader === null)) {
+  } else if (responses.every(({ cluster }) => cluster.leader === null)) {
     findings.push({
       severity: "critical",
       message: "The cluster has no leader, so writes fail.",

@@ -8,11 +8,11 @@ import type { CliStreams } from "./streams.ts";
 import { escapeControls } from "./yaml.ts";
 
 async function showKeys(session: Session): Promise<void> {
-  const answers = (await askAll(session)).flatMap(({ answer }) => answer ?? []);
-  const leading = answers.find(({ cluster }) => cluster.node.role === "leader");
+  const responses = (await askAll(session)).flatMap(({ response }) => response ?? []);
+  const leading = responses.find(({ cluster }) => cluster.node.role === "leader");
   if (leading === undefined) {
     throw new KVClientError("NO_LEADER", {
-      message: "only the leader knows who needs which key, and it doesn't answer",
+      message: "only the leader knows who needs which key, and it doesn't respond",
       retryable: true,
     });
   }

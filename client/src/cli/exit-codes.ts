@@ -32,7 +32,7 @@ export class UsageError extends Error {
   override readonly name = "UsageError";
 }
 
-/** Something asked for by name does not exist; the answer was shown already or is the message. */
+/** Something asked for by name does not exist; the response was shown already or is the message. */
 export class NotFoundError extends Error {
   override readonly name = "NotFoundError";
 }

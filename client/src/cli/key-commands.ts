@@ -82,9 +82,9 @@ async function put(
   flags: PutFlags,
 ): Promise<void> {
   const bytes = await session.valueOf(value);
-  const answer = await session.withClient((client) => client.set(key, bytes, putOptionsOf(flags)));
-  const text = `${answer.created ? "created" : "updated"} at revision ${answer.revision}`;
-  await session.print(answer, text);
+  const response = await session.withClient((client) => client.set(key, bytes, putOptionsOf(flags)));
+  const text = `${response.created ? "created" : "updated"} at revision ${response.revision}`;
+  await session.print(response, text);
 }
 
 async function get(
@@ -167,14 +167,14 @@ async function deleteKeys(
   if (range !== null && flags.yes !== true) {
     await session.confirm(`Delete ${describe(range)} of ${session.clusterName}?`);
   }
-  const answer = await session.withClient((client) =>
+  const response = await session.withClient((client) =>
     range !== null
       ? client.deleteRange(range)
       : client.delete(key ?? "", ifRevision === undefined ? {} : { ifRevision }),
   );
-  const text = `deleted ${answer.deleted} at revision ${answer.revision}`;
-  if (answer.deleted > 0 || session.wantsDocuments) await session.print(answer, text);
-  if (answer.deleted === 0) throw new NotFoundError("no such key, so nothing was deleted");
+  const text = `deleted ${response.deleted} at revision ${response.revision}`;
+  if (response.deleted > 0 || session.wantsDocuments) await session.print(response, text);
+  if (response.deleted === 0) throw new NotFoundError("no such key, so nothing was deleted");
 }
 
 /** On a terminal, a list without a limit ends here. People rarely read more. */
@@ -224,9 +224,9 @@ async function batch(session: Session, words: readonly string[]): Promise<void> 
     ? parseBatchLines(await readAll(session.streams.stdin))
     : parseBatchWords(words, session.currentPrefix);
   if (items.length === 0) throw new UsageError("a batch needs at least one operation");
-  const answer = await session.withClient((client) => client.batch(items));
-  const text = `${answer.puts} put, ${answer.deletes} deleted at revision ${answer.revision}`;
-  await session.print(answer, text);
+  const response = await session.withClient((client) => client.batch(items));
+  const text = `${response.puts} put, ${response.deletes} deleted at revision ${response.revision}`;
+  await session.print(response, text);
 }
 
 function toResultDocument(result: TransactionOperationResult): object {
@@ -260,8 +260,8 @@ async function transact(session: Session, words: readonly string[]): Promise<voi
 
 async function compact(session: Session, [revision = ""]: readonly string[]): Promise<void> {
   const wanted = parseCount(revision, "the revision");
-  const answer = await session.withClient((client) => client.compact(wanted));
-  await session.print(answer, `history before revision ${answer.compactRevision} is forgotten`);
+  const response = await session.withClient((client) => client.compact(wanted));
+  await session.print(response, `history before revision ${response.compactRevision} is forgotten`);
 }
 
 function addWrites(program: Command, streams: CliStreams): void {

@@ -7,7 +7,7 @@ import { exitCodes } from "./exit-codes.ts";
 const TTL_MS = 60_000;
 
 /** Knows the lease 7. */
-const answer: Behaviour = ({ method, url = "" }, response) => {
+const response: Behaviour = ({ method, url = "" }, response) => {
   const lease = { id: "7", ttlMs: TTL_MS };
   if (method === "DELETE") response.end(JSON.stringify({ revision: 6, deleted: 2 }));
   else if (url.endsWith("/renew")) response.end(JSON.stringify({ remainingMs: TTL_MS }));
@@ -22,7 +22,7 @@ const answer: Behaviour = ({ method, url = "" }, response) => {
 
 const start = async (): Promise<{ node: Backend; env: NodeJS.ProcessEnv }> => {
   const node = await startBackend("a");
-  node.behaviour = answer;
+  node.behaviour = response;
   return { node, env: { KV_ENDPOINTS: node.url, KV_TOKEN: "t" } };
 };
 

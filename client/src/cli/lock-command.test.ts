@@ -41,7 +41,7 @@ test("kv lock runs a command with its token, ends as it does, and releases the l
 });
 
 test("Ctrl-C ends kv lock and kv elect without a lease, whatever they are doing", async () => {
-  // Nothing answers but the end of the lease: it's asked for, or the lock is waited for.
+  // Nothing responds but the end of the lease: it's asked for, or the lock is waited for.
   const waits: readonly Behaviour[] = [
     () => undefined,
     ({ method, url = "" }, response) => {

@@ -103,20 +103,20 @@ export class Session {
     });
   }
 
-  /** Asks on a terminal; scripts aren't asked. @throws Error unless the answer is yes */
+  /** Asks on a terminal; scripts aren't asked. @throws Error unless the response is yes */
   async confirm(question: string): Promise<void> {
     const { stdin, shell } = this.streams;
     if (shell === undefined ? stdin.isTTY !== true : shell.ask === null) return;
     const ask = shell?.ask ?? ((text: string) => this.#ask(text));
-    const answer = await ask(`${question} [y/N] `);
-    if (!/^y(es)?$/i.test(answer?.trim() ?? "")) throw new Error("nothing was changed");
+    const response = await ask(`${question} [y/N] `);
+    if (!/^y(es)?$/i.test(response?.trim() ?? "")) throw new Error("nothing was changed");
   }
 
   async #ask(question: string): Promise<string | null> {
     const { stdin, stderr } = this.streams;
     await write(stderr, question);
     const { createInterface } = await import("node:readline");
-    for await (const answer of createInterface({ input: stdin })) return answer;
+    for await (const response of createInterface({ input: stdin })) return response;
     return null;
   }
 

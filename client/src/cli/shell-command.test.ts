@@ -130,7 +130,7 @@ test("a shell stays with its context when another terminal chooses one", async (
 
 test("Ctrl-C ends the command and not the shell", async () => {
   const node = await startStore();
-  const answer = node.behaviour;
+  const response = node.behaviour;
   node.behaviour = () => undefined;
   const env = { KV_ENDPOINTS: node.url, KV_TOKEN: "t", KV_CONFIG: join(makeFolder(), "config") };
   const { type, shows, ended } = openTerminal(env);
@@ -139,7 +139,7 @@ test("Ctrl-C ends the command and not the shell", async () => {
   await node.gotRequests(1);
   process.emit("SIGINT");
   await shows("> ");
-  node.behaviour = answer;
+  node.behaviour = response;
   type("get a\r");
   await shows("value of a");
   type("exit\r");

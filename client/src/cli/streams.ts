@@ -15,7 +15,7 @@ export interface CliStreams {
 export interface ShellStreams {
   /** Fires at Ctrl-C, which ends the command and not the process. */
   readonly stopped: AbortSignal;
-  /** Standard input has the next commands, so the shell asks. null: nobody is there to answer. */
+  /** Standard input has the next commands, so the shell asks. null: nobody is there to respond. */
   readonly ask: ((question: string) => Promise<string | null>) | null;
 }
 

@@ -21,7 +21,7 @@ const CLEAR = "\u001b[H\u001b[J";
 export function rateOf(before: Sample | null, now: Sample): string {
   if (before === null || now.atMs <= before.atMs) return "-";
   const revisions = now.cluster.node.revision - before.cluster.node.revision;
-  // Behind a balancer, the next answer may come from a node that is a moment behind.
+  // Behind a balancer, the next response may come from a node that is a moment behind.
   return String(Math.max(0, Math.round((revisions * 1_000) / (now.atMs - before.atMs))));
 }
 
@@ -52,7 +52,7 @@ async function print(session: Session, before: Sample | null, now: Sample): Prom
     ["leader", leader ?? session.paint("red", "none"), "term", String(term)],
     ["writes/s", writes, "revision", String(revision)],
     ["keys", String(keys), "bytes", String(stateBytes)],
-    ["answer", `${Math.round(latencyMs)} ms`, "time", new Date().toLocaleTimeString("en-GB")],
+    ["response", `${Math.round(latencyMs)} ms`, "time", new Date().toLocaleTimeString("en-GB")],
   ]);
   await session.printLine("");
   const rows = cluster.members.map(({ name, role, healthy, matchIndex }) => [

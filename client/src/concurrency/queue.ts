@@ -122,7 +122,7 @@ async function persist<T>(task: () => Promise<T>, signal: AbortSignal): Promise<
   }
 }
 
-/** There is no leader, an answer was lost, or a watch has missed what the store has forgotten. */
+/** There is no leader, a response was lost, or a watch has missed what the store has forgotten. */
 const isPassing = (error: unknown): boolean =>
   error instanceof UnknownOutcomeError ||
   (error instanceof KVClientError && (error.retryable || error.code === "REVISION_COMPACTED"));

@@ -50,7 +50,7 @@ async function startWith(...behaviours: readonly Behaviour[]): Promise<Backend> 
 }
 
 function connect(node: Backend): KVStoreClient {
-  // A request that is sent again would get the answer to the next one.
+  // A request that is sent again would get the response to the next one.
   const limits = { readAttemptTimeoutMs: 60_000, timeoutMs: 60_000 };
   const client = new KVStoreClient({ endpoints: node.url, auth: { token: "t" }, limits });
   after(() => client.close());

@@ -9,9 +9,9 @@ export interface ConnectionSettings {
   readonly connectTimeoutMs: number;
   /** An idle connection is closed after this, before the server does it. */
   readonly idleTimeoutMs: number;
-  /** From the request's last byte to the answer's headers. */
+  /** From the request's last byte to the response's headers. */
   readonly headersTimeoutMs: number;
-  /** Between two pieces of an answer's body. */
+  /** Between two pieces of a response's body. */
   readonly bodyIdleTimeoutMs: number;
 }
 

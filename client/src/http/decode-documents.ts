@@ -1,30 +1,30 @@
-/** What each answer of the API becomes in the client. An answer in another form is BAD_ANSWER. */
+/** What each response of the API becomes in the client. A response in another form is BAD_RESPONSE. */
 import {
-  type AccessAnswer,
+  type AccessResponse,
   type AccessRules,
-  type AddMemberAnswer,
-  accessAnswerSchema,
+  type AddMemberResponse,
+  accessResponseSchema,
   accessRulesSchema,
-  addMemberAnswerSchema,
-  type BatchAnswer,
-  batchAnswerSchema,
-  type ChangeAnswer,
+  addMemberResponseSchema,
+  type BatchResponse,
+  batchResponseSchema,
+  type ChangeResponse,
   type ClusterStatus,
-  type CompactAnswer,
-  changeAnswerSchema,
+  type CompactResponse,
+  changeResponseSchema,
   clusterStatusSchema,
-  compactAnswerSchema,
-  type DeleteAnswer,
-  deleteAnswerSchema,
+  compactResponseSchema,
+  type DeleteResponse,
+  deleteResponseSchema,
   headers,
   type JsonSchema,
-  type LeaderAnswer,
+  type LeaderResponse,
   type LeaseDetails as LeaseDetailsDocument,
   type LeaseList,
   type LeaseRenewal,
   type LeaseSummary,
   type ListItem,
-  leaderAnswerSchema,
+  leaderResponseSchema,
   leaseDetailsSchema,
   leaseListSchema,
   leaseRenewalSchema,
@@ -36,14 +36,14 @@ import {
   type NodeStatus,
   nodeIdentitySchema,
   nodeStatusSchema,
-  type PutAnswer,
+  type PutResponse,
   parseEtag,
-  putAnswerSchema,
+  putResponseSchema,
   type Readiness,
   readinessSchema,
   type StateHash,
   stateHashSchema,
-  transactionAnswerSchema,
+  transactionResponseSchema,
   type WatchedRevision,
   watchedRevisionSchema,
 } from "@kvcluster/protocol";
@@ -51,8 +51,8 @@ import { fromBase64 } from "../encoding.ts";
 import { Entry, toBytes } from "../entries.ts";
 import { KVClientError, UnknownOutcomeError } from "../errors.ts";
 import { type TransactionResult, toBranchResult } from "../transactions.ts";
-import { decodeNumberHeader, decodeProblem, decoderOf } from "./decode-answer.ts";
-import type { HttpAnswer } from "./exchange.ts";
+import { decodeNumberHeader, decodeProblem, decoderOf } from "./decode-response.ts";
+import type { HttpResponse } from "./exchange.ts";
 
 /** One page of a list. */
 export interface EntryPage {
@@ -74,36 +74,36 @@ export interface LeaseDetails extends Omit<LeaseDetailsDocument, "keys"> {
   readonly keys: readonly Uint8Array[];
 }
 
-type Decode<T> = (answer: HttpAnswer) => T;
+type Decode<T> = (response: HttpResponse) => T;
 
 function documentOf<T>(schema: JsonSchema<T>, title: string): Decode<T> {
   const decode = decoderOf(schema);
-  return (answer) => {
-    const document = decode(answer.body);
+  return (response) => {
+    const document = decode(response.body);
     if (document !== null) return document;
-    throw badAnswer(answer, `not a ${title}`);
+    throw badResponse(response, `not a ${title}`);
   };
 }
 
 /** A write that was answered, but not in a way that proves anything, may have taken effect. */
 function outcomeOf<T>(schema: JsonSchema<T>, title: string): Decode<T> {
   const decode = decoderOf(schema);
-  return (answer) => {
-    const document = decode(answer.body);
+  return (response) => {
+    const document = decode(response.body);
     if (document !== null) return document;
-    const { message, status } = badAnswer(answer, `not a ${title}`);
+    const { message, status } = badResponse(response, `not a ${title}`);
     throw new UnknownOutcomeError({ message, status });
   };
 }
 
-function badAnswer(answer: HttpAnswer, why: string): KVClientError {
-  return new KVClientError("BAD_ANSWER", {
-    message: `the answer with status ${answer.status} is ${why}`,
-    status: answer.status,
+function badResponse(response: HttpResponse, why: string): KVClientError {
+  return new KVClientError("BAD_RESPONSE", {
+    message: `the response with status ${response.status} is ${why}`,
+    status: response.status,
   });
 }
 
-export const decodePut: Decode<PutAnswer> = outcomeOf(putAnswerSchema, "PutAnswer");
+export const decodePut: Decode<PutResponse> = outcomeOf(putResponseSchema, "PutResponse");
 export const decodeLeaseSummary: Decode<LeaseSummary> = outcomeOf(
   leaseSummarySchema,
   "LeaseSummary",
@@ -115,13 +115,13 @@ export const decodeLeaseRenewal: Decode<LeaseRenewal> = documentOf(
 export const decodeLeaseList: Decode<LeaseList> = documentOf(leaseListSchema, "LeaseList");
 const decodeLeaseDocument = documentOf(leaseDetailsSchema, "LeaseDetails");
 
-export function decodeLeaseDetails(answer: HttpAnswer): LeaseDetails {
-  const { keys, ...details } = decodeLeaseDocument(answer);
+export function decodeLeaseDetails(response: HttpResponse): LeaseDetails {
+  const { keys, ...details } = decodeLeaseDocument(response);
   return { ...details, keys: keys.map((key) => entryOf(key).key) };
 }
 
-export const decodeBatch: Decode<BatchAnswer> = outcomeOf(batchAnswerSchema, "BatchAnswer");
-export const decodeCompact: Decode<CompactAnswer> = outcomeOf(compactAnswerSchema, "CompactAnswer");
+export const decodeBatch: Decode<BatchResponse> = outcomeOf(batchResponseSchema, "BatchResponse");
+export const decodeCompact: Decode<CompactResponse> = outcomeOf(compactResponseSchema, "CompactResponse");
 export const decodeCluster: Decode<ClusterStatus> = documentOf(
   clusterStatusSchema,
   "ClusterStatus",
@@ -129,75 +129,75 @@ export const decodeCluster: Decode<ClusterStatus> = documentOf(
 export const decodeMembers: Decode<MemberList> = documentOf(memberListSchema, "MemberList");
 export const decodeStatus: Decode<NodeStatus> = documentOf(nodeStatusSchema, "NodeStatus");
 export const decodeHash: Decode<StateHash> = documentOf(stateHashSchema, "StateHash");
-export const decodeReadinessAnswer: Decode<Readiness> = documentOf(readinessSchema, "Readiness");
+export const decodeReadinessResponse: Decode<Readiness> = documentOf(readinessSchema, "Readiness");
 export const decodeIdentity: Decode<NodeIdentity> = outcomeOf(nodeIdentitySchema, "NodeIdentity");
-export const decodeAccess: Decode<AccessAnswer> = documentOf(accessAnswerSchema, "AccessAnswer");
+export const decodeAccess: Decode<AccessResponse> = documentOf(accessResponseSchema, "AccessResponse");
 export const decodeAccessRules: Decode<AccessRules> = documentOf(accessRulesSchema, "AccessRules");
-export const decodeAddMember: Decode<AddMemberAnswer> = outcomeOf(
-  addMemberAnswerSchema,
-  "AddMemberAnswer",
+export const decodeAddMember: Decode<AddMemberResponse> = outcomeOf(
+  addMemberResponseSchema,
+  "AddMemberResponse",
 );
-export const decodeChange: Decode<ChangeAnswer> = outcomeOf(changeAnswerSchema, "ChangeAnswer");
-export const decodeLeader: Decode<LeaderAnswer> = outcomeOf(leaderAnswerSchema, "LeaderAnswer");
+export const decodeChange: Decode<ChangeResponse> = outcomeOf(changeResponseSchema, "ChangeResponse");
+export const decodeLeader: Decode<LeaderResponse> = outcomeOf(leaderResponseSchema, "LeaderResponse");
 
-const decodeDeleteDocument: Decode<DeleteAnswer> = outcomeOf(deleteAnswerSchema, "DeleteAnswer");
+const decodeDeleteDocument: Decode<DeleteResponse> = outcomeOf(deleteResponseSchema, "DeleteResponse");
 const decodePageDocument = documentOf(listPageSchema, "ListPage");
 
 /** A 404 says that there was nothing to delete; any other problem on that status is an error. */
-export function decodeDelete(answer: HttpAnswer): DeleteAnswer {
-  if (answer.status !== 404) return decodeDeleteDocument(answer);
-  assertKeyNotFound(answer);
-  return { revision: decodeNumberHeader(answer, headers.revision) ?? 0, deleted: 0 };
+export function decodeDelete(response: HttpResponse): DeleteResponse {
+  if (response.status !== 404) return decodeDeleteDocument(response);
+  assertKeyNotFound(response);
+  return { revision: decodeNumberHeader(response, headers.revision) ?? 0, deleted: 0 };
 }
 
-export function decodeEntry(key: Uint8Array, answer: HttpAnswer): Entry | null {
-  if (answer.status === 404) {
-    assertKeyNotFound(answer);
+export function decodeEntry(key: Uint8Array, response: HttpResponse): Entry | null {
+  if (response.status === 404) {
+    assertKeyNotFound(response);
     return null;
   }
-  const modRevision = parseEtag(answer.headers.etag ?? "")?.modRevision;
-  const createRevision = decodeNumberHeader(answer, headers.createRevision);
-  const version = decodeNumberHeader(answer, headers.version);
+  const modRevision = parseEtag(response.headers.etag ?? "")?.modRevision;
+  const createRevision = decodeNumberHeader(response, headers.createRevision);
+  const version = decodeNumberHeader(response, headers.version);
   if (modRevision === undefined || createRevision === null || version === null) {
-    throw badAnswer(answer, "without the headers of a key");
+    throw badResponse(response, "without the headers of a key");
   }
-  const lease = textHeader(answer, headers.lease);
-  return new Entry({ key, value: answer.body, modRevision, createRevision, version, lease });
+  const lease = textHeader(response, headers.lease);
+  return new Entry({ key, value: response.body, modRevision, createRevision, version, lease });
 }
 
-function textHeader(answer: HttpAnswer, name: string): string | null {
-  const value = answer.headers[name];
+function textHeader(response: HttpResponse, name: string): string | null {
+  const value = response.headers[name];
   return typeof value === "string" ? value : null;
 }
 
-function assertKeyNotFound(answer: HttpAnswer): void {
-  const problem = decodeProblem(answer);
+function assertKeyNotFound(response: HttpResponse): void {
+  const problem = decodeProblem(response);
   if (problem?.code === "KEY_NOT_FOUND") return;
-  throw new KVClientError(problem?.code ?? "BAD_ANSWER", {
+  throw new KVClientError(problem?.code ?? "BAD_RESPONSE", {
     message: problem?.detail ?? "404 without a problem document",
     status: 404,
     problem,
   });
 }
 
-export function decodePage(answer: HttpAnswer): EntryPage {
-  const page = decodePageDocument(answer);
+export function decodePage(response: HttpResponse): EntryPage {
+  const page = decodePageDocument(response);
   return {
-    entries: page.items.map((item) => toEntry(answer, item)),
+    entries: page.items.map((item) => toEntry(response, item)),
     prefixes: (page.prefixes ?? []).map((prefix) => entryOf(prefix).key),
     revision: page.revision,
-    clusterId: textHeader(answer, headers.clusterId),
+    clusterId: textHeader(response, headers.clusterId),
     continue: page.continue ?? null,
     count: page.count ?? null,
     countTruncated: page.countTruncated ?? false,
   };
 }
 
-const decodeTransactionDocument = outcomeOf(transactionAnswerSchema, "TransactionAnswer");
+const decodeTransactionDocument = outcomeOf(transactionResponseSchema, "TransactionResponse");
 
-export function decodeTransaction(answer: HttpAnswer): TransactionResult {
-  const { revision, ...outcome } = decodeTransactionDocument(answer);
-  return { revision, ...toBranchResult(outcome, (item) => toEntry(answer, item)) };
+export function decodeTransaction(response: HttpResponse): TransactionResult {
+  const { revision, ...outcome } = decodeTransactionDocument(response);
+  return { revision, ...toBranchResult(outcome, (item) => toEntry(response, item)) };
 }
 
 const decodeWatched = decoderOf(watchedRevisionSchema);
@@ -206,12 +206,12 @@ const decodeWatched = decoderOf(watchedRevisionSchema);
 export function decodeWatchedRevision(data: string): WatchedRevision {
   const document = decodeWatched(toBytes(data));
   if (document !== null) return document;
-  throw new KVClientError("BAD_ANSWER", { message: "an event of a watch isn't understood" });
+  throw new KVClientError("BAD_RESPONSE", { message: "an event of a watch isn't understood" });
 }
 
-function toEntry(answer: HttpAnswer, item: ListItem): Entry {
+function toEntry(response: HttpResponse, item: ListItem): Entry {
   const { key, keyBase64 } = item;
-  if (key === undefined && keyBase64 === undefined) throw badAnswer(answer, "a list without keys");
+  if (key === undefined && keyBase64 === undefined) throw badResponse(response, "a list without keys");
   return entryOf(item);
 }
 

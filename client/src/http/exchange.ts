@@ -1,11 +1,11 @@
 /**
- * One HTTP request and its whole answer, over undici, at dispatch level: only there is it known
+ * One HTTP request and its whole response, over undici, at dispatch level: only there is it known
  * whether a single byte of the request left. Never repeats anything and never throws.
  */
 import type { IncomingHttpHeaders } from "node:http";
 import { queuedMsMax } from "@kvcluster/protocol";
 import type { Dispatcher } from "undici";
-import { AnswerTooLargeError } from "./answer-too-large.ts";
+import { ResponseTooLargeError } from "./response-too-large.ts";
 
 export interface ExchangeRequest {
   readonly origin: string;
@@ -13,24 +13,24 @@ export interface ExchangeRequest {
   readonly path: string;
   readonly headers: Readonly<Record<string, string>>;
   readonly body: Uint8Array | null;
-  /** The answer is cut off beyond this. */
-  readonly answerBytesMax: number;
+  /** The response is cut off beyond this. */
+  readonly responseBytesMax: number;
   /** Fires at the deadline and when the caller gives up. */
   readonly signal: AbortSignal;
-  /** Called for the answer's headers and for each piece of its body. */
+  /** Called for the response's headers and for each piece of its body. */
   readonly onProgress?: () => void;
 }
 
-export interface HttpAnswer {
+export interface HttpResponse {
   readonly status: number;
   readonly headers: IncomingHttpHeaders;
   readonly body: Buffer;
-  /** From the call to the answer's headers. */
+  /** From the call to the response's headers. */
   readonly latencyMs: number;
 }
 
 export type ExchangeOutcome =
-  | { readonly type: "answer"; readonly answer: HttpAnswer }
+  | { readonly type: "response"; readonly response: HttpResponse }
   /** `sent` false: not one byte of the request left this process, so it had no effect. */
   | { readonly type: "failed"; readonly sent: boolean; readonly error: Error };
 
@@ -63,7 +63,7 @@ class ExchangeHandler implements Dispatcher.DispatchHandler {
   /** Called right before the first byte is written; again if undici wanted to repeat by itself. */
   onRequestStart(controller: Dispatcher.DispatchController): void {
     if (this.#isSettled || this.#isSent) {
-      const reason = new Error("the connection closed before the answer");
+      const reason = new Error("the connection closed before the response");
       controller.abort(reason);
       this.fail(reason);
       return;
@@ -94,22 +94,22 @@ class ExchangeHandler implements Dispatcher.DispatchHandler {
   onResponseData(controller: Dispatcher.DispatchController, chunk: Buffer): void {
     this.#request.onProgress?.();
     this.#bytes += chunk.byteLength;
-    if (this.#bytes > this.#request.answerBytesMax) {
-      const bytesMax = this.#request.answerBytesMax;
-      controller.abort(new AnswerTooLargeError(`the answer is longer than ${bytesMax} bytes`));
+    if (this.#bytes > this.#request.responseBytesMax) {
+      const bytesMax = this.#request.responseBytesMax;
+      controller.abort(new ResponseTooLargeError(`the response is longer than ${bytesMax} bytes`));
       return;
     }
     this.#chunks.push(chunk);
   }
 
   onResponseEnd(): void {
-    const answer: HttpAnswer = {
+    const response: HttpResponse = {
       status: this.#status,
       headers: this.#headers,
       body: this.#chunks.length === 1 ? (this.#chunks[0] ?? empty) : Buffer.concat(this.#chunks),
       latencyMs: this.#latencyMs,
     };
-    this.#settle({ type: "answer", answer });
+    this.#settle({ type: "response", response });
   }
 
   onResponseError(_controller: Dispatcher.DispatchController, error: Error): void {
@@ -151,7 +151,7 @@ const empty: Buffer = Buffer.alloc(0);
 const abortReason = (signal: AbortSignal): Error =>
   signal.reason instanceof Error ? signal.reason : new Error(`aborted: ${String(signal.reason)}`);
 
-/** Sends a request and collects its answer. The promise always resolves. */
+/** Sends a request and collects its response. The promise always resolves. */
 export function exchange(
   dispatcher: Dispatcher,
   request: ExchangeRequest,

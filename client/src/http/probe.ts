@@ -1,6 +1,6 @@
 /** Asks a node's /readyz whether it serves, and whom it takes for the leader. Never throws. */
 import type { Dispatcher } from "undici";
-import { decodeReadiness } from "./decode-answer.ts";
+import { decodeReadiness } from "./decode-response.ts";
 import { exchange } from "./exchange.ts";
 
 export interface ProbedLeader {
@@ -19,7 +19,7 @@ export type ProbeOutcome =
     }
   | { readonly type: "unreachable"; readonly reason: string };
 
-/** A readiness answer with every sub-check is small. */
+/** A readiness response with every sub-check is small. */
 const PROBE_BYTES_MAX = 65_536;
 
 export async function probeReadiness(
@@ -33,11 +33,11 @@ export async function probeReadiness(
     path: "/readyz",
     headers: { accept: "application/json" },
     body: null,
-    answerBytesMax: PROBE_BYTES_MAX,
+    responseBytesMax: PROBE_BYTES_MAX,
     signal: AbortSignal.timeout(timeoutMs),
   });
   if (outcome.type === "failed") return { type: "unreachable", reason: outcome.error.message };
-  const { status, body } = outcome.answer;
+  const { status, body } = outcome.response;
   const readiness = decodeReadiness(body);
   if (readiness === null) {
     return { type: "unreachable", reason: `/readyz answered ${status}, not in KVCluster's form` };

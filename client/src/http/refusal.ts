@@ -1,27 +1,27 @@
-/** An answer that begins a stream, or says why there is none. */
+/** A response that begins a stream, or says why there is none. */
 import type { Dispatcher } from "undici";
 import { KVClientError } from "../errors.ts";
-import { decodeProblem } from "./decode-answer.ts";
+import { decodeProblem } from "./decode-response.ts";
 
 const PROBLEM_BYTES_MAX = 65_536;
 
-/** The error of an answer without a stream. @param what the request, for the message */
+/** The error of a response without a stream. @param what the request, for the message */
 export async function refusalOf(
   endpoint: string,
   what: string,
-  answer: Dispatcher.ResponseData,
+  response: Dispatcher.ResponseData,
 ): Promise<KVClientError> {
   const chunks: Uint8Array[] = [];
   let bytes = 0;
-  for await (const chunk of answer.body) {
+  for await (const chunk of response.body) {
     bytes += chunk.byteLength;
     if (bytes > PROBLEM_BYTES_MAX) break;
     chunks.push(chunk);
   }
-  const problem = decodeProblem({ headers: answer.headers, body: Buffer.concat(chunks) });
-  const status = answer.statusCode;
+  const problem = decodeProblem({ headers: response.headers, body: Buffer.concat(chunks) });
+  const status = response.statusCode;
   const why = problem === null ? `status ${status}` : `${problem.code}: ${problem.detail}`;
-  return new KVClientError(problem?.code ?? "BAD_ANSWER", {
+  return new KVClientError(problem?.code ?? "BAD_RESPONSE", {
     message: `${what} at ${endpoint}: ${why}`,
     status,
     problem,

@@ -1,12 +1,12 @@
 /** Splits a stream of Server-Sent Events as a node sends them: one line for each field. */
-import { AnswerTooLargeError } from "./answer-too-large.ts";
+import { ResponseTooLargeError } from "./response-too-large.ts";
 
 export interface ServerEvent {
   readonly name: string;
   readonly data: string;
 }
 
-/** @param charsMax longest event @throws AnswerTooLargeError for a longer one */
+/** @param charsMax longest event @throws ResponseTooLargeError for a longer one */
 export async function* readServerEvents(
   body: AsyncIterable<Uint8Array>,
   charsMax: number,
@@ -18,7 +18,7 @@ export async function* readServerEvents(
     const text = decoder.decode(bytes, { stream: true });
     length += text.length;
     if (length > charsMax) {
-      throw new AnswerTooLargeError(`an event is longer than ${charsMax} characters`);
+      throw new ResponseTooLargeError(`an event is longer than ${charsMax} characters`);
     }
     parts.push(text);
     // The two line breaks at an event's end may come in two pieces.

@@ -6,7 +6,7 @@
 /**
  * From best to worst. `ready`: serves linearizable requests, or nothing is known against it.
  * `unready`: answers, and says that it cannot serve (stale reads and status still work there).
- * `unreachable`: does not answer.
+ * `unreachable`: does not respond.
  */
 export type EndpointHealth = "ready" | "unready" | "unreachable";
 
@@ -19,7 +19,7 @@ export interface EndpointView {
   readonly inFlight: number;
   readonly latencyMs: number;
   readonly consecutiveFailures: number;
-  readonly answered: number;
+  readonly responded: number;
   readonly failed: number;
 }
 
@@ -41,9 +41,9 @@ export class Endpoint {
   readonly #settings: EndpointSettings;
   #inFlight = 0;
   consecutiveFailures = 0;
-  answered = 0;
+  responded = 0;
   failed = 0;
-  /** null: nothing was ever answered. */
+  /** null: nothing was ever responded. */
   #latencyMs: number | null = null;
   #latencyAtMs = 0;
   /** When a request was last answered, or the first of those that wait was sent. */
@@ -81,13 +81,13 @@ export class Endpoint {
     return this.#reason;
   }
 
-  /** The average of the answers, faded with time. */
+  /** The average of the responses, faded with time. */
   #averageMs(nowMs: number): number {
     const kept = Math.exp(-Math.max(0, nowMs - this.#latencyAtMs) / this.#settings.latencyDecayMs);
     return Math.max(this.#settings.latencyFloorMs, (this.#latencyMs ?? 0) * kept);
   }
 
-  /** What an answer is expected to take: where requests wait, at least as long as they do. */
+  /** What a response is expected to take: where requests wait, at least as long as they do. */
   latencyMs(nowMs: number): number {
     if (this.#inFlight === 0) return this.#averageMs(nowMs);
     if (this.#latencyMs === null) return UNPROVEN_LATENCY_MS;
@@ -99,8 +99,8 @@ export class Endpoint {
     return (this.#inFlight + 1) * this.latencyMs(nowMs);
   }
 
-  /** Peak EWMA: a slow answer counts at once, a fast one only gradually (Finagle). */
-  recordAnswer(latencyMs: number, nowMs: number): void {
+  /** Peak EWMA: a slow response counts at once, a fast one only gradually (Finagle). */
+  recordResponse(latencyMs: number, nowMs: number): void {
     const before = this.#averageMs(nowMs);
     const elapsedMs = Math.max(0, nowMs - this.#latencyAtMs);
     const kept = Math.exp(-elapsedMs / this.#settings.latencyDecayMs);
@@ -108,12 +108,12 @@ export class Endpoint {
     const weight = Math.max(1 - kept, 0.05);
     this.#latencyMs = latencyMs > before ? latencyMs : before + (latencyMs - before) * weight;
     this.#latencyAtMs = nowMs;
-    this.answered += 1;
+    this.responded += 1;
     this.consecutiveFailures = 0;
     this.#ejectedUntilMs = 0;
   }
 
-  /** A connection was refused, broke, or gave no answer. Doubles the time it is left alone. */
+  /** A connection was refused, broke, or gave no response. Doubles the time it is left alone. */
   recordFailure(reason: string, nowMs: number): void {
     this.failed += 1;
     const exponent = Math.min(this.consecutiveFailures, 16);
@@ -141,7 +141,7 @@ export class Endpoint {
       inFlight: this.#inFlight,
       latencyMs: Math.round(this.#averageMs(nowMs) * 100) / 100,
       consecutiveFailures: this.consecutiveFailures,
-      answered: this.answered,
+      responded: this.responded,
       failed: this.failed,
     };
   }

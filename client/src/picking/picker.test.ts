@@ -53,12 +53,12 @@ test("requests in flight spread over all endpoints", () => {
   assert.ok(picker.view().every((view) => view.inFlight === 0));
 });
 
-test("an endpoint where requests wait without an answer is not given more", () => {
+test("an endpoint where requests wait without a response is not given more", () => {
   const bench = createPicker([a, b]);
   for (const url of [a, b]) {
     bench.picker
       .pick({ preferLeader: false, avoid: new Set([url]) })
-      .settle({ type: "answered", latencyMs: 1 });
+      .settle({ type: "responded", latencyMs: 1 });
   }
   const stuck = bench.picker.pick({ preferLeader: false, avoid: new Set([b]) });
   const busy = Array.from({ length: 3 }, () => {
@@ -66,15 +66,15 @@ test("an endpoint where requests wait without an answer is not given more", () =
   });
   assert.equal(bench.picker.pick({ preferLeader: false }).url, a, "shorter queue");
   bench.clock.now += 100;
-  busy.pop()?.settle({ type: "answered", latencyMs: 2 });
+  busy.pop()?.settle({ type: "responded", latencyMs: 2 });
   assert.deepEqual([...countPicks(bench, 20)], [[b, 20]], "the one that makes progress");
   stuck.settle({ type: "abandoned" });
 });
 
-test("a slow answer moves traffic away at once, and the memory of it fades", () => {
+test("a slow response moves traffic away at once, and the memory of it fades", () => {
   const bench = createPicker([a, b]);
   bench.picker.pick({ preferLeader: false, avoid: new Set([b]) }).settle({
-    type: "answered",
+    type: "responded",
     latencyMs: 100,
   });
   assert.deepEqual([...countPicks(bench, 50)], [[b, 50]]);

@@ -36,7 +36,7 @@ export interface PickRequest {
 
 /** How an attempt ended, for the endpoint's figures. */
 export type AttemptOutcome =
-  | { readonly type: "answered"; readonly latencyMs: number }
+  | { readonly type: "responded"; readonly latencyMs: number }
   | { readonly type: "failed"; readonly reason: string }
   /** Says nothing about the endpoint: the caller gave up, or the node shed load. */
   | { readonly type: "abandoned" };
@@ -168,8 +168,8 @@ export class Picker {
   #record(endpoint: Endpoint, outcome: AttemptOutcome): void {
     const nowMs = this.#clock.nowMs();
     switch (outcome.type) {
-      case "answered":
-        endpoint.recordAnswer(outcome.latencyMs, nowMs);
+      case "responded":
+        endpoint.recordResponse(outcome.latencyMs, nowMs);
         break;
       case "failed":
         endpoint.recordFailure(outcome.reason, nowMs);

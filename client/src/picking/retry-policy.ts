@@ -14,7 +14,7 @@ export type AttemptFailure =
   | { readonly type: "refused"; readonly retryAfterMs: number | null }
   /** The server says that it did not carry the request out, and repeating is of no use. */
   | { readonly type: "final" }
-  /** The request left and no trustworthy answer came. */
+  /** The request left and no trustworthy response came. */
   | { readonly type: "broken" };
 
 /** An idempotent write has a key: however often it's sent, it takes effect once. */

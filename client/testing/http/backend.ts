@@ -16,7 +16,7 @@ export interface Backend {
   /** `METHOD path` of each request but the checks. */
   readonly received: string[];
   behaviour: Behaviour;
-  /** What /readyz says; "silent": it never answers. */
+  /** What /readyz says; "silent": it never responds. */
   readiness: "ready" | "unready" | "silent";
   leader: { name: string; clientAddress: string } | null;
   role: "leader" | "follower";
@@ -27,7 +27,7 @@ export interface Backend {
   kill(): Promise<void>;
 }
 
-export const answerOk: Behaviour = (request, response, body) => {
+export const respondOk: Behaviour = (request, response, body) => {
   response.setHeader("x-kv-node", "backend");
   response.end(`${request.method} ${request.url} ${body.length}`);
 };
@@ -54,7 +54,7 @@ export function refuse(code: string, fields: Record<string, unknown> = {}): Beha
   };
 }
 
-function answerCheck(backend: Backend, response: ServerResponse): void {
+function respondToCheck(backend: Backend, response: ServerResponse): void {
   backend.checks += 1;
   if (backend.readiness === "silent") return;
   const ready = backend.readiness === "ready";
@@ -96,7 +96,7 @@ export async function startBackend(name: string, port = 0): Promise<Backend> {
   const waiting: { count: number; resolve: () => void }[] = [];
   const server = createServer((request, response) => {
     if (request.url?.startsWith("/readyz") === true) {
-      answerCheck(backend, response);
+      respondToCheck(backend, response);
       return;
     }
     readBody(request).then(
@@ -105,7 +105,7 @@ export async function startBackend(name: string, port = 0): Promise<Backend> {
         for (const { count, resolve } of waiting) if (backend.received.length >= count) resolve();
         backend.behaviour(request, response, body);
       },
-      // The client's side broke off: there is nobody to answer.
+      // The client's side broke off: there is nobody to respond.
       () => response.destroy(),
     );
   });
@@ -119,7 +119,7 @@ export async function startBackend(name: string, port = 0): Promise<Backend> {
     url,
     server,
     received: [],
-    behaviour: answerOk,
+    behaviour: respondOk,
     readiness: "ready",
     leader: null,
     role: "follower",

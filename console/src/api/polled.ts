@@ -1,16 +1,16 @@
 /**
  * A document that is asked for again and again while its page is shown. What was known stays when
- * an answer fails: old figures with their age are better than none.
+ * a response fails: old figures with their age are better than none.
  */
 import { KVClientError } from "@kvcluster/client/browser";
 import { useEffect, useState } from "preact/hooks";
 import { ask } from "./request.ts";
 
 export interface Polled<T> {
-  /** null: no answer yet. */
+  /** null: no response yet. */
   readonly value: T | null;
   /** What `value` answers: after a change of the path, still the one before for a moment. */
-  readonly answered: string;
+  readonly responded: string;
   /** When `value` was answered, in milliseconds since 1970. */
   readonly at: number;
   /** Why the last request failed; null: it didn't. */
@@ -23,7 +23,7 @@ export interface Polled<T> {
 export function usePolled<T>(path: string | null, everyMs: number): Polled<T> {
   const [known, setKnown] = useState<Omit<Polled<T>, "refresh">>({
     value: null,
-    answered: "",
+    responded: "",
     at: 0,
     error: null,
   });
@@ -35,7 +35,7 @@ export function usePolled<T>(path: string | null, everyMs: number): Polled<T> {
     const next = async (): Promise<void> => {
       try {
         const value = await ask<T>(path, { signal: left.signal, timeoutMs: 5_000 });
-        setKnown({ value, answered: path, at: Date.now(), error: null });
+        setKnown({ value, responded: path, at: Date.now(), error: null });
       } catch (error) {
         if (left.signal.aborted) return;
         if (!(error instanceof KVClientError)) throw error;

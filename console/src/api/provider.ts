@@ -6,7 +6,7 @@
 import type { SignInIssuer } from "@kvcluster/protocol";
 import * as oauth from "oauth4webapi";
 import { home } from "../route.ts";
-import { decodeJson } from "./decode-answer.ts";
+import { decodeJson } from "./decode-response.ts";
 
 /** What has to be known when the browser comes back. */
 interface Attempt extends SignInIssuer {
@@ -22,20 +22,20 @@ export interface SignedIn {
   readonly wanted: string;
 }
 
-const answerMs = 15_000;
+const responseMs = 15_000;
 
 const redirectUri = (): string => `${location.origin}${home}`;
 
 const optionsOf = ({ issuer }: SignInIssuer) => ({
-  signal: AbortSignal.timeout(answerMs),
+  signal: AbortSignal.timeout(responseMs),
   // Nodes only name such an issuer if it's on this machine.
   [oauth.allowInsecureRequests]: issuer.startsWith("http:"),
 });
 
 async function discover(about: SignInIssuer): Promise<oauth.AuthorizationServer> {
   const issuer = new URL(about.issuer);
-  const answer = await oauth.discoveryRequest(issuer, optionsOf(about));
-  return await oauth.processDiscoveryResponse(issuer, answer);
+  const response = await oauth.discoveryRequest(issuer, optionsOf(about));
+  return await oauth.processDiscoveryResponse(issuer, response);
 }
 
 function explain(error: unknown, { name }: SignInIssuer): Error {
@@ -43,7 +43,7 @@ function explain(error: unknown, { name }: SignInIssuer): Error {
     error instanceof oauth.AuthorizationResponseError || error instanceof oauth.ResponseBodyError
       ? (error.error_description ?? error.error)
       : error instanceof TypeError
-        ? "it doesn’t answer, or doesn’t let this page ask (CORS)"
+        ? "it doesn’t respond, or doesn’t let this page ask (CORS)"
         : error instanceof Error
           ? error.message
           : String(error);
@@ -82,13 +82,13 @@ export async function beginSignIn(
   }
 }
 
-/** @param answer the query with which the browser came back */
-export async function endSignIn(kept: string, answer: URLSearchParams): Promise<SignedIn> {
+/** @param response the query with which the browser came back */
+export async function endSignIn(kept: string, reply: URLSearchParams): Promise<SignedIn> {
   const attempt = decodeJson<Attempt>(kept);
   try {
     const server = await discover(attempt);
     const client = { client_id: attempt.clientId };
-    const checked = oauth.validateAuthResponse(server, client, answer, attempt.state);
+    const checked = oauth.validateAuthResponse(server, client, reply, attempt.state);
     const response = await oauth.authorizationCodeGrantRequest(
       server,
       client,

@@ -5,7 +5,7 @@
 import { KVClientError, UnknownOutcomeError } from "@kvcluster/client/browser";
 import { headers as names } from "@kvcluster/protocol";
 import { type Signal, signal } from "@preact/signals";
-import { decodeJson, readProblem } from "./decode-answer.ts";
+import { decodeJson, readProblem } from "./decode-response.ts";
 
 export interface RequestOptions {
   readonly method?: "GET" | "PUT" | "POST" | "PATCH" | "DELETE";
@@ -16,16 +16,16 @@ export interface RequestOptions {
   readonly headers?: Readonly<Record<string, string>>;
   /** Whoever leaves a page cancels what it asked for. */
   readonly signal?: AbortSignal;
-  /** For the whole answer. */
+  /** For the whole response. */
   readonly timeoutMs?: number;
 }
 
 const timeoutMsDefault = 10_000;
 /** The node's own deadline comes first, so that it's the node that says what happened. */
-const answerGraceMs = 1_000;
+const responseGraceMs = 1_000;
 
 /** The node that answered last; null before. Behind a balancer, it changes. */
-export const answeringNode: Signal<string | null> = signal(null);
+export const respondingNode: Signal<string | null> = signal(null);
 
 let token: string | null = null;
 let whenRefused: (why: string) => void = () => {};
@@ -45,14 +45,14 @@ export const authorization = (): Readonly<Record<string, string>> =>
 const isOfToken = (code: string): boolean =>
   code === "UNAUTHENTICATED" || code.startsWith("TOKEN_");
 
-/** The error for an answer that isn't a success. */
-export async function refusalOf(answer: Response, what: string): Promise<KVClientError> {
-  const problem = await readProblem(answer);
-  const code = problem?.code ?? "BAD_ANSWER";
+/** The error for a response that isn't a success. */
+export async function refusalOf(response: Response, what: string): Promise<KVClientError> {
+  const problem = await readProblem(response);
+  const code = problem?.code ?? "BAD_RESPONSE";
   if (isOfToken(code) && token !== null) whenRefused(problem?.detail ?? "");
   const details = {
-    message: `${what}: ${problem?.detail ?? `status ${answer.status}`}`,
-    status: answer.status,
+    message: `${what}: ${problem?.detail ?? `status ${response.status}`}`,
+    status: response.status,
     problem,
     retryable: problem?.retryable ?? false,
   };
@@ -66,7 +66,7 @@ function toFailure(cause: unknown, what: string, options: RequestOptions): KVCli
     return new KVClientError("ABORTED", { message: `${what} was cancelled`, cause });
   }
   const isLate = cause instanceof DOMException && cause.name === "TimeoutError";
-  const why = isLate ? "no answer in time" : "the node can't be reached";
+  const why = isLate ? "no response in time" : "the node can't be reached";
   const details = { message: `${what}: ${why}`, cause };
   const { method = "GET" } = options;
   if (method !== "GET") return new UnknownOutcomeError(details);
@@ -74,16 +74,16 @@ function toFailure(cause: unknown, what: string, options: RequestOptions): KVCli
 }
 
 /**
- * An answer with a status below 400. Its body isn't read yet.
+ * A response with a status below 400. Its body isn't read yet.
  * @param path with its query, from `/v1` on
  * @throws KVClientError
  */
 export async function send(path: string, options: RequestOptions = {}): Promise<Response> {
   const { method = "GET", json, timeoutMs = timeoutMsDefault } = options;
   const what = `${method} ${path.split("?")[0]}`;
-  const deadline = AbortSignal.timeout(timeoutMs + answerGraceMs);
+  const deadline = AbortSignal.timeout(timeoutMs + responseGraceMs);
   try {
-    const answer = await fetch(path, {
+    const response = await fetch(path, {
       method,
       headers: {
         ...authorization(),
@@ -99,19 +99,19 @@ export async function send(path: string, options: RequestOptions = {}): Promise<
       cache: "no-store",
       credentials: "omit",
     });
-    answeringNode.value = answer.headers.get(names.node) ?? answeringNode.value;
-    if (answer.ok) return answer;
-    throw await refusalOf(answer, what);
+    respondingNode.value = response.headers.get(names.node) ?? respondingNode.value;
+    if (response.ok) return response;
+    throw await refusalOf(response, what);
   } catch (error) {
     throw error instanceof KVClientError ? error : toFailure(error, what, options);
   }
 }
 
-/** The document of an answer. @throws KVClientError */
+/** The document of a response. @throws KVClientError */
 export async function ask<T>(path: string, options: RequestOptions = {}): Promise<T> {
-  const answer = await send(path, options);
+  const response = await send(path, options);
   try {
-    return decodeJson<T>(await answer.text());
+    return decodeJson<T>(await response.text());
   } catch (error) {
     const what = `${options.method ?? "GET"} ${path.split("?")[0]}`;
     throw toFailure(error, what, options);

@@ -10,7 +10,7 @@ import {
   type ServerEvent,
 } from "@kvcluster/client/browser";
 import type { Problem, WatchedRevision } from "@kvcluster/protocol";
-import { decodeJson } from "./decode-answer.ts";
+import { decodeJson } from "./decode-response.ts";
 import { authorization, refusalOf } from "./request.ts";
 
 export interface WatchOptions {
@@ -62,14 +62,14 @@ async function* connect(
     timer = setTimeout(() => silent.abort(), silenceMs);
   };
   try {
-    const answer = await fetch(path, {
+    const response = await fetch(path, {
       headers: authorization(),
       signal: AbortSignal.any([signal, silent.signal]),
       cache: "no-store",
       credentials: "omit",
     });
-    if (!answer.ok || answer.body === null) throw await refusalOf(answer, "GET /v1/watch");
-    const events = readServerEvents(piecesOf(answer.body, { restart }), eventCharsMax);
+    if (!response.ok || response.body === null) throw await refusalOf(response, "GET /v1/watch");
+    const events = readServerEvents(piecesOf(response.body, { restart }), eventCharsMax);
     for await (const event of events) yield toRevision(event);
   } finally {
     clearTimeout(timer);

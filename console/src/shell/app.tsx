@@ -1,7 +1,7 @@
 /** The console as a whole: the sign-in, or the header and the page of the address. */
 import type { JSX } from "preact";
 import { useEffect } from "preact/hooks";
-import { answeringNode } from "../api/request.ts";
+import { respondingNode } from "../api/request.ts";
 import { Skeleton } from "../components/lazy.tsx";
 import { home, route } from "../route.ts";
 import { may, session } from "../session.ts";
@@ -33,7 +33,7 @@ function Content({ page }: { page: Page | undefined }): JSX.Element {
 function Shell(): JSX.Element {
   const wanted = route.value.page;
   const page = wanted === "" ? offeredPages()[0] : pages.find(({ name }) => name === wanted);
-  const title = `${page?.title ?? "Console"} · ${clusterNameOf(answeringNode.value)} · KVCluster`;
+  const title = `${page?.title ?? "Console"} · ${clusterNameOf(respondingNode.value)} · KVCluster`;
   useEffect(() => {
     document.title = title;
   }, [title]);

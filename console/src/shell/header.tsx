@@ -1,6 +1,6 @@
 /** The bar at the top: where one is, where one can go. */
 import type { JSX } from "preact";
-import { answeringNode } from "../api/request.ts";
+import { respondingNode } from "../api/request.ts";
 import { Icon } from "../components/icon.tsx";
 import { home, route, urlOf } from "../route.ts";
 import { endSession } from "../session.ts";
@@ -11,7 +11,7 @@ import { offeredPages } from "./pages.ts";
 import { switchTheme } from "./theme.ts";
 
 export const Brand = (): JSX.Element => {
-  const name = clusterNameOf(answeringNode.value);
+  const name = clusterNameOf(respondingNode.value);
   return (
     <a class="brand" href={home} aria-label={`Console of ${name}`}>
       <svg viewBox="0 0 16 16" aria-hidden="true">

@@ -1,6 +1,6 @@
 /**
- * One attempt at one node: passes the answer to the client as it streams in, both ways with back
- * pressure, or tells its owner why there is none. An answer "503, try again" is held back until it
+ * One attempt at one node: passes the response to the client as it streams in, both ways with back
+ * pressure, or tells its owner why there is none. A response "503, try again" is held back until it
  * is known whether the request may be tried elsewhere.
  */
 import type { IncomingHttpHeaders, ServerResponse } from "node:http";
@@ -9,7 +9,7 @@ import { closeAfterUpload, concernsNode, queuedMsMax } from "@kvcluster/protocol
 import type { Dispatcher } from "undici";
 import { clientHeaders } from "./headers.ts";
 
-/** Why an attempt brought no answer for the client. */
+/** Why an attempt brought no response for the client. */
 export type AttemptEnd =
   /** `sent` false: not one byte left. */
   | { readonly type: "failed"; readonly sent: boolean; readonly error: Error }
@@ -20,15 +20,15 @@ export interface AttemptOwner {
   readonly response: ServerResponse;
   /** Longest refusal that is read; 0 when a refusal would be passed on anyway. */
   readonly problemBytesMax: number;
-  /** Exactly once, unless the answer reached the client or the client went away. */
+  /** Exactly once, unless the response reached the client or the client went away. */
   attemptEnded(attempt: Attempt, end: AttemptEnd): void;
-  /** The node ends the connection with this answer, as it does when it is about to stop. */
+  /** The node ends the connection with this response, as it does when it is about to stop. */
   connectionEnds(attempt: Attempt): void;
-  /** The answer is passed on, to its end or until a side broke off. */
-  answerEnded(attempt: Attempt): void;
+  /** The response is passed on, to its end or until a side broke off. */
+  responseEnded(attempt: Attempt): void;
 }
 
-interface HeldAnswer {
+interface HeldResponse {
   readonly status: number;
   readonly headers: IncomingHttpHeaders;
   readonly chunks: Buffer[];
@@ -43,8 +43,8 @@ export class Attempt implements Dispatcher.DispatchHandler {
   #cancelled: Error | null = null;
   #isSettled = false;
   #isOver = false;
-  #isAnswering = false;
-  #held: HeldAnswer | null = null;
+  #isResponding = false;
+  #held: HeldResponse | null = null;
 
   constructor(picked: Picked, owner: AttemptOwner, kind: RequestKind) {
     this.#kind = kind;
@@ -52,12 +52,12 @@ export class Attempt implements Dispatcher.DispatchHandler {
     this.#owner = owner;
   }
 
-  /** The answer's head has been passed on: from here the request belongs to this node. */
-  get isAnswering(): boolean {
-    return this.#isAnswering;
+  /** The response's head has been passed on: from here the request belongs to this node. */
+  get isResponding(): boolean {
+    return this.#isResponding;
   }
 
-  /** Ends the attempt: the client went away, or the node stopped answering. */
+  /** Ends the attempt: the client went away, or the node stopped responding. */
   cancel(reason: Error): void {
     this.#cancelled = reason;
     if (this.#controller === null) this.onResponseError(null, reason);
@@ -82,7 +82,7 @@ export class Attempt implements Dispatcher.DispatchHandler {
     this.#controller = controller;
     if (this.#cancelled !== null) controller.abort(this.#cancelled);
     // undici would send a request again when its connection closed under it: not ours to allow.
-    else if (isRepeat) controller.abort(new Error("the connection closed before the answer"));
+    else if (isRepeat) controller.abort(new Error("the connection closed before the response"));
   }
 
   onResponseStart(
@@ -96,10 +96,10 @@ export class Attempt implements Dispatcher.DispatchHandler {
       this.#held = { status, headers, chunks: [] };
       return;
     }
-    this.#settle({ type: "answered", latencyMs: performance.now() - this.#startedMs });
-    this.#isAnswering = true;
+    this.#settle({ type: "responded", latencyMs: performance.now() - this.#startedMs });
+    this.#isResponding = true;
     const { response } = this.#owner;
-    // The node answered before the end of the body: nobody wants the rest of it.
+    // The node responded before the end of the body: nobody wants the rest of it.
     if (!response.req.complete) {
       response.shouldKeepAlive = false;
       closeAfterUpload(response.req);
@@ -123,7 +123,7 @@ export class Attempt implements Dispatcher.DispatchHandler {
     this.#isOver = true;
     if (this.#held === null) {
       this.#owner.response.end();
-      this.#owner.answerEnded(this);
+      this.#owner.responseEnded(this);
     } else {
       this.#judgeHeld(this.#held);
     }
@@ -133,10 +133,10 @@ export class Attempt implements Dispatcher.DispatchHandler {
     if (this.#isOver) return;
     this.#isOver = true;
     this.#settle({ type: "failed", reason: error.message });
-    if (this.#isAnswering) {
-      // Half an answer was passed on: only a broken connection can tell the client.
+    if (this.#isResponding) {
+      // Half a response was passed on: only a broken connection can tell the client.
       this.#owner.response.destroy(error);
-      this.#owner.answerEnded(this);
+      this.#owner.responseEnded(this);
       return;
     }
     const sent = this.#controller !== null;
@@ -148,16 +148,16 @@ export class Attempt implements Dispatcher.DispatchHandler {
     return length <= this.#owner.problemBytesMax;
   }
 
-  #judgeHeld(held: HeldAnswer): void {
+  #judgeHeld(held: HeldResponse): void {
     const body = Buffer.concat(held.chunks);
     const problem = decodeProblem({ headers: held.headers, body });
     const relay = (): void => {
-      this.#isAnswering = true;
+      this.#isResponding = true;
       this.#owner.response.writeHead(held.status, clientHeaders(held.headers));
       this.#owner.response.end(body);
-      this.#owner.answerEnded(this);
+      this.#owner.responseEnded(this);
     };
-    // The answer to HEAD has no body that says why, but reads may always be tried elsewhere.
+    // The response to HEAD has no body that says why, but reads may always be tried elsewhere.
     const isHead = this.#owner.response.req.method === "HEAD";
     const isRefusal = isHead || (problem?.retryable === true && problem.outcome === undefined);
     const reason = problem?.code ?? `status ${held.status}`;

@@ -1,7 +1,7 @@
 /**
  * The load balancer of the local cluster: an HTTP/1.1 reverse proxy that spreads requests over the
  * nodes by power of two choices, sends writes to the leader by preference, and leaves out nodes
- * that do not answer. Holds no state that matters: it can be killed and started at any time.
+ * that do not respond. Holds no state that matters: it can be killed and started at any time.
  */
 import { createServer, type IncomingMessage, type Server, ServerResponse } from "node:http";
 import { createServer as createSecureServer } from "node:https";
@@ -177,7 +177,7 @@ export class Balancer {
   #onRequest(request: IncomingMessage, response: ServerResponse): void {
     this.#counters.requests += 1;
     if (!this.#server.listening) response.shouldKeepAlive = false;
-    if (this.#answerOwn(request, response)) return;
+    if (this.#respondToOwn(request, response)) return;
     if (!isPassedMethod(request.method)) {
       sendProblem(response, { code: "METHOD_NOT_ALLOWED", detail: `method ${request.method}` });
       return;
@@ -211,8 +211,8 @@ export class Balancer {
       // While closing, a connection that kept alive has nothing left to wait for.
       if (!this.#server.listening) this.#server.closeIdleConnections();
     });
-    // Requests that a client pipelines take effect in their order. Until the answers before it are
-    // written, an answer has no socket.
+    // Requests that a client pipelines take effect in their order. Until the responses before it are
+    // written, a response has no socket.
     if (response.socket === null) response.once("socket", () => this.#proxy(request, response));
     else this.#proxy(request, response);
   }
@@ -232,11 +232,11 @@ export class Balancer {
   }
 
   /** The balancer's own routes: its life, whether it has a node to offer, and its figures. */
-  #answerOwn(request: IncomingMessage, response: ServerResponse): boolean {
+  #respondToOwn(request: IncomingMessage, response: ServerResponse): boolean {
     const { signIn } = this.#options;
     if (signIn !== undefined && request.method === "POST" && request.url === signInPath) {
-      // Whoever breaks off while sending a code is gone: there is nobody to answer.
-      signIn.answer(request, response).catch(() => response.destroy());
+      // Whoever breaks off while sending a code is gone: there is nobody to respond.
+      signIn.respond(request, response).catch(() => response.destroy());
       return true;
     }
     if (request.method !== "GET" && request.method !== "HEAD") return false;
@@ -246,7 +246,7 @@ export class Balancer {
         sendJson(response, 200, { ok: true, node: balancerName });
         return true;
       case "/readyz":
-        this.#answerReadiness(response);
+        this.#respondToReadiness(response);
         return true;
       case "/balancer/status":
         sendJson(response, 200, this.status());
@@ -256,7 +256,7 @@ export class Balancer {
     }
   }
 
-  #answerReadiness(response: ServerResponse): void {
+  #respondToReadiness(response: ServerResponse): void {
     const ready = this.#picker.bestHealth() === "ready";
     const led = this.#health.findings().find(({ outcome }) => outcome.type !== "unreachable");
     const leader =
@@ -278,11 +278,11 @@ export class Balancer {
   }
 
   /**
-   * A node is silent: whoever still waits for the head of its answer is told, or served elsewhere.
+   * A node is silent: whoever still waits for the head of its response is told, or served elsewhere.
    */
   #endWaiting(url: string): void {
     for (const attempt of this.#underWay.get(url) ?? []) {
-      if (!attempt.isAnswering) attempt.cancel(new Error(`${url} does not answer its checks`));
+      if (!attempt.isResponding) attempt.cancel(new Error(`${url} does not respond to its checks`));
     }
   }
 }
@@ -294,10 +294,10 @@ function toOrigin(url: string): string {
 }
 
 /**
- * Whether an answer is under way, or awaited for a request that arrived whole: bytes between them
- * would be taken for that answer, and a refusal for a write that takes effect.
+ * Whether a response is under way, or awaited for a request that arrived whole: bytes between them
+ * would be taken for that response, and a refusal for a write that takes effect.
  */
-function isAnswering(socket: Socket): boolean {
+function isResponding(socket: Socket): boolean {
   const response: unknown = Reflect.get(socket, "_httpMessage");
   if (!(response instanceof ServerResponse)) return false;
   return response.headersSent || response.req.complete;
@@ -306,7 +306,7 @@ function isAnswering(socket: Socket): boolean {
 /** What is not an HTTP request gets one problem document and is closed. */
 function refuseConnection(error: NodeJS.ErrnoException, socket: Socket): void {
   const isShakingHands = Reflect.get(socket, "secureConnecting") === true;
-  if (error.code === "ECONNRESET" || !socket.writable || isShakingHands || isAnswering(socket)) {
+  if (error.code === "ECONNRESET" || !socket.writable || isShakingHands || isResponding(socket)) {
     socket.destroy();
     return;
   }

@@ -72,8 +72,8 @@ function streamed(request: IncomingMessage): RequestBody {
         isStarted = true;
         request.resume();
       },
-      // The answer may come before the body's end (413). The rest is read and forgotten, so that
-      // the client gets the answer and can use its connection again.
+      // The response may come before the body's end (413). The rest is read and forgotten, so that
+      // the client gets the response and can use its connection again.
       destroy: (error, done) => {
         request.off("data", onData).off("end", onEnd);
         if (isStarted) request.resume();

@@ -5,7 +5,7 @@ import { connect } from "node:net";
 import { test } from "node:test";
 import { closeAfterUpload } from "@kvcluster/protocol";
 import {
-  answerOk,
+  respondOk,
   type Backend,
   refuse,
   startBackend,
@@ -24,7 +24,7 @@ test("a node that takes no new connections finishes its requests", async () => {
   lead(a, [a, b]);
   await until("a leads", () => balancer.status().leader === a.url);
   const { promise: finished, resolve: finish } = Promise.withResolvers<void>();
-  a.behaviour = (...exchange) => void finished.then(() => answerOk(...exchange));
+  a.behaviour = (...exchange) => void finished.then(() => respondOk(...exchange));
   const write = fetch(`${balancer.address}/v1/kv/k`, { method: "PUT", body: "1" });
   await a.gotRequests(1);
   a.server.close();
@@ -34,12 +34,12 @@ test("a node that takes no new connections finishes its requests", async () => {
   assert.equal(await (await write).text(), "PUT /v1/kv/k 1");
 });
 
-test("a node that is about to stop gets no more requests after its first answer", async () => {
+test("a node that is about to stop gets no more requests after its first response", async () => {
   const { a, b, balancer } = await startPair({ checkIntervalMs: 60_000, checkTimeoutMs: 60_000 });
   a.readiness = "unready";
   a.behaviour = (request, response, body) => {
     response.setHeader("connection", "close");
-    answerOk(request, response, body);
+    respondOk(request, response, body);
   };
   const get = async (): Promise<string> => (await fetch(`${balancer.address}/v1/kv/k`)).text();
   while (a.received.length === 0) await get();
@@ -64,29 +64,29 @@ test("a leader that misses a check gets no more writes", async () => {
 test("a node whose connections are all in use is not taken for a silent one", async () => {
   const a = await startBackend("a");
   const { promise: finished, resolve: finish } = Promise.withResolvers<void>();
-  a.behaviour = (...exchange) => void finished.then(() => answerOk(...exchange));
+  a.behaviour = (...exchange) => void finished.then(() => respondOk(...exchange));
   const balancer = await startBalancer([a], { checkTimeoutMs: 1_000, silentChecksMax: 1 });
   const count = upstreamConnections.connectionsPerEndpointMax;
-  const answers: Promise<Response>[] = [];
-  while (answers.length < count) {
+  const responses: Promise<Response>[] = [];
+  while (responses.length < count) {
     // Not all at once: a busy machine would take too long to accept them.
-    for (let i = 0; i < 64; i += 1) answers.push(fetch(`${balancer.address}/v1/kv/k`));
-    await a.gotRequests(answers.length);
+    for (let i = 0; i < 64; i += 1) responses.push(fetch(`${balancer.address}/v1/kv/k`));
+    await a.gotRequests(responses.length);
   }
   const before = a.checks;
   await until("it was checked again", () => a.checks > before + 2);
   assert.equal(healthOf(balancer, a), "ready");
   finish();
-  for (const answer of await Promise.all(answers)) assert.equal(answer.status, 200);
+  for (const response of await Promise.all(responses)) assert.equal(response.status, 200);
 });
 
 test("HEAD is tried elsewhere where GET would be", async () => {
   const { a, b, balancer } = await startPair();
   a.behaviour = refuse("OVERLOADED");
-  b.behaviour = answerOk;
+  b.behaviour = respondOk;
   for (let i = 0; i < 10; i += 1) {
-    const answer = await fetch(`${balancer.address}/v1/kv/k`, { method: "HEAD" });
-    assert.equal(answer.status, 200);
+    const response = await fetch(`${balancer.address}/v1/kv/k`, { method: "HEAD" });
+    assert.equal(response.status, 200);
   }
   assert.ok(a.received.length > 0);
 });
@@ -95,7 +95,7 @@ test("writes that a client pipelines reach the nodes one after the other", async
   const { a, b, balancer } = await startPair();
   const finish: (() => void)[] = [];
   for (const node of [a, b]) {
-    node.behaviour = (...exchange) => void finish.push(() => answerOk(...exchange));
+    node.behaviour = (...exchange) => void finish.push(() => respondOk(...exchange));
   }
   const { hostname, port } = new URL(balancer.address);
   const socket = connect(Number(port), hostname).setEncoding("latin1");

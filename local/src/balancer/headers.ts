@@ -61,7 +61,7 @@ export function upstreamHeaders(request: ClientRequest): string[] {
   return passed;
 }
 
-/** The headers for the client, from a node's answer. */
+/** The headers for the client, from a node's response. */
 export function clientHeaders(headers: IncomingHttpHeaders): Record<string, string | string[]> {
   const named = namedByConnection(headers.connection);
   const passed: Record<string, string | string[]> = {};

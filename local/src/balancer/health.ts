@@ -29,7 +29,7 @@ export interface HealthCheckerParts {
 interface Checked {
   outcome: ProbeOutcome;
   silentChecks: number;
-  answeredBefore: number;
+  respondedBefore: number;
   checking: Promise<void> | null;
 }
 
@@ -45,7 +45,7 @@ export class HealthChecker {
   constructor(parts: HealthCheckerParts) {
     this.#parts = parts;
     for (const url of parts.picker.urls) {
-      const checked = { outcome: notYet, silentChecks: 0, answeredBefore: 0, checking: null };
+      const checked = { outcome: notYet, silentChecks: 0, respondedBefore: 0, checking: null };
       this.#nodes.set(url, checked);
     }
   }
@@ -93,10 +93,10 @@ export class HealthChecker {
     const outcome = await probeReadiness(this.#agent, url, limits.checkTimeoutMs);
     const isSilent =
       outcome.type === "unreachable" && performance.now() - startedMs >= limits.checkTimeoutMs;
-    node.silentChecks = isSilent && !this.#hasAnswered(url, node) ? node.silentChecks + 1 : 0;
+    node.silentChecks = isSilent && !this.#hasResponded(url, node) ? node.silentChecks + 1 : 0;
     if (isSilent && node.silentChecks < limits.silentChecksMax) {
       // It may be frozen: another node is the better choice, also for writes if this one leads.
-      if (node.silentChecks > 0) picker.report(url, "unready", "did not answer a check");
+      if (node.silentChecks > 0) picker.report(url, "unready", "did not respond to a check");
       return;
     }
     node.outcome = outcome;
@@ -106,13 +106,13 @@ export class HealthChecker {
     if (isSilent) onSilent(url);
   }
 
-  /** Did any request get an answer there since the check before? */
-  #hasAnswered(url: string, node: Checked): boolean {
+  /** Did any request get a response there since the check before? */
+  #hasResponded(url: string, node: Checked): boolean {
     const view = this.#parts.picker.view().find((endpoint) => endpoint.url === url);
-    const answered = view?.answered ?? 0;
-    const hasAnswered = answered > node.answeredBefore;
-    node.answeredBefore = answered;
-    return hasAnswered;
+    const responded = view?.responded ?? 0;
+    const hasResponded = responded > node.respondedBefore;
+    node.respondedBefore = responded;
+    return hasResponded;
   }
 }
 

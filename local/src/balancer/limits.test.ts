@@ -50,16 +50,16 @@ async function sendRaw(balancer: Balancer, text: string): Promise<string> {
   const { hostname, port } = new URL(balancer.address);
   const socket = connect(Number(port), hostname);
   socket.end(text);
-  let answer = "";
-  for await (const chunk of socket) answer += String(chunk);
-  return answer;
+  let response = "";
+  for await (const chunk of socket) response += String(chunk);
+  return response;
 }
 
 test("a write of HTTP/1.0 without a length is refused instead of storing nothing", async () => {
   const a = await startBackend("a");
   const balancer = await startBalancer([a]);
-  const answer = await sendRaw(balancer, "PUT /v1/kv/k HTTP/1.0\r\n\r\nvalue");
-  assert.match(answer, /^HTTP\/1\.1 400 .*"code":"BAD_REQUEST"/s);
+  const response = await sendRaw(balancer, "PUT /v1/kv/k HTTP/1.0\r\n\r\nvalue");
+  assert.match(response, /^HTTP\/1\.1 400 .*"code":"BAD_REQUEST"/s);
   assert.deepEqual(a.received, []);
 });
 
@@ -104,11 +104,11 @@ test("closing lets a request under way end, and cuts off what takes too long", a
     release = () => response.end("ok");
   };
   const balancer = await startBalancer([a], { closeGraceMs: 400 });
-  const answer = fetch(`${balancer.address}/one`);
+  const response = fetch(`${balancer.address}/one`);
   await a.gotRequests(1);
   const closing = balancer.close();
   release();
-  assert.equal(await (await answer).text(), "ok");
+  assert.equal(await (await response).text(), "ok");
   await closing;
   await assert.rejects(fetch(`${balancer.address}/two`));
 

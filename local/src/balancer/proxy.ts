@@ -97,7 +97,7 @@ export class ProxiedRequest implements AttemptOwner {
     } else if (end.type === "refused") {
       end.relay();
     } else {
-      this.#answerFailure(verdict === "outcomeUnknown", end);
+      this.#respondToFailure(verdict === "outcomeUnknown", end);
     }
   }
 
@@ -106,7 +106,7 @@ export class ProxiedRequest implements AttemptOwner {
     this.#parts.onSuspect(attempt.picked.url);
   }
 
-  answerEnded(attempt: Attempt): void {
+  responseEnded(attempt: Attempt): void {
     this.#forget(attempt);
   }
 
@@ -132,7 +132,7 @@ export class ProxiedRequest implements AttemptOwner {
     const { picker, dispatcher, counters } = this.#parts;
     if (picker.bestHealth() === "unreachable") {
       counters.refusedNoNode += 1;
-      this.#answer("NO_NODE", "no node of the cluster answers");
+      this.#respond("NO_NODE", "no node of the cluster responds");
       return;
     }
     const picked = picker.pick({ preferLeader: this.#prefersLeader(), avoid: this.#tried });
@@ -182,19 +182,19 @@ export class ProxiedRequest implements AttemptOwner {
     attempt.abandon();
   }
 
-  #answerFailure(isUnknown: boolean, end: Extract<AttemptEnd, { type: "failed" }>): void {
+  #respondToFailure(isUnknown: boolean, end: Extract<AttemptEnd, { type: "failed" }>): void {
     const why = end.error.message;
     if (isUnknown) {
       this.#parts.counters.outcomeUnknown += 1;
-      this.#answer("OUTCOME_UNKNOWN", `the request was sent, then: ${why}`);
+      this.#respond("OUTCOME_UNKNOWN", `the request was sent, then: ${why}`);
     } else if (end.sent) {
-      this.#answer("NODE_LOST", `the node stopped answering: ${why}`);
+      this.#respond("NODE_LOST", `the node stopped responding: ${why}`);
     } else {
-      this.#answer("NO_NODE", `nothing was sent: ${why}`);
+      this.#respond("NO_NODE", `nothing was sent: ${why}`);
     }
   }
 
-  #answer(code: ErrorCode, detail: string): void {
+  #respond(code: ErrorCode, detail: string): void {
     if (this.response.destroyed) return;
     sendProblem(this.response, { code, detail });
   }

@@ -10,7 +10,7 @@ import {
   problemType,
 } from "@kvcluster/protocol";
 
-/** Name in X-KV-Node of answers that no node gave. */
+/** Name in X-KV-Node of responses that no node gave. */
 export const balancerName = "balancer";
 
 export interface OwnProblem {

@@ -14,7 +14,7 @@ export interface BalancerLimits {
    * A body up to this is read before it is sent, so that it can be sent again; longer: streamed.
    */
   readonly bufferedBodyBytesMax: number;
-  /** An answer "503, try again" up to this is read to decide; a longer one is passed on. */
+  /** A response "503, try again" up to this is read to decide; a longer one is passed on. */
   readonly problemBytesMax: number;
   /** Attempts at one request, the first included. */
   readonly attemptsMax: number;
@@ -24,13 +24,13 @@ export interface BalancerLimits {
   readonly retryBudgetRatio: number;
   readonly checkIntervalMs: number;
   readonly checkTimeoutMs: number;
-  /** Checks without an answer, in a row, until a node counts as gone. A refusal counts at once. */
+  /** Checks without a response, in a row, until a node counts as gone. A refusal counts at once. */
   readonly silentChecksMax: number;
   /** A client must send its headers within this, and its whole request within the next. */
   readonly clientHeadersTimeoutMs: number;
   readonly clientRequestTimeoutMs: number;
   readonly clientIdleTimeoutMs: number;
-  /** Nothing moved on a connection for so long: its client reads no answer. */
+  /** Nothing moved on a connection for so long: its client reads no response. */
   readonly clientStallTimeoutMs: number;
   readonly headerBytesMax: number;
   /** How long requests under way may take once the balancer is asked to close. */
@@ -58,7 +58,7 @@ export const defaultBalancerLimits: BalancerLimits = {
   closeGraceMs: 5_000,
 };
 
-/** Connections to the nodes. A node's longest request deadline is 60 s; it answers before this. */
+/** Connections to the nodes. A node's longest request deadline is 60 s; it responds before this. */
 export const upstreamConnections: ConnectionSettings = {
   // A flood can hold 1,024 of them, with refusals that the node delays.
   connectionsPerEndpointMax: 1_536,

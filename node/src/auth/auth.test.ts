@@ -104,11 +104,11 @@ test("a token without grants gets nothing, and a need without a key neither", as
   assert.equal(mayDo(opened, { kv: [] }, []), "allowed", "any authenticated caller");
 });
 
-test("an answer says the code alone; the log has the reason, without the token", async () => {
+test("a response says the code alone; the log has the reason, without the token", async () => {
   using folder = makeFolder();
   using opened = await open(folder);
   const { authorizer } = opened.auth;
-  const answers = new Set<string>();
+  const responses = new Set<string>();
   const tokens = [
     signToken(makeSecret(), goodClaims()),
     signToken(opened.signer, { ...goodClaims(), aud: "other" }),
@@ -119,10 +119,10 @@ test("an answer says the code alone; the log has the reason, without the token",
     assert.throws(
       () => authorizer.authenticate(`Bearer ${token}`),
       (error) =>
-        error instanceof ApiError && Boolean(answers.add(`${error.code} ${error.message}`)),
+        error instanceof ApiError && Boolean(responses.add(`${error.code} ${error.message}`)),
     );
   }
-  assert.deepEqual([...answers], ["TOKEN_INVALID The token was refused."]);
+  assert.deepEqual([...responses], ["TOKEN_INVALID The token was refused."]);
   const logged = opened.log.lines.join("\n");
   for (const reason of ["signatureInvalid", "audienceWrong", "issuerUnknown", "tokenMalformed"]) {
     assert.match(logged, new RegExp(reason));

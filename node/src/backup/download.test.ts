@@ -7,10 +7,10 @@ const FILE = Buffer.alloc(300_000, "0123456789");
 const OPTIONS: DownloadOptions = { authorization: null, bytesMax: FILE.length, firstPauseMs: 1 };
 
 const withServer = async (
-  answer: RequestListener,
+  response: RequestListener,
   body: (address: string) => Promise<void>,
 ): Promise<void> => {
-  const server = createServer(answer);
+  const server = createServer(response);
   await new Promise<void>((listening) => server.listen(0, "127.0.0.1", listening));
   const address = server.address();
   assert.ok(typeof address === "object" && address !== null);
@@ -31,14 +31,14 @@ const read = async (address: string, options: Partial<DownloadOptions> = {}): Pr
 test("an interrupted download continues where it stopped, with and without ranges", async () => {
   for (const knowsRanges of [true, false]) {
     const ranges: (string | undefined)[] = [];
-    const answer: RequestListener = ({ headers }, response) => {
+    const response: RequestListener = ({ headers }, response) => {
       ranges.push(headers.range);
       const start = knowsRanges ? Number(/\d+/.exec(headers.range ?? "0")) : 0;
       response.writeHead(start === 0 ? 200 : 206, { "content-length": FILE.length - start });
       if (ranges.length > 2) response.end(FILE.subarray(start));
       else response.write(FILE.subarray(start, 100_000 * ranges.length), () => response.destroy());
     };
-    await withServer(answer, async (address) => {
+    await withServer(response, async (address) => {
       assert.ok((await read(address)).equals(FILE));
       assert.equal(ranges.length, 3);
       assert.match(String(ranges[2]), /^bytes=[1-9]\d+-$/);
@@ -48,11 +48,11 @@ test("an interrupted download continues where it stopped, with and without range
 
 test("the header goes along; a refusal is final and shows no signature", async () => {
   const seen: (string | undefined)[] = [];
-  const answer: RequestListener = ({ headers }, response) => {
+  const response: RequestListener = ({ headers }, response) => {
     seen.push(headers.authorization);
     response.writeHead(403).end("no");
   };
-  await withServer(answer, async (address) => {
+  await withServer(response, async (address) => {
     await assert.rejects(read(address, { authorization: "Bearer abc" }), (error) => {
       assert.ok(error instanceof DownloadError);
       assert.match(error.message, /a\.kvsnap answered with status 403$/);
@@ -64,10 +64,10 @@ test("the header goes along; a refusal is final and shows no signature", async (
 
 test("a file without room for it is rejected, whether its length is known or not", async () => {
   for (const headers of [{ "content-length": FILE.length }, {}]) {
-    const answer: RequestListener = (_, response) => {
+    const response: RequestListener = (_, response) => {
       response.writeHead(200, headers).end(FILE);
     };
-    await withServer(answer, async (address) => {
+    await withServer(response, async (address) => {
       const rejected = read(address, { bytesMax: FILE.length - 1 });
       await assert.rejects(rejected, /is larger than the 299999 bytes that the volume has room/);
     });
@@ -76,11 +76,11 @@ test("a file without room for it is rejected, whether its length is known or not
 
 test("a server that keeps failing is asked a limited number of times", async () => {
   let requests = 0;
-  const answer: RequestListener = (_, response) => {
+  const response: RequestListener = (_, response) => {
     requests += 1;
     response.writeHead(503).end();
   };
-  await withServer(answer, async (address) => {
+  await withServer(response, async (address) => {
     await assert.rejects(read(address), /can't be downloaded: .* answered with status 503/);
   });
   assert.equal(requests, 6);

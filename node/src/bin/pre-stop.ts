@@ -15,7 +15,7 @@ import { listenAddress } from "../server/listen-address.ts";
 
 /** For everything together, milliseconds. */
 const totalMsMax = 12_000;
-/** For the answer of the node. A hand-over takes a few round trips between the nodes. */
+/** For the response of the node. A hand-over takes a few round trips between the nodes. */
 const drainMsMax = 5000;
 /**
  * Until every Kubernetes node has stopped sending new connections here. The node serves meanwhile;
@@ -50,11 +50,11 @@ async function drain(config: Config): Promise<void> {
   };
   const request = url.startsWith("https:") ? requestSecurely : requestPlainly;
   const asked = request(url, options).end();
-  const [answer]: IncomingMessage[] = await once(asked, "response");
-  if (answer === undefined) throw new Error("a response has a message");
-  const said = (await text(answer)).slice(0, 500);
+  const [response]: IncomingMessage[] = await once(asked, "response");
+  if (response === undefined) throw new Error("a response has a message");
+  const said = (await text(response)).slice(0, 500);
   const afterMs = Math.round(performance.now() - startedMs);
-  say(`POST ${url}: ${answer.statusCode} after ${afterMs} ms: ${said}`);
+  say(`POST ${url}: ${response.statusCode} after ${afterMs} ms: ${said}`);
 }
 
 /** A time limit is only in the cause. */

@@ -24,7 +24,7 @@ export const raftSchema = section({
     default: mebibyte,
   }),
   appendsAheadMax: number(
-    "Number of unanswered messages to a follower at which the leader starts to batch entries.",
+    "Number of response messages to a follower at which the leader starts to batch entries.",
     { min: 1, max: 65_536, default: 2, unit: "count" },
   ),
   inflightMessagesMax: number("Maximum number of unacknowledged messages to a follower.", {

@@ -261,7 +261,7 @@ test("the reference names every setting with its default and environment name", 
 test("with little memory the defaults of queues and caches are smaller, and still fit", () => {
   const mebibyte = 1_048_576;
   const budgetOf = ({ limits, raft, replica, peers, storage }: Config): number =>
-    limits.answerBytesMax +
+    limits.responseBytesMax +
     limits.uploadBytesMax +
     raft.uncommittedBytesMax +
     raft.cacheBytesMax +
@@ -279,9 +279,9 @@ test("with little memory the defaults of queues and caches are smaller, and stil
   assert.deepEqual(load({ memoryBytes: 8192 * mebibyte }), load({}));
   const env = { KVCLUSTER_MEMORY_BYTES: `${512 * mebibyte}` };
   assert.deepEqual({ ...load({ env }), memoryBytes: 0 }, small);
-  const set = { KVCLUSTER_LIMITS_ANSWER_BYTES_MAX: `${200 * mebibyte}` };
+  const set = { KVCLUSTER_LIMITS_RESPONSE_BYTES_MAX: `${200 * mebibyte}` };
   const chosen = load({ memoryBytes: 512 * mebibyte, env: set });
-  assert.equal(chosen.limits.answerBytesMax, 200 * mebibyte, "what was set is taken");
+  assert.equal(chosen.limits.responseBytesMax, 200 * mebibyte, "what was set is taken");
 });
 
 test("with TLS, fewer connections are accepted by default", () => {

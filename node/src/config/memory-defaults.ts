@@ -16,8 +16,8 @@ interface MemoryPart {
 }
 
 const parts: Readonly<Record<string, MemoryPart>> = {
-  // An answer exists twice while it waits: as text, and as bytes that the socket has yet to take.
-  "limits.answerBytesMax": { divisor: 16, min: 16 * mebibyte },
+  // A response exists twice while it waits: as text, and as bytes that the socket has yet to take.
+  "limits.responseBytesMax": { divisor: 16, min: 16 * mebibyte },
   "limits.uploadBytesMax": { divisor: 16, min: 8 * mebibyte },
   // A stranger's TLS handshake can take 250 KB, and a plain connection takes 20.
   "limits.connectionsMax": { divisor: mebibyte / 4, divisorWithTls: mebibyte, min: 256 },

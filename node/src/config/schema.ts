@@ -189,11 +189,11 @@ const limitsSchema = section({
     { min: 1, max: 1_000_000, default: 20_000, unit: "count" },
   ),
   uploadBytesMax: bytes(
-    "Maximum memory for bodies of unanswered requests, uploads in progress included. " +
+    "Maximum memory for bodies of response requests, uploads in progress included. " +
       "Beyond it, requests are OVERLOADED.",
     { min: mebibyte, max: 64 * gibibyte, default: 128 * mebibyte },
   ),
-  answerBytesMax: bytes(
+  responseBytesMax: bytes(
     "Maximum memory for unread responses above 64 KiB. Beyond it, requests get OVERLOADED.",
     { min: mebibyte, max: 64 * gibibyte, default: 256 * mebibyte },
   ),

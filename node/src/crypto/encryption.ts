@@ -133,7 +133,7 @@ export class Encryption implements SealingKeys {
       if (privateFileVersion(this.#options.keyRingPath) !== this.#version) this.#reload();
     } catch (error) {
       if (!(error instanceof CryptoError)) throw error;
-      // The next look finds the answer of the key service.
+      // The next look finds the response of the key service.
       if (error.code !== "KEY_WRAPPED") this.#refuse(error);
     }
   }

@@ -25,8 +25,8 @@ export interface KeyService {
 }
 
 export const CALL_MS_MAX = 10_000;
-/** Kubernetes allows 32 KiB for an answer's parts. */
-export const ANSWER_BYTES_MAX: number = 64 * 1024;
+/** Kubernetes allows 32 KiB for a response's parts. */
+export const RESPONSE_BYTES_MAX: number = 64 * 1024;
 const PREFIX_BYTES = 5;
 
 /** Number of a field in an EncryptResponse, and of the same one in a DecryptRequest. */
@@ -50,13 +50,13 @@ export class KmsPlugin implements KeyService {
   }
 
   async unwrap(wrapped: Uint8Array): Promise<Uint8Array> {
-    const answer = new BinaryReader(await this.#call("Decrypt", decryptRequest(wrapped)));
-    while (answer.pos < answer.len) {
-      const [field, type] = answer.tag();
-      if (field === 1 && type === BYTES) return answer.bytes();
-      answer.skip(type, field);
+    const response = new BinaryReader(await this.#call("Decrypt", decryptRequest(wrapped)));
+    while (response.pos < response.len) {
+      const [field, type] = response.tag();
+      if (field === 1 && type === BYTES) return response.bytes();
+      response.skip(type, field);
     }
-    throw this.#failure("its answer has no plaintext");
+    throw this.#failure("its response has no plaintext");
   }
 
   async #call(method: "Encrypt" | "Decrypt", message: Uint8Array): Promise<Uint8Array> {
@@ -69,9 +69,9 @@ export class KmsPlugin implements KeyService {
       // The stream fails with the connection, and says why.
       session.on("error", (error) => stream.destroy(error));
       stream.end(Buffer.concat([prefixOf(message), message]));
-      return await readAnswer(stream);
+      return await readResponse(stream);
     } catch (cause) {
-      const late = `no answer to ${method} within ${CALL_MS_MAX} ms`;
+      const late = `no response to ${method} within ${CALL_MS_MAX} ms`;
       const why = cause instanceof Error ? cause.message : String(cause);
       throw this.#failure(signal.aborted ? late : why, cause);
     } finally {
@@ -117,9 +117,9 @@ function prefixOf({ length }: Uint8Array): Buffer {
 }
 
 /** @throws Error with the service's own words when it refuses */
-async function readAnswer(stream: ClientHttp2Stream): Promise<Uint8Array> {
+async function readResponse(stream: ClientHttp2Stream): Promise<Uint8Array> {
   let status: IncomingHttpHeaders = {};
-  // A refusal has its status in the headers, an answer behind its body.
+  // A refusal has its status in the headers, a response behind its body.
   stream.on("response", (headers) => {
     status = headers;
   });
@@ -130,7 +130,7 @@ async function readAnswer(stream: ClientHttp2Stream): Promise<Uint8Array> {
   let bytes = 0;
   for await (const piece of stream) {
     bytes += piece.length;
-    if (bytes > ANSWER_BYTES_MAX) throw new Error(`its answer has over ${ANSWER_BYTES_MAX} bytes`);
+    if (bytes > RESPONSE_BYTES_MAX) throw new Error(`its response has over ${RESPONSE_BYTES_MAX} bytes`);
     pieces.push(piece);
   }
   const code = status["grpc-status"];
@@ -143,5 +143,5 @@ async function readAnswer(stream: ClientHttp2Stream): Promise<Uint8Array> {
   if (isWhole && body.readUInt32BE(1) === body.length - PREFIX_BYTES) {
     return body.subarray(PREFIX_BYTES);
   }
-  throw new Error("its answer is no gRPC message");
+  throw new Error("its response is no gRPC message");
 }

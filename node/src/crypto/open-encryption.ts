@@ -1,5 +1,5 @@
 /**
- * Opens the key ring of a starting node. While the key service doesn't answer, the node waits: it
+ * Opens the key ring of a starting node. While the key service doesn't respond, the node waits: it
  * must never end for that, or begin without its keys.
  */
 import type { Runtime } from "../replica/index.ts";

@@ -83,7 +83,7 @@ test("a node waits for the key service, and says why", async (t) => {
   await at.kms.stop();
   at.kms.refusal = "no permission";
   const opened = open(at, at.wrapped, async () => {
-    // First it's down, then it refuses, then it answers.
+    // First it's down, then it refuses, then it responds.
     if (opened.reasons.length === 1) await at.kms.start();
     if (opened.reasons.at(-1)?.includes("refuses") === true) at.kms.refusal = "";
   });
@@ -146,11 +146,11 @@ test("an encrypted key is refused elsewhere, when damaged, and without a service
   assert.throws(() => loadKeyRing(path), none);
 });
 
-test("a wrong answer of the key service isn't kept", async () => {
-  const answers = ["another key", "r\0k\0key"].map(text);
+test("a wrong response of the key service isn't kept", async () => {
+  const responses = ["another key", "r\0k\0key"].map(text);
   const wrapped = new WrappedKeys({
     wrap: async (plain) => plain,
-    unwrap: async () => answers.shift() ?? assert.fail("asked again"),
+    unwrap: async () => responses.shift() ?? assert.fail("asked again"),
   });
   const openKey = () =>
     wrapped.whenOpened(() => wrapped.open({ ringId: "r", keyId: "k" }, "kms-v2:AAAA"));

@@ -6,7 +6,7 @@
 import { CryptoError } from "./crypto-error.ts";
 import type { KeyService } from "./kms-plugin.ts";
 
-/** What a wrapped key begins with; the base64 of the service's answer follows. */
+/** What a wrapped key begins with; the base64 of the service's response follows. */
 export const WRAPPED = "kms-v2:";
 /** As many as a ring can have, and those of the ring before. */
 const OPENED_MAX = 512;
@@ -72,7 +72,7 @@ export class WrappedKeys {
   async #ask(service: KeyService, place: KeyPlace, text: string): Promise<void> {
     try {
       const plain = await service.unwrap(Buffer.from(text.slice(WRAPPED.length), "base64"));
-      // A wrong answer must not be remembered: the next one may be right.
+      // A wrong response must not be remembered: the next one may be right.
       unbind(place, Buffer.from(plain));
       const [oldest] = this.#opened.keys();
       if (this.#opened.size >= OPENED_MAX && oldest !== undefined) this.#opened.delete(oldest);

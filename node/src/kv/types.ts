@@ -319,7 +319,7 @@ export type Command =
       readonly values: readonly ReencryptedValue[];
     };
 
-/** Who proposed a command, so that the proposing node can answer its client after apply. */
+/** Who proposed a command, so that the proposing node can respond to its client after apply. */
 export interface CommandHeader {
   /** Random 48-bit number drawn by a node at each start: answers never reach another life. */
   readonly origin: number;

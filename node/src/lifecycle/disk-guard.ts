@@ -67,7 +67,7 @@ export interface DiskGuardOptions {
   readonly runtime: Pick<Runtime, "every">;
   /** Told when the reserve is reached and when there is room again. */
   readonly onChange: (isLow: boolean, freeBytes: number) => void;
-  /** The file system did not answer. */
+  /** The file system did not respond. */
   readonly onError: (error: unknown) => void;
 }
 
@@ -125,7 +125,7 @@ export class DiskGuard {
     return freeBytes < RATIONED_RESERVES * reserve ? rationOf(reserve) : null;
   }
 
-  /** null until the file system has answered for the first time. */
+  /** null until the file system has responded for the first time. */
   space(): DiskSpace | null {
     return this.#space;
   }

@@ -48,7 +48,7 @@ export class GuardedTransport implements Transport {
     this.#transport.sendSnapshot(...parameters);
   }
 
-  /** A leader repeats entries that got no answer. */
+  /** A leader repeats entries that got no response. */
   #isRefused(message: PeerMessage): boolean {
     if (message.type !== "raft" || message.message.type !== "appendEntries") return false;
     return message.message.entries.length > 0 && !this.#guard.takesEntries();

@@ -26,7 +26,7 @@ export const haltedPhaseOf = (error: unknown): HaltedPhase | null => {
   return error.code === "CORRUPT" ? "corrupt" : null;
 };
 
-/** What a node answers that can't be used in this phase. */
+/** What a node responds that can't be used in this phase. */
 const codes = { corrupt: "CORRUPT", incompatible: "NEWER_VERSION", starting: "STARTING" } as const;
 
 export class HaltedNode implements NodeService, Sealer {

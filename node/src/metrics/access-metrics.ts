@@ -196,7 +196,7 @@ export const encryptionMetrics: readonly PulledMetric[] = [
   ),
   items(
     "kvcluster_values_decrypted_total",
-    "Values that this node decrypted to answer a read.",
+    "Values that this node decrypted to respond to a read.",
     ({ encryption }) => single(encryption?.opened),
   ),
   items(

@@ -38,7 +38,7 @@ export interface Snapshot {
   readonly store: StorageStats | null;
   readonly stalenessMs: number | null;
   readonly transport: TransportStats | null;
-  /** null while blank and until the file system has answered. */
+  /** null while blank and until the file system has responded. */
   readonly disk: { readonly freeBytes: number; readonly sizeBytes: number } | null;
   readonly auth: AuthStats;
   readonly encryption: EncryptionStats | null;

@@ -17,7 +17,7 @@ export const leaseMetrics: readonly PulledMetric[] = [
     items(
       "kvcluster_leases_ended_total",
       "Leases that have expired or were revoked. Each node counts those of the whole cluster. " +
-        "Growth of expired means that clients fail, or that nodes answer too late.",
+        "Growth of expired means that clients fail, or that nodes respond too late.",
       ({ replica }) =>
         replica === null
           ? []
@@ -29,7 +29,7 @@ export const leaseMetrics: readonly PulledMetric[] = [
   ),
   items(
     "kvcluster_lease_renewals_total",
-    "Renewals that this node has answered as the leader.",
+    "Renewals that this node has responded as the leader.",
     ({ replica }) => single(replica?.counters.leases.renewed),
   ),
 ];

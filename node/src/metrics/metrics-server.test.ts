@@ -47,7 +47,7 @@ test("the page is served with its content type, and without a body to HEAD", asy
   assert.ok(Number(head.headers.get("content-length")) > 1000);
 });
 
-test("health checks answer with the status of the health port", async () => {
+test("health checks respond with the status of the health port", async () => {
   await using running = await start();
   const live = await fetch(`${running.url}/livez?verbose`);
   assert.deepEqual([live.status, await live.json()], [200, { path: "/livez", verbose: true }]);

@@ -32,7 +32,7 @@ export interface MetricsServer {
 
 /** Scrapers and probes are few; when more connections come, others are closed. */
 export const metricsConnectionsMax = 64;
-/** For headers, for a whole request, and for an answer of which nothing more is read. */
+/** For headers, for a whole request, and for a response of which nothing more is read. */
 const requestTimeoutMs = 5_000;
 const timeoutsCheckedMs = 1_000;
 const headerBytesMax = 8192;
@@ -48,7 +48,7 @@ interface Reply {
 
 const plain = (status: number, body: string): Reply => ({ status, type: "text/plain", body });
 
-async function answer(request: IncomingMessage, options: MetricsServerOptions): Promise<Reply> {
+async function respond(request: IncomingMessage, options: MetricsServerOptions): Promise<Reply> {
   if (request.method !== "GET" && request.method !== "HEAD") return plain(405, "GET only\n");
   const [path = "/", query = ""] = (request.url ?? "/").split("?", 2);
   if (isHealthPath(path)) {
@@ -100,7 +100,7 @@ function shareRendering({ contentType, render }: MetricsPage): MetricsPage {
 /** Open connections in order of arrival, and those that are being answered. */
 class Connections {
   readonly #open = new Set<Socket>();
-  readonly #answering = new Set<Socket>();
+  readonly #responding = new Set<Socket>();
 
   take(socket: Socket): void {
     if (this.#open.size >= metricsConnectionsMax) this.#makeRoom();
@@ -108,15 +108,15 @@ class Connections {
     socket.once("close", () => this.#open.delete(socket));
   }
 
-  answer({ socket }: IncomingMessage, response: ServerResponse): void {
-    this.#answering.add(socket);
-    response.once("close", () => this.#answering.delete(socket));
+  respond({ socket }: IncomingMessage, response: ServerResponse): void {
+    this.#responding.add(socket);
+    response.once("close", () => this.#responding.delete(socket));
   }
 
   /** The oldest one that is not being answered goes, or else the oldest. */
   #makeRoom(): void {
     const open = [...this.#open];
-    const leaving = open.find((socket) => !this.#answering.has(socket)) ?? open[0];
+    const leaving = open.find((socket) => !this.#responding.has(socket)) ?? open[0];
     if (leaving === undefined) return;
     this.#open.delete(leaving);
     leaving.destroy();
@@ -147,12 +147,12 @@ export async function startMetricsServer(options: MetricsServerOptions): Promise
       maxHeaderSize: headerBytesMax,
     },
     (request, response) => {
-      connections.answer(request, response);
-      // A body is not read: the connection is closed after the answer when there is one.
+      connections.respond(request, response);
+      // A body is not read: the connection is closed after the response when there is one.
       if (request.headers["content-length"] ?? request.headers["transfer-encoding"]) {
         response.shouldKeepAlive = false;
       }
-      answer(request, shared).then(
+      respond(request, shared).then(
         (reply) => send(response, reply, request.method === "HEAD"),
         (cause: unknown) => {
           options.onError(new Error("a health check failed", { cause }));

@@ -64,7 +64,7 @@ const progressMetrics: readonly PulledMetric[] = [
     ["peer"],
     boolean(
       "kvcluster_peer_active",
-      "1 when a member answered within the last election timeout. On the leader only.",
+      "1 when a member responded within the last election timeout. On the leader only.",
       readActive,
     ),
   ),

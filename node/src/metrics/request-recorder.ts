@@ -25,7 +25,7 @@ export const requestDurationDoc: MetricDoc = {
   type: "histogram",
   unit: "seconds",
   labels: ["method", "route"],
-  meaning: "From the request's headers to the end of its answer.",
+  meaning: "From the request's headers to the end of its response.",
 };
 
 const methods: ReadonlySet<string> = new Set([

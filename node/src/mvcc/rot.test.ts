@@ -40,7 +40,7 @@ const reads = (engine: MemoryEngine): ReadonlyMap<string, () => unknown> => {
   return found;
 };
 
-const answerOf = async (read: () => unknown): Promise<unknown> => {
+const responseOf = async (read: () => unknown): Promise<unknown> => {
   try {
     return await read();
   } catch (error) {
@@ -59,9 +59,9 @@ test("with any one row rotten every read is right or refused", async () => {
     fill(engine);
     engine.rot((row + 0.5) / rows);
     for (const [what, read] of reads(engine)) {
-      const answer = await answerOf(read);
-      if (answer === "refused") refused += 1;
-      else assertSame(answer, await reads(sound).get(what)?.(), `${what}, row ${row}`);
+      const response = await responseOf(read);
+      if (response === "refused") refused += 1;
+      else assertSame(response, await reads(sound).get(what)?.(), `${what}, row ${row}`);
     }
   }
   assert.ok(refused > rows, `${refused} reads refused over ${rows} rows`);

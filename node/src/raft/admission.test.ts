@@ -82,19 +82,19 @@ test("what no member can truthfully say is recognized before the core hears it",
   const about = { from: STRANGER, to: status.id, term };
   const beyond = at(lastIndex + 1);
   const refusal = { rejectedIndex: at(0), conflictIndex: at(0), conflictTerm: inTerm(0) };
-  const answer = { ...about, ...refusal, type: "appendEntriesResponse", success: true } as const;
+  const response = { ...about, ...refusal, type: "appendEntriesResponse", success: true } as const;
   const beat = { ...about, type: "heartbeat", readSequence: 0 } as const;
   const later = inTerm(term + 1);
   const lies: readonly Message[] = [
-    { ...answer, matchIndex: beyond },
+    { ...response, matchIndex: beyond },
     { ...beat, leaderCommit: at(0) },
     { ...beat, term: later, leaderCommit: beyond },
     { ...beat, term: inTerm(LAST_TERM), leaderCommit: at(0) },
   ];
   for (const lie of lies) assert.notEqual(whyImpossible(status, lie), null, JSON.stringify(lie));
   const possible: readonly Message[] = [
-    { ...answer, matchIndex: lastIndex },
-    { ...answer, success: false, matchIndex: at(0) },
+    { ...response, matchIndex: lastIndex },
+    { ...response, success: false, matchIndex: at(0) },
     { ...beat, term: later, leaderCommit: lastIndex },
     { ...beat, term: inTerm(term - 1), leaderCommit: beyond },
   ];

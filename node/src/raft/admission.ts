@@ -7,7 +7,7 @@
 import { isLeaderAlive } from "./election/vote.ts";
 import type { Message } from "./messages.ts";
 import type { NodeState } from "./node-state.ts";
-import { answerStaleLeader } from "./replication/append.ts";
+import { respondToStaleLeader } from "./replication/append.ts";
 import { becomeFollower } from "./roles.ts";
 import type { Input, NodeId, RaftStatus, Term } from "./types.ts";
 
@@ -116,7 +116,7 @@ function isFromLeader(message: Message): boolean {
 }
 
 function admitEarlier(node: NodeState, message: Message): boolean {
-  if (isFromLeader(message)) answerStaleLeader(node, message.from);
+  if (isFromLeader(message)) respondToStaleLeader(node, message.from);
   if (message.type === "requestPreVote") {
     node.outbox.send({
       type: "requestPreVoteResponse",

@@ -5,7 +5,7 @@ export interface RaftOptions {
   /** Bytes of entry data in one AppendEntries. */
   readonly appendBytesMax: number;
   /**
-   * So many messages with entries go to a follower ahead of its answer, fewer when they are large;
+   * So many messages with entries go to a follower ahead of its response, fewer when they are large;
    * a further one waits until it is full, one was answered, or its first entry is durable here,
    * because each costs both sides more than the entries in it.
    */

@@ -103,7 +103,7 @@ test("§4.2.3: a server that hears its leader ignores other candidates", () => {
 
 // ── thesis §6 Client interaction
 
-test("§6.2: a leader that no majority answers for an election timeout steps down", () => {
+test("§6.2: a leader that no majority responds for an election timeout steps down", () => {
   const raft = loneMember();
   elect(raft);
   raft.step([received(acknowledgement(2, 2, 4))]);
@@ -144,8 +144,8 @@ test("§6.4: with three voters, a follower's request in this term confirms the l
   elect(raft);
   raft.step([received(acknowledgement(2, 2, 4))]);
   assert.deepEqual(raft.step([readRequest(1)]).messages, []);
-  const answer = { type: "readIndexResponse", from: 1, to: 2, term: 2, batch: 7, readIndex: 4 };
-  assert.deepEqual(raft.step([readRequest(2)]).messages, [answer]);
+  const response = { type: "readIndexResponse", from: 1, to: 2, term: 2, batch: 7, readIndex: 4 };
+  assert.deepEqual(raft.step([readRequest(2)]).messages, [response]);
 });
 
 test("§6.4: a follower's read also waits until the leader has committed in its term", () => {

@@ -43,8 +43,8 @@ test("§5.1: a request of an earlier term is refused, with the current term", ()
   const raft = loneMember({}, { hardState: { currentTerm: inTerm(5), votedFor: null } });
   const { messages } = raft.step([received(append(4, [3, 1], { entries: [entry(4, 4)] }))]);
   assert.equal(raft.status().lastIndex, 3);
-  const [answer] = messages;
-  assert.ok(answer?.type === "appendEntriesResponse" && !answer.success && answer.term === 5);
+  const [response] = messages;
+  assert.ok(response?.type === "appendEntriesResponse" && !response.success && response.term === 5);
   assert.equal(voteOf(raft.step([received(requestVote(4, [9, 4]))])), undefined);
   assert.equal(raft.status().votedFor, null);
 });
@@ -105,15 +105,15 @@ test("§5.2: an election is won by a majority, lost or open otherwise", () => {
     const members = Array.from({ length: size }, (_, n) => testMember(n + 1));
     const raft = loneMember({}, { configuration: { members } });
     raft.step(ticks(T));
-    const answer = (
+    const respond = (
       type: "requestPreVoteResponse" | "requestVoteResponse",
       id: number,
       vote: boolean,
     ): Input =>
       received({ type, from: toNodeId(id), to: toNodeId(1), term: inTerm(2), voteGranted: vote });
-    for (let id = 2; id <= size; id += 1) raft.step([answer("requestPreVoteResponse", id, true)]);
+    for (let id = 2; id <= size; id += 1) raft.step([respond("requestPreVoteResponse", id, true)]);
     for (let n = 0; n < granted + refused; n += 1) {
-      raft.step([answer("requestVoteResponse", n + 2, n < granted)]);
+      raft.step([respond("requestVoteResponse", n + 2, n < granted)]);
     }
     assert.equal(raft.status().role, role, `${size} servers, ${granted} for, ${refused} against`);
   }
@@ -123,7 +123,7 @@ test("§5.2: one vote per term, first come, first served", () => {
   const raft = loneMember();
   assert.equal(voteOf(raft.step([received(requestVote(2, [3, 1], 2))])), true);
   assert.equal(voteOf(raft.step([received(requestVote(2, [9, 1], 3))])), false);
-  // The same candidate may ask again: its answer may have been lost.
+  // The same candidate may ask again: its response may have been lost.
   assert.equal(voteOf(raft.step([received(requestVote(2, [3, 1], 2))])), true);
 });
 
@@ -190,9 +190,9 @@ test("§5.3: a leader sends proposals to all, and commits what a majority has", 
 test("§5.3: an append is refused when the follower lacks the entry before it", () => {
   const raft = loneMember();
   const refusalOf = (effects: Effects): unknown => {
-    const [answer] = effects.messages;
-    assert.ok(answer?.type === "appendEntriesResponse" && !answer.success);
-    return [answer.rejectedIndex, answer.conflictIndex, answer.conflictTerm];
+    const [response] = effects.messages;
+    assert.ok(response?.type === "appendEntriesResponse" && !response.success);
+    return [response.rejectedIndex, response.conflictIndex, response.conflictTerm];
   };
   assert.deepEqual(refusalOf(raft.step([received(append(2, [9, 2]))])), [9, 3, 1]);
   raft.step([received(append(2, [3, 1], { entries: [entry(4, 2), entry(5, 2)] }))]);

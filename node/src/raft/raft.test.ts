@@ -37,9 +37,9 @@ test("reads that wait are bounded at the leader", () => {
     batch: 9,
   } as const;
   const { messages } = raft.step([received({ ...request, term: inTerm(2) })]);
-  const answers = messages.filter((message) => message.type === "readIndexResponse");
+  const responses = messages.filter((message) => message.type === "readIndexResponse");
   assert.deepEqual(
-    answers.map((m) => [m.batch, m.readIndex]),
+    responses.map((m) => [m.batch, m.readIndex]),
     [[9, null]],
   );
 });
@@ -68,11 +68,11 @@ test("reads that wait are bounded at a follower, and dropped when it has no lead
   );
 });
 
-test("a late answer to an earlier batch of reads serves no later one", () => {
+test("a late response to an earlier batch of reads serves no later one", () => {
   const raft = loneMember();
   raft.step([received(append(1, [3, 1]))]);
   raft.step([{ type: "readIndex", id: 1 }]);
-  const answer = (batch: number, readIndex: number): Input =>
+  const respond = (batch: number, readIndex: number): Input =>
     received({
       type: "readIndexResponse",
       from: toNodeId(2),
@@ -81,10 +81,10 @@ test("a late answer to an earlier batch of reads serves no later one", () => {
       batch,
       readIndex: at(readIndex),
     });
-  assert.deepEqual(raft.step([answer(1, 3)]).reads, [{ id: 1, index: 3 }]);
+  assert.deepEqual(raft.step([respond(1, 3)]).reads, [{ id: 1, index: 3 }]);
   raft.step([{ type: "readIndex", id: 2 }]);
-  assert.deepEqual(raft.step([answer(1, 3)]).reads, []);
-  assert.deepEqual(raft.step([answer(2, 3)]).reads, [{ id: 2, index: 3 }]);
+  assert.deepEqual(raft.step([respond(1, 3)]).reads, []);
+  assert.deepEqual(raft.step([respond(2, 3)]).reads, [{ id: 2, index: 3 }]);
 });
 
 test("a delayed append removes nothing that follows it", () => {
@@ -158,15 +158,15 @@ test("entries read from the store are sent if they still fit, else forgotten", (
     asked.map(({ to, from, toIndex }) => [to, from, toIndex]),
     [[2, 5, 7]],
   );
-  const answer = (entries: ReturnType<typeof entry>[]): Input => ({
+  const respond = (entries: ReturnType<typeof entry>[]): Input => ({
     type: "entriesRead",
     to: toNodeId(2),
     entries,
   });
-  const wrong = raft.step([answer([entry(5, 1)])]);
+  const wrong = raft.step([respond([entry(5, 1)])]);
   assert.deepEqual(wrong.messages, []);
   assert.equal(wrong.entriesToRead.length, 1);
-  const right = raft.step([answer([entry(5, 2), entry(6, 2)])]);
+  const right = raft.step([respond([entry(5, 2), entry(6, 2)])]);
   assert.deepEqual(
     right.messages.map((m) =>
       m.type === "appendEntries" ? m.entries.map(({ index }) => index) : [],
@@ -174,7 +174,7 @@ test("entries read from the store are sent if they still fit, else forgotten", (
     // The rest is in the cache.
     [[5, 6], [7]],
   );
-  const unasked = raft.step([answer([entry(8, 2)])]);
+  const unasked = raft.step([respond([entry(8, 2)])]);
   assert.deepEqual(unasked.messages, []);
 });
 
@@ -215,8 +215,8 @@ test("an installed snapshot replaces a log that lacks its last entry, learners i
       [9, "learner"],
     ],
   );
-  const [answer] = effects.messagesAfterWrite;
-  assert.ok(answer?.type === "appendEntriesResponse" && answer.matchIndex === 20);
+  const [response] = effects.messagesAfterWrite;
+  assert.ok(response?.type === "appendEntriesResponse" && response.matchIndex === 20);
 });
 
 test("an installed snapshot that the log contains leaves what follows it", () => {
@@ -245,9 +245,9 @@ test("a snapshot at or below the commit index is ignored and acknowledged with t
     received(message),
     { type: "snapshotInstalled", snapshot: snapshotAt(5, 1) } as const,
   ]) {
-    const [answer] = raft.step([input]).messagesAfterWrite;
-    assert.ok(answer?.type === "appendEntriesResponse" && answer.success);
-    assert.equal(answer.matchIndex, 6);
+    const [response] = raft.step([input]).messagesAfterWrite;
+    assert.ok(response?.type === "appendEntriesResponse" && response.success);
+    assert.equal(response.matchIndex, 6);
     assert.equal(raft.status().configuration.members.length, 3);
   }
 });
@@ -376,8 +376,8 @@ test("a large entry leaves once, however many heartbeats are answered before it 
         ? message.entries.map(({ data }) => data.length)
         : [],
     );
-  const answer = { type: "heartbeatResponse", from: toNodeId(2), to: toNodeId(1) } as const;
-  const heard = received({ ...answer, term: inTerm(2), readSequence: 0 });
+  const response = { type: "heartbeatResponse", from: toNodeId(2), to: toNodeId(1) } as const;
+  const heard = received({ ...response, term: inTerm(2), readSequence: 0 });
   // Node 2 has not said yet where the logs agree: it is probed with each heartbeat.
   const probes = [raft.step(proposals(1, 100_000)), raft.step([heard]), raft.step([heard])];
   assert.deepEqual(probes.flatMap(dataSentTo2), [0, 0]);

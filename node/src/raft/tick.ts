@@ -39,7 +39,7 @@ function tickLeader(node: NodeState, leadership: Leadership): void {
   continueTransfer(node, leadership);
 }
 
-/** CheckQuorum (thesis §6.2): a leader that no majority has answered lately serves nobody. */
+/** CheckQuorum (thesis §6.2): a leader that no majority has responded lately serves nobody. */
 function hasLostQuorum(node: NodeState, leadership: Leadership): boolean {
   const { electionTimeoutTicks } = node.options;
   if (node.ticks - leadership.startedAtTick <= electionTimeoutTicks) return false;

@@ -11,7 +11,7 @@ const APPLIES_IN_FLIGHT_MAX = 4;
 export interface ApplierPorts {
   readonly storage: Pick<Storage, "apply">;
   /**
-   * True while storage switches to a snapshot: an answer would speak of the new state before
+   * True while storage switches to a snapshot: a response would speak of the new state before
    * readers have it. `resume` must follow.
    */
   paused(): boolean;

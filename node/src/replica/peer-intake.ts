@@ -92,13 +92,13 @@ export class PeerIntake {
         this.#ports.leases.receive(from, message);
         return;
       case "leaseResponse":
-        this.#ports.leases.answered(message);
+        this.#ports.leases.responded(message);
         return;
       case "adminRequest":
         this.#ports.input(admin.receive(from, message.requestId, message.request));
         return;
       case "adminResponse":
-        admin.answered(message.requestId, message.outcome, this.#ports.appliedIndex());
+        admin.responded(message.requestId, message.outcome, this.#ports.appliedIndex());
         this.#ports.schedule();
         return;
     }

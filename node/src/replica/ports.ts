@@ -64,7 +64,7 @@ export interface StateSummary {
   readonly settings: ClusterSettings;
 }
 
-/** The answer to a command whose origin is this life of this node. */
+/** The response to a command whose origin is this life of this node. */
 export interface SettledCommand {
   readonly sequence: number;
   readonly result: CommandResult;
@@ -146,7 +146,7 @@ export interface UsageMeter {
   countUsage(prefixes: readonly Uint8Array[]): void;
   /**
    * As of the last entry that was applied, in the order of the prefixes. Empty before the first
-   * answer. For a while after a start, there may be more than was counted yet.
+   * response. For a while after a start, there may be more than was counted yet.
    */
   readonly usage: readonly PrefixUsage[];
 }
@@ -237,7 +237,7 @@ export type AdminOutcome =
   | { readonly type: "done"; readonly index: LogIndex }
   | { readonly type: "rejected"; readonly reason: RejectionReason; readonly detail: string };
 
-/** A question about a lease that only the leader can answer. */
+/** A question about a lease that only the leader can respond. */
 export interface LeaseAsk {
   readonly lease: bigint;
   /** Also gives it its whole time to live again. */

@@ -69,7 +69,7 @@ export class ReplicaError extends Error {
   }
 }
 
-/** Changes of leases that this node has applied, and renewals that it answered as the leader. */
+/** Changes of leases that this node has applied, and renewals that it responded as the leader. */
 export type LeaseCounts = Readonly<Record<LeaseChange["type"] | "renewed", number>>;
 
 /** Counters and gauges since start, pulled by the metrics. */
@@ -157,7 +157,7 @@ export type NodePhase =
 
 export interface JoinRequest {
   readonly clusterId: ClusterId;
-  /** As told by the leader's answer to addLearner. */
+  /** As told by the leader's response to addLearner. */
   readonly nodeId: NodeId;
   /** The cluster when it admitted this node, with the node itself and its incarnation. */
   readonly members: readonly Member[];

@@ -33,7 +33,7 @@ export interface ScanRequest {
   readonly start: Uint8Array;
   /** Exclusive; empty: to the last key. */
   readonly end: Uint8Array;
-  /** null: the current revision, told in the answer so that the next page can name it. */
+  /** null: the current revision, told in the response so that the next page can name it. */
   readonly revision: Revision | null;
   readonly limit: number;
   /** The page also ends when its keys and values pass so many bytes (at least one row is given). */
@@ -80,7 +80,7 @@ export interface StateReader {
    * than have 4 MiB of values. Synchronous.
    */
   getMany(keys: readonly Uint8Array[]): readonly (KvRecord | undefined)[];
-  /** @param revision null: the current one, which comes with the answer. */
+  /** @param revision null: the current one, which comes with the response. */
   getAt(key: Uint8Array, revision: Revision | null, window?: HistoryWindow): GetResult;
   scan(request: ScanRequest): Promise<ScanResult>;
   /**

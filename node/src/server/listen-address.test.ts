@@ -25,7 +25,7 @@ test("an address that names its host is what it says, and nothing is tried", asy
   assert.equal(usable, named);
 });
 
-test("this machine's own answer is one that it can listen on", async () => {
+test("this machine's own response is one that it can listen on", async () => {
   const { http } = await usableListeners(every);
   assert.match(http, /^(\[::\]|0\.0\.0\.0):5000$/);
 });

@@ -205,7 +205,7 @@ const closeServers = async ({ api, etcd, metrics }: Servers): Promise<void> => {
   await metrics.close();
 };
 
-/** While the key service doesn't answer, the ports do, and say so. */
+/** While the key service doesn't respond, the ports do, and say so. */
 const openKeys = async (
   setup: NodeProcessSetup,
   { folder, ...served }: Pick<Served, "auth" | "audit"> & { readonly folder: DataFolder },
@@ -291,7 +291,7 @@ const startServers = async (
     port,
     page: metrics,
     health: service.health,
-    onError: (error) => log.error({ err: error }, "the metrics listener could not answer"),
+    onError: (error) => log.error({ err: error }, "the metrics listener could not respond"),
   });
   const httpAddress = await api.listen(config.listen.http);
   const etcd = await startEtcdServer({ config, log }, { service, auth, metrics });

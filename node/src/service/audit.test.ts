@@ -65,8 +65,8 @@ test("writes over HTTP", async () => {
     const put = { method: "PUT", url: "/v1/kv/a%2F1", payload: value } as const;
     assert.equal((await send(put)).statusCode, 201);
     assert.equal((await send({ ...put, headers })).statusCode, 412);
-    const answer = await send({ method: "POST", url: "/v1/batch", payload: { operations: batch } });
-    assert.equal(answer.statusCode, 200, answer.body);
+    const response = await send({ method: "POST", url: "/v1/batch", payload: { operations: batch } });
+    assert.equal(response.statusCode, 200, response.body);
     await send({ method: "POST", url: "/v1/txn", payload: { success: [step] } });
     await send({ method: "DELETE", url: "/v1/kv?prefix=t/" });
     await send({ url: "/v1/kv/b%2F1" });

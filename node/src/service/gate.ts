@@ -2,7 +2,7 @@
  * The one way to a node's data and membership. Whoever asks for them says what they are going to
  * do, and is refused unless they may. Nothing else in this folder holds the node.
  */
-import type { AccessAnswer, AccessRules, Verb } from "@kvcluster/protocol";
+import type { AccessResponse, AccessRules, Verb } from "@kvcluster/protocol";
 import type { NodeService, ReplicaService } from "../replica/index.ts";
 import { identityOf } from "./admin/membership.ts";
 import { ApiError } from "./api-error.ts";
@@ -122,7 +122,7 @@ export class Gate {
   }
 
   /** What a caller may do: nobody else's access is told. @throws ApiError FORBIDDEN */
-  accessOf({ identity }: Caller): AccessAnswer {
+  accessOf({ identity }: Caller): AccessResponse {
     if (identity === null) throw new ApiError("UNAUTHENTICATED", "the request has no token");
     const { notAfterMs, grants } = this.#authorizer.accessOf(identity);
     const { subject, issuer, limits = {} } = identity;
@@ -260,7 +260,7 @@ export class Gate {
     return servingReplica(this.#node, writes ? caller.identity : null);
   }
 
-  /** For leaving something out of an answer. A "no" isn't recorded as a rejected request. */
+  /** For leaving something out of a response. A "no" isn't recorded as a rejected request. */
   allows({ identity }: Caller, need: Need): boolean {
     return identity !== null && this.#authorizer.allows(identity, need);
   }

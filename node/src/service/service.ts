@@ -117,7 +117,7 @@ export class Service {
     this.watches = new Watches({ node, gate, turns, sealer, limits, clients, freshness });
     this.locks = new Locks(gate, { keys, transactions, writer, watches: this.watches });
     this.uploads = new UploadBudget(limits.uploadBytesMax);
-    this.watchRoom = new WatchRoom(limits.answerBytesMax);
+    this.watchRoom = new WatchRoom(limits.responseBytesMax);
     this.cluster = new Cluster(gate, ports.history, this.watches);
     this.maintenance = new Maintenance(gate, ports);
     this.security = new Security(gate, { ...ports, clients: this.clients, nowMs: Date.now });

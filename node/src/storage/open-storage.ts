@@ -11,7 +11,7 @@ import type { DataFolder } from "./data-dir/data-dir.ts";
 import { ROCKS_DEFAULTS, RocksEngine, type RocksOptions } from "./engine/rocksdb.ts";
 import { STORAGE_DEFAULTS, type StorageOptions } from "./options.ts";
 import { type StorageListeners, WriterClient } from "./writer/client.ts";
-import type { StateAccess, WriterAnswer, WriterRequest } from "./writer/messages.ts";
+import type { StateAccess, WriterResponse, WriterRequest } from "./writer/messages.ts";
 import type { WriterThreadSetup } from "./writer/writer-thread.ts";
 
 export interface OpenStorageOptions extends StorageListeners {
@@ -39,7 +39,7 @@ const THREAD_URL = new URL(
   import.meta.url,
 );
 
-type Opened = Extract<WriterAnswer, { readonly type: "opened" }>;
+type Opened = Extract<WriterResponse, { readonly type: "opened" }>;
 
 /**
  * @throws StorageError CORRUPT, WRONG_IDENTITY, UNSUPPORTED_FORMAT, DISK_FULL, IO: what was found
@@ -74,9 +74,9 @@ export const openStorage = async (setup: OpenStorageOptions): Promise<OpenedStor
     onTiming,
     onNotice,
   });
-  thread.on("message", (answer: WriterAnswer) => {
-    if (answer.type === "opened") opening.resolve(answer);
-    else client.receive(answer);
+  thread.on("message", (response: WriterResponse) => {
+    if (response.type === "opened") opening.resolve(response);
+    else client.receive(response);
   });
   thread.on("error", (cause) => client.fail(ioError("run the writer thread", cause)));
   thread.on("exit", (code) => {

@@ -121,7 +121,7 @@ const checkLife = (test: TestStorage, life: Life): void => {
   life.entries = [...life.entries.slice(0, base), ...found];
   life.pending = [];
   assert.equal(summary.hash, hashAfter(life.entries, summary.appliedIndex));
-  // Entries may be applied whose answer was still on its way.
+  // Entries may be applied whose response was still on its way.
   life.applied = Math.max(life.applied, summary.appliedIndex);
   assert.equal(apply(test, life.applied)?.summary.hash, hashAfter(life.entries, life.applied));
 };

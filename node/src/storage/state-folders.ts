@@ -1,6 +1,6 @@
 /**
  * Where states live: one engine per `state-<n>`. Callbacks instead of promises, so that the
- * simulator's twin answers within the call and a simulated store needs no event loop.
+ * simulator's twin responds within the call and a simulated store needs no event loop.
  */
 import type { Engine } from "../mvcc/index.ts";
 

@@ -40,12 +40,12 @@ export interface TransportLimits {
   readonly urgentRetryMsMax: number;
   /** Shortest pause between attempts to replace a connection whose certificates expire. */
   readonly renewalMsMin: number;
-  /** Each connection is probed this often; the answer gives the round trip. */
+  /** Each connection is probed this often; the response gives the round trip. */
   readonly pingMs: number;
   /** A connection without a byte received or taken for so long is dead. */
   readonly silenceMsMax: number;
   /**
-   * When a peer dials anew, it may have restarted elsewhere: the connection to it must answer
+   * When a peer dials anew, it may have restarted elsewhere: the connection to it must respond
    * within this time.
    */
   readonly probeMsMax: number;

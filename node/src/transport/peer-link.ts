@@ -119,7 +119,7 @@ export class PeerLink {
 
   /**
    * Dials now unless a connection is being made. For a new peer, and when the peer has just dialled
-   * this node: if a connection to it is up, that may lead to its former life, and must answer.
+   * this node: if a connection to it is up, that may lead to its former life, and must respond.
    */
   wake(): void {
     if (this.#state.type === "connected") {

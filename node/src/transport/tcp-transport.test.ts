@@ -270,13 +270,13 @@ test("after a pause of this very process connections are not judged dead", async
   assert.deepEqual(a.unreachable, []);
 });
 
-test("a node that knows no members answers on the connection of whoever dialled it", async (t) => {
+test("a node that knows no members responds on the connection of whoever dialled it", async (t) => {
   const leader = await startPeer(t, 1);
   const joining = await startPeer(t, 2);
   leader.transport.setPeers([joining.member()]);
   await until(() => isConnected(leader, 2), "the leader dials");
   joining.transport.send(leader.id, heartbeat(2, 1, 9));
-  await until(() => leader.received.length === 1, "the answer arrives");
+  await until(() => leader.received.length === 1, "the response arrives");
   joining.transport.send(toNodeId(77), heartbeat(2, 77, 1));
   assert.equal(joining.transport.stats().messagesUnroutable, 1);
 });

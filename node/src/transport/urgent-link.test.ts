@@ -167,7 +167,7 @@ test("a second connection that keeps breaking is made less and less often", asyn
   assert.equal(isConnected(a, 2), true);
 });
 
-test("a busy connection isn't taken for dead while the second one answers", async (t) => {
+test("a busy connection isn't taken for dead while the second one responds", async (t) => {
   const { a, b, way } = await connected(t);
   await becomesUrgent(a, way);
   way.hold();
@@ -181,7 +181,7 @@ test("a busy connection isn't taken for dead while the second one answers", asyn
   assert.deepEqual(a.unreachable, []);
 });
 
-test("a connection isn't taken for dead while its answer has arrived but isn't read", async (t) => {
+test("a connection isn't taken for dead while its response has arrived but isn't read", async (t) => {
   const a = await startPeer(t, 1);
   const b = await startPeer(t, 2);
   a.transport.setPeers([b.member()]);

@@ -41,7 +41,7 @@ export class TestKms {
   async start(): Promise<this> {
     const server = createServer();
     server.on("stream", (stream: ServerHttp2Stream, headers) => {
-      void this.#answer(stream, String(headers[":path"]));
+      void this.#respond(stream, String(headers[":path"]));
     });
     server.listen(this.socket);
     await once(server, "listening");
@@ -58,7 +58,7 @@ export class TestKms {
     await closed;
   }
 
-  async #answer(stream: ServerHttp2Stream, path: string): Promise<void> {
+  async #respond(stream: ServerHttp2Stream, path: string): Promise<void> {
     const body = Buffer.concat(await stream.toArray());
     this.calls += 1;
     const headers = { ":status": 200, "content-type": "application/grpc" };

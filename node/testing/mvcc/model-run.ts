@@ -1,6 +1,6 @@
 /**
  * One run of the model test, drawn from a seed: random commands against the state storage, whose
- * answers must be those of the reference model. One replica applies new commands; another one
+ * responses must be those of the reference model. One replica applies new commands; another one
  * follows with other limits and in other portions, or gets a snapshot. Both restart and lose power.
  */
 import assert from "node:assert/strict";
@@ -50,7 +50,7 @@ import {
 export interface ModelFigures {
   commands: number;
   /** Results, reads and summaries that were compared with the model. */
-  answers: number;
+  responses: number;
   restarts: number;
   snapshots: number;
   /** Checks that no older encryption key was needed. */
@@ -84,7 +84,7 @@ export const runModel = async (options: ModelOptions): Promise<ModelFigures> => 
 class ModelRun {
   readonly figures: ModelFigures = {
     commands: 0,
-    answers: 0,
+    responses: 0,
     restarts: 0,
     snapshots: 0,
     rotations: 0,
@@ -141,7 +141,7 @@ class ModelRun {
 
   #compare(actual: unknown, expected: unknown, what: string): void {
     assertSame(actual, expected, what);
-    this.figures.answers += 1;
+    this.figures.responses += 1;
   }
 
   /** The leader applies new entries. */
@@ -250,18 +250,18 @@ class ModelRun {
     const revision = this.#draw(3) === 0 ? null : this.#drawRevision();
     const request = { ...drawScan(this.#draw, firstRevision), revision };
     this.#isListing = true;
-    const answer = await this.#leader.reader.scan(request);
+    const response = await this.#leader.reader.scan(request);
     this.#isListing = false;
-    if (answer.type === "failed") {
+    if (response.type === "failed") {
       const seen = revision ?? Number.NaN;
-      const isCompacted = answer.code === "REVISION_COMPACTED";
+      const isCompacted = response.code === "REVISION_COMPACTED";
       assert.ok(isCompacted ? seen < this.#model.compactRevision : seen > firstRevision);
       return;
     }
-    assert.ok(answer.revision >= (revision ?? firstRevision));
-    assert.ok(answer.revision >= firstCompactRevision && answer.revision <= this.#model.revision);
-    const expected = this.#model.page(request, revision ?? answer.revision);
-    this.#compare(answer, expected, `list at ${answer.revision}`);
+    assert.ok(response.revision >= (revision ?? firstRevision));
+    assert.ok(response.revision >= firstCompactRevision && response.revision <= this.#model.revision);
+    const expected = this.#model.page(request, revision ?? response.revision);
+    this.#compare(response, expected, `list at ${response.revision}`);
   }
 
   /** The follower gets on, in one way or another. */
@@ -341,8 +341,8 @@ class ModelRun {
     );
     for (const key of HARD_KEYS) {
       const expected = this.#model.getAt(key, compactRevision);
-      const answer = readerOf(engine).getAt(key, compactRevision);
-      this.#compare(answer, expected, `${key} at the compact revision`);
+      const response = readerOf(engine).getAt(key, compactRevision);
+      this.#compare(response, expected, `${key} at the compact revision`);
     }
   }
 

@@ -1,6 +1,6 @@
 /**
  * The state machine once more, as simply as it can be said: all versions of each key in an array.
- * What the real one answers, at any revision, must be what this one answers. Nothing is removed, so
+ * What the real one responds, at any revision, must be what this one responds. Nothing is removed, so
  * that a read that a compaction has overtaken can be judged too.
  */
 import type {
@@ -282,7 +282,7 @@ export class ReferenceState {
     return this.page(request, revision);
   }
 
-  /** The answer to `request` at a revision, whatever was compacted since. */
+  /** The response to `request` at a revision, whatever was compacted since. */
   page(request: ScanRequest, revision: Revision): Extract<ScanResult, { readonly type: "page" }> {
     const rows: KeyValue[] = [];
     let count = 0;

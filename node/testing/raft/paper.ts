@@ -42,10 +42,10 @@ export const requestPreVote = (term: number, last: readonly [number, number]): M
 export const typesOf = (messages: readonly Message[]): string[] => messages.map(({ type }) => type);
 
 export function voteOf(effects: Effects): boolean | undefined {
-  const answer = [...effects.messages, ...effects.messagesAfterWrite].find(
+  const response = [...effects.messages, ...effects.messagesAfterWrite].find(
     (m) => m.type === "requestVoteResponse" || m.type === "requestPreVoteResponse",
   );
-  return answer?.voteGranted;
+  return response?.voteGranted;
 }
 
 /** A cluster of `voters` with node 1 as leader of term 2 and its noop committed everywhere. */

@@ -87,7 +87,7 @@ export class Follower {
   /** What its monotonic clock says. */
   nowMs = 0;
   handlers: TransportHandlers | null = null;
-  /** Storage answers applies only when `answerApplies` is called. */
+  /** Storage answers applies only when `respondToApplies` is called. */
   hasSlowApplies = false;
   /** Storage has switched to the snapshot; the driver learns of it when this is called. */
   endInstall: () => void = () => {};
@@ -158,10 +158,10 @@ export class Follower {
     }
   }
 
-  answerApplies(): void {
-    const answers = this.#applies;
+  respondToApplies(): void {
+    const responses = this.#applies;
     this.#applies = [];
-    for (const answer of answers) answer();
+    for (const respond of responses) respond();
   }
 
   append(from: number, to: number): void {
@@ -187,7 +187,7 @@ export class Follower {
     this.#hear(message);
   }
 
-  /** The leader's answer to the read barrier that was asked for last. */
+  /** The leader's response to the read barrier that was asked for last. */
   grantRead(readIndex: number): void {
     const asked = this.sent.findLast((message) => message.type === "readIndexRequest");
     assert.ok(asked !== undefined, "no barrier was asked for");
@@ -254,8 +254,8 @@ export class Follower {
       },
       apply: (index, done) => {
         const summary = summaryAt(Math.max(index, this.#stateIndex));
-        const answers = this.hasSlowApplies ? this.#applies : this.#deferred;
-        answers.push(() => done({ summary, settled: [], leases: [], divergence: null }));
+        const responses = this.hasSlowApplies ? this.#applies : this.#deferred;
+        responses.push(() => done({ summary, settled: [], leases: [], divergence: null }));
       },
       readEntries: () => assert.fail("nobody reads"),
       retainHistory: () => undefined,

@@ -10,7 +10,7 @@ import type { Recovered, Runtime, Storage } from "../../src/replica/index.ts";
 import { LogAndState } from "../../src/storage/log-and-state.ts";
 import type { StorageOptions } from "../../src/storage/options.ts";
 import { type StorageListeners, WriterClient } from "../../src/storage/writer/client.ts";
-import type { WriterAnswer } from "../../src/storage/writer/messages.ts";
+import type { WriterResponse } from "../../src/storage/writer/messages.ts";
 import { Writer } from "../../src/storage/writer/writer.ts";
 import { SIMULATED_ROOT, SIMULATED_STORAGE, type SimulatedDisk } from "./simulated-disk.ts";
 
@@ -22,8 +22,8 @@ export interface ThreadTime {
   later(delayUs: number, task: () => void): void;
   /** What a message to the thread takes. */
   readonly hopUs: number;
-  /** What the disk takes for the work that has these answers. */
-  workUs(answers: readonly WriterAnswer[]): number;
+  /** What the disk takes for the work that has these responses. */
+  workUs(responses: readonly WriterResponse[]): number;
   /** What a sync takes beside other work. */
   syncUs(): number;
 }
@@ -76,7 +76,7 @@ export const openSimulatedStorage = (setup: SimulatedStorageSetup): SimulatedSto
   const openReader = (): EngineReader =>
     new EngineReader(data.engine, { ...READER_DEFAULTS, ...readerOptions, defer });
   const writer = new Writer(data, options, {
-    answer: (answer) => thread.answer(answer),
+    respond: (response) => thread.respond(response),
     access: (engine) => ({ path: engine.path, handle: null }),
     monotonicMs: () => setup.time.monotonicMs(),
     defer: (task) => thread.defer(task),
@@ -127,7 +127,7 @@ class SimulatedThread {
   readonly #time: ThreadTime;
   #writer: Writer | null = null;
   #client: WriterClient | null = null;
-  #answers: WriterAnswer[] = [];
+  #responses: WriterResponse[] = [];
   #freeAtUs = 0;
   #isAwake = false;
   #isOver = false;
@@ -139,8 +139,8 @@ class SimulatedThread {
   connect(writer: Writer, client: WriterClient): void {
     this.#writer = writer;
     this.#client = client;
-    // The answer `opened` is for the one who opened the storage.
-    this.#answers = [];
+    // The response `opened` is for the one who opened the storage.
+    this.#responses = [];
   }
 
   later(delayUs: number, task: () => void): void {
@@ -149,8 +149,8 @@ class SimulatedThread {
     });
   }
 
-  answer(answer: WriterAnswer): void {
-    this.#answers.push(answer);
+  respond(response: WriterResponse): void {
+    this.#responses.push(response);
   }
 
   defer(task: () => void): void {
@@ -174,7 +174,7 @@ class SimulatedThread {
     this.later(Math.max(this.#time.hopUs, this.#freeAtUs - this.#time.nowUs()), () => {
       this.#isAwake = false;
       this.#writer?.run();
-      this.#deliver(this.#time.workUs(this.#answers));
+      this.#deliver(this.#time.workUs(this.#responses));
     });
   }
 
@@ -183,13 +183,13 @@ class SimulatedThread {
   }
 
   #deliver(workUs: number): void {
-    const answers = this.#answers;
-    if (answers.length === 0) return;
-    this.#answers = [];
+    const responses = this.#responses;
+    if (responses.length === 0) return;
+    this.#responses = [];
     const nowUs = this.#time.nowUs();
     this.#freeAtUs = Math.max(nowUs, this.#freeAtUs) + workUs;
     this.later(this.#freeAtUs - nowUs, () => {
-      for (const answer of answers) this.#client?.receive(answer);
+      for (const response of responses) this.#client?.receive(response);
     });
   }
 }

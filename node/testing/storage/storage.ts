@@ -152,17 +152,17 @@ const waitFor = <T>(
   test: TestStorage,
   begin: (done: (value: T) => void) => void,
 ): T | undefined => {
-  const answers: T[] = [];
-  begin((value) => answers.push(value));
+  const responses: T[] = [];
+  begin((value) => responses.push(value));
   test.runtime.run();
-  assert.ok(answers.length === 1 || test.isDown(), "every request is answered once");
-  return answers[0];
+  assert.ok(responses.length === 1 || test.isDown(), "every request is answered once");
+  return responses[0];
 };
 
 export const append = (test: TestStorage, entries: readonly Entry[], term = 1): boolean => {
   const hardState = { currentTerm: toTerm(term), votedFor: null };
-  const done = waitFor<true>(test, (answer) =>
-    test.storage.append({ hardState, entries }, () => answer(true)),
+  const done = waitFor<true>(test, (respond) =>
+    test.storage.append({ hardState, entries }, () => respond(true)),
   );
   return done ?? false;
 };

@@ -30,7 +30,7 @@ const fine: ReconcileResult = {
 const failure = { attempted: "apply Service store", code: "forbidden", message: "no", cause: null };
 
 /** A controller whose passes a test answers, and what it logged. */
-function start(answer: (key: ClusterKey) => Promise<ReconcileResult>, workers = 2) {
+function start(respond: (key: ClusterKey) => Promise<ReconcileResult>, workers = 2) {
   const clock = new ManualClock();
   const queue = new WorkQueue({ clock, random: () => 1 });
   const lines: string[] = [];
@@ -46,7 +46,7 @@ function start(answer: (key: ClusterKey) => Promise<ReconcileResult>, workers = 
   const passes: string[] = [];
   const reconcile = (asked: ClusterKey): Promise<ReconcileResult> => {
     passes.push(asked.name);
-    return answer(asked);
+    return respond(asked);
   };
   const metrics = new OperatorMetrics("1.2.3", { queue: () => queue, watches: () => [] });
   const parts = { reconcile, queue, clock, metrics, log, workers, resyncMs: 10_000 };

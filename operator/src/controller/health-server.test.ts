@@ -24,7 +24,7 @@ async function start(): Promise<string> {
   return `http://127.0.0.1:${port}`;
 }
 
-test("probes answer 200 or 503 with what is wrong", async () => {
+test("probes respond with 200 or 503 with what is wrong", async () => {
   const url = await start();
   const live = await fetch(`${url}/livez`);
   assert.deepEqual([live.status, await live.text()], [200, "ok workers\n"]);

@@ -31,7 +31,7 @@ export class HealthServer {
     this.#server = createServer(
       { requestTimeout: REQUEST_TIMEOUT_MS, headersTimeout: REQUEST_TIMEOUT_MS },
       (request, response) => {
-        this.#answer(request.method ?? "", request.url ?? "", response).catch((error: unknown) => {
+        this.#respond(request.method ?? "", request.url ?? "", response).catch((error: unknown) => {
           // A metric that cannot be worked out: the scraper is told, and its target is down.
           response.destroy(error instanceof Error ? error : new Error(String(error)));
         });
@@ -56,7 +56,7 @@ export class HealthServer {
     await closed;
   }
 
-  async #answer(method: string, url: string, response: ServerResponse): Promise<void> {
+  async #respond(method: string, url: string, response: ServerResponse): Promise<void> {
     const page = await this.#page(method, url.split("?")[0] ?? "");
     response.writeHead(page.status, { "content-type": page.type, "cache-control": "no-store" });
     response.end(page.body);

@@ -2,6 +2,6 @@
 export { Controller, type Log } from "./controller.ts";
 export { HealthServer, type HealthSources } from "./health-server.ts";
 export { metricTable, type OperatorMetricDoc } from "./metric-table.ts";
-export { type KubeAnswer, OperatorMetrics } from "./metrics.ts";
+export { type KubeResponse, OperatorMetrics } from "./metrics.ts";
 export { type OperatorSettings, readSettings, SettingsError, settingsTable } from "./settings.ts";
 export { WorkQueue } from "./work-queue.ts";

@@ -87,12 +87,12 @@ export const metricTable: MetricTable = {
   kubeRequests: counter(
     "kube_requests_total",
     ["method", "resource", "status"],
-    "Requests to the API server; status 0: no answer",
+    "Requests to the API server; status 0: no response",
   ),
   kubeRequestSeconds: histogram(
     "kube_request_duration_seconds",
     ["method"],
-    "How long the API server took to answer",
+    "How long the API server took to respond",
   ),
   watchOpen: gauge("watch_open", ["kind"], "Watches that are open"),
   watchContact: gauge(

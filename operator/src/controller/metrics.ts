@@ -18,10 +18,10 @@ export interface MetricSources {
   }[];
 }
 
-export interface KubeAnswer {
+export interface KubeResponse {
   readonly method: string;
   readonly resource: string;
-  /** 0 without an answer. */
+  /** 0 without a response. */
   readonly status: number;
   readonly durationMs: number;
 }
@@ -110,7 +110,7 @@ export class OperatorMetrics {
     this.#gauge("lastSuccess").remove(labels);
   }
 
-  noteKubeAnswer({ method, resource, status, durationMs }: KubeAnswer): void {
+  noteKubeResponse({ method, resource, status, durationMs }: KubeResponse): void {
     this.#counter("kubeRequests").inc({ method, resource, status: String(status) });
     this.#histograms.get("kubeRequestSeconds")?.observe({ method }, durationMs / 1_000);
   }

@@ -48,7 +48,7 @@ type ActionOf<T extends KubeAction["type"]> = Extract<KubeAction, { readonly typ
 /** An intent, and what the API server made of it. */
 export interface Applied {
   readonly intent: KubeObject;
-  readonly answer: LiveObject;
+  readonly response: LiveObject;
 }
 
 /** @returns null unless something was applied. @throws KubeError */
@@ -58,7 +58,7 @@ export async function carryOut(
   action: OwnAction,
 ): Promise<Applied | null> {
   if (action.type === "apply") {
-    return { intent: action.object, answer: await applyChild(connection, cluster, action) };
+    return { intent: action.object, response: await applyChild(connection, cluster, action) };
   }
   if (action.type === "setOwned") return await setOwned(connection, cluster, action);
   await change(connection, cluster, action);
@@ -231,8 +231,8 @@ async function setOwned(
   const intent = patchedMetadata(cluster, live);
   const { labels = {}, annotations } = intent.metadata;
   const metadata = { resourceVersion, ownerReferences, labels, annotations };
-  const answer = await patchObject(connection, target, { metadata });
-  return { intent, answer: decodeObject(answer, resource) };
+  const response = await patchObject(connection, target, { metadata });
+  return { intent, response: decodeObject(response, resource) };
 }
 
 /** An object has at most one controller: with another's, ours is a plain owner. */

@@ -10,15 +10,15 @@ import { type CrdFault, checkCrd } from "./crd-check.ts";
 
 async function check(
   t: TestContext,
-  answer: (request: Exchange) => void,
-  secondAnswer?: (request: Exchange) => void,
+  respond: (request: Exchange) => void,
+  secondResponse?: (request: Exchange) => void,
 ): Promise<CrdFault | null> {
   const server = await ScriptedApiServer.start(t);
   const checked = checkCrd(server.connect(new ManualClock()));
   const request = await server.next();
   assert.match(request.path, /customresourcedefinitions\/kvclusters\.kvcluster\.io$/);
-  answer(request);
-  secondAnswer?.(await server.next());
+  respond(request);
+  secondResponse?.(await server.next());
   return await checked;
 }
 

@@ -40,10 +40,10 @@ async function start(t: TestContext): Promise<Bench> {
 }
 
 /** The one request that an action makes. */
-async function requestOf(bench: Bench, action: KubeAction, answer: object): Promise<Exchange> {
+async function requestOf(bench: Bench, action: KubeAction, response: object): Promise<Exchange> {
   const done = bench.port.execute(cluster, action);
   const request = await bench.server.next();
-  request.reply(200, answer);
+  request.reply(200, response);
   await done;
   return request;
 }

@@ -91,7 +91,7 @@ class ApiServerPort implements KubePort {
     }
     const applied = await carryOut(this.#connection, cluster, action);
     if (applied === null) return;
-    this.#mutations.note(cluster.metadata, applied.intent, applied.answer);
+    this.#mutations.note(cluster.metadata, applied.intent, applied.response);
   }
 
   async writeStatus(cluster: KVCluster, status: KVClusterStatus): Promise<void> {

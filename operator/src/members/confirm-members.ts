@@ -1,11 +1,11 @@
 /**
- * Who the members of a store certainly are. A claim is deleted on this answer, so it has to hold
+ * Who the members of a store certainly are. A claim is deleted on this response, so it has to hold
  * against a leader that was deposed and against a change that is appended and may roll back.
  *
  * 1. All nodes are asked now; the leader is the one that says so in the highest term.
  * 2. A majority of the voters that it lists must list the very same members: what a majority has in
  *    its log under that leader is committed (Raft §5.4) and cannot roll back.
- * 3. A linearizable read through that leader, begun after its answer, proves that it led still when
+ * 3. A linearizable read through that leader, begun after its response, proves that it led still when
  *    it gave it: no later leader can have changed the members. A node that was deposed passes such
  *    a read on to its successor, so that afterwards it has to say the same once more, and in the
  *    same term.
@@ -21,7 +21,7 @@ const ASK_TIMEOUT_MS = 2_000;
 
 type Asked = Pick<KVStoreClient, "cluster" | "get">;
 
-interface Answer {
+interface Response {
   readonly client: Asked;
   readonly status: ClusterStatus;
 }
@@ -31,8 +31,8 @@ export async function confirmMembers(
   cluster: KVCluster,
   clients: ReadonlyMap<string, Asked>,
 ): Promise<ReadonlySet<string>> {
-  const answers = await askAll([...clients.values()]);
-  const leader = answers
+  const responses = await askAll([...clients.values()]);
+  const leader = responses
     .filter(({ status }) => status.node.role === "leader")
     .toSorted((a, b) => b.status.node.term - a.status.node.term)[0];
   if (leader === undefined) {
@@ -41,7 +41,7 @@ export async function confirmMembers(
   assertSameCluster(cluster, leader.status.clusterId);
   assertMajority(
     leader.status,
-    answers.map(({ status }) => status),
+    responses.map(({ status }) => status),
   );
   await leader.client.get(barrierKey, { timeoutMs: ASK_TIMEOUT_MS });
   const after = await leader.client.cluster({ timeoutMs: ASK_TIMEOUT_MS });
@@ -49,7 +49,7 @@ export async function confirmMembers(
   return new Set(leader.status.members.map(({ name }) => name));
 }
 
-async function askAll(clients: readonly Asked[]): Promise<readonly Answer[]> {
+async function askAll(clients: readonly Asked[]): Promise<readonly Response[]> {
   const asked = clients.map(async (client) => ({
     client,
     status: await client.cluster({ timeoutMs: ASK_TIMEOUT_MS }),
@@ -58,9 +58,9 @@ async function askAll(clients: readonly Asked[]): Promise<readonly Answer[]> {
   return settled.flatMap((result) => (result.status === "fulfilled" ? [result.value] : []));
 }
 
-function assertMajority(leader: ClusterStatus, answers: readonly ClusterStatus[]): void {
+function assertMajority(leader: ClusterStatus, responses: readonly ClusterStatus[]): void {
   const voters = new Set(leader.members.filter(({ role }) => role === "voter").map(({ id }) => id));
-  const agreeing = answers.filter(
+  const agreeing = responses.filter(
     ({ clusterId, node, members }) =>
       clusterId === leader.clusterId &&
       voters.has(node.id) &&

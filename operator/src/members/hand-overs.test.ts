@@ -16,7 +16,7 @@ class Bench {
 
   async handOver(): Promise<string> {
     const views = ["demo-0", "demo-1"].map((pod) => ({
-      ...{ pod, type: "answered" },
+      ...{ pod, type: "responded" },
       status: {
         node: { name: pod, term: 5, role: pod === this.leader ? "leader" : "follower" },
         leader: { name: this.leader },

@@ -30,7 +30,7 @@ const limits = {
   connectionsPerEndpointMax: 4,
   // Longer than the time between two passes, so that connections are used again.
   idleTimeoutMs: 45_000,
-  answerBytesMax: 1_048_576,
+  responseBytesMax: 1_048_576,
 } as const satisfies Partial<ClientLimits>;
 
 /** Base URL of a pod's client port, or null while it has no address. */

@@ -108,7 +108,7 @@ const leaderOf = (store: Store): KVStoreClient => clientOf(store, leaderIn(store
 /** The node that leads in the highest term, else any that knows a leader: it passes requests on. */
 function leaderIn(store: Store): { readonly pod: string; readonly knows: string } {
   const views = store.nodes.flatMap((node) =>
-    node.type === "answered" && node.status !== null && node.status.leader !== null
+    node.type === "responded" && node.status !== null && node.status.leader !== null
       ? [{ pod: node.pod, ...node.status.node, knows: node.status.leader.name }]
       : [],
   );

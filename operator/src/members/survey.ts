@@ -1,4 +1,4 @@
-/** What one node says of itself, within a time limit. Never throws: a silent node is an answer. */
+/** What one node says of itself, within a time limit. Never throws: a silent node is a response. */
 import { KVClientError, type KVStoreClient } from "@kvcluster/client";
 import type { ClusterStatus, NodeStatus, Readiness } from "@kvcluster/protocol";
 import type { NodeView } from "../model/index.ts";
@@ -21,7 +21,7 @@ export async function surveyNode(pod: string, client: KVStoreClient): Promise<No
   const reasons = typeof status === "string" ? [...readiness.reasons, status] : readiness.reasons;
   return {
     pod,
-    type: "answered",
+    type: "responded",
     phase: readiness.phase,
     isReady: readiness.ready,
     reasons,

@@ -97,7 +97,7 @@ export interface ObservedPod {
 /** A pod that nobody can make: a quota, pod security or a limit range rejects it. */
 export interface RejectedPod {
   readonly name: string;
-  /** The API server's answer; null: no Event tells it. */
+  /** The API server's response; null: no Event tells it. */
   readonly why: string | null;
   /** ms since the epoch. */
   readonly since: number;
@@ -209,12 +209,12 @@ export type NodePhase =
   /** Its program is older than its data; the data is whole. */
   | "incompatible";
 
-/** What the node in a pod answered; `unreachable` when it did not within the time limit. */
+/** What the node in a pod responded; `unreachable` when it did not within the time limit. */
 export type NodeView =
   | { readonly pod: string; readonly type: "unreachable"; readonly why: string }
   | {
       readonly pod: string;
-      readonly type: "answered";
+      readonly type: "responded";
       readonly phase: NodePhase;
       readonly isReady: boolean;
       /** Why it is not ready, from `/readyz`. */

@@ -28,7 +28,7 @@ test("amounts are ordered exactly, also beyond what a double holds", () => {
 });
 
 test("amounts are compared as the API server keeps them: in thousandths, rounded up", () => {
-  // What it answers for each size of a volume claim.
+  // What it responds for each size of a volume claim.
   const stored = [
     ["1.5Gi", "1536Mi"],
     ["1.8626Ti", "2047950357895578m"],

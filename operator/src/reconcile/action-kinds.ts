@@ -39,7 +39,7 @@ export function isRepair(action: Action): action is KubeAction {
   }
 }
 
-/** The API server doesn't answer: whatever is asked next would wait for as long. */
+/** The API server doesn't respond: whatever is asked next would wait for as long. */
 const silentCodes: ReadonlySet<string> = new Set(["timeout", "aborted"]);
 
 /** What must wait in a pass after an action failed. */

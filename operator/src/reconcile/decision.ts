@@ -40,7 +40,7 @@ export class Decision {
     return plan;
   }
 
-  /** Without answers, a planner takes every node for lost. */
+  /** Without responses, a planner takes every node for lost. */
   drop(): void {
     this.#observed = null;
     this.#plan = null;

@@ -77,7 +77,7 @@ export class Pass {
 
   /**
    * Without a secret there is no store to ask: it is made before the first pod starts.
-   * @returns null when asking failed as a whole; a node that does not answer is an answer
+   * @returns null when asking failed as a whole; a node that does not respond is a response
    */
   async #askNodes(view: KubeView): Promise<StoreAccess | null> {
     const { kube, members } = this.#parts;

@@ -33,11 +33,11 @@ export type KubeErrorCode =
   | "disruptionBudget"
   /** No connection, or a 5xx. */
   | "unavailable"
-  /** No answer within the time limit; a write may have happened. */
+  /** No response within the time limit; a write may have happened. */
   | "timeout"
   /** We gave up ourselves: the process stops, or lost the Lease. */
   | "aborted"
-  /** The answer is not what the API promises. */
+  /** The response is not what the API promises. */
   | "malformed";
 
 /** Everything of `Observed` but the nodes. */
@@ -71,7 +71,7 @@ export interface MembersPort {
   /** @throws MembersError with the node's problem code */
   execute(cluster: KVCluster, action: StoreAction, view: StoreAccess): Promise<StoreResult>;
   /**
-   * Names of the members by the leader's own answer of now, confirmed by a majority of its voters
+   * Names of the members by the leader's own response of now, confirmed by a majority of its voters
    * and by a linearizable read: nobody outside it is a member. @throws MembersError when the store
    * cannot prove it
    */

@@ -60,7 +60,7 @@ test("what cannot be taken back is planned again on a fresh read", async () => {
   assert.ok(result.requeueAfterMs <= 1_000, "its outcome is looked at soon");
 });
 
-test("the answer of a pod counts for that pod only, not for its successor", async () => {
+test("the response of a pod counts for that pod only, not for its successor", async () => {
   const ports = new Ports();
   ports.freshPods = [podAt("2.2.2.2")];
   const seen: number[] = [];
@@ -128,7 +128,7 @@ test("a pod template is not applied without the configuration that it names", as
   assert.deepEqual(done, ["add member demo-1"]);
 });
 
-test("when the API server doesn't answer, nothing else is asked of it", async () => {
+test("when the API server doesn't respond, nothing else is asked of it", async () => {
   const ports = new Ports();
   ports.failing.set("apply Service", codeError("timeout"));
   const { done } = await run(ports, always(apply("Service"), apply("PodDisruptionBudget")));

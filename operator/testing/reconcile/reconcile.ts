@@ -75,9 +75,9 @@ export const podAt = (ip: string): ObservedPod => ({
   problem: null,
   image: "kv:1",
 });
-export const answered: NodeView = {
+export const responded: NodeView = {
   pod: "demo-0",
-  type: "answered",
+  type: "responded",
   phase: "serving",
   isReady: true,
   reasons: [],
@@ -101,7 +101,7 @@ export class Ports implements KubePort, MembersPort {
   failing: Map<string, Error> = new Map();
   members: ReadonlySet<string> = new Set(["demo-0"]);
   result: StoreResult = { type: "done" };
-  surveyed: readonly NodeView[] = [answered];
+  surveyed: readonly NodeView[] = [responded];
 
   async #call(name: string): Promise<void> {
     this.calls.push(name);

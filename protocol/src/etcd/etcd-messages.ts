@@ -20,11 +20,11 @@ import {
 
 export type { Message };
 
-/** With every answer. */
+/** With every response. */
 export const ResponseHeader = message({
   clusterId: uint64(1),
   memberId: uint64(2),
-  /** Of the store when it answered, whatever revision was read. */
+  /** Of the store when it responded, whatever revision was read. */
   revision: int64(3),
   raftTerm: uint64(4),
 });

@@ -77,8 +77,8 @@ export const ReflectionResponse = message({
 export type ReflectionResponse = MessageOf<typeof ReflectionResponse>;
 
 export interface Signature {
-  readonly codecs: readonly [request: object, answer: object];
-  readonly streams: "nothing" | "answers" | "both";
+  readonly codecs: readonly [request: object, response: object];
+  readonly streams: "nothing" | "responses" | "both";
 }
 
 const importsByPackage = {

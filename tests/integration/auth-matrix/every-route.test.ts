@@ -146,15 +146,15 @@ async function refusal(
   route: RegisteredRoute,
   token: string | null,
 ): Promise<string> {
-  const answer = await matrix.send(sampleOf(route).request, token);
-  const challenge = answer.headers["www-authenticate"];
-  if (answer.statusCode === 401 || answer.statusCode === 403) {
+  const response = await matrix.send(sampleOf(route).request, token);
+  const challenge = response.headers["www-authenticate"];
+  if (response.statusCode === 401 || response.statusCode === 403) {
     assert.match(String(challenge), /^Bearer realm="kvcluster"/);
   }
-  if (route.method === "HEAD") return String(answer.statusCode);
-  return answer.headers["content-type"] === "application/problem+json"
-    ? answer.json<{ code: string }>().code
-    : `${answer.statusCode} ${answer.body.slice(0, 80)}`;
+  if (route.method === "HEAD") return String(response.statusCode);
+  return response.headers["content-type"] === "application/problem+json"
+    ? response.json<{ code: string }>().code
+    : `${response.statusCode} ${response.body.slice(0, 80)}`;
 }
 
 /** HEAD has no body to name a code in. */
@@ -179,8 +179,8 @@ test("the routes without a token are exactly these, and answer one as well as no
   ]);
   for (const { url } of open) {
     for (const token of [null, "garbage"]) {
-      const answer = await matrix.send({ method: "GET", url }, token);
-      assert.equal(answer.statusCode, 200, url);
+      const response = await matrix.send({ method: "GET", url }, token);
+      assert.equal(response.statusCode, 200, url);
     }
   }
 });
@@ -207,7 +207,7 @@ for (const [name, makeToken, code] of badTokens) {
   });
 }
 
-test("what another member asks with is good for its answer and nothing else", async () => {
+test("what another member asks with is good for its response and nothing else", async () => {
   await using matrix = await makeMatrix();
   const token = matrix.mintQuestion();
   for (const route of matrix.routes.filter((one) => !isPublic(one))) {
@@ -288,17 +288,17 @@ for (const [name, makeToken] of goodTokens) {
       await using matrix = await makeMatrix();
       const { watches } = matrix.server.setup.service;
       const { verb, request } = sampleOf(route);
-      let isAnswered = false;
-      const answering = matrix.send(request, makeToken(verb)).finally(() => {
-        isAnswered = true;
+      let isResponded = false;
+      const responding = matrix.send(request, makeToken(verb)).finally(() => {
+        isResponded = true;
       });
-      while (!isAnswered && watches.count === 0) await setImmediate();
-      // The answer of a watch has no end of its own.
+      while (!isResponded && watches.count === 0) await setImmediate();
+      // The response of a watch has no end of its own.
       watches.close();
-      const answer = await answering;
-      const refused = answer.statusCode === 401 || answer.statusCode === 403;
-      assert.equal(refused, false, `${route.method} ${route.url}: ${answer.body}`);
-      assert.ok(answer.statusCode < 500, `${route.method} ${route.url}: ${answer.body}`);
+      const response = await responding;
+      const refused = response.statusCode === 401 || response.statusCode === 403;
+      assert.equal(refused, false, `${route.method} ${route.url}: ${response.body}`);
+      assert.ok(response.statusCode < 500, `${route.method} ${route.url}: ${response.body}`);
     }
   });
 }

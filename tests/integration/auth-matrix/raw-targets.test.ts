@@ -32,7 +32,7 @@ async function listen(): Promise<Listening> {
   return { matrix, send, [Symbol.asyncDispose]: () => matrix[Symbol.asyncDispose]() };
 }
 
-const statusOf = (answer: string): number => Number(/^HTTP\/1\.1 (\d{3})/.exec(answer)?.[1]);
+const statusOf = (response: string): number => Number(/^HTTP\/1\.1 (\d{3})/.exec(response)?.[1]);
 const bearer = (token: string): string => `authorization: Bearer ${token}`;
 
 async function putSecret({ matrix }: Listening, key: string): Promise<void> {
@@ -77,10 +77,10 @@ test("no spelling of a target reaches a value without a token", async () => {
   ];
   for (const target of targets) {
     for (const method of ["GET", "HEAD", "POST", "OPTIONS", "TRACE", "get", "BREW"]) {
-      const answer = await server.send(`${method} ${target} HTTP/1.1`);
-      const status = statusOf(answer);
-      assert.ok(status >= 400 && status < 500, `${method} ${target}: ${answer.slice(0, 60)}`);
-      assert.doesNotMatch(answer, /the secret/);
+      const response = await server.send(`${method} ${target} HTTP/1.1`);
+      const status = statusOf(response);
+      assert.ok(status >= 400 && status < 500, `${method} ${target}: ${response.slice(0, 60)}`);
+      assert.doesNotMatch(response, /the secret/);
     }
   }
   assert.equal(server.matrix.node.memory.barriers, 0);
@@ -99,12 +99,12 @@ test("dots in a key are bytes of it: they lead out of no prefix", async () => {
     "/v1/kv/app//../b/1",
     "/v1/kv/app/%5c..%5cb/1",
   ]) {
-    const answer = await server.send(`GET ${target} HTTP/1.1`, app);
-    assert.equal(statusOf(answer), 404, `${target}: a key of its own under app/`);
+    const response = await server.send(`GET ${target} HTTP/1.1`, app);
+    assert.equal(statusOf(response), 404, `${target}: a key of its own under app/`);
   }
   for (const target of ["/v1/kv/b/1", "/v1/kv/b/../app/1", "/v1/kv/./app/1", "/v1/kv//app/1"]) {
-    const answer = await server.send(`GET ${target} HTTP/1.1`, app);
-    assert.equal(statusOf(answer), 403, target);
+    const response = await server.send(`GET ${target} HTTP/1.1`, app);
+    assert.equal(statusOf(response), 403, target);
   }
   assert.equal(statusOf(await server.send("GET /v1/kv/app/1 HTTP/1.1", app)), 200);
 });
@@ -127,8 +127,8 @@ test("of two Authorization headers the first counts, and no proxy header does", 
     "x-original-url",
     "x-http-method-override",
   ]) {
-    const answer = await server.send(get, `${name}: ${token}`);
-    assert.ok([400, 401].includes(statusOf(answer)), `${name}: ${answer.slice(0, 60)}`);
+    const response = await server.send(get, `${name}: ${token}`);
+    assert.ok([400, 401].includes(statusOf(response)), `${name}: ${response.slice(0, 60)}`);
   }
 });
 
@@ -144,7 +144,7 @@ test("a token that does not fit the limits is refused before it costs anything",
 
 test("the body of a refused request is not read", async () => {
   await using server = await listen();
-  const answer = await server.send("PUT /v1/kv/a HTTP/1.1", "content-length: 1000000");
-  assert.equal(statusOf(answer), 401);
-  assert.match(answer, /connection: close/i);
+  const response = await server.send("PUT /v1/kv/a HTTP/1.1", "content-length: 1000000");
+  assert.equal(statusOf(response), 401);
+  assert.match(response, /connection: close/i);
 });

@@ -7,7 +7,7 @@ import { test } from "node:test";
 import { everything, type Matrix, makeMatrix, tokenFor } from "./matrix.test-kit.ts";
 import { sampleOf } from "./samples.test-kit.ts";
 
-/** Conditions that don't hold for the sample key `app/a` at revision 1, and the answer to each. */
+/** Conditions that don't hold for the sample key `app/a` at revision 1, and the response to each. */
 const honored: Readonly<Record<string, Readonly<Record<string, number>>>> = {
   "GET /v1/kv/{key}": { "if-match": 412, "if-none-match": 304 },
   "HEAD /v1/kv/{key}": { "if-match": 412, "if-none-match": 304 },
@@ -26,8 +26,8 @@ const headers: Readonly<Record<string, string>> = {
 
 async function write(matrix: Matrix): Promise<void> {
   const request = { method: "PUT", url: "/v1/kv/app/a", payload: "before" } as const;
-  const answer = await matrix.send(request, tokenFor(everything));
-  assert.equal(answer.statusCode, 201);
+  const response = await matrix.send(request, tokenFor(everything));
+  assert.equal(response.statusCode, 201);
 }
 
 test("every route honors a condition or rejects it, and changes nothing", async () => {
@@ -40,11 +40,11 @@ test("every route honors a condition or rejects it, and changes nothing", async 
     for (const [header, value] of Object.entries(headers)) {
       const { request } = sampleOf(route);
       const conditional = { ...request, headers: { ...request.headers, [header]: value } };
-      const answer = await matrix.send(conditional, tokenFor(everything));
+      const response = await matrix.send(conditional, tokenFor(everything));
       const expected = honored[name]?.[header] ?? 400;
-      assert.equal(answer.statusCode, expected, `${name} with ${header}: ${answer.body}`);
+      assert.equal(response.statusCode, expected, `${name} with ${header}: ${response.body}`);
       if (expected !== 400 || route.method === "HEAD") continue;
-      const { code, detail } = answer.json<{ code: string; detail: string }>();
+      const { code, detail } = response.json<{ code: string; detail: string }>();
       const isRefused = code === "UNSUPPORTED_HEADER" || code === "INVALID_HEADER";
       const isNamed = isRefused && detail.toLowerCase().includes(header);
       assert.ok(isNamed || name === "DELETE /v1/kv/{key}", `${name}, ${header}: ${detail}`);
@@ -62,8 +62,8 @@ test("a route that changes something and takes no body rejects one", async () =>
   for (const route of matrix.routes.filter(({ method }) => method !== "GET" && method !== "HEAD")) {
     const { request } = sampleOf(route);
     if (request.payload !== undefined) continue;
-    const answer = await matrix.send({ ...request, payload: "{}" }, tokenFor(everything));
-    assert.equal(answer.json<{ code: string }>().code, "INVALID_BODY", route.url);
+    const response = await matrix.send({ ...request, payload: "{}" }, tokenFor(everything));
+    assert.equal(response.json<{ code: string }>().code, "INVALID_BODY", route.url);
   }
   assert.equal(matrix.node.memory.proposals, 1);
   assert.equal(matrix.node.phaseNow, "serving");

@@ -19,14 +19,14 @@ async function seed(matrix: Matrix): Promise<void> {
 const range = (start: string, end: string): string =>
   `start=${encodeURIComponent(start)}&end=${encodeURIComponent(end)}`;
 
-const keysOf = (answer: LightMyRequestResponse): (string | undefined)[] => {
-  assert.equal(answer.statusCode, 200, answer.body);
-  return answer.json<ListPage>().items.map((item) => item.key);
+const keysOf = (response: LightMyRequestResponse): (string | undefined)[] => {
+  assert.equal(response.statusCode, 200, response.body);
+  return response.json<ListPage>().items.map((item) => item.key);
 };
 
-const assertForbidden = (answer: LightMyRequestResponse, what: string): void => {
-  assert.equal(answer.statusCode, 403, `${what}: ${answer.body}`);
-  assert.equal(answer.json<{ code: string }>().code, "FORBIDDEN", what);
+const assertForbidden = (response: LightMyRequestResponse, what: string): void => {
+  assert.equal(response.statusCode, 403, `${what}: ${response.body}`);
+  assert.equal(response.json<{ code: string }>().code, "FORBIDDEN", what);
 };
 
 function batchOf(operations: readonly BatchOperation[]) {
@@ -54,8 +54,8 @@ test("a batch with one operation outside is refused whole, wherever it stands", 
   for (const operation of outside) {
     for (const at of [0, 1, 2]) {
       const operations = [inside(1), inside(2)].toSpliced(at, 0, operation);
-      const answer = await matrix.send(batchOf(operations), tokenFor([app]));
-      assertForbidden(answer, JSON.stringify(operations));
+      const response = await matrix.send(batchOf(operations), tokenFor([app]));
+      assertForbidden(response, JSON.stringify(operations));
     }
   }
   assert.equal(matrix.node.memory.proposals, proposals, "nothing was proposed");
@@ -78,8 +78,8 @@ test("a batch may span prefixes when each of its keys is granted", async () => {
 
 test("an empty batch is no way in", async () => {
   await using matrix = await makeMatrix();
-  const answer = await matrix.send(batchOf([]), tokenFor([]));
-  assert.ok(answer.statusCode === 403 || answer.statusCode === 400, answer.body);
+  const response = await matrix.send(batchOf([]), tokenFor([]));
+  assert.ok(response.statusCode === 403 || response.statusCode === 400, response.body);
 });
 
 test("a range that starts inside and ends outside is refused, to list and to delete", async () => {
@@ -108,10 +108,10 @@ test("a range that starts inside and ends outside is refused, to list and to del
       assertForbidden(tree, `the tree of ${query}`);
     }
     for (const method of ["GET", "DELETE"] as const) {
-      const answer = await matrix.send({ method, url: `/v1/kv?${query}` }, token);
-      if (method === "DELETE" && open.includes(query)) assert.equal(answer.statusCode, 400, query);
-      else assertForbidden(answer, `${method} ${query}`);
-      assert.doesNotMatch(answer.body, /secret of/);
+      const response = await matrix.send({ method, url: `/v1/kv?${query}` }, token);
+      if (method === "DELETE" && open.includes(query)) assert.equal(response.statusCode, 400, query);
+      else assertForbidden(response, `${method} ${query}`);
+      assert.doesNotMatch(response.body, /secret of/);
     }
   }
   const all = await matrix.send({ method: "DELETE", url: "/v1/kv?all=true" }, token);
@@ -156,13 +156,13 @@ test("pages are authorised one by one: a right taken away ends the list", async 
   assertForbidden(second, "the second page");
 });
 
-test("an answer of 403 is the same whether the key exists or not", async () => {
+test("a response of 403 is the same whether the key exists or not", async () => {
   await using matrix = await makeMatrix();
   await seed(matrix);
-  const answers = await Promise.all(
+  const responses = await Promise.all(
     ["/v1/kv/b%2F1", "/v1/kv/b%2F9"].map((url) => matrix.send({ url }, tokenFor([app]))),
   );
-  const plain = answers.map(({ body, statusCode, headers }) => ({
+  const plain = responses.map(({ body, statusCode, headers }) => ({
     statusCode,
     body: body.replace(/b\/[19]/, "b/?").replace(/"requestId":"[^"]*"/, ""),
     revision: headers["x-kv-revision"],

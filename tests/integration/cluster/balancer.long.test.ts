@@ -1,4 +1,4 @@
-/** The balancer in front of nodes that die: it goes on answering, no acknowledged write is lost. */
+/** The balancer in front of nodes that die: it goes on responding, no acknowledged write is lost. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { mintToken, readSecret } from "@kvcluster/client";
@@ -9,7 +9,7 @@ import { hashesAgree } from "../harness/verify.test-kit.ts";
 import { OrdinaryClient, viaAgent } from "../ordinary-clients/ordinary-client.test-kit.ts";
 
 test(
-  "the balancer goes on answering while nodes die",
+  "the balancer goes on responding while nodes die",
   DEADLINE,
   onCluster(async (cluster, t) => {
     await cluster.client().set("kept", "value");

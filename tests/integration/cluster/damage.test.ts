@@ -63,16 +63,16 @@ function usedBytes(bytes: Buffer): number {
 
 /** Reads all keys of the node again and again until it is corrupt. @returns answered reads */
 async function readUntilCorrupt(cluster: TestCluster, node: TestNode): Promise<number> {
-  let answered = 0;
+  let responded = 0;
   await eventually(`${node.name} is corrupt`, async () => {
     const { phase } = await cluster.at(node).readiness({ timeoutMs: 1_000 });
     if (phase === "corrupt") return true;
     const options = { prefix: "load/", consistency: "stale" } as const;
     for await (const entry of cluster.at(node).list(options)) assert.ok(entry.value.length > 0);
-    answered += 1;
+    responded += 1;
     return false;
   });
-  return answered;
+  return responded;
 }
 
 /**
@@ -127,8 +127,8 @@ test(
     assert.ok(tables.length > 0, "no table file");
     for (const table of tables) damage(table, 0.3);
     node.start();
-    const answered = await readUntilCorrupt(cluster, node);
-    assert.equal(answered, 0, "a damaged table was read as if it were whole");
+    const responded = await readUntilCorrupt(cluster, node);
+    assert.equal(responded, 0, "a damaged table was read as if it were whole");
     await isCorrupt(cluster, node, ".sst");
     t.diagnostic(await verify(cluster, load));
   }),

@@ -10,7 +10,7 @@ import { eventually } from "../harness/polling.test-kit.ts";
 
 const onShared = shareCluster();
 
-/** Looks before each attempt: a removal may have succeeded though its answer was lost. */
+/** Looks before each attempt: a removal may have succeeded though its response was lost. */
 async function removeMember(cluster: TestCluster, node: TestNode): Promise<void> {
   const client = cluster.client(cluster.others(node));
   await eventually(`${node.name} is no member`, async () => {
@@ -31,7 +31,7 @@ async function knowsThatItIsRemoved(cluster: TestCluster, node: TestNode): Promi
   await assert.rejects(cluster.at(node).get("removed/put"), { code: "REMOVED" });
 }
 
-/** A member as the answer to its admission listed it. */
+/** A member as the response to its admission listed it. */
 const toJoinMember = ({ matchIndex, healthy, ...member }: ClusterMember): MemberInfo => member;
 
 const drop = async (cluster: TestCluster, node: TestNode): Promise<void> => {
@@ -84,7 +84,7 @@ test(
     await lost.kill();
     rmSync(lost.dataFolder, { recursive: true });
     lost.start();
-    assert.equal((await cluster.answers(lost)).phase, "blank");
+    assert.equal((await cluster.responses(lost)).phase, "blank");
     await assert.rejects(cluster.at(lost).get("load/0/p0"), { code: "NOT_BOOTSTRAPPED" });
     await assert.rejects(cluster.at(lost).set("blank/put", "x"), { code: "NOT_BOOTSTRAPPED" });
     const { node } = await cluster.at(await cluster.leader(others)).cluster();
@@ -113,7 +113,7 @@ test(
     await lost.kill();
     rmSync(lost.dataFolder, { recursive: true });
     lost.start();
-    await cluster.answers(lost);
+    await cluster.responses(lost);
     await assert.rejects(cluster.at(lost).admin.join(request), { code: "STALE_ADMISSION" });
     assert.equal((await cluster.at(lost).readiness()).phase, "blank");
   }),

@@ -32,8 +32,8 @@ interface Call {
   readonly body?: Uint8Array | string;
 }
 
-/** The answer's status when its headers are there; the body waits until `read` is called. */
-interface Answered {
+/** The response's status when its headers are there; the body waits until `read` is called. */
+interface Responded {
   readonly status: number;
   read(): Promise<void>;
 }
@@ -49,7 +49,7 @@ class Caller {
     this.#token = mintToken({ secret: Buffer.from(secret), ...about });
   }
 
-  call(node: TestNode, { method, path, body }: Call): Promise<Answered> {
+  call(node: TestNode, { method, path, body }: Call): Promise<Responded> {
     return new Promise((resolve, reject) => {
       const fields = {
         authorization: `Bearer ${this.#token}`,
@@ -71,12 +71,12 @@ class Caller {
     });
   }
 
-  /** Sends all at once and reads nothing before every answer has begun or was rejected. */
+  /** Sends all at once and reads nothing before every response has begun or was rejected. */
   async burst(node: TestNode, calls: readonly Call[]): Promise<ReadonlyMap<number, number>> {
     const counts = new Map<number, number>();
-    const answers = await Promise.all(calls.map((call) => this.call(node, call)));
-    for (const { status } of answers) counts.set(status, (counts.get(status) ?? 0) + 1);
-    await Promise.all(answers.map(({ read }) => read()));
+    const responses = await Promise.all(calls.map((call) => this.call(node, call)));
+    for (const { status } of responses) counts.set(status, (counts.get(status) ?? 0) + 1);
+    await Promise.all(responses.map(({ read }) => read()));
     return counts;
   }
 
@@ -116,7 +116,7 @@ const smallValues = (n: number): Call => {
   return batch(repeat(125, (at) => ({ type: "put", key: `small/${n}/${at}`, value })));
 };
 
-/** Sends calls at once and checks their answers and every node's memory. */
+/** Sends calls at once and checks their responses and every node's memory. */
 type Check = (what: string, on: TestNode, calls: readonly Call[]) => Promise<void>;
 
 const writeLargest = async (check: Check, leader: TestNode, follower: TestNode): Promise<void> => {

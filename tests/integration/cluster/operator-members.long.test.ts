@@ -15,7 +15,7 @@ import { DEADLINE, TestCluster } from "../harness/cluster.test-kit.ts";
 import type { TestNode } from "../harness/node.test-kit.ts";
 import { eventually } from "../harness/polling.test-kit.ts";
 
-type Answered = Extract<NodeView, { readonly type: "answered" }>;
+type Responded = Extract<NodeView, { readonly type: "responded" }>;
 
 const podOf = ({ name }: TestNode, ordinal: number): ObservedPod => ({
   name,
@@ -71,9 +71,9 @@ class Operator implements AsyncDisposable {
     return view;
   }
 
-  async answered(name: string): Promise<Answered> {
+  async responded(name: string): Promise<Responded> {
     const view = await this.look(name);
-    assert.ok(view.type === "answered", JSON.stringify(view));
+    assert.ok(view.type === "responded", JSON.stringify(view));
     return view;
   }
 
@@ -90,7 +90,7 @@ class Operator implements AsyncDisposable {
       const { nodes } = await this.access();
       return nodes.every(
         (view) =>
-          view.type === "answered" &&
+          view.type === "responded" &&
           view.isReady &&
           view.status?.members.length === count &&
           view.status.members.every(({ role }) => role === "voter"),
@@ -101,7 +101,7 @@ class Operator implements AsyncDisposable {
   /** Bootstrapped and joined by the operator's own actions. */
   async form(count: number): Promise<void> {
     while (this.cluster.nodes.length < count) await this.cluster.addProcess();
-    for (const node of this.cluster.nodes) await this.cluster.answers(node);
+    for (const node of this.cluster.nodes) await this.cluster.responses(node);
     const [first, ...others] = this.cluster.nodes;
     const access = await this.access();
     const bootstrap = { type: "bootstrap", pod: first?.name ?? "" } as const;
@@ -129,15 +129,15 @@ test(
   async () => {
     await using operator = new Operator();
     await operator.cluster.addProcess();
-    await operator.cluster.answers(operator.cluster.node("node-1"));
-    const blank = await operator.answered("node-1");
+    await operator.cluster.responses(operator.cluster.node("node-1"));
+    const blank = await operator.responded("node-1");
     assert.deepEqual([blank.phase, blank.isReady, blank.status], ["blank", false, null]);
     await operator.form(3);
 
     const { nodes } = await operator.access();
     assert.equal(nodes.length, 3);
     for (const view of nodes) {
-      assert.ok(view.type === "answered");
+      assert.ok(view.type === "responded");
       assert.equal(view.phase, "serving");
       assert.equal(view.status?.clusterId, operator.resource.status?.clusterId);
       assert.match(view.version ?? "", /^\d+\.\d+\.\d+/);
@@ -154,7 +154,7 @@ test("an admitted node that did not join does when the action is repeated", DEAD
   await using operator = new Operator();
   await operator.form(1);
   const newcomer = await operator.cluster.addProcess();
-  await operator.cluster.answers(newcomer);
+  await operator.cluster.responses(newcomer);
   const { name, peerAddress, clientAddress } = newcomer;
   const { incarnation, featureVersionSupported } = await operator.cluster.at(newcomer).status();
   const first = operator.cluster.at(operator.cluster.node("node-1"));
@@ -178,7 +178,7 @@ test("leadership is handed over, a member removed, and it is none by proof", DEA
   await operator.do({ type: "transferLeadership", to: other.name, why: "test" });
   assert.equal((await operator.cluster.leader()).name, other.name);
 
-  const view = await operator.answered(other.name);
+  const view = await operator.responded(other.name);
   const id = view.status?.members.find(({ name }) => name === third.name)?.id ?? 0;
   const removal = {
     type: "removeMember",
@@ -189,7 +189,7 @@ test("leadership is handed over, a member removed, and it is none by proof", DEA
   } as const;
   assert.ok((await operator.confirm()).includes(third.name));
   await operator.do({ type: "drainNode", pod: third.name, why: "test" });
-  const { phase, isReady } = await operator.answered(third.name);
+  const { phase, isReady } = await operator.responded(third.name);
   assert.deepEqual([phase, isReady], ["draining", false]);
   assert.equal(await operator.cluster.at(third).get("none"), null, "it serves until it is removed");
   await operator.do(removal);
@@ -197,7 +197,7 @@ test("leadership is handed over, a member removed, and it is none by proof", DEA
     (await operator.confirm()).every((name) => name !== third.name),
   );
   await eventually("the node knows that it is none", async () => {
-    const removed = await operator.answered(third.name);
+    const removed = await operator.responded(third.name);
     return removed.phase === "removed" && !removed.isReady;
   });
   await operator.do(removal);
@@ -206,7 +206,7 @@ test("leadership is handed over, a member removed, and it is none by proof", DEA
 test("a member's addresses are changed to those of its pod", DEADLINE, async () => {
   await using operator = new Operator();
   await operator.form(1);
-  const view = await operator.answered("node-1");
+  const view = await operator.responded("node-1");
   const id = view.status?.node.id ?? 0;
   const port = operator.cluster.node("node-1").peerAddress.split(":")[1];
   const moved = new StoreMembers({
@@ -222,7 +222,7 @@ test("a member's addresses are changed to those of its pod", DEADLINE, async () 
     await operator.access(),
   );
   await moved.close();
-  const after = await operator.answered("node-1");
+  const after = await operator.responded("node-1");
   assert.equal(after.status?.members[0]?.clientAddress, "http://elsewhere:5000");
 });
 
@@ -246,7 +246,7 @@ test("silent, foreign and untrusting nodes are told apart", DEADLINE, async () =
 
   const ours = operator.secret;
   operator.secret = randomBytes(32);
-  const untrusted = await operator.answered("node-1");
+  const untrusted = await operator.responded("node-1");
   assert.deepEqual([untrusted.isReady, untrusted.status, untrusted.version], [true, null, null]);
   assert.deepEqual(untrusted.reasons, ["GET /v1/cluster: TOKEN_INVALID"]);
   operator.secret = ours;

@@ -1,4 +1,4 @@
-/** A leader that stands still and comes back: it must not answer from the past. */
+/** A leader that stands still and comes back: it must not respond from the past. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { DEADLINE, shareCluster } from "../harness/cluster.test-kit.ts";

@@ -124,7 +124,7 @@ test(
   DEADLINE,
   onSingleNode(async (cluster) => {
     const node = await cluster.addProcess();
-    await cluster.answers(node);
+    await cluster.responses(node);
     const configFile = configOf(cluster, node);
     const expects = async (words: RegExp): Promise<HookRun> => {
       const run = await runHook(configFile);

@@ -159,14 +159,14 @@ test(
     const first = windowOf();
     const statuses: number[] = [];
     for (let i = 0; i < 12; i += 1) {
-      const answers = ports.map(async (port) => {
-        const answer = await request(`http://127.0.0.1:${port}/`, {
+      const responses = ports.map(async (port) => {
+        const response = await request(`http://127.0.0.1:${port}/`, {
           headers: { "x-user": "anna" },
         });
-        await answer.body.dump();
-        return answer.statusCode;
+        await response.body.dump();
+        return response.statusCode;
       });
-      statuses.push(...(await Promise.all(answers)));
+      statuses.push(...(await Promise.all(responses)));
     }
     const allowed = statuses.filter((status) => status === 200).length;
     assert.ok(allowed >= 10 && allowed <= 10 * (windowOf() - first + 1), `allowed ${allowed}`);

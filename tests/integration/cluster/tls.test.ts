@@ -35,9 +35,9 @@ const timeoutMs = 60_000;
 
 async function post(url: string, token: string): Promise<number | undefined> {
   const sent = request(url, { method: "POST", ca, headers: { authorization: `Bearer ${token}` } });
-  const [answer] = await once(sent.end(), "response");
-  answer.resume();
-  return answer.statusCode;
+  const [response] = await once(sent.end(), "response");
+  response.resume();
+  return response.statusCode;
 }
 
 test(

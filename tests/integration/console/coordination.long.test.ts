@@ -13,7 +13,7 @@ import {
 
 const scenario = shareCluster();
 
-/** The page handles this answer, but the browser reports every 404. */
+/** The page handles this response, but the browser reports every 404. */
 const endedLease = /status of 404 .*\/v1\/leases\/\d+/;
 
 test(

@@ -267,7 +267,7 @@ test(
     await page.getByRole("button", { name: "Import…" }).click();
     await page.getByLabel("File").setInputFiles({ name: "a", mimeType: "text/plain", buffer });
     await page.getByText("Keys that the file deletes: 1.").waitFor();
-    // As on a busy machine, where the answer comes before the event.
+    // As on a busy machine, where the response comes before the event.
     await page.evaluate('addEventListener("close", (event) => event.stopPropagation(), true)');
     let requests = 0;
     await page.route("**/v1/batch", async (route) => {
@@ -275,10 +275,10 @@ test(
       await page.getByRole("button", { name: "Cancel" }).click();
       await route.continue();
     });
-    const answered = page.waitForResponse("**/v1/batch");
+    const responded = page.waitForResponse("**/v1/batch");
     await page.getByRole("button", { name: "Import 301 keys" }).click();
-    await (await answered).finished();
-    // The page has the answer, and would have sent the next request by now.
+    await (await responded).finished();
+    // The page has the response, and would have sent the next request by now.
     await page.getByRole("link", { name: "0", exact: true }).waitFor();
     assert.equal(requests, 1);
     await client.deleteRange({ prefix: "copy/" });

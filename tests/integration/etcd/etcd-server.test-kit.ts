@@ -45,6 +45,6 @@ export async function startEtcd(t: { after(stop: () => Promise<void>): void }): 
     const env = { PATH: process.env["PATH"], ETCDCTL_ENDPOINTS: url };
     return (await run("etcdctl", args, { env, maxBuffer: 2 ** 28 })).stdout.trim();
   };
-  await eventually("etcd answers", () => ctl("endpoint", "health"));
+  await eventually("etcd responds", () => ctl("endpoint", "health"));
   return { url, ctl };
 }

@@ -12,7 +12,7 @@ import { basename, join } from "node:path";
 import { after, type TestContext } from "node:test";
 import { promisify } from "node:util";
 import { KVStoreClient, type KVStoreClientOptions } from "@kvcluster/client";
-import type { AddMemberAnswer, KvClaim, Readiness } from "@kvcluster/protocol";
+import type { AddMemberResponse, KvClaim, Readiness } from "@kvcluster/protocol";
 import { programOf } from "../../program.test-kit.ts";
 import { type Host, type Secrets, type Settings, TestNode } from "./node.test-kit.ts";
 import { PeerCertificates } from "./peer-certificates.test-kit.ts";
@@ -84,7 +84,7 @@ export class TestCluster {
     while (this.nodes.length < count) await this.addProcess();
     const [first, ...others] = this.nodes;
     assert.ok(first !== undefined);
-    await this.answers(first);
+    await this.responses(first);
     await this.at(first).admin.bootstrap({ timeoutMs: WAIT_MS });
     if (this.#options.isRestored) await this.#restore(first);
     for (const node of others) await this.admit(node);
@@ -153,11 +153,11 @@ export class TestCluster {
 
   /** Makes a blank node a learner; it becomes a voter by itself. @returns its id */
   async admit(node: TestNode): Promise<number> {
-    await this.answers(node);
+    await this.responses(node);
     const { name, peerAddress, clientAddress } = node;
     const { incarnation, featureVersionSupported } = await this.at(node).status();
     const body = { incarnation, featureVersionSupported, name, peerAddress, clientAddress };
-    const added = await this.change<AddMemberAnswer>(`add ${name}`, (admin) =>
+    const added = await this.change<AddMemberResponse>(`add ${name}`, (admin) =>
       admin.addMember(body),
     );
     const { clusterId, nodeId, members } = added;
@@ -192,7 +192,7 @@ export class TestCluster {
     return true;
   }
 
-  async answers(node: TestNode): Promise<Readiness> {
+  async responses(node: TestNode): Promise<Readiness> {
     return await eventually(`${node.name} answers`, async () => {
       const readiness = await this.at(node).readiness({ timeoutMs: 1_000 });
       return readiness.phase === "starting" ? null : readiness;

@@ -111,13 +111,13 @@ export async function signInAt(start: string, name: string): Promise<string> {
     const cookie = [...cookies].map((pair) => pair.join("=")).join("; ");
     const method = body === null ? "GET" : "POST";
     const request: RequestInit = { method, body, headers: { cookie }, redirect: "manual" };
-    const answer: Response = await fetch(url, request);
-    for (const set of answer.headers.getSetCookie()) {
+    const response: Response = await fetch(url, request);
+    for (const set of response.headers.getSetCookie()) {
       const [, key = "", value = ""] = /^([^=]+)=([^;]*)/.exec(set) ?? [];
       cookies.set(key, value);
     }
-    const page: string = await answer.text();
-    const location: string | null = answer.headers.get("location");
+    const page: string = await response.text();
+    const location: string | null = response.headers.get("location");
     const [, action] = /<form[^>]*action="([^"]*)"/.exec(page) ?? [];
     if (location === null && action === undefined) return page;
     body = location === null ? fieldsOf(page) : null;

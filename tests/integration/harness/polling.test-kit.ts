@@ -15,7 +15,7 @@ export const pause = (ms: number): Promise<void> =>
   new Promise((resolve) => setTimeout(resolve, ms));
 
 /**
- * Asks until the answer is neither null nor false. What the check throws counts as "not yet" and is
+ * Asks until the response is neither null nor false. What the check throws counts as "not yet" and is
  * told when time is up.
  */
 export async function eventually<T>(

@@ -21,8 +21,8 @@ export function attributeAcknowledged(
   const authors = new Map<Operation, number>();
   for (const operation of operations) {
     const { request, outcome } = operation;
-    if (outcome.type !== "ok" || outcome.answer.type !== "written" || !isWrite(request)) continue;
-    const { revision } = outcome.answer;
+    if (outcome.type !== "ok" || outcome.response.type !== "written" || !isWrite(request)) continue;
+    const { revision } = outcome.response;
     const other = byRevision.get(revision);
     if (other !== undefined) {
       const both = `${describeOperation(other)}\n  ${describeOperation(operation)}`;
@@ -42,8 +42,8 @@ function findEffectFaults(
   request: WriteRequest,
 ): readonly Violation[] {
   const { outcome } = operation;
-  if (outcome.type !== "ok" || outcome.answer.type !== "written") return [];
-  const { revision, created, puts, deletes } = outcome.answer;
+  if (outcome.type !== "ok" || outcome.response.type !== "written") return [];
+  const { revision, created, puts, deletes } = outcome.response;
   const told = describeOperation(operation);
   const effect = timeline.effectOf(request, revision - 1);
   if (effect === null) {

@@ -4,7 +4,7 @@
  */
 import { isDeepStrictEqual } from "node:util";
 import { ModelStore } from "./model-store.test-kit.ts";
-import type { Answer, History, Operation } from "./operation.test-kit.ts";
+import type { Response, History, Operation } from "./operation.test-kit.ts";
 
 interface Search {
   readonly store: ModelStore;
@@ -30,7 +30,7 @@ function search(history: History, { store, rest }: Search): boolean {
     const applied = store.apply(operation.request);
     if (applied === null) return false;
     const { outcome } = operation;
-    if (outcome.type === "ok" && !agrees(outcome.answer, applied.answer)) return false;
+    if (outcome.type === "ok" && !agrees(outcome.response, applied.response)) return false;
     if (applied.changes.length > 0) {
       const written = history.revisions[store.revision]?.changes ?? [];
       if (!isDeepStrictEqual(sorted(written), sorted(applied.changes))) return false;
@@ -44,7 +44,7 @@ const sorted = <T extends { readonly key: string }>(changes: readonly T[]): read
   changes.toSorted((a, b) => (a.key < b.key ? -1 : 1));
 
 /** What was not told cannot disagree. */
-function agrees(told: Answer, right: Answer): boolean {
+function agrees(told: Response, right: Response): boolean {
   if (told.type !== right.type) return false;
   return Object.entries(told).every(([name, value]) => {
     const wanted: unknown = Object.entries(right).find(([other]) => other === name)?.[1];

@@ -36,7 +36,7 @@ const first = recordOf(twoWrites, 1, "a");
 const second = recordOf(twoWrites, 2, "a");
 const bothWrites = [during([1, 2], a1, written(1)), during([3, 4], a2, written(2))] as const;
 
-test("a stale read is found, with and without the store's revision in the answer", () => {
+test("a stale read is found, with and without the store's revision in the response", () => {
   for (const revision of [1, null]) {
     const read = (calledAt: number): History =>
       history(twoWrites, ...bothWrites, during([calledAt, 6], get("a"), found(revision, first)));
@@ -218,7 +218,7 @@ test("unknown deletions are told apart by where they could have been", () => {
   assertWrong(history(account, ...writes, ofPrefix, ofPrefix), "nothing happens unasked");
 });
 
-test("an answer that is as old as a call is concurrent with it", () => {
+test("a response that is as old as a call is concurrent with it", () => {
   const late = [during([1, 3], a2, written(2)), during([3, 4], a1, written(1))];
   assertRight(history(twoWrites, ...late));
 });
@@ -247,8 +247,8 @@ test("a wrong version, create revision or count is found", () => {
     })),
   }));
   assertWrong(history(account, ...bothWrites), "records count their changes");
-  const answer = { type: "written", revision: 2, created: true } as const;
-  const created = history(twoWrites, bothWrites[0], during([3, 4], a2, ok(answer)));
+  const response = { type: "written", revision: 2, created: true } as const;
+  const created = history(twoWrites, bothWrites[0], during([3, 4], a2, ok(response)));
   assertWrong(created, "a write does what was asked");
 });
 

@@ -1,13 +1,13 @@
 /**
  * Is a history linearizable, with the store's revisions as the order of its writes? Exact for that
  * order, in O(n log n): every write has its place, its revision, and a read may stand anywhere
- * between the revisions at which its answer was right. Reads take the earliest place that what
+ * between the revisions at which its response was right. Reads take the earliest place that what
  * returned before them leaves; if that does not work, nothing does, for a later place of one
  * operation only pushes the others on. Pure: no clock, no I/O.
  */
 import { type Authors, attributeAcknowledged } from "./authors.test-kit.ts";
 import {
-  type Answer,
+  type Response,
   describeOperation,
   type History,
   isWrite,
@@ -56,8 +56,8 @@ interface Placing {
 function placeAll(placing: Placing, faults: Violation[]): ReadonlyMap<Operation, number> {
   const { timeline, operations, acknowledged } = placing;
   const byCall = operations.toSorted((a, b) => a.calledAt - b.calledAt);
-  const answered = operations.filter(({ outcome }) => outcome.type === "ok");
-  const byReturn = answered.toSorted((a, b) => a.returnedAt - b.returnedAt);
+  const responded = operations.filter(({ outcome }) => outcome.type === "ok");
+  const byReturn = responded.toSorted((a, b) => a.returnedAt - b.returnedAt);
   const places = new Map<Operation, number>();
   const floors = new Map<Operation, number>();
   let floor = timeline.baseRevision;
@@ -75,7 +75,7 @@ function placeAll(placing: Placing, faults: Violation[]): ReadonlyMap<Operation,
       revision === undefined
         ? placeRead(timeline, {
             request: operation.request,
-            answer: operation.outcome.answer,
+            response: operation.outcome.response,
             floor,
           })
         : placeWrite(revision, floor);
@@ -100,14 +100,14 @@ function placeWrite(revision: number, floor: number): Place {
 
 interface Reading {
   readonly request: Request;
-  readonly answer: Answer;
+  readonly response: Response;
   readonly floor: number;
 }
 
-/** An answer that shows a state and changed nothing. */
+/** A response that shows a state and changed nothing. */
 function placeRead(timeline: Timeline, reading: Reading): Place {
-  const { answer, floor } = reading;
-  const told = "revision" in answer ? answer.revision : null;
+  const { response, floor } = reading;
+  const told = "revision" in response ? response.revision : null;
   const at = isWrite(reading.request) ? null : reading.request.at;
   const stay = (rule: Violation["rule"], message: string): Place => ({
     revision: floor,
@@ -137,22 +137,22 @@ function findPastFault(
   reading: Reading,
   at: number,
 ): readonly [Violation["rule"], string] | null {
-  const { answer } = reading;
+  const { response } = reading;
   if (at > timeline.lastRevision) {
     return ["reads show one revision", `revision ${at} was never written`];
   }
-  if (answer.type === "page" && answer.revision !== at) {
+  if (response.type === "page" && response.revision !== at) {
     return ["reads show one revision", `it was asked for revision ${at}`];
   }
   if (isRightAt(timeline, reading, at)) return null;
   return ["reads show one revision", `that is not the state of revision ${at}`];
 }
 
-/** Would the store at this revision have answered so? */
+/** Would the store at this revision have responded so? */
 function isRightAt(timeline: Timeline, reading: Reading, revision: number): boolean {
-  const { request, answer } = reading;
+  const { request, response } = reading;
   if (revision < timeline.baseRevision || revision > timeline.lastRevision) return false;
-  switch (answer.type) {
+  switch (response.type) {
     case "written":
       return false;
     case "nothing":
@@ -160,25 +160,25 @@ function isRightAt(timeline: Timeline, reading: Reading, revision: number): bool
     case "conditionFailed": {
       if (request.type !== "put" && request.type !== "delete") return false;
       const record = timeline.recordAt(request.key, revision);
-      const isSeen = (record?.modRevision ?? 0) === answer.modRevision;
+      const isSeen = (record?.modRevision ?? 0) === response.modRevision;
       return isSeen && !isMet(request.condition, record);
     }
     case "record":
       return (
         request.type === "get" &&
-        isSameRecord(answer.record, timeline.recordAt(request.key, revision))
+        isSameRecord(response.record, timeline.recordAt(request.key, revision))
       );
     case "page": {
       if (request.type !== "list") return false;
       const wanted = timeline.recordsAt(request.prefix, revision);
       const isSame = (record: (typeof wanted)[number], i: number): boolean =>
-        record.key === answer.records[i]?.key && isSameRecord(record, answer.records[i] ?? null);
-      return wanted.length === answer.records.length && wanted.every(isSame);
+        record.key === response.records[i]?.key && isSameRecord(record, response.records[i] ?? null);
+      return wanted.length === response.records.length && wanted.every(isSame);
     }
   }
 }
 
-/** The first revision from the floor on at which the answer about one key was right. */
+/** The first revision from the floor on at which the response about one key was right. */
 function firstRightFrom(timeline: Timeline, reading: Reading): number | null {
   const { request, floor } = reading;
   if (!("key" in request)) {

@@ -163,7 +163,7 @@ async function replaced(scene: Scene, choose: (scene: Scene) => Promise<TestNode
   await node.kill();
   rmSync(node.dataFolder, { recursive: true });
   node.start();
-  await cluster.answers(node);
+  await cluster.responses(node);
   await cluster.admit(node);
   await cluster.isComplete();
 }

@@ -34,8 +34,8 @@ export function findLostWrites(
   const unknown = writes.filter(({ outcome }) => outcome.type === "unknown");
   const acknowledged = writes
     .flatMap(({ request, outcome }) =>
-      outcome.type === "ok" && outcome.answer.type === "written"
-        ? [{ request, revision: outcome.answer.revision }]
+      outcome.type === "ok" && outcome.response.type === "written"
+        ? [{ request, revision: outcome.response.revision }]
         : [],
     )
     .sort((a, b) => a.revision - b.revision);

@@ -15,7 +15,7 @@ function operation(request: Request, revision?: number): Operation {
   const outcome: Operation["outcome"] =
     revision === undefined
       ? { type: "unknown" }
-      : { type: "ok", answer: { type: "written", revision } };
+      : { type: "ok", response: { type: "written", revision } };
   return { client: 0, request, calledAt: 0, returnedAt: 1, outcome };
 }
 

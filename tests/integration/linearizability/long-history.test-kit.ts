@@ -59,17 +59,17 @@ function apply(
         return record === undefined ? [] : [{ key, ...record }];
       },
     );
-    return { type: "ok", answer: { type: "page", revision: now, records } };
+    return { type: "ok", response: { type: "page", revision: now, records } };
   }
   if (!("key" in request)) throw new Error(`not drawn: ${request.type}`);
   const { key } = request;
   const previous = state.get(key) ?? null;
   if (request.type === "get") {
     const told = now % 2 === 0 ? now : null;
-    return { type: "ok", answer: { type: "record", revision: told, record: previous } };
+    return { type: "ok", response: { type: "record", revision: told, record: previous } };
   }
   if (request.type === "delete" && previous === null) {
-    return { type: "ok", answer: { type: "nothing", revision: null } };
+    return { type: "ok", response: { type: "nothing", revision: null } };
   }
   const record =
     request.type === "delete"
@@ -83,5 +83,5 @@ function apply(
   if (record === null) state.delete(key);
   else state.set(key, record);
   revisions.push({ revision, changes: [{ key, record }] });
-  return { type: "ok", answer: { type: "written", revision } };
+  return { type: "ok", response: { type: "written", revision } };
 }

@@ -1,10 +1,10 @@
 /** The store as one client alone would see it: what the checker's own tests are made with. */
-import type { Answer, Change, Condition, KeyRecord, Request } from "./operation.test-kit.ts";
+import type { Response, Change, Condition, KeyRecord, Request } from "./operation.test-kit.ts";
 
 type State = ReadonlyMap<string, KeyRecord>;
 
 export interface Applied {
-  readonly answer: Answer;
+  readonly response: Response;
   /** Empty when nothing was changed. */
   readonly changes: readonly Change[];
   readonly store: ModelStore;
@@ -37,10 +37,10 @@ export class ModelStore {
         return this.#write(deleted.map((key) => ({ key, value: null })));
       }
       case "batch": {
-        const { answer, ...done } = this.#write(request.items);
-        if (answer.type !== "written") return { ...done, answer };
+        const { response, ...done } = this.#write(request.items);
+        if (response.type !== "written") return { ...done, response };
         const puts = done.changes.filter(({ record }) => record !== null).length;
-        return { ...done, answer: { ...answer, puts } };
+        return { ...done, response: { ...response, puts } };
       }
     }
   }
@@ -54,15 +54,15 @@ export class ModelStore {
     if (revision > this.revision) return null;
     const state = this.#state(revision);
     if (request.type === "get") {
-      const answer = { type: "record", revision, record: state.get(request.key) ?? null } as const;
-      return { answer, changes: [], store: this };
+      const response = { type: "record", revision, record: state.get(request.key) ?? null } as const;
+      return { response, changes: [], store: this };
     }
     const keys = [...state.keys()].filter((key) => key.startsWith(request.prefix)).sort();
     const records = keys.flatMap((key) => {
       const record = state.get(key);
       return record === undefined ? [] : [{ key, ...record }];
     });
-    return { answer: { type: "page", revision, records }, changes: [], store: this };
+    return { response: { type: "page", revision, records }, changes: [], store: this };
   }
 
   #judged(
@@ -78,13 +78,13 @@ export class ModelStore {
       modRevision: condition.type === "modRevision" && modRevision === condition.revision,
     }[condition.type];
     if (!holds) {
-      return { answer: { type: "conditionFailed", modRevision }, changes: [], store: this };
+      return { response: { type: "conditionFailed", modRevision }, changes: [], store: this };
     }
-    const { answer, ...done } = this.#write(items);
+    const { response, ...done } = this.#write(items);
     const isPut = items[0]?.value !== null;
-    if (answer.type !== "written" || !isPut) return { ...done, answer };
-    const { type, revision } = answer;
-    return { ...done, answer: { type, revision, created: modRevision === 0 } };
+    if (response.type !== "written" || !isPut) return { ...done, response };
+    const { type, revision } = response;
+    return { ...done, response: { type, revision, created: modRevision === 0 } };
   }
 
   #write(items: readonly { readonly key: string; readonly value: string | null }[]): Applied {
@@ -104,10 +104,10 @@ export class ModelStore {
       changes.push({ key, record });
     }
     if (changes.length === 0) {
-      return { answer: { type: "nothing", revision: this.revision }, changes, store: this };
+      return { response: { type: "nothing", revision: this.revision }, changes, store: this };
     }
     const deletes = changes.filter(({ record }) => record === null).length;
     const store = new ModelStore([...this.#states, state]);
-    return { answer: { type: "written", revision, deletes }, changes, store };
+    return { response: { type: "written", revision, deletes }, changes, store };
   }
 }

@@ -46,7 +46,7 @@ export type ReadRequest =
 
 export type Request = WriteRequest | ReadRequest;
 
-export type Answer =
+export type Response =
   /** `created` only from a put, `puts` only from a batch. */
   | {
       readonly type: "written";
@@ -72,7 +72,7 @@ export type Answer =
     };
 
 export type Outcome =
-  | { readonly type: "ok"; readonly answer: Answer }
+  | { readonly type: "ok"; readonly response: Response }
   /** Refused for good: it has no effect, ever. */
   | { readonly type: "failed"; readonly code?: string; readonly isRetryable?: boolean }
   /** It may have taken effect, or may still. */
@@ -140,8 +140,8 @@ export const isWrite = (request: Request): request is WriteRequest =>
 /** For people: one operation in a line. */
 export function describeOperation(operation: Operation): string {
   const { client, request, calledAt, returnedAt, outcome } = operation;
-  const answer = JSON.stringify(outcome.type === "ok" ? outcome.answer : outcome);
-  const short = answer.length > 300 ? `${answer.slice(0, 300)}…` : answer;
+  const response = JSON.stringify(outcome.type === "ok" ? outcome.response : outcome);
+  const short = response.length > 300 ? `${response.slice(0, 300)}…` : response;
   const time = `${calledAt.toFixed(3)}–${returnedAt.toFixed(3)}`;
   return `client ${client} at ${time}: ${JSON.stringify(request)} → ${short}`;
 }

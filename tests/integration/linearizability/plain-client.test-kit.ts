@@ -6,7 +6,7 @@ import * as http from "node:http";
 import * as https from "node:https";
 import { encodeKeyPath, encodeKeyQuery, formatEtag, parseEtag } from "@kvcluster/protocol";
 import type {
-  Answer,
+  Response,
   Condition,
   NamedRecord,
   Outcome,
@@ -34,14 +34,14 @@ export interface HttpCall {
   readonly body?: string;
 }
 
-interface HttpAnswer {
+interface HttpResponse {
   readonly status: number;
   readonly headers: http.IncomingHttpHeaders;
   readonly text: string;
 }
 
 type Exchanged =
-  | { readonly type: "answer"; readonly answer: HttpAnswer }
+  | { readonly type: "response"; readonly response: HttpResponse }
   | { readonly type: "broken"; readonly wasSent: boolean; readonly error: Error };
 
 /** What a problem document says, as far as it matters here. */
@@ -104,15 +104,15 @@ export class PlainClient implements Performer {
   async #write(request: WriteRequest, timeoutMs: number): Promise<Outcome> {
     const exchanged = await this.#exchange(callOf(request), timeoutMs);
     if (exchanged.type === "broken") return exchanged.wasSent ? UNKNOWN : FAILED;
-    const { answer } = exchanged;
-    if (answer.status < 300) return { type: "ok", answer: writtenAnswer(request, answer) };
-    const told = problemOf(answer);
+    const { response } = exchanged;
+    if (response.status < 300) return { type: "ok", response: writtenResponse(request, response) };
+    const told = problemOf(response);
     if (told === null || told.outcome === "unknown" || told.code === "INTERNAL") return UNKNOWN;
     if (told.code === "CONDITION_FAILED" && told.revision !== undefined) {
-      return { type: "ok", answer: { type: "conditionFailed", modRevision: told.revision } };
+      return { type: "ok", response: { type: "conditionFailed", modRevision: told.revision } };
     }
     if (told.code === "KEY_NOT_FOUND") {
-      return { type: "ok", answer: { type: "nothing", revision: null } };
+      return { type: "ok", response: { type: "nothing", revision: null } };
     }
     return FAILED;
   }
@@ -126,11 +126,11 @@ export class PlainClient implements Performer {
     const path = `/v1/kv/${encodeKeyPath(encoder.encode(key))}${query}`;
     const exchanged = await this.#exchange({ method: "GET", path }, timeoutMs);
     if (exchanged.type === "broken") return FAILED;
-    const { answer } = exchanged;
-    if (answer.status === 200) return { type: "ok", answer: recordAnswer(answer) };
-    const told = problemOf(answer);
+    const { response } = exchanged;
+    if (response.status === 200) return { type: "ok", response: recordResponse(response) };
+    const told = problemOf(response);
     if (told?.code !== "KEY_NOT_FOUND") return FAILED;
-    return { type: "ok", answer: { type: "record", revision: null, record: null } };
+    return { type: "ok", response: { type: "record", revision: null, record: null } };
   }
 
   async #list(
@@ -146,8 +146,8 @@ export class PlainClient implements Performer {
     for (;;) {
       const call = { method: "GET", path: `/v1/kv?${range}${place}` } as const;
       const exchanged = await this.#exchange(call, timeoutMs);
-      if (exchanged.type === "broken" || exchanged.answer.status !== 200) return FAILED;
-      const page = JSON.parse(exchanged.answer.text) as Page;
+      if (exchanged.type === "broken" || exchanged.response.status !== 200) return FAILED;
+      const page = JSON.parse(exchanged.response.text) as Page;
       // A page of another revision than the first is not of one list.
       if (revision !== null && page.revision !== revision) {
         throw new Error(`a page of ${prefix} is of ${page.revision}, the first was of ${revision}`);
@@ -159,7 +159,7 @@ export class PlainClient implements Performer {
       if (page.continue === undefined) break;
       place = `&continue=${encodeURIComponent(page.continue)}`;
     }
-    return { type: "ok", answer: { type: "page", revision, records } };
+    return { type: "ok", response: { type: "page", revision, records } };
   }
 
   /** Gives the node a deadline shortly before the client's own. */
@@ -187,7 +187,7 @@ export class PlainClient implements Performer {
         incoming.on("end", () => {
           const { statusCode: status = 0, headers } = incoming;
           const text = Buffer.concat(chunks).toString();
-          resolve({ type: "answer", answer: { status, headers, text } });
+          resolve({ type: "response", response: { status, headers, text } });
         });
       });
       outgoing.end(call.body);
@@ -242,8 +242,8 @@ function conditionHeaders(condition: Condition): Readonly<Record<string, string>
   }
 }
 
-function writtenAnswer(request: WriteRequest, answer: HttpAnswer): Answer {
-  const told = JSON.parse(answer.text) as {
+function writtenResponse(request: WriteRequest, response: HttpResponse): Response {
+  const told = JSON.parse(response.text) as {
     readonly revision: number;
     readonly created?: boolean;
     readonly puts?: number;
@@ -263,7 +263,7 @@ function writtenAnswer(request: WriteRequest, answer: HttpAnswer): Answer {
   };
 }
 
-function recordAnswer({ headers, text }: HttpAnswer): Answer {
+function recordResponse({ headers, text }: HttpResponse): Response {
   const number = (name: string): number => Number(headers[name]);
   const modRevision = parseEtag(headers.etag ?? "")?.modRevision ?? Number.NaN;
   const createRevision = number("x-kv-create-revision");
@@ -276,7 +276,7 @@ function recordAnswer({ headers, text }: HttpAnswer): Answer {
   return { type: "record", revision: number("x-kv-revision"), record };
 }
 
-function problemOf({ headers, text }: HttpAnswer): Told | null {
+function problemOf({ headers, text }: HttpResponse): Told | null {
   if (headers["content-type"]?.startsWith("application/problem+json") !== true) return null;
   return JSON.parse(text) as Told;
 }

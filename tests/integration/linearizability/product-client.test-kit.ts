@@ -5,7 +5,7 @@ import {
   type KVStoreClient,
   UnknownOutcomeError,
 } from "@kvcluster/client";
-import type { Answer, Condition, NamedRecord, Outcome, Request } from "./operation.test-kit.ts";
+import type { Response, Condition, NamedRecord, Outcome, Request } from "./operation.test-kit.ts";
 import { packValue, unpackValue } from "./padded-value.test-kit.ts";
 import type { Performer } from "./plain-client.test-kit.ts";
 
@@ -22,18 +22,18 @@ export class ProductClient implements Performer {
 
   async perform(request: Request, { timeoutMs }: CallOptions): Promise<Outcome> {
     try {
-      return { type: "ok", answer: await this.answer(request, { timeoutMs }) };
+      return { type: "ok", response: await this.respond(request, { timeoutMs }) };
     } catch (error) {
       if (error instanceof UnknownOutcomeError) return { type: "unknown", code: error.code };
       if (!(error instanceof KVClientError)) throw error;
       const { code, retryable: isRetryable } = error;
       if (code !== "CONDITION_FAILED") return { type: "failed", code, isRetryable };
       const modRevision = error.problem?.revision ?? 0;
-      return { type: "ok", answer: { type: "conditionFailed", modRevision } };
+      return { type: "ok", response: { type: "conditionFailed", modRevision } };
     }
   }
 
-  protected async answer(request: Request, options: CallOptions): Promise<Answer> {
+  protected async respond(request: Request, options: CallOptions): Promise<Response> {
     const client = this.#client;
     switch (request.type) {
       case "put": {
@@ -44,10 +44,10 @@ export class ProductClient implements Performer {
       case "delete": {
         const { ifAbsent: _, ...condition } = conditionOptions(request.condition);
         const done = await client.delete(request.key, { ...options, ...condition });
-        return deletedAnswer({ ...done, revision: done.revision === 0 ? null : done.revision });
+        return deletedResponse({ ...done, revision: done.revision === 0 ? null : done.revision });
       }
       case "deletePrefix":
-        return deletedAnswer(await client.deleteRange({ prefix: request.prefix }, options));
+        return deletedResponse(await client.deleteRange({ prefix: request.prefix }, options));
       case "batch": {
         const items = request.items.map(({ key, value }) =>
           value === null
@@ -75,7 +75,7 @@ export class ProductClient implements Performer {
   async #list(
     { prefix, at }: Extract<Request, { readonly type: "list" }>,
     options: CallOptions,
-  ): Promise<Answer> {
+  ): Promise<Response> {
     const records: NamedRecord[] = [];
     const revisions = new Set<number>();
     const past = at === null ? {} : { revision: at };
@@ -91,10 +91,10 @@ export class ProductClient implements Performer {
   }
 }
 
-function deletedAnswer(done: {
+function deletedResponse(done: {
   readonly revision: number | null;
   readonly deleted: number;
-}): Answer {
+}): Response {
   const { revision, deleted } = done;
   if (deleted === 0 || revision === null) return { type: "nothing", revision };
   return { type: "written", revision, deletes: deleted };

@@ -2,7 +2,7 @@
 import type { Random } from "../../simulation/random.test-kit.ts";
 import { ModelStore } from "./model-store.test-kit.ts";
 import type {
-  Answer,
+  Response,
   Change,
   Condition,
   History,
@@ -62,16 +62,16 @@ export function drawHistory(random: Random, shape: Shape): History {
       ? { type: "unknown" }
       : applied === null
         ? { type: "failed" }
-        : { type: "ok", answer: forget(random, applied.answer) };
+        : { type: "ok", response: forget(random, applied.response) };
     operations.push({ client, request, calledAt, returnedAt, outcome });
   }
   return { base: { revision: 0, records: [] }, operations, revisions };
 }
 
-/** Some answers do not tell the store's revision. */
-function forget(random: Random, answer: Answer): Answer {
-  const mayForget = answer.type === "record" || answer.type === "nothing";
-  return mayForget && random.chance(0.5) ? { ...answer, revision: null } : answer;
+/** Some responses do not tell the store's revision. */
+function forget(random: Random, response: Response): Response {
+  const mayForget = response.type === "record" || response.type === "nothing";
+  return mayForget && random.chance(0.5) ? { ...response, revision: null } : response;
 }
 
 interface Drawing {
@@ -135,22 +135,22 @@ function drawTimes(random: Random): Pick<Operation, "calledAt" | "returnedAt"> {
 
 function drawOutcome(random: Random, { outcome }: Operation): Outcome {
   if (outcome.type !== "ok") return outcome;
-  const { answer } = outcome;
+  const { response } = outcome;
   const step = random.pick([-1, 1]);
-  switch (answer.type) {
+  switch (response.type) {
     case "written":
     case "page":
-      return { type: "ok", answer: { ...answer, revision: answer.revision + step } };
+      return { type: "ok", response: { ...response, revision: response.revision + step } };
     case "nothing":
-      return { type: "ok", answer: { ...answer, revision: (answer.revision ?? 0) + step } };
+      return { type: "ok", response: { ...response, revision: (response.revision ?? 0) + step } };
     case "conditionFailed":
-      return { type: "ok", answer: { ...answer, modRevision: answer.modRevision + step } };
+      return { type: "ok", response: { ...response, modRevision: response.modRevision + step } };
     case "record": {
-      const record = answer.record;
+      const record = response.record;
       const version = (record?.version ?? 0) + step;
       return {
         type: "ok",
-        answer: record === null ? answer : { ...answer, record: { ...record, version } },
+        response: record === null ? response : { ...response, record: { ...record, version } },
       };
     }
   }

@@ -85,8 +85,8 @@ async function readBack(
 ): Promise<readonly RevisionChanges[]> {
   const writers = new Map<number, Request>();
   for (const { request, outcome } of workload.operations) {
-    if (outcome.type !== "ok" || outcome.answer.type !== "written") continue;
-    writers.set(outcome.answer.revision, request);
+    if (outcome.type !== "ok" || outcome.response.type !== "written") continue;
+    writers.set(outcome.response.revision, request);
   }
   const { prefix } = workload.options;
   const reader = new Reader(nodes, prefix);
@@ -183,7 +183,7 @@ class Reader {
     if (at === 0) return null;
     const request = { type: "get", key, at } as const;
     const outcome = await this.#client().perform(request, OPTIONS);
-    if (outcome.type === "ok" && outcome.answer.type === "record") return outcome.answer.record;
+    if (outcome.type === "ok" && outcome.response.type === "record") return outcome.response.record;
     throw new Error(`${key} at revision ${at} could not be read back: ${JSON.stringify(outcome)}`);
   }
 
@@ -191,7 +191,7 @@ class Reader {
     if (at === 0) return [];
     const request = { type: "list", prefix, at } as const;
     const outcome = await this.#client().perform(request, OPTIONS);
-    if (outcome.type === "ok" && outcome.answer.type === "page") return outcome.answer.records;
+    if (outcome.type === "ok" && outcome.response.type === "page") return outcome.response.records;
     throw new Error(
       `${prefix} at revision ${at} could not be read back: ${JSON.stringify(outcome)}`,
     );

@@ -50,7 +50,7 @@ export class Figures {
     }
     const times = operations
       .flatMap(({ outcome, returnedAt }) =>
-        outcome.type === "ok" && outcome.answer.type === "written" ? [returnedAt] : [],
+        outcome.type === "ok" && outcome.response.type === "written" ? [returnedAt] : [],
       )
       .sort((a, b) => a - b);
     let before = startedMs;

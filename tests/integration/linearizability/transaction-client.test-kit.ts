@@ -1,6 +1,6 @@
 /** The product's client again, which wraps every operation in a transaction. */
 import type { KVStoreClient, TransactionCondition, TransactionResult } from "@kvcluster/client";
-import type { Answer, Condition, Request } from "./operation.test-kit.ts";
+import type { Response, Condition, Request } from "./operation.test-kit.ts";
 import { packValue } from "./padded-value.test-kit.ts";
 import { type CallOptions, ProductClient, toNamedRecord } from "./product-client.test-kit.ts";
 
@@ -12,7 +12,7 @@ export class TransactionClient extends ProductClient {
     this.#client = client;
   }
 
-  protected override async answer(request: Request, options: CallOptions): Promise<Answer> {
+  protected override async respond(request: Request, options: CallOptions): Promise<Response> {
     const client = this.#client;
     switch (request.type) {
       case "put":
@@ -28,12 +28,12 @@ export class TransactionClient extends ProductClient {
           else: [{ type: "get", key, keysOnly: true } as const],
         };
         const result = await client.txn(transaction, options);
-        if (result.succeeded) return writtenAnswer(result);
+        if (result.succeeded) return writtenResponse(result);
         return { type: "conditionFailed", modRevision: entriesOf(result)[0]?.modRevision ?? 0 };
       }
       case "deletePrefix": {
         const { prefix } = request;
-        return writtenAnswer(await client.txn({ do: [{ type: "delete", prefix }] }, options));
+        return writtenResponse(await client.txn({ do: [{ type: "delete", prefix }] }, options));
       }
       case "batch": {
         const steps = request.items.map(({ key, value }) =>
@@ -41,11 +41,11 @@ export class TransactionClient extends ProductClient {
             ? ({ type: "delete", key } as const)
             : ({ type: "put", key, value: packValue(value) } as const),
         );
-        return writtenAnswer(await client.txn({ do: steps }, options));
+        return writtenResponse(await client.txn({ do: steps }, options));
       }
       case "get": {
         const { key, at } = request;
-        if (at !== null) return await super.answer(request, options);
+        if (at !== null) return await super.respond(request, options);
         const result = await client.txn({ do: [{ type: "get", key }] }, options);
         const [entry] = entriesOf(result);
         const record = entry === undefined ? null : toNamedRecord(entry);
@@ -53,7 +53,7 @@ export class TransactionClient extends ProductClient {
       }
       case "list": {
         const { prefix, at } = request;
-        if (at !== null) return await super.answer(request, options);
+        if (at !== null) return await super.respond(request, options);
         const result = await client.txn({ do: [{ type: "get", prefix }] }, options);
         const records = entriesOf(result).map(toNamedRecord);
         return { type: "page", revision: result.revision, records };
@@ -78,7 +78,7 @@ function conditionsOf(key: string, condition: Condition): readonly TransactionCo
 const entriesOf = ({ results }: TransactionResult) =>
   results.flatMap((result) => (result.type === "get" ? result.entries : []));
 
-function writtenAnswer({ revision, results }: TransactionResult): Answer {
+function writtenResponse({ revision, results }: TransactionResult): Response {
   const puts = results.filter(({ type }) => type === "put").length;
   const deletes = results.reduce(
     (sum, result) => sum + (result.type === "delete" ? result.deleted : 0),

@@ -165,14 +165,14 @@ export class Workload {
     this.operations.push(operation);
     const { request, outcome } = operation;
     if (outcome.type !== "ok") return;
-    const { answer } = outcome;
-    if (answer.type === "written") {
+    const { response } = outcome;
+    if (response.type === "written") {
       this.written += 1;
-      this.#newestRevision = Math.max(this.#newestRevision, answer.revision);
-      if (request.type === "put") seen.set(request.key, answer.revision);
+      this.#newestRevision = Math.max(this.#newestRevision, response.revision);
+      if (request.type === "put") seen.set(request.key, response.revision);
     }
-    if (answer.type === "record" && request.type === "get" && request.at === null) {
-      seen.set(request.key, answer.record?.modRevision ?? 0);
+    if (response.type === "record" && request.type === "get" && request.at === null) {
+      seen.set(request.key, response.record?.modRevision ?? 0);
     }
   }
 }
@@ -192,8 +192,8 @@ export async function readState(
   const calledAt = performance.now();
   const outcome = await performer.perform(request, { timeoutMs: CALM_TIMEOUT_MS });
   const operation = { client: -1, request, calledAt, returnedAt: performance.now(), outcome };
-  if (outcome.type === "ok" && outcome.answer.type === "page") {
-    return { operation, state: outcome.answer };
+  if (outcome.type === "ok" && outcome.response.type === "page") {
+    return { operation, state: outcome.response };
   }
   throw new Error(`couldn't read the state: ${describeOperation(operation)}`);
 }

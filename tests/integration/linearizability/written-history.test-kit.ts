@@ -1,7 +1,7 @@
 /** Histories written by hand, short enough to be read: one line an operation. */
 import { ModelStore } from "./model-store.test-kit.ts";
 import type {
-  Answer,
+  Response,
   Change,
   Condition,
   History,
@@ -31,7 +31,7 @@ export const get = (key: string, at: number | null = null): Request => ({ type: 
 
 export const list = (prefix: string): Request => ({ type: "list", prefix, at: null });
 
-export const ok = (answer: Answer): Outcome => ({ type: "ok", answer });
+export const ok = (response: Response): Outcome => ({ type: "ok", response });
 
 export const written = (revision: number): Outcome => ok({ type: "written", revision });
 

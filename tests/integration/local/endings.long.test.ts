@@ -28,8 +28,8 @@ test("when its output is closed, the launcher stops its nodes", async () => {
   process.kill(pid, "SIGKILL");
   assert.equal(await local.ended(), 0);
   await eventually("the port is free", async () => {
-    const answer = request(`${local.balancer}/readyz`);
-    return await answer.then(
+    const response = request(`${local.balancer}/readyz`);
+    return await response.then(
       () => false,
       () => true,
     );

@@ -15,7 +15,7 @@ import {
   run,
 } from "./launched.test-kit.ts";
 
-interface Answer {
+interface Response {
   readonly status: number;
   readonly headers: Readonly<Record<string, string | string[] | undefined>>;
   readonly body: string;
@@ -27,9 +27,9 @@ async function send(
   local: LocalRun,
   [method, path]: readonly [HttpMethod, string],
   options: { body?: string; headers?: Record<string, string>; token?: string | null } = {},
-): Promise<Answer> {
+): Promise<Response> {
   const token = options.token === undefined ? local.token : options.token;
-  const answer = await request(`${local.balancer}${path}`, {
+  const response = await request(`${local.balancer}${path}`, {
     method,
     headers: {
       ...options.headers,
@@ -37,7 +37,7 @@ async function send(
     },
     ...(options.body === undefined ? {} : { body: options.body }),
   });
-  return { status: answer.statusCode, headers: answer.headers, body: await answer.body.text() };
+  return { status: response.statusCode, headers: response.headers, body: await response.body.text() };
 }
 
 const kvEnv = (local: LocalRun): Environment => ({
@@ -45,7 +45,7 @@ const kvEnv = (local: LocalRun): Environment => ({
   KV_TOKEN: local.token,
 });
 
-const codeOf = ({ body }: Answer): string => JSON.parse(body).code;
+const codeOf = ({ body }: Response): string => JSON.parse(body).code;
 
 async function useWithCurl(local: LocalRun): Promise<void> {
   const path = "/v1/kv/app/one";
@@ -103,9 +103,9 @@ async function surviveKills(local: LocalRun): Promise<void> {
     const from = local.output.length;
     process.kill(local.pidOf(name), "SIGKILL");
     for (let i = 0; i < 20; i += 1) {
-      const answer = await send(local, ["PUT", `/v1/kv/kill/${name}`], { body: String(i) });
+      const response = await send(local, ["PUT", `/v1/kv/kill/${name}`], { body: String(i) });
       // A write under way at that moment may be unknown; one that was refused may not be lost.
-      assert.ok([200, 201, 503, 504].includes(answer.status), answer.body);
+      assert.ok([200, 201, 503, 504].includes(response.status), response.body);
     }
     await local.shows(new RegExp(`${name} died \\(signal SIGKILL\\); starting it again`), from);
     await eventually(`${name} is back`, async () => {

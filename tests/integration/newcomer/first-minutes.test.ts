@@ -21,15 +21,15 @@ test("it installs what it needs, shows samples, and stays up", async (t) => {
 test("every line that it shows works when it is pasted", async () => {
   const curls = user.shownLines("curl");
   assert.equal(curls.length, 4, user.output);
-  const answers = [];
-  for (const line of curls) answers.push(await user.curl(line));
+  const responses = [];
+  for (const line of curls) responses.push(await user.curl(line));
   assert.deepEqual(
-    answers.map(({ status }) => status),
+    responses.map(({ status }) => status),
     [201, 200, 200, 200],
   );
-  assert.match(answers[1]?.body ?? "", /^etag: "[0-9a-f]{8}-\d+"\r?$/im);
-  assert.match(answers[1]?.body ?? "", /^x-kv-revision: \d+\r?$/im);
-  assert.match(answers[1]?.body ?? "", /hello$/);
+  assert.match(responses[1]?.body ?? "", /^etag: "[0-9a-f]{8}-\d+"\r?$/im);
+  assert.match(responses[1]?.body ?? "", /^x-kv-revision: \d+\r?$/im);
+  assert.match(responses[1]?.body ?? "", /hello$/);
   const [kvStatus] = user.shownLines("npx");
   const { code, stdout, stderr } = await user.paste(kvStatus ?? "");
   assert.equal(code, 0, stderr);
@@ -37,14 +37,14 @@ test("every line that it shows works when it is pasted", async () => {
 });
 
 test("the README's lines do what it says", async () => {
-  const answers = [];
-  for (const line of user.readmeLines()) answers.push(await user.curl(line));
+  const responses = [];
+  for (const line of user.readmeLines()) responses.push(await user.curl(line));
   assert.deepEqual(
-    answers.map(({ status }) => status),
+    responses.map(({ status }) => status),
     [201, 200, 412, 200, 200],
   );
-  assert.match(answers[1]?.body ?? "", /blue$/);
-  assert.equal(JSON.parse(answers[2]?.body ?? "").code, "CONDITION_FAILED");
+  assert.match(responses[1]?.body ?? "", /blue$/);
+  assert.equal(JSON.parse(responses[2]?.body ?? "").code, "CONDITION_FAILED");
 });
 
 test("Ctrl-C stops everything; the second start is quick and finds the data", async (t) => {

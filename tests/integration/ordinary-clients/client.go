@@ -22,11 +22,11 @@ func put(body []byte) string {
 	if err != nil {
 		return err.Error()
 	}
-	defer answer.Body.Close()
-	if _, err := io.Copy(io.Discard, answer.Body); err != nil {
+	defer response.Body.Close()
+	if _, err := io.Copy(io.Discard, response.Body); err != nil {
 		return err.Error()
 	}
-	return fmt.Sprint(answer.StatusCode)
+	return fmt.Sprint(response.StatusCode)
 }
 
 func main() {

@@ -171,7 +171,7 @@ function senderOf(client: PlainClient, timeoutMs?: number): Sender {
     for (const { method, path, value } of calls) {
       const call = { method, path, headers, ...(method === "PUT" ? { body: value } : {}) };
       const sent = await client.send(call, timeoutMs ?? TIMEOUT_MS);
-      yield sent.type === "answer" ? sent.answer : { status: 0, text: String(sent.error) };
+      yield sent.type === "response" ? sent.response : { status: 0, text: String(sent.error) };
     }
   };
 }

@@ -42,8 +42,8 @@ test(
     await assert.rejects(client.set("other", "1"), { code: "FORBIDDEN" });
     const statusOf = async (options: RequestOptions): Promise<number> => {
       const sent = request(`${node.clientAddress}/v1/kv/app/a`, { ca, agent: false, ...options });
-      const [answer] = await once(sent.end(), "response");
-      return answer.resume().statusCode;
+      const [response] = await once(sent.end(), "response");
+      return response.resume().statusCode;
     };
     const foreign = await files.issue();
     const attacks = {

@@ -31,13 +31,13 @@ async function attempt(grants: KvClaim, attempts: readonly Attempt[]): Promise<v
   for (const [request, status, headers] of attempts) {
     const [method = "", path = ""] = request.split(" ");
     const body = method === "PUT" ? "x" : null;
-    const answer = await target.send(path, {
+    const response = await target.send(path, {
       method,
       body,
       headers: { ...headers, authorization },
     });
-    await answer.arrayBuffer();
-    assert.equal(answer.status, status, request);
+    await response.arrayBuffer();
+    assert.equal(response.status, status, request);
   }
 }
 

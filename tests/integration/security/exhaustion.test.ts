@@ -24,12 +24,12 @@ async function isCut(
   withinMs: number = CUT_WITHIN_MS,
 ): Promise<string> {
   const late = new AbortController();
-  const answer = await Promise.race([
+  const response = await Promise.race([
     connection.closed(),
     wait(withinMs, null, { signal: late.signal }).catch(() => null),
   ]);
   late.abort();
-  return answer ?? assert.fail(`${what}: still open after ${withinMs} ms`);
+  return response ?? assert.fail(`${what}: still open after ${withinMs} ms`);
 }
 
 /** Writes a byte every so often until the other side has closed. */
@@ -67,8 +67,8 @@ test(
         const connection = await RawConnection.open(t, url);
         connection.write(start);
         await drip(connection, rest);
-        const answer = await isCut(`${name}, ${attack}`, connection);
-        assert.deepEqual(statusesOf(answer), [408], `${name}, ${attack}: ${answer}`);
+        const response = await isCut(`${name}, ${attack}`, connection);
+        assert.deepEqual(statusesOf(response), [408], `${name}, ${attack}: ${response}`);
         assert.ok(performance.now() - begin > headersMs / 2, `${name}, ${attack}: cut too early`);
       }),
     );
@@ -79,7 +79,7 @@ test(
 );
 
 // It starts its own node, and then may wait for 50 s.
-test("clients that read none of their answers are cut", { timeout: 180_000 }, async (t) => {
+test("clients that read none of their responses are cut", { timeout: 180_000 }, async (t) => {
   const timeouts = {
     headersMs: 800,
     bodyMs: 2_000,
@@ -87,11 +87,11 @@ test("clients that read none of their answers are cut", { timeout: 180_000 }, as
     requestDefaultMs: 3_000,
     requestMaxMs: 3_000,
   };
-  const own = await startTarget({ timeouts, limits: { answerBytesMax: 8_000_000 } });
+  const own = await startTarget({ timeouts, limits: { responseBytesMax: 8_000_000 } });
   const value = "v".repeat(1_000_000);
   assert.equal((await own.send("/v1/kv/big", { method: "PUT", body: value })).status, 201);
   const get = `GET /v1/kv/big HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer ${own.token()}\r\n\r\n`;
-  // A paused socket sees that the other side is gone only when it writes. Where no large answer
+  // A paused socket sees that the other side is gone only when it writes. Where no large response
   // waits, what is written is a sign of life, so it comes after two looks at the connection.
   const pokeEveryMs = 2.5 * (timeouts.requestMaxMs + timeouts.bodyMs);
   const running = own.doors.flatMap(({ name, url }) =>
@@ -140,11 +140,11 @@ test("held connections on the metrics port do not keep the probes out", DEADLINE
     Array.from({ length: 200 }, () => RawConnection.open(t, metricsAddress)),
   );
   for (const path of ["/livez", "/readyz", "/metrics"]) {
-    const answer = await fetchOnce(`${metricsAddress}${path}`, {
+    const response = await fetchOnce(`${metricsAddress}${path}`, {
       headers: { connection: "close" },
     });
-    assert.equal(answer.status, 200, path);
-    await answer.arrayBuffer();
+    assert.equal(response.status, 200, path);
+    await response.arrayBuffer();
   }
   const slow = await RawConnection.open(t, metricsAddress);
   slow.write("GET /livez HTTP/1.1\r\n");
@@ -165,10 +165,10 @@ test("unfinished uploads share one memory budget, and it is free again", DEADLIN
       return connection;
     }),
   );
-  const answers = uploads.map((connection) => isCut("upload", connection));
-  await Promise.any(answers);
+  const responses = uploads.map((connection) => isCut("upload", connection));
+  await Promise.any(responses);
   await own.isUnharmed();
-  const statuses = (await Promise.all(answers)).flatMap(statusesOf);
+  const statuses = (await Promise.all(responses)).flatMap(statusesOf);
   const slow = statuses.filter((status) => status === 408).length;
   assert.ok(slow >= 1 && slow <= 8, `${slow} uploads of 1 MB were held in memory`);
   assert.equal(statuses.filter((status) => status === 503).length, uploads.length - slow);

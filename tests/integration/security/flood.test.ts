@@ -8,7 +8,7 @@ import { DEADLINE, everything, refusalOf, startTarget } from "./target.test-kit.
 const CONNECTIONS = 16;
 const limits = { requestsPerSecond: 5 };
 
-test("a flood gets few answers, and others are served meanwhile", DEADLINE, async () => {
+test("a flood gets few responses, and others are served meanwhile", DEADLINE, async () => {
   using folder = makeFolder();
   const policies = [{ name: "p", match: { iss: "kvcluster", sub: "flood" }, limits, grants: [] }];
   const policiesFile = folder.write("policies.json", JSON.stringify({ policies }));
@@ -18,9 +18,9 @@ test("a flood gets few answers, and others are served meanwhile", DEADLINE, asyn
   const isOver = (): boolean => counts.refused >= 4 * refusalsPerSecond;
   const flood = async (method: string): Promise<void> => {
     while (!isOver()) {
-      const answer = await fetch(`${target.node.clientAddress}/v1/kv/a`, { method, headers });
-      counts[answer.status === 429 ? "refused" : "served"] += 1;
-      await (answer.status === 429 ? refusalOf(answer, 429, "LIMIT_REACHED") : answer.text());
+      const response = await fetch(`${target.node.clientAddress}/v1/kv/a`, { method, headers });
+      counts[response.status === 429 ? "refused" : "served"] += 1;
+      await (response.status === 429 ? refusalOf(response, 429, "LIMIT_REACHED") : response.text());
     }
   };
   const startedMs = performance.now();

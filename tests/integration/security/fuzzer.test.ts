@@ -22,8 +22,8 @@ const seconds = isLong ? 60 * minutes : 8;
 const MEMORY_MIB = 512;
 const CLIENTS = 4;
 const FRAMES_MAX = 50;
-const ANSWER_MS_MAX = 100;
-/** The member that attacks stays a learner: a voter stops the cluster by not answering. */
+const RESPONSE_MS_MAX = 100;
+/** The member that attacks stays a learner: a voter stops the cluster by not responding. */
 const settings = { raft: { promotionMs: 0 } };
 
 interface Sent {
@@ -45,7 +45,7 @@ async function attackAsClient({ t, target, untilMs, sent }: Attack, random: Rand
     const connection = await RawConnection.open(t, target.node.clientAddress);
     sent.push({ atMs: Date.now(), what: line });
     connection.socket.write(bytes);
-    await Promise.race([connection.closed(), pause(random.integer(0, ANSWER_MS_MAX))]);
+    await Promise.race([connection.closed(), pause(random.integer(0, RESPONSE_MS_MAX))]);
     connection.socket.destroy();
     assert.ok(!statusesOf(connection.received).includes(500), `${line}: ${connection.received}`);
   }
@@ -59,8 +59,8 @@ async function attackAsPeer(
   const port = await PeerPort.of(target);
   let place = { term: port.term, appliedIndex: 0 };
   while (Date.now() < untilMs) {
-    const answer = await target.send("/v1/cluster");
-    if (answer.ok) place = ((await answer.json()) as ClusterStatus).node;
+    const response = await target.send("/v1/cluster");
+    if (response.ok) place = ((await response.json()) as ClusterStatus).node;
     const at = { random, term: place.term, index: place.appliedIndex };
     const purpose = random.pick(["messages", "messages", "snapshot", "urgent"] as const);
     // Refused where there is a snapshot already, or nothing that an urgent connection accompanies.
@@ -72,7 +72,7 @@ async function attackAsPeer(
       sent.push({ atMs: Date.now(), what: `node ${self}, ${purpose}: ${name}` });
       await new Promise<void>((resolve) => socket.write(bytes, () => resolve()));
     }
-    await Promise.race([peer.connection.closed(), pause(random.integer(0, ANSWER_MS_MAX))]);
+    await Promise.race([peer.connection.closed(), pause(random.integer(0, RESPONSE_MS_MAX))]);
     socket.destroy();
   }
 }

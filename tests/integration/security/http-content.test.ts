@@ -1,6 +1,6 @@
 /**
  * What a request says: keys as paths, numbers at their edges, JSON that wants to be more than data,
- * forged page tokens, and what of it comes back in answers.
+ * forged page tokens, and what of it comes back in responses.
  */
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
@@ -27,8 +27,8 @@ before(async () => {
 });
 
 /** Keys of a list page. */
-async function keysOf(answer: Response): Promise<readonly string[]> {
-  const page = (await answer.json()) as { readonly items: readonly { readonly key: string }[] };
+async function keysOf(response: Response): Promise<readonly string[]> {
+  const page = (await response.json()) as { readonly items: readonly { readonly key: string }[] };
   return page.items.map(({ key }) => key);
 }
 
@@ -62,10 +62,10 @@ test("every spelling of a path is another key or none, through both doors", DEAD
     for (const [path, key] of keys) {
       const authorization = `Authorization: Bearer ${target.token()}\r\nConnection: close\r\n`;
       const head = `PUT /v1/kv/${path} HTTP/1.1\r\nHost: x\r\n${authorization}`;
-      const answer = await exchangeRaw(t, url, `${head}Content-Length: 1\r\n\r\nx`);
-      const [status] = statusesOf(answer);
+      const response = await exchangeRaw(t, url, `${head}Content-Length: 1\r\n\r\nx`);
+      const [status] = statusesOf(response);
       const isTaken = status === 200 || status === 201;
-      assert.equal(isTaken, key !== null, `${name}, ${path}: ${answer}`);
+      assert.equal(isTaken, key !== null, `${name}, ${path}: ${response}`);
       if (key !== null) listed.add(key);
     }
     const found = await keysOf(await target.send("/v1/kv?prefix=&keysOnly=true"));
@@ -106,12 +106,12 @@ test("compressed bodies are refused, not inflated", DEADLINE, async () => {
   const body = gzipSync(Buffer.alloc(10_000_000));
   for (const encoding of ["gzip", "br", "deflate", "zstd", "gzip, identity", "x"]) {
     for (const { url } of target.doors) {
-      const answer = await fetchOnce(`${url}/v1/kv/a`, {
+      const response = await fetchOnce(`${url}/v1/kv/a`, {
         method: "PUT",
         body,
         headers: { authorization: `Bearer ${target.token()}`, "content-encoding": encoding },
       });
-      await refusalOf(answer, 415, "UNSUPPORTED_ENCODING");
+      await refusalOf(response, 415, "UNSUPPORTED_ENCODING");
     }
   }
 });
@@ -122,15 +122,15 @@ test("numbers are whole, decimal and within bounds, or refused by name", DEADLIN
   for (const name of ["limit", "revision", "timeout", "maxStaleness"]) {
     const beside = name === "maxStaleness" ? "&consistency=stale" : "";
     for (const value of [...wrong, ...huge]) {
-      const answer = await target.send(`/v1/kv?prefix=${beside}&${name}=${value}`);
-      const { detail } = await refusalOf(answer, 400, "INVALID_PARAMETER");
+      const response = await target.send(`/v1/kv?prefix=${beside}&${name}=${value}`);
+      const { detail } = await refusalOf(response, 400, "INVALID_PARAMETER");
       assert.match(detail, new RegExp(`^parameter ${name} must be`), value);
     }
   }
   for (const etag of ['"-1"', '"0"', '"1e3"', '"9007199254740993"', 'W/"1"', '"1", "2"', "1"]) {
     const headers = { "if-match": etag };
-    const answer = await target.send("/v1/kv/a", { method: "PUT", body: "x", headers });
-    await refusalOf(answer, 400, "INVALID_HEADER");
+    const response = await target.send("/v1/kv/a", { method: "PUT", body: "x", headers });
+    await refusalOf(response, 400, "INVALID_HEADER");
   }
   for (const revision of [
     "-1",
@@ -144,8 +144,8 @@ test("numbers are whole, decimal and within bounds, or refused by name", DEADLIN
     "null",
   ]) {
     const body = `{"revision":${revision}}`;
-    const answer = await target.send("/v1/compact", { method: "POST", body, headers: json });
-    await refusalOf(answer, 400, "INVALID_BODY");
+    const response = await target.send("/v1/compact", { method: "POST", body, headers: json });
+    await refusalOf(response, 400, "INVALID_BODY");
   }
   const last = `{"revision":${Number.MAX_SAFE_INTEGER}}`;
   const future = await target.send("/v1/compact", { method: "POST", body: last, headers: json });
@@ -174,14 +174,14 @@ test(
       "a length for a list": '{"operations":{"length":4294967295}}',
     };
     for (const [what, body] of Object.entries(bodies)) {
-      const answer = await target.send("/v1/batch", { method: "POST", body, headers: json });
+      const response = await target.send("/v1/batch", { method: "POST", body, headers: json });
       const status = /^(arrays|objects)/.test(what) ? 413 : 400;
-      assert.equal(answer.status, status, `${what}: ${await answer.text()}`);
+      assert.equal(response.status, status, `${what}: ${await response.text()}`);
       assert.equal(Reflect.get({}, "polluted"), undefined);
     }
     for (const name of ["__proto__", "constructor", "toString", "limit[]", "prefix%00"]) {
-      const answer = await target.send(`/v1/kv?prefix=&${name}=1`);
-      await refusalOf(answer, 400, "INVALID_PARAMETER");
+      const response = await target.send(`/v1/kv?prefix=&${name}=1`);
+      await refusalOf(response, 400, "INVALID_PARAMETER");
     }
     await target.isUnharmed();
   },
@@ -240,11 +240,11 @@ test("what a request says never becomes a header, and never HTML", DEADLINE, asy
   for (const text of breaks) {
     const paths = [`/v1/kv/${text}`, `/v1/cluster/members/${text}`, `/v1/kv?prefix=&${text}=1`];
     for (const path of paths) {
-      const answer = await target.send(path, { method: "DELETE", headers: { authorization } });
-      assert.ok(answer.status >= 400, path);
-      for (const name of ["x-evil", "set-cookie"]) assert.equal(answer.headers.get(name), null);
-      assert.match(answer.headers.get("content-type") ?? "", /^application\/problem\+json/);
-      assert.ok((await answer.text()).length < 1_000, "an answer repeats little of its request");
+      const response = await target.send(path, { method: "DELETE", headers: { authorization } });
+      assert.ok(response.status >= 400, path);
+      for (const name of ["x-evil", "set-cookie"]) assert.equal(response.headers.get(name), null);
+      assert.match(response.headers.get("content-type") ?? "", /^application\/problem\+json/);
+      assert.ok((await response.text()).length < 1_000, "a response repeats little of its request");
     }
   }
   const value = await target.send("/v1/kv/page", { method: "PUT", body: "<script>" });
@@ -254,15 +254,15 @@ test("what a request says never becomes a header, and never HTML", DEADLINE, asy
   assert.equal(headers.get("x-content-type-options"), "nosniff");
   const ids = ["x".repeat(200), "<script>", "a b", "\u00e9", "a,b", '"'];
   for (const id of ids) {
-    const answer = await target.send("/v1/kv/none", { headers: { "x-request-id": id } });
-    assert.notEqual(answer.headers.get("x-request-id"), id);
-    assert.match(answer.headers.get("x-request-id") ?? "", /^[\w.-]{1,64}$/);
+    const response = await target.send("/v1/kv/none", { headers: { "x-request-id": id } });
+    assert.notEqual(response.headers.get("x-request-id"), id);
+    assert.match(response.headers.get("x-request-id") ?? "", /^[\w.-]{1,64}$/);
   }
   const folded = `GET /livez HTTP/1.1\r\nHost: x\r\nX-Request-Id: a\r\n b\r\n\r\n`;
   assert.deepEqual(statusesOf(await exchangeRaw(t, target.node.clientAddress, folded)), [400]);
 });
 
-test("an answer tells nothing of the server but its code", DEADLINE, async () => {
+test("a response tells nothing of the server but its code", DEADLINE, async () => {
   const token = target.token(everything);
   const samples = [
     await target.send("/v1/kv/a", { headers: { authorization: "Bearer x.y.z" } }),
@@ -270,11 +270,11 @@ test("an answer tells nothing of the server but its code", DEADLINE, async () =>
     await target.send("/v1/batch", { method: "POST", body: "{{secret}}", headers: json }),
     await target.send("/v1/cluster/members/99", { method: "DELETE" }),
   ];
-  for (const answer of samples) {
-    const text = `${[...answer.headers].join("\n")}\n${await answer.text()}`;
+  for (const response of samples) {
+    const text = `${[...response.headers].join("\n")}\n${await response.text()}`;
     assert.doesNotMatch(text, /node:|\.ts\b|at Object|\/tmp|\/work|secret|node_modules/);
     assert.ok(!text.includes(token.slice(-40)));
-    assert.equal(answer.headers.get("server"), null);
-    assert.equal(answer.headers.get("x-powered-by"), null);
+    assert.equal(response.headers.get("server"), null);
+    assert.equal(response.headers.get("x-powered-by"), null);
   }
 });

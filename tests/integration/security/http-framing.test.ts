@@ -86,10 +86,10 @@ test("framing with two readings is refused, and what it hides never runs", DEADL
   assert.equal((await target.send("/v1/kv/a", { method: "PUT", body: "before" })).status, 201);
   for (const { name, url } of target.doors) {
     for (const [attack, make] of Object.entries(refused)) {
-      const answer = await exchangeRaw(t, url, make(head, hidden));
-      const statuses = statusesOf(answer);
-      assert.equal(statuses.length, 1, `${name}, ${attack}: ${answer}`);
-      assert.ok([400, 413, 415, 431].includes(statuses[0] ?? 0), `${name}, ${attack}: ${answer}`);
+      const response = await exchangeRaw(t, url, make(head, hidden));
+      const statuses = statusesOf(response);
+      assert.equal(statuses.length, 1, `${name}, ${attack}: ${response}`);
+      assert.ok([400, 413, 415, 431].includes(statuses[0] ?? 0), `${name}, ${attack}: ${response}`);
     }
     assert.equal(await (await target.send("/v1/kv/a")).text(), "before", `${name} wrote`);
   }
@@ -121,16 +121,16 @@ test("an upgrade, a tunnel and HTTP/0.9 are none", DEADLINE, async (t) => {
   assert.equal((await target.send("/v1/kv/smuggled")).status, 404);
 });
 
-test("garbage after a write closes the connection without another answer", DEADLINE, async (t) => {
+test("garbage after a write closes the connection without another response", DEADLINE, async (t) => {
   const head = `Host: x\r\nAuthorization: Bearer ${target.token()}\r\n`;
   for (const { name, url } of target.doors) {
     const write = `PUT /v1/kv/${name} HTTP/1.1\r\n${head}Content-Length: 1\r\n\r\nx`;
-    const answer = await exchangeRaw(t, url, `${write}GARBAGE\r\n\r\n`);
+    const response = await exchangeRaw(t, url, `${write}GARBAGE\r\n\r\n`);
     // A 400 here would be read as the refusal of a write that takes effect.
     assert.deepEqual(
-      statusesOf(answer).filter((status) => status >= 400),
+      statusesOf(response).filter((status) => status >= 400),
       [],
-      `${name}: ${answer}`,
+      `${name}: ${response}`,
     );
   }
   await target.isUnharmed();

@@ -25,14 +25,14 @@ test("a forged token with a byte order mark is refused like any other", DEADLINE
   ]) {
     const token = [...parts.map(encode), signature].join(".");
     const init = { headers: { authorization: `Bearer ${token}` } };
-    const answer = await fetchOnce(`${target.node.clientAddress}/v1/kv/a`, init);
-    await refusalOf(answer, 401, "TOKEN_INVALID");
+    const response = await fetchOnce(`${target.node.clientAddress}/v1/kv/a`, init);
+    await refusalOf(response, 401, "TOKEN_INVALID");
   }
   assert.equal(errorLines(), 0);
 });
 
 test("no HTTP method is a fault of the server", DEADLINE, async (t) => {
-  // CONNECT asks for a tunnel and is closed without an answer.
+  // CONNECT asks for a tunnel and is closed without a response.
   for (const method of METHODS.filter((name) => name !== "CONNECT")) {
     for (const path of ["/a", "/v1/kv/a"]) {
       const request = `${method} ${path} HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n`;

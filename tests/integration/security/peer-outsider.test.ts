@@ -40,7 +40,7 @@ const forward = (command: Command): PeerMessage => ({
   ],
 });
 
-const answerIn = (from: NodeId, term: number): PeerMessage => ({
+const respondIn = (from: NodeId, term: number): PeerMessage => ({
   type: "raft",
   message: { type: "heartbeatResponse", from, to: SELF, term: toTerm(term), readSequence: 0 },
 });
@@ -74,14 +74,14 @@ test("who isn't a member can't change the members", DEADLINE, async (t) => {
 
 test("who isn't a member can't raise the term", DEADLINE, async (t) => {
   const { term } = (await statusOf()).node;
-  await say(t, STRANGER, answerIn(STRANGER, term + 1_000));
+  await say(t, STRANGER, respondIn(STRANGER, term + 1_000));
   assert.equal((await statusOf()).node.term, term);
 });
 
 test("no member can raise the term so far that elections end", DEADLINE, async (t) => {
   const { term } = (await statusOf()).node;
   const { connection, say: tell } = await port.proved(t, { self: member });
-  tell(answerIn(member, LAST_TERM));
+  tell(respondIn(member, LAST_TERM));
   await connection.closed();
   await target.isUnharmed();
   assert.equal((await statusOf()).node.term, term);

@@ -8,7 +8,7 @@ import { readFileSync } from "node:fs";
 import { connect, type Socket } from "node:net";
 import type { TestContext } from "node:test";
 import { connect as connectTls, type TLSSocket } from "node:tls";
-import type { AddMemberAnswer, ClusterStatus } from "@kvcluster/protocol";
+import type { AddMemberResponse, ClusterStatus } from "@kvcluster/protocol";
 import { type CertificatePair, issueCertificate, validForDays } from "../../../local/src/index.ts";
 import { FEATURE_VERSION } from "../../../node/src/kv/index.ts";
 import {
@@ -224,7 +224,7 @@ export class PeerPort {
 
   /** Makes a node that only exists in the test a learner: it counts in no majority. */
   async admit(name: string): Promise<NodeId> {
-    const answer = await this.#target.send("/v1/cluster/members", {
+    const response = await this.#target.send("/v1/cluster/members", {
       method: "POST",
       headers: { "content-type": "application/json" },
       body: JSON.stringify({
@@ -235,8 +235,8 @@ export class PeerPort {
         clientAddress: "http://127.0.0.1:1",
       }),
     });
-    assert.ok(answer.ok, `admit ${name}: ${answer.status}`);
-    const id = toNodeId(((await answer.json()) as AddMemberAnswer).nodeId);
+    assert.ok(response.ok, `admit ${name}: ${response.status}`);
+    const id = toNodeId(((await response.json()) as AddMemberResponse).nodeId);
     await this.#certify(id, name);
     return id;
   }

@@ -62,7 +62,7 @@ test("who does not know the secret gets nothing made with it", DEADLINE, async (
 test("a recorded handshake and a reflected one prove nothing", DEADLINE, async (t) => {
   const { connection: first, sent } = await port.prove(t);
   await first.gets(NONCE_BYTES + PROOF_BYTES);
-  const answers = first.received;
+  const responses = first.received;
   const replayed = port.connect(t);
   replayed.socket.write(sent.subarray(0, HELLO_BYTES));
   await replayed.gets(NONCE_BYTES);
@@ -72,8 +72,8 @@ test("a recorded handshake and a reflected one prove nothing", DEADLINE, async (
     const reflected = port.connect(t);
     reflected.socket.write(port.hello());
     const nonce = await reflected.gets(NONCE_BYTES);
-    assert.notDeepEqual(nonce, answers.subarray(0, NONCE_BYTES), "nonces are fresh");
-    reflected.socket.write(reflection === "nonce" ? nonce : answers.subarray(NONCE_BYTES, 64));
+    assert.notDeepEqual(nonce, responses.subarray(0, NONCE_BYTES), "nonces are fresh");
+    reflected.socket.write(reflection === "nonce" ? nonce : responses.subarray(NONCE_BYTES, 64));
     assert.equal((await reflected.closed()).length, NONCE_BYTES, `reflected ${reflection}`);
   }
 });

@@ -118,10 +118,10 @@ function forgeries(way: Way, term: number): readonly Uint8Array[] {
     { type: "deleteRange", start: nothing, end: nothing, keysMax: 1_000 },
   );
   const proposals = [{ sequence: 0, expiresAtMs: Number.MAX_SAFE_INTEGER, data }];
-  const answer = { from, to, term: ATTACK_TERM, readSequence: 0 };
+  const response = { from, to, term: ATTACK_TERM, readSequence: 0 };
   return [
     forge(way, { type: "forward", origin: 7, term: toTerm(term), proposals }),
-    forge(way, { type: "raft", message: { type: "heartbeatResponse", ...answer } }),
+    forge(way, { type: "raft", message: { type: "heartbeatResponse", ...response } }),
   ];
 }
 
@@ -130,12 +130,12 @@ async function redirect(cluster: TestCluster, memberId: number, peerAddress: str
   const grants = [{ prefix: "", verbs: ["admin" as const] }];
   const token = mintToken({ secret, subject: "attacker", ttlSeconds: 600, grants });
   const leader = await cluster.leader();
-  const answer = await fetch(`${leader.clientAddress}/v1/cluster/members/${memberId}`, {
+  const response = await fetch(`${leader.clientAddress}/v1/cluster/members/${memberId}`, {
     method: "PATCH",
     headers: { authorization: `Bearer ${token}`, "content-type": "application/json" },
     body: JSON.stringify({ peerAddress }),
   });
-  assert.ok(answer.ok, await answer.text());
+  assert.ok(response.ok, await response.text());
 }
 
 test(

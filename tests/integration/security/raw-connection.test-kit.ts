@@ -45,7 +45,7 @@ export class RawConnection {
   }
 }
 
-/** The status of each answer in what was received, in order. */
+/** The status of each response in what was received, in order. */
 export const statusesOf = (received: string): readonly number[] =>
   [...received.matchAll(/HTTP\/1\.1 (\d{3}) /g)].map(([, status]) => Number(status));
 

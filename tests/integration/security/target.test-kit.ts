@@ -112,10 +112,10 @@ export async function startTarget(
 }
 
 /** The problem document of a refusal, whose status and code are as wanted. */
-export async function refusalOf(answer: Response, status: number, code: string): Promise<Problem> {
-  const text = await answer.text();
-  assert.equal(answer.status, status, text);
-  assert.match(answer.headers.get("content-type") ?? "", /^application\/problem\+json/);
+export async function refusalOf(response: Response, status: number, code: string): Promise<Problem> {
+  const text = await response.text();
+  assert.equal(response.status, status, text);
+  assert.match(response.headers.get("content-type") ?? "", /^application\/problem\+json/);
   const problem: Problem = JSON.parse(text);
   assert.equal(problem.code, code, text);
   return problem;

@@ -22,7 +22,7 @@ before(async () => {
   const settings = { ...quick, ...files.settings };
   cluster = new TestCluster({ nodes: 1, settings, ca: files.authority.cert });
   node = await cluster.addProcess();
-  await cluster.answers(node);
+  await cluster.responses(node);
 });
 after(() => cluster.destroy());
 
@@ -70,7 +70,7 @@ test("a client can't have the node compute one handshake after the other", async
 
 const statusesOver = (tls: TlsSettings): Promise<string> =>
   connectWith(tls).then(
-    () => "answered",
+    () => "responded",
     (error: unknown) => {
       assert.ok(error instanceof KVClientError, String(error));
       return `${error.code} ${error.message}`;
@@ -93,12 +93,12 @@ test("a client refuses a node that it has no reason to trust", async () => {
   }
 });
 
-test("plain HTTP gets no answer, and a flood of it no line in the log", async (t) => {
+test("plain HTTP gets no response, and a flood of it no line in the log", async (t) => {
   const before = node.log().length;
   const request = "GET /livez HTTP/1.1\r\nHost: x\r\n\r\n";
   for (let n = 0; n < 50; n += 1) {
-    const answer = await exchangeRaw(t, node.clientAddress, request);
-    assert.doesNotMatch(answer, /HTTP/);
+    const response = await exchangeRaw(t, node.clientAddress, request);
+    assert.doesNotMatch(response, /HTTP/);
   }
   assert.equal(node.log().length, before, node.logTail());
 });
@@ -130,7 +130,7 @@ test("a node with a certificate that isn't valid now starts and names the clock"
     /not yet valid.*clock/.test(await statusesOver({ ca: files.authority.cert })),
   );
   files.write(await files.issue());
-  await cluster.answers(node);
+  await cluster.responses(node);
 });
 
 test("with an authority for clients, only its certificates get in", async () => {
@@ -139,7 +139,7 @@ test("with an authority for clients, only its certificates get in", async () => 
   await node.terminate();
   node.start({ tls: { clientCaFile } });
   const right = { ca, ...(await strangers.issue()) };
-  // A blank node stores nothing: this is its own answer.
+  // A blank node stores nothing: this is its own response.
   await eventually("it is served", async () => /^NOT_BOOTSTRAPPED/.test(await statusesOver(right)));
   for (const wrong of [{}, await files.issue()]) {
     assert.match(await statusesOver({ ca, ...wrong }), /^FORBIDDEN .* no such client certificate/);

@@ -47,11 +47,11 @@ test("a batch of millions of parts is refused before it is parsed", DEADLINE, as
     `{"operations":[{"key":${zeros}}]}`,
     nested,
   ]) {
-    const answer = await target.send("/v1/batch", { method: "POST", headers, body });
-    await refusalOf(answer, 413, "BATCH_TOO_LARGE");
+    const response = await target.send("/v1/batch", { method: "POST", headers, body });
+    await refusalOf(response, 413, "BATCH_TOO_LARGE");
   }
   const deep = `${'{"success":[{"type":"txn",'.repeat(1_000)}"x":1${"}]}".repeat(1_000)}`;
-  const answer = await target.send("/v1/txn", { method: "POST", headers, body: deep });
-  await refusalOf(answer, 413, "BODY_TOO_LARGE");
+  const response = await target.send("/v1/txn", { method: "POST", headers, body: deep });
+  await refusalOf(response, 413, "BODY_TOO_LARGE");
   await target.isUnharmed();
 });

@@ -18,7 +18,7 @@ export interface Cause {
   readonly message: string;
 }
 
-export type Answer =
+export type Response =
   | { readonly type: "accepted"; readonly object: JsonObject }
   | { readonly type: "refused"; readonly causes: readonly Cause[]; readonly message: string };
 
@@ -68,22 +68,22 @@ export class ApiServer {
   }
 
   /** What the API server makes of an object, which is not kept. */
-  tryCreate(spec: Json, name = "store"): Promise<Answer> {
+  tryCreate(spec: Json, name = "store"): Promise<Response> {
     const body = this.object(name, spec);
     return this.#ask({ method: "POST", path: `${this.pathOf()}?dryRun=All`, body });
   }
 
-  create(spec: Json, name: string): Promise<Answer> {
+  create(spec: Json, name: string): Promise<Response> {
     return this.#ask({ method: "POST", path: this.pathOf(), body: this.object(name, spec) });
   }
 
   /** A merge patch, which is not kept. */
-  tryPatch(name: string, body: JsonObject): Promise<Answer> {
+  tryPatch(name: string, body: JsonObject): Promise<Response> {
     return this.#ask({ method: "PATCH", path: `${this.pathOf(name)}?dryRun=All`, body });
   }
 
   /** A merge patch. */
-  patch(name: string, body: JsonObject): Promise<Answer> {
+  patch(name: string, body: JsonObject): Promise<Response> {
     return this.#ask({ method: "PATCH", path: this.pathOf(name), body });
   }
 
@@ -92,13 +92,13 @@ export class ApiServer {
     return { apiVersion: "kvcluster.io/v1alpha1", kind: "KVCluster", metadata, spec };
   }
 
-  async #ask({ method, path, body }: Request): Promise<Answer> {
+  async #ask({ method, path, body }: Request): Promise<Response> {
     const type = method === "PATCH" ? "application/merge-patch+json" : "application/json";
     const strict = `${path}${path.includes("?") ? "&" : "?"}fieldValidation=Strict`;
     const init = { method, headers: { "content-type": type }, body: JSON.stringify(body) };
-    const answer = await this.kube.send(strict, init);
-    const said = JSON.parse(answer.body);
-    if (answer.status < 300) return { type: "accepted", object: said };
+    const response = await this.kube.send(strict, init);
+    const said = JSON.parse(response.body);
+    if (response.status < 300) return { type: "accepted", object: said };
     return { type: "refused", causes: said.details?.causes ?? [], message: said.message };
   }
 }

@@ -117,9 +117,9 @@ const refusals: readonly Case[] = all
   );
 
 test("the spec that uses every field is legal and is kept as it was given", async () => {
-  const answer = await server().tryCreate(fullSpec);
-  assert.equal(answer.type, "accepted", JSON.stringify(answer));
-  assert.deepEqual(answer.type === "accepted" && answer.object["spec"], fullSpec);
+  const response = await server().tryCreate(fullSpec);
+  assert.equal(response.type, "accepted", JSON.stringify(response));
+  assert.deepEqual(response.type === "accepted" && response.object["spec"], fullSpec);
 });
 
 test("that spec has a value for every field of the schema", () => {
@@ -144,11 +144,11 @@ test("what is just outside a bound is refused at that field", async (t) => {
   assert.deepEqual([...kinds].sort(), Object.keys(outside).sort(), "a kind of bound has no case");
   const wrong: string[] = [];
   for (const { path, base, what, value } of refusals) {
-    const answer = await server().tryCreate(put(base, path, value));
+    const response = await server().tryCreate(put(base, path, value));
     const isNamed =
-      answer.type === "refused" &&
-      answer.causes.some((cause) => cause.field.startsWith(shownPath(path)));
-    if (!isNamed) wrong.push(`${shownPath(path)} ${what}: ${JSON.stringify(answer)}`);
+      response.type === "refused" &&
+      response.causes.some((cause) => cause.field.startsWith(shownPath(path)));
+    if (!isNamed) wrong.push(`${shownPath(path)} ${what}: ${JSON.stringify(response)}`);
   }
   assert.deepEqual(wrong, []);
   t.diagnostic(`${refusals.length} illegal values refused`);
@@ -161,8 +161,8 @@ test("what is required is missed at its place", async () => {
   });
   assert.ok(required.length >= 10);
   for (const { path, base, name } of required) {
-    const answer = await server().tryCreate(put(base, [...path, name], undefined));
-    const fields = answer.type === "refused" ? answer.causes.map((cause) => cause.field) : [];
+    const response = await server().tryCreate(put(base, [...path, name], undefined));
+    const fields = response.type === "refused" ? response.causes.map((cause) => cause.field) : [];
     assert.ok(fields.includes(shownPath([...path, name])), `${shownPath(path)}.${name}: ${fields}`);
   }
 });
@@ -172,13 +172,13 @@ test("the bounds of numbers are legal themselves", async () => {
   assert.equal(numbers.length, 30);
   for (const { path, schema, base } of numbers) {
     for (const bound of [schema["minimum"], schema["maximum"]]) {
-      const answer = await server().tryCreate(put(base, path, bound));
-      assert.equal(answer.type, "accepted", `${shownPath(path)} ${bound}`);
+      const response = await server().tryCreate(put(base, path, bound));
+      assert.equal(response.type, "accepted", `${shownPath(path)} ${bound}`);
     }
   }
 });
 
 test("a misspelt field is refused by name", async () => {
-  const answer = await server().tryCreate({ replica: 3 });
-  assert.match(answer.type === "refused" ? answer.message : "", /unknown field "spec\.replica"/);
+  const response = await server().tryCreate({ replica: 3 });
+  assert.match(response.type === "refused" ? response.message : "", /unknown field "spec\.replica"/);
 });

@@ -105,9 +105,9 @@ export class ChildrenStage {
 
   /** Makes a KVCluster that an operator, were there one, would leave alone. */
   async family(name: string, spec: JsonObject): Promise<Family> {
-    const answer = await this.server.create({ ...spec, paused: true }, name);
-    assert.equal(answer.type, "accepted", JSON.stringify(answer));
-    const decoded = decodeKVCluster((answer as { object: JsonObject }).object);
+    const response = await this.server.create({ ...spec, paused: true }, name);
+    assert.equal(response.type, "accepted", JSON.stringify(response));
+    const decoded = decodeKVCluster((response as { object: JsonObject }).object);
     assert.equal(decoded.type, "cluster", JSON.stringify(decoded));
     return familyOf(inputsFor((decoded as { cluster: KVCluster }).cluster));
   }

@@ -164,8 +164,8 @@ test("the pods are let in where pod security is restricted", async () => {
     const claim = { name: "data", persistentVolumeClaim: { claimName: "data" } };
     const mounted = { ...placed, volumes: [...(spec["volumes"] as readonly JsonObject[]), claim] };
     const pod = { apiVersion: "v1", kind: "Pod", metadata: { name: `try-${name}` }, spec: mounted };
-    const answer = await create(pod);
-    assert.equal(answer.status, 201, answer.body);
+    const response = await create(pod);
+    assert.equal(response.status, 201, response.body);
     // The door is shut indeed: the same pod without its security context is refused.
     const open = await create({ ...pod, spec: { ...mounted, securityContext: {} } });
     assert.equal(open.status, 403, open.body);

@@ -16,9 +16,9 @@ const RESOURCE_VERSION = ["metadata", "resourceVersion"];
 const server = atApiServer("defaults");
 
 async function acceptedSpec(spec: Json): Promise<JsonObject> {
-  const answer = await server().tryCreate(spec);
-  assert.equal(answer.type, "accepted", JSON.stringify(answer));
-  const kept = answer.type === "accepted" ? answer.object["spec"] : {};
+  const response = await server().tryCreate(spec);
+  assert.equal(response.type, "accepted", JSON.stringify(response));
+  const kept = response.type === "accepted" ? response.object["spec"] : {};
   return isJsonObject(kept) ? kept : {};
 }
 
@@ -86,17 +86,17 @@ test("an object without any spec is that cluster too", async () => {
   const { spec: _, ...bare } = server().object("bare", {});
   const path = `${server().pathOf()}?dryRun=All`;
   const headers = { "content-type": "application/json" };
-  const answer = await kube.send(path, { method: "POST", headers, body: JSON.stringify(bare) });
-  assert.equal(answer.status, 201, namespace);
-  assert.deepEqual(JSON.parse(answer.body).spec, await acceptedSpec({}));
+  const response = await kube.send(path, { method: "POST", headers, body: JSON.stringify(bare) });
+  assert.equal(response.status, 201, namespace);
+  assert.deepEqual(JSON.parse(response.body).spec, await acceptedSpec({}));
 });
 
 test("what the API server hands out is decoded, numbers among quantities as texts", async () => {
   for (const spec of [{}, fullSpec]) {
-    const answer = await server().tryCreate(spec);
-    assert.equal(answer.type, "accepted");
+    const response = await server().tryCreate(spec);
+    assert.equal(response.type, "accepted");
     // A dry run has no resourceVersion; everything kept has one.
-    const object = answer.type === "accepted" ? put(answer.object, RESOURCE_VERSION, "1") : {};
+    const object = response.type === "accepted" ? put(response.object, RESOURCE_VERSION, "1") : {};
     const decoded = decodeKVCluster(object);
     assert.equal(decoded.type, "cluster", JSON.stringify(decoded));
     const isFull = spec === fullSpec;

@@ -101,9 +101,9 @@ export async function mayDo(
   const scope = namespace === null ? ["--all-namespaces"] : ["-n", namespace];
   const question = ["auth", "can-i", verb, what, ...flags, "--as", account, ...scope];
   const ran: Ran = await run("kubectl", question);
-  const answer = ran.stdout.trim().split("\n").at(-1) ?? "";
-  assert.match(answer, /^(yes|no)( |$)/, `can-i ${verb} ${what}: ${ran.stdout}${ran.stderr}`);
-  return answer.startsWith("yes");
+  const response = ran.stdout.trim().split("\n").at(-1) ?? "";
+  assert.match(response, /^(yes|no)( |$)/, `can-i ${verb} ${what}: ${ran.stdout}${ran.stderr}`);
+  return response.startsWith("yes");
 }
 
 /** Waits for a right: the API server heeds new roles and bindings a moment after it stored them. */

@@ -32,8 +32,8 @@ function pathOf({ apiVersion, kind, metadata }: KubeObject): string {
 }
 
 async function create(name: string, spec: Json): Promise<KVCluster> {
-  const answer = await server().create(put(spec, ["paused"], true), name);
-  const decoded = decodeKVCluster(answer.type === "accepted" ? answer.object : null);
+  const response = await server().create(put(spec, ["paused"], true), name);
+  const decoded = decodeKVCluster(response.type === "accepted" ? response.object : null);
   if (decoded.type === "fault") assert.fail(decoded.why);
   return decoded.cluster;
 }

@@ -85,10 +85,10 @@ export class RecordedRights {
     };
     delete headers.host;
     const place = { host: "127.0.0.1", port: this.#upstream, path: url, method };
-    const onward = open({ ...place, headers }, (answer) => {
-      this.#note(method, url, answer.statusCode ?? 0);
-      response.writeHead(answer.statusCode ?? 502, answer.headers);
-      answer.pipe(response);
+    const onward = open({ ...place, headers }, (reply) => {
+      this.#note(method, url, reply.statusCode ?? 0);
+      response.writeHead(reply.statusCode ?? 502, reply.headers);
+      reply.pipe(response);
     });
     onward.on("error", () => response.destroy());
     response.on("close", () => onward.destroy());

@@ -130,11 +130,11 @@ after(async () => {
   for (const name of ours) await kubectl(["delete", "crd", name, "--timeout=60s"]);
 });
 
-/** A store that never answers. */
+/** A store that never responds. */
 const silent: MembersPort = {
   survey: async (_, { pods }) =>
     pods.map(({ name }) => ({ pod: name, type: "unreachable", why: "nobody is there" })),
-  execute: async () => assert.fail("a store that does not answer is asked for nothing"),
+  execute: async () => assert.fail("a store that does not respond is asked for nothing"),
   confirmMembers: async () => new Set(),
   forget: () => undefined,
 };

@@ -10,7 +10,7 @@ import {
   type JsonObject,
   rootStructure,
 } from "../../../operator/src/model/index.ts";
-import { type Answer, atApiServer } from "./api-server.test-kit.ts";
+import { type Response, atApiServer } from "./api-server.test-kit.ts";
 import { fullSpec, type Path, put, shownPath } from "./specs.test-kit.ts";
 
 const server = atApiServer("rules");
@@ -24,10 +24,10 @@ interface Told {
 const told: Told[] = [];
 const withoutPlaces = (path: string): string => path.replaceAll(/\[\d+\]/g, "[]");
 
-function assertRefused(answer: Answer, expected: { field: string; says: string }): void {
+function assertRefused(response: Response, expected: { field: string; says: string }): void {
   const { field, says } = expected;
-  assert.equal(answer.type, "refused", `${field} was accepted; expected: ${says}`);
-  const causes = answer.type === "refused" ? answer.causes : [];
+  assert.equal(response.type, "refused", `${field} was accepted; expected: ${says}`);
+  const causes = response.type === "refused" ? response.causes : [];
   const hit = causes.find((cause) => cause.field === field && cause.message.includes(`: ${says}`));
   assert.ok(hit, `${field}: ${says}\nin ${JSON.stringify(causes, null, 1)}`);
   told.push({ path: withoutPlaces(field), message: hit.message });
@@ -218,8 +218,8 @@ const cases: readonly Case[] = [
 
 test("a spec against a rule is refused at its field, and told what to do", async () => {
   for (const [path, value, says, where = path] of cases) {
-    const answer = await server().tryCreate(put(fullSpec, path, value));
-    assertRefused(answer, { field: shownPath(where), says });
+    const response = await server().tryCreate(put(fullSpec, path, value));
+    assertRefused(response, { field: shownPath(where), says });
   }
 });
 
@@ -246,13 +246,13 @@ test("values that look odd and are legal are taken", async () => {
     [["monitoring", "serviceMonitor", "interval"], "120s"],
   ];
   for (const [path, value] of legal) {
-    const answer = await server().tryCreate(put(fullSpec, path, value));
-    assert.equal(answer.type, "accepted", `${shownPath(path)} ${JSON.stringify(answer)}`);
+    const response = await server().tryCreate(put(fullSpec, path, value));
+    assert.equal(response.type, "accepted", `${shownPath(path)} ${JSON.stringify(response)}`);
   }
   const withTokens = put(fullSpec, ["etcd", "clientAuthorities"], undefined);
   const plainHttp = put(withTokens, ["tls"], { mode: "Disabled" });
-  const answer = await server().tryCreate(plainHttp);
-  assert.equal(answer.type, "accepted", JSON.stringify(answer));
+  const response = await server().tryCreate(plainHttp);
+  assert.equal(response.type, "accepted", JSON.stringify(response));
 });
 
 test("a name or a value that must be unique is refused the second time", async () => {
@@ -273,12 +273,12 @@ test("a name or a value that must be unique is refused the second time", async (
     ],
   ];
   for (const [path, value, where] of twice) {
-    const answer = await server().tryCreate(put(fullSpec, path, value));
-    const causes = answer.type === "refused" ? answer.causes : [];
+    const response = await server().tryCreate(put(fullSpec, path, value));
+    const causes = response.type === "refused" ? response.causes : [];
     const isTold = causes.some(
       (cause) => cause.field.endsWith(where) && cause.message.startsWith("Duplicate value"),
     );
-    assert.ok(isTold, `${where}: ${JSON.stringify(answer)}`);
+    assert.ok(isTold, `${where}: ${JSON.stringify(response)}`);
   }
 });
 
@@ -315,7 +315,7 @@ test("a size can be corrected: the operator knows what the volumes have", async 
 test("the class of a load balancer changes only with the type", async () => {
   const balancer = { type: "LoadBalancer", allowPlainHttp: true };
   await server().create({ paused: true, service: balancer }, "balanced");
-  const change = (service: JsonObject): Promise<Answer> =>
+  const change = (service: JsonObject): Promise<Response> =>
     server().tryPatch("balanced", { spec: { service } });
   assertRefused(await change({ loadBalancerClass: "internal" }), {
     field: "spec.service",

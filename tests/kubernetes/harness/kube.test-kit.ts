@@ -133,19 +133,19 @@ export class Kube {
     this.#proxy.kill("SIGTERM");
   }
 
-  /** For what `send` can't do: an answer that never ends. */
+  /** For what `send` can't do: a response that never ends. */
   urlOf(path: string): string {
     return `${this.#base}${path}`;
   }
 
-  /** The answer, whatever it is. */
+  /** The response, whatever it is. */
   async send(
     path: string,
     init: RequestInit = {},
   ): Promise<{ readonly status: number; readonly body: string }> {
     const signal = init.signal ?? AbortSignal.timeout(REQUEST_MS);
-    const answer = await fetch(this.urlOf(path), { ...init, signal });
-    return { status: answer.status, body: await answer.text() };
+    const response = await fetch(this.urlOf(path), { ...init, signal });
+    return { status: response.status, body: await response.text() };
   }
 
   async text(path: string, init: RequestInit = {}): Promise<string> {
@@ -177,7 +177,7 @@ export class Kube {
     return await this.list<Pod>(`/api/v1/namespaces/${namespace}/pods${query}`);
   }
 
-  /** What a pod answers on one of its ports, through the API server. */
+  /** What a pod responds on one of its ports, through the API server. */
   async fromPod(
     pod: { readonly namespace: string; readonly name: string; readonly port: number },
     path: string,

@@ -62,7 +62,7 @@ export interface LoadWindow {
 export interface LoadReport {
   readonly operations: number;
   /** Reads and writes that succeeded. */
-  readonly answered: number;
+  readonly responded: number;
   /** Acknowledged writes. */
   readonly writes: number;
   readonly refused: number;
@@ -129,7 +129,7 @@ function closeWindow(): LoadWindow {
   window = { fromMs: performance.now(), fromOperation: workload.operations.length };
   const operations = workload.operations.slice(fromOperation);
   const times = operations.flatMap(({ outcome, returnedAt }) =>
-    outcome.type === "ok" && outcome.answer.type === "written" ? [returnedAt] : [],
+    outcome.type === "ok" && outcome.response.type === "written" ? [returnedAt] : [],
   );
   const gaps = [...times, window.fromMs].map((ms, i) => Math.round(ms - (times[i - 1] ?? fromMs)));
   const failed = failedWrites(operations);
@@ -163,7 +163,7 @@ async function verify(): Promise<LoadReport> {
   const { operations, revisions } = history;
   return {
     operations: operations.length,
-    answered: count(operations, "ok"),
+    responded: count(operations, "ok"),
     writes: workload.written,
     refused: count(operations, "failed"),
     unknown: count(operations, "unknown"),

@@ -111,7 +111,7 @@ export class Shell {
     return await run("kubectl", ["-n", namespace, "exec", name, "--", "sh", "-c", line]);
   }
 
-  /** Types a curl line that sends the pod's token; status 0 when there was no answer. */
+  /** Types a curl line that sends the pod's token; status 0 when there was no response. */
   async curl(options: string, path: string): Promise<Curled> {
     const header = `-H "Authorization: Bearer $(cat ${tokenPath})"`;
     const url = `${this.#place.url}${path}`;
@@ -126,12 +126,12 @@ export class Shell {
   }
 
   /** As `curl` of a read, once anything answers: the Service follows ready pods a little later. */
-  async curlAnswered(path: string): Promise<Curled> {
+  async curlResponded(path: string): Promise<Curled> {
     return await becomes(
       `${path} is answered`,
       async () => {
-        const answer = await this.curl("", path);
-        return answer.status === 0 ? new NotYet(answer.body) : answer;
+        const response = await this.curl("", path);
+        return response.status === 0 ? new NotYet(response.body) : response;
       },
       { withinMs: 30_000 },
     );

@@ -138,7 +138,7 @@ async function removeNamespace(kube: Kube, name: string): Promise<void> {
 async function emptyNamespace(kube: Kube, name: string): Promise<void> {
   await kube.kubectl(["delete", "namespace", name, "--wait=false", "--ignore-not-found"]);
   const lists = [`/api/v1/namespaces/${name}/pods`, `${API}/namespaces/${name}/kvclusters`];
-  // An answer of 404 is fine: the definition may be gone. Any other failure shows in what is left.
+  // A response of 404 is fine: the definition may be gone. Any other failure shows in what is left.
   const remove = (path: string): Promise<unknown> =>
     kube.send(`${path}?gracePeriodSeconds=1`, { method: "DELETE" });
   await Promise.all(lists.map(remove));

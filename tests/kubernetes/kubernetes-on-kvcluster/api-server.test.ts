@@ -33,7 +33,7 @@ async function create(server: ApiServer, n: number): Promise<void> {
   };
   await eventually(`${nameOf(n)} is there`, async () => {
     const { status } = await server.ask("POST", path, document);
-    // 409: an earlier attempt, whose answer got lost, has made it.
+    // 409: an earlier attempt, whose response got lost, has made it.
     return status === 201 || status === 409;
   });
 }

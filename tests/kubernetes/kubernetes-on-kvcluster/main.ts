@@ -68,7 +68,7 @@ async function create({ kube }: Stage, n: number): Promise<void> {
   const headers = { "content-type": "application/json" };
   await eventually(`${nameOf(n)} is there`, async () => {
     const { status } = await kube.send(path, { method: "POST", headers, body });
-    // 409: an earlier attempt, whose answer got lost, has made it.
+    // 409: an earlier attempt, whose response got lost, has made it.
     return status === 201 || status === 409;
   });
 }

@@ -80,7 +80,7 @@ export const clientBugs: readonly Mutant[] = [
     },
   },
   {
-    bug: "an answer goes to a command of another node with the same number",
+    bug: "a response goes to a command of another node with the same number",
     seenIn: "this repository's design",
     edits: [
       {
@@ -91,7 +91,7 @@ export const clientBugs: readonly Mutant[] = [
     ],
     caughtBy: {
       suite: "simulation",
-      promises: ["answer only what is committed", "same answer everywhere"],
+      promises: ["response only what is committed", "same response everywhere"],
       scenario: { ...THREE, faults: [] },
       seedsMax: 5,
     },

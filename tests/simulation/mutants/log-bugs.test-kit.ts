@@ -2,7 +2,7 @@
 import { calmWeather } from "../scenario.test-kit.ts";
 import { byGolden, byPaper, FIVE, type Mutant, ROUGH, THREE } from "./mutant.test-kit.ts";
 
-const STALE_READS = ["linearizable reads", "answers follow real time"] as const;
+const STALE_READS = ["linearizable reads", "responses follow real time"] as const;
 /**
  * Clocks that run apart, which is what a lease would rely on: a leader that is cut off believes in
  * itself for long, and busy clients ask it meanwhile.
@@ -64,7 +64,7 @@ export const logBugs: readonly Mutant[] = [
     caughtBy: byGolden("read index of a follower at a deposed leader"),
   },
   {
-    bug: "a late answer to an earlier round confirms a read",
+    bug: "a late response to an earlier round confirms a read",
     seenIn: "etcd #20418, raft #397",
     edits: [
       {

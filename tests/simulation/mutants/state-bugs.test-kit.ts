@@ -128,7 +128,7 @@ export const stateBugs: readonly Mutant[] = [
     ],
     caughtBy: {
       suite: "simulation",
-      promises: ["same state", "same answer everywhere", "one revision per command"],
+      promises: ["same state", "same response everywhere", "one revision per command"],
       scenario: { ...THREE, thinkUs: 1_000, clients: 8, faults: [] },
       seedsMax: 10,
     },

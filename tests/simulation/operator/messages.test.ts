@@ -71,7 +71,7 @@ const situations: Readonly<Record<string, Situation>> = {
     happens: (world) => world.editSpec({ storage: { ...storage, storageClassName: "missing" } }),
   },
   "a program that crashes": { about: "CrashLoopBackOff", happens: image("broken:1") },
-  "an image that doesn't respond": { about: "does not answer", happens: image("mute:1") },
+  "an image that doesn't respond": { about: "does not respond", happens: image("mute:1") },
   "a rolling update that stops": { about: "the roll stops", happens: image("huge:1") },
   "a scale-up that finds no room": {
     about: "nodes are voters; pod",

@@ -39,7 +39,7 @@ test("a planner that makes the store whenever the first node is blank is caught"
   const eager: Planner = (observed, defaults) => {
     const planned = plan(observed, defaults);
     const first = observed.nodes.find(({ pod }) => pod === "demo-0");
-    const isBlank = first?.type === "answered" && first.phase === "blank";
+    const isBlank = first?.type === "responded" && first.phase === "blank";
     const kube = planned.actions.filter(({ type }) => type === "apply");
     return isBlank
       ? { ...planned, actions: [...kube, { type: "bootstrap", pod: "demo-0" }] }
@@ -60,7 +60,7 @@ test("a planner that removes a member which clients still reach is caught", asyn
     const actions = planned.actions.map((action): Action => {
       if (action.type !== "drainNode") return action;
       const node = observed.nodes.find(({ pod }) => pod === action.pod);
-      const nodeId = (node?.type === "answered" ? node.status?.node.id : undefined) ?? 0;
+      const nodeId = (node?.type === "responded" ? node.status?.node.id : undefined) ?? 0;
       const { pod: member, why } = action;
       return { type: "removeMember", member, nodeId, why, isReplacement: false };
     });

@@ -137,7 +137,7 @@ async function run(copy: EtcdCopy, { session, follows, stops, abort }: Run): Pro
     await report(session, await Promise.race([work(), failed]));
   } finally {
     ended.abort();
-    // A renewal may be waiting for a store that doesn't answer.
+    // A renewal may be waiting for a store that doesn't respond.
     abort();
     await leases.catch(() => undefined);
   }

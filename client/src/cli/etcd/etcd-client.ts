@@ -1,6 +1,6 @@
 /**
  * A small client of etcd's API, for `kv copy-etcd`. All of its calls can be repeated, so a call
- * moves on to the next endpoint until it has an answer.
+ * moves on to the next endpoint until it has a response.
  */
 import { once } from "node:events";
 import { type ClientHttp2Session, type ClientHttp2Stream, connect } from "node:http2";
@@ -45,7 +45,7 @@ const PASSING: ReadonlySet<number> = new Set([
 /** Tokens of etcd end after 5 minutes without a call, and when users or roles change. */
 const SIGNED_OUT = /invalid auth token|revision of auth store is old|user name is empty/;
 
-/** An answer that isn't one: gRPC's status, and the server's text. */
+/** A response that isn't one: gRPC's status, and the server's text. */
 export class EtcdError extends Error {
   override readonly name = "EtcdError";
   readonly status: number;
@@ -71,7 +71,7 @@ export class EtcdError extends Error {
     return this.message.includes("too many requests");
   }
 
-  /** The answer would be too long: ask for less. */
+  /** The response would be too long: ask for less. */
   get isTooLong(): boolean {
     return this.status === STATUS_RESOURCE_EXHAUSTED && !this.isOverloaded;
   }
@@ -108,7 +108,7 @@ async function* readMessages(stream: ClientHttp2Stream): AsyncGenerator<Buffer, 
       const all = Buffer.concat(pieces);
       const end = PREFIX_BYTES + all.readUInt32BE(1);
       if (end > MESSAGE_BYTES_MAX) {
-        throw new EtcdError(STATUS_RESOURCE_EXHAUSTED, `the answer has ${end} bytes`);
+        throw new EtcdError(STATUS_RESOURCE_EXHAUSTED, `the response has ${end} bytes`);
       }
       pieces = [all];
       wanted = end;
@@ -161,7 +161,7 @@ async function openSession(
     await once(session, "connect", { signal: AbortSignal.any([late, closed]) });
   } catch (error) {
     session.destroy();
-    throw late.aborted ? new Error("it didn't answer", { cause: error }) : error;
+    throw late.aborted ? new Error("it didn't respond", { cause: error }) : error;
   }
   session.setLocalWindowSize(WINDOW_BYTES);
   return session;
@@ -181,7 +181,7 @@ export class EtcdClient {
     this.#options = options;
   }
 
-  /** One request, one answer. @throws EtcdError */
+  /** One request, one response. @throws EtcdError */
   async call<Request, Answer>(
     method: string,
     codecs: Codecs<Request, Answer>,
@@ -249,7 +249,7 @@ export class EtcdClient {
 
   async #ask<Request, Answer>(
     method: string,
-    [requests, answers]: Codecs<Request, Answer>,
+    [requests, responses]: Codecs<Request, Answer>,
     request: Request,
   ): Promise<Answer> {
     const stream = await this.#open(method, AbortSignal.timeout(CALL_MS_MAX));
@@ -257,12 +257,12 @@ export class EtcdClient {
     // What can't be read is the first reason to fail.
     settled.catch(() => undefined);
     stream.end(frame(requests.encode(request)));
-    let answer: Answer | null = null;
-    for await (const message of readMessages(stream)) answer = answers.decode(message);
+    let response: Answer | null = null;
+    for await (const message of readMessages(stream)) response = responses.decode(message);
     await settled;
-    if (answer === null) throw new EtcdError(STATUS_UNAVAILABLE, "there was no answer");
+    if (response === null) throw new EtcdError(STATUS_UNAVAILABLE, "there was no response");
     this.#hasWorked = true;
-    return answer;
+    return response;
   }
 
   async #open(method: string, signal: AbortSignal): Promise<ClientHttp2Stream> {

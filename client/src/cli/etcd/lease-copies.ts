@@ -64,7 +64,7 @@ export class LeaseCopies {
     return await this.copy(id, nowMs);
   }
 
-  /** Renews what is due, also while the source doesn't answer. */
+  /** Renews what is due, also while the source doesn't respond. */
   async renew(nowMs: number): Promise<void> {
     const due = [...this.#copies].filter(([, { renewAtMs }]) => renewAtMs <= nowMs);
     await forEach(due, (one) => this.#renewOne(one, nowMs));
@@ -113,7 +113,7 @@ export class LeaseCopies {
     await this.#target
       .call("etcdserverpb.Lease/LeaseGrant", codecs, request)
       .catch((error: unknown) => {
-        // The answer to the first try was lost.
+        // The response to the first try was lost.
         const isThere = error instanceof EtcdError && error.message.includes("already exists");
         if (!isThere) throw error;
       });

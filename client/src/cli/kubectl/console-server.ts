@@ -24,7 +24,7 @@ const BODY_BYTES_MAX = 1_024;
 export class ConsoleServer implements AsyncDisposable {
   readonly #parts: ConsoleParts;
   readonly #server = createServer((incoming, response) => {
-    this.#answer(incoming, response).catch((error: unknown) => fail(response, error));
+    this.#respond(incoming, response).catch((error: unknown) => fail(response, error));
   });
   #code = randomBytes(CODE_BYTES);
 
@@ -44,7 +44,7 @@ export class ConsoleServer implements AsyncDisposable {
     return `http://127.0.0.1:${port}/console#code=${this.#code.toString("base64url")}`;
   }
 
-  async #answer(incoming: IncomingMessage, response: ServerResponse): Promise<void> {
+  async #respond(incoming: IncomingMessage, response: ServerResponse): Promise<void> {
     if (incoming.url !== signInPath) return await this.#passOn(incoming, response);
     const code = await readCode(incoming);
     // Nothing is awaited between the comparison and the next code: it works once.
@@ -67,13 +67,13 @@ export class ConsoleServer implements AsyncDisposable {
       createConnection: () => socket,
     });
     response.once("close", () => upstream.destroy());
-    const answered = once(upstream, "response");
-    await Promise.all([pipeline(incoming, upstream), answered]);
-    const [answer]: IncomingMessage[] = await answered;
-    if (answer === undefined) throw new Error("a response has a message");
-    const { connection: _, ...answerHeaders } = answer.headers;
-    response.writeHead(answer.statusCode ?? 502, answerHeaders);
-    await pipeline(answer, response);
+    const responded = once(upstream, "response");
+    await Promise.all([pipeline(incoming, upstream), responded]);
+    const [reply]: IncomingMessage[] = await responded;
+    if (reply === undefined) throw new Error("a response has a message");
+    const { connection: _, ...responseHeaders } = reply.headers;
+    response.writeHead(reply.statusCode ?? 502, responseHeaders);
+    await pipeline(reply, response);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

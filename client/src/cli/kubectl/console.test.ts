@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { answersFor, fakeKubectl, secret } from "../../../testing/cli/kubectl/kubectl.ts";
+import { responsesFor, fakeKubectl, secret } from "../../../testing/cli/kubectl/kubectl.ts";
 import { startBackend } from "../../../testing/http/backend.ts";
 import { pause } from "../../pause.ts";
 
 test("kubectl kv console signs in once with its link, and passes the rest on", async () => {
   const node = await startBackend("store-1");
-  const { plugin, running } = fakeKubectl(answersFor(new URL(node.url).port));
+  const { plugin, running } = fakeKubectl(responsesFor(new URL(node.url).port));
   const links: string[] = [];
   const shown = Promise.withResolvers<URL>();
   const onOutput = (text: string): void => {
@@ -44,7 +44,7 @@ test("a pod that is away doesn't hold up each request of the console", async (t)
   const node = await startBackend("store-0");
   const { plugin, calls } = fakeKubectl({
     "port-forward pod/store-1": { err: "error: error upgrading connection: dial timeout" },
-    ...answersFor(new URL(node.url).port),
+    ...responsesFor(new URL(node.url).port),
   });
   const shown = Promise.withResolvers<string>();
   const onOutput = (text: string): void => {

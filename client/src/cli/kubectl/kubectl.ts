@@ -19,7 +19,7 @@ export interface KubeFlags {
 const REQUEST_SECONDS_MAX = 30;
 /** With the time that a browser may take to sign somebody in. */
 const RUN_MS_MAX = 300_000;
-/** Usually it has an answer by then. */
+/** Usually it has a response by then. */
 const SILENT_MS = 3_000;
 /** What an ended process has said is read by then. */
 const LAST_WORDS_MS = 1_000;

@@ -8,8 +8,8 @@ import {
   validForDays,
 } from "../../../../certificates/src/index.ts";
 import {
-  type Answer,
-  answersFor,
+  type Response,
+  responsesFor,
   fakeKubectl,
   secret,
   store,
@@ -37,7 +37,7 @@ const portOf = ({ url }: Backend): string => new URL(url).port;
 
 test("kubectl kv reaches a store by its name, and leaves no process and no secret", async () => {
   const { node, tokens } = await startNode();
-  const { plugin, calls, running } = fakeKubectl(answersFor(portOf(node)));
+  const { plugin, calls, running } = fakeKubectl(responsesFor(portOf(node)));
   const flags = ["-n", "shop", "--context", "prod"];
   const { code, out, err } = await plugin(["get", "store", "greeting", ...flags]);
   assert.deepEqual([code, out], [0, "hello"], err);
@@ -66,7 +66,7 @@ test("kubectl kv doesn't wait until the browser ends that somebody signed in wit
 test("kubectl kv stays in its context and namespace if somebody chooses others", async () => {
   const { node } = await startNode();
   const { plugin, calls } = fakeKubectl({
-    ...answersFor(portOf(node)),
+    ...responsesFor(portOf(node)),
     "config current-context": { out: "staging\n" },
   });
   const { code, err } = await plugin(["get", "store", "greeting"]);
@@ -78,7 +78,7 @@ test("kubectl kv stays in its context and namespace if somebody chooses others",
 
 test("kubectl kv says in which Kubernetes it would delete keys or load a store", async () => {
   const { plugin } = fakeKubectl({
-    ...answersFor(1),
+    ...responsesFor(1),
     "config current-context": { out: "staging\n" },
   });
   for (const [flags, context] of [
@@ -94,7 +94,7 @@ test("kubectl kv says in which Kubernetes it would delete keys or load a store",
 });
 
 test("kubectl kv doesn't take the namespace from the command that it runs", async () => {
-  const { plugin } = fakeKubectl(answersFor(1));
+  const { plugin } = fakeKubectl(responsesFor(1));
   const command = ["kubectl", "delete", "pod", "a", "-n", "test"];
   const { code, err } = await plugin(["lock", "store", "job", ...command]);
   assert.equal(code, exitCodes.usage, err);
@@ -104,7 +104,7 @@ test("kubectl kv doesn't take the namespace from the command that it runs", asyn
 test("kubectl kv uses the rights of a service account if it's told to", async () => {
   const { node, tokens } = await startNode();
   const { plugin, calls } = fakeKubectl({
-    ...answersFor(portOf(node)),
+    ...responsesFor(portOf(node)),
     "create token app --audience=shop/store": { out: "of-the-account\n" },
   });
   const { code, err } = await plugin(["get", "store", "k", "--service-account", "app"]);
@@ -142,7 +142,7 @@ test("kubectl kv trusts the authority of a store with TLS, and no other", async 
   ] as const) {
     const spec = { tls: { mode: "Secret", acceptPlainHttp } };
     const { plugin } = fakeKubectl({
-      ...answersFor(port),
+      ...responsesFor(port),
       "get kvclusters.kvcluster.io store": { out: { ...store, spec } },
       "get configmap store-ca": { out: { data: { "ca.crt": ca } } },
       "get pods store-1 store-0": { out: "https https" },
@@ -156,7 +156,7 @@ test("kubectl kv uses plain HTTP while a store without TLS changes over", async 
   const { node } = await startNode();
   const spec = { tls: { mode: "Operator", acceptPlainHttp: true } };
   const { plugin } = fakeKubectl({
-    ...answersFor(portOf(node)),
+    ...responsesFor(portOf(node)),
     "get kvclusters.kvcluster.io store": { out: { ...store, spec } },
     "get pods store-1 store-0": { out: "" },
   });
@@ -164,17 +164,17 @@ test("kubectl kv uses plain HTTP while a store without TLS changes over", async 
   assert.equal(out, "hello", err);
 });
 
-const forbidden = (what: string): Answer => ({
+const forbidden = (what: string): Response => ({
   err: `Error from server (Forbidden): ${what} is forbidden: User "ann" cannot do this\n`,
 });
 
-const missing = (what: string): Answer => ({
+const missing = (what: string): Response => ({
   err: `Error from server (NotFound): ${what} not found\n`,
 });
 
 test("kubectl kv says what is missing and what to do", async () => {
-  const answers = answersFor(1);
-  const cases: readonly (readonly [Record<string, Answer>, number, RegExp])[] = [
+  const responses = responsesFor(1);
+  const cases: readonly (readonly [Record<string, Response>, number, RegExp])[] = [
     [
       {
         "get kvclusters.kvcluster.io store": missing('kvclusters.kvcluster.io "store"'),
@@ -191,28 +191,28 @@ test("kubectl kv says what is missing and what to do", async () => {
       /has no KVClusters: install the operator/,
     ],
     [
-      { ...answers, "get secret store-auth": forbidden('secrets "store-auth"') },
+      { ...responses, "get secret store-auth": forbidden('secrets "store-auth"') },
       exitCodes.notAllowed,
       /User "ann" cannot.*--service-account NAME/s,
     ],
     [
-      { ...answers, "port-forward": forbidden('pods "store-1"') },
+      { ...responses, "port-forward": forbidden('pods "store-1"') },
       exitCodes.notAllowed,
       /pods "store-1" is forbidden/,
     ],
     [
-      { ...answers, "port-forward": missing('pods "store-1"') },
+      { ...responses, "port-forward": missing('pods "store-1"') },
       exitCodes.unavailable,
       /pods "store-1" not found/,
     ],
     [
-      { ...answers, "get secret store-auth": missing('secrets "store-auth"') },
+      { ...responses, "get secret store-auth": missing('secrets "store-auth"') },
       exitCodes.error,
       /secrets "store-auth" not found/,
     ],
     [
       {
-        ...answers,
+        ...responses,
         "get kvclusters.kvcluster.io store": { out: { metadata: store.metadata } },
       },
       exitCodes.error,
@@ -252,7 +252,7 @@ test("kubectl kv restart waits until all pods are new", async () => {
   assert.equal(rollOf(statefulSet(2, 2)).isDone, false);
   const owned = { "get statefulset store --output=jsonpath": { out: "KVCluster" } };
   const { plugin, calls } = fakeKubectl({
-    ...answersFor(1),
+    ...responsesFor(1),
     ...owned,
     "rollout restart statefulset/store": { out: "restarted" },
     "get statefulset store": {
@@ -272,7 +272,7 @@ test("kubectl kv restart waits until all pods are new", async () => {
   });
   assert.match((await paused.plugin(["restart", "store"])).out, /^spec.updatePolicy.pause is true/);
 
-  const taken = fakeKubectl({ ...answersFor(1), "get statefulset store": { out: "" } });
+  const taken = fakeKubectl({ ...responsesFor(1), "get statefulset store": { out: "" } });
   assert.match((await taken.plugin(["restart", "store"])).err, /isn't this KVCluster's/);
   assert.ok(!taken.calls().some((call) => call.includes("rollout")));
 });

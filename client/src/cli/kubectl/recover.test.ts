@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type Answer, fakeKubectl, store } from "../../../testing/cli/kubectl/kubectl.ts";
+import { type Response, fakeKubectl, store } from "../../../testing/cli/kubectl/kubectl.ts";
 import { exitCodes } from "../exit-codes.ts";
 import { describeRecovery, type MemberReport } from "./recover-command.ts";
 
@@ -44,7 +44,7 @@ const restoreIn = (phase: string, stalled = "False", observedGeneration = 1): ob
 });
 
 /** A cluster none of whose pods runs. */
-const responses = (restore: object, existing: readonly object[] = []): Record<string, Answer> => ({
+const responses = (restore: object, existing: readonly object[] = []): Record<string, Response> => ({
   "get kvclusters.kvcluster.io store": {
     out: { ...store, status: { ...store.status, clusterId: "0123456789ab" } },
   },

@@ -76,7 +76,7 @@ async function restart(
       return await session.print({ restarted: roll.pods }, `restarted ${roll.pods} pods`);
     }
     if (performance.now() > deadlineMs) {
-      const state = roll === null ? "the API server doesn't answer" : describe(roll);
+      const state = roll === null ? "the API server doesn't respond" : describe(roll);
       throw new Error(
         `after ${flags.wait}, ${state}. The operator continues. To see what it waits for: ` +
           `kubectl describe kvcluster ${name} --namespace=${namespace}`,

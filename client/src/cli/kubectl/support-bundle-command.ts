@@ -127,8 +127,8 @@ async function readMetrics({ kubectl, forwards }: Collection, pod: string): Prom
   const socket = await forwards.connect(kubectl, pod, METRICS_PORT);
   return await new Promise((resolve, reject) => {
     const signal = AbortSignal.timeout(METRICS_MS_MAX);
-    get({ path: "/metrics", createConnection: () => socket, signal }, (answer) => {
-      text(answer).then(resolve, reject);
+    get({ path: "/metrics", createConnection: () => socket, signal }, (response) => {
+      text(response).then(resolve, reject);
     }).once("error", reject);
   });
 }

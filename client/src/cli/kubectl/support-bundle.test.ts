@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { makeFolder } from "../../../testing/cli/cli.ts";
-import { answersFor, fakeKubectl, secret } from "../../../testing/cli/kubectl/kubectl.ts";
+import { responsesFor, fakeKubectl, secret } from "../../../testing/cli/kubectl/kubectl.ts";
 import { startBackend } from "../../../testing/http/backend.ts";
 import { redactObject, redactText } from "./redaction.ts";
 
@@ -85,7 +85,7 @@ test("a support bundle has no secret, and says what it lacks", async () => {
   const pods = { items: [{ metadata: { name: "o", namespace: "sys", annotations }, container }] };
   const about = (name: string): object => ({ involvedObject: { name }, message: `about ${name}` });
   const { plugin, calls } = fakeKubectl({
-    ...answersFor(new URL(node.url).port),
+    ...responsesFor(new URL(node.url).port),
     "get pods --selector=kvcluster.io/cluster=store --output=name": { out: "pod/store-2\n" },
     "logs store-0 --all-containers --ignore-errors": { out: log },
     logs: { out: "ready" },
@@ -123,7 +123,7 @@ test("a support bundle that is stopped leaves nothing", async (t) => {
   const node = await startBackend("store-1");
   node.behaviour = () => void process.emit("SIGINT", "SIGINT");
   const { plugin, running } = fakeKubectl({
-    ...answersFor(new URL(node.url).port),
+    ...responsesFor(new URL(node.url).port),
     get: { out: { items: [] } },
     version: { out: {} },
   });
@@ -140,7 +140,7 @@ test("a support bundle that is stopped leaves nothing", async (t) => {
 
 test("a support bundle of a store that can't be reached has no secret either", async () => {
   const { plugin } = fakeKubectl({
-    ...answersFor(1),
+    ...responsesFor(1),
     "port-forward": { err: "error: unable to forward port because pod is not running" },
     logs: { out: `the key ${secret} is refused` },
     get: { out: { items: [] } },

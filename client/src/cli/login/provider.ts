@@ -25,8 +25,8 @@ export interface DeviceCode {
   readonly code: string;
 }
 
-/** For each answer of the provider. */
-const ANSWER_MS = 15_000;
+/** For each response of the provider. */
+const RESPONSE_MS = 15_000;
 const SECOND_MS = 1_000;
 /** RFC 8628 §3.5: between two questions, and how much longer after "slow_down". */
 const INTERVAL_SECONDS = 5;
@@ -40,7 +40,7 @@ interface RequestOptions {
 
 function requestOptions({ issuer }: Registration): RequestOptions {
   return {
-    signal: AbortSignal.timeout(ANSWER_MS),
+    signal: AbortSignal.timeout(RESPONSE_MS),
     // A token on its way through a network needs TLS.
     [oauth.allowInsecureRequests]: loopback.test(URL.parse(issuer)?.hostname ?? ""),
   };
@@ -69,14 +69,14 @@ function explain(error: unknown, { issuer, clientId }: Registration): KVClientEr
 async function discover(registration: Registration): Promise<oauth.AuthorizationServer> {
   const issuer = URL.parse(registration.issuer);
   if (issuer === null) throw new Error("the issuer isn't a URL");
-  const answer = await oauth.discoveryRequest(issuer, requestOptions(registration));
-  return await oauth.processDiscoveryResponse(issuer, answer);
+  const response = await oauth.discoveryRequest(issuer, requestOptions(registration));
+  return await oauth.processDiscoveryResponse(issuer, response);
 }
 
 const clientOf = ({ clientId }: Registration): oauth.Client => ({ client_id: clientId });
 
-function tokensOf(answer: oauth.TokenEndpointResponse, before: Tokens | null): Tokens {
-  const { id_token: idToken, refresh_token: refreshToken = before?.refreshToken ?? null } = answer;
+function tokensOf(response: oauth.TokenEndpointResponse, before: Tokens | null): Tokens {
+  const { id_token: idToken, refresh_token: refreshToken = before?.refreshToken ?? null } = response;
   if (idToken !== undefined) return { idToken, refreshToken };
   throw new Error("the provider gave no ID token");
 }
@@ -88,7 +88,7 @@ async function askForTokens(
   deviceCode: string,
 ): Promise<oauth.TokenEndpointResponse | "authorization_pending" | "slow_down"> {
   const client = clientOf(registration);
-  const answer = await oauth.deviceCodeGrantRequest(
+  const response = await oauth.deviceCodeGrantRequest(
     server,
     client,
     oauth.None(),
@@ -96,7 +96,7 @@ async function askForTokens(
     requestOptions(registration),
   );
   try {
-    return await oauth.processDeviceCodeResponse(server, client, answer);
+    return await oauth.processDeviceCodeResponse(server, client, response);
   } catch (error) {
     const code = error instanceof oauth.ResponseBodyError ? error.error : "";
     if (code === "authorization_pending" || code === "slow_down") return code;
@@ -133,9 +133,9 @@ export async function signIn(
     for (;;) {
       await pause(interval * SECOND_MS, signal);
       signal.throwIfAborted();
-      const answer = await askForTokens(server, registration, device.device_code);
-      if (answer === "slow_down") interval += INTERVAL_SECONDS;
-      else if (answer !== "authorization_pending") return tokensOf(answer, null);
+      const response = await askForTokens(server, registration, device.device_code);
+      if (response === "slow_down") interval += INTERVAL_SECONDS;
+      else if (response !== "authorization_pending") return tokensOf(response, null);
     }
   } catch (error) {
     throw explain(error, registration);
@@ -149,14 +149,14 @@ export async function renew(registration: Registration, before: Tokens): Promise
     if (refreshToken === null) throw new Error("the sign-in has expired; run kv login again");
     const server = await discover(registration);
     const client = clientOf(registration);
-    const answer = await oauth.refreshTokenGrantRequest(
+    const response = await oauth.refreshTokenGrantRequest(
       server,
       client,
       oauth.None(),
       refreshToken,
       requestOptions(registration),
     );
-    return tokensOf(await oauth.processRefreshTokenResponse(server, client, answer), before);
+    return tokensOf(await oauth.processRefreshTokenResponse(server, client, response), before);
   } catch (error) {
     throw explain(error, registration);
   }
@@ -167,14 +167,14 @@ export async function revoke(registration: Registration, { refreshToken }: Token
   try {
     const server = await discover(registration);
     if (refreshToken === null || server.revocation_endpoint === undefined) return;
-    const answer = await oauth.revocationRequest(
+    const response = await oauth.revocationRequest(
       server,
       clientOf(registration),
       oauth.None(),
       refreshToken,
       requestOptions(registration),
     );
-    await oauth.processRevocationResponse(answer);
+    await oauth.processRevocationResponse(response);
   } catch (error) {
     throw explain(error, registration);
   }

@@ -15,7 +15,7 @@ type Environment = Readonly<NodeJS.ProcessEnv>;
 
 /** A token is replaced so long before its end: it must still be good when it arrives. */
 const RENEW_BEFORE_MS = 30_000;
-/** Longer than the provider may take for its answers. */
+/** Longer than the provider may take for its responses. */
 const LOCK_MS_MAX = 60_000;
 const LOCK_POLL_MS = 100;
 

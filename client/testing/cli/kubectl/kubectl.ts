@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { runPlugin } from "../../../src/cli/kubectl/plugin.ts";
 import { type Given, kv, makeFolder, type Ran } from "../cli.ts";
 
-export interface Answer {
+export interface Response {
   readonly out?: unknown;
   /** It ends with an error. */
   readonly err?: string;
@@ -17,11 +17,11 @@ export interface Answer {
 }
 
 /** A shell starts in a fraction of the time that Node takes. */
-const programFor = (answers: readonly (readonly [string, Answer])[]): string => `#!/bin/sh
+const programFor = (responses: readonly (readonly [string, Response])[]): string => `#!/bin/sh
 cd "\${0%/*}"
 echo "$$ $*" >> calls
 case "$*" in
-${answers.map(([words, answer], i) => `*"${words}"*) ${linesFor(i, answer)} ;;`).join("\n")}
+${responses.map(([words, response], i) => `*"${words}"*) ${linesFor(i, response)} ;;`).join("\n")}
 *) echo "not expected: $*" >&2; exit 1 ;;
 esac
 `;
@@ -36,7 +36,7 @@ const browser = `sleep 3600 > /dev/null & echo "$! browser" >> calls`;
 
 const linesFor = (
   i: number,
-  { err = "", firstErr, opensBrowser = false, stays = false }: Answer,
+  { err = "", firstErr, opensBrowser = false, stays = false }: Response,
 ): string =>
   `${firstErr === undefined ? "" : failOnce(i, firstErr)}
   ${opensBrowser ? browser : ""}
@@ -50,7 +50,7 @@ export const store: { readonly metadata: object; readonly status: object } = {
 };
 
 /** @param port where the nodes of `store` are */
-export const answersFor = (port: number | string): Record<string, Answer> => ({
+export const responsesFor = (port: number | string): Record<string, Response> => ({
   "get kvclusters.kvcluster.io store": { out: store },
   "get secret store-auth": { out: { data: { "jwt-secret": btoa(`${secret}\n`) } } },
   "port-forward": { out: `Forwarding from 127.0.0.1:${port} -> 5000\n`, stays: true },
@@ -65,9 +65,9 @@ export interface FakeKubectl {
   readonly running: () => readonly (number | string)[];
 }
 
-export function fakeKubectl(answers: Readonly<Record<string, Answer>>): FakeKubectl {
+export function fakeKubectl(responses: Readonly<Record<string, Response>>): FakeKubectl {
   const folder = makeFolder();
-  const all = Object.entries(answers);
+  const all = Object.entries(responses);
   writeFileSync(join(folder, "kubectl"), programFor(all), { mode: 0o755 });
   for (const [i, [, { out = "", err = "" }]] of all.entries()) {
     writeFileSync(join(folder, `${i}.out`), typeof out === "string" ? out : JSON.stringify(out));

@@ -1,8 +1,8 @@
 /**
  * Who may do what, and why: one's own token for everybody, and for administrators the rules that
- * the answering node has in force. A question leaves only those that allow something.
+ * the responding node has in force. A question leaves only those that allow something.
  */
-import type { AccessAnswer, AccessRules } from "@kvcluster/protocol";
+import type { AccessResponse, AccessRules } from "@kvcluster/protocol";
 import type { JSX } from "preact";
 import { useEffect } from "preact/hooks";
 import { usePolled } from "../../api/polled.ts";
@@ -22,7 +22,7 @@ import { GrantList, Keys, Policies } from "./rules.tsx";
 
 const refreshMs = 10_000;
 
-const Facts = ({ subject, issuer, expiresAt }: AccessAnswer): JSX.Element => (
+const Facts = ({ subject, issuer, expiresAt }: AccessResponse): JSX.Element => (
   <>
     <span>
       Signed in as <b>{subject === "" ? issuer : subject}</b>
@@ -33,20 +33,20 @@ const Facts = ({ subject, issuer, expiresAt }: AccessAnswer): JSX.Element => (
   </>
 );
 
-function Rules({ access }: { access: AccessAnswer }): JSX.Element {
+function Rules({ access }: { access: AccessResponse }): JSX.Element {
   const question = questionOf(route.value.query);
   const path = pathOf(question);
-  const { value, answered, error } = usePolled<AccessRules>(path, refreshMs);
+  const { value, responded, error } = usePolled<AccessRules>(path, refreshMs);
   const isDead = value?.policies.some(({ warning }) => warning !== undefined) === true;
   useEffect(() => flagPage("access", isDead), [isDead]);
   if (value === null && error === null) return <Skeleton />;
   const problem = { tone: "bad", sentence: messageOf(error) } as const;
-  // Rules stay until the next ones are there, but never as the answer to another question.
-  const isOther = error !== null && answered !== path;
+  // Rules stay until the next ones are there, but never as the response to another question.
+  const isOther = error !== null && responded !== path;
   return (
     <div class="page">
       <StatusSentence
-        {...(value === null || error ? problem : summarize(value, questionIn(answered)))}
+        {...(value === null || error ? problem : summarize(value, questionIn(responded)))}
       >
         <Facts {...access} />
       </StatusSentence>
@@ -54,8 +54,8 @@ function Rules({ access }: { access: AccessAnswer }): JSX.Element {
       {value === null || isOther ? null : (
         <>
           <Policies policies={value.policies} />
-          {answered.includes("?") ? null : <Quotas quotas={value.quotas} />}
-          <Keys keys={value.keys} isAnswer={answered.includes("?")} />
+          {responded.includes("?") ? null : <Quotas quotas={value.quotas} />}
+          <Keys keys={value.keys} isResponse={responded.includes("?")} />
           <NewToken keys={value.keys} />
         </>
       )}

@@ -1,4 +1,4 @@
-/** "Who may do this?" Each change of it changes the address, so that an answer has a link. */
+/** "Who may do this?" Each change of it changes the address, so that a response has a link. */
 import type { JSX } from "preact";
 import { navigate, urlOf } from "../../route.ts";
 import { type Question, questions } from "./question.ts";

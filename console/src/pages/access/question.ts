@@ -44,7 +44,7 @@ const deeds: Readonly<Record<Verb, (key: string) => string>> = {
 const count = (policies: AccessRules["policies"], one: string, many: string): string =>
   policies.length === 1 ? `1 policy ${one}` : `${policies.length || "No"} policies ${many}`;
 
-/** The answer, or the worst news if nothing was asked. */
+/** The response, or the worst news if nothing was asked. */
 export function summarize(
   { policies }: AccessRules,
   question: Question,

@@ -117,14 +117,14 @@ const KeyRow = ({ one }: { one: KeyInForce }): JSX.Element => (
   </tr>
 );
 
-/** @param isAnswer only trusted keys are there: whoever signs with them may do anything */
-export const Keys = ({ keys, isAnswer }: KeysProps): JSX.Element | null =>
+/** @param isResponse only trusted keys are there: whoever signs with them may do anything */
+export const Keys = ({ keys, isResponse }: KeysProps): JSX.Element | null =>
   keys.length === 0 ? null : (
     <section class="rules">
       <div class="head">
-        <h2>{isAnswer ? "Trusted keys" : "Keys"}</h2>
+        <h2>{isResponse ? "Trusted keys" : "Keys"}</h2>
         <span class="dim">
-          {isAnswer
+          {isResponse
             ? "whoever signs tokens with them can grant this, too"
             : "that tokens are verified with"}
         </span>
@@ -150,5 +150,5 @@ export const Keys = ({ keys, isAnswer }: KeysProps): JSX.Element | null =>
   );
 
 interface KeysProps extends Pick<AccessRules, "keys"> {
-  readonly isAnswer: boolean;
+  readonly isResponse: boolean;
 }

@@ -51,7 +51,7 @@ export function ClusterPage(): JSX.Element {
   }
   const operated = operatedBy(facts.status.members);
   const reigns = reignsOf([...histories.values()], clock.value);
-  const moment = { nowMs: clock.value, answeredMs: at, error: error && messageOf(error) };
+  const moment = { nowMs: clock.value, respondedMs: at, error: error && messageOf(error) };
   const keys = Math.max(0, ...Array.from(histories.values(), (one) => one.keys));
   return (
     <div class="page">

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { FigureSeries, LeaderChange, MemberHistory } from "@kvcluster/protocol";
-import { addAnswer, alignLines, foldLines, reignsOf } from "./history.ts";
+import { addResponse, alignLines, foldLines, reignsOf } from "./history.ts";
 import {
   canDrain,
   canLead,
@@ -31,14 +31,14 @@ const member = (name: string, given: Partial<MemberHistory> = {}): MemberHistory
   ...given,
 });
 
-test("an answer continues what is known, and the oldest spans are forgotten", () => {
+test("a response continues what is known, and the oldest spans are forgotten", () => {
   const first = { members: [member("b", { series: series([5_000, 10_000], [1, 2]) })], silent: [] };
-  const known = addAnswer(new Map(), first, 0);
+  const known = addResponse(new Map(), first, 0);
   const next = {
     members: [member("a"), member("b", { series: series([15_000], [3]) })],
     silent: [],
   };
-  const joined = addAnswer(known, next, 5_000);
+  const joined = addResponse(known, next, 5_000);
   assert.deepEqual([...joined.keys()], ["a", "b"]);
   assert.deepEqual(joined.get("b")?.series.at, [10_000, 15_000]);
   assert.deepEqual(joined.get("b")?.series.figures.reads, [2, 3]);
@@ -46,7 +46,7 @@ test("an answer continues what is known, and the oldest spans are forgotten", ()
     members: [member("b", { series: series([10_000, 15_000], [2, 3]) })],
     silent: [],
   };
-  const { at, figures } = addAnswer(joined, again, 5_000).get("b")?.series ?? series([], []);
+  const { at, figures } = addResponse(joined, again, 5_000).get("b")?.series ?? series([], []);
   assert.deepEqual(
     [at, figures.reads],
     [
@@ -104,7 +104,7 @@ const judge = (
   const histories = new Map(members.map(({ name }) => [name, member(name)]));
   const facts = { status: { ...status, leader }, histories, silent };
   const rows = judgeMembers(facts);
-  const moment = { nowMs: 60_000, answeredMs: 60_000, error: null };
+  const moment = { nowMs: 60_000, respondedMs: 60_000, error: null };
   const reigns = [{ term: 1, leader: "a", fromMs: 0, toMs: 60_000 }];
   return { problems: findProblems(rows), ...summarize(facts, rows, { reigns, moment }) };
 };
@@ -112,13 +112,13 @@ const judge = (
 test("the sentence says what is true, and a problem what it means", () => {
   assert.equal(judge([]).sentence, "Healthy. 3 of 3 members, a has led for 1 min");
   const one = judge(["c"]);
-  assert.equal(one.sentence, "Reads and writes work, but c doesn’t answer");
+  assert.equal(one.sentence, "Reads and writes work, but c doesn’t respond");
   assert.match(one.problems[0]?.effect ?? "", /one more failure stops all writes/);
   const lost = judge(["b", "c"], null);
   assert.equal(lost.tone, "bad");
   assert.match(lost.sentence, /^No leader, so no writes: a majority is missing/);
   assert.match(judge([], null).sentence, /an election is under way/);
-  const erring = judge(["b", "c"], status.leader, "it answered with status 429");
+  const erring = judge(["b", "c"], status.leader, "it responded with status 429");
   assert.deepEqual([erring.tone, erring.problems], ["ok", []], "they did respond");
 });
 

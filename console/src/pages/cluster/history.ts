@@ -31,8 +31,8 @@ function joinSeries(before: FigureSeries, next: FigureSeries, fromMs: number): F
   };
 }
 
-/** Adds an answer to what is known. Who is silent keeps its past. @param fromMs what to forget */
-export function addAnswer(
+/** Adds a response to what is known. Who is silent keeps its past. @param fromMs what to forget */
+export function addResponse(
   known: Histories,
   { members }: ClusterHistory,
   fromMs: number,
@@ -47,9 +47,9 @@ export function addAnswer(
   return new Map([...next].sort(([a], [b]) => (a < b ? -1 : 1)));
 }
 
-/** The end of the last span that is known of all members that answer. */
-export const knownUntil = (answer: ClusterHistory): number =>
-  Math.min(...answer.members.map(({ series }) => series.at.at(-1) ?? 0));
+/** The end of the last span that is known of all members that response. */
+export const knownUntil = (response: ClusterHistory): number =>
+  Math.min(...response.members.map(({ series }) => series.at.at(-1) ?? 0));
 
 /** Lines over the same moments: members end their spans at different ones. */
 export interface Lines {

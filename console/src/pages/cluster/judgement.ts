@@ -41,10 +41,10 @@ function stateOf(row: Omit<MemberRow, "tone" | "state">, phase: string | null): 
 }
 
 /**
- * Only the leader knows who is healthy. For a follower, who doesn't answer it is gone, unless it
- * did answer, but with a certificate that the follower has no reason to trust, or with an error.
+ * Only the leader knows who is healthy. For a follower, who doesn't respond to it is gone, unless it
+ * did respond, but with a certificate that the follower has no reason to trust, or with an error.
  */
-const isAnswering = (silence: string | undefined): boolean =>
+const isResponding = (silence: string | undefined): boolean =>
   silence === undefined || /certificate|answered with/.test(silence);
 
 /** By name, never by state: rows must not move while somebody reads them. */
@@ -55,7 +55,7 @@ export function judgeMembers({ status, histories, silent }: Facts): readonly Mem
   );
   const rows = status.members.map((member): MemberRow => {
     const history = histories.get(member.name);
-    const isSilent = !(member.healthy ?? isAnswering(silent.get(member.name)));
+    const isSilent = !(member.healthy ?? isResponding(silent.get(member.name)));
     const { figures } = history?.series ?? {};
     const isLeader = member.id === status.leader?.id;
     const volume = history?.volume ?? null;
@@ -97,7 +97,7 @@ function findingOf(row: MemberRow, voters: number, away: number): Finding | null
     case "Unreachable":
       return {
         tone: more < 0 ? "bad" : "warn",
-        title: `${name} doesn’t answer`,
+        title: `${name} doesn’t respond`,
         effect:
           more > 0
             ? `Clients don’t notice. The cluster can bear ${more} more.`
@@ -160,21 +160,21 @@ export interface Summary {
 export interface Moment {
   readonly nowMs: number;
   /** When the status was answered. */
-  readonly answeredMs: number;
+  readonly respondedMs: number;
   /** Why the last request failed; null: it didn't. */
   readonly error: string | null;
 }
 
-/** The answer to "is it well?", worst news first. */
+/** The response to "is it well?", worst news first. */
 export function summarize(
   { status }: Facts,
   rows: readonly MemberRow[],
   { reigns, moment }: { readonly reigns: readonly Reign[]; readonly moment: Moment },
 ): Summary {
-  const { nowMs, answeredMs, error } = moment;
+  const { nowMs, respondedMs, error } = moment;
   if (error !== null) {
-    const since = formatTime(answeredMs);
-    return { tone: "warn", sentence: `No answer from the cluster. This is how it was at ${since}` };
+    const since = formatTime(respondedMs);
+    return { tone: "warn", sentence: `No response from the cluster. This is how it was at ${since}` };
   }
   const { leader } = status;
   const away = rows.filter(({ state }) => state === "Unreachable").map(({ name }) => name);

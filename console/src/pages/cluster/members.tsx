@@ -29,7 +29,7 @@ export interface MembersProps extends Pick<MembershipProps, "operated" | "scheme
 
 export function Members({ rows, operated, scheme, onChanged }: MembersProps): JSX.Element {
   const voters = rows.filter(({ role }) => role !== "Learner");
-  const answering = voters.filter(({ state }) => state !== "Unreachable");
+  const responding = voters.filter(({ state }) => state !== "Unreachable");
   return (
     <section class="members">
       <table class="list">
@@ -81,7 +81,7 @@ export function Members({ rows, operated, scheme, onChanged }: MembersProps): JS
                 <MemberActions
                   member={row}
                   voters={voters.length}
-                  others={answering.filter((one) => one !== row).length}
+                  others={responding.filter((one) => one !== row).length}
                   canDrain={canDrain(row, rows)}
                   canRemove={operated === null}
                   onChanged={onChanged}

@@ -3,7 +3,7 @@ import { KVClientError } from "@kvcluster/client/browser";
 import type { ClusterHistory } from "@kvcluster/protocol";
 import { useEffect, useState } from "preact/hooks";
 import { ask } from "../../api/request.ts";
-import { addAnswer, type Histories, knownUntil } from "./history.ts";
+import { addResponse, type Histories, knownUntil } from "./history.ts";
 
 export interface HistoryRange {
   readonly name: string;
@@ -37,10 +37,10 @@ export function useHistory({ lengthMs, everyMs }: HistoryRange): KnownHistory | 
     const next = async (): Promise<void> => {
       try {
         const path = `/v1/cluster/history?every=${everyMs}&since=${sinceMs}`;
-        const answer = await ask<ClusterHistory>(path, { signal: left.signal });
-        members = addAnswer(members, answer, Date.now() - lengthMs);
-        sinceMs = Math.max(sinceMs, knownUntil(answer));
-        setKnown({ members, silent: answer.silent });
+        const response = await ask<ClusterHistory>(path, { signal: left.signal });
+        members = addResponse(members, response, Date.now() - lengthMs);
+        sinceMs = Math.max(sinceMs, knownUntil(response));
+        setKnown({ members, silent: response.silent });
       } catch (error) {
         if (left.signal.aborted) return;
         // The sentence at the top says that updates have stopped.

@@ -166,7 +166,7 @@ export function CoordinationPage(): JSX.Element {
   }
   const wanted = route.value.query.get("lock");
   const shown = value.lines.find(({ name }) => name === wanted) ?? value.lines[0];
-  const stale = "No answer from the cluster. This is how it was before";
+  const stale = "No response from the cluster. This is how it was before";
   return (
     <div class="page">
       <StatusSentence

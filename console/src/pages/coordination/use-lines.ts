@@ -26,12 +26,12 @@ async function askAll<T, R>(
   const waiting = [...items.entries()];
   const work = async (): Promise<void> => {
     for (let next = waiting.shift(); next !== undefined; next = waiting.shift()) {
-      const answer = await one(next[1]);
-      if (answer !== null) found.set(next[0], answer);
+      const response = await one(next[1]);
+      if (response !== null) found.set(next[0], response);
     }
   };
   await Promise.all(Array.from({ length: requestsMax }, work));
-  return [...found].sort(([a], [b]) => a - b).map(([, answer]) => answer);
+  return [...found].sort(([a], [b]) => a - b).map(([, response]) => response);
 }
 
 async function askLease(id: string, signal: AbortSignal): Promise<KnownLease | null> {

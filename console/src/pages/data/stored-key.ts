@@ -24,17 +24,17 @@ export async function readKey(
 ): Promise<StoredValue | null> {
   const query = at === null ? "" : `?revision=${at}`;
   try {
-    const answer = await send(
+    const response = await send(
       `/v1/kv/${inPath(key)}${query}`,
       signal === undefined ? {} : { signal },
     );
-    const etag = answer.headers.get("etag") ?? "";
+    const etag = response.headers.get("etag") ?? "";
     return {
-      value: fromBytes(new Uint8Array(await answer.arrayBuffer())),
+      value: fromBytes(new Uint8Array(await response.arrayBuffer())),
       etag,
       modRevision: Number(/(\d+)"$/.exec(etag)?.[1] ?? 0),
-      createRevision: Number(answer.headers.get(headers.createRevision)),
-      version: Number(answer.headers.get(headers.version)),
+      createRevision: Number(response.headers.get(headers.createRevision)),
+      version: Number(response.headers.get(headers.version)),
     };
   } catch (error) {
     if (isAbsent(error)) return null;

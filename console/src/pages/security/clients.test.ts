@@ -9,7 +9,7 @@ const client = {
 };
 
 /** @param second of the members' clocks */
-const answerAt = (
+const respondAt = (
   second: number,
   ...members: readonly (readonly Partial<LimitedClient>[])[]
 ): ClusterSecurity => ({
@@ -25,8 +25,8 @@ const answerAt = (
 });
 
 test("the busiest member counts, since each has its own limits", () => {
-  const before = answerAt(0, [{}], [{}]);
-  const now = answerAt(5, [{ requestsServed: 110, watches: 4 }], [{ requestsServed: 140 }]);
+  const before = respondAt(0, [{}], [{}]);
+  const now = respondAt(5, [{ requestsServed: 110, watches: 4 }], [{ requestsServed: 140 }]);
   const [row, ...others] = judgeClients(now, before);
   assert.deepEqual(others, []);
   assert.deepEqual(Object.fromEntries(row?.uses ?? []), {
@@ -37,16 +37,16 @@ test("the busiest member counts, since each has its own limits", () => {
 });
 
 test("a rate is unknown at first, and after a restart", () => {
-  const restarted = answerAt(5, [{ requestsServed: 1 }]);
-  for (const before of [null, answerAt(0, []), answerAt(0, [{}])]) {
+  const restarted = respondAt(5, [{ requestsServed: 1 }]);
+  for (const before of [null, respondAt(0, []), respondAt(0, [{}])]) {
     const [row] = judgeClients(restarted, before);
     assert.deepEqual(row?.uses.get("requestsPerSecond"), { used: null, limit: 10 });
   }
 });
 
 test("who was refused of late comes first", () => {
-  const before = answerAt(0, [{}, { subject: "a" }, { subject: "c" }]);
-  const now = answerAt(5, [{}, { subject: "a" }, { subject: "c", refused: 4 }]);
+  const before = respondAt(0, [{}, { subject: "a" }, { subject: "c" }]);
+  const now = respondAt(5, [{}, { subject: "a" }, { subject: "c", refused: 4 }]);
   assert.deepEqual(
     judgeClients(now, before).map(({ subject }) => subject),
     ["c", "a", "b"],

@@ -15,7 +15,7 @@ export interface Use {
 export interface ClientRow {
   readonly subject: string;
   readonly issuer: string;
-  /** It was refused since the answer before. */
+  /** It was refused since the response before. */
   readonly isAtLimit: boolean;
   readonly refused: number;
   /** Only of what is limited. */
@@ -25,7 +25,7 @@ export interface ClientRow {
 /** A client at one member. */
 interface Seen {
   readonly client: LimitedClient;
-  /** The same in the answer before; null: it wasn't there. */
+  /** The same in the response before; null: it wasn't there. */
   readonly before: LimitedClient | null;
   readonly seconds: number;
 }

@@ -157,7 +157,7 @@ function findInAudit({ name, audit }: MemberSecurity): Finding[] {
   ];
 }
 
-/** null: the leader didn't answer, and only it knows who needs which key. */
+/** null: the leader didn't respond, and only it knows who needs which key. */
 export const leaderOf = ({ members }: ClusterSecurity): MemberSecurity | null =>
   members.find(({ values }) => values.encryption !== undefined) ?? null;
 

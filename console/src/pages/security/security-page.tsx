@@ -19,7 +19,7 @@ import { Limits } from "./limits.tsx";
 
 const refreshMs = 5_000;
 
-/** The answer before: rates are differences. */
+/** The response before: rates are differences. */
 function useBefore(value: ClusterSecurity | null): ClusterSecurity | null {
   const known = useRef({ value, before: value });
   if (known.current.value !== value) known.current = { value, before: known.current.value };
@@ -41,7 +41,7 @@ export function SecurityPage(): JSX.Element {
       </div>
     );
   }
-  const stale = `No answer from the cluster. This is how it was at ${formatTime(at)}`;
+  const stale = `No response from the cluster. This is how it was at ${formatTime(at)}`;
   const summary =
     error === null ? summarize(value, problems) : ({ tone: "warn", sentence: stale } as const);
   return (

@@ -1,5 +1,5 @@
 /**
- * How many keys follow a page. Long lists are read page by page, each answer has the number of all
+ * How many keys follow a page. Long lists are read page by page, each response has the number of all
  * keys from its start on, and to count them again each time would take longer than the list itself.
  */
 import { LRUCache } from "lru-cache";

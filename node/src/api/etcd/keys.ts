@@ -41,7 +41,7 @@ export const toKeyValue = ({ key, metadata, value }: KeyOfRange, keysOnly = fals
 
 let lastCluster = { id: "", number: 0n };
 
-/** Cluster IDs are UUIDs, and etcd's have 64 bits. Every answer needs the same one. */
+/** Cluster IDs are UUIDs, and etcd's have 64 bits. Every response needs the same one. */
 function toNumber(id: string): bigint {
   if (id !== lastCluster.id) {
     lastCluster = { id, number: BigInt(`0x${id.replaceAll("-", "").slice(0, 16)}`) };

@@ -56,7 +56,7 @@ const isMissing = (error: unknown): boolean =>
  */
 async function keepAlive(
   requests: AsyncIterable<LeaseKeepAliveRequest>,
-  send: (answer: LeaseKeepAliveResponse) => Promise<void>,
+  send: (response: LeaseKeepAliveResponse) => Promise<void>,
   call: Call,
 ): Promise<void> {
   for await (const batch of inBatches(requests, renewalsPerBatchMax)) {

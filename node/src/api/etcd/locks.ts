@@ -116,7 +116,7 @@ export const lockMethods: Readonly<Record<string, Method>> = {
   "/v3electionpb.Election/Campaign": unary([CampaignRequest, CampaignResponse], campaign, waits),
   "/v3electionpb.Election/Leader": unary([LeaderRequest, LeaderResponse], findLeader),
   "/v3electionpb.Election/Observe": streaming([LeaderRequest, LeaderResponse], observe, {
-    streams: "answers",
+    streams: "responses",
   }),
   "/v3electionpb.Election/Proclaim": unary(
     [ProclaimRequest, ProclaimResponse],

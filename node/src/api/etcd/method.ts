@@ -19,7 +19,7 @@ export interface Client {
   destroy(): unknown;
   /** Resolves when the client has left, or when this node has ended the call. */
   whenClosed(): Promise<void>;
-  /** Begins an answer whose bytes follow in any number of writes. */
+  /** Begins a response whose bytes follow in any number of writes. */
   beginMessage(bytes: number): void;
   /** Returns a promise to wait for if the client doesn't keep up. */
   write(part: Uint8Array): Promise<void> | undefined;
@@ -42,7 +42,7 @@ export interface Call {
   readonly counts: Counts;
   /** For requests on streams. Renewals of leases must not wait behind the events of watches. */
   readonly requestTurns: ReadTurns;
-  /** Counts what the answer takes, until the call ends. @throws ApiError OVERLOADED */
+  /** Counts what the response takes, until the call ends. @throws ApiError OVERLOADED */
   hold(bytes: number): void;
   release(bytes: number): void;
 }
@@ -88,26 +88,26 @@ export const callerOf = (call: Call): Caller => ({
 const smallBytes = 8_192;
 
 /** Until its client has read it. @throws ApiError when there's no room for it */
-function holdAnswer({ length }: Uint8Array, call: Call, mutates: boolean): void {
+function holdResponse({ length }: Uint8Array, call: Call, mutates: boolean): void {
   if (length <= smallBytes) return;
   try {
     call.hold(length);
   } catch (error) {
     if (!mutates) throw error;
-    const why = "the answer doesn't fit in the memory for answers";
+    const why = "the response doesn't fit in the memory for responses";
     throw new ApiError("OUTCOME_UNKNOWN", why, { cause: error, outcome: "unknown" });
   }
 }
 
 interface UnaryOptions<Answer> extends Pick<Method, "mutates" | "isPublic" | "isStream"> {
-  /** For answers that would take too long in one turn of the event loop. */
-  readonly encode: (answer: Answer, call: Call) => Promise<Uint8Array>;
+  /** For responses that would take too long in one turn of the event loop. */
+  readonly encode: (response: Answer, call: Call) => Promise<Uint8Array>;
 }
 
-/** One request, one answer. */
+/** One request, one response. */
 export const unary = <Request, Answer>(
   codecs: readonly [Message<Request>, Message<Answer>],
-  answer: (request: Request, call: Call) => Promise<Answer> | Answer,
+  respond: (request: Request, call: Call) => Promise<Answer> | Answer,
   { encode, ...options }: Partial<UnaryOptions<Answer>> = {},
 ): Method => ({
   mutates: false,
@@ -122,9 +122,9 @@ export const unary = <Request, Answer>(
       throw new GrpcError(statusCodes.invalidArgument, "kvcluster: the call has no message");
     }
     const request = decode(codecs[0], bytes);
-    const message = await answer(request, call);
+    const message = await respond(request, call);
     const encoded = encode ? await encode(message, call) : codecs[1].encode(message);
-    holdAnswer(encoded, call, options.mutates === true);
+    holdResponse(encoded, call, options.mutates === true);
     await messages.send(encoded);
   },
 });
@@ -134,7 +134,7 @@ export const streaming = <Request, Answer>(
   codecs: readonly [Message<Request>, Message<Answer>],
   serve: (
     requests: AsyncIterable<Request>,
-    send: (answer: Answer) => Promise<void>,
+    send: (response: Answer) => Promise<void>,
     call: Call,
   ) => Promise<void>,
   options: Partial<Pick<Method, "isStream" | "streams">> = {},
@@ -148,7 +148,7 @@ export const streaming = <Request, Answer>(
   serve: (messages, call) =>
     serve(
       decodeAll(codecs[0], messages, call),
-      async (answer) => await messages.send(codecs[1].encode(answer)),
+      async (response) => await messages.send(codecs[1].encode(response)),
       call,
     ),
 });

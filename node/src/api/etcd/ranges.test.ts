@@ -13,11 +13,11 @@ test("a long list is encoded piece by piece, and is one message", async (t) => {
     ...numbers,
   }));
   const header = { clusterId: 1n, memberId: 2n, revision: 3n, raftTerm: 4n };
-  const answer = { header, kvs, more: true, count: 9_000n };
+  const response = { header, kvs, more: true, count: 9_000n };
   const turns = new ReadTurns();
   const pieces = t.mock.method(turns, "run").mock;
-  const encoded = await encodeRange(answer, turns);
+  const encoded = await encodeRange(response, turns);
   assert.equal(pieces.callCount(), 3);
   const read = RangeResponse.encode(RangeResponse.decode(encoded));
-  assert.ok(Buffer.compare(read, RangeResponse.encode(answer)) === 0);
+  assert.ok(Buffer.compare(read, RangeResponse.encode(response)) === 0);
 });

@@ -23,8 +23,8 @@ import { etcdError, etcdErrors, GrpcError, hasLeft, statusCodes } from "./status
 
 /** What a key takes in memory beside its bytes. */
 const keyOverheadBytes = 256;
-/** So many of the longest answers fit in the memory for answers. */
-const answersAtLeast = 8;
+/** So many of the longest responses fit in the memory for responses. */
+const respondsAtLeast = 8;
 
 /** What a client asks for, beside the keys. */
 type Shape = Pick<
@@ -232,7 +232,7 @@ async function collect(request: RangeRequest, reading: Reading, call: Call): Pro
     if (addedBytes < 0) call.release(-addedBytes);
     else call.hold(addedBytes);
     bytes += addedBytes;
-    if (bytes > call.limits.answerBytesMax / answersAtLeast) throw tooLong(bytes);
+    if (bytes > call.limits.responseBytesMax / respondsAtLeast) throw tooLong(bytes);
   }
   const last = kvs.at(-1);
   if (!more || last === undefined)
@@ -274,7 +274,7 @@ function candidatesOf(request: RangeRequest): Shape {
   return { ...request, limit, keysOnly: skipsValues(request) };
 }
 
-export async function answerRange(request: RangeRequest, call: Call): Promise<RangeResponse> {
+export async function respondToRange(request: RangeRequest, call: Call): Promise<RangeResponse> {
   const range = toRange(request.key, request.rangeEnd);
   checkOrder(request);
   if (isEmpty(range)) return { header: await readNothing(request, call), ...nothing };
@@ -306,9 +306,9 @@ export async function answerRange(request: RangeRequest, call: Call): Promise<Ra
 const keysPerTurn = 2_000;
 
 /** Encoded messages that follow each other are one, with the lists of all. */
-export async function encodeRange(answer: RangeResponse, turns: ReadTurns): Promise<Uint8Array> {
-  const { kvs, ...about } = answer;
-  if (kvs.length <= keysPerTurn) return RangeResponse.encode(answer);
+export async function encodeRange(response: RangeResponse, turns: ReadTurns): Promise<Uint8Array> {
+  const { kvs, ...about } = response;
+  if (kvs.length <= keysPerTurn) return RangeResponse.encode(response);
   const pieces = [RangeResponse.encode({ ...about, kvs: [] })];
   for (let at = 0; at < kvs.length; at += keysPerTurn) {
     const part = { ...nothing, header: undefined, kvs: kvs.slice(at, at + keysPerTurn) };
@@ -326,7 +326,7 @@ const tooLong = (bytes: number): GrpcError =>
 /** Pages as they are read; what concerns the whole range comes with the last one. */
 async function streamRange(
   requests: AsyncIterable<RangeRequest>,
-  send: (answer: RangeStreamResponse) => Promise<void>,
+  send: (response: RangeStreamResponse) => Promise<void>,
   call: Call,
 ): Promise<void> {
   for await (const request of requests) {
@@ -337,7 +337,7 @@ async function streamRange(
     const range = toRange(request.key, request.rangeEnd);
     const { start, end } = range;
     if (isEmpty(range) || end === null || request.countOnly) {
-      await send({ rangeResponse: await answerRange(request, call) });
+      await send({ rangeResponse: await respondToRange(request, call) });
       return;
     }
     const before = await begin(request, call);
@@ -371,12 +371,12 @@ async function streamRange(
 }
 
 export const rangeMethods: Readonly<Record<string, Method>> = {
-  "/etcdserverpb.KV/Range": unary([RangeRequest, RangeResponse], answerRange, {
-    encode: (answer, { service }) => encodeRange(answer, service.jsonTurns),
+  "/etcdserverpb.KV/Range": unary([RangeRequest, RangeResponse], respondToRange, {
+    encode: (response, { service }) => encodeRange(response, service.jsonTurns),
   }),
   // It ends by itself, unless its client doesn't read.
   "/etcdserverpb.KV/RangeStream": streaming([RangeRequest, RangeStreamResponse], streamRange, {
     isStream: false,
-    streams: "answers",
+    streams: "responses",
   }),
 };

@@ -37,7 +37,7 @@ async function readAll(etcd: TestEtcd): Promise<readonly string[]> {
   );
 }
 
-test("until the first change, the answers of a transaction have the revision before", async () => {
+test("until the first change, the responses of a transaction have the revision before", async () => {
   await using etcd = await makeEtcd();
   const { header: first } = await transact(etcd, { success: [put("a", "1")] });
   const old = first?.revision ?? 0n;
@@ -46,8 +46,8 @@ test("until the first change, the answers of a transaction have the revision bef
   const success = [read("a"), remove("none"), nested, remove("none"), read("a")];
   const { header, responses } = await transact(etcd, { success });
   assert.equal(header?.revision, old + 1n);
-  const revisionsOf = (answers: TxnResponse["responses"]) =>
-    answers.map(({ response }) => (response?.value.header?.revision ?? 0n) - old);
+  const revisionsOf = (responses: TxnResponse["responses"]) =>
+    responses.map(({ response }) => (response?.value.header?.revision ?? 0n) - old);
   assert.deepEqual(revisionsOf(responses), [0n, 0n, 1n, 1n, 1n]);
   const within = responses[2]?.response;
   assert.ok(within?.$case === "responseTxn");

@@ -27,7 +27,7 @@ import {
 } from "../../service/index.ts";
 import { fromInt64, fromRevision, isEmpty, toHeader, toKeyValue, toRange } from "./keys.ts";
 import { type Call, callerOf, type Method, unary } from "./method.ts";
-import { answerRange, arrangeLazily, checkOrder, skipsValues } from "./ranges.ts";
+import { respondToRange, arrangeLazily, checkOrder, skipsValues } from "./ranges.ts";
 import { etcdError, etcdErrors, GrpcError, statusCodes } from "./status.ts";
 
 const operators: Readonly<Record<Result, ClientComparison["operator"]>> = {
@@ -96,7 +96,7 @@ function toOperation({ request }: RequestOp): ClientOperation {
         const why = "reads earlier revisions only if it does nothing else";
         throw new GrpcError(statusCodes.unimplemented, `kvcluster: a transaction ${why}`);
       }
-      // All of them: the answer has their number, and may have another order.
+      // All of them: the response has their number, and may have another order.
       const range = toRange(key, rangeEnd);
       if (isEmpty(range)) return nothing;
       return { type: "range", range, limit: null, keysOnly: skipsValues(request.value) };
@@ -130,7 +130,7 @@ const hasChanged = (result: OperationResult<KeyOfRange>): boolean => {
   }
 };
 
-/** Clients read the revision from each answer: until the first change, it's the one before. */
+/** Clients read the revision from each response: until the first change, it's the one before. */
 interface Headers {
   readonly before: ResponseHeader;
   readonly after: ResponseHeader;
@@ -215,7 +215,7 @@ async function readPast({ compare, success }: TxnRequest, call: Call): Promise<T
   }
   const responses: ResponseOp[] = [];
   for (const range of ranges) {
-    const value = await answerRange(range, call);
+    const value = await respondToRange(range, call);
     responses.push({ response: { $case: "responseRange", value } });
   }
   const header = toHeader(call.service.gate.positionFor(callerOf(call)));
@@ -263,10 +263,10 @@ async function put(request: PutRequest, call: Call): Promise<PutResponse> {
     return { header: toHeader({ ...position, revision }), prevKv: undefined };
   }
   const success = [{ request: { $case: "requestPut", value: request } }] as const;
-  const answer = await transact({ compare: [], success, failure: [] }, call);
-  const response = answer.responses[0]?.response;
+  const reply = await transact({ compare: [], success, failure: [] }, call);
+  const response = reply.responses[0]?.response;
   if (response?.$case === "responsePut") return response.value;
-  throw new Error("a put came to another answer");
+  throw new Error("a put came to another response");
 }
 
 async function deleteRange(request: DeleteRangeRequest, call: Call): Promise<DeleteRangeResponse> {
@@ -287,10 +287,10 @@ async function deleteRange(request: DeleteRangeRequest, call: Call): Promise<Del
     return { header: toHeader({ ...position, revision }), deleted: BigInt(count), prevKvs: [] };
   }
   const success = [{ request: { $case: "requestDeleteRange", value: request } }] as const;
-  const answer = await transact({ compare: [], success, failure: [] }, call);
-  const response = answer.responses[0]?.response;
+  const reply = await transact({ compare: [], success, failure: [] }, call);
+  const response = reply.responses[0]?.response;
   if (response?.$case === "responseDeleteRange") return response.value;
-  throw new Error("a deletion came to another answer");
+  throw new Error("a deletion came to another response");
 }
 
 async function compact({ revision }: CompactionRequest, call: Call): Promise<CompactionResponse> {

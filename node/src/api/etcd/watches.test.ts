@@ -37,9 +37,9 @@ test("a watch that can't be is refused, and the others go on", async () => {
   await using etcd = await makeEtcd();
   const call = watch(etcd);
   const refused = async (request: WatchRequest) => {
-    const answer = await call.send(request).next();
-    assert.deepEqual([answer?.watchId, answer?.created, answer?.canceled], [-1n, true, true]);
-    return answer?.cancelReason;
+    const response = await call.send(request).next();
+    assert.deepEqual([response?.watchId, response?.created, response?.canceled], [-1n, true, true]);
+    return response?.cancelReason;
   };
   assert.equal(await refused(watchOf("b", "a")), "mvcc: watcher range is empty");
   const own = watchOf("a", "", { watchId: 7n });
@@ -64,9 +64,9 @@ test("no other watch begins between the parts of a revision", async () => {
   call.send(watchOf("b", ""));
   while (etcd.service.watches.count < 2) await turn();
   for (let i = 0; i < 10; i += 1) await turn();
-  const answers = [await call.next(), await call.next(), await call.next()];
+  const responses = [await call.next(), await call.next(), await call.next()];
   assert.deepEqual(
-    answers.map((answer) => [answer?.events.length, answer?.fragment, answer?.created]),
+    responses.map((response) => [response?.events.length, response?.fragment, response?.created]),
     [
       [2, true, false],
       [1, false, false],
@@ -94,8 +94,8 @@ test("a watch that is canceled between the parts of a revision gets the rest", a
   await put(etcd, "z", "1");
   call.send({ requestUnion: { $case: "cancelRequest", value: { watchId: 1n } } });
   while (etcd.service.watches.count > 1) await turn();
-  const answers = [await call.next(), await call.next(), await call.next()];
-  const seen = answers.map((one) => `${one?.watchId} ${one?.events.length} ${one?.fragment}`);
+  const responses = [await call.next(), await call.next(), await call.next()];
+  const seen = responses.map((one) => `${one?.watchId} ${one?.events.length} ${one?.fragment}`);
   assert.deepEqual(seen, ["1 2 true", "1 1 false", "0 1 false"]);
 });
 
@@ -119,14 +119,14 @@ test("a compaction also applies to changes that are still in memory", async () =
   }
   const compact = etcd.call("etcdserverpb.KV/Compact", [CompactionRequest, CompactionResponse]);
   await etcd.ask(compact, { revision, physical: false });
-  const firstAnswerFrom = async (startRevision: bigint) => {
+  const firstResponseFrom = async (startRevision: bigint) => {
     const call = watch(etcd).send(watchOf("a", "", { startRevision, prevKv: true }));
     assert.equal((await call.next())?.created, true);
     return await call.next();
   };
-  const [event] = (await firstAnswerFrom(revision))?.events ?? [];
+  const [event] = (await firstResponseFrom(revision))?.events ?? [];
   assert.deepEqual([event?.kv?.modRevision, event?.prevKv], [revision, undefined]);
-  const below = await firstAnswerFrom(revision - 1n);
+  const below = await firstResponseFrom(revision - 1n);
   assert.deepEqual([below?.canceled, below?.compactRevision], [true, revision]);
 });
 

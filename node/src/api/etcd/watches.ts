@@ -81,7 +81,7 @@ class WatchStream {
   #isClosed = false;
   /** A part of a revision is sent. Any other response now would make clients lose events. */
   #isInRevision = false;
-  /** For the progress of all watches, without an answer yet. */
+  /** For the progress of all watches, without a response yet. */
   #questions = 0;
   #sending: Promise<void> = Promise.resolve();
   /** The highest revision that a header had: none may have a lower one after it. */
@@ -111,7 +111,7 @@ class WatchStream {
         this.#questions += 1;
         // The next request needn't wait for it.
         if (this.#questions === 1) {
-          this.#answerQuestions().catch((error: unknown) => this.#fail(error));
+          this.#respondToQuestions().catch((error: unknown) => this.#fail(error));
         }
         return;
       case undefined:
@@ -316,17 +316,17 @@ class WatchStream {
     return service.watchRoom.enter(client, bytes);
   }
 
-  /** One answer is for all who asked before: a client that doesn't read gets no pile of them. */
-  async #answerQuestions(): Promise<void> {
+  /** One response is for all who asked before: a client that doesn't read gets no pile of them. */
+  async #respondToQuestions(): Promise<void> {
     while (this.#questions > 0) {
-      const answered = this.#questions;
-      await this.#answerProgress();
-      this.#questions -= answered;
+      const responded = this.#questions;
+      await this.#respondToProgress();
+      this.#questions -= responded;
     }
   }
 
   /** Everything up to the cluster's revision was sent, once every watch waits for a later one. */
-  async #answerProgress(): Promise<void> {
+  async #respondToProgress(): Promise<void> {
     const { revision } = await this.#call.service.gate.newestPositionFor(callerOf(this.#call));
     const endsAt = performance.now() + allToldMs;
     while (performance.now() < endsAt && !this.#call.client.destroyed) {

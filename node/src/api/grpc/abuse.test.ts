@@ -122,7 +122,7 @@ test("a contender that loses its connection makes room, also with an audit log",
   };
   const other = etcd.connect();
   const waiting = other.call("v3lockpb.Lock/Lock", locks).send(lock).end();
-  // Its answers end with an error.
+  // Its responses end with an error.
   const lost = waiting.next().catch(() => null);
   while ((await contenders()) < 2) await turn();
   other.disconnect();
@@ -135,12 +135,12 @@ test("a contender that loses its connection makes room, also with an audit log",
 
 test("answers that nobody reads take no more memory than they may", async () => {
   await using etcd = await makeEtcd(
-    "--limits.answerBytesMax=1048576",
+    "--limits.responseBytesMax=1048576",
     "--timeouts.shutdownGraceMs=0",
   );
   await put(etcd, "a", "1".repeat(500_000));
   const read = { request: { $case: "requestRange", value: rangeOf("a") } } as const;
-  const unreadAnswers = Array.from({ length: 5 }, () => [
+  const unreadResponses = Array.from({ length: 5 }, () => [
     etcd
       .call(`${kv}/RangeStream`, [RangeRequest, RangeStreamResponse])
       .send(rangeOf("a", { rangeEnd: bytes("b") }))
@@ -151,7 +151,7 @@ test("answers that nobody reads take no more memory than they may", async () => 
       .end(),
   ]).flat();
   const refused = new Set<number>();
-  for (const { ended } of unreadAnswers) ended.then(({ status }) => refused.add(status));
+  for (const { ended } of unreadResponses) ended.then(({ status }) => refused.add(status));
   while (refused.size < 2) await turn();
   assert.deepEqual([...refused].sort(), [14, 8]);
 });
@@ -232,13 +232,13 @@ test("after the end of a watch, none of its events follow", async () => {
   for (let i = 0; i < 10; i += 1) await put(etcd, "b", "");
   call.send({ requestUnion: { $case: "cancelRequest", value: { watchId: 0n } } }).end();
   const told: boolean[] = [];
-  for (let answer = await call.next(); answer !== null; answer = await call.next()) {
-    told.push(answer.canceled);
+  for (let response = await call.next(); response !== null; response = await call.next()) {
+    told.push(response.canceled);
   }
   assert.equal(told.at(-1), true);
 });
 
-test("a thousand questions for the progress at once have two answers", async () => {
+test("a thousand questions for the progress at once have two responses", async () => {
   await using etcd = await makeEtcd();
   const call = etcd.call("etcdserverpb.Watch/Watch", watches);
   await call.send(watchOf("a", "")).next();
@@ -291,10 +291,10 @@ test("nobody can connect before the node has been ready, and everybody afterward
   const address = await server.listen("127.0.0.1", 0);
   const isLetIn = async (): Promise<boolean> => {
     const session = connect(`http://${address}`).on("error", () => undefined);
-    const answers = new Promise<boolean>((resolve) => {
+    const responses = new Promise<boolean>((resolve) => {
       session.once("remoteSettings", () => resolve(true)).once("close", () => resolve(false));
     });
-    const letIn = await answers;
+    const letIn = await responses;
     session.destroy();
     return letIn;
   };

@@ -10,19 +10,19 @@ import { etcdMethods } from "./index.ts";
 const nameOf = (path: string): string => path.slice(path.lastIndexOf("/") + 1);
 const paths = [...etcdMethods.keys()];
 
-/** Returns a function that calls a method, and returns its first answer or its error as text. */
+/** Returns a function that calls a method, and returns its first response or its error as text. */
 const clientWith =
   (etcd: TestEtcd, grants?: readonly Grant[] | null) =>
   async (path: string, fields: object = {}): Promise<string> => {
     const codecs = etcdMethods.get(path)?.codecs as [Message<object>, Message<object>];
     const call = etcd.call(path.slice(1), codecs, grants);
-    const answer = await call
+    const response = await call
       .send({ ...codecs[0].decode(bytes("")), ...fields })
       .end()
       .next();
     call.cancel();
-    if (answer === null) return (await call.ended).text;
-    return `OK ${Buffer.from(codecs[1].encode(answer))}`;
+    if (response === null) return (await call.ended).text;
+    return `OK ${Buffer.from(codecs[1].encode(response))}`;
   };
 
 test("without a token, every method but the health check is rejected", async () => {

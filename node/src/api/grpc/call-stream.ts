@@ -5,8 +5,8 @@ import { hasLeft, statusCodes } from "../etcd/index.ts";
 import { MessageReader, prefixOf } from "./framing.ts";
 import { encodeHeaders, type ServerStream, type StreamListener } from "./http2/index.ts";
 
-const answerFields = { ":status": "200", "content-type": "application/grpc" };
-const answerHeaders = encodeHeaders(answerFields);
+const responseFields = { ":status": "200", "content-type": "application/grpc" };
+const responseHeaders = encodeHeaders(responseFields);
 const okTrailers = encodeHeaders({ "grpc-status": "0" });
 
 /** Clients accept 8 KiB of trailers, and a byte can take three. */
@@ -64,7 +64,7 @@ export class CallStream implements StreamListener, Messages, Client {
   }
 
   beginMessage(bytes: number): void {
-    if (!this.#hasResponded) this.#stream.respond(answerHeaders);
+    if (!this.#hasResponded) this.#stream.respond(responseHeaders);
     this.#hasResponded = true;
     this.bytes += bytes;
     this.#stream.write(prefixOf(bytes));
@@ -96,7 +96,7 @@ export class CallStream implements StreamListener, Messages, Client {
       return;
     }
     const outcome = { "grpc-status": String(status), "grpc-message": percentEncode(text) };
-    this.#stream.end(encodeHeaders(this.#hasResponded ? outcome : { ...answerFields, ...outcome }));
+    this.#stream.end(encodeHeaders(this.#hasResponded ? outcome : { ...responseFields, ...outcome }));
   }
 
   destroy(): void {

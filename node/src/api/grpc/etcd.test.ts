@@ -115,7 +115,7 @@ test("a sorted range with a limit, or a count, needs no memory for the other key
   await using etcd = await makeEtcd(
     "--limits.pageItemsMax=3",
     "--limits.pageItemsDefault=3",
-    "--limits.answerBytesMax=1048576",
+    "--limits.responseBytesMax=1048576",
   );
   // Six of these values fit into a response.
   const keys = [..."abcdefghijklmnopqrst"];
@@ -165,7 +165,7 @@ test("the next page of a list has the number of keys without counting them again
   assert.deepEqual(counts, ["all", false]);
 });
 
-test("a transaction: comparisons, nested answers with headers, its own writes", async () => {
+test("a transaction: comparisons, nested responses with headers, its own writes", async () => {
   await using etcd = await makeEtcd();
   const create: TxnRequest = {
     compare: [changedAt("lock", 0n)],
@@ -245,7 +245,7 @@ test("a put keeps what it is told to keep", async () => {
   await assert.rejects(put(etcd, missing), /^Error: 3: etcdserver: key not found$/);
 });
 
-test("leases: what is missing is an answer, not an error", async () => {
+test("leases: what is missing is a response, not an error", async () => {
   await using etcd = await makeEtcd();
   const lease = "etcdserverpb.Lease";
   const granted = await etcd.ask(
@@ -343,9 +343,9 @@ test("contenders get a lock one after the other, and its key has the lease's num
   assert.equal(`${Buffer.from(first?.key ?? "")}`, "job/a");
   const second = await lockAs(11n);
   const order: string[] = [];
-  const got = second.next().then((answer) => {
+  const got = second.next().then((response) => {
     order.push("second");
-    return answer;
+    return response;
   });
   const waiting = async () => (await range(etcd, rangeOf("job/b"))).kvs.length;
   while ((await waiting()) === 0) await turn();

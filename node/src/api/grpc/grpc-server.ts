@@ -149,8 +149,8 @@ export class GrpcServer {
   constructor(setup: GrpcServerSetup) {
     const { service, limits } = setup;
     this.#setup = { ...setup, log: limitErrorLines(setup.log) };
-    const answers = new UploadBudget(limits.answerBytesMax);
-    this.#shared = { ...setup, answers, counts: new Counts(), requestTurns: new ReadTurns() };
+    const responses = new UploadBudget(limits.responseBytesMax);
+    this.#shared = { ...setup, responses, counts: new Counts(), requestTurns: new ReadTurns() };
     this.#intake = {
       messageBytesMax: Math.max(limits.bodyBytesMax, limits.valueBytesMax) + messageOverheadBytes,
       budget: service.uploads,
@@ -163,7 +163,7 @@ export class GrpcServer {
       messageBytesMax: limits.headerBytesMax,
       budget: new UploadBudget(strangersBytesMax),
     };
-    this.#open = new OpenStreams(limits.answerBytesMax + 2 * streamBytes * limits.watchesMax);
+    this.#open = new OpenStreams(limits.responseBytesMax + 2 * streamBytes * limits.watchesMax);
     this.#stopMonitor = service.freshness.monitor((problem) => {
       // Only a node that has been up to date can become stale. It still serves serializable reads.
       this.#hasBegun = true;
@@ -217,7 +217,7 @@ export class GrpcServer {
     }
     if (isStream) stream.idleMsMax = Number.POSITIVE_INFINITY;
     const request = { path, method, origin, identity, refusal, needsLeader: call.needsLeader };
-    this.#answer(messages, call, request).catch((error: unknown) => {
+    this.#respond(messages, call, request).catch((error: unknown) => {
       this.#setup.log.error({ err: error }, "a call of the etcd API ended in an unexpected way");
       messages.end(statusCodes.internal, "kvcluster: INTERNAL: see the node's log");
     });
@@ -229,7 +229,7 @@ export class GrpcServer {
     return method?.isStream && !method.mutates ? this.#streamsIntake : this.#intake;
   }
 
-  async #answer(messages: CallStream, call: NodeCall, request: Request): Promise<void> {
+  async #respond(messages: CallStream, call: NodeCall, request: Request): Promise<void> {
     const { path, method, identity, refusal } = request;
     const startedAt = performance.now();
     const isStream = method?.isStream === true;

@@ -42,8 +42,8 @@ test("while clients switch to TLS, plain ones are served on the same port", asyn
   for (const scheme of ["http", "https"]) {
     const session = connect(`${scheme}://127.0.0.1:${server.port}`, { ca: authority.cert });
     const headers = { ":method": "POST", "content-type": "text/plain" };
-    const [answer] = await once(session.request(headers).end().resume(), "response");
-    assert.equal(answer[":status"], 415);
+    const [response] = await once(session.request(headers).end().resume(), "response");
+    assert.equal(response[":status"], 415);
     session.close();
   }
 });
@@ -55,8 +55,8 @@ test("a client whose certificate has expired connects again and shows its new on
   const ask = async () => {
     const path = "/etcdserverpb.Auth/AuthStatus";
     const headers = { ":path": path, ":method": "POST", "content-type": "application/grpc" };
-    const [answer] = await once(session.request(headers).end(Buffer.alloc(5)), "response");
-    return answer["grpc-status"];
+    const [response] = await once(session.request(headers).end(Buffer.alloc(5)), "response");
+    return response["grpc-status"];
   };
   assert.equal(await ask(), undefined);
   t.mock.method(server.service.gate, "authenticateCertificate", () => {

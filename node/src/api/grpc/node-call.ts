@@ -1,4 +1,4 @@
-/** A call as its method sees it: who calls, how long they wait, and the memory of its answer. */
+/** A call as its method sees it: who calls, how long they wait, and the memory of its response. */
 import type { LimitsConfig, TimeoutsConfig } from "../../config/index.ts";
 import { ApiError, type Identity, type Service, type UploadBudget } from "../../service/index.ts";
 import type { Call, Client, Counts } from "../etcd/index.ts";
@@ -42,8 +42,8 @@ function authorizationOf(headers: RequestHeaders): string | undefined {
 export interface Shared
   extends Pick<Call, "service" | "limits" | "portDistance" | "counts" | "requestTurns"> {
   readonly timeouts: TimeoutsConfig;
-  /** Long answers that are being made or sent. */
-  readonly answers: UploadBudget;
+  /** Long responses that are being made or sent. */
+  readonly responses: UploadBudget;
 }
 
 interface Request {
@@ -64,7 +64,7 @@ export class NodeCall implements Call {
   readonly client: Client;
   readonly needsLeader: boolean;
   readonly deadlineMs: number;
-  readonly #answers: UploadBudget;
+  readonly #responses: UploadBudget;
   readonly #origin: Origin;
   readonly #authorization: string | undefined;
   #heldBytes = 0;
@@ -81,7 +81,7 @@ export class NodeCall implements Call {
     this.client = client;
     this.needsLeader = headers.get("hasleader") === "true";
     this.deadlineMs = Math.max(1, Math.min(askedMs ?? requestDefaultMs, requestMaxMs));
-    this.#answers = shared.answers;
+    this.#responses = shared.responses;
     this.#origin = origin;
     this.#authorization = authorizationOf(headers);
   }
@@ -104,12 +104,12 @@ export class NodeCall implements Call {
   }
 
   hold(bytes: number): void {
-    this.#answers.reserve(this.#heldBytes, bytes);
+    this.#responses.reserve(this.#heldBytes, bytes);
     this.#heldBytes += bytes;
   }
 
   release(bytes: number = this.#heldBytes): void {
-    this.#answers.release(bytes);
+    this.#responses.release(bytes);
     this.#heldBytes -= bytes;
   }
 }

@@ -1,6 +1,6 @@
 /**
  * Limits the memory of open streams over all connections. A stream counts until it's closed, which
- * can be long after its answer. No client can take the room that others need.
+ * can be long after its response. No client can take the room that others need.
  */
 import type { Identity } from "../../service/index.ts";
 import type { RequestHeaders } from "./http2/index.ts";

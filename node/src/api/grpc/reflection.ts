@@ -15,7 +15,7 @@ const hasSymbol = (file: FileDescriptor, symbol: string): boolean =>
     `${symbol}.`.startsWith(`${file.package}.${name}.`),
   );
 
-function answer(
+function respond(
   { request }: ReflectionRequest,
   all: readonly FileDescriptor[],
 ): ReflectionResponse["response"] {
@@ -54,7 +54,7 @@ export function withReflection(methods: Methods): Methods {
     [ReflectionRequest, ReflectionResponse],
     async (requests, send, { service }) => {
       for await (const request of requests) {
-        await service.writeTurns.run(() => send({ request, response: answer(request, files) }));
+        await service.writeTurns.run(() => send({ request, response: respond(request, files) }));
       }
     },
   );

@@ -21,7 +21,7 @@ const kv = "etcdserverpb.KV";
 const put = (etcd: TestEtcd, key: string, value: string) =>
   etcd.ask(etcd.call(`${kv}/Put`, [PutRequest, PutResponse]), putOf(key, value));
 
-test("a connection takes calls while long answers wait to be read", async () => {
+test("a connection takes calls while long responses wait to be read", async () => {
   await using etcd = await makeEtcd("--timeouts.shutdownGraceMs=0");
   for (const key of ["a", "b", "c"]) await put(etcd, key, "1".repeat(1_000_000));
   for (let i = 0; i < 5; i += 1) {
@@ -46,8 +46,8 @@ test("what came before the end of a call waits for a slow client", async (t) => 
     for (let j = 0; j < 200; j += 1) await turn();
   }
   t.mock.timers.reset();
-  let answer = await call.next();
-  while (answer !== null) answer = await call.next();
+  let response = await call.next();
+  while (response !== null) response = await call.next();
   assert.deepEqual(await call.ended, { status: 14, text: "etcdserver: no leader" });
 });
 
@@ -57,11 +57,11 @@ test("what a node has sent before it ends arrives, and its clients go elsewhere"
   await call.send(watchOf("a", "")).next();
   for (let i = 0; i < 6; i += 1) await put(etcd, "a", "1".repeat(40_000));
   const closed = etcd[Symbol.asyncDispose]();
-  // It has an answer, which comes after the end.
+  // It has a response, which comes after the end.
   call.send({ requestUnion: { $case: "cancelRequest", value: { watchId: 0n } } }).end();
   for (let i = 0; i < 200; i += 1) await turn();
-  let answer = await call.next();
-  while (answer !== null) answer = await call.next();
+  let response = await call.next();
+  while (response !== null) response = await call.next();
   assert.deepEqual(await call.ended, { status: 14, text: "etcdserver: server stopped" });
   await closed;
 });

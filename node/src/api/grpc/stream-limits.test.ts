@@ -44,7 +44,7 @@ test("streams without watches count, until they're closed", async () => {
   await using etcd = await makeEtcd(
     "--timeouts.shutdownGraceMs=0",
     "--limits.watchesMax=1",
-    "--limits.answerBytesMax=1048576",
+    "--limits.responseBytesMax=1048576",
   );
   const open = () => etcd.call("etcdserverpb.Watch/Watch", [WatchRequest, WatchResponse]);
   for (let i = 0; i < 500; i += 1) assert.equal(await open().end().next(), null);

@@ -34,10 +34,10 @@ test("a client over its rate gets 429 with Retry-After on every route", async ()
   const status = async (path: string): Promise<number> => (await on.ask(path)).status;
   assert.equal(await status("/v1/access"), 200);
   for (const path of ["/v1/kv/a", "/v1/kv?prefix=a", "/v1/watch?prefix=a", "/v1/status"]) {
-    const answer = await on.ask(path);
-    assert.equal(answer.status, 429, path);
-    assert.equal(answer.headers.get("retry-after"), "1");
-    const { code, retryable, detail } = await answer.json();
+    const response = await on.ask(path);
+    assert.equal(response.status, 429, path);
+    assert.equal(response.headers.get("retry-after"), "1");
+    const { code, retryable, detail } = await response.json();
     assert.deepEqual([code, retryable], ["LIMIT_REACHED", true]);
     assert.equal(detail, "test may use 1 requests a second on each node");
   }

@@ -1,6 +1,6 @@
 /**
- * One request and its answer: carries what is known of the request, sends exactly one answer, and
- * tells log and metrics about it. Owns the headers that every answer has.
+ * One request and its response: carries what is known of the request, sends exactly one response, and
+ * tells log and metrics about it. Owns the headers that every response has.
  */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
@@ -16,28 +16,28 @@ import type { PlainRequest } from "./fast-path/request.ts";
 import { PlainResponse } from "./fast-path/response.ts";
 import type { RequestMetrics } from "./ports.ts";
 import type { Target } from "./request/target.ts";
-import type { AnswerLimits } from "./response/answer-limits.ts";
-import { errorOf, problemAnswer } from "./response/problem.ts";
-import type { Answer, PiecesAnswer, Route, StreamAnswer } from "./route.ts";
+import type { ResponseLimits } from "./response/response-limits.ts";
+import { errorOf, problemResponse } from "./response/problem.ts";
+import type { Response, PiecesResponse, Route, StreamResponse } from "./route.ts";
 
 /** What all exchanges of a server share. */
 export interface ExchangePorts {
   readonly facts: PublicFacts;
   readonly logger: ApiLog;
   readonly metrics: RequestMetrics;
-  readonly answers: AnswerLimits;
-  /** Of answers without a token: strangers must not use up the room of others. */
-  readonly publicAnswers: AnswerLimits;
+  readonly responses: ResponseLimits;
+  /** Of responses without a token: strangers must not use up the room of others. */
+  readonly publicResponses: ResponseLimits;
   /** The longest time that a request read at `nowMs` may have waited. */
   readonly waitedMs: (nowMs: number) => number;
   /** True while the server closes or its node leaves the Service: connections are not kept. */
   readonly closing: () => boolean;
-  /** The answer begins, and may go on for as long as the client likes. */
+  /** The response begins, and may go on for as long as the client likes. */
   readonly streams: (exchange: Exchange) => void;
   readonly ended: (exchange: Exchange) => void;
 }
 
-/** A request and its answer, as node:http or `PlainConnections` provide them. */
+/** A request and its response, as node:http or `PlainConnections` provide them. */
 export interface RawExchange {
   readonly socket: Socket;
   readonly request: IncomingMessage | PlainRequest;
@@ -54,9 +54,9 @@ function leavesLongBody(request: RawExchange["request"]): boolean {
   return Number(request.headers["content-length"] ?? 0) > drainBytesMax;
 }
 
-/** The call has taken effect: a refusal of its answer must not invite to repeat it. */
+/** The call has taken effect: a refusal of its response must not invite to repeat it. */
 const unanswered = (cause: unknown): ApiError => {
-  const why = "the request may have taken effect, but its answer could not be sent";
+  const why = "the request may have taken effect, but its response could not be sent";
   return new ApiError("OUTCOME_UNKNOWN", why, { cause, outcome: "unknown" });
 };
 
@@ -69,7 +69,7 @@ export class Exchange {
   place = -1;
   /** Memory reserved for its body; the server's to set. */
   bodyBytes = 0;
-  answerBytes = 0;
+  responseBytes = 0;
   /** Set once the token was verified. */
   identity: Identity | null = null;
   /** While the request counts as one of its client's; the server's to set. */
@@ -104,24 +104,24 @@ export class Exchange {
     return performance.now() - this.#startedAt + this.#waitedMs;
   }
 
-  /** The connection will end with the answer. */
+  /** The connection will end with the response. */
   endConnection(): void {
     this.#isLast = true;
   }
 
-  /** Sends an answer. Never throws. */
-  send(answer: Answer): void {
+  /** Sends a response. Never throws. */
+  send(response: Response): void {
     if (this.#ended) return;
     try {
-      if (answer.type === "stream") this.#stream(answer);
-      else if (answer.type === "pieces") this.#writePieces(answer);
-      else this.#write(answer.status, answer.headers, answer.body);
+      if (response.type === "stream") this.#stream(response);
+      else if (response.type === "pieces") this.#writePieces(response);
+      else this.#write(response.status, response.headers, response.body);
     } catch (error) {
-      // An answer that cannot be written, such as one with a bad header, is a fault of this server.
+      // A response that cannot be written, such as one with a bad header, is a fault of this server.
       this.fail(this.route?.mutates === true ? unanswered(error) : error);
       return;
     }
-    if (answer.type !== "stream") this.#end("status" in answer ? answer.status : 200, "OK", null);
+    if (response.type !== "stream") this.#end("status" in response ? response.status : 200, "OK", null);
   }
 
   /** Answers with the problem document of an error. */
@@ -142,18 +142,18 @@ export class Exchange {
   }
 
   #refuse(apiError: ApiError): void {
-    const answer = problemAnswer(apiError, this.requestId, this.#ports.facts.clusterId());
+    const response = problemResponse(apiError, this.requestId, this.#ports.facts.clusterId());
     // Behind a Service, a new connection leads to another node.
     this.#isLast ||= concernsNode(apiError.code);
-    this.#end(answer.status, apiError.code, apiError);
+    this.#end(response.status, apiError.code, apiError);
     // Too late for a status: cutting the connection is the only way to say that it failed.
     if (this.#response.headersSent) this.#response.destroy();
-    else this.#write(answer.status, answer.headers, answer.body);
+    else this.#write(response.status, response.headers, response.body);
   }
 
   #write(status: number, list: readonly string[], body: string | Uint8Array): void {
     const response = this.#response;
-    // The client is gone: there is nobody to answer.
+    // The client is gone: there is nobody to respond.
     if (response.destroyed) return;
     const length = typeof body === "string" ? Buffer.byteLength(body) : body.length;
     const lengthHeader = status === 304 ? [] : this.#hold(length);
@@ -161,7 +161,7 @@ export class Exchange {
     response.end(body);
   }
 
-  #writePieces({ headers: list, pieces }: PiecesAnswer): void {
+  #writePieces({ headers: list, pieces }: PiecesResponse): void {
     const response = this.#response;
     if (response.destroyed) return;
     const length = pieces.reduce((sum, piece) => sum + piece.length, 0);
@@ -172,10 +172,10 @@ export class Exchange {
 
   /** Takes room for a body. @returns its header @throws ApiError OVERLOADED */
   #hold(length: number): readonly string[] {
-    const { answers, publicAnswers } = this.#ports;
-    const room = this.route?.access === "public" ? publicAnswers : answers;
+    const { responses, publicResponses } = this.#ports;
+    const room = this.route?.access === "public" ? publicResponses : responses;
     room.hold(this.socket, this.#response, length);
-    this.answerBytes = length;
+    this.responseBytes = length;
     return ["content-length", String(length)];
   }
 
@@ -189,12 +189,12 @@ export class Exchange {
     return common;
   }
 
-  #stream(answer: StreamAnswer): void {
+  #stream(reply: StreamResponse): void {
     const response = this.#response;
     if (response instanceof PlainResponse) throw new Error("a stream needs node:http");
-    response.writeHead(200, [...answer.headers, ...this.#commonHeaders()]);
+    response.writeHead(200, [...reply.headers, ...this.#commonHeaders()]);
     this.#ports.streams(this);
-    answer.write(response).then(
+    reply.write(response).then(
       () => this.#end(200, "OK", null),
       (error: unknown) => this.fail(error),
     );

@@ -1,5 +1,5 @@
 /**
- * Random and mangled requests: whatever arrives, the answer is a success or a clean refusal of
+ * Random and mangled requests: whatever arrives, the response is a success or a clean refusal of
  * class 4xx with a problem document. Never a crash or a hang, and no 5xx unless the request misses
  * a deadline that it has set itself.
  */

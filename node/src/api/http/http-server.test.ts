@@ -309,7 +309,7 @@ test("closing does not wait for a connection that has not sent a whole request",
   await half.untilClosed();
 });
 
-test("closing lets a large answer reach its slow reader", async () => {
+test("closing lets a large response reach its slow reader", async () => {
   useLoopClock();
   await using on = await listen(
     "--limits.valueBytesMax=30000000",

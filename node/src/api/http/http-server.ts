@@ -12,7 +12,7 @@ import { ApiError, type ApiLog, limitErrorLines, type Service } from "../../serv
 import { followCertificate } from "../../tls/index.ts";
 import { awaitLastConnection } from "./connections/accept-queue.ts";
 import { ConnectionDrain } from "./connections/drain.ts";
-import { answerConnectionError } from "./connections/errors.ts";
+import { respondToConnectionError } from "./connections/errors.ts";
 import {
   createListener,
   type ListenerSetup,
@@ -32,7 +32,7 @@ import { readIdempotency } from "./request/idempotency.ts";
 import { Query } from "./request/query.ts";
 import { requestIds } from "./request/request-ids.ts";
 import { splitTarget, type Target } from "./request/target.ts";
-import { AnswerLimits } from "./response/answer-limits.ts";
+import { ResponseLimits } from "./response/response-limits.ts";
 import type { Call, Route } from "./route.ts";
 import { frameworkPath, RouteTable, withoutSchemas } from "./router.ts";
 
@@ -83,13 +83,13 @@ export class ApiServer {
       phase: setup.service.facts.phase,
       unused: () => this.#unusedConnections(),
     });
-    const { answerBytesMax } = setup.limits;
+    const { responseBytesMax } = setup.limits;
     this.#ports = {
       facts: setup.service.facts,
       logger: limitErrorLines(setup.logger),
       metrics: setup.metrics,
-      answers: new AnswerLimits(answerBytesMax, stalledMs(setup.timeouts)),
-      publicAnswers: new AnswerLimits(answerBytesMax / publicPart, stalledMs(setup.timeouts)),
+      responses: new ResponseLimits(responseBytesMax, stalledMs(setup.timeouts)),
+      publicResponses: new ResponseLimits(responseBytesMax / publicPart, stalledMs(setup.timeouts)),
       waitedMs: (nowMs) => Math.max(this.#arrivals.waitedMs(nowMs), this.#plain.heldMs),
       closing: () => this.#drain.isActive,
       streams: (exchange) => this.#leave(exchange),
@@ -119,12 +119,12 @@ export class ApiServer {
     this.#register();
   }
 
-  /** Requests that have no answer yet. */
+  /** Requests that have no response yet. */
   get inFlight(): number {
     return this.#inFlight.size;
   }
 
-  /** Memory that bodies of unanswered requests take. */
+  /** Memory that bodies of response requests take. */
   get uploadBytes(): number {
     return this.setup.service.uploads.bytes;
   }
@@ -144,7 +144,7 @@ export class ApiServer {
 
   /**
    * Stops accepting once clients have stopped connecting, and ends each connection with its next
-   * answer or when it is idle. Cuts what is left after the grace period.
+   * response or when it is idle. Cuts what is left after the grace period.
    */
   async close(): Promise<void> {
     this.#drain.hurry();
@@ -166,7 +166,7 @@ export class ApiServer {
 
   /**
    * Stops accepting, and resolves when the last connection is gone. This is not left to the server
-   * of node:http: it cuts an answer whose last bytes still wait for a slow reader, and it waits for
+   * of node:http: it cuts a response whose last bytes still wait for a slow reader, and it waits for
    * connections that never sent a whole request, such as those a client opened in advance.
    */
   async #closeConnections(): Promise<void> {
@@ -195,7 +195,7 @@ export class ApiServer {
       schemaController: withoutSchemas,
       serverFactory: (handler) => createListener(this.setup, handler),
       clientErrorHandler: (error, socket) =>
-        answerConnectionError(error, socket, { metrics, logger }),
+        respondToConnectionError(error, socket, { metrics, logger }),
       frameworkErrors: (error, request, reply) => {
         this.#openFrom(null, request, reply).fail(error);
       },
@@ -285,14 +285,14 @@ export class ApiServer {
   /** Everything that can be decided from the headers. False: the request was answered. */
   #admit(route: Route | null, request: FastifyRequest, reply: FastifyReply): boolean {
     if (request.raw.socket.writableEnded) {
-      // It follows the last request that this connection was for: nobody would read an answer.
+      // It follows the last request that this connection was for: nobody would read a response.
       reply.hijack();
       return false;
     }
     const exchange = this.#openFrom(route, request, reply);
     request.exchange = exchange;
     try {
-      this.#ports.answers.admit(request.raw.socket, reply.raw);
+      this.#ports.responses.admit(request.raw.socket, reply.raw);
       admit(this.setup, exchange, request.raw);
       return true;
     } catch (error) {
@@ -303,8 +303,8 @@ export class ApiServer {
   }
 
   #leave(exchange: Exchange): void {
-    const { client, bodyBytes, answerBytes } = exchange;
-    if (client !== null) this.setup.service.clients.leave(client, bodyBytes + answerBytes);
+    const { client, bodyBytes, responseBytes } = exchange;
+    if (client !== null) this.setup.service.clients.leave(client, bodyBytes + responseBytes);
     exchange.client = null;
   }
 
@@ -335,7 +335,7 @@ export class ApiServer {
     exchange.bodyBytes += bytes;
   }
 
-  /** For what its client sends ahead of its answer. */
+  /** For what its client sends ahead of its response. */
   #tryReserve(exchange: Exchange, bytes: number): boolean {
     const isReserved = this.setup.service.uploads.tryReserve(exchange.bodyBytes, bytes);
     if (isReserved) exchange.bodyBytes += bytes;
@@ -344,8 +344,8 @@ export class ApiServer {
 
   #serve(route: Route, exchange: Exchange, input: Input): void {
     try {
-      route.answer(this.#toCall(route, exchange, input)).then(
-        (answer) => exchange.send(answer),
+      route.respond(this.#toCall(route, exchange, input)).then(
+        (response) => exchange.send(response),
         (error: unknown) => exchange.fail(error),
       );
     } catch (error) {

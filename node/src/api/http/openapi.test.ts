@@ -5,7 +5,7 @@ import { makeApi, problemOf } from "../../../testing/api/http/api.ts";
 import { apiRoutes } from "./create.ts";
 import { ApiServer } from "./http-server.ts";
 import { renderOpenApi } from "./openapi.ts";
-import { jsonAnswer, type Route } from "./route.ts";
+import { jsonResponse, type Route } from "./route.ts";
 import { frameworkPath } from "./router.ts";
 
 const document = JSON.parse(renderOpenApi(apiRoutes, "1.2.3"));
@@ -56,8 +56,8 @@ test("a public route gets no data, and no route is declared twice", async () => 
     mutates: false,
     query: [],
     conditions: [],
-    doc: { summary: "", answers: {} },
-    answer: async ({ caller, service }) => jsonAnswer(service.cluster.status(caller)),
+    doc: { summary: "", responses: {} },
+    respond: async ({ caller, service }) => jsonResponse(service.cluster.status(caller)),
   };
   const server = new ApiServer({ ...api.setup, routes: [route] });
   const headers = { authorization: api.bearer() };

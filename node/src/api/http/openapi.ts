@@ -37,7 +37,7 @@ class Components {
   }
 }
 
-type Content = RouteDoc["answers"][number];
+type Content = RouteDoc["responses"][number];
 
 function contentOf(what: Content, components: Components): Json {
   switch (what) {
@@ -85,7 +85,7 @@ const needOf = ({ access, method }: Route): string =>
 
 function operationOf(route: Route, components: Components): Json {
   const { doc, access } = route;
-  const answers = Object.entries(doc.answers).map(([status, what]) => [
+  const responses = Object.entries(doc.responses).map(([status, what]) => [
     status,
     { description: reasonOf(status), ...contentOf(what, components) },
   ]);
@@ -100,7 +100,7 @@ function operationOf(route: Route, components: Components): Json {
     parameters: parametersOf(route),
     ...body,
     responses: {
-      ...Object.fromEntries(answers),
+      ...Object.fromEntries(responses),
       default: { $ref: "#/components/responses/Problem" },
     },
   };

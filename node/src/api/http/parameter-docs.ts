@@ -33,7 +33,7 @@ export const conditionParameters: Readonly<Record<ConditionHeader, ParameterDoc>
   "idempotency-key": {
     name: "Idempotency-Key",
     in: "header",
-    description: "Names the request, so that copies of it have no effect and get the same answer",
+    description: "Names the request, so that copies of it have no effect and get the same response",
     type: "string",
   },
 };

@@ -1,4 +1,4 @@
-/** What a route is: it reads a request, makes one call of the service, and formats the answer. */
+/** What a route is: it reads a request, makes one call of the service, and formats the response. */
 import type { IncomingHttpHeaders, ServerResponse } from "node:http";
 import type { JsonSchema, Verb } from "@kvcluster/protocol";
 import type { LimitsConfig } from "../../config/index.ts";
@@ -22,31 +22,31 @@ export interface Call {
   readonly body: Uint8Array;
 }
 
-/** An answer that is sent in one piece. */
-export interface PlainAnswer {
+/** A response that is sent in one piece. */
+export interface PlainResponse {
   readonly type: "plain";
   readonly status: number;
-  /** Name, value, name, value, … beside those that every answer has. */
+  /** Name, value, name, value, … beside those that every response has. */
   readonly headers: readonly string[];
   readonly body: string | Uint8Array;
 }
 
-/** A long answer, in pieces that were made one by one. */
-export interface PiecesAnswer {
+/** A long response, in pieces that were made one by one. */
+export interface PiecesResponse {
   readonly type: "pieces";
   readonly headers: readonly string[];
   readonly pieces: readonly Uint8Array[];
 }
 
-/** An answer of unknown length. */
-export interface StreamAnswer {
+/** A response of unknown length. */
+export interface StreamResponse {
   readonly type: "stream";
   readonly headers: readonly string[];
   /** Writes the body with back-pressure and ends it; resolves when done or the client is gone. */
   readonly write: (response: ServerResponse) => Promise<void>;
 }
 
-export type Answer = PlainAnswer | PiecesAnswer | StreamAnswer;
+export type Response = PlainResponse | PiecesResponse | StreamResponse;
 
 export type Method = "GET" | "HEAD" | "PUT" | "POST" | "PATCH" | "DELETE";
 
@@ -64,7 +64,7 @@ export interface RouteDoc {
   readonly parameters?: readonly ParameterDoc[];
   readonly requestBody?: JsonSchema<unknown> | "bytes";
   /** Status → what it carries. Errors are added from the table for all routes. */
-  readonly answers: Readonly<Record<number, JsonSchema<unknown> | "bytes" | "text" | "none">>;
+  readonly responses: Readonly<Record<number, JsonSchema<unknown> | "bytes" | "text" | "none">>;
 }
 
 /** A request header that decides whether the request does anything (RFC 9110 §13.1). */
@@ -89,17 +89,17 @@ export interface Route {
   readonly conditions: readonly ConditionHeader[];
   readonly doc: RouteDoc;
   /** @throws ApiError or ReplicaError; for everything malformed before it changes anything */
-  readonly answer: (call: Call) => Promise<Answer>;
+  readonly respond: (call: Call) => Promise<Response>;
 }
 
 export const jsonHeaders: readonly string[] = ["content-type", "application/json"];
 
-/** An answer with a JSON body. */
-export const jsonAnswer = (
+/** A response with a JSON body. */
+export const jsonResponse = (
   body: unknown,
   status: number = 200,
   headers: readonly string[] = [],
-): PlainAnswer => ({
+): PlainResponse => ({
   type: "plain",
   status,
   headers: headers.length === 0 ? jsonHeaders : [...jsonHeaders, ...headers],

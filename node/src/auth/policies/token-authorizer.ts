@@ -1,6 +1,6 @@
 /**
  * The one place where a request is let in: implements the Authorizer port over verified tokens.
- * Default deny. It answers with codes of the error table only; the reason goes to log and metrics.
+ * Default deny. It responds with codes of the error table only; the reason goes to log and metrics.
  */
 import type { ErrorCode, Verb } from "@kvcluster/protocol";
 import type { Authorizer, KeyRange, Need } from "../../service/index.ts";

@@ -20,19 +20,19 @@ import { refreshMsMax, refreshMsMin } from "./key-set-download.ts";
 
 const pairs = { old: makeKeyPair("ES256"), new: makeKeyPair("ES256") };
 type KeyId = keyof typeof pairs;
-type Answer = (response: ServerResponse) => unknown;
+type Response = (response: ServerResponse) => unknown;
 
 const textOf = (kid: KeyId): string => keySetText({ ...pairs[kid].publicJwk, kid });
 const publish =
-  (kid: KeyId): Answer =>
+  (kid: KeyId): Response =>
   (response) =>
     response.end(textOf(kid));
 
-async function open(t: TestContext, answer: Answer) {
-  const issuer = { answer, downloads: 0 };
+async function open(t: TestContext, response: Response) {
+  const issuer = { response, downloads: 0 };
   const server = createServer(({ url }, response) => {
     issuer.downloads += 1;
-    (url === "/moved" ? publish("new") : issuer.answer)(response);
+    (url === "/moved" ? publish("new") : issuer.response)(response);
   }).listen(0, "127.0.0.1");
   await once(server, "listening");
   t.after(() => server.close().closeAllConnections());
@@ -63,19 +63,19 @@ async function open(t: TestContext, answer: Answer) {
 
 test("a key that the issuer withdraws is rejected after the next refresh", async (t) => {
   const { issuer, accepts, pass } = await open(t, publish("old"));
-  issuer.answer = publish("new");
+  issuer.response = publish("new");
   await pass(refreshMsMax - 1000);
   assert.deepEqual([accepts("old"), issuer.downloads], [true, 1]);
   await pass(1000);
   assert.deepEqual([accepts("old"), accepts("new"), issuer.downloads], [false, true, 2]);
-  issuer.answer = (response) => response.end(keySetText());
+  issuer.response = (response) => response.end(keySetText());
   await pass(refreshMsMax);
   assert.equal(accepts("new"), false, "the last key");
 });
 
 test("tokens of an unknown key cause one early download, however many they are", async (t) => {
   const { issuer, accepts, pass } = await open(t, publish("old"));
-  issuer.answer = publish("new");
+  issuer.response = publish("new");
   for (let tenth = 0; tenth < 10; tenth += 1) {
     assert.equal(accepts("new"), false);
     await pass(refreshMsMin / 10);
@@ -83,26 +83,26 @@ test("tokens of an unknown key cause one early download, however many they are",
   assert.deepEqual([accepts("new"), issuer.downloads], [true, 2]);
 });
 
-test("a bad answer changes no key", async (t) => {
+test("a bad response changes no key", async (t) => {
   const { issuer, accepts, pass, isStale } = await open(t, publish("old"));
-  const answers: readonly Answer[] = [
+  const responses: readonly Response[] = [
     (response) => response.writeHead(500).end(textOf("new")),
     (response) => response.writeHead(302, { location: "/moved" }).end(),
     (response) => response.end(textOf("new").padEnd(authFileBytesMax + 1)),
     (response) => response.end("<html>"),
     (response) => response.destroy(),
   ];
-  for (const answer of answers) {
-    issuer.answer = answer;
+  for (const response of responses) {
+    issuer.response = response;
     await pass(refreshMsMax);
-    assert.deepEqual([accepts("old"), isStale()], [true, true], String(answer));
+    assert.deepEqual([accepts("old"), isStale()], [true, true], String(response));
   }
 });
 
-test("a node starts while the issuer never ends its answer, and tries again", async (t) => {
+test("a node starts while the issuer never ends its response, and tries again", async (t) => {
   const { issuer, accepts, pass, isStale } = await open(t, (response) => response.write("{"));
   assert.equal(isStale(), true);
-  issuer.answer = publish("old");
+  issuer.response = publish("old");
   await pass(refreshMsMin);
   assert.deepEqual([accepts("old"), isStale()], [true, false]);
 });

@@ -34,18 +34,18 @@ async function download(url: string): Promise<string> {
   const request = url.startsWith("https:")
     ? getSecurely(url, { ...options, ca: publicAuthorities(), rejectUnauthorized: true })
     : get(url, options);
-  const answer = await new Promise<IncomingMessage>((resolve, reject) => {
+  const response = await new Promise<IncomingMessage>((resolve, reject) => {
     request.on("response", resolve).on("error", reject);
     request.on("close", () => reject(new Error("the connection was closed")));
   });
   const parts: Uint8Array[] = [];
   let bytes = 0;
-  for await (const part of answer) {
+  for await (const part of response) {
     bytes += part.length;
     if (bytes > authFileBytesMax) throw new Error(`it has more than ${authFileBytesMax} bytes`);
     parts.push(part);
   }
-  if (answer.statusCode !== 200) throw new Error(`status ${answer.statusCode}`);
+  if (response.statusCode !== 200) throw new Error(`status ${response.statusCode}`);
   return Buffer.concat(parts).toString("utf8");
 }
 

@@ -55,7 +55,7 @@ class PageBuilder {
     this.#request = request;
   }
 
-  /** Nothing that could still come would change the answer. */
+  /** Nothing that could still come would change the response. */
   get isComplete(): boolean {
     return this.#hasMore && this.#count >= this.#request.countMax;
   }

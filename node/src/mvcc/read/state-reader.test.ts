@@ -23,16 +23,16 @@ import { StorageError } from "../errors.ts";
 import { READER_DEFAULTS } from "./range-scanner.ts";
 import { EngineReader } from "./state-reader.ts";
 
-/** An answer is right if it is what the model says, or the revision left the window meanwhile. */
+/** A response is right if it is what the model says, or the revision left the window meanwhile. */
 const assertRight = (
-  answer: GetResult | ScanResult,
+  response: GetResult | ScanResult,
   asked: { readonly revision: Revision; readonly highest: Revision; readonly lowest: Revision },
   expected: () => unknown,
 ): void => {
-  if (answer.type !== "failed") {
-    const { revision: _told, ...rest } = answer;
+  if (response.type !== "failed") {
+    const { revision: _told, ...rest } = response;
     assertSame(rest, expected());
-  } else if (answer.code === "REVISION_COMPACTED") {
+  } else if (response.code === "REVISION_COMPACTED") {
     assert.ok(asked.revision < asked.lowest, `${asked.revision} was never compacted`);
   } else {
     assert.ok(asked.revision > asked.highest, `${asked.revision} was there all the time`);
@@ -64,11 +64,11 @@ test("reads are right whatever is applied and compacted between their steps", as
       const highest = model.revision;
       const key = HARD_KEYS[draw(HARD_KEYS.length)] ?? bytes("a");
       const isLatest = draw(3) === 0;
-      const answer = reader.getAt(key, isLatest ? null : revision);
-      const readAt = isLatest ? answer.revision : revision;
+      const response = reader.getAt(key, isLatest ? null : revision);
+      const readAt = isLatest ? response.revision : revision;
       const lowest = model.compactRevision;
-      outcomes.add(answer.type === "failed" ? answer.code : answer.type);
-      assertRight(answer, { revision: readAt, highest, lowest }, () =>
+      outcomes.add(response.type === "failed" ? response.code : response.type);
+      assertRight(response, { revision: readAt, highest, lowest }, () =>
         past(model, () => model.getAt(key, readAt)),
       );
       assert.ok(!isLatest || readAt >= highest, `read ${readAt}, which was not the latest`);

@@ -30,8 +30,8 @@ function votes(restore: Partial<RaftRestore>): boolean {
       leadershipTransfer: false,
     }),
   ]);
-  const [answer] = messagesAfterWrite;
-  return answer?.type === "requestVoteResponse" && answer.voteGranted;
+  const [response] = messagesAfterWrite;
+  return response?.type === "requestVoteResponse" && response.voteGranted;
 }
 
 const others = [testMember(2), testMember(3), testMember(4)];

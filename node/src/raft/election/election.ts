@@ -88,10 +88,10 @@ export function handleRequestPreVoteResponse(
   node: NodeState,
   message: RequestPreVoteResponse,
 ): void {
-  const answersThisCampaign = message.voteGranted
+  const respondsThisCampaign = message.voteGranted
     ? message.term === node.currentTerm + 1
     : message.term === node.currentTerm;
-  if (node.role !== "preCandidate" || !answersThisCampaign) return;
+  if (node.role !== "preCandidate" || !respondsThisCampaign) return;
   const outcome = countVote(node, message);
   if (outcome === "won") startElection(node, false);
   else if (outcome === "lost") becomeFollower(node, node.currentTerm, null);
@@ -129,7 +129,7 @@ function countVote(
   node: NodeState,
   message: RequestVoteResponse | RequestPreVoteResponse,
 ): "won" | "lost" | "pending" {
-  // The first answer counts: a server answers once per term, the rest are copies.
+  // The first response counts: a server answers once per term, the rest are copies.
   if (!node.votes.has(message.from)) node.votes.set(message.from, message.voteGranted);
   return tallyVotes(standingOf(node).voters, node.votes);
 }

@@ -1,5 +1,5 @@
 /**
- * Answering candidates (§5.2, §5.4.1, thesis §4.2.3 and §9.6). Every member answers, learners too:
+ * Responding to candidates (§5.2, §5.4.1, thesis §4.2.3 and §9.6). Every member responds, learners too:
  * the candidate may know of a promotion that this node does not.
  */
 
@@ -20,7 +20,7 @@ export function isLeaderAlive(node: NodeState): boolean {
   );
 }
 
-/** Would this node vote so? Nothing is remembered, so the answer waits for no write. */
+/** Would this node vote so? Nothing is remembered, so the response waits for no write. */
 export function handleRequestPreVote(node: NodeState, message: RequestPreVote): void {
   const voteGranted =
     !isLeaderAlive(node) &&

@@ -60,9 +60,9 @@ test("with two appends ahead entries gather for the next, until one is answered"
   assert.deepEqual(entriesTo(2, raft.step(proposals(1, 10))), [1]);
   assert.deepEqual(entriesTo(2, raft.step(proposals(1, 10))), []);
   assert.deepEqual(entriesTo(2, raft.step(proposals(2, 10))), []);
-  const answered = raft.step([received(acknowledgement(2, 2, 5))]);
-  assert.deepEqual(entriesTo(2, answered), [3]);
-  assert.deepEqual(entriesTo(3, answered), [], "its own two are not answered");
+  const responded = raft.step([received(acknowledgement(2, 2, 5))]);
+  assert.deepEqual(entriesTo(2, responded), [3]);
+  assert.deepEqual(entriesTo(3, responded), [], "its own two are not answered");
 });
 
 test("entries that gather leave once the first of them is durable here, however far away", () => {
@@ -86,7 +86,7 @@ test("behind one large append entries gather too", () => {
   assert.deepEqual(entriesTo(2, raft.step([received(acknowledgement(2, 2, 5))])), [2]);
 });
 
-test("a message that is full waits for no answer", () => {
+test("a message that is full waits for no response", () => {
   const raft = replicatingLeader();
   raft.step(proposals(1, 10));
   raft.step(proposals(1, 10));

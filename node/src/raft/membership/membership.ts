@@ -73,7 +73,7 @@ function refusalOf(
 }
 
 /**
- * Whether a learner would be of use as a voter: it answers, and it lacks few entries or gets all of
+ * Whether a learner would be of use as a voter: it responds, and it lacks few entries or gets all of
  * them within an election timeout (thesis §4.2.1). Under load some entries are always on their way.
  */
 function keepsUp(node: NodeState, peer: PeerProgress): boolean {

@@ -21,7 +21,7 @@ export function readIndex(node: NodeState, id: number): void {
   const { waiting, asked } = node.forwardedReads;
   const pending = waiting.length + (asked?.ids.length ?? 0);
   if (pending < node.options.pendingReadsMax) waiting.push(id);
-  else node.outbox.reject(id, "overloaded", `${pending} reads wait for the leader's answer`);
+  else node.outbox.reject(id, "overloaded", `${pending} reads wait for the leader's response`);
 }
 
 /** At the end of a step: asks the leader for all reads that wait, unless a batch is under way. */
@@ -34,7 +34,7 @@ export function forwardReads(node: NodeState): void {
   sendRequest(node);
 }
 
-/** A request or its answer may have been lost; asking twice is harmless. */
+/** A request or its response may have been lost; asking twice is harmless. */
 export function tickForwardedReads(node: NodeState): void {
   const { asked } = node.forwardedReads;
   if (asked === null || node.ticks - asked.askedAtTick < node.options.heartbeatTicks) return;
@@ -54,7 +54,7 @@ function sendRequest(node: NodeState): void {
   });
 }
 
-/** A follower asks; only a leader can answer, and this node may no longer be one. */
+/** A follower asks; only a leader can respond, and this node may no longer be one. */
 export function handleReadIndexRequest(node: NodeState, message: ReadIndexRequest): void {
   if (node.leadership !== null) {
     const { from, batch } = message;
@@ -73,7 +73,7 @@ export function handleReadIndexRequest(node: NodeState, message: ReadIndexReques
 
 export function handleReadIndexResponse(node: NodeState, message: ReadIndexResponse): void {
   const { asked } = node.forwardedReads;
-  // Only the answer to the batch under way, from the leader it was put to, in this term.
+  // Only the response to the batch under way, from the leader it was put to, in this term.
   if (asked === null || asked.batch !== message.batch || message.from !== node.leader) return;
   node.forwardedReads.asked = null;
   for (const id of asked.ids) {

@@ -1,8 +1,8 @@
 /**
  * Linearizable reads at the leader (thesis §6.4). A read is served at the commit index of a round
- * that began after the read arrived, once a majority answered a heartbeat of that round: then no
+ * that began after the read arrived, once a majority responded to a heartbeat of that round: then no
  * other leader had committed anything before the round began. A round's number is made here and
- * never reused, so that a late answer confirms nothing newer (etcd #20418). No clock is involved.
+ * never reused, so that a late response confirms nothing newer (etcd #20418). No clock is involved.
  */
 
 import { hasQuorum } from "../membership/quorum.ts";
@@ -17,7 +17,7 @@ import { broadcastReadRound, hurryFollower } from "../replication/heartbeat.ts";
 import type { LogIndex, NodeId } from "../types.ts";
 
 /**
- * A follower asks after its reads have arrived, so its request shows what its answer to a heartbeat
+ * A follower asks after its reads have arrived, so its request shows what its response to a heartbeat
  * would: it was still in this term then. With three voters, it and the leader are a majority.
  */
 function confirmsItself(node: NodeState, leadership: Leadership, from: NodeId): boolean {
@@ -29,7 +29,7 @@ function confirmsItself(node: NodeState, leadership: Leadership, from: NodeId): 
 export function takeRead(node: NodeState, leadership: Leadership, read: WaitingRead): void {
   if (read.type === "remote" && confirmsItself(node, leadership, read.from)) {
     hurryFollower(node, leadership, read.from);
-    answerRemote(node, read, node.commitIndex);
+    respondToRemote(node, read, node.commitIndex);
     return;
   }
   const pending = leadership.waitingReads.length + (leadership.readRound?.reads.length ?? 0);
@@ -37,7 +37,7 @@ export function takeRead(node: NodeState, leadership: Leadership, read: WaitingR
     leadership.waitingReads.push(read);
     return;
   }
-  if (read.type === "remote") answerRemote(node, read, null);
+  if (read.type === "remote") respondToRemote(node, read, null);
   else node.outbox.reject(read.id, "overloaded", `${pending} reads wait at the leader`);
 }
 
@@ -58,7 +58,7 @@ export function startReadRound(node: NodeState, leadership: Leadership): void {
   if (!confirmReadRound(node, leadership)) broadcastReadRound(node, leadership);
 }
 
-/** Notes a follower's answer; the round may be confirmed by it. */
+/** Notes a follower's response; the round may be confirmed by it. */
 export function noteReadConfirmation(
   node: NodeState,
   leadership: Leadership,
@@ -80,7 +80,7 @@ function confirmReadRound(node: NodeState, leadership: Leadership): boolean {
   leadership.readRound = null;
   for (const read of round.reads) {
     if (read.type === "local") node.outbox.grantRead(read.id, round.index);
-    else answerRemote(node, read, round.index);
+    else respondToRemote(node, read, round.index);
   }
   return true;
 }
@@ -88,14 +88,14 @@ function confirmReadRound(node: NodeState, leadership: Leadership): boolean {
 /** Leadership is over: nothing that waits can be confirmed by this node any more. */
 export function dropReads(node: NodeState, leadership: Leadership): void {
   for (const read of [...(leadership.readRound?.reads ?? []), ...leadership.waitingReads]) {
-    if (read.type === "remote") answerRemote(node, read, null);
+    if (read.type === "remote") respondToRemote(node, read, null);
     else node.outbox.reject(read.id, "readDropped", `node ${node.id} lost its leadership`);
   }
   leadership.readRound = null;
   leadership.waitingReads = [];
 }
 
-function answerRemote(
+function respondToRemote(
   node: NodeState,
   read: WaitingRead & { readonly type: "remote" },
   readIndex: LogIndex | null,

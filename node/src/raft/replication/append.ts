@@ -32,7 +32,7 @@ export function handleAppendEntries(node: NodeState, message: AppendEntries): vo
   acknowledgeAppend(node, message.from, lastNew);
 }
 
-/** Carries the commit index to idle followers; the answer waits for no write. */
+/** Carries the commit index to idle followers; the response waits for no write. */
 export function handleHeartbeat(node: NodeState, message: Heartbeat): void {
   followLeader(node, message.from);
   commitTo(node, message.leaderCommit);
@@ -127,8 +127,8 @@ function refuseAppend(node: NodeState, message: AppendEntries): void {
   });
 }
 
-/** To a leader of an older term: from the term of this answer it learns that it is deposed. */
-export function answerStaleLeader(node: NodeState, leader: NodeId): void {
+/** To a leader of an older term: from the term of this response it learns that it is deposed. */
+export function respondToStaleLeader(node: NodeState, leader: NodeId): void {
   node.outbox.send({
     type: "appendEntriesResponse",
     from: node.id,

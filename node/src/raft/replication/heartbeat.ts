@@ -1,6 +1,6 @@
 /**
  * Heartbeats: they keep the leader known, carry the commit index to idle followers and confirm
- * ReadIndex rounds (§6.4). Their answers wait for no disk.
+ * ReadIndex rounds (§6.4). Their responses wait for no disk.
  */
 import { lowerIndex } from "../log/log-index.ts";
 import type { Message } from "../messages.ts";
@@ -30,7 +30,7 @@ export function broadcastReadRound(node: NodeState, leadership: Leadership): voi
 
 /**
  * A heartbeat to a follower whose reads would wait for one: a commit is held back while entries
- * gather for it, and it's paused until it answers.
+ * gather for it, and it's paused until it responds.
  */
 export function hurryFollower(node: NodeState, leadership: Leadership, id: NodeId): void {
   const peer = leadership.peers.get(id);

@@ -26,9 +26,9 @@ export interface PeerProgress {
   matchIndex: LogIndex;
   nextIndex: LogIndex;
   state: "probe" | "replicate" | "snapshot";
-  /** probe: its message is out; wait for the answer or for an answered heartbeat. */
+  /** probe: its message is out; wait for the response or for an answered heartbeat. */
   isPaused: boolean;
-  /** An append is due even if it is empty: its answer tells whether one was lost. */
+  /** An append is due even if it is empty: its response tells whether one was lost. */
   isAppendDue: boolean;
   /** `asked`: the store reads for this follower. `refused`: it had nothing; ask again later. */
   reading: "idle" | "asked" | "refused";
@@ -38,7 +38,7 @@ export interface PeerProgress {
   snapshotDueTick: number;
   /** The highest commit index sent to this follower. */
   commitSent: LogIndex;
-  /** Tick of the last answer in this term; null: none yet. */
+  /** Tick of the last response in this term; null: none yet. */
   heardAtTick: number | null;
   /** The highest ReadIndex round that this follower has confirmed. */
   readSequence: number;

@@ -1,5 +1,5 @@
 /**
- * Replication at the leader (§5.3, §5.4.2): what each follower is sent next, what its answers mean,
+ * Replication at the leader (§5.3, §5.4.2): what each follower is sent next, what its responses mean,
  * and which entries are committed by counting them.
  */
 import { assertInvariant } from "../assertion.ts";
@@ -110,7 +110,7 @@ export function peerUnreachable(node: NodeState, id: NodeId): void {
   peer.isPaused = true;
 }
 
-/** Old entries that the store read for a follower; a late answer may no longer fit. */
+/** Old entries that the store read for a follower; a late response may no longer fit. */
 export function entriesRead(node: NodeState, to: NodeId, entries: readonly Entry[]): void {
   const peer = node.leadership?.peers.get(to);
   if (peer === undefined || peer.reading !== "asked") return;
@@ -155,7 +155,7 @@ function endFor({ log, configurations, commitIndex }: NodeState, peer: PeerProgr
 
 function entriesFor(node: NodeState, peer: PeerProgress, endIndex: LogIndex): readonly Entry[] {
   const { log, options, outbox } = node;
-  // A full window lets only empty appends through; their answers show whether one was lost.
+  // A full window lets only empty appends through; their responses show whether one was lost.
   if (peer.nextIndex > endIndex || peer.inflight.isFull) return NO_ENTRIES;
   if (log.holds(peer.nextIndex)) {
     const isProbe = peer.state === "probe";
@@ -181,7 +181,7 @@ function entriesFor(node: NodeState, peer: PeerProgress, endIndex: LogIndex): re
 }
 
 /**
- * Enough is on its way ahead of the follower's answers, so what follows gathers for one message,
+ * Enough is on its way ahead of the follower's responses, so what follows gathers for one message,
  * because each costs both sides more than the entries in it. Only until its first entry is durable
  * here: about as long as the follower's own disk is busy with what went ahead, and no longer for a
  * follower that is far away.
@@ -226,7 +226,7 @@ function sendAppend(
   else noteSent(peer, append.entries);
 }
 
-/** In replicate the answer is not waited for: the next message continues where this one ended. */
+/** In replicate the response is not waited for: the next message continues where this one ended. */
 function noteSent(peer: PeerProgress, entries: readonly Entry[]): void {
   const last = entries.at(-1);
   if (last === undefined) return;
@@ -234,7 +234,7 @@ function noteSent(peer: PeerProgress, entries: readonly Entry[]): void {
   peer.inflight.add(last.index, dataBytes(entries));
 }
 
-/** The entries are compacted away. A follower that does not answer is not worth a snapshot. */
+/** The entries are compacted away. A follower that does not respond is not worth a snapshot. */
 function askForSnapshot(node: NodeState, peer: PeerProgress): void {
   if (!isRecentlyActive(node, peer) || node.ticks < peer.snapshotDueTick) return;
   becomeSnapshot(peer);

@@ -1,6 +1,6 @@
 /**
  * Which replicas are right when their hashes differ. Pure: whoever is asked, the same reports give
- * the same answer, and no member's own hash counts for more than another's.
+ * the same response, and no member's own hash counts for more than another's.
  */
 import type { Configuration, LogIndex, NodeId } from "../../raft/index.ts";
 import type { HashReport } from "../ports.ts";

@@ -73,7 +73,7 @@ class Leader {
   }
 
   renew(lease: bigint): Promise<readonly number[] | null> {
-    return this.keeper.answer([{ lease, renews: true }]);
+    return this.keeper.respond([{ lease, renews: true }]);
   }
 }
 

@@ -96,7 +96,7 @@ export class LeaseKeeper {
    * Renews leases, or only looks at them.
    * @returns what each has left, ms; 0: it doesn't exist. null: this node doesn't lead
    */
-  async answer(asks: readonly LeaseAsk[]): Promise<readonly number[] | null> {
+  async respond(asks: readonly LeaseAsk[]): Promise<readonly number[] | null> {
     const tenure = this.#present();
     if (tenure === null) return null;
     // A process that was stopped may still take itself for the leader.

@@ -40,7 +40,7 @@ test("what comes in one turn goes to the leader in one message", async () => {
     { lease: 2n, renews: false },
   ];
   assert.deepEqual(sent, [{ type: "leaseRequest", requestId: 100, asks }]);
-  requests.answered({ requestId: 100, remainingMs: [5000, 0] });
+  requests.responded({ requestId: 100, remainingMs: [5000, 0] });
   assert.deepEqual(await Promise.all([one, other]), [5000, 0]);
 });
 
@@ -48,30 +48,30 @@ test("a leader that doesn't lead any more is asked again at the next tick", asyn
   const { requests, sent } = requestsOf("follower");
   const renewal = requests.add({ lease: 1n, renews: true }, 1000);
   requests.route(status);
-  requests.answered({ requestId: 100, remainingMs: null });
+  requests.responded({ requestId: 100, remainingMs: null });
   requests.route(status);
   assert.equal(sent.length, 1);
   requests.tick(status, 20);
   requests.route(status);
   assert.equal(sent.length, 2);
-  requests.answered({ requestId: 101, remainingMs: [7] });
+  requests.responded({ requestId: 101, remainingMs: [7] });
   assert.equal(await renewal, 7);
 });
 
-test("a new leader gets what the one before didn't answer, until the deadline", async () => {
+test("a new leader gets what the one before didn't respond, until the deadline", async () => {
   const { requests, sent } = requestsOf("follower");
   const renewal = requests.add({ lease: 1n, renews: true }, 1000);
   requests.route(status);
   requests.route({ ...status, leader: node(3), term: term(4) });
   assert.equal(sent.length, 2);
   // Too late, and from the wrong one.
-  requests.answered({ requestId: 100, remainingMs: [7] });
+  requests.responded({ requestId: 100, remainingMs: [7] });
   assert.equal(await endOf(renewal), "pending");
   requests.tick(status, 1000);
   assert.equal(await endOf(renewal), "DEADLINE_EXCEEDED");
 });
 
-test("the leader answers its own requests and those of other nodes", async () => {
+test("the leader responds to its own requests and those of other nodes", async () => {
   const { requests, sent } = requestsOf("leader");
   const granted = { type: "granted", lease: 1n, ttlMs: 9000, grantedAt: 1 } as const;
   requests.applied(appliedUpTo(1));

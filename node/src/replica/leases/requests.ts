@@ -1,6 +1,6 @@
 /**
- * Renewals and questions about leases that wait for the leader's answer. All that come in one turn
- * of the loop go in one message. Both may be repeated without harm, so what a leader didn't answer
+ * Renewals and questions about leases that wait for the leader's response. All that come in one turn
+ * of the loop go in one message. Both may be repeated without harm, so what a leader didn't respond
  * goes to the next one, until its deadline.
  */
 import type { Input, NodeId, RaftStatus } from "../../raft/index.ts";
@@ -27,7 +27,7 @@ interface Asked {
 
 export interface LeaseRequestPorts {
   readonly requestsMax: number;
-  /** Requests count from here: the answer to one of an earlier life must find nobody. */
+  /** Requests count from here: the response to one of an earlier life must find nobody. */
   readonly origin: number;
   readonly keeper: LeaseKeeper;
   send(to: NodeId, message: PeerMessage): void;
@@ -100,19 +100,19 @@ export class LeaseRequests implements PendingRequests {
     const requestId = this.#asked.push({ waiters });
     const asks = waiters.map(({ ask }) => ask);
     if (leader !== self) this.#ports.send(leader, { type: "leaseRequest", requestId, asks });
-    else this.#answer(asks, (remainingMs) => this.answered({ requestId, remainingMs }));
+    else this.#respond(asks, (remainingMs) => this.responded({ requestId, remainingMs }));
     return [];
   }
 
   /** A request of another node, which takes this one for the leader. */
   receive(from: NodeId, { requestId, asks }: LeaseRequest): void {
-    this.#answer(asks, (remainingMs) => {
+    this.#respond(asks, (remainingMs) => {
       this.#ports.send(from, { type: "leaseResponse", requestId, remainingMs });
     });
   }
 
   /** @param response of whom this node took for the leader */
-  answered({ requestId, remainingMs }: Omit<LeaseResponse, "type">): void {
+  responded({ requestId, remainingMs }: Omit<LeaseResponse, "type">): void {
     const asked = this.#asked.take(requestId);
     if (asked === undefined) return;
     if (remainingMs === null || remainingMs.length !== asked.waiters.length) {
@@ -129,7 +129,7 @@ export class LeaseRequests implements PendingRequests {
     this.#waitsForTick = false;
     this.#ports.keeper.tick();
     if (this.#waiting === 0) return;
-    const detail = "no leader answered for the lease before the deadline";
+    const detail = "no leader responded for the lease before the deadline";
     this.#each((waiter) => {
       if (waiter.deadlineAtMs <= nowMs) this.#reject(waiter, "DEADLINE_EXCEEDED", detail);
     });
@@ -153,8 +153,8 @@ export class LeaseRequests implements PendingRequests {
   accepted(): void {}
   rejected(): void {}
 
-  #answer(asks: readonly LeaseAsk[], done: (remainingMs: readonly number[] | null) => void): void {
-    this.#ports.keeper.answer(asks).then(done, () => done(null));
+  #respond(asks: readonly LeaseAsk[], done: (remainingMs: readonly number[] | null) => void): void {
+    this.#ports.keeper.respond(asks).then(done, () => done(null));
   }
 
   #askAgain(): void {

@@ -69,10 +69,10 @@ test("a change whose entry went into a snapshot is in doubt, never tried again",
   assert.deepEqual(requests.route(LEADING), []);
 });
 
-test("an answer for another request does not vouch for an entry of ours", async () => {
+test("a response for another request does not vouch for an entry of ours", async () => {
   const { requests } = createRequests();
   const promise = appendOnLeader(requests, 7);
-  requests.answered(12345, { type: "done", index: at(50) }, at(50));
+  requests.responded(12345, { type: "done", index: at(50) }, at(50));
   assert.equal(await endOf(promise), "pending");
 });
 
@@ -85,7 +85,7 @@ test("a request goes to the leader once and is answered when it is applied here"
   assert.equal(sent.length, 1);
   const message = sent[0]?.message;
   assert.ok(message?.type === "adminRequest");
-  requests.answered(message.requestId, { type: "done", index: at(5) }, at(4));
+  requests.responded(message.requestId, { type: "done", index: at(5) }, at(4));
   assert.equal(await endOf(promise), "pending");
   requests.applied(appliedUpTo(5), () => true);
   assert.equal(await endOf(promise), 5);
@@ -105,7 +105,7 @@ test("a refusal is told with its reason, unless another leader may not repeat it
     requests.route(FOLLOWING);
     const message = sent.at(-1)?.message;
     assert.ok(message?.type === "adminRequest");
-    requests.answered(message.requestId, { type: "rejected", reason, detail: "test" }, at(0));
+    requests.responded(message.requestId, { type: "rejected", reason, detail: "test" }, at(0));
   };
   refuse("notLeader");
   assert.equal(await endOf(promise), "pending");
@@ -135,7 +135,7 @@ test("a transfer ends when another leader is known", async () => {
   assert.equal(await endOf(promise), 3);
 });
 
-test("an answer to an earlier life of this node finds nobody", async () => {
+test("a response to an earlier life of this node finds nobody", async () => {
   const before = createRequests({ origin: 1000 });
   before.requests.add(remove, 1000).catch(assert.fail);
   before.requests.route(FOLLOWING);
@@ -144,7 +144,7 @@ test("an answer to an earlier life of this node finds nobody", async () => {
   const { requests } = createRequests({ origin: 2000 });
   const promise = requests.add(transfer, 1000);
   requests.route(FOLLOWING);
-  requests.answered(old.requestId, { type: "done", index: at(1) }, at(1));
+  requests.responded(old.requestId, { type: "done", index: at(1) }, at(1));
   assert.equal(await endOf(promise), "pending");
 });
 

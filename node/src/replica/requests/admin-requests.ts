@@ -28,14 +28,14 @@ interface LocalRequest {
   state: { type: "waiting" } | { type: "sent" } | { type: "appended"; index: LogIndex };
 }
 
-/** Who gets the core's answer: a request of this node, or another node's. */
+/** Who gets the core's response: a request of this node, or another node's. */
 type Asker =
   | { readonly type: "local"; readonly requestId: number }
   | { readonly type: "peer"; readonly from: NodeId; readonly requestId: number };
 
 export interface AdminPorts {
   readonly requestsMax: number;
-  /** Request ids count from here: the answer to a request of an earlier life must find nobody. */
+  /** Request ids count from here: the response to a request of an earlier life must find nobody. */
   readonly origin: number;
   send(to: NodeId, message: PeerMessage): void;
   /** False when what is sent to the peer now is likely to be dropped. */
@@ -111,8 +111,8 @@ export class AdminRequests implements PendingRequests {
     return this.#ask({ type: "peer", from, requestId }, request);
   }
 
-  /** The leader's answer to a request that was forwarded. */
-  answered(requestId: number, outcome: AdminOutcome, appliedIndex: LogIndex): void {
+  /** The leader's response to a request that was forwarded. */
+  responded(requestId: number, outcome: AdminOutcome, appliedIndex: LogIndex): void {
     const local = this.#local.get(requestId);
     if (local === undefined) return;
     if (outcome.type === "rejected") this.#refuse(requestId, outcome);
@@ -140,7 +140,7 @@ export class AdminRequests implements PendingRequests {
 
   /** Answers the requests whose entry is applied. */
   applied({ summary: { appliedIndex } }: Applied, survived: Survived): void {
-    if (this.#appended.length > 0) this.#answerAppended(appliedIndex, survived);
+    if (this.#appended.length > 0) this.#respondToAppended(appliedIndex, survived);
     this.#resolveApplied(appliedIndex);
   }
 
@@ -160,14 +160,14 @@ export class AdminRequests implements PendingRequests {
     for (const requestId of this.#local.keys()) this.#fail(requestId, code, detail);
   }
 
-  #answerAppended(appliedIndex: LogIndex, survived: Survived): void {
+  #respondToAppended(appliedIndex: LogIndex, survived: Survived): void {
     const ready = this.#appended.filter(({ acceptance }) => acceptance.index <= appliedIndex);
     this.#appended = this.#appended.filter(({ acceptance }) => acceptance.index > appliedIndex);
     for (const { asker, acceptance } of ready) {
       const isOurs = survived(acceptance);
       if (isOurs === null) this.#leaveInDoubt(asker);
-      else if (isOurs) this.#answer(asker, { type: "done", index: acceptance.index });
-      else this.#answer(asker, REPLACED);
+      else if (isOurs) this.#respond(asker, { type: "done", index: acceptance.index });
+      else this.#respond(asker, REPLACED);
     }
   }
 
@@ -211,10 +211,10 @@ export class AdminRequests implements PendingRequests {
     const asker = this.#asked.get(id);
     if (asker === undefined) return;
     this.#asked.delete(id);
-    this.#answer(asker, outcome);
+    this.#respond(asker, outcome);
   }
 
-  #answer(asker: Asker, outcome: AdminOutcome): void {
+  #respond(asker: Asker, outcome: AdminOutcome): void {
     const { requestId } = asker;
     if (asker.type === "peer") {
       this.#ports.send(asker.from, { type: "adminResponse", requestId, outcome });

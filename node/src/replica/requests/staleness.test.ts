@@ -28,7 +28,7 @@ test("a follower that catches up is as old as what it lacks, however often it he
   assert.equal(follower.stalenessMs(), 29_000);
 });
 
-test("an answer that was delayed on its way proves only when it was asked for", async () => {
+test("a response that was delayed on its way proves only when it was asked for", async () => {
   const follower = laggingFollower();
   follower.nowMs = 1_000;
   const read = follower.readBarrier();

@@ -46,8 +46,8 @@ test("a read waits until the driver knows about the installed state", async () =
     follower.run();
   }
   follower.offerSnapshot();
-  follower.answerApplies();
-  follower.answerApplies();
+  follower.respondToApplies();
+  follower.respondToApplies();
   assert.equal(await endOf(read), "pending", "the node still reads from the state before");
   follower.endInstall();
   assert.equal(await endOf(read), 10);

@@ -1,6 +1,6 @@
 /** Membership and leadership. Every call works on any node: the replica forwards to the leader. */
 import type {
-  AddMemberAnswer,
+  AddMemberResponse,
   AddMemberBody,
   ClusterHistory,
   ClusterStatus,
@@ -79,8 +79,8 @@ export class Cluster {
     this.#gate.nodeForQuestion(caller, "history");
     const own = this.#ownHistory(everyMs, sinceMs);
     if (ask === null) return { members: [own], silent: [] };
-    const { answers, silent } = await askOthers({ gate: this.#gate, caller }, "history", ask);
-    return { members: [own, ...answers], silent };
+    const { responses, silent } = await askOthers({ gate: this.#gate, caller }, "history", ask);
+    return { members: [own, ...responses], silent };
   }
 
   /** Who watches what, on all members or on this one. @param ask null: this one */
@@ -88,8 +88,8 @@ export class Cluster {
     const { name } = this.#gate.nodeForQuestion(caller, "watches");
     const own = { name, open: this.#watches.count, groups: this.#watches.groups() };
     if (ask === null) return { members: [own], silent: [] };
-    const { answers, silent } = await askOthers({ gate: this.#gate, caller }, "watches", ask);
-    return { members: [own, ...answers], silent };
+    const { responses, silent } = await askOthers({ gate: this.#gate, caller }, "watches", ask);
+    return { members: [own, ...responses], silent };
   }
 
   /** Makes a cluster of this blank node. */
@@ -108,7 +108,7 @@ export class Cluster {
   }
 
   /** Admits a blank node as a learner. */
-  async add(caller: Caller, wanted: AddMemberBody): Promise<AddMemberAnswer> {
+  async add(caller: Caller, wanted: AddMemberBody): Promise<AddMemberResponse> {
     const { featureVersionSupported, ...body } = wanted;
     checkAddresses(body);
     const replica = this.#gate.replicaForAdmin(caller);
@@ -170,7 +170,7 @@ export class Cluster {
 
   /**
    * Drains any member: another one is asked by this node, since whoever calls may reach only this.
-   * @param ask rejects with an error that says why the member didn't answer
+   * @param ask rejects with an error that says why the member didn't respond
    */
   async drainMember(
     caller: Caller,
@@ -208,7 +208,7 @@ export class Cluster {
 }
 
 /**
- * Repeating the request returns the same id: its answer may have been lost, or the node didn't join
+ * Repeating the request returns the same id: its response may have been lost, or the node didn't join
  * yet.
  */
 async function admit(

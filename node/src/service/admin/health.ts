@@ -1,5 +1,5 @@
 /**
- * What the probes answer, for the client port and the metrics port alike. Liveness is local only
+ * What the probes respond, for the client port and the metrics port alike. Liveness is local only
  * and must never depend on a quorum, or one partition would restart the whole cluster.
  */
 import type { HealthCheck, Health as HealthDocument, Readiness } from "@kvcluster/protocol";
@@ -69,8 +69,8 @@ const finders: Readonly<Record<HealthPath, (node: NodeService) => Finding>> = {
   "/startupz": findStartup,
 };
 
-/** A probe's answer. */
-export interface HealthAnswer {
+/** A probe's response. */
+export interface HealthResponse {
   readonly status: 200 | 503;
   /** JSON. */
   readonly body: string;
@@ -84,7 +84,7 @@ export class Health {
   }
 
   /** @param verbose with each single check */
-  check(path: HealthPath, verbose: boolean): HealthAnswer {
+  check(path: HealthPath, verbose: boolean): HealthResponse {
     const { ok, body, checks } = finders[path](this.#node);
     return {
       status: ok ? 200 : 503,

@@ -14,9 +14,9 @@ export interface MemberAddress {
 
 export type AskMember<T> = (member: MemberAddress) => Promise<readonly T[]>;
 
-export interface OthersAnswers<T> {
-  readonly answers: readonly T[];
-  /** Members that didn't answer, and why. */
+export interface OthersResponses<T> {
+  readonly responses: readonly T[];
+  /** Members that didn't respond, and why. */
   readonly silent: ClusterHistory["silent"];
 }
 
@@ -25,22 +25,22 @@ export async function askOthers<T extends { readonly name: string }>(
   { gate, caller }: { readonly gate: Gate; readonly caller: Caller },
   question: MemberQuestion,
   ask: AskMember<T>,
-): Promise<OthersAnswers<T>> {
+): Promise<OthersResponses<T>> {
   const node = gate.nodeForAdmin(caller);
   const members = node.replica()?.status().raft.configuration.members ?? [];
-  const answers: T[] = [];
+  const responses: T[] = [];
   const silent: { name: string; why: string }[] = [];
   const askOne = async (name: string, clientAddress: string): Promise<void> => {
     try {
       const token = gate.questionTo(name, question, caller);
-      const own = (await ask({ clientAddress, token })).find((answer) => answer.name === name);
+      const own = (await ask({ clientAddress, token })).find((response) => response.name === name);
       if (own === undefined) throw new Error(`${clientAddress} answers for another member`);
-      answers.push(own);
+      responses.push(own);
     } catch (error) {
       silent.push({ name, why: error instanceof Error ? error.message : String(error) });
     }
   };
   const others = members.filter(({ name }) => name !== node.name);
   await Promise.all(others.map(({ name, clientAddress }) => askOne(name, clientAddress)));
-  return { answers, silent };
+  return { responses, silent };
 }

@@ -89,7 +89,7 @@ export class Security {
       clients: clients.limited(),
     };
     if (ask === null) return { members: [own], silent: [] };
-    const { answers, silent } = await askOthers({ gate: this.#gate, caller }, "security", ask);
-    return { members: [own, ...answers], silent };
+    const { responses, silent } = await askOthers({ gate: this.#gate, caller }, "security", ask);
+    return { members: [own, ...responses], silent };
   }
 }

@@ -8,14 +8,14 @@ import type { ReplicaService } from "../../replica/index.ts";
 import type { ReadTurns } from "../limits/read-turns.ts";
 
 /** A current record with the store's revision that the read reflects. */
-export interface ReadAnswer {
+export interface ReadResponse {
   readonly record: KvRecord | undefined;
   readonly revision: number;
 }
 
 interface Waiter {
   readonly key: Uint8Array;
-  readonly resolve: (answer: ReadAnswer) => void;
+  readonly resolve: (response: ReadResponse) => void;
   readonly reject: (error: unknown) => void;
 }
 
@@ -59,7 +59,7 @@ export class ReadBatcher {
   }
 
   /** @throws ReplicaError as readBarrier */
-  get(replica: ReplicaService, key: Uint8Array, deadlineMs: number): Promise<ReadAnswer> {
+  get(replica: ReplicaService, key: Uint8Array, deadlineMs: number): Promise<ReadResponse> {
     return new Promise((resolve, reject) => {
       const waiter = { key, resolve, reject };
       const batch = this.#joining.find(
@@ -94,7 +94,7 @@ export class ReadBatcher {
       const { records, revision } = await this.#turns.run(() => readCurrent(replica, keys));
       for (const [i, record] of records.entries()) part[i]?.resolve({ record, revision });
       from += records.length;
-      // Large values: their answers must be on their way, or refused, before more are read.
+      // Large values: their responses must be on their way, or refused, before more are read.
       if (records.length < part.length) await nextTurn();
     }
   }

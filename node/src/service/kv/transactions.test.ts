@@ -379,7 +379,7 @@ test("a compaction right after the commit doesn't cost a transaction its respons
 });
 
 test("the deadline doesn't cost a committed transaction its response", async (t) => {
-  await using store = await open("--limits.answerBytesMax=1048576");
+  await using store = await open("--limits.responseBytesMax=1048576");
   const { service, caller } = store;
   const { memory } = store.api.node;
   await store.run({ success: [put("large", "x".repeat(1_000_000))] });
@@ -415,7 +415,7 @@ test("the deadline doesn't cost a committed transaction its response", async (t)
 });
 
 test("lists are answered while transactions wait for the cluster", async () => {
-  await using store = await open("--limits.answerBytesMax=1048576");
+  await using store = await open("--limits.responseBytesMax=1048576");
   const { memory } = store.api.node;
   const gate = Promise.withResolvers<void>();
   memory.gate = gate.promise;
@@ -428,7 +428,7 @@ test("lists are answered while transactions wait for the cluster", async () => {
 });
 
 test("committed transactions that find no memory for their reads take turns", async () => {
-  await using store = await open("--limits.answerBytesMax=1048576");
+  await using store = await open("--limits.responseBytesMax=1048576");
   await store.run({ success: [put("large", "x".repeat(1_000_000))] });
   let [held, heldMax] = [0, 0];
   const format = async (): Promise<void> => {
@@ -446,7 +446,7 @@ test("committed transactions that find no memory for their reads take turns", as
 });
 
 test("a copy of a transaction needs no more room than the first one", async () => {
-  await using store = await open("--limits.answerBytesMax=1048576");
+  await using store = await open("--limits.responseBytesMax=1048576");
   const keys = ["a/1", "a/2", "a/3"];
   for (const key of keys) await store.run({ success: [put(key, "x".repeat(1_000_000))] });
   const idempotency = { key: "once", asks: "[]", body: bytes("") };
@@ -458,11 +458,11 @@ test("a copy of a transaction needs no more room than the first one", async () =
   assert.equal((await run()).revision, first.revision);
 });
 
-test("a transaction whose answer finds no room is not reported as refused", async (t) => {
-  await using store = await open("--limits.answerBytesMax=1048576");
+test("a transaction whose response finds no room is not reported as refused", async (t) => {
+  await using store = await open("--limits.responseBytesMax=1048576");
   const large = "x".repeat(700_000);
   await store.run({ success: [put("a", large), put("b", large)] });
-  // Both answers are made before one is sent.
+  // Both responses are made before one is sent.
   const areMade = Promise.withResolvers<void>();
   let pieces = 0;
   t.mock.method(store.service.jsonTurns, "run", async (make: () => unknown) => {
@@ -472,11 +472,11 @@ test("a transaction whose answer finds no room is not reported as refused", asyn
     await areMade.promise;
     return piece;
   });
-  const answers = ["a", "b"].map((key) => {
+  const responses = ["a", "b"].map((key) => {
     const success = [{ type: "put", key, value: "", returnPrevious: true }];
     return store.api.send({ method: "POST", url: "/v1/txn", payload: { success } });
   });
-  const refused = (await Promise.all(answers)).find(({ statusCode }) => statusCode !== 200);
+  const refused = (await Promise.all(responses)).find(({ statusCode }) => statusCode !== 200);
   assert.ok(refused !== undefined);
   const { code, outcome } = problemOf(refused);
   assert.deepEqual({ code, outcome }, { code: "OUTCOME_UNKNOWN", outcome: "unknown" });

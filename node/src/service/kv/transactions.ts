@@ -113,9 +113,9 @@ export class Transactions {
   constructor(gate: Gate, ports: TransactionsPorts) {
     this.#gate = gate;
     this.#ports = ports;
-    const { answerBytesMax, pageBytesMax, valueBytesMax, rangeDeleteKeysMax } = ports.limits;
+    const { responseBytesMax, pageBytesMax, valueBytesMax, rangeDeleteKeysMax } = ports.limits;
     this.#limits = { keysMax: rangeDeleteKeysMax, bytesMax: pageBytesMax + valueBytesMax };
-    this.#held = new HeldBytes(answerBytesMax / 2);
+    this.#held = new HeldBytes(responseBytesMax / 2);
   }
 
   /**

@@ -142,7 +142,7 @@ export class Clients {
     return client;
   }
 
-  /** @param bytes of the request and its answer */
+  /** @param bytes of the request and its response */
   leave(client: ClientUsage, bytes: number): void {
     client.requests -= 1;
     this.#requests -= 1;

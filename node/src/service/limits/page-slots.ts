@@ -1,7 +1,7 @@
 /**
  * Bounds what list pages hold in memory while they are built: a few are built at a time, and other
  * requests wait for their turn in order. Building is work for one thread, so more at a time would
- * not be faster. A finished page counts as an answer (answer-limits.ts).
+ * not be faster. A finished page counts as a response (response-limits.ts).
  */
 import type { LimitsConfig } from "../../config/index.ts";
 import { ApiError } from "../api-error.ts";
@@ -9,9 +9,9 @@ import { ApiError } from "../api-error.ts";
 /** A page exists as rows, as decrypted values, as text and as bytes for a moment. */
 const COPIES = 4;
 
-/** How many pages of the largest size fit beside the answers that wait to be read. */
-export const pageSlotsFor = ({ answerBytesMax, pageBytesMax }: LimitsConfig): number =>
-  Math.max(1, Math.floor(answerBytesMax / (COPIES * pageBytesMax)));
+/** How many pages of the largest size fit beside the responses that wait to be read. */
+export const pageSlotsFor = ({ responseBytesMax, pageBytesMax }: LimitsConfig): number =>
+  Math.max(1, Math.floor(responseBytesMax / (COPIES * pageBytesMax)));
 
 export class PageSlots {
   #free: number;

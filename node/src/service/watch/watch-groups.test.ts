@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { watchGroupsMax } from "@kvcluster/protocol";
-import { answerBytesMax } from "../../api/http/ask-member.ts";
+import { responseBytesMax } from "../../api/http/ask-member.ts";
 import type { KeyRange } from "../authorization.ts";
 import { groupWatches } from "./watch-groups.ts";
 
@@ -32,7 +32,7 @@ test("a watch of the future is not behind, and the furthest behind survive the l
   assert.deepEqual(groupWatches(many, watchGroupsMax + 1)[0]?.start, { key: "0" });
 });
 
-test("long keys make no answer that other members would refuse", () => {
+test("long keys make no response that other members would refuse", () => {
   const many = Array.from({ length: watchGroupsMax }, (_, at) => {
     const start = Buffer.alloc(4096, 1);
     start.writeUInt16BE(at);
@@ -40,6 +40,6 @@ test("long keys make no answer that other members would refuse", () => {
   });
   const short = watch(flags, 2);
   const groups = groupWatches([...many, short].slice(1), 2);
-  assert.ok(JSON.stringify(groups).length < answerBytesMax);
+  assert.ok(JSON.stringify(groups).length < responseBytesMax);
   assert.deepEqual(groups.at(-1)?.start, { key: "flags/" });
 });

@@ -232,7 +232,7 @@ describe("the lock of a data folder", () => {
     await withPath(async (path) => {
       const holder = spawnOpener(path);
       try {
-        assert.equal(await answerOf(holder), "held");
+        assert.equal(await responseOf(holder), "held");
         assert.throws(() => open(path), {
           code: "LOCKED",
           message: new RegExp(`process ${holder.pid} on`),
@@ -252,7 +252,7 @@ describe("the lock of a data folder", () => {
       assert.throws(() => open(path), { code: "LOCKED" });
       const other = spawnOpener(path);
       try {
-        assert.equal(await answerOf(other), "LOCKED");
+        assert.equal(await responseOf(other), "LOCKED");
       } finally {
         other.kill("SIGKILL");
         await once(other, "exit");
@@ -278,7 +278,7 @@ const spawnOpener = (path: string): ChildProcessByStdio<null, Readable, null> =>
   });
 };
 
-const answerOf = async (child: ChildProcessByStdio<null, Readable, null>): Promise<string> => {
+const responseOf = async (child: ChildProcessByStdio<null, Readable, null>): Promise<string> => {
   const [chunk] = await once(child.stdout, "data");
   return String(chunk).trim();
 };

@@ -186,11 +186,11 @@ const readInThread = (folder: string, handle: bigint): Promise<unknown> => {
     workerData: { url, folder, handle },
   });
   return new Promise((resolve, reject) => {
-    let answer: unknown;
+    let response: unknown;
     worker.once("message", (message) => {
-      answer = message;
+      response = message;
     });
     worker.once("error", reject);
-    worker.once("exit", () => resolve(answer));
+    worker.once("exit", () => resolve(response));
   });
 };

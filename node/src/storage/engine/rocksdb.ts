@@ -83,7 +83,7 @@ const toStorageError = (path: string, attempted: string, cause: unknown): Storag
 
 const openDatabase = (context: DatabaseContext, options: object): Promise<void> =>
   new Promise((resolve, reject) => {
-    // Attaching to an open database answers at once and never calls back.
+    // Attaching to an open database responds at once and never calls back.
     const columns = binding.db_open(context, options, (error) => {
       if (error) reject(error);
       else resolve();

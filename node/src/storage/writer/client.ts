@@ -25,7 +25,7 @@ import type {
   SingleRequest,
   StateAccess,
   StorageGauges,
-  WriterAnswer,
+  WriterResponse,
   WriterRequest,
 } from "./messages.ts";
 import { unpackSettled } from "./settled-codec.ts";
@@ -61,14 +61,14 @@ export interface ClientPorts extends StorageListeners {
   onDamage(error: StorageError): void;
 }
 
-type AnswerOf<T extends WriterAnswer["type"]> = Extract<WriterAnswer, { readonly type: T }>;
+type ResponseOf<T extends WriterResponse["type"]> = Extract<WriterResponse, { readonly type: T }>;
 
 export class WriterClient implements Storage, UsageMeter {
   readonly #reader: CurrentReader;
   readonly #ports: ClientPorts;
   readonly #appends: (() => void)[] = [];
   readonly #applies: ((applied: Applied) => void)[] = [];
-  readonly #singles: ((answer: WriterAnswer) => void)[] = [];
+  readonly #singles: ((response: WriterResponse) => void)[] = [];
   #outbox: WriterRequest[] = [];
   #gauges: StorageGauges = {
     logBytes: 0,
@@ -122,7 +122,7 @@ export class WriterClient implements Storage, UsageMeter {
     this.#ask({ type: "hashAt", index }, "hash", ({ report }) => done(report));
   }
 
-  compactLog(index: LogIndex, done: (compacted: AnswerOf<"compacted">) => void): void {
+  compactLog(index: LogIndex, done: (compacted: ResponseOf<"compacted">) => void): void {
     this.#ask({ type: "compactLog", index }, "compacted", done);
   }
 
@@ -208,28 +208,28 @@ export class WriterClient implements Storage, UsageMeter {
     this.#ask({ type: "close" }, "done", done);
   }
 
-  /** An answer of the writer thread. */
-  receive(answer: WriterAnswer): void {
+  /** A response of the writer thread. */
+  receive(response: WriterResponse): void {
     if (this.#isStopped) return;
-    switch (answer.type) {
+    switch (response.type) {
       case "appended":
-        this.#appended(answer);
+        this.#appended(response);
         return;
       case "applied":
-        this.#applied(answer);
+        this.#applied(response);
         return;
       case "gauges":
-        this.#gauges = answer.gauges;
-        this.#noteUsage(answer.gauges.usage);
+        this.#gauges = response.gauges;
+        this.#noteUsage(response.gauges.usage);
         return;
       case "notice":
-        this.#ports.onNotice(answer.text);
+        this.#ports.onNotice(response.text);
         return;
       case "fatal":
-        this.fail(fromErrorMessage(answer.error));
+        this.fail(fromErrorMessage(response.error));
         return;
       default:
-        take(this.#singles)(answer);
+        take(this.#singles)(response);
     }
   }
 
@@ -249,13 +249,13 @@ export class WriterClient implements Storage, UsageMeter {
     this.#isStopped = true;
   }
 
-  #appended({ requests, entries, bytes, ms }: AnswerOf<"appended">): void {
+  #appended({ requests, entries, bytes, ms }: ResponseOf<"appended">): void {
     this.#ports.onTiming({ type: "append", ms, entries, bytes });
     for (let n = 0; n < requests; n += 1) take(this.#appends)();
   }
 
-  /** Applies that were merged: the first gets all answers, the others the same summary. */
-  #applied({ requests, entries, summary, ms, ...rest }: AnswerOf<"applied">): void {
+  /** Applies that were merged: the first gets all responses, the others the same summary. */
+  #applied({ requests, entries, summary, ms, ...rest }: ResponseOf<"applied">): void {
     this.#ports.onTiming({ type: "apply", ms, entries });
     const { leases, divergence } = rest;
     this.#noteUsage(rest.usage);
@@ -297,16 +297,16 @@ export class WriterClient implements Storage, UsageMeter {
     });
   }
 
-  #ask<T extends WriterAnswer["type"]>(
+  #ask<T extends WriterResponse["type"]>(
     request: SingleRequest,
     expected: T,
-    done: (answer: AnswerOf<T>) => void,
+    done: (response: ResponseOf<T>) => void,
   ): void {
-    this.#singles.push((answer) => {
-      if (!isAnswer(answer, expected)) {
-        throw new Error(`the writer thread answered ${answer.type} to ${request.type}`);
+    this.#singles.push((response) => {
+      if (!isResponse(response, expected)) {
+        throw new Error(`the writer thread answered ${response.type} to ${request.type}`);
       }
-      done(answer);
+      done(response);
     });
     this.#post(request);
   }
@@ -333,10 +333,10 @@ const unpackUsage = (figures: Float64Array): readonly PrefixUsage[] =>
     bytes: figures[at * USAGE_FIGURES + 1] ?? 0,
   }));
 
-const isAnswer = <T extends WriterAnswer["type"]>(
-  answer: WriterAnswer,
+const isResponse = <T extends WriterResponse["type"]>(
+  response: WriterResponse,
   type: T,
-): answer is AnswerOf<T> => answer.type === type;
+): response is ResponseOf<T> => response.type === type;
 
 const take = <T>(queue: T[]): T => {
   const first = queue.shift();

@@ -1,5 +1,5 @@
 /**
- * The messages between the main thread, which asks, and the writer thread, which answers. They're
+ * The messages between the main thread, which asks, and the writer thread, which responds. They're
  * plain values and packed bytes, so that a message port and a simulated thread can carry them.
  * Requests are answered in order. Appends and applies that wait together are answered together.
  */
@@ -58,7 +58,7 @@ export interface StorageGauges {
   readonly usage: Float64Array | null;
 }
 
-export type WriterAnswer =
+export type WriterResponse =
   | { readonly type: "opened"; readonly recovered: Recovered; readonly access: StateAccess }
   /** So many appends, the oldest first, are durable. */
   | {

@@ -18,7 +18,7 @@ import { RocksFolders } from "../engine/rocksdb-folders.ts";
 import { realFiles } from "../files.ts";
 import { LogAndState } from "../log-and-state.ts";
 import type { StorageOptions } from "../options.ts";
-import type { StateAccess, WriterAnswer, WriterRequest } from "./messages.ts";
+import type { StateAccess, WriterResponse, WriterRequest } from "./messages.ts";
 import { Writer } from "./writer.ts";
 
 /** What the main thread starts the writer thread with. */
@@ -34,13 +34,13 @@ if (port === null) throw new Error("storage/writer-thread.ts is the entry of a t
 // The main thread is the only one that starts this file, with a WriterThreadSetup.
 const setup: WriterThreadSetup = workerData;
 
-const answer = (message: WriterAnswer): void => {
-  const owned = ownedAnswer(message);
+const respond = (message: WriterResponse): void => {
+  const owned = ownedResponse(message);
   port.postMessage(owned, buffersOf(owned));
 };
 
 /** A chunk may be a view on a pooled buffer, which must not be given away. */
-const ownedAnswer = (message: WriterAnswer): WriterAnswer => {
+const ownedResponse = (message: WriterResponse): WriterResponse => {
   if (message.type !== "chunk" || !(message.chunk instanceof Uint8Array)) return message;
   const { chunk } = message;
   return chunk.byteLength === chunk.buffer.byteLength
@@ -48,7 +48,7 @@ const ownedAnswer = (message: WriterAnswer): WriterAnswer => {
     : { type: "chunk", chunk: Uint8Array.from(chunk) };
 };
 
-const buffersOf = (message: WriterAnswer): Transferable[] => {
+const buffersOf = (message: WriterResponse): Transferable[] => {
   switch (message.type) {
     case "applied":
       return [message.settled.buffer];
@@ -72,13 +72,13 @@ const access = (engine: Engine): StateAccess => {
 let writer: Writer | null = null;
 
 const fail = (error: unknown): void => {
-  if (writer === null) answer({ type: "fatal", error: toErrorMessage(error) });
+  if (writer === null) respond({ type: "fatal", error: toErrorMessage(error) });
   else writer.fail(error);
 };
 
 const serve = (data: LogAndState): void => {
   const started = new Writer(data, setup.options, {
-    answer,
+    respond,
     access,
     monotonicMs: () => performance.now(),
     defer: (task) => setImmediate(task),
@@ -99,7 +99,7 @@ const serve = (data: LogAndState): void => {
 try {
   const states = new RocksFolders(`${setup.root}/${MEMBER_FOLDER}`, setup.rocks, fail);
   const random = (): number => randomBytes(4).readUInt32BE() / 0x1_0000_0000;
-  const onNotice = (text: string): void => answer({ type: "notice", text });
+  const onNotice = (text: string): void => respond({ type: "notice", text });
   LogAndState.open({ ...setup, files: realFiles, states, random, onNotice }, serve);
 } catch (error) {
   fail(error);

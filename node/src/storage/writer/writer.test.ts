@@ -13,7 +13,7 @@ import {
 } from "../../../testing/storage/storage.ts";
 import { type Entry, toLogIndex, toTerm } from "../../raft/index.ts";
 
-/** Asks for all at once and notes the order of the answers. */
+/** Asks for all at once and notes the order of the responses. */
 const orderOf = (
   test: TestStorage,
   requests: readonly ({ readonly append: readonly Entry[] } | { readonly apply: number })[],

@@ -9,21 +9,21 @@ import { toErrorMessage } from "../../mvcc/index.ts";
 import type { LogIndex } from "../../raft/index.ts";
 import type { StorageExcess } from "../../replica/index.ts";
 import type { LogAndState } from "../log-and-state.ts";
-import type { SingleRequest, StateAccess, WriterAnswer, WriterRequest } from "./messages.ts";
+import type { SingleRequest, StateAccess, WriterResponse, WriterRequest } from "./messages.ts";
 import { packSettled } from "./settled-codec.ts";
 
 type Append = Extract<WriterRequest, { readonly type: "append" }>;
 type Apply = Extract<WriterRequest, { readonly type: "apply" }>;
 
 export interface WriterPorts {
-  answer(answer: WriterAnswer): void;
+  respond(response: WriterResponse): void;
   /** How the main thread reaches an engine. */
   access(engine: Engine): StateAccess;
   /** Milliseconds of a clock that never goes back. */
   monotonicMs(): number;
   /** Calls later, after requests that have arrived meanwhile. */
   defer(task: () => void): void;
-  /** The error, before the answer that reports it: a simulated crash is none of ours. */
+  /** The error, before the response that reports it: a simulated crash is none of ours. */
   onError(error: unknown): void;
 }
 
@@ -68,7 +68,7 @@ export class Writer {
     this.#limits = limits;
     this.#ports = ports;
     const recovered = data.recovered();
-    ports.answer({ type: "opened", recovered, access: ports.access(data.engine) });
+    ports.respond({ type: "opened", recovered, access: ports.access(data.engine) });
     this.#scheduleIdle();
   }
 
@@ -96,7 +96,7 @@ export class Writer {
     this.#isStopped = true;
     this.#queue = [];
     this.#ports.onError(error);
-    this.#ports.answer({ type: "fatal", error: toErrorMessage(error) });
+    this.#ports.respond({ type: "fatal", error: toErrorMessage(error) });
   }
 
   #guarded(act: () => void): void {
@@ -163,14 +163,14 @@ export class Writer {
       bytes += block.bytes.length;
     }
     const ms = this.#ports.monotonicMs() - start;
-    this.#ports.answer({ type: "appended", requests: appends.length, entries, bytes, ms });
+    this.#ports.respond({ type: "appended", requests: appends.length, entries, bytes, ms });
   }
 
   #apply(index: LogIndex, requests: number): void {
     const start = this.#ports.monotonicMs();
     const before = this.#data.state.summary.appliedIndex;
     const { summary, settled, leases, divergence } = this.#data.apply(index);
-    this.#ports.answer({
+    this.#ports.respond({
       type: "applied",
       requests,
       entries: summary.appliedIndex - before,
@@ -193,12 +193,12 @@ export class Writer {
   }
 
   #single(request: SingleRequest): void {
-    const answer = this.#answerTo(request);
-    if (answer !== null) this.#ports.answer(answer);
+    const response = this.#respondTo(request);
+    if (response !== null) this.#ports.respond(response);
   }
 
-  /** @returns null when the answer comes later */
-  #answerTo(request: SingleRequest): WriterAnswer | null {
+  /** @returns null when the response comes later */
+  #respondTo(request: SingleRequest): WriterResponse | null {
     const data = this.#data;
     switch (request.type) {
       case "read": {
@@ -257,7 +257,7 @@ export class Writer {
     });
   }
 
-  #install(): WriterAnswer {
+  #install(): WriterResponse {
     const summary = this.#data.install();
     if (summary === null) return { type: "installed", outcome: null };
     const access = this.#ports.access(this.#data.engine);
@@ -269,7 +269,7 @@ export class Writer {
     this.#isBusy = true;
     begin(() => {
       this.#isBusy = false;
-      this.#ports.answer({ type: "done" });
+      this.#ports.respond({ type: "done" });
       if (!this.#isStopped) this.#ports.defer(() => this.run());
     });
   }
@@ -311,7 +311,7 @@ export class Writer {
       this.#removedAtMs = nowMs;
       this.#data.doChores();
     }
-    if (this.#areGaugesDue()) this.#answerGauges(nowMs);
+    if (this.#areGaugesDue()) this.#respondToGauges(nowMs);
     if (isIdle) this.#scheduleIdle();
   }
 
@@ -319,7 +319,7 @@ export class Writer {
     return this.#data.state.usage?.figures ?? null;
   }
 
-  #answerGauges(nowMs: number): void {
+  #respondToGauges(nowMs: number): void {
     this.#gaugesAtMs = nowMs;
     this.#excess = this.#data.excess;
     const { usage } = this.#data.state;
@@ -330,7 +330,7 @@ export class Writer {
       excess: this.#excess,
       usage: this.#usage,
     };
-    this.#ports.answer({ type: "gauges", gauges });
+    this.#ports.respond({ type: "gauges", gauges });
   }
 }
 

@@ -123,7 +123,7 @@ export class Connection {
 
   /**
    * Closes soon unless anything comes back: there is reason to think the other side is gone. Here,
-   * the answer may wait behind large frames; one on the second connection is as good.
+   * the response may wait behind large frames; one on the second connection is as good.
    */
   probe(second: Connection | null): void {
     if (this.#closing || this.#cancelProbe !== null) return;
@@ -134,9 +134,9 @@ export class Connection {
     for (const connection of asked) connection.#ping();
     const judge = (): void => {
       this.#cancelProbe = null;
-      if (!this.#closing && received() === before) this.close("no answer to a probe");
+      if (!this.#closing && received() === before) this.close("no response to a probe");
     };
-    // After a pause of this very process, timers come before an answer that has arrived is read.
+    // After a pause of this very process, timers come before a response that has arrived is read.
     this.#cancelProbe = runtime.after(limits.probeMsMax, () => runtime.defer(judge));
   }
 
@@ -197,7 +197,7 @@ export class Connection {
 
   #receive(type: FrameType, body: Uint8Array): void {
     if (type === "ping") {
-      this.#answerPing(body);
+      this.#respondToPing(body);
     } else if (type === "pong") {
       this.#takePong(body);
     } else {
@@ -210,7 +210,7 @@ export class Connection {
     this.write(this.encode("ping", (out) => out.fields.u64(micros(nowMs))));
   }
 
-  #answerPing(body: Uint8Array): void {
+  #respondToPing(body: Uint8Array): void {
     if (body.length !== 8) throw new DecodeError(`ping of ${body.length} bytes`);
     this.write(this.encode("pong", (out) => out.rest(body)));
   }

@@ -272,7 +272,7 @@ for (const step of ["TLS handshake", "proof"]) {
   });
 }
 
-test("a dialled peer that never answers is given up at the deadline", async (t) => {
+test("a dialled peer that never responds is given up at the deadline", async (t) => {
   const silent = await startPeer(t, 2);
   const a = await startPeer(t, 1);
   // A listener that accepts and says nothing.

@@ -204,11 +204,11 @@ export class DialHandshake implements Handshake {
     const message = this.#awaited.push(chunk);
     if (message === null) return WAIT;
     return this.#challenge === null
-      ? this.#answer(message.whole, message.rest)
+      ? this.#respond(message.whole, message.rest)
       : this.#verify(this.#challenge, message.whole, message.rest);
   }
 
-  #answer(nonce: Uint8Array, rest: Uint8Array): HandshakeStep {
+  #respond(nonce: Uint8Array, rest: Uint8Array): HandshakeStep {
     if (rest.length > 0) return refused("unexpectedBytes");
     this.#challenge = { hello: this.hello, nonce, binding: this.#options.binding() };
     this.#awaited = new FixedBytes(PROOF_BYTES);
@@ -216,9 +216,9 @@ export class DialHandshake implements Handshake {
     return { type: "send", bytes };
   }
 
-  #verify(challenge: Challenge, answer: Uint8Array, rest: Uint8Array): HandshakeStep {
+  #verify(challenge: Challenge, response: Uint8Array, rest: Uint8Array): HandshakeStep {
     const wanted = proof(firstOf(this.#options), ACCEPTOR_LABEL, challenge);
-    if (!timingSafeEqual(wanted, answer)) return refused("wrongProof");
+    if (!timingSafeEqual(wanted, response)) return refused("wrongProof");
     return { type: "proved", ...this.#target, bytes: null, rest };
   }
 }
@@ -237,7 +237,7 @@ export class AcceptHandshake implements Handshake {
   push(chunk: Uint8Array): HandshakeStep {
     const message = this.#awaited.push(chunk);
     if (message === null) return WAIT;
-    // The dialler waits for our answer to each of its messages: nothing can follow one yet.
+    // The dialler waits for our response to each of its messages: nothing can follow one yet.
     if (message.rest.length > 0) return refused("unexpectedBytes");
     return this.#claim === null
       ? this.#challengeHello(message.whole)
@@ -271,9 +271,9 @@ export class AcceptHandshake implements Handshake {
     return { type: "send", bytes: nonce };
   }
 
-  #verify(claim: DialTarget, answer: Uint8Array): HandshakeStep {
+  #verify(claim: DialTarget, response: Uint8Array): HandshakeStep {
     const secret = this.#options.secrets.find((one) =>
-      timingSafeEqual(proof(one, DIALLER_LABEL, this.#challenge), answer),
+      timingSafeEqual(proof(one, DIALLER_LABEL, this.#challenge), response),
     );
     if (secret === undefined) return refused("wrongProof");
     const bytes = proof(secret, ACCEPTOR_LABEL, this.#challenge);

@@ -13,7 +13,7 @@ import type { ProvedSocket } from "./handshake-socket.ts";
 
 interface Inbound {
   readonly connection: Connection;
-  /** For answers to a peer that this node has no link to (yet). */
+  /** For responses to a peer that this node has no link to (yet). */
   readonly outbox: Outbox;
   /** Accompanies `connection`, and ends with it. */
   urgent: Connection | null;

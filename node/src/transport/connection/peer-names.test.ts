@@ -4,10 +4,10 @@ import type { LookupFunction } from "node:net";
 import { test } from "node:test";
 import { heartbeat, isConnected, startPeer, until } from "../../../testing/transport/transport.ts";
 
-/** What DNS says, one answer for each time that it is asked; the last one stays. */
-function answering(answers: readonly (string | null)[], asked: string[]): LookupFunction {
+/** What DNS says, one response for each time that it is asked; the last one stays. */
+function responding(responses: readonly (string | null)[], asked: string[]): LookupFunction {
   return (hostname, _options, tell) => {
-    const address = answers[Math.min(asked.length, answers.length - 1)] ?? null;
+    const address = responses[Math.min(asked.length, responses.length - 1)] ?? null;
     asked.push(hostname);
     if (address === null) tell(Object.assign(new Error("ENOTFOUND"), { code: "ENOTFOUND" }), "");
     else tell(null, [{ address, family: 4 }]);
@@ -18,7 +18,7 @@ test("a peer's name is resolved anew at each connect, until it means the peer", 
   const asked: string[] = [];
   const b = await startPeer(t, 2);
   // Not in DNS yet; then what a pod left behind, where nobody listens; then the pod of today.
-  const lookup = answering([null, null, "127.0.0.254", "127.0.0.1"], asked);
+  const lookup = responding([null, null, "127.0.0.254", "127.0.0.1"], asked);
   const a = await startPeer(t, 1, { lookup });
   const name = "store-1.store-peers.shop.svc";
   a.transport.setPeers([{ ...b.member(), peerAddress: `${name}:${b.port}` }]);

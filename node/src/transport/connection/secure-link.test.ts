@@ -200,7 +200,7 @@ test("a connection that is cut in a record is made again", async (t) => {
     }
     far.on("data", (bytes) => near.write(bytes));
     near.on("data", (bytes: Buffer) => {
-      // Its other direction stays open, and nobody ever answers.
+      // Its other direction stays open, and nobody ever responds.
       if (isCut) far.end(bytes.subarray(0, Math.ceil(bytes.length / 2)));
       else far.write(bytes);
     });

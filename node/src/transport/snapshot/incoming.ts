@@ -64,11 +64,11 @@ export class ReceivedSnapshot implements IncomingSnapshot {
   }
 
   reject(): void {
-    this.#answer(false);
+    this.#respond(false);
   }
 
   accept(): void {
-    this.#answer(true);
+    this.#respond(true);
   }
 
   /** @throws DecodeError when the sender breaks the rules. */
@@ -89,7 +89,7 @@ export class ReceivedSnapshot implements IncomingSnapshot {
     this.#deliver();
   }
 
-  /** The connection is gone; tells the driver unless it has all chunks or has answered. */
+  /** The connection is gone; tells the driver unless it has all chunks or has responded. */
   onClosed(reason: string): void {
     if (this.#phase !== "open") return;
     this.#phase = "over";
@@ -155,7 +155,7 @@ export class ReceivedSnapshot implements IncomingSnapshot {
     };
   }
 
-  #answer(accepted: boolean): void {
+  #respond(accepted: boolean): void {
     if (this.#phase === "over") return;
     this.#phase = "over";
     this.#waiting = [];

@@ -68,7 +68,7 @@ export class OutgoingSnapshot {
       this.#acknowledged = consumed;
       this.#pump();
     } else if (type === "snapshotResult") {
-      this.finish(readResult(body), "the receiver answered");
+      this.finish(readResult(body), "the receiver responded");
     } else {
       throw new DecodeError(`frame ${type} from the receiver of a snapshot`);
     }

@@ -50,7 +50,7 @@ const rules: readonly [string, string, readonly Parameters<Write>[]][] = [
   ["a chunk before the beginning", "must begin", [chunk]],
   ["a second beginning", "from the sender", [begin, begin]],
   ["a message", "must begin", [["raft", (out) => out.fields.u8(1)]]],
-  ["an answer", "from the sender", [begin, ["snapshotResult", (out) => writeResult(out, true)]]],
+  ["a response", "from the sender", [begin, ["snapshotResult", (out) => writeResult(out, true)]]],
 ];
 
 function count(chunks: number): (out: SegmentWriter) => void {
@@ -83,7 +83,7 @@ test("a snapshot's frame on a connection for messages is cut off", async (t) => 
   await until(() => peer.transport.stats().protocolErrors === 1, "it is cut off");
 });
 
-test("a sender that stops in the middle is given up, though it answers pings", async (t) => {
+test("a sender that stops in the middle is given up, though it responds to pings", async (t) => {
   const peer = await startPeer(t, 1, { limits: { snapshotStallMsMax: 5_000 } });
   const write = await rogueSender(t, peer);
   write(...begin);
@@ -117,13 +117,13 @@ function sourceOf(next: SnapshotSource["next"]): SnapshotSource {
   return { metadata, revision: toRevision(1), next, close: () => undefined };
 }
 
-const answers: readonly [string, Parameters<Write>][] = [
+const responses: readonly [string, Parameters<Write>][] = [
   ["acknowledges what was never sent", ["snapshotAck", count(1_000)]],
   ["answers with a chunk", chunk],
   ["answers with nonsense", ["snapshotResult", (out) => out.fields.u8(7)]],
 ];
 
-for (const [what, frame] of answers) {
+for (const [what, frame] of responses) {
   test(`a receiver is cut off that ${what}`, async (t) => {
     const peer = await startPeer(t, 1);
     const rogue = await rogueReceiver(t, peer.id, (write) => write(...frame));

@@ -147,7 +147,7 @@ test("heartbeats pass beside a snapshot of 50 MB within a window of chunks", asy
     a.transport.send(b.id, heartbeat(1, 2, roundTrips));
     await until(() => b.received.length > roundTrips, "the heartbeat arrives");
     b.transport.send(a.id, heartbeat(2, 1, roundTrips));
-    await until(() => a.received.length > roundTrips, "the answer arrives");
+    await until(() => a.received.length > roundTrips, "the response arrives");
     roundTrips += 1;
     chunksPerTripMax = Math.max(chunksPerTripMax, consumed.chunks - before);
   }

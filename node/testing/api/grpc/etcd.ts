@@ -27,13 +27,13 @@ export interface Ended {
 export class TestCall<Request, Answer> {
   readonly #stream: ClientHttp2Stream;
   readonly #codecs: readonly [Codec<Request>, Codec<Answer>];
-  readonly #answers: AsyncIterator<Answer>;
+  readonly #responses: AsyncIterator<Answer>;
   readonly ended: Promise<Ended>;
 
   constructor(stream: ClientHttp2Stream, codecs: readonly [Codec<Request>, Codec<Answer>]) {
     this.#stream = stream;
     this.#codecs = codecs;
-    // Thrown to whoever reads the answers.
+    // Thrown to whoever reads the responses.
     stream.on("error", () => undefined);
     this.ended = new Promise((resolve) => {
       let found: Record<string, unknown> = {};
@@ -50,7 +50,7 @@ export class TestCall<Request, Answer> {
         }),
       );
     });
-    this.#answers = this.#read();
+    this.#responses = this.#read();
   }
 
   send(request: Request): this {
@@ -66,7 +66,7 @@ export class TestCall<Request, Answer> {
 
   /** null: there's none any more. */
   async next(): Promise<Answer | null> {
-    const { done, value } = await this.#answers.next();
+    const { done, value } = await this.#responses.next();
     return done ? null : value;
   }
 
@@ -103,7 +103,7 @@ export interface TestEtcd extends AsyncDisposable {
     readonly call: TestEtcd["call"];
     disconnect(): void;
   };
-  /** One request, one answer. @throws Error with status and text */
+  /** One request, one response. @throws Error with status and text */
   ask<Request, Answer>(call: TestCall<Request, Answer>, request: Request): Promise<Answer>;
 }
 
@@ -152,10 +152,10 @@ export async function makeEtcd(...flags: readonly string[]): Promise<TestEtcd> {
       return { call: callOn(other, options?.needsLeader), disconnect: () => other.destroy() };
     },
     ask: async (asked, request) => {
-      const answer = await asked.send(request).end().next();
+      const response = await asked.send(request).end().next();
       const { status, text } = await asked.ended;
-      if (status !== 0 || answer === null) throw new Error(`${status}: ${text}`);
-      return answer;
+      if (status !== 0 || response === null) throw new Error(`${status}: ${text}`);
+      return response;
     },
     [Symbol.asyncDispose]: async () => {
       session.close();

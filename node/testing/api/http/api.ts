@@ -139,7 +139,7 @@ export async function until(condition: () => boolean): Promise<void> {
   while (!condition()) await setImmediate();
 }
 
-/** The problem document of an answer. */
+/** The problem document of a response. */
 export const problemOf = (response: LightMyRequestResponse): Problem => {
   const type = response.headers["content-type"];
   if (type !== "application/problem+json") {

@@ -81,9 +81,9 @@ export class MonitoringKinds {
   async #ask(signal: AbortSignal): Promise<ReadonlySet<unknown> | null> {
     const path = `/apis/${monitoringGroupVersion}`;
     try {
-      const answer = await this.#options.connection.request({ method: "GET", path, signal });
+      const response = await this.#options.connection.request({ method: "GET", path, signal });
       this.#wasAsked = true;
-      return new Set(recordsOf(at(answer, "resources")).map((one) => one["kind"]));
+      return new Set(recordsOf(at(response, "resources")).map((one) => one["kind"]));
     } catch (error) {
       if (!(error instanceof KubeError)) throw error;
       if (isKubeError(error, "notFound")) {

@@ -27,8 +27,8 @@ test("what a webhook made of an object is remembered until the cluster is gone",
   });
   const object = { apiVersion: "v1", kind: "Service", metadata: key, spec: { type: "ClusterIP" } };
   const applying = port.execute(clusterWith(), { type: "apply", object, why: "created" });
-  const answer = { ...wireObject("store", "1"), spec: { type: "NodePort" } };
-  (await server.next()).reply(200, answer);
+  const response = { ...wireObject("store", "1"), spec: { type: "NodePort" } };
+  (await server.next()).reply(200, response);
   await applying;
   const countMutations = async (): Promise<number> => {
     const looking = port.look(clusterWith());

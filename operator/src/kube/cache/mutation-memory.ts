@@ -13,10 +13,10 @@ export class MutationMemory {
     return this.#byCluster.get(keyOf(cluster)) ?? new Map();
   }
 
-  /** @param answer the object as the API server returned it */
-  note(cluster: ObjectKey, applied: KubeObject, answer: KubeObject): void {
+  /** @param response the object as the API server returned it */
+  note(cluster: ObjectKey, applied: KubeObject, response: KubeObject): void {
     const mutations = new Map(this.of(cluster));
-    const mutation = mutationOf(applied, answer);
+    const mutation = mutationOf(applied, response);
     if (mutation === null) mutations.delete(childKey(applied));
     else mutations.set(childKey(applied), mutation);
     if (mutations.size === 0) this.forget(cluster);

@@ -21,7 +21,7 @@ async function failure(promise: Promise<unknown>): Promise<KubeError> {
 
 test("a request goes out whole, with our token and the content type it needs", async (t) => {
   const server = await ScriptedApiServer.start(t);
-  const answer = server.connect(new ManualClock()).request({
+  const response = server.connect(new ManualClock()).request({
     method: "PATCH",
     path: "/apis/apps/v1/namespaces/shop/statefulsets/store",
     query: { fieldManager: "me", force: "true" },
@@ -37,7 +37,7 @@ test("a request goes out whole, with our token and the content type it needs", a
     unknownToAnyModel: { deep: [{ x: null }] },
   });
   request.reply(200, { also: "whole" });
-  assert.deepEqual(await answer, { also: "whole" });
+  assert.deepEqual(await response, { also: "whole" });
 });
 
 test("what goes through a connection within a signal is given up when that aborts", async (t) => {
@@ -139,12 +139,12 @@ test("a write is not repeated after 5xx or a reset: it may have been done", asyn
 test("after 429 also a write waits as long as Retry-After says, then goes again", async (t) => {
   const server = await ScriptedApiServer.start(t);
   const clock = new ManualClock();
-  const answer = server.connect(clock).request(post);
+  const response = server.connect(clock).request(post);
   (await server.next()).refuse(429, "TooManyRequests", { "retry-after": "7" });
   await clock.timer(7000);
   clock.advance(7000);
   (await server.next()).reply(201, { done: true });
-  assert.deepEqual(await answer, { done: true });
+  assert.deepEqual(await response, { done: true });
 });
 
 test("a Retry-After beyond our patience is left to the caller", async (t) => {
@@ -155,7 +155,7 @@ test("a Retry-After beyond our patience is left to the caller", async (t) => {
   assert.deepEqual([error.code, error.retryAfterMs], ["tooManyRequests", 600_000]);
 });
 
-test("a request that hangs times out, whether before or within its answer", async (t) => {
+test("a request that hangs times out, whether before or within its response", async (t) => {
   const server = await ScriptedApiServer.start(t);
   const clock = new ManualClock();
   const connection = server.connect(clock);
@@ -198,7 +198,7 @@ test("after a 401 a request is sent once more, with proof read anew", async (t) 
   config.loadFromClusterAndUser({ name: "c", server: server.url, skipTLSVerify: true }, user);
   const clock = new ManualClock();
   const connection = new KubeConnection({ config, clock, random: () => 0.5 });
-  const answer = connection.request(post);
+  const response = connection.request(post);
   const refused = await server.next();
   assert.equal(refused.headers["authorization"], "Bearer old");
   config.users = [{ ...user, token: "new" }];
@@ -208,7 +208,7 @@ test("after a 401 a request is sent once more, with proof read anew", async (t) 
   const second = await server.next();
   assert.equal(second.headers["authorization"], "Bearer new");
   second.refuse(401, "Unauthorized");
-  assert.equal((await failure(answer)).code, "unauthorized");
+  assert.equal((await failure(response)).code, "unauthorized");
   assert.equal(server.count, 2);
 });
 
@@ -220,9 +220,9 @@ test("requests one after the other share connections", async (t) => {
   (await server.next()).open();
   await opening;
   for (let i = 0; i < 10; i++) {
-    const answer = connection.request(get);
+    const response = connection.request(get);
     (await server.next()).reply(200, {});
-    await answer;
+    await response;
   }
   // The next may begin before the last one's connection is free again.
   assert.ok(server.connections <= 3, `${server.connections} connections`);
@@ -237,10 +237,10 @@ test("after a minute our proof is read anew: tokens are rotated", async (t) => {
   const clock = new ManualClock();
   const connection = new KubeConnection({ config, clock, random: () => 0.5 });
   const proofOf = async (): Promise<string | undefined> => {
-    const answer = connection.request(get);
+    const response = connection.request(get);
     const request = await server.next();
     request.reply(200, {});
-    await answer;
+    await response;
     return request.headers["authorization"];
   };
   assert.equal(await proofOf(), "Bearer old");
@@ -250,7 +250,7 @@ test("after a minute our proof is read anew: tokens are rotated", async (t) => {
   assert.equal(await proofOf(), "Bearer new");
 });
 
-test("an answer that is no JSON is malformed", async (t) => {
+test("a response that is no JSON is malformed", async (t) => {
   const server = await ScriptedApiServer.start(t);
   const failed = failure(server.connect(new ManualClock()).request(post));
   (await server.next()).reply(200, "<html>");

@@ -11,7 +11,7 @@ import {
 } from "@kubernetes/client-node";
 import { Deadline, type KubeClock, pause } from "../clock.ts";
 import { Credentials } from "./credentials.ts";
-import { errorOfAnswer, isKubeError, KubeError } from "./kube-error.ts";
+import { errorOfResponse, isKubeError, KubeError } from "./kube-error.ts";
 import { resourceIn } from "./resources.ts";
 
 export interface KubeRequest {
@@ -24,7 +24,7 @@ export interface KubeRequest {
   /** Default `application/json`. */
   readonly contentType?: string;
   readonly signal?: AbortSignal | undefined;
-  /** For the whole answer, each attempt; of a stream for its beginning. Default 30 s. */
+  /** For the whole response, each attempt; of a stream for its beginning. Default 30 s. */
   readonly timeoutMs?: number;
   /** Attempts after the first, default 3: reads after 429, 5xx and failures, writes after 429. */
   readonly retriesMax?: number;
@@ -37,17 +37,17 @@ export interface ConnectionOptions {
   readonly clock: KubeClock;
   /** 0 to 1, for jitter. */
   readonly random: () => number;
-  readonly onAnswer?: (answer: KubeAnswer) => void;
+  readonly onResponse?: (response: KubeResponse) => void;
 }
 
 /** For metrics: a request that was answered, or was given up. */
-export interface KubeAnswer {
+export interface KubeResponse {
   readonly method: string;
   /** Plural of what was asked for: `pods`; the path of what is no resource. */
   readonly resource: string;
-  /** HTTP; 0 without an answer. */
+  /** HTTP; 0 without a response. */
   readonly status: number;
-  /** Until the answer began. */
+  /** Until the response began. */
   readonly durationMs: number;
 }
 
@@ -84,7 +84,7 @@ export class KubeConnection {
     });
   }
 
-  /** The decoded body of a 2xx answer. @throws KubeError */
+  /** The decoded body of a 2xx response. @throws KubeError */
   async request(wanted: KubeRequest): Promise<unknown> {
     const request = this.#limited(wanted);
     const text = await this.#repeat(request, () => this.#once(request));
@@ -180,9 +180,9 @@ export class KubeConnection {
     return new Deadline(this.#options.clock, request.timeoutMs ?? TIMEOUT_MS, request.signal);
   }
 
-  /** The answer, its body unread; 2xx only. */
+  /** The response, its body unread; 2xx only. */
   async #send(request: KubeRequest, deadline: Deadline): Promise<ResponseContext> {
-    const { clock, onAnswer } = this.#options;
+    const { clock, onResponse } = this.#options;
     const startedAt = clock.monotonic();
     let status = 0;
     try {
@@ -192,7 +192,7 @@ export class KubeConnection {
       const response = await this.#http.send(context).toPromise();
       status = response.httpStatusCode;
       if (status >= 200 && status < 300) return response;
-      throw errorOfAnswer({
+      throw errorOfResponse({
         asked: asked(request),
         status,
         body: await response.body.text(),
@@ -201,7 +201,7 @@ export class KubeConnection {
       });
     } finally {
       if (status === 401) this.#credentials.forget();
-      onAnswer?.({
+      onResponse?.({
         method: request.method,
         resource: resourceIn(request.path),
         status,
@@ -217,7 +217,7 @@ export class KubeConnection {
     if (deadline.isExpired) {
       this.#credentials.forget();
       const limit = request.timeoutMs ?? TIMEOUT_MS;
-      return new KubeError("timeout", `${asked(request)} had no answer within ${limit} ms`);
+      return new KubeError("timeout", `${asked(request)} had no response within ${limit} ms`);
     }
     if (error instanceof KubeError) return error;
     const why = reasonOf(error);

@@ -1,5 +1,5 @@
 /**
- * Turns JSON of the wire into our types: small questions that answer null when the value is not of
+ * Turns JSON of the wire into our types: small questions that response null when the value is not of
  * the kind asked for, and the decoders of whole objects, which throw.
  */
 import type { KubeObject, OwnerReference } from "../../model/index.ts";

@@ -1,12 +1,12 @@
 /**
  * The one error of this folder: what was asked of the API server, what it said, and a stable code
- * to act on. Owns the translation of HTTP answers (metav1.Status) into codes.
+ * to act on. Owns the translation of HTTP responses (metav1.Status) into codes.
  */
 import type { KubeErrorCode } from "../../reconcile/index.ts";
 import { isRecord, numberOf, recordOf, recordsOf, textOf } from "./decode-json.ts";
 
 export interface KubeErrorDetails extends ErrorOptions {
-  /** HTTP status; null when there was no answer. */
+  /** HTTP status; null when there was no response. */
   readonly status?: number | null;
   /** What the API server asked us to wait. */
   readonly retryAfterMs?: number | null;
@@ -31,7 +31,7 @@ export function isKubeError(error: unknown, ...codes: readonly KubeErrorCode[]):
   return error instanceof KubeError && (codes.length === 0 || codes.includes(error.code));
 }
 
-export interface FailedAnswer {
+export interface FailedResponse {
   /** `GET /api/v1/…`, without query. */
   readonly asked: string;
   readonly status: number;
@@ -78,9 +78,9 @@ const UNTYPED_APPLY = "failed to create typed patch object";
 /** A pod that two budgets select is evicted by nobody, whatever comes (1.37: 500). */
 const MANY_BUDGETS = "This pod has more than one PodDisruptionBudget";
 
-/** The error that an answer other than 2xx stands for. */
-export function errorOfAnswer(answer: FailedAnswer): KubeError {
-  const { asked, status, body, isConcealed } = answer;
+/** The error that a response other than 2xx stands for. */
+export function errorOfResponse(response: FailedResponse): KubeError {
+  const { asked, status, body, isConcealed } = response;
   const said = parseStatus(body);
   const reason = textOf(said["reason"]) ?? "";
   const words = textOf(said["message"]) ?? body;
@@ -94,7 +94,7 @@ export function errorOfAnswer(answer: FailedAnswer): KubeError {
   const code = isRefused ? "invalid" : known;
   return new KubeError(code, `${asked} answered ${status} ${reason}${told}`, {
     status,
-    retryAfterMs: retryAfterMs(answer.retryAfter, said),
+    retryAfterMs: retryAfterMs(response.retryAfter, said),
   });
 }
 
@@ -109,7 +109,7 @@ function budgetIn(said: Readonly<Record<string, unknown>>): string | null {
 export function errorOfWatchEvent(asked: string, object: unknown): KubeError {
   const said = recordOf(object) ?? {};
   const status = numberOf(said["code"]) ?? 500;
-  return errorOfAnswer({
+  return errorOfResponse({
     asked: `watching ${asked}`,
     status,
     body: JSON.stringify(said),

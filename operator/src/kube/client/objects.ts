@@ -40,8 +40,8 @@ export async function readObject(
 ): Promise<LiveObject | null> {
   const path = pathOf(target.resource, target.key);
   try {
-    const answer = await connection.request({ method: "GET", path, ...options });
-    return decode(target.resource, answer);
+    const response = await connection.request({ method: "GET", path, ...options });
+    return decode(target.resource, response);
   } catch (error) {
     if (isKubeError(error, "notFound")) return null;
     throw error;
@@ -50,7 +50,7 @@ export async function readObject(
 
 /**
  * Server-side apply of a complete intent, taking over fields that others set. A
- * `resourceVersion` in its metadata is a precondition. The answer is the object as it is now. JSON
+ * `resourceVersion` in its metadata is a precondition. The response is the object as it is now. JSON
  * is YAML, so the content type is right. @throws KubeError conflict: it has another version
  */
 export async function applyObject(
@@ -61,14 +61,14 @@ export async function applyObject(
   const resource = resourceOf(intent);
   const { namespace, name } = intent.metadata;
   const place = { namespace, name, ...(subresource === undefined ? {} : { subresource }) };
-  const answer = await connection.request({
+  const response = await connection.request({
     method: "PATCH",
     path: pathOf(resource, place),
     query: { fieldManager, force: "true" },
     contentType: APPLY,
     body: intent,
   });
-  return decode(resource, answer);
+  return decode(resource, response);
 }
 
 /** @throws KubeError alreadyExists */
@@ -78,14 +78,14 @@ export async function createObject(
   options: CallOptions = {},
 ): Promise<LiveObject> {
   const resource = resourceOf(object);
-  const answer = await connection.request({
+  const response = await connection.request({
     method: "POST",
     path: pathOf(resource, { namespace: object.metadata.namespace }),
     query: { fieldManager },
     body: object,
     ...options,
   });
-  return decode(resource, answer);
+  return decode(resource, response);
 }
 
 /**
@@ -113,14 +113,14 @@ export async function replaceObject(
 ): Promise<LiveObject> {
   const resource = resourceOf(object);
   const { namespace, name } = object.metadata;
-  const answer = await connection.request({
+  const response = await connection.request({
     method: "PUT",
     path: pathOf(resource, { namespace, name }),
     query: { fieldManager },
     body: object,
     ...options,
   });
-  return decode(resource, answer);
+  return decode(resource, response);
 }
 
 /** JSON merge patch (RFC 7386): lists are replaced whole, null removes a field. */
@@ -135,7 +135,7 @@ export async function patchObject(
     query: { fieldManager },
     contentType: MERGE_PATCH,
     body: patch,
-    // The answer, and so a complaint about it, holds the whole object.
+    // The response, and so a complaint about it, holds the whole object.
     isConcealed: target.resource.kind === "Secret",
   });
 }
@@ -189,12 +189,12 @@ export async function evictPod(
   }
 }
 
-function decode(resource: Resource, answer: unknown): LiveObject {
+function decode(resource: Resource, response: unknown): LiveObject {
   try {
-    if (!isRecord(answer)) throw new TypeError("the answer is no object");
-    return decodeObject(answer, resource);
+    if (!isRecord(response)) throw new TypeError("the response is no object");
+    return decodeObject(response, resource);
   } catch (cause) {
-    throw new KubeError("malformed", `an answer about a ${resource.kind} makes no sense`, {
+    throw new KubeError("malformed", `a response about a ${resource.kind} makes no sense`, {
       cause,
     });
   }

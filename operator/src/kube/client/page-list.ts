@@ -1,4 +1,4 @@
-/** Lists of objects, asked for in pages, so that neither side ever holds one huge answer. */
+/** Lists of objects, asked for in pages, so that neither side ever holds one huge response. */
 import type { KubeConnection } from "./connection.ts";
 import { at, decodeObject, type LiveObject, listOf, textOf } from "./decode-json.ts";
 import { KubeError } from "./kube-error.ts";

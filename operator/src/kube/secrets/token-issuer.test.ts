@@ -110,7 +110,7 @@ test("API servers with different issuers cause one change, not one a reading", a
   assert.deepEqual(issuers(), ["https://new"], "the migration ended a day ago");
 });
 
-test("an answer without keys never empties what nodes believe", async (t) => {
+test("a response without keys never empties what nodes believe", async (t) => {
   const bench = await start(t);
   await reading(bench, [{ kid: "a" }]);
   await reading(bench, []);

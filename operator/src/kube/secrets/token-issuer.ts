@@ -1,6 +1,6 @@
 /**
  * The API server's token issuer and signing keys, for the nodes to believe service accounts. Read
- * every few minutes; what was known stays known while the API server does not answer. API servers
+ * every few minutes; what was known stays known while the API server does not respond. API servers
  * behind one address may differ while the control plane migrates or rotates: an issuer is kept for
  * a day after it was last seen, and a key goes when two readings of its issuer in a row lack it.
  */

@@ -176,7 +176,7 @@ const clientLimits = Type.Object(
   {
     requestsPerSecond: limit("Requests a second; as many may come at once."),
     bytesPerSecond: limit("Bytes a second, of request bodies and answers. Watches don't count."),
-    requestsInFlight: limit("Requests that have no answer yet."),
+    requestsInFlight: limit("Requests that have no response yet."),
     watches: limit("Watches that are open."),
     leases: limit("Leases that were created there, one for each write with `ttl`."),
   },

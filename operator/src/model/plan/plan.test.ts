@@ -84,7 +84,7 @@ test("until there is a store, a corrected default image reaches the pods", () =>
   assert.equal(plan(observe(scene), defaults).status.image, defaults.image);
 });
 
-test("Kubernetes' objects are repaired while no node answers", () => {
+test("Kubernetes' objects are repaired while no node responds", () => {
   const nodes = { 0: "unreachable", 1: "unreachable", 2: "unreachable" } as const;
   const { children, ...rest } = settled({ nodes });
   const without = new Map([...children].filter(([key]) => !key.startsWith("Service/")));

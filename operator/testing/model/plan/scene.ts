@@ -157,7 +157,7 @@ function nodeOf(scene: Scene, ordinal: number, pods: number): NodeView {
   if (special === "unreachable" || special === "absent") {
     return { pod, type: "unreachable", why: "UNREACHABLE" };
   }
-  const base = { pod, type: "answered", reasons: [], version: "1.0.0" } as const;
+  const base = { pod, type: "responded", reasons: [], version: "1.0.0" } as const;
   if (special !== undefined && special !== "draining") {
     return { ...base, phase: special, isReady: false, status: null };
   }

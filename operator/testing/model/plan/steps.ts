@@ -1,10 +1,10 @@
-/** Short forms of what a step answers, for comparison. */
+/** Short forms of what a step responds, for comparison. */
 import type { Action } from "../../../src/model/plan/action.ts";
 import type { Step } from "../../../src/model/plan/steps/step.ts";
 import { factsIn, type Scene } from "./scene.ts";
 
 /** `deletePod demo-1`, `removeMember demo-2`, …; null: nothing; `wait: …` or `blocked: …`. */
-export function answer(step: Step, scene: Scene): readonly string[] | string | null {
+export function respond(step: Step, scene: Scene): readonly string[] | string | null {
   const result = step(factsIn(scene));
   if (result === null) return null;
   if (result.type !== "act") return `${result.type} ${result.reason}: ${result.message}`;

@@ -170,7 +170,7 @@ export class SimKubernetes {
       .map((pod) => ({ pod: pod.name, disk: this.claimAt(pod.ordinal)?.disk ?? null }));
   }
 
-  /** @param isReady what a node's readiness probe answers */
+  /** @param isReady what a node's readiness probe responses */
   tick(ms: number, isReady: (pod: SimPod) => boolean): void {
     this.now += ms;
     this.#control();

@@ -38,7 +38,7 @@ export class SimNodes {
     return isMember && store.leader !== null && store.commitIndex - disk.matchIndex <= CAUGHT_UP;
   }
 
-  /** @param mute how likely a node's answer is lost */
+  /** @param mute how likely a node's response is lost */
   survey(pods: readonly ObservedPod[], mute: number): readonly NodeView[] {
     return pods
       .filter(({ ip }) => ip !== null)
@@ -48,14 +48,14 @@ export class SimNodes {
         if (!isUp || isBad(pod, "hidden") || this.#world.random.chance(mute)) {
           return { pod: name, type: "unreachable", why: "timeout" };
         }
-        const view = this.#answer(pod);
-        return this.rejectsOperator && view.type === "answered" ? { ...view, status: null } : view;
+        const view = this.#respond(pod);
+        return this.rejectsOperator && view.type === "responded" ? { ...view, status: null } : view;
       });
   }
 
-  #answer(pod: SimPod): NodeView {
+  #respond(pod: SimPod): NodeView {
     const disk = this.diskOf(pod);
-    const base = { pod: pod.name, type: "answered", version: pod.image, reasons: [] } as const;
+    const base = { pod: pod.name, type: "responded", version: pod.image, reasons: [] } as const;
     const silent = { isReady: false, status: null };
     if (isBad(pod, "keyless")) return { ...base, ...silent, phase: "starting" };
     if (disk === null) return { ...base, ...silent, phase: "blank" };

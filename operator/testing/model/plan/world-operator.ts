@@ -16,7 +16,7 @@ export type Planner = (observed: Observed, defaults: OperatorDefaults) => Plan;
 export interface PassOptions {
   /** Views that the caches are behind. */
   readonly lateBy?: number;
-  /** How likely a node's answer is lost. */
+  /** How likely a node's response is lost. */
   readonly mute?: number;
   /** How likely the operator dies after a write. */
   readonly death?: number;

@@ -31,7 +31,7 @@ async function fill(client: KVStoreClient): Promise<void> {
   });
 }
 
-/** Each writer writes its next value as soon as it has an answer. */
+/** Each writer writes its next value as soon as it has a response. */
 class FullLoad {
   readonly #writers: Promise<unknown>;
   #isStopping = false;

@@ -51,7 +51,7 @@ test("a service account has the rights of its policies", async () => {
   assert.equal((await tryKv("get", "kv", "other", ...as)).code, 5);
 });
 
-test("a KVCluster that doesn't exist and a person without rights get a useful answer", async () => {
+test("a KVCluster that doesn't exist and a person without rights get a useful response", async () => {
   const { code, stderr } = await tryKv("status", "nobody");
   assert.equal(code, 3);
   assert.match(stderr, /no such KVCluster: nobody \(there are kv;/);

@@ -25,10 +25,10 @@ test("policies change without a restart", { timeout: 180_000 }, async (t) => {
   await becomes(
     "the new policy is in force on every node",
     async () => {
-      const answers = await Promise.all(
+      const responses = await Promise.all(
         Array.from({ length: 6 }, () => shell.curl("-X PUT -d x", "/v1/kv/granted/a")),
       );
-      const codes = answers.map(({ status }) => status);
+      const codes = responses.map(({ status }) => status);
       return codes.every((code) => code === 200 || code === 201) || new NotYet(codes.join(" "));
     },
     { withinMs: 150_000, everyMs: 2_000 },

@@ -85,6 +85,6 @@ test("scaled to 0 and back it has all its data", { timeout: 300_000 }, async (t)
   const { seconds } = await timed(() => store().settles());
   stage().measure(t, { "time to ready s": seconds });
   assert.equal((await store().status()).clusterId, clusterId);
-  const answer = await shell.curlAnswered("/v1/kv/load/kept");
-  assert.deepEqual([answer.status, answer.body], [200, "kept"]);
+  const response = await shell.curlResponded("/v1/kv/load/kept");
+  assert.deepEqual([response.status, response.body], [200, "kept"]);
 });

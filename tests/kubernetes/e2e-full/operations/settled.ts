@@ -113,8 +113,8 @@ test("deleted under Retain and made again, it serves its data", { timeout: 360_0
   const { seconds } = await timed(() => store().settles());
   stage().measure(t, { "time to ready again s": seconds });
   assert.equal((await store().status()).clusterId, clusterId);
-  const answer = await shell.curlAnswered("/v1/kv/load/retained");
-  assert.deepEqual([answer.status, answer.body], [200, "kept"]);
+  const response = await shell.curlResponded("/v1/kv/load/retained");
+  assert.deepEqual([response.status, response.body], [200, "kept"]);
 });
 
 test("deleted under Delete, nothing of it is left", { timeout: 360_000 }, async () => {

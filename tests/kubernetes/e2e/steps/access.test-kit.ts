@@ -50,14 +50,14 @@ export const ACCESS_CHECKS: Readonly<Record<string, (access: Access) => Promise<
       await app.curl("", "/v1/kv?prefix=lo"),
       await app.curl("", "/v1/cluster/members"),
     ];
-    for (const answer of refused) assert.equal(answer.status, 403, answer.body);
+    for (const response of refused) assert.equal(response.status, 403, response.body);
     assert.equal(codeOf(refused[0] ?? assert.fail()), "FORBIDDEN");
   },
 
   "a token of another audience is refused": async ({ stage, store }) => {
     const stranger = await stage.startShell(store, "stranger", { audience: "e2e/another" });
-    const answer = await stranger.curl("", "/v1/kv/load/colour");
-    assert.deepEqual([answer.status, codeOf(answer)], [401, "TOKEN_INVALID"]);
+    const response = await stranger.curl("", "/v1/kv/load/colour");
+    assert.deepEqual([response.status, codeOf(response)], [401, "TOKEN_INVALID"]);
   },
 
   "the account of the same name in another namespace is refused": async ({ stage, store }) => {
@@ -65,8 +65,8 @@ export const ACCESS_CHECKS: Readonly<Record<string, (access: Access) => Promise<
     await stage.makeNamespace(namespace);
     await store.createAccount("load", namespace);
     const neighbour = await stage.startShell(store, "neighbour", { namespace });
-    const answer = await neighbour.curl("", "/v1/kv/load/colour");
-    assert.deepEqual([answer.status, codeOf(answer)], [403, "FORBIDDEN"]);
+    const response = await neighbour.curl("", "/v1/kv/load/colour");
+    assert.deepEqual([response.status, codeOf(response)], [403, "FORBIDDEN"]);
   },
 
   "another account of the namespace is refused until a policy names it": async ({
@@ -78,7 +78,7 @@ export const ACCESS_CHECKS: Readonly<Record<string, (access: Access) => Promise<
     assert.equal((await second.curl("", "/v1/kv/load/colour")).status, 403);
   },
 
-  "no token, no answer; and the kubelet's probes need none": async ({ store, app }) => {
+  "no token, no response; and the kubelet's probes need none": async ({ store, app }) => {
     const { url } = store;
     const code = async (path: string): Promise<string> =>
       (await app.type(`curl -s -o /dev/null -w '%{http_code}' ${url}${path}`)).stdout;

@@ -12,12 +12,12 @@ import { handlersMax, promptFrames, streamsMax, wastedFramesMax } from "./connec
 import { errorCodes, frameTypes, payloadBytesMax, preface, settingIds } from "./frames.ts";
 import { encodeHeaders } from "./hpack.ts";
 import { framesPerBlockMax } from "./request-headers.ts";
-import { Answer, controlBytesMax } from "./sender.ts";
+import { Response, controlBytesMax } from "./sender.ts";
 import { streamWindowBytes } from "./stream.ts";
 import { framesPerTurn, Turns, waitingStrangersMax } from "./turns.ts";
 
 const trailers = encodeHeaders({ "grpc-status": "0" });
-const wasteful = "11 too many frames led to no answer";
+const wasteful = "11 too many frames led to no response";
 const fullFrame = Buffer.alloc(payloadBytesMax);
 
 /** Frames for `count` new streams, after the first `used`. */
@@ -80,7 +80,7 @@ for (const [name, frame] of Object.entries({
 }
 
 // etcd's client does this in KeepAliveOnce.
-test("a ping and a reset after each answer are no flood", async () => {
+test("a ping and a reset after each response are no flood", async () => {
   const client = await RawClient.connect();
   for (let id = 1; id < 4 * wastedFramesMax; id += 2) {
     await client.send(frames.request(id));
@@ -157,12 +157,12 @@ test("a stream keeps only the headers that its handler reads", async () => {
   assert.deepEqual([...(client.streams[0]?.headers.values() ?? [])], ["POST", "http", "/", "b"]);
 });
 
-test("the last bytes of a long answer don't keep all of it in memory", () => {
-  const [answer, message, sent] = [new Answer(1, 0), Buffer.alloc(100_000), Buffer.alloc(100_000)];
-  answer.append(message);
-  answer.moveTo(sent, 0, 99_999);
+test("the last bytes of a long response don't keep all of it in memory", () => {
+  const [response, message, sent] = [new Response(1, 0), Buffer.alloc(100_000), Buffer.alloc(100_000)];
+  response.append(message);
+  response.moveTo(sent, 0, 99_999);
   message.fill(1);
-  answer.moveTo(sent, 0, 1);
+  response.moveTo(sent, 0, 1);
   assert.equal(sent[0], 0);
 });
 
@@ -177,7 +177,7 @@ test("a client can send no more than the handler has asked for", async () => {
   assert.deepEqual(client.resetCodes, [errorCodes.flowControl]);
 });
 
-test("an answer waits with its stream for both windows and for the socket", async () => {
+test("a response waits with its stream for both windows and for the socket", async () => {
   const client = await RawClient.connect();
   await client.send(frames.request(1));
   client.streams[0]?.write(Buffer.alloc(1_000_000));
@@ -194,7 +194,7 @@ test("an answer waits with its stream for both windows and for the socket", asyn
   assert.deepEqual([dataBytesOf(client), client.streams[0]?.isFull], [1_000_000, false]);
 });
 
-test("a short answer doesn't wait for the end of a long one", async () => {
+test("a short response doesn't wait for the end of a long one", async () => {
   const client = await RawClient.connect();
   await client.send(frames.request(1), frames.request(3), frames.window(1, 2_000_000));
   client.streams[0]?.write(Buffer.alloc(1_000_000));

@@ -42,7 +42,7 @@ export const streamsMax = 1000;
 /** Handlers continue after a reset, so closed streams count ("rapid reset", CVE-2023-44487). */
 export const handlersMax: number = 2 * streamsMax;
 /**
- * Allowance for frames that lead to no answer: resets, pings, settings, empty and invalid frames.
+ * Allowance for frames that lead to no response: resets, pings, settings, empty and invalid frames.
  * Time and answers restore it, because gRPC's clients ping after answers to measure the line.
  */
 export const wastedFramesMax: number = 2 * streamsMax;
@@ -149,7 +149,7 @@ export class Connection {
     for (const stream of this.#streams.values()) stream.close();
   }
 
-  /** Takes no more requests, and ends after the last answer. Clients repeat the others (§6.8). */
+  /** Takes no more requests, and ends after the last response. Clients repeat the others (§6.8). */
   drain(): void {
     if (this.#phase === "draining" || this.#phase === "ended") return;
     if (this.#phase !== "open") {
@@ -289,17 +289,17 @@ export class Connection {
       this.#sender.growWindow(bytes);
       return;
     }
-    const answer = this.#find(streamId)?.answer;
-    if (answer === undefined) return;
-    answer.windowBytes += bytes;
-    if (answer.windowBytes > windowBytesMax) this.#reset(streamId, errorCodes.flowControl);
-    else this.#sender.offer(answer);
+    const response = this.#find(streamId)?.response;
+    if (response === undefined) return;
+    response.windowBytes += bytes;
+    if (response.windowBytes > windowBytesMax) this.#reset(streamId, errorCodes.flowControl);
+    else this.#sender.offer(response);
   }
 
   #takeReset({ streamId }: Frame): void {
     const stream = this.#find(streamId);
-    // To cancel after the first answer is how clients end calls that could go on.
-    if (stream?.isAnswered === false) this.#waste();
+    // To cancel after the first response is how clients end calls that could go on.
+    if (stream?.isResponded === false) this.#waste();
     stream?.close();
   }
 
@@ -313,10 +313,10 @@ export class Connection {
     if (after === before) return;
     this.#waste(this.#streams.size / 16);
     this.#owner.initialWindowBytes = after;
-    for (const { answer } of this.#streams.values()) {
-      answer.windowBytes += after - before;
-      if (answer.windowBytes > windowBytesMax) throw windowTooLarge();
-      this.#sender.offer(answer);
+    for (const { response } of this.#streams.values()) {
+      response.windowBytes += after - before;
+      if (response.windowBytes > windowBytesMax) throw windowTooLarge();
+      this.#sender.offer(response);
     }
   }
 
@@ -343,7 +343,7 @@ export class Connection {
   #waste(frames = 1): void {
     this.#wastedFrames += frames;
     if (this.#wastedFrames <= wastedFramesMax) return;
-    throw overloaded("too many frames led to no answer");
+    throw overloaded("too many frames led to no response");
   }
 
   #acknowledge({ type, flags }: Frame, payload: Buffer): void {
@@ -361,7 +361,7 @@ export class Connection {
     this.#end();
   }
 
-  /** In the next tick, because the last answer may not have reached the socket yet. */
+  /** In the next tick, because the last response may not have reached the socket yet. */
   #endIfDrained(): void {
     if (this.#phase === "draining" && this.#streams.size === 0) process.nextTick(() => this.#end());
   }

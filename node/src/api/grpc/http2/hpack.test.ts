@@ -66,7 +66,7 @@ test("node:http2 and this server understand each other's headers", async (t) => 
   );
   for (let i = 0; i < 500; i += 1) {
     const sent = Object.fromEntries(names.map((name) => [name, values[below(values.length)]]));
-    const [answer] = await once(session.request(sent), "response");
-    for (const name of names) assert.equal(answer[name], sent[name]);
+    const [response] = await once(session.request(sent), "response");
+    for (const name of names) assert.equal(response[name], sent[name]);
   }
 });

@@ -1,5 +1,5 @@
 /**
- * Random frames, some of them damaged, against handlers that answer at random moments. The server
+ * Random frames, some of them damaged, against handlers that response at random moments. The server
  * must never throw, overrun a window, mix up answers, or keep a stream after its connection.
  */
 import assert from "node:assert/strict";
@@ -16,7 +16,7 @@ const block = encodeHeaders({ ":status": "200" });
 
 type Below = (limit: number) => number;
 
-/** What the client has allowed and expects on one stream. Byte n of its answer is n modulo 251. */
+/** What the client has allowed and expects on one stream. Byte n of its response is n modulo 251. */
 interface Expected {
   window: number;
   written: number;
@@ -67,7 +67,7 @@ const bodyOf = (client: RawClient, id: number | null): Buffer =>
       .flatMap(({ streamId, payload }) => (id === null || streamId === id ? payload : [])),
   );
 
-async function checkAnswers(below: Below): Promise<void> {
+async function checkResponses(below: Below): Promise<void> {
   const { client, expected } = await converse(below);
   client.isReading = true;
   client.connection.drained();
@@ -113,7 +113,7 @@ async function checkDamage(below: Below): Promise<void> {
 }
 
 for (const [name, check, runs] of [
-  ["answers arrive whole and within the windows, in any interleaving", checkAnswers, runsMin / 10],
+  ["answers arrive whole and within the windows, in any interleaving", checkResponses, runsMin / 10],
   ["damaged frames end in an orderly way", checkDamage, runsMin],
 ] as const) {
   test(name, async () => {

@@ -1,7 +1,7 @@
 /**
  * Writes the frames of one connection. Everything that becomes ready together goes out in one
  * write, which is where this server saves most of its time. Streams take turns frame by frame, so a
- * long answer doesn't delay the others. While the socket is full, answers stay with their streams.
+ * long response doesn't delay the others. While the socket is full, answers stay with their streams.
  */
 import {
   defaultWindowBytes,
@@ -20,7 +20,7 @@ import { windowTooLarge } from "./settings.ts";
 
 /** Control frames that can wait for a client that doesn't read. */
 export const controlBytesMax: number = 64 * 1024;
-/** An answer with more waiting bytes counts as full. Its handler accounts for its memory. */
+/** A response with more waiting bytes counts as full. Its handler accounts for its memory. */
 export const waitingBytesMax: number = 16 * 1024;
 const noBytes = Buffer.alloc(0);
 const writeBytes = 64 * 1024;
@@ -28,7 +28,7 @@ const writeBytes = 64 * 1024;
 const scratch = Buffer.allocUnsafeSlow(writeBytes + 3 * (frameHeadBytes + payloadBytesMax));
 
 /** What a stream hasn't sent yet. */
-export class Answer {
+export class Response {
   readonly streamId: number;
   windowBytes: number;
   headers: Buffer | null = null;
@@ -61,7 +61,7 @@ export class Answer {
   moveTo(target: Buffer, start: number, length: number): void {
     for (let at = start; at < start + length; ) {
       const piece = this.#pieces[0];
-      if (piece === undefined) throw new Error("an answer has fewer bytes than it counted");
+      if (piece === undefined) throw new Error("a response has fewer bytes than it counted");
       const taken = Math.min(piece.length, start + length - at);
       if (taken === piece.length) {
         target.set(piece, at);
@@ -93,9 +93,9 @@ export class Sender {
   #control: Buffer = noBytes;
   #controlBytes = 0;
   /** Answers that can send a frame now, in the order of their turns. */
-  readonly #ready = new Set<Answer>();
+  readonly #ready = new Set<Response>();
   /** Answers that wait only for the connection's window. */
-  readonly #starved = new Set<Answer>();
+  readonly #starved = new Set<Response>();
   #windowBytes = defaultWindowBytes;
   #isFull = false;
   #isScheduled = false;
@@ -104,7 +104,7 @@ export class Sender {
     this.#ports = ports;
   }
 
-  /** Sends a frame ahead of all answers. */
+  /** Sends a frame ahead of all responses. */
   control(frame: Frame): void {
     const bytes = encodeFrame(frame);
     if (this.#controlBytes + bytes.length > this.#control.length) {
@@ -120,23 +120,23 @@ export class Sender {
     throw overloaded("the client doesn't read");
   }
 
-  /** Call it after each change of an answer or its window. */
-  offer(answer: Answer): void {
-    if (answer.headers === null) {
-      if (answer.bytes === 0 ? answer.trailers === null : answer.windowBytes <= 0) return;
-      if (answer.bytes > 0 && this.#windowBytes === 0) {
-        this.#starved.add(answer);
+  /** Call it after each change of a response or its window. */
+  offer(response: Response): void {
+    if (response.headers === null) {
+      if (response.bytes === 0 ? response.trailers === null : response.windowBytes <= 0) return;
+      if (response.bytes > 0 && this.#windowBytes === 0) {
+        this.#starved.add(response);
         return;
       }
     }
-    this.#ready.add(answer);
+    this.#ready.add(response);
     this.#schedule();
   }
 
-  withdraw(answer: Answer): void {
-    this.#ready.delete(answer);
-    this.#starved.delete(answer);
-    answer.discard();
+  withdraw(response: Response): void {
+    this.#ready.delete(response);
+    this.#starved.delete(response);
+    response.discard();
   }
 
   /** @throws ConnectionError */
@@ -158,7 +158,7 @@ export class Sender {
     return bytes;
   }
 
-  /** A tick runs after all promises that are settled now, and with them all answers of a batch. */
+  /** A tick runs after all promises that are settled now, and with them all responses of a batch. */
   #schedule(): void {
     if (this.#isScheduled) return;
     this.#isScheduled = true;
@@ -167,48 +167,48 @@ export class Sender {
 
   readonly #flush = (): void => {
     while (!this.#isFull) {
-      const bytes = this.#controlBytes > 0 ? this.takeControl() : this.#takeAnswers();
+      const bytes = this.#controlBytes > 0 ? this.takeControl() : this.#takeResponses();
       if (bytes === null) break;
       this.#isFull = !this.#ports.write(bytes);
     }
     this.#isScheduled = false;
   };
 
-  #takeAnswers(): Buffer | null {
+  #takeResponses(): Buffer | null {
     let at = 0;
-    // Iterating over a set also visits an answer that was added again for another turn.
-    for (const answer of this.#starved) {
+    // Iterating over a set also visits a response that was added again for another turn.
+    for (const response of this.#starved) {
       if (at >= writeBytes || this.#windowBytes === 0) break;
-      this.#starved.delete(answer);
-      at = this.#takeTurn(answer, at);
+      this.#starved.delete(response);
+      at = this.#takeTurn(response, at);
     }
-    for (const answer of this.#ready) {
+    for (const response of this.#ready) {
       if (at >= writeBytes) break;
-      this.#ready.delete(answer);
-      at = this.#takeTurn(answer, at);
+      this.#ready.delete(response);
+      at = this.#takeTurn(response, at);
     }
     return at === 0 ? null : ownCopy(scratch.subarray(0, at));
   }
 
-  #takeTurn(answer: Answer, start: number): number {
-    const { streamId, headers, trailers } = answer;
+  #takeTurn(response: Response, start: number): number {
+    const { streamId, headers, trailers } = response;
     let at = start;
     if (headers !== null) at = writeBlock(at, headers, { streamId, flags: 0 });
-    answer.headers = null;
-    const length = Math.min(answer.bytes, answer.windowBytes, this.#windowBytes, payloadBytesMax);
+    response.headers = null;
+    const length = Math.min(response.bytes, response.windowBytes, this.#windowBytes, payloadBytesMax);
     if (length > 0) {
       at = writeFrameHead(scratch, at, { type: frameTypes.data, flags: 0, streamId, length });
-      answer.moveTo(scratch, at, length);
+      response.moveTo(scratch, at, length);
       this.#windowBytes -= length;
       at += length;
     }
-    const isComplete = answer.bytes === 0 && trailers !== null;
+    const isComplete = response.bytes === 0 && trailers !== null;
     if (isComplete) {
       at = writeBlock(at, trailers, { streamId, flags: frameFlags.endStream });
-      answer.trailers = null;
+      response.trailers = null;
     }
     if (at > start) this.#ports.sent(streamId, isComplete);
-    this.offer(answer);
+    this.offer(response);
     return at;
   }
 }

@@ -1,7 +1,7 @@
-/** One request and its answer on a connection (RFC 9113 §5.1). */
+/** One request and its response on a connection (RFC 9113 §5.1). */
 import { encodeWords, errorCodes, frameTypes } from "./frames.ts";
 import type { RequestHeaders } from "./request-headers.ts";
-import { Answer, type Sender, waitingBytesMax } from "./sender.ts";
+import { Response, type Sender, waitingBytesMax } from "./sender.ts";
 
 /** Bytes that a client may send on a stream before its handler has read them. */
 export const streamWindowBytes: number = 256 * 1024;
@@ -14,7 +14,7 @@ export interface StreamListener {
   received(piece: Buffer): void;
   /** The request is complete. */
   ended(): void;
-  /** The stream takes more of the answer. */
+  /** The stream takes more of the response. */
   drained(): void;
   /** Both sides have ended, or one has reset the stream, or the connection is gone. */
   closed(): void;
@@ -25,7 +25,7 @@ export interface ServerStream {
   readonly headers: RequestHeaders;
   /** The stream is reset after this long without progress. */
   idleMsMax: number;
-  /** Too much of the answer waits for the client. */
+  /** Too much of the response waits for the client. */
   readonly isFull: boolean;
   /** Lets the client send more. Call it when all that has arrived was used. */
   requestMore(): void;
@@ -50,7 +50,7 @@ export interface StreamOwner {
 export class Stream implements ServerStream {
   readonly id: number;
   readonly headers: RequestHeaders;
-  readonly answer: Answer;
+  readonly response: Response;
   listener: StreamListener | null = null;
   idleMsMax: number;
   readonly #owner: StreamOwner;
@@ -59,25 +59,25 @@ export class Stream implements ServerStream {
   #receivedBytes = 0;
   #isReceiving = true;
   #isSending = true;
-  #isAnswered = false;
+  #isResponded = false;
   #isHandled = false;
   #isClosed = false;
 
   constructor(id: number, headers: RequestHeaders, owner: StreamOwner) {
     this.id = id;
     this.headers = headers;
-    this.answer = new Answer(id, owner.initialWindowBytes);
+    this.response = new Response(id, owner.initialWindowBytes);
     this.idleMsMax = owner.stalledMs;
     this.#owner = owner;
   }
 
   get isFull(): boolean {
-    return this.answer.bytes > waitingBytesMax;
+    return this.response.bytes > waitingBytesMax;
   }
 
-  /** A part of the answer was sent. */
-  get isAnswered(): boolean {
-    return this.#isAnswered;
+  /** A part of the response was sent. */
+  get isResponded(): boolean {
+    return this.#isResponded;
   }
 
   requestMore(): void {
@@ -88,14 +88,14 @@ export class Stream implements ServerStream {
 
   respond(headers: Buffer): void {
     if (this.#isClosed || this.#isHandled) return;
-    this.answer.headers = headers;
-    this.#owner.sender.offer(this.answer);
+    this.response.headers = headers;
+    this.#owner.sender.offer(this.response);
   }
 
   write(piece: Uint8Array): void {
     if (this.#isClosed || this.#isHandled) return;
-    this.answer.append(piece);
-    this.#owner.sender.offer(this.answer);
+    this.response.append(piece);
+    this.#owner.sender.offer(this.response);
   }
 
   end(trailers: Buffer): void {
@@ -105,8 +105,8 @@ export class Stream implements ServerStream {
     if (this.#isClosed) return;
     this.#idleMs = 0;
     this.idleMsMax = this.#owner.stalledMs;
-    this.answer.trailers = trailers;
-    this.#owner.sender.offer(this.answer);
+    this.response.trailers = trailers;
+    this.#owner.sender.offer(this.response);
     this.requestMore();
   }
 
@@ -123,7 +123,7 @@ export class Stream implements ServerStream {
   close(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
-    this.#owner.sender.withdraw(this.answer);
+    this.#owner.sender.withdraw(this.response);
     this.#owner.closed(this);
     this.listener?.closed();
   }
@@ -150,10 +150,10 @@ export class Stream implements ServerStream {
     return null;
   }
 
-  /** The sender has taken a part of the answer. */
+  /** The sender has taken a part of the response. */
   sent(isComplete: boolean): void {
     this.#idleMs = 0;
-    this.#isAnswered = true;
+    this.#isResponded = true;
     if (!this.isFull) this.listener?.drained();
     if (!isComplete) return;
     this.#isSending = false;

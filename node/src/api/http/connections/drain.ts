@@ -1,6 +1,6 @@
 /**
  * Moves clients away from a node that leaves the Service or ends. A load balancer sends new
- * connections elsewhere but never moves open ones. So each answer asks its client to close the
+ * connections elsewhere but never moves open ones. So each response asks its client to close the
  * connection, and idle connections are closed. Never closes a connection that was in use during the
  * last interval: its next request may be on the way.
  */
@@ -10,7 +10,7 @@ import type { NodePhase } from "@kvcluster/protocol";
 /**
  * How often the node's phase is checked, and the idle time after which a connection is closed. A
  * request may cross the end of its connection, and its client never learns what became of it. So
- * this is longer than clients pause between requests: they are told with an answer instead.
+ * this is longer than clients pause between requests: they are told with a response instead.
  */
 const checkIntervalMs = 1_000;
 

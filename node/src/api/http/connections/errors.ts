@@ -1,6 +1,6 @@
 /**
  * Requests that never become one: bytes that are not HTTP, headers above the limit, clients that
- * are too slow. There is no response object yet, so the answer is written to the socket as it is.
+ * are too slow. There is no response object yet, so the response is written to the socket as it is.
  */
 import { randomUUID } from "node:crypto";
 import { ServerResponse, STATUS_CODES } from "node:http";
@@ -8,7 +8,7 @@ import type { Socket } from "node:net";
 import type { ErrorCode } from "@kvcluster/protocol";
 import { ApiError, type ApiLog } from "../../../service/index.ts";
 import type { RequestMetrics } from "../ports.ts";
-import { problemAnswer } from "../response/problem.ts";
+import { problemResponse } from "../response/problem.ts";
 import { isShakingHands } from "./listener.ts";
 
 const codes: Readonly<Record<string, readonly [ErrorCode, string]>> = {
@@ -18,10 +18,10 @@ const codes: Readonly<Record<string, readonly [ErrorCode, string]>> = {
 };
 
 /**
- * Whether an answer is under way, or awaited for a request that arrived whole: bytes between them
- * would be taken for that answer, and a refusal for a write that takes effect.
+ * Whether a response is under way, or awaited for a request that arrived whole: bytes between them
+ * would be taken for that response, and a refusal for a write that takes effect.
  */
-function isAnswering(socket: Socket): boolean {
+function isResponding(socket: Socket): boolean {
   const response: unknown = Reflect.get(socket, "_httpMessage");
   if (!(response instanceof ServerResponse)) return false;
   return response.headersSent || response.req.complete;
@@ -33,7 +33,7 @@ interface ErrorPorts {
 }
 
 /** Answers a connection's error and ends the connection. */
-export function answerConnectionError(
+export function respondToConnectionError(
   error: Error,
   socket: Socket,
   { metrics, logger }: ErrorPorts,
@@ -44,14 +44,14 @@ export function answerConnectionError(
     return;
   }
   const cause = String(Reflect.get(error, "code") ?? "");
-  if (cause === "ECONNRESET" || !socket.writable || isAnswering(socket)) {
+  if (cause === "ECONNRESET" || !socket.writable || isResponding(socket)) {
     socket.destroy();
     return;
   }
   const [code, detail] = codes[cause] ?? ["BAD_REQUEST", "the request is not valid HTTP/1.1"];
   const refusal = error instanceof ApiError ? error : new ApiError(code, detail);
-  const answer = problemAnswer(refusal, randomUUID(), null);
-  const { status, headers, body } = answer;
+  const response = problemResponse(refusal, randomUUID(), null);
+  const { status, headers, body } = response;
   metrics.finished({ method: "", route: "unknown", status, code: refusal.code, seconds: 0 });
   const lines = [`HTTP/1.1 ${status} ${STATUS_CODES[status]}`, "connection: close"];
   for (let i = 0; i < headers.length; i += 2) lines.push(`${headers[i]}: ${headers[i + 1]}`);

@@ -49,10 +49,10 @@ for (const maxVersion of ["TLSv1.3", "TLSv1.2"] as const) {
     await using server = await listen();
     const options = { maxVersion, ...(await issue(clients)) };
     const first = await server.connect(options);
-    // TLS 1.3 has a session only once the server has sent a ticket, which comes before an answer.
+    // TLS 1.3 has a session only once the server has sent a ticket, which comes before a response.
     first.write("GET /livez HTTP/1.1\r\nHost: x\r\n\r\n");
-    const [answer] = await once(first, "data");
-    assert.match(String(answer), /^HTTP\/1\.1 200 /);
+    const [response] = await once(first, "data");
+    assert.match(String(response), /^HTTP\/1\.1 200 /);
     const second = await server.connect({ ...options, session: first.getSession() });
     assert.equal(second.isSessionReused(), false);
     first.destroy();
@@ -65,7 +65,7 @@ const BOUNDED = { timeout: 60_000 };
 
 test("a client without a certificate can't keep its connection by sending", BOUNDED, async () => {
   await using server = await listen("--timeouts.headersMs=1000");
-  // It doesn't read the answer, and so never sees the end.
+  // It doesn't read the response, and so never sees the end.
   const socket = await server.connect({});
   const drip = setInterval(() => socket.write("x"), 20);
   // Writing to a connection that is gone.
@@ -83,8 +83,8 @@ test("while clients switch to TLS, plain ones are served on the same port", asyn
   for (const socket of [await server.connectPlain(), encrypted, await server.connectPlain()]) {
     for (let sent = 0; sent < 2; sent += 1) {
       socket.write(request);
-      const [answer] = await once(socket, "data");
-      assert.match(String(answer), /^HTTP\/1\.1 200 /);
+      const [response] = await once(socket, "data");
+      assert.match(String(response), /^HTTP\/1\.1 200 /);
     }
     socket.destroy();
   }

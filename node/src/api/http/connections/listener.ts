@@ -25,7 +25,7 @@ export interface ListenerSetup {
 }
 
 /**
- * A connection on which nothing moved for so long is cut: its client reads no answer and holds the
+ * A connection on which nothing moved for so long is cut: its client reads no response and holds the
  * memory of one, or a backup. Longer than any request may wait for the cluster.
  */
 export const stalledMs = ({ requestMaxMs, bodyMs, keepAliveMs }: TimeoutsConfig): number =>
@@ -111,6 +111,6 @@ export function refuseCertificate(server: Server, socket: Socket): boolean {
   return true;
 }
 
-/** Whether there is no TLS yet, and so no way to answer. */
+/** Whether there is no TLS yet, and so no way to respond. */
 export const isShakingHands = (socket: Socket): boolean =>
   socket instanceof TLSSocket && Reflect.get(socket, "secureConnecting") === true;

@@ -12,7 +12,7 @@ interface Rest {
   readonly field?: string;
 }
 
-/** A request as text. Its ID is given, so that equal requests get equal answers. */
+/** A request as text. Its ID is given, so that equal requests get equal responses. */
 const write = (auth: string, line: string, { body, field }: Rest = {}): string => {
   const length = body === undefined ? [] : [`Content-Length: ${body.length}`];
   const more = field === undefined ? length : [...length, field];
@@ -39,8 +39,8 @@ async function openWithNode(on: Listening): Promise<Wire> {
   return wire;
 }
 
-/** All answers until the connection ends, without what depends on the time. */
-async function answersOn(wire: Wire): Promise<string> {
+/** All responses until the connection ends, without what depends on the time. */
+async function respondsOn(wire: Wire): Promise<string> {
   wire.socket.write(last);
   await wire.untilClosed();
   return wire.received.replaceAll(/^Date: .*$/gm, "Date");
@@ -79,7 +79,7 @@ test("answers to plain requests are the same bytes as those of node:http", async
     (auth) => write(auth, "POST /v1/txn?timeout=9999", json({ success: [getOfA, putOfA] })),
     (auth) => write(auth, "POST /v1/txn", json({ success: [putOfA, putOfA] })),
     (auth) => write(auth, "POST /v1/txn", json({ success: [{ ...putOfA, value: "?" }] })),
-    // An answer in several pieces.
+    // A response in several pieces.
     (auth) => write(auth, "POST /v1/txn", json({ success: Array(6).fill(getOfLarge) })),
     (auth) => write(auth, "POST /v1/txn", json({ success: [] })),
     (auth) => write(auth, "POST /v1/txn", { body: "{", field: "Content-Type: application/json" }),
@@ -98,11 +98,11 @@ test("answers to plain requests are the same bytes as those of node:http", async
     slow.socket.write(request(other.auth), "latin1");
     await Promise.all([fast.until(n + 1), slow.until(n + 1)]);
   }
-  assert.equal(await answersOn(fast), await answersOn(slow));
+  assert.equal(await respondsOn(fast), await respondsOn(slow));
   assert.deepEqual(plain.api.finished, other.api.finished.slice(1), "metrics");
 });
 
-test("wherever a stream of requests is cut, its answers are those of node:http", async () => {
+test("wherever a stream of requests is cut, its responses are those of node:http", async () => {
   await using on = await listen(...patient);
   await on.api.send({ method: "PUT", url: "/v1/kv/a", payload: "value" });
   // Nothing changes, so that all connections can be used at once.
@@ -113,7 +113,7 @@ test("wherever a stream of requests is cut, its answers are those of node:http",
     write(on.auth, "PUT /v1/kv/a", refused);
   const slow = await openWithNode(on);
   slow.socket.write(text);
-  const expected = await answersOn(slow);
+  const expected = await respondsOn(slow);
   assert.deepEqual(slow.statuses, [412, 200, 412, 200]);
   // A token counts as one piece.
   const cuts = Array.from(text.matchAll(/Bearer \S+|./gs), async ({ index }) => {
@@ -121,13 +121,13 @@ test("wherever a stream of requests is cut, its answers are those of node:http",
     fast.socket.write(text.slice(0, index));
     await arrival();
     fast.socket.write(text.slice(index));
-    assert.equal(await answersOn(fast), expected, `cut at ${index}`);
+    assert.equal(await respondsOn(fast), expected, `cut at ${index}`);
   });
   assert.ok(cuts.length > 200);
   await Promise.all(cuts);
 });
 
-test("what is sent ahead of an answer is served after it, and its wait counts", async () => {
+test("what is sent ahead of a response is served after it, and its wait counts", async () => {
   await using on = await listen();
   const { memory } = on.api.node;
   const { promise, resolve } = Promise.withResolvers<void>();

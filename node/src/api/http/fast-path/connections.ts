@@ -11,7 +11,7 @@ import type { Exchange } from "../exchange.ts";
 import { KnownHeaders, type PlainRequest, plainHeadBytesMax, readPlainRequest } from "./request.ts";
 import { PlainResponse } from "./response.ts";
 
-/** What a client may send ahead of an answer. */
+/** What a client may send ahead of a response. */
 const heldBytesMax = 131_072;
 /** Memory that each piece takes beside its bytes. */
 const pieceBytes = 256;
@@ -31,7 +31,7 @@ export class PlainConnections {
   readonly headBytesMax: number;
   readonly serve: PlainPorts["serve"];
   readonly reserve: PlainPorts["reserve"];
-  /** Lines of answers after which the connection stays open. */
+  /** Lines of responses after which the connection stays open. */
   readonly keepAliveHeaders: string;
   /** An unused connection is closed after so long. */
   readonly idleMs: number;
@@ -61,7 +61,7 @@ export class PlainConnections {
     });
   }
 
-  /** How long the bytes that are being read right now have waited for an earlier answer. */
+  /** How long the bytes that are being read right now have waited for an earlier response. */
   get heldMs(): number {
     return this.#heldMs;
   }
@@ -85,7 +85,7 @@ export class PlainConnections {
 export class PlainConnection {
   readonly socket: Socket;
   readonly #all: PlainConnections;
-  /** A request has no answer yet, or the connection ends. */
+  /** A request has no response yet, or the connection ends. */
   #isBusy = false;
   #isLast = false;
   /** Set while it is busy with a request that waits. */
@@ -103,7 +103,7 @@ export class PlainConnection {
     this.socket = socket;
   }
 
-  /** What the client is told of its connection after the next answer. */
+  /** What the client is told of its connection after the next response. */
   get headers(): string {
     return this.#isLast ? "Connection: close\r\n" : this.#all.keepAliveHeaders;
   }
@@ -114,7 +114,7 @@ export class PlainConnection {
     this.socket.on("timeout", this.#onTimeout).on("error", this.#onError);
   }
 
-  /** The answer to the last request is written. @param isLast it told the client to leave */
+  /** The response to the last request is written. @param isLast it told the client to leave */
   finish(isLast: boolean): void {
     this.#exchange = null;
     if (isLast || this.#isLast) {
@@ -132,10 +132,10 @@ export class PlainConnection {
       this.#hold(bytes);
       return;
     }
-    // It follows the last request that this connection was for: nobody would read an answer.
+    // It follows the last request that this connection was for: nobody would read a response.
     if (!this.socket.writable) return;
     const request = readPlainRequest(bytes, this.#all.headBytesMax, this.#all.knownHeaders);
-    // node:http takes care of clients that don't read their answers.
+    // node:http takes care of clients that don't read their responses.
     if (request === null || this.socket.writableNeedDrain) {
       this.#handOver(bytes, performance.now());
       return;
@@ -146,7 +146,7 @@ export class PlainConnection {
     if (!response.headersSent) this.#exchange = exchange;
   };
 
-  /** Bytes beyond the limit are discarded, and with them the connection after its next answer. */
+  /** Bytes beyond the limit are discarded, and with them the connection after its next response. */
   #hold(bytes: Buffer): void {
     if (this.#isLast) return;
     if (this.#held.length === 0) this.#heldSinceMs = performance.now();
@@ -170,14 +170,14 @@ export class PlainConnection {
       return;
     }
     // The client is still sending. If the connection were closed now, the system would reset it,
-    // and the client might never see its answer (RFC 9112, 9.6).
+    // and the client might never see its response (RFC 9112, 9.6).
     socket.end();
     setTimeout(() => socket.destroy(), this.#all.server.requestTimeout).unref();
   }
 
   #handOver(bytes: Buffer, sinceMs: number): void {
     const { socket } = this;
-    // The client has left: nobody would read an answer.
+    // The client has left: nobody would read a response.
     if (!socket.writable) return;
     socket.off("data", this.#onData).off("end", this.#onEnd);
     socket.off("timeout", this.#onTimeout).off("error", this.#onError);

@@ -1,6 +1,6 @@
 /**
  * Random streams of requests, some of them damaged, in random pieces: a connection that starts
- * without node:http must answer them like one that node:http has had from the beginning.
+ * without node:http must respond to them like one that node:http has had from the beginning.
  */
 import assert from "node:assert/strict";
 import { once } from "node:events";
@@ -31,7 +31,7 @@ const lastMax = 50;
 
 /**
  * Bytes after a request that aren't HTTP close the connection. Whether node:http refuses them first
- * depends on the moment: not while it may still be sending the answer to the request.
+ * depends on the moment: not while it may still be sending the response to the request.
  */
 const lateRefusal = /(?<=HTTP.*)HTTP\/1\.1 400 Bad Request\r\nconnection: close\r\n.*$/s;
 const codesOf = ({ api }: Listening): readonly string[] =>
@@ -51,7 +51,7 @@ const post = (path: string, body: object, ...headers: readonly string[]): string
 
 const putOfTxn = { type: "put", key: "a", value: "MQ==" };
 
-/** Their answers are the same in whatever order the server works on them. */
+/** Their responses are the same in whatever order the server works on them. */
 const independent: readonly string[] = [
   put("a", "1"),
   put("a", "\r\n\r\nGET /v1/kv/a HTTP/1.1\r\n\r\n"),
@@ -131,7 +131,7 @@ class Line {
     return new Line(on, wire, served);
   }
 
-  /** Resolves when the server has read it, and has answered what it can answer at once. */
+  /** Resolves when the server has read it, and has answered what it can respond at once. */
   async send(piece: string): Promise<void> {
     const { wire } = this;
     if (!wire.socket.writable) return;
@@ -142,8 +142,8 @@ class Line {
     for (let turn = 0; turn < 20; turn += 1) await setImmediate();
   }
 
-  /** What came, without what differs between two equal answers. */
-  get answers(): string {
+  /** What came, without what differs between two equal responses. */
+  get responses(): string {
     return this.wire.received
       .replaceAll(/^Date: .*$/gm, "Date")
       .replaceAll(/^(x-request-id|x-kv-revision|content-length): .*$/gim, "$1")
@@ -152,8 +152,8 @@ class Line {
   }
 }
 
-test("random streams get the same answers with and without node:http", () => compare(listen));
-test("random streams get the same answers over TLS", () => compare(listenSecurely));
+test("random streams get the same responses with and without node:http", () => compare(listen));
+test("random streams get the same responses over TLS", () => compare(listenSecurely));
 
 async function compare(listenFast: typeof listen): Promise<void> {
   const patient = ["--timeouts.requestDefaultMs=60000", "--timeouts.requestMaxMs=60000"];
@@ -176,13 +176,13 @@ async function compare(listenFast: typeof listen): Promise<void> {
     for (const piece of pieces) await Promise.all(lines.map((line) => line.send(piece)));
     resolve();
     await Promise.all(lines.map((line) => line.send("\r\n")));
-    assert.equal(one.answers, other.answers, what);
+    assert.equal(one.responses, other.responses, what);
     assert.equal(one.wire.closed, other.wire.closed, what);
     for (let sent = 0; sent < lastMax && !other.wire.closed; sent += 1) {
       await Promise.all(lines.map((line) => line.send(last)));
     }
     await Promise.all(lines.map(({ wire }) => wire.untilClosed()));
-    assert.equal(one.answers, other.answers, what);
+    assert.equal(one.responses, other.responses, what);
     // node:http also serves requests that wait for the same thing at once.
     assert.deepEqual(codesOf(fast), codesOf(slow), what);
   }

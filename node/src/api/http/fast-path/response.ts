@@ -1,4 +1,4 @@
-/** Writes the answer to a plain request: the same bytes as `ServerResponse` of node:http. */
+/** Writes the response to a plain request: the same bytes as `ServerResponse` of node:http. */
 import { STATUS_CODES } from "node:http";
 import type { Socket } from "node:net";
 import type { PlainConnection } from "./connections.ts";
@@ -50,7 +50,7 @@ export class PlainResponse {
     this.socket.destroy();
   }
 
-  /** Calls `listener` when the client's connection has taken the answer, or is gone. */
+  /** Calls `listener` when the client's connection has taken the response, or is gone. */
   once(_event: "close", listener: () => void): void {
     this.#onClose = listener;
   }

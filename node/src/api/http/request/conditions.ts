@@ -23,7 +23,7 @@ function readEtag(value: string, clusterId: string | null): Condition {
   }
   const { modRevision } = etag;
   const isOurs = etag.clusterId === null || value === formatEtag(clusterId, modRevision);
-  // It is proposed all the same: the answer to a condition that fails has the key's revision.
+  // It is proposed all the same: the response to a condition that fails has the key's revision.
   return { type: "modRevision", revision: isOurs ? toRevision(modRevision) : neverRevision };
 }
 

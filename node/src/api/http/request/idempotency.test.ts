@@ -11,7 +11,7 @@ const once = (request: InjectOptions): InjectOptions => ({
   headers: { ...request.headers, ...KEY },
 });
 
-test("each kind of write takes effect once, and its copies get the same answer", async () => {
+test("each kind of write takes effect once, and its copies get the same response", async () => {
   const requests: readonly InjectOptions[] = [
     { method: "PUT", url: "/v1/kv/new", payload: "1" },
     { method: "PUT", url: "/v1/kv/new", payload: "1", headers: { "if-none-match": "*" } },
@@ -113,8 +113,8 @@ test("nobody can foresee the lease of a request, and take its ID first", async (
   ]) {
     await using api = await makeApi();
     await using other = await makeApi();
-    const answers = [await api.send(request), await other.send(request)];
-    const [one, two] = answers.map((answer) => answer.headers[headers.lease] ?? answer.json().id);
+    const responses = [await api.send(request), await other.send(request)];
+    const [one, two] = responses.map((response) => response.headers[headers.lease] ?? response.json().id);
     assert.match(one, /^\d+$/);
     assert.notEqual(one, two);
   }
@@ -124,8 +124,8 @@ test("a transaction that a quota refuses gets the figures", async () => {
   await using api = await makeApi();
   api.setup.service.quotas.follow([{ prefix: "", keys: 0 }]);
   const payload = { success: [{ type: "put", key: "a", value: "Mg==" }] };
-  const answer = await api.send(once({ method: "POST", url: "/v1/txn", payload }));
-  assert.match(problemOf(answer).detail ?? "", /has 0 of 0 keys, and this write adds 1$/);
+  const response = await api.send(once({ method: "POST", url: "/v1/txn", payload }));
+  assert.match(problemOf(response).detail ?? "", /has 0 of 0 keys, and this write adds 1$/);
 });
 
 test("an idempotency key means one request, whatever its deadline", async () => {
@@ -134,9 +134,9 @@ test("an idempotency key means one request, whatever its deadline", async () => 
   await api.send(request);
   assert.equal((await api.send({ ...request, url: "/v1/kv/a?timeout=900" })).statusCode, 201);
   for (const other of [{ payload: "2" }, { url: "/v1/kv/b" }, { url: "/v1/kv/a?lease=kept" }]) {
-    const answer = await api.send({ ...request, ...other });
-    assert.equal(answer.statusCode, 422);
-    assert.equal(problemOf(answer).code, "IDEMPOTENCY_KEY_REUSED");
+    const response = await api.send({ ...request, ...other });
+    assert.equal(response.statusCode, 422);
+    assert.equal(problemOf(response).code, "IDEMPOTENCY_KEY_REUSED");
   }
   const bad = { ...request, headers: { "idempotency-key": "two words" } };
   assert.equal(problemOf(await api.send(bad)).code, "INVALID_HEADER");

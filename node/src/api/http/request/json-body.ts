@@ -26,7 +26,7 @@ function checkMediaType(contentType: string | undefined): void {
   );
 }
 
-/** How many parts (objects, lists, fields and items) a body may have, and the answer to more. */
+/** How many parts (objects, lists, fields and items) a body may have, and the response to more. */
 export interface PartsLimit {
   readonly partsMax: number;
   readonly tooMany: () => ApiError;

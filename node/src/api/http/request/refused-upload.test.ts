@@ -11,7 +11,7 @@ for (const [what, expected] of [
   ["too large", 413],
   ["without a token", 401],
 ] as const) {
-  test(`a client that reads no answer before its upload ends learns why: ${what}`, async () => {
+  test(`a client that reads no response before its upload ends learns why: ${what}`, async () => {
     await using on = await listen("--limits.valueBytesMax=10");
     await using wire = await on.open();
     wire.socket.pause();

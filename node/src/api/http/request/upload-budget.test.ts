@@ -66,10 +66,10 @@ test("a body counts until its request is answered", async () => {
   await using api = await makeApi();
   const { promise, resolve } = Promise.withResolvers<void>();
   api.node.memory.gate = promise;
-  const answer = api.send({ method: "PUT", url: "/v1/kv/a", payload: "x".repeat(1_000) });
+  const response = api.send({ method: "PUT", url: "/v1/kv/a", payload: "x".repeat(1_000) });
   while (api.server.uploadBytes === 0) await new Promise((next) => setImmediate(next));
   assert.equal(api.server.uploadBytes, 1_000);
   resolve();
-  assert.equal((await answer).statusCode, 201);
+  assert.equal((await response).statusCode, 201);
   assert.equal(api.server.uploadBytes, 0);
 });

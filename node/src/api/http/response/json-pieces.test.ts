@@ -46,13 +46,13 @@ test("lists, transactions and batches don't wait for busy watches", async (t) =>
   await using api = await makeApi();
   t.mock.method(api.setup.service.writeTurns, "run", () => new Promise(() => undefined));
   const put = { type: "put", key: "a", value: "" };
-  const answers = await Promise.all([
+  const responses = await Promise.all([
     api.send({ url: "/v1/kv?prefix=" }),
     api.send({ method: "POST", url: "/v1/txn", payload: { success: [put] } }),
     api.send({ method: "POST", url: "/v1/batch", payload: { operations: [put] } }),
   ]);
   assert.deepEqual(
-    answers.map(({ statusCode }) => statusCode),
+    responses.map(({ statusCode }) => statusCode),
     [200, 200, 200],
   );
 });

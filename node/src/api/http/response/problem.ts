@@ -9,7 +9,7 @@ import {
 } from "@kvcluster/protocol";
 import { ApiError, codeOf, toApiError } from "../../../service/index.ts";
 import { ageHeaders } from "../request/consistency.ts";
-import type { PlainAnswer, Route } from "../route.ts";
+import type { PlainResponse, Route } from "../route.ts";
 import { challengeFor } from "./challenge.ts";
 
 /** Errors of fastify and of connections that aren't faults of this server. */
@@ -54,12 +54,12 @@ function problemHeaders({ code, extras }: ApiError, clusterId: string | null): s
   return [...list, ...ageHeaders(extras.age ?? null)];
 }
 
-/** The answer to an error. @param clusterId of this node, null while it has none */
-export function problemAnswer(
+/** The response to an error. @param clusterId of this node, null while it has none */
+export function problemResponse(
   error: ApiError,
   requestId: string,
   clusterId: string | null,
-): PlainAnswer {
+): PlainResponse {
   const { code, extras } = error;
   const { status, title, retryable } = errorInfo(code);
   const problem: Problem = {

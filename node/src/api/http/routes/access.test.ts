@@ -28,9 +28,9 @@ async function rulesOf(
   api: TestApi,
   parameters: Readonly<Record<string, string>>,
 ): Promise<AccessRules> {
-  const answer = await api.send({ url: query(parameters) });
-  assert.equal(answer.statusCode, 200, answer.body);
-  return answer.json();
+  const response = await api.send({ url: query(parameters) });
+  assert.equal(response.statusCode, 200, response.body);
+  return response.json();
 }
 
 const namesOf = ({ policies: found }: AccessRules): readonly string[] =>
@@ -73,8 +73,8 @@ test("a question that is half asked is refused", async () => {
     { as: '{"iss":["a","b"],"sub":"anna"}' },
     { as: '{"iss":"a","sub":["anna","bob"]}' },
   ]) {
-    const answer = await api.send({ url: query(parameters) });
-    assert.equal(problemOf(answer).code, "INVALID_PARAMETER", JSON.stringify(parameters));
+    const response = await api.send({ url: query(parameters) });
+    assert.equal(problemOf(response).code, "INVALID_PARAMETER", JSON.stringify(parameters));
   }
 });
 
@@ -84,8 +84,8 @@ test("a subject without an issuer is refused where it could be of several", asyn
   const other = { ...shop, name: "other", match: { iss: "https://other.test" } };
   const file = folder.write("policies.yaml", JSON.stringify({ policies: [shop, other] }));
   await using api = await makeApi(`--auth.policiesFile=${file}`);
-  const answer = await api.send({ url: query({ as: '{"sub":"anna"}' }) });
-  assert.match(problemOf(answer).detail ?? "", /need iss, as policies name/);
+  const response = await api.send({ url: query({ as: '{"sub":"anna"}' }) });
+  assert.match(problemOf(response).detail ?? "", /need iss, as policies name/);
 });
 
 test("tokens of an issuer without a key may do nothing, whatever policies say", async () => {
@@ -100,7 +100,7 @@ test("tokens of an issuer without a key may do nothing, whatever policies say", 
   assert.match((await warningFor(gone)) ?? "", /no key for tokens of https:\/\/gone\.test/);
 });
 
-test("a policy that matches nobody is named in the log and in the answer", async () => {
+test("a policy that matches nobody is named in the log and in the response", async () => {
   using folder = makeFolder();
   const stray = { ...policies[0], match: { iss: "https://elsewhere.test" } };
   const unproven = { ...stray, name: "unproven", match: { iss: "client-certificate" } };

@@ -1,6 +1,6 @@
 /** Who may do what: the caller itself, and for administrators everybody. */
 import {
-  accessAnswerSchema,
+  accessResponseSchema,
   accessRulesSchema,
   type Claims,
   claimsSchema,
@@ -10,7 +10,7 @@ import { Compile } from "typebox/compile";
 import { type AccessQuestion, ApiError } from "../../../service/index.ts";
 import { timeoutParameters } from "../parameter-docs.ts";
 import type { Query } from "../request/query.ts";
-import { type Call, jsonAnswer, type Route } from "../route.ts";
+import { type Call, jsonResponse, type Route } from "../route.ts";
 
 const claimsValidator = Compile(claimsSchema);
 const isClaims = (document: unknown): document is Claims => claimsValidator.Check(document);
@@ -57,9 +57,9 @@ export const accessRoutes: readonly Route[] = [
     doc: {
       summary: "What the token of this request may do",
       parameters: timeoutParameters,
-      answers: { 200: accessAnswerSchema },
+      responses: { 200: accessResponseSchema },
     },
-    answer: async ({ caller, service }: Call) => jsonAnswer(service.gate.accessOf(caller)),
+    respond: async ({ caller, service }: Call) => jsonResponse(service.gate.accessOf(caller)),
   },
   {
     ...common,
@@ -86,11 +86,11 @@ export const accessRoutes: readonly Route[] = [
         },
         ...timeoutParameters,
       ],
-      answers: { 200: accessRulesSchema },
+      responses: { 200: accessRulesSchema },
     },
-    answer: async ({ caller, service, query }: Call) => {
+    respond: async ({ caller, service, query }: Call) => {
       const rules = service.gate.accessRules(caller, readQuestion(query));
-      return jsonAnswer({ ...rules, quotas: service.quotas.inForce });
+      return jsonResponse({ ...rules, quotas: service.quotas.inForce });
     },
   },
 ];

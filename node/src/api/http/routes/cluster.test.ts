@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
-  addMemberAnswerSchema,
+  addMemberResponseSchema,
   clusterStatusSchema,
   type JsonSchema,
   memberListSchema,
@@ -55,7 +55,7 @@ test("a member is admitted, promoted, moved, demoted and removed, by id or by na
   const added = await send("POST", "", learner);
   assert.equal(added.statusCode, 201);
   const body = added.json();
-  assertMatches(addMemberAnswerSchema, body);
+  assertMatches(addMemberResponseSchema, body);
   assert.equal(body.nodeId, body.index);
   assert.deepEqual(
     body.members.map(({ name }: { name: string }) => name),
@@ -85,7 +85,7 @@ test("a name that is another member's id changes neither of them", async () => {
   assert.equal((await api.send({ url })).json().members.length, 2);
 });
 
-test("the answer to adding a member is the body of its join", async () => {
+test("the response to adding a member is the body of its join", async () => {
   await using leader = await makeApi();
   await using blank = await makeApi();
   blank.node.makeBlank();

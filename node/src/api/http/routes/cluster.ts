@@ -1,12 +1,12 @@
 /** Membership and leadership. */
 import {
-  addMemberAnswerSchema,
+  addMemberResponseSchema,
   addMemberBodySchema,
-  changeAnswerSchema,
+  changeResponseSchema,
   clusterStatusSchema,
   joinBodySchema,
-  type LeaderAnswer,
-  leaderAnswerSchema,
+  type LeaderResponse,
+  leaderResponseSchema,
   memberAddressesBodySchema,
   memberListSchema,
   type NodeIdentity,
@@ -18,9 +18,9 @@ import { memberQuestion } from "../ask-member.ts";
 import { timeoutParameters } from "../parameter-docs.ts";
 import { jsonReader } from "../request/json-body.ts";
 import {
-  type Answer,
+  type Response,
   type Call,
-  jsonAnswer,
+  jsonResponse,
   type Method,
   type ParameterDoc,
   type Route,
@@ -32,45 +32,45 @@ const readAddMember = jsonReader(addMemberBodySchema);
 const readMemberAddresses = jsonReader(memberAddressesBodySchema);
 const readTransfer = jsonReader(transferBodySchema, { emptyMeans: {} });
 
-const answerIdentity = ({ clusterId, nodeId, name }: NodeIdentity): Answer =>
-  jsonAnswer({ clusterId, nodeId, name });
+const respondToIdentity = ({ clusterId, nodeId, name }: NodeIdentity): Response =>
+  jsonResponse({ clusterId, nodeId, name });
 
 const memberOf = ({ params }: Call): string => params["id"] ?? "";
 
-const answerChange =
+const respondToChange =
   (type: "promote" | "demote" | "remove") =>
-  async (call: Call): Promise<Answer> =>
-    jsonAnswer({ index: await call.service.cluster.change(call.caller, memberOf(call), type) });
+  async (call: Call): Promise<Response> =>
+    jsonResponse({ index: await call.service.cluster.change(call.caller, memberOf(call), type) });
 
-async function answerAddresses(call: Call): Promise<Answer> {
+async function respondToAddresses(call: Call): Promise<Response> {
   const addresses = readMemberAddresses(call);
-  return jsonAnswer({
+  return jsonResponse({
     index: await call.service.cluster.move(call.caller, memberOf(call), addresses),
   });
 }
 
-async function answerTransfer(call: Call): Promise<Answer> {
+async function respondToTransfer(call: Call): Promise<Response> {
   const { target } = readTransfer(call);
   const wanted = target === undefined ? null : String(target);
-  return jsonAnswer({ leader: await call.service.cluster.transfer(call.caller, wanted) });
+  return jsonResponse({ leader: await call.service.cluster.transfer(call.caller, wanted) });
 }
 
-async function answerDrain({ caller, service, query }: Call): Promise<Answer> {
+async function respondToDrain({ caller, service, query }: Call): Promise<Response> {
   const durationMs = query.integer("duration", 1, drainMsMax);
-  return jsonAnswer({ leader: await service.cluster.drain(caller, durationMs) });
+  return jsonResponse({ leader: await service.cluster.drain(caller, durationMs) });
 }
 
-const askToDrain = memberQuestion(leaderAnswerSchema);
+const askToDrain = memberQuestion(leaderResponseSchema);
 
-async function answerDrainMember(call: Call): Promise<Answer> {
+async function respondToDrainMember(call: Call): Promise<Response> {
   const { caller, service, query } = call;
   const durationMs = query.integer("duration", 1, drainMsMax);
   const path = `/v1/cluster/drain${durationMs === null ? "" : `?duration=${durationMs}`}`;
-  const request = { method: "POST", path, answerMsMax: Math.ceil(caller.deadlineMs) } as const;
-  const ask = async (member: MemberAddress): Promise<LeaderAnswer["leader"]> =>
+  const request = { method: "POST", path, responseMsMax: Math.ceil(caller.deadlineMs) } as const;
+  const ask = async (member: MemberAddress): Promise<LeaderResponse["leader"]> =>
     (await askToDrain(member, request)).leader;
   const target = memberOf(call);
-  return jsonAnswer({
+  return jsonResponse({
     leader: await service.cluster.drainMember(caller, target, { durationMs, ask }),
   });
 }
@@ -100,11 +100,11 @@ interface Definition {
   readonly body: Route["body"];
   readonly query?: readonly string[];
   readonly doc: RouteDoc;
-  readonly answer: Route["answer"];
+  readonly response: Route["response"];
 }
 
 const adminRoute = (definition: Definition): Route => {
-  const { access = "admin", method, path, body, query = [], doc, answer } = definition;
+  const { access = "admin", method, path, body, query = [], doc, response } = definition;
   const own = path.includes("{id}") ? [memberParameter] : [];
   return {
     method,
@@ -115,7 +115,7 @@ const adminRoute = (definition: Definition): Route => {
     query,
     conditions: [],
     doc: { ...doc, parameters: [...own, ...(doc.parameters ?? []), ...timeoutParameters] },
-    answer,
+    response,
   };
 };
 
@@ -125,8 +125,8 @@ export const clusterRoutes: readonly Route[] = [
     method: "GET",
     path: "/v1/cluster",
     body: "none",
-    doc: { summary: "The cluster as this node sees it", answers: { 200: clusterStatusSchema } },
-    answer: async ({ caller, service }) => jsonAnswer(service.cluster.status(caller)),
+    doc: { summary: "The cluster as this node sees it", responses: { 200: clusterStatusSchema } },
+    respond: async ({ caller, service }) => jsonResponse(service.cluster.status(caller)),
   }),
   adminRoute({
     method: "POST",
@@ -134,9 +134,9 @@ export const clusterRoutes: readonly Route[] = [
     body: "none",
     doc: {
       summary: "Make a one-member cluster of this blank node",
-      answers: { 200: nodeIdentitySchema },
+      responses: { 200: nodeIdentitySchema },
     },
-    answer: async ({ caller, service }) => answerIdentity(await service.cluster.bootstrap(caller)),
+    respond: async ({ caller, service }) => respondToIdentity(await service.cluster.bootstrap(caller)),
   }),
   adminRoute({
     method: "POST",
@@ -145,19 +145,19 @@ export const clusterRoutes: readonly Route[] = [
     doc: {
       summary: "Give this blank node the identity that a cluster admitted",
       requestBody: joinBodySchema,
-      answers: { 200: nodeIdentitySchema },
+      responses: { 200: nodeIdentitySchema },
     },
-    answer: async (call) =>
-      answerIdentity(await call.service.cluster.join(call.caller, readJoin(call))),
+    respond: async (call) =>
+      respondToIdentity(await call.service.cluster.join(call.caller, readJoin(call))),
   }),
   adminRoute({
     method: "GET",
     path: "/v1/cluster/members",
     body: "none",
-    doc: { summary: "The members", answers: { 200: memberListSchema } },
-    answer: async ({ caller, service }) => {
+    doc: { summary: "The members", responses: { 200: memberListSchema } },
+    respond: async ({ caller, service }) => {
       const { members } = service.cluster.status(caller);
-      return jsonAnswer({ members });
+      return jsonResponse({ members });
     },
   }),
   adminRoute({
@@ -165,33 +165,33 @@ export const clusterRoutes: readonly Route[] = [
     path: "/v1/cluster/members",
     body: "json",
     doc: {
-      summary: "Admit a node as a learner; the answer is the body of its join",
+      summary: "Admit a node as a learner; the response is the body of its join",
       requestBody: addMemberBodySchema,
-      answers: { 201: addMemberAnswerSchema },
+      responses: { 201: addMemberResponseSchema },
     },
-    answer: async (call) =>
-      jsonAnswer(await call.service.cluster.add(call.caller, readAddMember(call)), 201),
+    respond: async (call) =>
+      jsonResponse(await call.service.cluster.add(call.caller, readAddMember(call)), 201),
   }),
   adminRoute({
     method: "POST",
     path: "/v1/cluster/members/{id}/promote",
     body: "none",
-    doc: { summary: "Make a caught-up learner a voter", answers: { 200: changeAnswerSchema } },
-    answer: answerChange("promote"),
+    doc: { summary: "Make a caught-up learner a voter", responses: { 200: changeResponseSchema } },
+    response: respondToChange("promote"),
   }),
   adminRoute({
     method: "POST",
     path: "/v1/cluster/members/{id}/demote",
     body: "none",
-    doc: { summary: "Make a voter a learner", answers: { 200: changeAnswerSchema } },
-    answer: answerChange("demote"),
+    doc: { summary: "Make a voter a learner", responses: { 200: changeResponseSchema } },
+    response: respondToChange("demote"),
   }),
   adminRoute({
     method: "DELETE",
     path: "/v1/cluster/members/{id}",
     body: "none",
-    doc: { summary: "Remove a member permanently", answers: { 200: changeAnswerSchema } },
-    answer: answerChange("remove"),
+    doc: { summary: "Remove a member permanently", responses: { 200: changeResponseSchema } },
+    response: respondToChange("remove"),
   }),
   adminRoute({
     method: "PATCH",
@@ -200,9 +200,9 @@ export const clusterRoutes: readonly Route[] = [
     doc: {
       summary: "Change where a member is reached",
       requestBody: memberAddressesBodySchema,
-      answers: { 200: changeAnswerSchema },
+      responses: { 200: changeResponseSchema },
     },
-    answer: answerAddresses,
+    response: respondToAddresses,
   }),
   adminRoute({
     method: "POST",
@@ -211,9 +211,9 @@ export const clusterRoutes: readonly Route[] = [
     doc: {
       summary: "Hand leadership to a voter, or to the best one",
       requestBody: transferBodySchema,
-      answers: { 200: leaderAnswerSchema },
+      responses: { 200: leaderResponseSchema },
     },
-    answer: answerTransfer,
+    response: respondToTransfer,
   }),
   adminRoute({
     method: "POST",
@@ -224,9 +224,9 @@ export const clusterRoutes: readonly Route[] = [
     doc: {
       summary: "Hand leadership over and fail readiness; requests are still served",
       parameters: [drainParameter],
-      answers: { 200: leaderAnswerSchema },
+      responses: { 200: leaderResponseSchema },
     },
-    answer: answerDrain,
+    response: respondToDrain,
   }),
   adminRoute({
     method: "POST",
@@ -234,10 +234,10 @@ export const clusterRoutes: readonly Route[] = [
     body: "none",
     query: ["duration"],
     doc: {
-      summary: "The same for any member, which the answering node asks",
+      summary: "The same for any member, which the responding node asks",
       parameters: [drainParameter],
-      answers: { 200: leaderAnswerSchema },
+      responses: { 200: leaderResponseSchema },
     },
-    answer: answerDrainMember,
+    response: respondToDrainMember,
   }),
 ];

@@ -1,9 +1,9 @@
 /** Commands with a JSON body: batch and compact. */
 import {
   type BatchOperation,
-  batchAnswerSchema,
+  batchResponseSchema,
   batchRequestSchema,
-  compactAnswerSchema,
+  compactResponseSchema,
   compactRequestSchema,
   headers,
 } from "@kvcluster/protocol";
@@ -12,7 +12,7 @@ import { ApiError, batchTooLarge } from "../../../service/index.ts";
 import { timeoutParameters } from "../parameter-docs.ts";
 import { jsonReader } from "../request/json-body.ts";
 import { decodeBase64, keyFromJson } from "../request/key-input.ts";
-import { type Answer, type Call, jsonAnswer, type Route } from "../route.ts";
+import { type Response, type Call, jsonResponse, type Route } from "../route.ts";
 import { leaseOfPut } from "./leases.ts";
 
 const readBatch = jsonReader(batchRequestSchema);
@@ -28,7 +28,7 @@ function decodeOperation(operation: BatchOperation, place: number): PutOperation
   return { type: "put", key, value, ...leaseOfPut(operation.lease, `${where}.lease`) };
 }
 
-async function answerBatch(call: Call): Promise<Answer> {
+async function respondToBatch(call: Call): Promise<Response> {
   const { batchOperationsMax } = call.limits;
   const request = readBatch(call, {
     // The object and its list; then each operation with up to four fields.
@@ -42,15 +42,15 @@ async function answerBatch(call: Call): Promise<Answer> {
   const deadlineMs = Math.max(1, endsAt - performance.now());
   const write = { type: "batch", operations } as const;
   const { revision, puts, deletes } = await service.keys.write({ ...caller, deadlineMs }, write);
-  return jsonAnswer({ revision, puts, deletes }, 200, [headers.revision, String(revision)]);
+  return jsonResponse({ revision, puts, deletes }, 200, [headers.revision, String(revision)]);
 }
 
-async function answerCompact(call: Call): Promise<Answer> {
+async function respondToCompact(call: Call): Promise<Response> {
   const { revision, compactRevision } = await call.service.keys.write(call.caller, {
     type: "compact",
     revision: toRevision(readCompact(call).revision),
   });
-  return jsonAnswer({ revision, compactRevision });
+  return jsonResponse({ revision, compactRevision });
 }
 
 /** `/v1/batch` and `/v1/compact`. */
@@ -67,9 +67,9 @@ export const commandRoutes: readonly Route[] = [
       summary: "Many puts and deletes, all or nothing, in one revision",
       parameters: timeoutParameters,
       requestBody: batchRequestSchema,
-      answers: { 200: batchAnswerSchema },
+      responses: { 200: batchResponseSchema },
     },
-    answer: answerBatch,
+    response: respondToBatch,
   },
   {
     method: "POST",
@@ -83,8 +83,8 @@ export const commandRoutes: readonly Route[] = [
       summary: "Forget history before a revision",
       parameters: timeoutParameters,
       requestBody: compactRequestSchema,
-      answers: { 200: compactAnswerSchema },
+      responses: { 200: compactResponseSchema },
     },
-    answer: answerCompact,
+    response: respondToCompact,
   },
 ];

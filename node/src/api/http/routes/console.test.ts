@@ -8,7 +8,7 @@ import { gunzipSync } from "node:zlib";
 import type { SignInIssuer } from "@kvcluster/protocol";
 import { bundleAnew } from "../../../../../scripts/bundle.ts";
 import { makeApi } from "../../../../testing/api/http/api.ts";
-import type { Call, PlainAnswer } from "../route.ts";
+import type { Call, PlainResponse } from "../route.ts";
 import { consoleRoutes } from "./console.ts";
 
 before(async () => {
@@ -18,22 +18,22 @@ before(async () => {
 
 const browser = { authorization: "", "accept-encoding": "gzip, deflate, br" };
 
-/** What the route answers by itself. */
-async function askFor(key: string, issuers: readonly SignInIssuer[]): Promise<PlainAnswer> {
+/** What the route responds by itself. */
+async function askFor(key: string, issuers: readonly SignInIssuer[]): Promise<PlainResponse> {
   const call = { key, headers: {}, service: { facts: { issuers } } } as unknown as Call;
-  const answer = await consoleRoutes[0]?.answer(call);
-  assert.ok(answer?.type === "plain");
-  return answer;
+  const response = await consoleRoutes[0]?.respond(call);
+  assert.ok(response?.type === "plain");
+  return response;
 }
 
 test("each address below /console is the page, whatever follows it", async () => {
   await using api = await makeApi();
   const pages = ["/console", "/console/", "/console/data?key=a%2Fb&unknown=1", "/console/%ff"];
   for (const url of pages) {
-    const answer = await api.send({ url, headers: browser });
-    assert.equal(answer.statusCode, 200, url);
-    assert.match(gunzipSync(answer.rawPayload).toString(), /<div id="console">/);
-    assert.equal(answer.headers["cache-control"], "no-cache");
+    const response = await api.send({ url, headers: browser });
+    assert.equal(response.statusCode, 200, url);
+    assert.match(gunzipSync(response.rawPayload).toString(), /<div id="console">/);
+    assert.equal(response.headers["cache-control"], "no-cache");
   }
   assert.equal((await api.send({ url: "/consoles" })).statusCode, 404);
   assert.equal((await api.send({ method: "PUT", url: "/console/a" })).statusCode, 405);
@@ -63,13 +63,13 @@ test("other files keep for ever, and one of another release is not found", async
   await using api = await makeApi();
   const page = (await api.send({ url: "/console" })).body;
   const [, script = ""] = /<script type="module" src="([^"]+)"/.exec(page) ?? [];
-  const answer = await api.send({ url: script, headers: browser });
-  assert.equal(answer.statusCode, 200);
-  assert.equal(answer.headers["content-type"], "text/javascript; charset=utf-8");
-  assert.match(String(answer.headers["cache-control"]), /immutable/);
+  const response = await api.send({ url: script, headers: browser });
+  assert.equal(response.statusCode, 200);
+  assert.equal(response.headers["content-type"], "text/javascript; charset=utf-8");
+  assert.match(String(response.headers["cache-control"]), /immutable/);
   const plain = await api.send({ url: script, headers: { "accept-encoding": "identity" } });
   assert.equal(plain.headers["content-encoding"], undefined);
-  assert.equal(plain.body, gunzipSync(answer.rawPayload).toString());
+  assert.equal(plain.body, gunzipSync(response.rawPayload).toString());
   for (const url of ["/console/files/console-OLD.js", "/console/files/..%2findex.html"]) {
     assert.equal((await api.send({ url, headers: browser })).statusCode, 404, url);
   }
@@ -87,8 +87,8 @@ test("a file is in memory once, however many ask for it", async () => {
   assert.equal(first.body, second?.body);
 });
 
-test("files that strangers don't read leave the room of other answers alone", async () => {
-  await using api = await makeApi("--limits.answerBytesMax=1048576");
+test("files that strangers don't read leave the room of other responses alone", async () => {
+  await using api = await makeApi("--limits.responseBytesMax=1048576");
   const { hostname, port } = new URL(`http://${await api.server.listen("127.0.0.1:0")}`);
   await api.send({ method: "PUT", url: "/v1/kv/a", payload: "v".repeat(500_000) });
   const request = `GET /console/${largestFile()} HTTP/1.1\r\nHost: x\r\n\r\n`;
@@ -102,9 +102,9 @@ test("files that strangers don't read leave the room of other answers alone", as
   // At first, the system takes what nobody reads.
   for (let round = 0; round < 50; round += 1) {
     for (const socket of deaf) socket.write(request);
-    const answer = await fetch(`http://${hostname}:${port}/v1/kv/a`, { headers });
-    await answer.arrayBuffer();
-    statuses.add(answer.status);
+    const response = await fetch(`http://${hostname}:${port}/v1/kv/a`, { headers });
+    await response.arrayBuffer();
+    statuses.add(response.status);
   }
   for (const socket of deaf) socket.destroy();
   assert.deepEqual([...statuses], [200]);

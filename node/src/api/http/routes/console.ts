@@ -9,7 +9,7 @@ import { gunzip } from "node:zlib";
 import type { SignInIssuer } from "@kvcluster/protocol";
 import { ApiError } from "../../../service/index.ts";
 import { consolePath } from "../request/target.ts";
-import { type Answer, type Call, jsonAnswer, type Route } from "../route.ts";
+import { type Response, type Call, jsonResponse, type Route } from "../route.ts";
 
 /** `scripts/console-bundle.ts` writes it: beside the bundles of a node, or beside its sources. */
 const folder = join(
@@ -98,9 +98,9 @@ function choose(known: Files, path: string): readonly [string, StoredFile] {
 /** Where the page learns at which issuers people can sign in. */
 const issuersName = "issuers.json";
 
-async function answerFile({ key, headers, service }: Call): Promise<Answer> {
+async function respondToFile({ key, headers, service }: Call): Promise<Response> {
   const { issuers } = service.facts;
-  if (key === issuersName) return jsonAnswer(issuers, 200, securityHeaders);
+  if (key === issuersName) return jsonResponse(issuers, 200, securityHeaders);
   files ??= readFiles();
   const [name, file] = choose(await files, key ?? "");
   const takesGzip = /\bgzip\b/.test(String(headers["accept-encoding"] ?? ""));
@@ -134,8 +134,8 @@ export const consoleRoutes: readonly Route[] = [
     conditions: [],
     doc: {
       summary: "The web console: this and every path below it",
-      answers: { 200: "text" },
+      responses: { 200: "text" },
     },
-    answer: answerFile,
+    response: respondToFile,
   },
 ];

@@ -17,7 +17,7 @@ const probe = (path: HealthPath, doc: Route["doc"]): Route => ({
   query: [],
   conditions: [],
   doc,
-  answer: async ({ service }) => {
+  respond: async ({ service }) => {
     const { status, body } = service.health.check(path, false);
     return { type: "plain", status, headers: probeHeaders, body };
   },
@@ -26,14 +26,14 @@ const probe = (path: HealthPath, doc: Route["doc"]): Route => ({
 export const healthRoutes: readonly Route[] = [
   probe("/livez", {
     summary: "Is the process alive",
-    answers: { 200: healthSchema },
+    responses: { 200: healthSchema },
   }),
   probe("/startupz", {
     summary: "Has the node recovered what is on its disk",
-    answers: { 200: healthSchema, 503: healthSchema },
+    responses: { 200: healthSchema, 503: healthSchema },
   }),
   probe("/readyz", {
     summary: "Does the node serve linearizable reads, and who leads",
-    answers: { 200: readinessSchema, 503: readinessSchema },
+    responses: { 200: readinessSchema, 503: readinessSchema },
   }),
 ];

@@ -6,7 +6,7 @@ import type { AddressInfo } from "node:net";
 import { type TestContext, test } from "node:test";
 import type { ClusterHistory } from "@kvcluster/protocol";
 import { makeApi, problemOf, type TestApi } from "../../../../testing/api/http/api.ts";
-import { answerBytesMax } from "../ask-member.ts";
+import { responseBytesMax } from "../ask-member.ts";
 
 /** Adds a member whose clients' address leads to `listener`. */
 async function addMember(t: TestContext, api: TestApi, listener: RequestListener): Promise<void> {
@@ -14,7 +14,7 @@ async function addMember(t: TestContext, api: TestApi, listener: RequestListener
   t.after(() => server.close());
   await once(server, "listening");
   const { port } = server.address() as AddressInfo;
-  const answer = await api.send({
+  const response = await api.send({
     method: "POST",
     url: "/v1/cluster/members",
     headers: { "content-type": "application/json" },
@@ -26,14 +26,14 @@ async function addMember(t: TestContext, api: TestApi, listener: RequestListener
       clientAddress: `http://127.0.0.1:${port}`,
     }),
   });
-  assert.equal(answer.statusCode, 201, answer.body);
+  assert.equal(response.statusCode, 201, response.body);
 }
 
 /** A busy machine can take longer than members may. */
 async function askHistory(api: TestApi): Promise<ClusterHistory> {
   for (;;) {
-    const answer = await api.send({ url: "/v1/cluster/history" });
-    const history: ClusterHistory = answer.json();
+    const response = await api.send({ url: "/v1/cluster/history" });
+    const history: ClusterHistory = response.json();
     if (!history.silent.some(({ why }) => why.includes("timeout"))) return history;
   }
 }
@@ -49,8 +49,8 @@ test("the address of a member gets no token that is of use elsewhere", async (t)
   assert.deepEqual([members.length, silent.map(({ name }) => name)], [1, ["node-2"]]);
   const [authorization = assert.fail("node-2 wasn't asked")] = tokens;
   for (const url of ["/v1/cluster/history?own=true", "/v1/access", "/v1/status", "/v1/kv/a"]) {
-    const answer = await api.send({ url, headers: { authorization } });
-    assert.equal(problemOf(answer).code, "TOKEN_INVALID", url);
+    const response = await api.send({ url, headers: { authorization } });
+    assert.equal(problemOf(response).code, "TOKEN_INVALID", url);
   }
 });
 
@@ -62,8 +62,8 @@ test("another member is asked to drain, with a token for nothing else", async (t
     response.end('{"leader":{"id":1,"name":"node-1"}}');
   });
   const url = "/v1/cluster/members/node-2/drain?duration=5000";
-  const answer = await api.send({ method: "POST", url });
-  assert.deepEqual(answer.json(), { leader: { id: 1, name: "node-1" } });
+  const response = await api.send({ method: "POST", url });
+  assert.deepEqual(response.json(), { leader: { id: 1, name: "node-1" } });
   assert.deepEqual(asked.slice(0, 2), ["POST", "/v1/cluster/drain?duration=5000"]);
   assert.equal(api.node.phaseNow, "serving");
   const authorization = asked[2] ?? assert.fail();
@@ -76,25 +76,25 @@ test("another member is asked to drain, with a token for nothing else", async (t
 test("a member that doesn't confirm its drain may or may not drain", async (t) => {
   await using api = await makeApi();
   await addMember(t, api, (_request, response) => response.writeHead(503).end());
-  const answer = await api.send({ method: "POST", url: "/v1/cluster/members/node-2/drain" });
-  const { code, detail } = problemOf(answer);
+  const response = await api.send({ method: "POST", url: "/v1/cluster/members/node-2/drain" });
+  const { code, detail } = problemOf(response);
   assert.equal(code, "OUTCOME_UNKNOWN");
   assert.match(detail ?? "", /node-2 didn't confirm .* status 503/);
 });
 
-test("what a member answers is its own history or nothing", async (t) => {
+test("what a member responds is its own history or nothing", async (t) => {
   await using api = await makeApi();
   const own: ClusterHistory = (await api.send({ url: "/v1/cluster/history?own=true" })).json();
   const [history = assert.fail()] = own.members;
-  const answerOf = (...names: string[]): string =>
+  const responseOf = (...names: string[]): string =>
     JSON.stringify({ silent: [], members: names.map((name) => ({ ...history, name })) });
   const cases = [
-    [answerOf("node-2"), ["node-1", "node-2"], []],
-    [answerOf("node-3", "node-2"), ["node-1", "node-2"], []],
-    [answerOf("node-1"), ["node-1"], [/answers for another member/]],
+    [responseOf("node-2"), ["node-1", "node-2"], []],
+    [responseOf("node-3", "node-2"), ["node-1", "node-2"], []],
+    [responseOf("node-1"), ["node-1"], [/answers for another member/]],
     ['{"members":[{"name":"node-2"}]}', ["node-1"], [/something else/]],
-    ["secret", ["node-1"], [/^its answer isn't JSON$/]],
-    [" ".repeat(answerBytesMax + 1), ["node-1"], [/more than/]],
+    ["secret", ["node-1"], [/^its response isn't JSON$/]],
+    [" ".repeat(responseBytesMax + 1), ["node-1"], [/more than/]],
   ] as const;
   let body = "";
   await addMember(t, api, (_request, response) => response.end(body));

@@ -14,13 +14,13 @@ import {
 import type { MemberAddress } from "../../../service/index.ts";
 import { memberQuestion } from "../ask-member.ts";
 import { timeoutParameters } from "../parameter-docs.ts";
-import { type Answer, type Call, jsonAnswer, type ParameterDoc, type Route } from "../route.ts";
+import { type Response, type Call, jsonResponse, type ParameterDoc, type Route } from "../route.ts";
 
 const historyPath = "/v1/cluster/history";
 
 const askMember = memberQuestion(clusterHistorySchema);
 
-async function answerHistory({ caller, service, query }: Call): Promise<Answer> {
+async function respondToHistory({ caller, service, query }: Call): Promise<Response> {
   const everyMs = query.integer("every", 0, Number.MAX_SAFE_INTEGER) ?? 0;
   const sinceMs = query.integer("since", 0, Number.MAX_SAFE_INTEGER) ?? 0;
   const isOwn = query.flag("own");
@@ -28,31 +28,31 @@ async function answerHistory({ caller, service, query }: Call): Promise<Answer> 
   const ask = async (member: MemberAddress): Promise<readonly MemberHistory[]> =>
     (await askMember(member, { path })).members;
   const request = { everyMs, sinceMs, ask: isOwn ? null : ask };
-  return jsonAnswer(await service.cluster.history(caller, request));
+  return jsonResponse(await service.cluster.history(caller, request));
 }
 
 const watchesPath = "/v1/cluster/watches";
 const askWatches = memberQuestion(clusterWatchesSchema);
 
-async function answerWatches({ caller, service, query }: Call): Promise<Answer> {
+async function respondToWatches({ caller, service, query }: Call): Promise<Response> {
   const ask = async (member: MemberAddress): Promise<readonly MemberWatches[]> =>
     (await askWatches(member, { path: `${watchesPath}?own=true` })).members;
-  return jsonAnswer(await service.cluster.watches(caller, query.flag("own") ? null : ask));
+  return jsonResponse(await service.cluster.watches(caller, query.flag("own") ? null : ask));
 }
 
 const securityPath = "/v1/cluster/security";
 const askSecurity = memberQuestion(clusterSecuritySchema);
 
-async function answerSecurity({ caller, service, query }: Call): Promise<Answer> {
+async function respondToSecurity({ caller, service, query }: Call): Promise<Response> {
   const ask = async (member: MemberAddress): Promise<readonly MemberSecurity[]> =>
     (await askSecurity(member, { path: `${securityPath}?own=true` })).members;
-  return jsonAnswer(await service.security.members(caller, query.flag("own") ? null : ask));
+  return jsonResponse(await service.security.members(caller, query.flag("own") ? null : ask));
 }
 
 const ownParameter: ParameterDoc = {
   name: "own",
   in: "query",
-  description: "Only those of the answering node",
+  description: "Only those of the responding node",
   type: "boolean",
 };
 
@@ -68,9 +68,9 @@ export const historyRoutes: readonly Route[] = [
     doc: {
       summary: "Who watches which keys on each member, and how far behind they are",
       parameters: [ownParameter, ...timeoutParameters],
-      answers: { 200: clusterWatchesSchema },
+      responses: { 200: clusterWatchesSchema },
     },
-    answer: answerWatches,
+    response: respondToWatches,
   },
   {
     method: "GET",
@@ -83,9 +83,9 @@ export const historyRoutes: readonly Route[] = [
     doc: {
       summary: "Certificates, encryption, audit log and clients with limits of each member",
       parameters: [ownParameter, ...timeoutParameters],
-      answers: { 200: clusterSecuritySchema },
+      responses: { 200: clusterSecuritySchema },
     },
-    answer: answerSecurity,
+    response: respondToSecurity,
   },
   {
     method: "GET",
@@ -113,8 +113,8 @@ export const historyRoutes: readonly Route[] = [
         ownParameter,
         ...timeoutParameters,
       ],
-      answers: { 200: clusterHistorySchema },
+      responses: { 200: clusterHistorySchema },
     },
-    answer: answerHistory,
+    response: respondToHistory,
   },
 ];

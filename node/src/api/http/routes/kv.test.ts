@@ -130,8 +130,8 @@ test("an ETag doesn't match the same revision of a cluster that was made anew", 
   const send = (method: "GET" | "PUT" | "DELETE", header: string, url = "/v1/kv/a") =>
     api.send({ method, url, headers: { [header]: foreign } });
   for (const method of ["PUT", "DELETE", "GET"] as const) {
-    const answer = await send(method, "if-match");
-    assert.deepEqual([answer.statusCode, answer.headers["etag"]], [412, etag], method);
+    const response = await send(method, "if-match");
+    assert.deepEqual([response.statusCode, response.headers["etag"]], [412, etag], method);
   }
   assert.equal((await send("PUT", "if-match", "/v1/kv/absent")).statusCode, 412);
   assert.equal((await send("DELETE", "if-match", "/v1/kv/absent")).statusCode, 412);
@@ -185,8 +185,8 @@ test("a conditional get answers 304 without a body, or 412", async () => {
   assert.equal((await get({ "if-none-match": '"a,b" , W/"1"' })).statusCode, 304);
   assert.equal((await get({ "if-match": 'W/"1"' })).statusCode, 412, "weak ETags never match");
   for (const malformed of ["1", '"1', '"1",', '*, "1"', "", 'w/"1"']) {
-    const answer = await get({ "if-none-match": malformed });
-    assert.equal(problemOf(answer).code, "INVALID_HEADER", malformed);
+    const response = await get({ "if-none-match": malformed });
+    assert.equal(problemOf(response).code, "INVALID_HEADER", malformed);
   }
   const absent = await api.send({ url: "/v1/kv/b", headers: { "if-match": "*" } });
   assert.equal(absent.statusCode, 412);

@@ -1,11 +1,11 @@
 /** The single-key routes: get, put, delete. The hot path: no schema, no object without need. */
 import {
-  deleteAnswerSchema,
+  deleteResponseSchema,
   formatEtag,
   headers,
   leaseTtlMsMax,
   leaseTtlMsMin,
-  putAnswerSchema,
+  putResponseSchema,
 } from "@kvcluster/protocol";
 import type { PutOperation } from "../../../kv/index.ts";
 import { ApiError, type GetResult, type StoredKey } from "../../../service/index.ts";
@@ -19,7 +19,7 @@ import {
 import { ageHeaders, readRevision, readStaleLimit } from "../request/consistency.ts";
 import { keyFromPath } from "../request/key-input.ts";
 import { keyRoutePath } from "../request/target.ts";
-import type { Answer, Call, ParameterDoc, PlainAnswer, Route } from "../route.ts";
+import type { Response, Call, ParameterDoc, PlainResponse, Route } from "../route.ts";
 import { leaseOfPut } from "./leases.ts";
 
 const valueHeaders = (
@@ -58,7 +58,7 @@ const notFound = (
         { age },
       );
 
-async function answerGet(call: Call): Promise<PlainAnswer> {
+async function respondToGet(call: Call): Promise<PlainResponse> {
   const { caller, service, query } = call;
   const conditions = readConditions(call.headers);
   const stale = readStaleLimit(query);
@@ -67,15 +67,15 @@ async function answerGet(call: Call): Promise<PlainAnswer> {
   const { found } = result;
   if (found === null) throw notFound(revision, conditions, result);
   const clusterId = service.facts.clusterId();
-  const answerHeaders = valueHeaders(found, result, clusterId);
+  const responseHeaders = valueHeaders(found, result, clusterId);
   const { modRevision } = found.metadata;
   const outcome =
     conditions === null ? "proceed" : evaluateRead(conditions, clusterId, modRevision);
   switch (outcome) {
     case "proceed":
-      return { type: "plain", status: 200, headers: answerHeaders, body: found.value() };
+      return { type: "plain", status: 200, headers: responseHeaders, body: found.value() };
     case "notModified":
-      return { type: "plain", status: 304, headers: answerHeaders, body: "" };
+      return { type: "plain", status: 304, headers: responseHeaders, body: "" };
     case "failed":
       throw new ApiError("CONDITION_FAILED", "If-Match does not name the key's revision", {
         revision: modRevision,
@@ -92,7 +92,7 @@ function readLease({ query }: Call): Pick<PutOperation, "lease"> {
   return leaseOfPut(lease, "parameter lease");
 }
 
-async function answerPut(call: Call): Promise<Answer> {
+async function respondToPut(call: Call): Promise<Response> {
   const { caller, service } = call;
   const put = {
     type: "put",
@@ -125,7 +125,7 @@ async function answerPut(call: Call): Promise<Answer> {
   };
 }
 
-async function answerDelete(call: Call): Promise<Answer> {
+async function respondToDelete(call: Call): Promise<Response> {
   const { caller, service } = call;
   const { revision, count } = await service.keys.write(caller, {
     type: "delete",
@@ -167,9 +167,9 @@ const get: Route = {
   doc: {
     summary: "Read a key",
     parameters: [keyParameter, ...consistencyParameters, ...timeoutParameters],
-    answers: { 200: "bytes", 304: "none" },
+    responses: { 200: "bytes", 304: "none" },
   },
-  answer: answerGet,
+  response: respondToGet,
 };
 
 /** The routes of `/v1/kv/{key}`. */
@@ -178,7 +178,7 @@ export const kvRoutes: readonly Route[] = [
   {
     ...get,
     method: "HEAD",
-    doc: { ...get.doc, summary: "Headers of a key", answers: { 200: "none", 304: "none" } },
+    doc: { ...get.doc, summary: "Headers of a key", responses: { 200: "none", 304: "none" } },
   },
   {
     method: "PUT",
@@ -192,9 +192,9 @@ export const kvRoutes: readonly Route[] = [
       summary: "Write a key; with If-Match or If-None-Match a compare-and-set",
       parameters: [keyParameter, ...leaseParameters, ...timeoutParameters],
       requestBody: "bytes",
-      answers: { 200: putAnswerSchema, 201: putAnswerSchema },
+      responses: { 200: putResponseSchema, 201: putResponseSchema },
     },
-    answer: answerPut,
+    response: respondToPut,
   },
   {
     method: "DELETE",
@@ -207,8 +207,8 @@ export const kvRoutes: readonly Route[] = [
     doc: {
       summary: "Delete a key; 404 when there was nothing",
       parameters: [keyParameter, ...timeoutParameters],
-      answers: { 200: deleteAnswerSchema },
+      responses: { 200: deleteResponseSchema },
     },
-    answer: answerDelete,
+    response: respondToDelete,
   },
 ];

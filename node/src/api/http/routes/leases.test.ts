@@ -20,7 +20,7 @@ test("a lease is created, used, renewed and ended over HTTP", async () => {
   const url = `/v1/leases/${id}`;
   for (const key of ["b", "a"]) {
     const written = await api.send(put(`${key}?lease=${id}`));
-    // Only a lease that the caller doesn't know yet is in the answer.
+    // Only a lease that the caller doesn't know yet is in the response.
     assert.equal(written.headers[headers.lease], undefined);
   }
   assert.deepEqual((await api.send({ url })).json(), {
@@ -102,12 +102,12 @@ test("a transaction compares all 64 bits of a lease's ID", async () => {
     ["0", false],
   ] as const) {
     const compare = [{ key: "a", target: "lease", operator: "=", operand }];
-    const answer = await api.send({ method: "POST", url: "/v1/txn", payload: { compare } });
-    assert.equal(answer.json().succeeded, isSame, operand);
+    const response = await api.send({ method: "POST", url: "/v1/txn", payload: { compare } });
+    assert.equal(response.json().succeeded, isSame, operand);
   }
   const compare = [{ key: "missing", target: "lease", operator: "=", operand: "0" }];
-  const answer = await api.send({ method: "POST", url: "/v1/txn", payload: { compare } });
-  assert.equal(answer.json().succeeded, true);
+  const response = await api.send({ method: "POST", url: "/v1/txn", payload: { compare } });
+  assert.equal(response.json().succeeded, true);
 });
 
 test("only its owner and administrators can use a lease", async () => {

@@ -1,6 +1,6 @@
 /** `/v1/leases`: keys that go away when their owner does. */
 import {
-  deleteAnswerSchema,
+  deleteResponseSchema,
   leaseDetailsSchema,
   leaseListSchema,
   leaseRenewalSchema,
@@ -11,7 +11,7 @@ import type { PutOperation } from "../../../kv/index.ts";
 import { ApiError, keyToJson } from "../../../service/index.ts";
 import { timeoutParameters } from "../parameter-docs.ts";
 import { jsonReader } from "../request/json-body.ts";
-import { type Answer, type Call, jsonAnswer, type ParameterDoc, type Route } from "../route.ts";
+import { type Response, type Call, jsonResponse, type ParameterDoc, type Route } from "../route.ts";
 
 const readRequest = jsonReader(leaseRequestSchema);
 
@@ -36,26 +36,26 @@ export const leaseOfPut = (
 
 const leaseOf = ({ params }: Call): bigint => leaseFromText(params["id"] ?? "", "the path");
 
-async function answerGrant(call: Call): Promise<Answer> {
+async function respondToGrant(call: Call): Promise<Response> {
   const { id, ttlMs } = readRequest(call);
   const wanted = id === undefined ? null : leaseFromText(id, "id");
   const lease = await call.service.leases.grant(call.caller, wanted, ttlMs);
-  return jsonAnswer({ id: String(lease), ttlMs }, 201);
+  return jsonResponse({ id: String(lease), ttlMs }, 201);
 }
 
-async function answerList({ caller, service, query }: Call): Promise<Answer> {
+async function respondToList({ caller, service, query }: Call): Promise<Response> {
   const from = query.text("from");
   const first = from === null ? 1n : leaseFromText(from, "parameter from");
   const found = await service.leases.list(caller, first, pageMax + 1);
   const leases = found.slice(0, pageMax).map(({ id, ttlMs }) => ({ id: String(id), ttlMs }));
   const next = found[pageMax];
-  return jsonAnswer(next === undefined ? { leases } : { leases, next: String(next.id) });
+  return jsonResponse(next === undefined ? { leases } : { leases, next: String(next.id) });
 }
 
-async function answerGet(call: Call): Promise<Answer> {
+async function respondToGet(call: Call): Promise<Response> {
   const id = leaseOf(call);
   const { ttlMs, remainingMs, keys } = await call.service.leases.get(call.caller, id);
-  return jsonAnswer({ id: String(id), ttlMs, remainingMs, keys: keys.map(keyToJson) });
+  return jsonResponse({ id: String(id), ttlMs, remainingMs, keys: keys.map(keyToJson) });
 }
 
 const leaseParameter: ParameterDoc = {
@@ -80,9 +80,9 @@ export const leaseRoutes: readonly Route[] = [
       summary: "Create a lease",
       parameters: timeoutParameters,
       requestBody: leaseRequestSchema,
-      answers: { 201: leaseSummarySchema },
+      responses: { 201: leaseSummarySchema },
     },
-    answer: answerGrant,
+    response: respondToGrant,
   },
   {
     ...common,
@@ -97,9 +97,9 @@ export const leaseRoutes: readonly Route[] = [
         { name: "from", in: "query", description: "First ID of the page", type: "string" },
         ...timeoutParameters,
       ],
-      answers: { 200: leaseListSchema },
+      responses: { 200: leaseListSchema },
     },
-    answer: answerList,
+    response: respondToList,
   },
   {
     ...common,
@@ -109,9 +109,9 @@ export const leaseRoutes: readonly Route[] = [
     doc: {
       summary: "What a lease has left, and its keys",
       parameters,
-      answers: { 200: leaseDetailsSchema },
+      responses: { 200: leaseDetailsSchema },
     },
-    answer: answerGet,
+    response: respondToGet,
   },
   {
     ...common,
@@ -122,10 +122,10 @@ export const leaseRoutes: readonly Route[] = [
     doc: {
       summary: "Give a lease its whole time again",
       parameters,
-      answers: { 200: leaseRenewalSchema },
+      responses: { 200: leaseRenewalSchema },
     },
-    answer: async (call) =>
-      jsonAnswer({ remainingMs: await call.service.leases.renew(call.caller, leaseOf(call)) }),
+    respond: async (call) =>
+      jsonResponse({ remainingMs: await call.service.leases.renew(call.caller, leaseOf(call)) }),
   },
   {
     ...common,
@@ -134,9 +134,9 @@ export const leaseRoutes: readonly Route[] = [
     doc: {
       summary: "End a lease and delete its keys, in one revision",
       parameters,
-      answers: { 200: deleteAnswerSchema },
+      responses: { 200: deleteResponseSchema },
     },
-    answer: async (call) =>
-      jsonAnswer(await call.service.leases.revoke(call.caller, leaseOf(call))),
+    respond: async (call) =>
+      jsonResponse(await call.service.leases.revoke(call.caller, leaseOf(call))),
   },
 ];

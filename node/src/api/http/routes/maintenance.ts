@@ -5,7 +5,7 @@ import type { Backup, ReadTurns } from "../../../service/index.ts";
 import { stalenessParameters, timeoutParameters } from "../parameter-docs.ts";
 import { ageHeaders, readStaleLimit } from "../request/consistency.ts";
 import { writePiece } from "../response/write-piece.ts";
-import { type Answer, type Call, jsonAnswer, type Route } from "../route.ts";
+import { type Response, type Call, jsonResponse, type Route } from "../route.ts";
 
 /**
  * Writes all parts with back-pressure; closes the backup whatever happens.
@@ -27,7 +27,7 @@ async function writeBackup(
   }
 }
 
-async function answerSnapshot({ caller, service, query }: Call): Promise<Answer> {
+async function respondToSnapshot({ caller, service, query }: Call): Promise<Response> {
   const backup = await service.maintenance.backup(caller, readStaleLimit(query));
   const { identity, revision } = backup;
   return {
@@ -64,9 +64,9 @@ export const operationRoutes: readonly Route[] = [
     doc: {
       summary: "This node, with its effective configuration",
       parameters: timeoutParameters,
-      answers: { 200: nodeStatusSchema },
+      responses: { 200: nodeStatusSchema },
     },
-    answer: async ({ caller, service }) => jsonAnswer(service.maintenance.status(caller)),
+    respond: async ({ caller, service }) => jsonResponse(service.maintenance.status(caller)),
   },
   {
     method: "GET",
@@ -79,9 +79,9 @@ export const operationRoutes: readonly Route[] = [
     doc: {
       summary: "Hash of the state; equal at equal indexes on all nodes",
       parameters: timeoutParameters,
-      answers: { 200: stateHashSchema },
+      responses: { 200: stateHashSchema },
     },
-    answer: async ({ caller, service }) => jsonAnswer(service.maintenance.hash(caller)),
+    respond: async ({ caller, service }) => jsonResponse(service.maintenance.hash(caller)),
   },
   {
     method: "GET",
@@ -94,8 +94,8 @@ export const operationRoutes: readonly Route[] = [
     doc: {
       summary: "A backup of the whole state; values stay encrypted",
       parameters: [...stalenessParameters, ...timeoutParameters],
-      answers: { 200: "bytes" },
+      responses: { 200: "bytes" },
     },
-    answer: answerSnapshot,
+    response: respondToSnapshot,
   },
 ];

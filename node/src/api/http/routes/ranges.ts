@@ -1,6 +1,6 @@
 /** The range routes: one page of keys at one revision, and range delete. */
 import {
-  deleteAnswerSchema,
+  deleteResponseSchema,
   headers,
   type ListItem,
   type ListPage,
@@ -19,7 +19,7 @@ import {
 } from "../request/continue-token.ts";
 import type { Query } from "../request/query.ts";
 import { jsonPieces, type Lazy } from "../response/json-pieces.ts";
-import { type Answer, type Call, jsonAnswer, jsonHeaders, type Route } from "../route.ts";
+import { type Response, type Call, jsonResponse, jsonHeaders, type Route } from "../route.ts";
 
 /** The range that `prefix`, or `start` and `end`, name. @throws ApiError */
 export function readRange(query: Query): ListRange {
@@ -45,7 +45,7 @@ export function readRange(query: Query): ListRange {
   return range;
 }
 
-/** A key for an answer. @throws ApiError VALUE_UNREADABLE */
+/** A key for a response. @throws ApiError VALUE_UNREADABLE */
 export function toItem({ key, metadata, value }: KeyOfRange, keysOnly: boolean): ListItem {
   const { modRevision, createRevision, version, lease } = metadata;
   const leased = lease === 0n ? null : { lease: String(lease) };
@@ -113,7 +113,7 @@ function readPlace(
   return { from: point.start, revision: point.revision };
 }
 
-async function answerList({ caller, service, query }: Call): Promise<Answer> {
+async function respondToList({ caller, service, query }: Call): Promise<Response> {
   const list = { ...readRange(query), delimiter: readDelimiter(query) };
   const keysOnly = query.flag("keysOnly");
   const clusterId = service.facts.clusterId();
@@ -165,13 +165,13 @@ function readRangeToDelete(query: Query): ListRange {
   );
 }
 
-async function answerDeleteRange({ caller, service, query, limits }: Call): Promise<Answer> {
+async function respondToDeleteRange({ caller, service, query, limits }: Call): Promise<Response> {
   const { revision, count } = await service.keys.write(caller, {
     type: "deleteRange",
     ...readRangeToDelete(query),
     keysMax: limits.rangeDeleteKeysMax,
   });
-  return jsonAnswer({ revision, deleted: count }, 200, [headers.revision, String(revision)]);
+  return jsonResponse({ revision, deleted: count }, 200, [headers.revision, String(revision)]);
 }
 
 /** The routes of `/v1/kv`. */
@@ -218,9 +218,9 @@ export const rangeRoutes: readonly Route[] = [
         ...consistencyParameters,
         ...timeoutParameters,
       ],
-      answers: { 200: listPageSchema },
+      responses: { 200: listPageSchema },
     },
-    answer: answerList,
+    response: respondToList,
   },
   {
     method: "DELETE",
@@ -239,8 +239,8 @@ export const rangeRoutes: readonly Route[] = [
         { name: "all", in: "query", description: "Every key of the store", type: "boolean" },
         ...timeoutParameters,
       ],
-      answers: { 200: deleteAnswerSchema },
+      responses: { 200: deleteResponseSchema },
     },
-    answer: answerDeleteRange,
+    response: respondToDeleteRange,
   },
 ];

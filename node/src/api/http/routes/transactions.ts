@@ -8,7 +8,7 @@ import {
   type TransactionRequest,
   type TransactionStep,
   type TransactionStepResult,
-  transactionAnswerSchema,
+  transactionResponseSchema,
   transactionRequestSchema,
 } from "@kvcluster/protocol";
 import type { OperationResult } from "../../../kv/index.ts";
@@ -25,7 +25,7 @@ import { timeoutParameters } from "../parameter-docs.ts";
 import { jsonReader } from "../request/json-body.ts";
 import { decodeBase64, keyFromJson } from "../request/key-input.ts";
 import { jsonPieces, type Lazy } from "../response/json-pieces.ts";
-import { type Answer, type Call, jsonHeaders, type Route } from "../route.ts";
+import { type Response, type Call, jsonHeaders, type Route } from "../route.ts";
 import { leaseOfPut } from "./leases.ts";
 import { toItem } from "./ranges.ts";
 
@@ -148,7 +148,7 @@ function toResult(
   }
 }
 
-async function answerTransaction(call: Call): Promise<Answer> {
+async function respondToTransaction(call: Call): Promise<Response> {
   const { batchOperationsMax } = call.limits;
   const json = readTransaction(call, {
     // As many operations as the service takes at all levels.
@@ -159,8 +159,8 @@ async function answerTransaction(call: Call): Promise<Answer> {
   const { caller, service } = call;
   return await service.transactions.run(caller, transaction, async ({ revision, ...outcome }) => {
     const whole = { type: "transaction", ...transaction } as const;
-    const { type: _, ...answer } = toResult({ type: "transaction", ...outcome }, whole);
-    const pieces = await jsonPieces({ revision, ...answer }, service.jsonTurns);
+    const { type: _, ...response } = toResult({ type: "transaction", ...outcome }, whole);
+    const pieces = await jsonPieces({ revision, ...response }, service.jsonTurns);
     const about = [...jsonHeaders, headers.revision, String(revision)];
     return { type: "pieces", headers: about, pieces };
   });
@@ -179,8 +179,8 @@ export const transactionRoutes: readonly Route[] = [
       summary: "Compare, then carry out one of two lists of operations, in one revision",
       parameters: timeoutParameters,
       requestBody: transactionRequestSchema,
-      answers: { 200: transactionAnswerSchema },
+      responses: { 200: transactionResponseSchema },
     },
-    answer: answerTransaction,
+    response: respondToTransaction,
   },
 ];

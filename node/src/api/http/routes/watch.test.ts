@@ -57,10 +57,10 @@ test("small events are sent together, and those before an unreadable one are sen
   };
   const address = await api.server.listen("127.0.0.1:0");
   const options = { headers: { authorization: api.bearer() } };
-  const answer = await fetch(`http://${address}/v1/watch?prefix=a/&revision=1`, options);
-  assert.ok(answer.body !== null);
+  const response = await fetch(`http://${address}/v1/watch?prefix=a/&revision=1`, options);
+  assert.ok(response.body !== null);
   const pieces: string[] = [];
-  for await (const piece of answer.body.pipeThrough(new TextDecoderStream())) pieces.push(piece);
+  for await (const piece of response.body.pipeThrough(new TextDecoderStream())) pieces.push(piece);
   const together = pieces.filter((piece) => piece.includes("event: changes"));
   assert.equal(together.length, 1, pieces.join("---"));
   assert.equal(together[0]?.match(/^event: changes$/gm)?.length, 4);
@@ -80,9 +80,9 @@ test("a change is read once for all who watch it", async () => {
   const options = { headers: { authorization: api.bearer() } };
   const streams = await Promise.all(
     Array.from({ length: 5 }, async () => {
-      const answer = await fetch(`http://${address}/v1/watch?prefix=a/`, options);
-      assert.ok(answer.body !== null);
-      const stream = answer.body.pipeThrough(new TextDecoderStream()).getReader();
+      const response = await fetch(`http://${address}/v1/watch?prefix=a/`, options);
+      assert.ok(response.body !== null);
+      const stream = response.body.pipeThrough(new TextDecoderStream()).getReader();
       assert.match((await stream.read()).value ?? "", /event: progress/);
       return stream;
     }),
@@ -118,10 +118,10 @@ test("what was there before a range delete doesn't stay in memory", async () => 
   const options = { headers: { authorization: api.bearer() } };
   const from = `prefix=a/&previous=true&revision=${deleted.json().revision}`;
   const readAll = async (): Promise<void> => {
-    const answer = await fetch(`http://${address}/v1/watch?${from}`, options);
-    assert.ok(answer.body !== null);
+    const response = await fetch(`http://${address}/v1/watch?${from}`, options);
+    assert.ok(response.body !== null);
     let event = "";
-    for await (const piece of answer.body.pipeThrough(new TextDecoderStream())) {
+    for await (const piece of response.body.pipeThrough(new TextDecoderStream())) {
       event = event.slice(-4) + piece;
       if (event.endsWith("}]}\n\n")) return;
     }
@@ -137,10 +137,10 @@ test("a node that ends tells all who watch, and doesn't wait for them", async ()
   await using api = await makeApi("--timeouts.shutdownGraceMs=60000");
   const address = await api.server.listen("127.0.0.1:0");
   const options = { headers: { authorization: api.bearer() } };
-  const answers = await Promise.all(
+  const responses = await Promise.all(
     [1, 2, 3].map(() => fetch(`http://${address}/v1/watch?prefix=`, options)),
   );
-  const texts = Promise.all(answers.map((answer) => answer.text()));
+  const texts = Promise.all(responses.map((response) => response.text()));
   const begunMs = performance.now();
   await api.server.close();
   assert.ok(performance.now() - begunMs < 30_000, "closed within the grace period");
@@ -149,7 +149,7 @@ test("a node that ends tells all who watch, and doesn't wait for them", async ()
 
 test("large changes that clients don't take stay within their room", async () => {
   const bytesMax = 4 * 2 ** 20;
-  await using api = await makeApi(`--limits.answerBytesMax=${bytesMax}`);
+  await using api = await makeApi(`--limits.responseBytesMax=${bytesMax}`);
   const address = await api.server.listen("127.0.0.1:0");
   const { hostname, port } = new URL(`http://${address}`);
   const head = `GET /v1/watch?prefix= HTTP/1.1\r\nHost: x\r\nAuthorization: ${api.bearer()}`;

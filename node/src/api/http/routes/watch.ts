@@ -20,9 +20,9 @@ import {
 import { rangeParameters } from "../parameter-docs.ts";
 import { readRevision } from "../request/consistency.ts";
 import type { Query } from "../request/query.ts";
-import { errorOf, problemAnswer } from "../response/problem.ts";
+import { errorOf, problemResponse } from "../response/problem.ts";
 import { writePiece } from "../response/write-piece.ts";
-import type { Answer, Call, Route } from "../route.ts";
+import type { Response, Call, Route } from "../route.ts";
 import { readRange, toItem } from "./ranges.ts";
 
 /**
@@ -225,7 +225,7 @@ async function send(
   }
 }
 
-async function answerWatch(call: Call): Promise<Answer> {
+async function respondToWatch(call: Call): Promise<Response> {
   const { caller, service, query } = call;
   const request = {
     range: readWatched(query),
@@ -253,7 +253,7 @@ async function answerWatch(call: Call): Promise<Answer> {
       } catch (error) {
         if (response.destroyed) return;
         // The status is sent already, so the reason comes as an event.
-        const { body } = problemAnswer(errorOf(error, null), "", service.facts.clusterId());
+        const { body } = problemResponse(errorOf(error, null), "", service.facts.clusterId());
         response.end(`event: error\ndata: ${body}\n\n`);
       } finally {
         service.watchRoom.leave(response);
@@ -291,8 +291,8 @@ export const watchRoutes: readonly Route[] = [
           type: "boolean",
         },
       ],
-      answers: { 200: watchedRevisionSchema },
+      responses: { 200: watchedRevisionSchema },
     },
-    answer: answerWatch,
+    response: respondToWatch,
   },
 ];

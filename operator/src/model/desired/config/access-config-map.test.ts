@@ -15,7 +15,7 @@ const issuer: IssuerView = {
   issuers: ["https://api.example"],
   jwks: '{"keys":[7]}',
 };
-const silent = { type: "unknown", why: "no answer" } as const;
+const silent = { type: "unknown", why: "no response" } as const;
 
 test("nodes get the API server's keys as they are", () => {
   const map = childOf(inputsWith({}, { issuer }), "ConfigMap/store-access");
@@ -65,7 +65,7 @@ test("what was never known stays unknown", () => {
 test("it is told when applications cannot be let in, and only then", () => {
   const inputs = inputsWith({}, { issuer: silent });
   assert.deepEqual(issuerFaults(settled(inputs)), [
-    "service-account tokens are refused, for the API server's keys are unknown: no answer",
+    "service-account tokens are refused, for the API server's keys are unknown: no response",
   ]);
   assert.deepEqual(issuerFaults(settled(inputsWith({}, { issuer }), { issuer: silent })), []);
   const off = inputsWith({ auth: { serviceAccountTokens: false } }, { issuer: silent });

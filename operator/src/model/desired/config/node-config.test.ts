@@ -80,7 +80,7 @@ test("the audience is the spec's when it names one", () => {
 
 test("without service-account tokens, or with their issuer unknown, administrators remain", () => {
   const off = load({ auth: { serviceAccountTokens: false } });
-  const unknown = load({}, { issuer: { type: "unknown", why: "no answer" } });
+  const unknown = load({}, { issuer: { type: "unknown", why: "no response" } });
   for (const { auth } of [off, unknown])
     assert.deepEqual(
       auth.keys.map(({ name }) => name),

@@ -84,7 +84,7 @@ test("another issuer's token with the same names is granted nothing", () => {
 
 test("while the API server's issuer is unknown, policies for service accounts wait", () => {
   const auth = policy({ serviceAccounts: [{ name: "web" }], namespaces: ["shop"] });
-  const unknown = { type: "unknown", why: "no answer" } as const;
+  const unknown = { type: "unknown", why: "no response" } as const;
   assert.deepEqual(granted(auth, accountOf("shop", "web"), unknown), []);
 });
 

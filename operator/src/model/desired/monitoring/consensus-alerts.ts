@@ -64,7 +64,7 @@ function quorumAlert(cluster: KVCluster): Alert {
   };
 }
 
-/** The leader's view; the lag of a member that does not answer at all says nothing new. */
+/** The leader's view; the lag of a member that does not respond at all says nothing new. */
 function memberAlerts(cluster: KVCluster): Alert[] {
   const of = seriesOf(cluster);
   const title = titleOf(cluster);

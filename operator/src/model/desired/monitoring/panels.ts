@@ -66,7 +66,7 @@ const health = (of: Series): Row => ({
 const requests = (of: Series): Row => ({
   title: "Requests",
   panels: [
-    perSecond("Requests by result", "Finished HTTP requests by the code of their answer.", [
+    perSecond("Requests by result", "Finished HTTP requests by the code of their response.", [
       {
         expression: `sum by (code) (${rate(of("kvcluster_http_requests_total"))})`,
         legend: "{{code}}",
@@ -111,7 +111,7 @@ const leases = (of: Series): Row => ({
         legend: "{{reason}}",
       },
     ]),
-    count("Renewals", "Renewals of leases that the leader answers, a second.", [
+    count("Renewals", "Renewals of leases that the leader responds, a second.", [
       { expression: `sum(${rate(of("kvcluster_lease_renewals_total"))})`, legend: "renewals" },
     ]),
   ],

@@ -60,14 +60,14 @@ function latencyAlerts(cluster: KVCluster): Alert[] {
       summary: `Writes through {{ $labels.pod }} of ${title} take long.`,
       description:
         "One in a hundred takes {{ $value | humanizeDuration }} or longer from the request to " +
-        "its answer, which comes after the commit.",
+        "its response, which comes after the commit.",
     },
     {
       name: "KVClusterWritesFailing",
       severity: "warning",
       expression: `${failed} / (${failed} + ${accepted}) > 0.05`,
       after: "10m",
-      summary: `${title} refuses writes or does not answer them in time.`,
+      summary: `${title} refuses writes or does not respond to them in time.`,
       description: "{{ $value | humanizePercentage }} of the proposals of clients failed.",
     },
   ];

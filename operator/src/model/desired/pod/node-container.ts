@@ -56,13 +56,13 @@ const get = (path: string): JsonObject => ({
 });
 
 /**
- * On the metrics port, which answers while the client port is full or drains. Liveness never
+ * On the metrics port, which responds while the client port is full or drains. Liveness never
  * depends on the other nodes; readiness follows within seconds, because the Service balances by it.
  */
 const probes: JsonObject = {
   // Recovery opens the log and the store; ten minutes are for a volume that is very slow.
   startupProbe: { ...get("/startupz"), periodSeconds: 2, timeoutSeconds: 2, failureThreshold: 300 },
-  // A node that is busy is not killed for it: one minute without an answer.
+  // A node that is busy is not killed for it: one minute without a response.
   livenessProbe: { ...get("/livez"), periodSeconds: 10, timeoutSeconds: 5, failureThreshold: 6 },
   readinessProbe: { ...get("/readyz"), periodSeconds: 2, timeoutSeconds: 2, failureThreshold: 2 },
 };

@@ -16,9 +16,9 @@ export interface Mutation {
 const hashOf = ({ metadata }: KubeObject): string | undefined =>
   metadata.annotations?.[intentAnnotation];
 
-/** @param answer the API server's, to an apply of `object`. Null: it changed nothing. */
-export function mutationOf(object: KubeObject, answer: KubeObject): Mutation | null {
-  const differences = differencesFrom(object, answer);
+/** @param response the API server's, to an apply of `object`. Null: it changed nothing. */
+export function mutationOf(object: KubeObject, response: KubeObject): Mutation | null {
+  const differences = differencesFrom(object, response);
   return differences.length === 0 ? null : { intent: hashOf(object), differences };
 }
 
@@ -29,7 +29,7 @@ export const isAccepted = (
   found: readonly Difference[],
 ): boolean => mutation?.intent === hashOf(object) && explains(mutation, found);
 
-/** Whether the API server has answered an apply or a patch with all of these differences. */
+/** Whether the API server has responded to an apply or a patch with all of these differences. */
 export function explains(mutation: Mutation | undefined, found: readonly Difference[]): boolean {
   if (mutation === undefined) return false;
   const accepted = new Set(mutation.differences.map(canonicalJson));

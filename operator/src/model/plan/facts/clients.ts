@@ -14,10 +14,10 @@ export const isEndpoint = (place: Place | null): boolean =>
 
 /** Whether the node itself serves, whatever the other containers of its pod do. */
 export const isNodeReady = (place: Place | null): boolean =>
-  place?.node?.type === "answered" && place.node.isReady;
+  place?.node?.type === "responded" && place.node.isReady;
 
 const alarmsOf = (place: Place | null): readonly Alarm[] =>
-  place?.node?.type === "answered" ? (place.node.alarms ?? []) : [];
+  place?.node?.type === "responded" ? (place.node.alarms ?? []) : [];
 
 export const isAuditBlocked = (place: Place | null): boolean =>
   alarmsOf(place).some(({ code }) => code === "AUDIT_LOG_BLOCKED");

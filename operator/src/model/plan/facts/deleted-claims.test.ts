@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { begin, condition, type Life, run, told } from "../../../../testing/model/plan/life.ts";
 import { makeSpec } from "../../../../testing/model/plan/plan.ts";
-import { answer } from "../../../../testing/model/plan/steps.ts";
+import { respond } from "../../../../testing/model/plan/steps.ts";
 import { replaceMember } from "../steps/replace-member.ts";
 import { stuckPods } from "../steps/stuck-pods.ts";
 
@@ -105,18 +105,18 @@ test("a pod that crashes stays while it is all that keeps the data of a member",
     claimChanges: { 0: doomed, 1: doomed, 2: doomed },
   };
   assert.match(
-    String(answer(stuckPods, scene)),
+    String(respond(stuckPods, scene)),
     /^blocked RollFailing: .* and stay: .*data-demo-2/,
   );
-  assert.deepEqual(answer(stuckPods, { ...scene, claimChanges: { 0: doomed, 1: doomed } }), [
+  assert.deepEqual(respond(stuckPods, { ...scene, claimChanges: { 0: doomed, 1: doomed } }), [
     "deletePod demo-2",
   ]);
 });
 
 test("clients notice nothing: a leader hands over, and a node leaves the Service first", () => {
   const claimChanges = { 2: { isDeleting: true } };
-  assert.deepEqual(answer(replaceMember, { claimChanges }), ["drainNode demo-2"]);
-  assert.deepEqual(answer(replaceMember, { claimChanges, leader: 2 }), [
+  assert.deepEqual(respond(replaceMember, { claimChanges }), ["drainNode demo-2"]);
+  assert.deepEqual(respond(replaceMember, { claimChanges, leader: 2 }), [
     "transferLeadership demo-0",
   ]);
 });

@@ -56,9 +56,9 @@ export interface Facts {
   readonly inheritedId: string | null;
   /** Nodes tell of more than one cluster, and none is recorded. */
   readonly conflictingIds: readonly string[];
-  /** The leader's own answer; null when none is known for sure. */
+  /** The leader's own response; null when none is known for sure. */
   readonly leaderView: ClusterStatus | null;
-  /** By ordinal. The leader's answer, else what the status remembers of it. */
+  /** By ordinal. The leader's response, else what the status remembers of it. */
   readonly members: readonly MemberFact[];
   readonly quorum: Quorum;
   /** Ordinals with a pod or a claim, ascending. */

@@ -7,7 +7,7 @@ import { storeViewsOf } from "./store-views.ts";
 function described(reason: string): string {
   const seen = observe({ podChanges: { 1: { isReady: false } } });
   const nodes = seen.nodes.map((node) =>
-    node.type === "answered" && node.pod === "demo-1"
+    node.type === "responded" && node.pod === "demo-1"
       ? { ...node, isReady: false, reasons: [reason] }
       : node,
   );

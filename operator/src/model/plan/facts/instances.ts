@@ -4,8 +4,8 @@ import { STUCK_AFTER_MS, UNSCHEDULED_AFTER_MS } from "../limits.ts";
 import type { StoreViews } from "./store-views.ts";
 
 /**
- * What a node is, by its own answer and the leader's list. `removed`: its id is no member, it never
- * will be one again. `foreign`: it holds another cluster's data. `silent`: it answered, but not who
+ * What a node is, by its own response and the leader's list. `removed`: its id is no member, it never
+ * will be one again. `foreign`: it holds another cluster's data. `silent`: it responded, but not who
  * it is. `incompatible`: its program is older than its data, which is whole and must be kept.
  */
 export type Standing =
@@ -40,7 +40,7 @@ export function placesOf(observed: Observed, store: StoreViews): readonly Place[
       const pod = pods.find((one) => one.ordinal === ordinal) ?? null;
       const claim = claims.find((one) => one.ordinal === ordinal) ?? null;
       const node = pod === null ? null : (nodes.find((one) => one.pod === pod.name) ?? null);
-      const status = node?.type === "answered" ? node.status : null;
+      const status = node?.type === "responded" ? node.status : null;
       const name = `${cluster.metadata.name}-${ordinal}`;
       const standing = pod === null ? "absent" : standingOf(node, store);
       return { ordinal, name, pod, claim, node, standing, nodeId: status?.node.id ?? null };
@@ -102,14 +102,14 @@ export function describePlace({ name, pod, node, standing }: Place): string {
   if (pod === null) return `pod ${name} does not exist yet`;
   if (pod.deletingUntil !== null) {
     const isMute = standing === "unreachable";
-    return `pod ${name} is being deleted${isMute ? " and does not answer" : ""}`;
+    return `pod ${name} is being deleted${isMute ? " and does not respond" : ""}`;
   }
   if (isUnscheduled(pod)) return `pod ${name} has no node: ${pod.problem ?? "being scheduled"}`;
   if (!pod.isReady && pod.problem !== null) return `pod ${name}: ${pod.problem}`;
-  if (standing === "unreachable") return `${name} does not answer`;
+  if (standing === "unreachable") return `${name} does not respond`;
   if (standing === "incompatible") return `${name} needs a newer image: ${reasonsOf(node)}`;
   if (standing !== "joined") return `${name} is ${standing}`;
-  if (!pod.isReady && node?.type === "answered" && node.isReady) {
+  if (!pod.isReady && node?.type === "responded" && node.isReady) {
     return `pod ${name} is not ready, although its node is`;
   }
   const reasons = reasonsOf(node).replaceAll(/\b\d+\b/g, "N");
@@ -117,4 +117,4 @@ export function describePlace({ name, pod, node, standing }: Place): string {
 }
 
 const reasonsOf = (node: NodeView | null): string =>
-  node?.type === "answered" ? node.reasons.join(", ") : "";
+  node?.type === "responded" ? node.reasons.join(", ") : "";

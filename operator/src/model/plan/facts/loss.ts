@@ -74,5 +74,5 @@ export function whyUnreachable({ now }: Facts, { pod, claim, standing }: Place):
   if (claim?.phase === "Lost") return "its volume is gone";
   if (pod.isMachineSilent) return `its Kubernetes node ${pod.nodeName} doesn't report`;
   const isOverdue = pod.deletingUntil !== null && now > pod.deletingUntil;
-  return isOverdue ? "its pod hangs in Terminating: no kubelet answers" : null;
+  return isOverdue ? "its pod hangs in Terminating: no kubelet responds" : null;
 }

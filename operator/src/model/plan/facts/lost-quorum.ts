@@ -40,7 +40,7 @@ const mayFormQuorum = (facts: Facts, voters: readonly Member[]): boolean =>
  */
 function otherVoterSets(facts: Facts): readonly (readonly Member[])[] {
   const reported = facts.places.flatMap(({ standing, node }) => {
-    if (standing !== "joined" || node?.type !== "answered" || node.status === null) return [];
+    if (standing !== "joined" || node?.type !== "responded" || node.status === null) return [];
     const voters = node.status.members.filter(({ role }) => role === "voter");
     return [voters.map(({ name, id }) => ({ name, nodeId: id }))];
   });

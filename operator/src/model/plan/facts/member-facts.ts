@@ -22,7 +22,7 @@ export interface MemberFact {
   readonly isGhost: boolean;
   /** The leader has heard from it within the last election timeout. */
   readonly isHeard: boolean;
-  /** It answers as this member and takes part in votes, whether or not it is ready. */
+  /** It responds as this member and takes part in votes, whether or not it is ready. */
   readonly takesPart: boolean;
   /**
    * It takes part, the leader hears it, its pod isn't being deleted, and it is ready. A node that
@@ -70,7 +70,7 @@ function factOf(member: Member, { cluster, store, places }: Surroundings): Membe
   const { name, id: nodeId, peerAddress, clientAddress } = member;
   const { leaderView } = store;
   const place = places.find((one) => one.name === name) ?? null;
-  const node = place?.node?.type === "answered" ? place.node : null;
+  const node = place?.node?.type === "responded" ? place.node : null;
   const takesPart = place?.standing === "joined" && place.nodeId === nodeId;
   const isLeader = leaderView?.node.id === nodeId;
   const isHeard = isLeader || (leaderView !== null && member.healthy === true);

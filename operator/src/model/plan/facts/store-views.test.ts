@@ -10,14 +10,14 @@ function believing(
   { pod, term, isLeader }: { pod: string; term: number; isLeader: boolean },
 ): Observed {
   const nodes = observed.nodes.map((node) => {
-    if (node.type !== "answered" || node.status === null || node.pod !== pod) return node;
+    if (node.type !== "responded" || node.status === null || node.pod !== pod) return node;
     const role: "leader" | "follower" = isLeader ? "leader" : "follower";
     return { ...node, status: { ...node.status, node: { ...node.status.node, term, role } } };
   });
   return { ...observed, nodes };
 }
 
-test("the leader's own answer counts", () => {
+test("the leader's own response counts", () => {
   assert.equal(storeViewsOf(observe({ leader: 1 })).leaderView?.node.name, "demo-1");
   assert.equal(storeViewsOf(observe({ leader: null })).leaderView, null);
 });

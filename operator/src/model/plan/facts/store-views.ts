@@ -1,11 +1,11 @@
-/** Which of the nodes' answers to believe: about the cluster's id, its leader, its members. */
+/** Which of the nodes' responses to believe: about the cluster's id, its leader, its members. */
 import type { ClusterStatus } from "@kvcluster/protocol";
 import type { NodeView, Observed, ObservedClaim } from "../../observed.ts";
 
 /** What nodes that take part told of the store. */
 function statusesOf(nodes: readonly NodeView[]): readonly ClusterStatus[] {
   return nodes.flatMap((node) => {
-    if (node.type !== "answered" || node.status === null || node.phase === "removed") return [];
+    if (node.type !== "responded" || node.status === null || node.phase === "removed") return [];
     return [node.status];
   });
 }
@@ -17,9 +17,9 @@ export interface StoreViews {
   readonly conflict: readonly string[];
   /** What nodes of this cluster told. */
   readonly views: readonly ClusterStatus[];
-  /** The leader's own answer; null when none is known for sure. */
+  /** The leader's own response; null when none is known for sure. */
   readonly leaderView: ClusterStatus | null;
-  /** The answer that knows most. */
+  /** The response that knows most. */
   readonly newestView: ClusterStatus | null;
 }
 

@@ -40,7 +40,7 @@ function observedWith({ spec = encryption, ring = {}, told, status, hours = 0 }:
     secretChanges: { "demo-keyring": { keyRing } },
   });
   const [leader, ...others] = observed.nodes;
-  assert.ok(leader?.type === "answered");
+  assert.ok(leader?.type === "responded");
   const keys = told === undefined ? settled : told;
   const leading = keys === null ? leader : { ...leader, keys };
   return { ...observed, now: NOW + hours * HOUR, nodes: [leading, ...others] };

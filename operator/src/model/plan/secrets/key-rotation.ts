@@ -23,9 +23,9 @@ function toldKeysOf(observed: Observed): ToldKeys | null {
   const { leaderView } = storeViewsOf(observed);
   if (leaderView === null) return null;
   const leader = observed.nodes.find(
-    (node) => node.type === "answered" && node.status === leaderView,
+    (node) => node.type === "responded" && node.status === leaderView,
   );
-  return leader?.type === "answered" ? (leader.keys ?? null) : null;
+  return leader?.type === "responded" ? (leader.keys ?? null) : null;
 }
 
 /** Whether all nodes have said that they don't need a key. */
@@ -123,7 +123,7 @@ export function keyRingFaults(observed: Observed): readonly string[] {
     return [`${secret} has keys of a key service: set spec.encryption.keyServiceSocket`];
   }
   const leader = storeViewsOf(observed).leaderView?.node.name ?? "";
-  // The leader answers for itself. Of others, it may just not know yet that they need no key.
+  // The leader responds for itself. Of others, it may just not know yet that they need no key.
   const lost = (toldKeysOf(observed)?.needs ?? [])
     .filter(({ id, neededBy }) => neededBy.includes(leader) && !ring.keys.includes(id))
     .map(({ id }) => id);

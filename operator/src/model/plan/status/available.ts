@@ -28,7 +28,7 @@ export function findAvailable(facts: Facts, children: ChildrenPlan): Availabilit
     return unavailable("ForeignData", `nodes belong to clusters ${conflictingIds.join(" and ")}`);
   }
   if (clusterId === null) {
-    const message = restore?.why ?? "the store is made once every node answers";
+    const message = restore?.why ?? "the store is made once every node responds";
     return unavailable("NotBootstrapped", message);
   }
   if (isDataLost(facts)) {
@@ -75,7 +75,7 @@ const RECOVERY =
   "KVCluster and its volume claims, and create it again with spec.bootstrap.restore " +
   "(docs/operations/backup.md)";
 
-/** Every wanted node answered that it has no data, although there was a store. */
+/** Every wanted node responded that it has no data, although there was a store. */
 export function isDataLost({ clusterId, places, replicas, spec }: Facts): boolean {
   if (clusterId === null || spec.replicas === 0) return false;
   const blank = places.filter(({ standing }) => standing === "blank");
@@ -99,7 +99,7 @@ function findWithoutLeader(facts: Facts): Availability {
     return { status: "Unknown", reason: "StoreUnreachable", message };
   }
   const away = voters.filter(({ takesPart }) => !takesPart).map(describeMember);
-  const message = voters.length === 0 ? "no node has answered yet" : `${count}; ${away.join("; ")}`;
+  const message = voters.length === 0 ? "no node has responded yet" : `${count}; ${away.join("; ")}`;
   // Nodes that start for the first time, or after a hibernation, have lost nothing.
   const before = conditionOf(facts.cluster.status, "Available")?.reason;
   const isStarting = before !== undefined && STARTS.has(before);

@@ -201,8 +201,8 @@ test("Ready waits until Kubernetes has seen a changed pod template", () => {
 test("a lost quorum is told with the numbers, the members that are away, and a command", () => {
   assert.equal(
     conditionsOf(lost)[0]?.message,
-    "0 of 3 voters take part, 2 are needed; demo-0 does not answer; demo-1 does not answer; " +
-      "demo-2 does not answer. See: kubectl -n test get pods -o wide -l " +
+    "0 of 3 voters take part, 2 are needed; demo-0 does not respond; demo-1 does not respond; " +
+      "demo-2 does not respond. See: kubectl -n test get pods -o wide -l " +
       "app.kubernetes.io/name=kvcluster,app.kubernetes.io/instance=demo",
   );
 });
@@ -282,7 +282,7 @@ test("the version is told once all nodes have the same", () => {
   const observed = observe({ status });
   assert.equal(planner(observed, defaults).status.currentVersion, "1.0.0");
   const nodes = observed.nodes.map((node, i) =>
-    i === 0 && node.type === "answered" ? { ...node, version: "1.1.0" } : node,
+    i === 0 && node.type === "responded" ? { ...node, version: "1.1.0" } : node,
   );
   assert.equal(planner({ ...observed, nodes }, defaults).status.currentVersion, "0.9.0");
 });

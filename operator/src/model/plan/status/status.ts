@@ -120,7 +120,7 @@ const mutatedOf = ({ mutated }: ChildrenPlan): readonly string[] =>
 
 function toMemberStatus({ cluster }: Facts, member: MemberFact): MemberStatus {
   const { name, nodeId, isVoter, isLeader, health, place } = member;
-  const told = place?.node?.type === "answered" ? place.node.version : null;
+  const told = place?.node?.type === "responded" ? place.node.version : null;
   const before = cluster.status?.members?.find((one) => one.nodeId === nodeId)?.version;
   const version = told ?? before ?? null;
   return {
@@ -146,7 +146,7 @@ function toMissing(
 /** The version that all nodes have; in between, the one that they had before. */
 function versionOf({ cluster, places }: Facts): string | null {
   const versions = places.flatMap(({ node, pod }) =>
-    pod !== null && node?.type === "answered" && node.version !== null ? [node.version] : [],
+    pod !== null && node?.type === "responded" && node.version !== null ? [node.version] : [],
   );
   const isOne = versions.length > 0 && new Set(versions).size === 1;
   return isOne ? (versions[0] ?? null) : (cluster.status?.currentVersion ?? null);

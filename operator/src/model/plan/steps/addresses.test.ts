@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { observe } from "../../../../testing/model/plan/scene.ts";
-import { answer } from "../../../../testing/model/plan/steps.ts";
+import { respond } from "../../../../testing/model/plan/steps.ts";
 import type { NodeView, Observed } from "../../observed.ts";
 import { factsOf } from "../facts/facts.ts";
 import { addresses } from "./addresses.ts";
@@ -9,7 +9,7 @@ import { addresses } from "./addresses.ts";
 /** As after a move from another namespace: members 1 and 2 have addresses of before. */
 function moved(observed: Observed): Observed {
   const nodes = observed.nodes.map((node): NodeView => {
-    if (node.type !== "answered" || node.status === null) return node;
+    if (node.type !== "responded" || node.status === null) return node;
     const members = node.status.members.map((member) =>
       member.name === "demo-0"
         ? member
@@ -33,5 +33,5 @@ test("members at other addresses are moved, one a pass", () => {
 
 test("nothing is moved without a leader, or where everything is right", () => {
   assert.equal(addresses(factsOf(moved(observe({ leader: null })))), null);
-  assert.equal(answer(addresses, {}), null);
+  assert.equal(respond(addresses, {}), null);
 });

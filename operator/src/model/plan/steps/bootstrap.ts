@@ -1,6 +1,6 @@
 /**
  * Makes the store, once: at ordinal 0, when nothing says that there ever was one and every node has
- * answered that it is blank. One node with an identity, or one that does not answer, forbids it.
+ * responded that it is blank. One node with an identity, or one that does not respond, forbids it.
  */
 import { savedStatusAnnotation } from "../../names.ts";
 import type { Facts } from "../facts/facts.ts";

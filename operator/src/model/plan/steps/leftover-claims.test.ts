@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { makeSpec } from "../../../../testing/model/plan/plan.ts";
-import { answer } from "../../../../testing/model/plan/steps.ts";
+import { respond } from "../../../../testing/model/plan/steps.ts";
 import { leftoverClaims } from "./leftover-claims.ts";
 
 const shrunk = { pods: 3, claims: 5 };
 
 test("claims above the StatefulSet's replicas go when their member is gone", () => {
-  assert.deepEqual(answer(leftoverClaims, shrunk), [
+  assert.deepEqual(respond(leftoverClaims, shrunk), [
     "deleteClaim data-demo-3",
     "deleteClaim data-demo-4",
   ]);
@@ -15,22 +15,22 @@ test("claims above the StatefulSet's replicas go when their member is gone", () 
 
 test("a member's claim stays, also when it has no pod", () => {
   const scene = { ...shrunk, voters: [0, 1, 2, 4] };
-  assert.equal(answer(leftoverClaims, scene), null);
+  assert.equal(respond(leftoverClaims, scene), null);
 });
 
 test("they stay when they are to be retained, without a leader, or in hibernation", () => {
   const { storage } = makeSpec();
   const retention = { ...storage.retention, whenScaled: "Retain" } as const;
   const retained = { spec: { storage: { ...storage, retention } } };
-  assert.equal(answer(leftoverClaims, { ...shrunk, ...retained }), null);
-  assert.equal(answer(leftoverClaims, { ...shrunk, leader: null }), null);
-  assert.equal(answer(leftoverClaims, { spec: { replicas: 0 }, ...shrunk }), null);
+  assert.equal(respond(leftoverClaims, { ...shrunk, ...retained }), null);
+  assert.equal(respond(leftoverClaims, { ...shrunk, leader: null }), null);
+  assert.equal(respond(leftoverClaims, { spec: { replicas: 0 }, ...shrunk }), null);
 });
 
 test("they stay until the StatefulSet has shrunk, and are deleted once", () => {
-  assert.equal(answer(leftoverClaims, { ...shrunk, statefulSet: { replicas: 5 } }), null);
+  assert.equal(respond(leftoverClaims, { ...shrunk, statefulSet: { replicas: 5 } }), null);
   const claimChanges = { 3: { isDeleting: true } };
-  assert.deepEqual(answer(leftoverClaims, { ...shrunk, claimChanges }), [
+  assert.deepEqual(respond(leftoverClaims, { ...shrunk, claimChanges }), [
     "deleteClaim data-demo-4",
   ]);
 });
@@ -39,13 +39,13 @@ test("the scale-down is not over while a pod stops or a claim goes", () => {
   const stopping = { spec: { replicas: 3 }, pods: 4, voters: [0, 1, 2] };
   const scene = { ...stopping, statefulSet: { replicas: 3 } };
   const waitsForPod = "wait ScalingDown: waits for demo-3 to go";
-  assert.equal(answer(leftoverClaims, scene), waitsForPod);
+  assert.equal(respond(leftoverClaims, scene), waitsForPod);
   const { storage } = makeSpec();
   const retention = { ...storage.retention, whenScaled: "Retain" } as const;
   const retained = { ...scene, spec: { replicas: 3, storage: { ...storage, retention } } };
-  assert.equal(answer(leftoverClaims, retained), waitsForPod);
+  assert.equal(respond(leftoverClaims, retained), waitsForPod);
 
   const claimChanges = { 3: { isDeleting: true }, 4: { isDeleting: true } };
   const waitsForClaims = "wait ScalingDown: waits for data-demo-3, data-demo-4 to go";
-  assert.equal(answer(leftoverClaims, { ...shrunk, claimChanges }), waitsForClaims);
+  assert.equal(respond(leftoverClaims, { ...shrunk, claimChanges }), waitsForClaims);
 });

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { makeSpec } from "../../../../testing/model/plan/plan.ts";
 import { CLUSTER_ID, LONG_AGO, NOW, type Scene } from "../../../../testing/model/plan/scene.ts";
-import { answer } from "../../../../testing/model/plan/steps.ts";
+import { respond } from "../../../../testing/model/plan/steps.ts";
 import type { KVClusterStatus } from "../../api/types.ts";
 import type { ObservedPod } from "../../observed.ts";
 import { formatTime } from "../../time.ts";
@@ -30,15 +30,15 @@ test("a learner that no node is goes at once, whatever the brakes say", () => {
   const repair = { ...makeSpec().repair, enabled: false };
   const podChanges = { 2: { readySince: NOW } };
   const scene = { spec: { repair }, voters: [0, 1], learners: [2], podChanges };
-  assert.deepEqual(answer(ghostLearners, { ...scene, nodes: { 2: "blank" } }), [
+  assert.deepEqual(respond(ghostLearners, { ...scene, nodes: { 2: "blank" } }), [
     "removeMember demo-2 12",
   ]);
-  assert.deepEqual(answer(ghostLearners, { ...scene, ids: { 2: 7 } }), ["removeMember demo-2 12"]);
-  assert.equal(answer(ghostLearners, scene), null);
+  assert.deepEqual(respond(ghostLearners, { ...scene, ids: { 2: 7 } }), ["removeMember demo-2 12"]);
+  assert.equal(respond(ghostLearners, scene), null);
 });
 
 test("a voter is never taken for a learner that nobody is", () => {
-  assert.equal(answer(ghostLearners, { nodes: { 2: "blank" } }), null);
+  assert.equal(respond(ghostLearners, { nodes: { 2: "blank" } }), null);
 });
 
 test("a voter whose volume or machine is lost, corrupt or unreachable is replaced", () => {
@@ -50,7 +50,7 @@ test("a voter whose volume or machine is lost, corrupt or unreachable is replace
     { nodes: away, claimChanges: { 2: { phase: "Lost" } } },
   ];
   for (const scene of lost) {
-    assert.deepEqual(answer(replaceMember, { ...scene, status }), [
+    assert.deepEqual(respond(replaceMember, { ...scene, status }), [
       "removeMember demo-2 12 replaced",
     ]);
   }
@@ -66,36 +66,36 @@ test("a voter is not replaced for what a new volume can't fix, however long it l
   };
   for (const [what, pod] of Object.entries(pods)) {
     const scene = { status: missingFor(86_400), nodes: away, podChanges: { 2: pod } };
-    assert.equal(answer(replaceMember, scene), null, what);
-    assert.equal(answer(removedNodes, { ...scene, voters: [0, 1] }), null, what);
-    assert.equal(answer(replaceMember, { ...scene, voters: [0, 1], learners: [2] }), null, what);
+    assert.equal(respond(replaceMember, scene), null, what);
+    assert.equal(respond(removedNodes, { ...scene, voters: [0, 1] }), null, what);
+    assert.equal(respond(replaceMember, { ...scene, voters: [0, 1], learners: [2] }), null, what);
   }
 });
 
 test("a voter whose program or image fails is not replaced: its data may be whole", () => {
   for (const problem of ["CrashLoopBackOff", "ImagePullBackOff: kv:9", "CreateContainerError"]) {
     const podChanges = { 2: { problem, isReady: false } };
-    assert.equal(answer(replaceMember, { nodes: away, podChanges }), null, problem);
+    assert.equal(respond(replaceMember, { nodes: away, podChanges }), null, problem);
   }
 });
 
 test("a node whose data is too new for its program keeps its data, however long it lasts", () => {
   for (const ordinal of [0, 1, 2]) {
     const scene = { nodes: { [ordinal]: "incompatible" }, leader: ordinal === 0 ? 1 : 0 } as const;
-    assert.equal(answer(replaceMember, scene), null);
-    assert.equal(answer(removedNodes, scene), null);
+    assert.equal(respond(replaceMember, scene), null);
+    assert.equal(respond(removedNodes, scene), null);
     assert.equal(
-      answer(removedNodes, { ...scene, voters: [0, 1, 2].filter((i) => i !== ordinal) }),
+      respond(removedNodes, { ...scene, voters: [0, 1, 2].filter((i) => i !== ordinal) }),
       null,
     );
-    assert.equal(answer(ghostLearners, scene), null);
+    assert.equal(respond(ghostLearners, scene), null);
   }
 });
 
-test("a node that answers, or that its kubelet calls ready, is not replaced", () => {
-  assert.equal(answer(replaceMember, { leader: 0 }), null);
-  assert.equal(answer(replaceMember, { nodes: away, podChanges: { 2: { isReady: true } } }), null);
-  assert.equal(answer(replaceMember, { nodes: { 2: "starting" } }), null);
+test("a node that responds, or that its kubelet calls ready, is not replaced", () => {
+  assert.equal(respond(replaceMember, { leader: 0 }), null);
+  assert.equal(respond(replaceMember, { nodes: away, podChanges: { 2: { isReady: true } } }), null);
+  assert.equal(respond(replaceMember, { nodes: { 2: "starting" } }), null);
 });
 
 test("it waits until the operator has seen it missing for long enough, and says until when", () => {
@@ -103,29 +103,29 @@ test("it waits until the operator has seen it missing for long enough, and says 
   const until = (ms: number): string =>
     "wait Replacing: demo-2 (node 12): its volume was lost; it is replaced if that lasts until " +
     formatTime(ms);
-  assert.equal(answer(replaceMember, scene), until(NOW + 60_000), "seen for the first time");
-  assert.equal(answer(replaceMember, { ...scene, status: missingFor(59) }), until(NOW + 1000));
-  assert.equal(answer(replaceMember, { ...scene, status: missingFor(59, NOW - 1000) })?.length, 1);
+  assert.equal(respond(replaceMember, scene), until(NOW + 60_000), "seen for the first time");
+  assert.equal(respond(replaceMember, { ...scene, status: missingFor(59) }), until(NOW + 1000));
+  assert.equal(respond(replaceMember, { ...scene, status: missingFor(59, NOW - 1000) })?.length, 1);
 });
 
 test("neither a clock that jumps nor an operator that was away makes an absence longer", () => {
   const repair = { ...makeSpec().repair, replaceAfterSeconds: 600 };
   const scene = { spec: { repair }, nodes: { 2: "blank" } } as const;
   for (const seenAt of [NOW - 3_600_000, NOW + 3_600_000]) {
-    const said = answer(replaceMember, { ...scene, status: missingFor(500, seenAt) });
+    const said = respond(replaceMember, { ...scene, status: missingFor(500, seenAt) });
     assert.match(String(said), /^wait Replacing: /);
   }
 });
 
 test("it waits for a healthy majority of the others, with the numbers", () => {
-  const said = answer(replaceMember, { status, nodes: { 1: "starting", 2: "blank" } });
+  const said = respond(replaceMember, { status, nodes: { 1: "starting", 2: "blank" } });
   assert.match(String(said), /^blocked .*without it 1 of 2 voters are healthy, 2 are needed/);
 });
 
 test("the last voter is never removed", () => {
   const scene = { spec: { replicas: 2 }, status, voters: [0, 1], leader: 0 } as const;
-  assert.match(String(answer(replaceMember, { ...scene, nodes: { 1: "blank" } })), /removeMember/);
-  assert.equal(answer(replaceMember, { spec: { replicas: 1 }, nodes: { 0: "blank" } }), null);
+  assert.match(String(respond(replaceMember, { ...scene, nodes: { 1: "blank" } })), /removeMember/);
+  assert.equal(respond(replaceMember, { spec: { replicas: 1 }, nodes: { 0: "blank" } }), null);
 });
 
 test("one at a time: a learner that is catching up has to become a voter first", () => {
@@ -135,10 +135,10 @@ test("one at a time: a learner that is catching up has to become a voter first",
     voters: [0, 1, 2, 4],
     nodes: { 4: "blank" },
   } as const;
-  const learner = answer(replaceMember, { ...five, learners: [3] });
+  const learner = respond(replaceMember, { ...five, learners: [3] });
   assert.match(String(learner), /^wait .*first demo-3 has to become a voter/);
   const nodes = { 3: "unreachable", 4: "blank" } as const;
-  assert.match(String(answer(replaceMember, { ...five, learners: [3], nodes })), /removeMember/);
+  assert.match(String(respond(replaceMember, { ...five, learners: [3], nodes })), /removeMember/);
 });
 
 test("pods that aren't members yet don't hold up a replacement", () => {
@@ -151,7 +151,7 @@ test("pods that aren't members yet don't hold up a replacement", () => {
   } as const;
   for (const state of ["blank", "unreachable"] as const) {
     const nodes = { 2: state, 3: "unreachable", 4: "unreachable" } as const;
-    assert.match(String(answer(replaceMember, { ...scene, nodes })), /removeMember demo-2/, state);
+    assert.match(String(respond(replaceMember, { ...scene, nodes })), /removeMember demo-2/, state);
   }
 });
 
@@ -159,13 +159,13 @@ test("a copy that may still exist is given up only while the others are a majori
   const known = { ...status, replacing: ["demo-3", "demo-4"] };
   const scene = { spec: { replicas: 5 }, status: known, voters: [0, 1, 2] } as const;
   const podChanges = { 2: silent };
-  const said = answer(replaceMember, { ...scene, podChanges, nodes: { ...away, 3: "blank" } });
+  const said = respond(replaceMember, { ...scene, podChanges, nodes: { ...away, 3: "blank" } });
   assert.match(String(said), /^wait .*; first demo-3 has to become a voter again$/);
-  assert.match(String(answer(replaceMember, { ...scene, nodes: { 2: "blank" } })), /removeMember/);
+  assert.match(String(respond(replaceMember, { ...scene, nodes: { 2: "blank" } })), /removeMember/);
   const nodes = { 1: "starting", 2: "unreachable" } as const;
   const four = { spec: { replicas: 4 }, status: missingFor(60, NOW, 4), nodes, podChanges };
   assert.match(
-    String(answer(replaceMember, four)),
+    String(respond(replaceMember, four)),
     /^blocked .*its data may still exist, and 2 other voters are healthy, 3 are needed/,
   );
 });
@@ -174,11 +174,11 @@ test("so many a day and no more, and it says when it goes on", () => {
   const times = [NOW - 86_300_000, NOW - 7_200_000, NOW - 3_600_000].map(formatTime);
   const braked = { ...status, replacements: times };
   const scene = { nodes: { 2: "blank" } } as const;
-  const said = String(answer(replaceMember, { ...scene, status: braked }));
+  const said = String(respond(replaceMember, { ...scene, status: braked }));
   assert.match(said, /^blocked Replacing: .*3 were replaced within 24 h/);
   assert.ok(said.endsWith(`waits until ${formatTime(NOW + 100_000)}`), said);
   const old = { ...status, replacements: [formatTime(NOW - 86_400_000), ...times.slice(1)] };
-  assert.equal(answer(replaceMember, { ...scene, status: old })?.length, 1);
+  assert.equal(respond(replaceMember, { ...scene, status: old })?.length, 1);
 });
 
 test("a voter that the status has and the leader has not counts as replaced", () => {
@@ -186,21 +186,21 @@ test("a voter that the status has and the leader has not counts as replaced", ()
   const replacements = [NOW - 10_000, NOW - 20_000].map(formatTime);
   const members = [member, ...(status.members ?? [])];
   const scene = { nodes: { 2: "blank" }, status: { ...status, replacements, members } } as const;
-  const said = answer(replaceMember, scene);
+  const said = respond(replaceMember, scene);
   assert.match(String(said), /3 were replaced within 24 h/);
 });
 
 test("switched off, it says so and does nothing", () => {
   const repair = { ...makeSpec().repair, enabled: false };
-  const said = answer(replaceMember, { spec: { repair }, nodes: { 2: "blank" } });
+  const said = respond(replaceMember, { spec: { repair }, nodes: { 2: "blank" } });
   assert.match(String(said), /^blocked .*spec.repair.enabled is false/);
 });
 
 test("a pod that restarts is no candidate for a replacement", () => {
   const podChanges = { 2: { isReady: false, readySince: NOW - 59_000 } };
-  assert.equal(answer(replaceMember, { nodes: away, podChanges }), null);
+  assert.equal(respond(replaceMember, { nodes: away, podChanges }), null);
 });
 
 test("a member that the leader hears is not lost, whoever else cannot reach it", () => {
-  assert.equal(answer(replaceMember, { nodes: away, heard: [2], podChanges: gone }), null);
+  assert.equal(respond(replaceMember, { nodes: away, heard: [2], podChanges: gone }), null);
 });

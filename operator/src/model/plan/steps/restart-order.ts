@@ -35,11 +35,11 @@ export const isOutOfService = (facts: Facts, { place }: MemberFact): boolean =>
 
 /** By its own report, or else by its readiness probe. */
 const serves = (place: Place | null): boolean =>
-  place?.node?.type === "answered" ? isNodeReady(place) : isEndpoint(place);
+  place?.node?.type === "responded" ? isNodeReady(place) : isEndpoint(place);
 
 /** Such a member isn't part of any working quorum. */
 const knowsNoLeader = ({ place }: MemberFact): boolean =>
-  place?.node?.type === "answered" && place.node.status?.leader === null;
+  place?.node?.type === "responded" && place.node.status?.leader === null;
 
 /** The less a member contributes, the lower its rank. */
 function rankOf(facts: Facts, member: MemberFact): number {

@@ -7,7 +7,7 @@ import {
   observe,
   type Scene,
 } from "../../../../testing/model/plan/scene.ts";
-import { answer } from "../../../../testing/model/plan/steps.ts";
+import { respond } from "../../../../testing/model/plan/steps.ts";
 import type { ObservedPod } from "../../observed.ts";
 import { formatTime } from "../../time.ts";
 import { factsOf } from "../facts/facts.ts";
@@ -20,7 +20,7 @@ const allOld = { 0: old, 1: old, 2: old };
 test("followers are restarted one at a time, by falling ordinal, the leader last", () => {
   const scene = { leader: 2 };
   const roll = (podChanges: NonNullable<Scene["podChanges"]>): unknown =>
-    answer(rollingUpdate, { ...scene, podChanges });
+    respond(rollingUpdate, { ...scene, podChanges });
   assert.deepEqual(roll(allOld), ["evictPod demo-1"]);
   assert.deepEqual(roll({ 0: old, 2: old }), ["evictPod demo-0"]);
   assert.deepEqual(roll({ 2: old }), ["transferLeadership demo-0"]);
@@ -43,8 +43,8 @@ test("a node whose key was deleted is restarted, or its certificate would run ou
 
 test("leadership goes to a voter that is updated and caught up", () => {
   const podChanges = { 0: old };
-  assert.deepEqual(answer(rollingUpdate, { podChanges }), ["transferLeadership demo-1"]);
-  const said = answer(rollingUpdate, { podChanges, lag: { 1: 101 } });
+  assert.deepEqual(respond(rollingUpdate, { podChanges }), ["transferLeadership demo-1"]);
+  const said = respond(rollingUpdate, { podChanges, lag: { 1: 101 } });
   assert.match(
     String(said),
     /^wait Rolling: .*waits: demo-1 is up to 1000 entries behind the leader/,
@@ -54,10 +54,10 @@ test("leadership goes to a voter that is updated and caught up", () => {
 test("a leader that can't hand over is restarted anyway", () => {
   const podChanges = { 0: old };
   const alarms = { 0: "AUDIT_LOG_BLOCKED" } as const;
-  assert.deepEqual(answer(rollingUpdate, { podChanges, alarms }), ["evictPod demo-0"]);
+  assert.deepEqual(respond(rollingUpdate, { podChanges, alarms }), ["evictPod demo-0"]);
   const after = (ms: number): unknown => {
     const refusals = [{ action: "", code: "LEADER_UNCHANGED", since: formatTime(NOW - ms) }];
-    return answer(rollingUpdate, { podChanges, status: { clusterId: CLUSTER_ID, refusals } });
+    return respond(rollingUpdate, { podChanges, status: { clusterId: CLUSTER_ID, refusals } });
   };
   assert.deepEqual(after(300_000), ["transferLeadership demo-1"]);
   assert.deepEqual(after(301_000), ["evictPod demo-0"]);
@@ -77,20 +77,20 @@ test("a step that the leader would reject doesn't starve the roll", () => {
 
 test("a single node is restarted without a hand-over", () => {
   const scene = { spec: { replicas: 1 }, podChanges: { 0: old } };
-  assert.deepEqual(answer(rollingUpdate, scene), ["evictPod demo-0"]);
+  assert.deepEqual(respond(rollingUpdate, scene), ["evictPod demo-0"]);
 });
 
 test("what no budget can allow is deleted: it is 0, or nodes that are no members use it", () => {
   const two = { spec: { replicas: 2 }, podChanges: { 1: old } } as const;
   const { replicas } = two.spec;
-  assert.deepEqual(answer(rollingUpdate, { ...two, statefulSet: { replicas: replicas + 1 } }), [
+  assert.deepEqual(respond(rollingUpdate, { ...two, statefulSet: { replicas: replicas + 1 } }), [
     "deletePod demo-1",
   ]);
   const nodes = { 3: "blank", 4: "blank" } as const;
   const five = { spec: { replicas: 5 }, voters: [0, 1, 2], nodes, podChanges: { 1: old } } as const;
-  assert.deepEqual(answer(rollingUpdate, five), ["deletePod demo-1"]);
+  assert.deepEqual(respond(rollingUpdate, five), ["deletePod demo-1"]);
   const whole = { spec: { replicas: 5 }, podChanges: { 1: old } };
-  assert.deepEqual(answer(rollingUpdate, whole), ["evictPod demo-1"]);
+  assert.deepEqual(respond(rollingUpdate, whole), ["evictPod demo-1"]);
 });
 
 test("nothing restarts while another member is away, lags, is not ready or is going", () => {
@@ -104,7 +104,7 @@ test("nothing restarts while another member is away, lags, is not ready or is go
     { learners: [1], lag: { 1: 5000 }, podChanges: allOld },
   ] as const;
   for (const scene of others) {
-    const said = answer(rollingUpdate, scene);
+    const said = respond(rollingUpdate, scene);
     // A member that is impaired anyway comes first, and only it.
     if (Array.isArray(said)) assert.match(said.join(), /^(delete|evict)Pod demo-1$/);
     else
@@ -117,13 +117,13 @@ test("nothing restarts while another member is away, lags, is not ready or is go
 
 test("members that lag don't wait for each other, as long as a quorum is caught up", () => {
   const scene = { lag: { 1: 5_000, 2: 5_000 }, podChanges: allOld };
-  assert.deepEqual(answer(rollingUpdate, { ...scene, spec: { replicas: 5 } }), ["evictPod demo-2"]);
-  assert.match(String(answer(rollingUpdate, scene)), /waits: demo-1 is up to/);
+  assert.deepEqual(respond(rollingUpdate, { ...scene, spec: { replicas: 5 } }), ["evictPod demo-2"]);
+  assert.match(String(respond(rollingUpdate, scene)), /waits: demo-1 is up to/);
 });
 
 test("a learner that doesn't catch up holds up the roll for five minutes only", () => {
   const roll = (readySince: number): unknown =>
-    answer(rollingUpdate, {
+    respond(rollingUpdate, {
       ...{ spec: { replicas: 4 }, learners: [3], lag: { 3: 5_000 } },
       podChanges: { ...allOld, 3: { isReady: false, readySince } },
     });
@@ -133,7 +133,7 @@ test("a learner that doesn't catch up holds up the roll for five minutes only", 
 
 test("two members that are away stop the roll", () => {
   const nodes = { 1: "unreachable", 2: "unreachable" } as const;
-  assert.match(String(answer(rollingUpdate, { nodes, podChanges: allOld })), /^wait/);
+  assert.match(String(respond(rollingUpdate, { nodes, podChanges: allOld })), /^wait/);
 });
 
 test("an updated pod that does not become ready stops the roll and is named, with why", () => {
@@ -141,27 +141,27 @@ test("an updated pod that does not become ready stops the roll and is named, wit
   const broken = { isReady: false, readySince: since, problem: "CrashLoopBackOff" };
   const scene = { nodes: { 2: "unreachable" }, podChanges: { 0: old, 1: old, 2: broken } } as const;
   assert.equal(
-    answer(rollingUpdate, scene),
+    respond(rollingUpdate, scene),
     "blocked RollFailing: 2 of 3 pods have an old revision; the roll stops: demo-2 has the new " +
       `revision and is not ready since ${formatTime(since)} (pod demo-2: CrashLoopBackOff)`,
   );
   const early = { ...broken, readySince: NOW - 300_000 };
   const podChanges = { ...scene.podChanges, 2: early };
-  assert.match(String(answer(rollingUpdate, { ...scene, podChanges })), /^wait Rolling/);
+  assert.match(String(respond(rollingUpdate, { ...scene, podChanges })), /^wait Rolling/);
 });
 
 test("without a Secret that a restarted pod would need, not even the first one restarts", () => {
   for (const name of ["demo-keyring", "demo-auth", "demo-peer"]) {
     for (const change of [null, { keys: [] }, { fault: "it is too short" }]) {
       const secretChanges = { [name]: change };
-      const said = String(answer(rollingUpdate, { podChanges: allOld, secretChanges }));
+      const said = String(respond(rollingUpdate, { podChanges: allOld, secretChanges }));
       assert.match(said, /^blocked RollFailing: 3 of 3 pods have an old revision; .*would not st/);
       assert.match(said, new RegExp(`Secret ${name}`));
     }
   }
   const spec = { encryption: { secretName: "own-ring" } };
   const secretChanges = { "own-ring": null };
-  const said = String(answer(rollingUpdate, { spec, podChanges: { 0: old }, secretChanges }));
+  const said = String(respond(rollingUpdate, { spec, podChanges: { 0: old }, secretChanges }));
   assert.match(said, /^blocked .*own-ring of spec.encryption.secretName does not exist/);
 });
 
@@ -170,34 +170,34 @@ test("a scale-up that finds no room holds no roll up", () => {
   const podChanges = { ...allOld, 3: pending, 4: pending };
   const nodes = { 3: "unreachable", 4: "unreachable" } as const;
   const scene = { spec: { replicas: 5 }, voters: [0, 1, 2], nodes, podChanges };
-  assert.deepEqual(answer(rollingUpdate, scene), ["deletePod demo-2"]);
+  assert.deepEqual(respond(rollingUpdate, scene), ["deletePod demo-2"]);
 });
 
 test("no voter restarts when the others wouldn't be a majority of the store", () => {
   const two = { voters: [0, 1], podChanges: { 0: old, 1: old } } as const;
   assert.match(
-    String(answer(rollingUpdate, two)),
+    String(respond(rollingUpdate, two)),
     /^wait Rolling: .*demo-1 restarts when there are 2 other voters, and there are 1/,
   );
   const status = { clusterId: CLUSTER_ID, replacing: ["demo-3", "demo-4"] };
   const three = { spec: { replicas: 5 }, voters: [0, 1, 2], status, podChanges: { 1: old } };
-  assert.match(String(answer(rollingUpdate, three)), /when there are 3 other voters, and .* 2$/);
+  assert.match(String(respond(rollingUpdate, three)), /when there are 3 other voters, and .* 2$/);
 });
 
 test("a paused roll waits and says so", () => {
   const spec = { updatePolicy: { pause: true } };
-  const said = answer(rollingUpdate, { spec, podChanges: allOld });
+  const said = respond(rollingUpdate, { spec, podChanges: allOld });
   assert.match(String(said), /^blocked RollPaused: 3 of 3 pods .*spec.updatePolicy.pause is true/);
 });
 
 test("without a leader, or before the controller knows the revision, nothing restarts", () => {
-  assert.match(String(answer(rollingUpdate, { leader: null, podChanges: allOld })), /for a leader/);
+  assert.match(String(respond(rollingUpdate, { leader: null, podChanges: allOld })), /for a leader/);
   const statefulSet = { generation: 2, observedGeneration: 1 };
-  assert.equal(answer(rollingUpdate, { statefulSet, podChanges: allOld }), null);
+  assert.equal(respond(rollingUpdate, { statefulSet, podChanges: allOld }), null);
 });
 
 test("a pod whose claim is being deleted is not restarted: its data would go", () => {
   const claimChanges = { 1: { isDeleting: true } };
-  const said = answer(rollingUpdate, { podChanges: { 1: old }, claimChanges });
+  const said = respond(rollingUpdate, { podChanges: { 1: old }, claimChanges });
   assert.match(String(said), /^wait Rolling: .*volume claim data-demo-1 was deleted/);
 });

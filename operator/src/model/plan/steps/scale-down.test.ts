@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { LONG_AGO, NOW } from "../../../../testing/model/plan/scene.ts";
-import { answer } from "../../../../testing/model/plan/steps.ts";
+import { respond } from "../../../../testing/model/plan/steps.ts";
 import { OUT_OF_SERVICE_AFTER_MS } from "../limits.ts";
 import { scaleDown } from "./scale-down.ts";
 
@@ -11,38 +11,38 @@ const notReady = (readySince: number) => ({ isReady: false, readySince });
 
 test("the node of the highest ordinal leaves the Service first, then its member is removed", () => {
   const since = (readySince: number) =>
-    answer(scaleDown, { ...to3, podChanges: { 4: notReady(readySince) } });
-  assert.deepEqual(answer(scaleDown, to3), ["drainNode demo-4"]);
+    respond(scaleDown, { ...to3, podChanges: { 4: notReady(readySince) } });
+  assert.deepEqual(respond(scaleDown, to3), ["drainNode demo-4"]);
   assert.deepEqual(since(NOW - OUT_OF_SERVICE_AFTER_MS + 1), ["drainNode demo-4"]);
   assert.deepEqual(since(NOW - OUT_OF_SERVICE_AFTER_MS), ["removeMember demo-4 14"]);
 });
 
 test("a node that doesn't answer goes once Kubernetes has taken it out of the Service", () => {
   const scene = { ...to3, nodes: { 4: "unreachable" } } as const;
-  const said = answer(scaleDown, { ...scene, podChanges: { 4: { isReady: true } } });
+  const said = respond(scaleDown, { ...scene, podChanges: { 4: { isReady: true } } });
   assert.match(String(said), /^wait ScalingDown: .*demo-4 can't be drained/);
-  assert.deepEqual(answer(scaleDown, scene), ["removeMember demo-4 14"]);
+  assert.deepEqual(respond(scaleDown, scene), ["removeMember demo-4 14"]);
 });
 
-test("a drained node votes, so the next member can go whether or not it answers", () => {
+test("a drained node votes, so the next member can go whether or not it responds", () => {
   const nodes = { 3: "unreachable", 4: "draining" } as const;
   const scene = { ...to3, nodes, podChanges: { 4: notReady(LONG_AGO) } };
-  assert.deepEqual(answer(scaleDown, scene), ["removeMember demo-4 14"]);
+  assert.deepEqual(respond(scaleDown, scene), ["removeMember demo-4 14"]);
   const without2 = { ...scene, nodes: { ...nodes, 2: "unreachable" } } as const;
-  assert.deepEqual(answer(scaleDown, without2), ["removeMember demo-3 13"]);
+  assert.deepEqual(respond(scaleDown, without2), ["removeMember demo-3 13"]);
 });
 
 test("a leader hands over to a caught-up voter that stays before it goes", () => {
   const scene = { ...to3, leader: 4, lag: { 0: 5000, 1: 101 } };
-  assert.deepEqual(answer(scaleDown, scene), ["transferLeadership demo-2"]);
-  const said = answer(scaleDown, { ...scene, lag: { 0: 101, 1: 101, 2: 101 } });
+  assert.deepEqual(respond(scaleDown, scene), ["transferLeadership demo-2"]);
+  const said = respond(scaleDown, { ...scene, lag: { 0: 101, 1: 101, 2: 101 } });
   assert.match(String(said), /^wait ScalingDown: .*no voter that stays is caught up/);
 });
 
 test("it refuses to go below a healthy majority, with the numbers", () => {
   const nodes = { 0: "unreachable" } as const;
   assert.equal(
-    answer(scaleDown, { spec: { replicas: 2 }, pods: 3, leader: 1, nodes }),
+    respond(scaleDown, { spec: { replicas: 2 }, pods: 3, leader: 1, nodes }),
     "blocked ScaleDownBlocked: 3 members, 2 are wanted; " +
       "without demo-2 1 of 2 voters are healthy, 2 are needed",
   );
@@ -50,10 +50,10 @@ test("it refuses to go below a healthy majority, with the numbers", () => {
 
 test("a dead member goes before a healthy one when that keeps the majority", () => {
   const scene = { spec: { replicas: 1 }, pods: 3, nodes: { 1: "unreachable" } } as const;
-  assert.deepEqual(answer(scaleDown, scene), ["removeMember demo-1 11"]);
+  assert.deepEqual(respond(scaleDown, scene), ["removeMember demo-1 11"]);
 });
 
 test("nothing is removed without a leader, nor when the cluster is sent to sleep", () => {
-  assert.match(String(answer(scaleDown, { ...to3, leader: null })), /waits for a leader/);
-  assert.equal(answer(scaleDown, { spec: { replicas: 0 }, pods: 3 }), null);
+  assert.match(String(respond(scaleDown, { ...to3, leader: null })), /waits for a leader/);
+  assert.equal(respond(scaleDown, { spec: { replicas: 0 }, pods: 3 }), null);
 });

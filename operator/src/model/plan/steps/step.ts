@@ -1,4 +1,4 @@
-/** What one step of the plan may answer. */
+/** What one step of the plan may respond. */
 import type { Action, EventIntent } from "../action.ts";
 import type { Facts } from "../facts/facts.ts";
 import { type EventReason, eventReasons, type ProgressingReason } from "../status/reasons.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { NOW, type Scene } from "../../../../testing/model/plan/scene.ts";
-import { answer } from "../../../../testing/model/plan/steps.ts";
+import { respond } from "../../../../testing/model/plan/steps.ts";
 import { stuckPods } from "./stuck-pods.ts";
 
 const crashing = { revision: "old", isReady: false, problem: "CrashLoopBackOff" } as const;
@@ -9,31 +9,31 @@ const nodes = { 1: "unreachable", 2: "unreachable" } as const;
 
 test("pods that crash at an old revision are replaced together, with no quorum", () => {
   const scene = { nodes, leader: null, podChanges: { 1: crashing, 2: crashing } };
-  assert.deepEqual(answer(stuckPods, scene), ["deletePod demo-1", "deletePod demo-2"]);
+  assert.deepEqual(respond(stuckPods, scene), ["deletePod demo-1", "deletePod demo-2"]);
 });
 
 test("a pod without a node, or that never starts, is replaced; one that just starts is not", () => {
   const pending = { revision: "old", isReady: false, phase: "Pending" } as const;
   const unscheduled = { ...pending, nodeName: null, problem: "Unschedulable" };
-  assert.deepEqual(answer(stuckPods, { nodes, podChanges: { 2: unscheduled } }), [
+  assert.deepEqual(respond(stuckPods, { nodes, podChanges: { 2: unscheduled } }), [
     "deletePod demo-2",
   ]);
   const justRefused = { ...unscheduled, readySince: NOW - 10_000 };
-  assert.equal(answer(stuckPods, { nodes, podChanges: { 2: justRefused } }), null);
-  assert.deepEqual(answer(stuckPods, { nodes, podChanges: { 2: pending } }), ["deletePod demo-2"]);
+  assert.equal(respond(stuckPods, { nodes, podChanges: { 2: justRefused } }), null);
+  assert.deepEqual(respond(stuckPods, { nodes, podChanges: { 2: pending } }), ["deletePod demo-2"]);
   const young = { ...pending, readySince: NOW - 120_000 };
-  assert.equal(answer(stuckPods, { nodes, podChanges: { 2: young } }), null);
+  assert.equal(respond(stuckPods, { nodes, podChanges: { 2: young } }), null);
 });
 
 test("a node that runs keeps its vote: it is not stuck, however long it is not ready", () => {
   const running = { revision: "old", isReady: false, phase: "Running" } as const;
-  assert.equal(answer(stuckPods, { nodes, podChanges: { 2: running } }), null);
-  assert.equal(answer(stuckPods, { leader: null, podChanges: { 2: crashing } }), null);
+  assert.equal(respond(stuckPods, { nodes, podChanges: { 2: running } }), null);
+  assert.equal(respond(stuckPods, { leader: null, podChanges: { 2: crashing } }), null);
 });
 
 test("a node beside a crashing sidecar isn't stuck, even if the operator can't reach it", () => {
   const podChanges = { 2: { ...crashing, isSidecarProblem: true } };
-  assert.equal(answer(stuckPods, { nodes, podChanges }), null);
+  assert.equal(respond(stuckPods, { nodes, podChanges }), null);
 });
 
 test("a program that has never responded is stuck, though it runs", () => {
@@ -42,15 +42,15 @@ test("a program that has never responded is stuck, though it runs", () => {
     { status: {}, leader: null, nodes: { 0: "unreachable" }, podChanges: { 0: mute } },
     { spec: { replicas: 1 }, leader: null, nodes: { 0: "unreachable" }, podChanges: { 0: mute } },
   ];
-  for (const scene of scenes) assert.deepEqual(answer(stuckPods, scene), ["deletePod demo-0"]);
+  for (const scene of scenes) assert.deepEqual(respond(stuckPods, scene), ["deletePod demo-0"]);
   const young = { ...mute, readySince: NOW - 120_000 };
-  assert.equal(answer(stuckPods, { ...scenes[0], podChanges: { 0: young } }), null);
+  assert.equal(respond(stuckPods, { ...scenes[0], podChanges: { 0: young } }), null);
 });
 
 test("pods stay when a member runs no better with the new revision", () => {
   const podChanges = { 1: crashing, 2: { ...crashing, revision: "new" } };
   assert.match(
-    String(answer(stuckPods, { nodes, podChanges })),
+    String(respond(stuckPods, { nodes, podChanges })),
     /^blocked RollFailing: .*demo-1.* they stay, because the new one doesn't run either: .*demo-2/,
   );
 });
@@ -63,13 +63,13 @@ test("a pod that crashes doesn't wait for a new one that finds no room", () => {
     problem: "Unschedulable",
   } as const;
   const podChanges = { 1: crashing, 2: pending };
-  assert.deepEqual(answer(stuckPods, { nodes, podChanges }), ["deletePod demo-1"]);
+  assert.deepEqual(respond(stuckPods, { nodes, podChanges }), ["deletePod demo-1"]);
 });
 
 test("after a downgrade that went too far the newer image comes back at once", () => {
   const downgraded = { revision: "old", isReady: false, phase: "Running" } as const;
   const scene = { nodes: { 1: "incompatible", 2: "incompatible" }, leader: null } as const;
-  assert.deepEqual(answer(stuckPods, { ...scene, podChanges: { 1: downgraded, 2: downgraded } }), [
+  assert.deepEqual(respond(stuckPods, { ...scene, podChanges: { 1: downgraded, 2: downgraded } }), [
     "deletePod demo-1",
     "deletePod demo-2",
   ]);
@@ -78,15 +78,15 @@ test("after a downgrade that went too far the newer image comes back at once", (
 test("blank nodes of an old revision have nothing to lose", () => {
   const scene = { status: {}, nodes: { 0: "blank", 1: "blank", 2: "blank" } } as const;
   const podChanges = { 1: { revision: "old", isReady: false } };
-  assert.deepEqual(answer(stuckPods, { ...scene, podChanges }), ["deletePod demo-1"]);
+  assert.deepEqual(respond(stuckPods, { ...scene, podChanges }), ["deletePod demo-1"]);
 });
 
 test("a broken pod of the new revision stays: another one would break as well", () => {
   const podChanges = { 2: { ...crashing, revision: "new" } };
-  assert.equal(answer(stuckPods, { nodes, podChanges }), null);
+  assert.equal(respond(stuckPods, { nodes, podChanges }), null);
 });
 
 test("a paused roll leaves them", () => {
   const spec = { updatePolicy: { pause: true } };
-  assert.equal(answer(stuckPods, { spec, nodes, podChanges: { 2: crashing } }), null);
+  assert.equal(respond(stuckPods, { spec, nodes, podChanges: { 2: crashing } }), null);
 });

@@ -1,5 +1,5 @@
 /**
- * Turns bytes of an answer into typed documents, checked against the protocol's schemas. Fields
+ * Turns bytes of a response into typed documents, checked against the protocol's schemas. Fields
  * that a newer server adds are let through. The only place of the client that casts.
  */
 import {
@@ -11,7 +11,7 @@ import {
   readinessSchema,
 } from "@kvcluster/protocol";
 import { Compile, type Validator } from "typebox/compile";
-import type { HttpAnswer } from "./exchange.ts";
+import type { HttpResponse } from "./exchange.ts";
 
 /** Gives the document, or null when the bytes are not one of it. */
 export type Decoder<T> = (bytes: Uint8Array) => T | null;
@@ -39,18 +39,18 @@ function parseJson(bytes: Uint8Array): unknown {
 
 const decodeProblemBytes: Decoder<Problem> = decoderOf(problemSchema);
 
-/** The problem document of an error answer; null when it has none (a proxy's own page). */
-export function decodeProblem(answer: Pick<HttpAnswer, "headers" | "body">): Problem | null {
-  const mediaType = String(answer.headers["content-type"] ?? "").split(";")[0];
+/** The problem document of an error response; null when it has none (a proxy's own page). */
+export function decodeProblem(response: Pick<HttpResponse, "headers" | "body">): Problem | null {
+  const mediaType = String(response.headers["content-type"] ?? "").split(";")[0];
   return mediaType?.trim().toLowerCase() === problemMediaType
-    ? decodeProblemBytes(answer.body)
+    ? decodeProblemBytes(response.body)
     : null;
 }
 
 export const decodeReadiness: Decoder<Readiness> = decoderOf(readinessSchema);
 
 /** A header that holds a non-negative integer, or null. */
-export function decodeNumberHeader(answer: HttpAnswer, name: string): number | null {
-  const text = answer.headers[name];
+export function decodeNumberHeader(response: HttpResponse, name: string): number | null {
+  const text = response.headers[name];
   return typeof text === "string" && /^\d{1,16}$/.test(text) ? Number(text) : null;
 }

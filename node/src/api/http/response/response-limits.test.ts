@@ -3,7 +3,7 @@ import { EventEmitter } from "node:events";
 import { createServer, type ServerResponse } from "node:http";
 import { type AddressInfo, connect, type Socket } from "node:net";
 import { test } from "node:test";
-import { AnswerLimits, requestsAheadMax } from "./answer-limits.ts";
+import { ResponseLimits, requestsAheadMax } from "./response-limits.ts";
 
 const LARGE = 100_000;
 const GRACE_MS = 60_000;
@@ -11,15 +11,15 @@ const overloaded = { code: "OVERLOADED" };
 
 interface Connection {
   readonly socket: Socket;
-  readonly answers: readonly ServerResponse[];
+  readonly responses: readonly ServerResponse[];
 }
 
-/** The answers of requests sent ahead on one real connection, none of them written yet. */
+/** The responses of requests sent ahead on one real connection, none of them written yet. */
 async function connectionWith(requests: number): Promise<Connection & Disposable> {
-  const answers: ServerResponse[] = [];
+  const responses: ServerResponse[] = [];
   const server = createServer((request, response) => {
-    answers.push(response);
-    if (answers.length === requests) arrived(request.socket);
+    responses.push(response);
+    if (responses.length === requests) arrived(request.socket);
   });
   let arrived: (socket: Socket) => void = () => undefined;
   const socket = await new Promise<Socket>((resolve) => {
@@ -34,16 +34,16 @@ async function connectionWith(requests: number): Promise<Connection & Disposable
     server.close();
     server.closeAllConnections();
   };
-  return { socket, answers, [Symbol.dispose]: dispose };
+  return { socket, responses, [Symbol.dispose]: dispose };
 }
 
 const closed = (emitter: EventEmitter): Promise<unknown> => EventEmitter.once(emitter, "close");
 
-test("large answers have room until they are taken, small ones always", async () => {
+test("large responses have room until they are taken, small ones always", async () => {
   using connection = await connectionWith(2);
-  const { socket, answers } = connection;
-  const [first, second] = answers as [ServerResponse, ServerResponse];
-  const limits = new AnswerLimits(LARGE * 1.5, GRACE_MS);
+  const { socket, responses } = connection;
+  const [first, second] = responses as [ServerResponse, ServerResponse];
+  const limits = new ResponseLimits(LARGE * 1.5, GRACE_MS);
   limits.hold(socket, first, LARGE);
   assert.throws(() => limits.hold(socket, second, LARGE), overloaded);
   limits.hold(socket, second, 65_536);
@@ -53,48 +53,48 @@ test("large answers have room until they are taken, small ones always", async ()
   await taken;
   assert.equal(limits.bytes, 0);
   limits.hold(socket, second, LARGE * 10);
-  assert.equal(limits.bytes, LARGE * 10, "one answer has room, whatever its size");
+  assert.equal(limits.bytes, LARGE * 10, "one response has room, whatever its size");
 });
 
-test("who takes a large answer too slowly is cut off, whatever they send meanwhile", async () => {
+test("who takes a large response too slowly is cut off, whatever they send meanwhile", async () => {
   using connection = await connectionWith(1);
-  const { socket, answers } = connection;
-  const limits = new AnswerLimits(LARGE, 0);
+  const { socket, responses } = connection;
+  const limits = new ResponseLimits(LARGE, 0);
   const gone = closed(socket);
-  limits.hold(socket, answers[0] as ServerResponse, LARGE);
+  limits.hold(socket, responses[0] as ServerResponse, LARGE);
   await gone;
   assert.equal(limits.bytes, 0);
 });
 
 test("a connection that is gone gives all its room back, once", async () => {
   using connection = await connectionWith(3);
-  const { socket, answers } = connection;
-  const limits = new AnswerLimits(LARGE * 10, GRACE_MS);
-  for (const answer of answers) {
-    limits.admit(socket, answer);
-    limits.hold(socket, answer, LARGE);
+  const { socket, responses } = connection;
+  const limits = new ResponseLimits(LARGE * 10, GRACE_MS);
+  for (const response of responses) {
+    limits.admit(socket, response);
+    limits.hold(socket, response, LARGE);
   }
   assert.equal(limits.bytes, 3 * LARGE);
   const gone = closed(socket);
   socket.destroy();
   await gone;
   assert.equal(limits.bytes, 0);
-  for (const answer of answers) answer.emit("close");
+  for (const response of responses) response.emit("close");
   assert.equal(limits.bytes, 0);
-  const [answer] = answers;
-  assert.ok(answer !== undefined);
-  limits.hold(socket, answer, LARGE);
+  const [response] = responses;
+  assert.ok(response !== undefined);
+  limits.hold(socket, response, LARGE);
   assert.equal(limits.bytes, 0, "nobody takes it");
 });
 
 test("requests sent ahead on one connection are limited", async () => {
   using connection = await connectionWith(requestsAheadMax + 2);
-  const { socket, answers } = connection;
-  const limits = new AnswerLimits(LARGE, GRACE_MS);
-  for (const answer of answers.slice(0, -1)) limits.admit(socket, answer);
-  const last = answers.at(-1);
+  const { socket, responses } = connection;
+  const limits = new ResponseLimits(LARGE, GRACE_MS);
+  for (const response of responses.slice(0, -1)) limits.admit(socket, response);
+  const last = responses.at(-1);
   assert.ok(last !== undefined);
   assert.throws(() => limits.admit(socket, last), overloaded);
-  answers[1]?.emit("close");
+  responses[1]?.emit("close");
   limits.admit(socket, last);
 });

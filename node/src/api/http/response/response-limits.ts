@@ -1,7 +1,7 @@
 /**
- * Bounds what answers that nobody reads can hold in memory: bytes of large answers over all
+ * Bounds what answers that nobody reads can hold in memory: bytes of large responses over all
  * connections, how long these may wait, and requests that a client sends ahead on one connection.
- * Small answers to requests that wait for nobody pass by untouched: they are the hot path.
+ * Small responses to requests that wait for nobody pass by untouched: they are the hot path.
  */
 import type { ServerResponse } from "node:http";
 import type { Socket } from "node:net";
@@ -11,48 +11,48 @@ import { ApiError } from "../../../service/index.ts";
 const smallBytes = 65_536;
 /** Requests sent ahead on one connection: all of one chunk would be in memory at once. */
 export const requestsAheadMax = 16;
-/** 64 KiB a second. Else a client that sends a byte now and then could keep an answer waiting. */
+/** 64 KiB a second. Else a client that sends a byte now and then could keep a response waiting. */
 const slowestBytesPerMs = 64;
 
-/** An answer. It closes when its client's connection has taken it, or is gone. */
+/** A response. It closes when its client's connection has taken it, or is gone. */
 interface Closing {
   once(event: "close", listener: () => void): unknown;
 }
 
 /** What one connection holds. */
 interface Held {
-  /** Requests that came while an earlier one had no whole answer yet. */
+  /** Requests that came while an earlier one had no whole response yet. */
   ahead: number;
   bytes: number;
 }
 
-export class AnswerLimits {
+export class ResponseLimits {
   readonly #bytesMax: number;
   readonly #graceMs: number;
   #bytes = 0;
   readonly #held = new WeakMap<Socket, Held>();
 
   /**
-   * @param bytesMax of large answers that are not yet taken by the clients' connections
-   * @param graceMs that a client has to take such an answer, beside a second for each 64 KiB
+   * @param bytesMax of large responses that are not yet taken by the clients' connections
+   * @param graceMs that a client has to take such a response, beside a second for each 64 KiB
    */
   constructor(bytesMax: number, graceMs: number) {
     this.#bytesMax = bytesMax;
     this.#graceMs = graceMs;
   }
 
-  /** Bytes of large answers in memory. */
+  /** Bytes of large responses in memory. */
   get bytes(): number {
     return this.#bytes;
   }
 
-  /** @throws ApiError OVERLOADED for a request that was sent too far ahead of its answer */
+  /** @throws ApiError OVERLOADED for a request that was sent too far ahead of its response */
   admit(socket: Socket, response: ServerResponse): void {
-    // Else the connection is busy with the answer to an earlier request.
+    // Else the connection is busy with the response to an earlier request.
     if (response.socket !== null) return;
     const held = this.#heldBy(socket);
     if (held.ahead >= requestsAheadMax) {
-      const detail = `${requestsAheadMax} requests of this connection wait for their answers`;
+      const detail = `${requestsAheadMax} requests of this connection wait for their responses`;
       throw new ApiError("OVERLOADED", detail);
     }
     held.ahead += 1;
@@ -62,14 +62,14 @@ export class AnswerLimits {
   }
 
   /**
-   * Takes room for an answer until its client has taken it; one at least has room. A client that is
+   * Takes room for a response until its client has taken it; one at least has room. A client that is
    * too slow loses its connection.
    * @throws ApiError OVERLOADED
    */
   hold(socket: Socket, response: Closing, bytes: number): void {
     if (bytes <= smallBytes || socket.destroyed) return;
     if (this.#bytes > 0 && this.#bytes + bytes > this.#bytesMax) {
-      const detail = `${this.#bytes} bytes of answers wait to be read (limits.answerBytesMax)`;
+      const detail = `${this.#bytes} bytes of responses wait to be read (limits.responseBytesMax)`;
       throw new ApiError("OVERLOADED", detail);
     }
     const held = this.#heldBy(socket);
@@ -83,7 +83,7 @@ export class AnswerLimits {
     });
   }
 
-  /** An answer that waits behind another one is not told that the connection is gone. */
+  /** A response that waits behind another one is not told that the connection is gone. */
   #heldBy(socket: Socket): Held {
     const known = this.#held.get(socket);
     if (known !== undefined) return known;

@@ -8,8 +8,8 @@ import { problemMediaType } from "@kvcluster/protocol";
 /** @throws SyntaxError when it's no JSON */
 export const decodeJson = <T>(text: string): T => JSON.parse(text) as T;
 
-/** null when an answer has none, such as a proxy's own page. */
-export async function readProblem(answer: Response): Promise<Problem | null> {
-  const isProblem = answer.headers.get("content-type")?.startsWith(problemMediaType) === true;
-  return isProblem ? decodeJson<Problem>(await answer.text()) : null;
+/** null when a response has none, such as a proxy's own page. */
+export async function readProblem(response: Response): Promise<Problem | null> {
+  const isProblem = response.headers.get("content-type")?.startsWith(problemMediaType) === true;
+  return isProblem ? decodeJson<Problem>(await response.text()) : null;
 }
