@@ -46,7 +46,7 @@ function classifyProblem(problem: Problem, response: HttpResponse): AttemptFailu
     // INTERNAL: "A write may or may not have taken effect", whether or not it is said again.
     return { type: problem.status >= 500 && !isWithoutEffect(problem) ? "broken" : "final" };
   }
-  return { type: "refused", retryAfterMs: retryAfterMs(response) };
+  return { type: "rejected", retryAfterMs: retryAfterMs(response) };
 }
 
 /** Codes of the 5xx range, not retryable, of which the table says that nothing was written. */

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { test } from "node:test";
 import { breakOff, failure, open, putResponse } from "../testing/client.ts";
-import { type Backend, refuse, startBackend, until } from "../testing/http/backend.ts";
+import { type Backend, reject, startBackend, until } from "../testing/http/backend.ts";
 import { UnknownOutcomeError } from "./errors.ts";
 
 /** An address at which nothing listens. */
@@ -12,22 +12,22 @@ async function deadEndpoint(): Promise<string> {
   return backend.url;
 }
 
-test("a write that was refused without effect is repeated, at another node first", async () => {
+test("a write that was rejected without effect is repeated, at another node first", async () => {
   const [a, b] = [await startBackend("a"), await startBackend("b")];
-  a.behaviour = refuse("SHUTTING_DOWN");
+  a.behaviour = reject("SHUTTING_DOWN");
   b.behaviour = putResponse;
   const client = open([a, b]);
   for (let i = 0; i < 10; i += 1) await client.set("k", "v");
   assert.equal(b.received.length, 10);
-  assert.ok(a.received.length < 10, "a node that refuses is left alone for a while");
+  assert.ok(a.received.length < 10, "a node that rejects is left alone for a while");
 });
 
-test("a single node that refuses is asked again, until it serves", async () => {
+test("a single node that rejects is asked again, until it serves", async () => {
   const node = await startBackend("a");
-  let refusals = 3;
+  let rejections = 3;
   node.behaviour = (request, response, body) => {
-    refusals -= 1;
-    (refusals >= 0 ? refuse("NO_LEADER") : putResponse)(request, response, body);
+    rejections -= 1;
+    (rejections >= 0 ? reject("NO_LEADER") : putResponse)(request, response, body);
   };
   assert.equal((await open([node]).set("k", "v")).revision, 7);
   assert.equal(node.received.length, 4);
@@ -35,7 +35,7 @@ test("a single node that refuses is asked again, until it serves", async () => {
 
 test("the number of attempts is bounded, and the error says what the node said", async () => {
   const node = await startBackend("a");
-  node.behaviour = refuse("OVERLOADED");
+  node.behaviour = reject("OVERLOADED");
   const error = await failure(open([node], { limits: { attemptsMax: 3 } }).set("k", "v"));
   assert.deepEqual([error.code, error.status, error.retryable], ["OVERLOADED", 503, true]);
   assert.equal(error.endpoint, node.url);
@@ -44,7 +44,7 @@ test("the number of attempts is bounded, and the error says what the node said",
 
 test("the retry budget bounds repetition over all calls", async () => {
   const node = await startBackend("a");
-  node.behaviour = refuse("OVERLOADED");
+  node.behaviour = reject("OVERLOADED");
   const client = open([node], { limits: { retryBudgetMax: 2, retryBudgetRatio: 0 } });
   for (let i = 0; i < 5; i += 1) await failure(client.get("k"));
   assert.equal(node.received.length, 7);
@@ -72,7 +72,7 @@ test("a read is repeated after a broken connection and after any 5xx", async () 
   };
   b.behaviour = response;
   const client = open([a, b]);
-  for (const behaviour of [breakOff, refuse("INTERNAL", { status: 500, retryable: false })]) {
+  for (const behaviour of [breakOff, reject("INTERNAL", { status: 500, retryable: false })]) {
     a.behaviour = behaviour;
     for (let i = 0; i < 5; i += 1) {
       const entry = await client.get("k");
@@ -85,13 +85,13 @@ test("a read is repeated after a broken connection and after any 5xx", async () 
 test("a node that does not respond to a read is given up for another", async () => {
   const [a, b] = [await startBackend("a"), await startBackend("b")];
   a.behaviour = () => {};
-  b.behaviour = refuse("KEY_NOT_FOUND", { status: 404, retryable: false });
+  b.behaviour = reject("KEY_NOT_FOUND", { status: 404, retryable: false });
   const client = open([a, b], { limits: { readAttemptTimeoutMs: 1_000 } });
   for (let i = 0; i < 4; i += 1) assert.equal(await client.get("k"), null);
   assert.ok(a.received.length <= 1, "asked once at most, then left alone");
 });
 
-test("a refusal that is final is thrown as it is, without another attempt", async () => {
+test("a rejection that is final is thrown as it is, without another attempt", async () => {
   const node = await startBackend("a");
   const client = open([node]);
   for (const [code, status] of [
@@ -100,7 +100,7 @@ test("a refusal that is final is thrown as it is, without another attempt", asyn
     ["CONDITION_FAILED", 412],
     ["CODE_OF_THE_FUTURE", 418],
   ] as const) {
-    node.behaviour = refuse(code, { status, retryable: false });
+    node.behaviour = reject(code, { status, retryable: false });
     const before = node.received.length;
     const error = await failure(client.set("k", "v"));
     assert.deepEqual([error.code, error.status, error.retryable], [code, status, false]);
@@ -115,7 +115,7 @@ test("compareAndSet tells a conflict with the revision that is", async () => {
   node.behaviour = (request, response, body) => {
     seen = request.headers;
     const fields = { status: 412, retryable: false, revision: 9 };
-    refuse("CONDITION_FAILED", fields)(request, response, body);
+    reject("CONDITION_FAILED", fields)(request, response, body);
   };
   const client = open([node]);
   const result = await client.compareAndSet("k", 3, { value: "v" });
@@ -141,7 +141,7 @@ test("the deadline ends a call; the outcome of a write that was sent is unknown"
 
 test("the deadline between two attempts tells why the last one failed", async () => {
   const node = await startBackend("a");
-  node.behaviour = refuse("NO_LEADER");
+  node.behaviour = reject("NO_LEADER");
   const limits = { backoffBaseMs: 4_000, backoffMaxMs: 4_000 };
   const error = await failure(open([node], { limits }).set("k", "v", { timeoutMs: 1_000 }));
   assert.equal(error.code, "NO_LEADER");
@@ -165,7 +165,7 @@ test("a caller's signal ends a call; before it is sent nothing was changed", asy
   assert.ok((await write) instanceof UnknownOutcomeError);
 });
 
-test("closing ends what is under way and refuses what comes later", async () => {
+test("closing ends what is under way and rejects what comes later", async () => {
   const node = await startBackend("a");
   node.behaviour = () => {};
   const client = open([node]);
@@ -176,7 +176,7 @@ test("closing ends what is under way and refuses what comes later", async () => 
   assert.equal((await failure(client.get("k"))).code, "CLOSED");
 });
 
-test("calls beyond the limit are refused at once", async () => {
+test("calls beyond the limit are rejected at once", async () => {
   const node = await startBackend("a");
   node.behaviour = () => {};
   const client = open([node], { limits: { callsMax: 1 } });
@@ -245,7 +245,7 @@ test("writes go to the leader once it is known, and to the next one when it move
   }
 });
 
-test("endpoints and limits that are none are refused by name", () => {
+test("endpoints and limits that are none are rejected by name", () => {
   for (const endpoint of ["ftp://h:1", "http://h:1/path", "http://u:p@h:1", ""]) {
     assert.throws(() => open([endpoint]), /not an endpoint/, endpoint);
   }
@@ -265,7 +265,7 @@ test("a file without authorities doesn't mean the public ones", () => {
   assert.throws(() => open(["h:1"], { tls: { ca: "" } }), /tls\.ca\) have no certificate/);
 });
 
-test("contradictory conditions and ranges are refused before anything is sent", async () => {
+test("contradictory conditions and ranges are rejected before anything is sent", async () => {
   const client = open([await deadEndpoint()]);
   const calls = [
     client.set("k", "v", { ifRevision: 1, ifAbsent: true }),

@@ -391,7 +391,7 @@ export class KVStoreClient implements AsyncDisposable {
   }
 
   #post(path: string, body: Uint8Array, options: CallOptions): Promise<HttpResponse> {
-    // Compacting twice does no harm, and is refused with a key.
+    // Compacting twice does no harm, and is rejected with a key.
     const kind = path === "/v1/compact" ? "write" : "idempotentWrite";
     const call = { kind, method: "POST", path, headers: jsonHeaders, body } as const;
     return this.#requester.send(call, options);

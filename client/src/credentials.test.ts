@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import jwt from "jsonwebtoken";
-import { refuse, startBackend } from "../testing/http/backend.ts";
+import { reject, startBackend } from "../testing/http/backend.ts";
 import { KVStoreClient } from "./client.ts";
 import { createTokenSource, readSecret } from "./credentials.ts";
 import { KVClientError } from "./errors.ts";
@@ -31,7 +31,7 @@ test("a token file is read again when Kubernetes swaps the link behind it", asyn
   assert.equal(await source.token(), "token-2");
 });
 
-test("a call that is refused with a rotated token is sent again with the new one", async () => {
+test("a call that is rejected with a rotated token is sent again with the new one", async () => {
   const file = join(makeFolder(), "token");
   writeFileSync(file, "old");
   const backend = await startBackend("a");
@@ -40,7 +40,7 @@ test("a call that is refused with a rotated token is sent again with the new one
     seen.push(String(request.headers.authorization));
     if (request.headers.authorization === "Bearer old") {
       writeFileSync(file, "newer");
-      refuse("TOKEN_EXPIRED", { status: 401, retryable: false })(request, response, body);
+      reject("TOKEN_EXPIRED", { status: 401, retryable: false })(request, response, body);
     } else {
       response.end('{"revision":1,"created":true}');
     }
@@ -51,20 +51,20 @@ test("a call that is refused with a rotated token is sent again with the new one
   assert.deepEqual(seen, ["Bearer old", "Bearer newer"]);
 });
 
-test("a token that stays refused is told after one more try", async () => {
+test("a token that stays rejected is told after one more try", async () => {
   const file = join(makeFolder(), "token");
   writeFileSync(file, "bad");
   const backend = await startBackend("a");
-  backend.behaviour = refuse("TOKEN_INVALID", { status: 401, retryable: false });
+  backend.behaviour = reject("TOKEN_INVALID", { status: 401, retryable: false });
   const client = new KVStoreClient({ endpoints: backend.url, auth: { tokenFile: file } });
   after(() => client.close());
   await assert.rejects(client.set("k", "v"), { code: "TOKEN_INVALID", status: 401 });
   assert.equal(backend.received.length, 2);
 });
 
-test("a given token that is refused is not tried again", async () => {
+test("a given token that is rejected is not tried again", async () => {
   const backend = await startBackend("a");
-  backend.behaviour = refuse("TOKEN_INVALID", { status: 401, retryable: false });
+  backend.behaviour = reject("TOKEN_INVALID", { status: 401, retryable: false });
   const client = new KVStoreClient({ endpoints: backend.url, auth: { token: "t" } });
   after(() => client.close());
   await assert.rejects(client.set("k", "v"), { code: "TOKEN_INVALID" });

@@ -30,7 +30,7 @@ export type Auth =
 export interface TokenSource {
   /** null: send no token. @throws KVClientError CREDENTIALS */
   token(): Promise<string | null>;
-  /** The token was refused: drop what is kept. False when another try gives the same token. */
+  /** The token was rejected: drop what is kept. False when another try gives the same token. */
   renew(): boolean;
 }
 
@@ -39,7 +39,7 @@ const FILE_CHECK_INTERVAL_MS = 1_000;
 const MINTED_TOKEN_TTL_SECONDS = 600;
 /** A minted token is replaced when so much of its life is left, well beyond any clock skew. */
 const MINTED_TOKEN_RENEW_MS = 120_000;
-/** A token that is refused so soon wasn't good before, and there is no other yet. */
+/** A token that is rejected so soon wasn't good before, and there is no other yet. */
 const NEW_TOKEN_MS = 60_000;
 const SECRET_BYTES_MIN = 32;
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { test } from "node:test";
-import { type Backend, type Behaviour, refuse, startBackend } from "../testing/http/backend.ts";
+import { type Backend, type Behaviour, reject, startBackend } from "../testing/http/backend.ts";
 import { KVStoreClient } from "./client.ts";
 import type { Lease } from "./lease.ts";
 
@@ -60,7 +60,7 @@ test("a lease is renewed after a quarter of its time", async () => {
 
 test("the owner learns at once that the lease has ended", async () => {
   const { node, client, lease } = await open();
-  node.behaviour = refuse("LEASE_NOT_FOUND", { status: 404, retryable: false });
+  node.behaviour = reject("LEASE_NOT_FOUND", { status: 404, retryable: false });
   assert.match(await lost(lease), /LEASE_NOT_FOUND/);
   await client.close();
 });

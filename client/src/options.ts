@@ -23,7 +23,7 @@ export interface ClientLimits {
   readonly retryAfterMaxMs: number;
   readonly retryBudgetMax: number;
   readonly retryBudgetRatio: number;
-  /** Calls under way at once; further ones are refused with OVERLOADED. */
+  /** Calls under way at once; further ones are rejected with OVERLOADED. */
   readonly callsMax: number;
   readonly connectionsPerEndpointMax: number;
   readonly connectTimeoutMs: number;

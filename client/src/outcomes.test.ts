@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { breakOff, failure, open } from "../testing/client.ts";
-import { type Behaviour, refuse, startBackend } from "../testing/http/backend.ts";
+import { type Behaviour, reject, startBackend } from "../testing/http/backend.ts";
 import type { KVStoreClient } from "./client.ts";
 import { type KVClientError, UnknownOutcomeError } from "./errors.ts";
 
@@ -77,16 +77,16 @@ test("only what the store holds settles a write that may have taken effect", asy
     };
     return await failure(client.set("k", "v"));
   };
-  const held = refuse("CONDITION_FAILED", { status: 412, retryable: false });
+  const held = reject("CONDITION_FAILED", { status: 412, retryable: false });
   assert.equal((await after(held)).code, "CONDITION_FAILED");
-  for (const refusal of [
-    refuse("NO_LEADER"),
-    refuse("FORBIDDEN", { status: 403, retryable: false }),
-    refuse("REVISION_COMPACTED", { status: 410, retryable: false }),
+  for (const rejection of [
+    reject("NO_LEADER"),
+    reject("FORBIDDEN", { status: 403, retryable: false }),
+    reject("REVISION_COMPACTED", { status: 410, retryable: false }),
     // Nobody else has the key: a proxy has changed one of the copies.
-    refuse("IDEMPOTENCY_KEY_REUSED", { status: 422, retryable: false }),
+    reject("IDEMPOTENCY_KEY_REUSED", { status: 422, retryable: false }),
   ]) {
-    assert.ok((await after(refusal)) instanceof UnknownOutcomeError);
+    assert.ok((await after(rejection)) instanceof UnknownOutcomeError);
   }
 });
 
@@ -102,7 +102,7 @@ test("a token that is gone after a write was sent doesn't settle it", async (t) 
     // The first response has the client make a new token.
     const isFirst = node.received.length === 1;
     if (isFirst) breakOff(request);
-    else refuse("TOKEN_EXPIRED", { status: 401, retryable: false })(request, response, body);
+    else reject("TOKEN_EXPIRED", { status: 401, retryable: false })(request, response, body);
   };
   assert.ok((await failure(client.set("k", "v"))) instanceof UnknownOutcomeError);
   assert.equal(node.received.length, 2);
@@ -130,9 +130,9 @@ test("answers that leave the outcome of a write open are UnknownOutcomeError too
     response.end("<h1>a proxy's page</h1>");
   };
   for (const behaviour of [
-    refuse("OUTCOME_UNKNOWN", { status: 504, retryable: false, outcome: "unknown" }),
-    refuse("INTERNAL", { status: 500, retryable: false }),
-    refuse("NO_LEADER", { outcome: "unknown" }),
+    reject("OUTCOME_UNKNOWN", { status: 504, retryable: false, outcome: "unknown" }),
+    reject("INTERNAL", { status: 500, retryable: false }),
+    reject("NO_LEADER", { outcome: "unknown" }),
     html(500),
     html(502),
     html(503),

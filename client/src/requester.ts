@@ -256,10 +256,10 @@ export class Requester {
     };
   }
 
-  /** A token that was refused once may have been replaced in its file: 401 changed nothing. */
+  /** A token that was rejected once may have been replaced in its file: 401 changed nothing. */
   #mayRenewToken(state: CallState, view: AttemptView): boolean {
-    const isRefused = view.outcome.type === "response" && view.outcome.response.status === 401;
-    if (!isRefused || state.hasRenewedToken || !this.#parts.tokens.renew()) return false;
+    const isRejected = view.outcome.type === "response" && view.outcome.response.status === 401;
+    if (!isRejected || state.hasRenewedToken || !this.#parts.tokens.renew()) return false;
     state.hasRenewedToken = true;
     state.tried.clear();
     return true;
@@ -304,7 +304,7 @@ const copyCodes: ReadonlySet<string> = new Set<ErrorCode>([
 ]);
 
 /**
- * Whether a refusal is what the write came to, whichever attempt the cluster saw first: those for
+ * Whether a rejection is what the write came to, whichever attempt the cluster saw first: those for
  * reasons in the data are remembered with the key.
  */
 const isSettled = ({ outcome }: AttemptView): boolean => {

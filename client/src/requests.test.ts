@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
-import { refuse, startBackend } from "../testing/http/backend.ts";
+import { reject, startBackend } from "../testing/http/backend.ts";
 import { KVStoreClient } from "./client.ts";
 import { textOf } from "./encoding.ts";
 import { batchBody, conditionHeaders, deletePath, keyPath, listPath } from "./requests.ts";
@@ -35,7 +35,7 @@ test("a revision is only valid in the cluster from which the client has it", asy
       response.setHeader("etag", etag);
       const conflict = { status: 412, retryable: false, revision: 3 };
       if (condition === etag) response.end('{"revision":4,"created":false}');
-      else refuse("CONDITION_FAILED", conflict)(request, response, body);
+      else reject("CONDITION_FAILED", conflict)(request, response, body);
     };
   };
   const replace = () => client.compareAndSet("k", 3, { value: "v" });

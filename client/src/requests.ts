@@ -26,7 +26,7 @@ import type { CallOptions } from "./options.ts";
 export interface ReadOptions extends CallOptions {
   /** `stale`: what the responding node has, without asking the leader. */
   readonly consistency?: "linearizable" | "stale";
-  /** With `stale`: refuse data that may be older than this. */
+  /** With `stale`: reject data that may be older than this. */
   readonly maxStalenessMs?: number;
   /** Read as of this revision. */
   readonly revision?: number;

@@ -11,7 +11,7 @@ import { failure, open } from "../testing/client.ts";
 import {
   type Backend,
   type Behaviour,
-  refuse,
+  reject,
   startBackend,
   until,
 } from "../testing/http/backend.ts";
@@ -49,9 +49,9 @@ test("a backup skips endpoints that are down, blank, silent or without a leader"
   const down = await startBackend("down");
   const nodes = [
     down,
-    await nodeThat("blank", refuse("NOT_BOOTSTRAPPED")),
+    await nodeThat("blank", reject("NOT_BOOTSTRAPPED")),
     await nodeThat("silent", () => undefined),
-    await nodeThat("isolated", refuse("NO_LEADER")),
+    await nodeThat("isolated", reject("NO_LEADER")),
     await member("good", [1, 1, 1]),
   ];
   await down.kill();
@@ -59,7 +59,7 @@ test("a backup skips endpoints that are down, blank, silent or without a leader"
 });
 
 test("a backup isn't repeated when the token is rejected", async () => {
-  const forbidden = refuse("FORBIDDEN", { status: 403, retryable: false });
+  const forbidden = reject("FORBIDDEN", { status: 403, retryable: false });
   const nodes = [await nodeThat("a", forbidden), await nodeThat("b", forbidden)];
   assert.equal((await failure(open(nodes).snapshot())).code, "FORBIDDEN");
   assert.equal(nodes.flatMap(({ received }) => received).length, 1);
@@ -67,12 +67,12 @@ test("a backup isn't repeated when the token is rejected", async () => {
 
 test("a stale backup comes from the most advanced member that has data", async () => {
   const nodes = [
-    await nodeThat("blank", refuse("NOT_BOOTSTRAPPED")),
+    await nodeThat("blank", reject("NOT_BOOTSTRAPPED")),
     await member("older-term", [2, 90, 90]),
     await member("shorter", [3, 40, 40]),
     await member("restarted", [3, 50, 10]),
     await member("best", [3, 50, 50]),
-    await member("corrupt", [3, 60, 60], refuse("CORRUPT")),
+    await member("corrupt", [3, 60, 60], reject("CORRUPT")),
   ];
   assert.equal(await sourceOf(nodes, "stale"), "best");
 });
@@ -80,7 +80,7 @@ test("a stale backup comes from the most advanced member that has data", async (
 test("a stale backup doesn't fall back to a member that has fewer writes", async () => {
   const nodes = [
     await member("behind", [3, 40, 40]),
-    await member("restarted", [3, 50, 10], refuse("STALENESS_EXCEEDED")),
+    await member("restarted", [3, 50, 10], reject("STALENESS_EXCEEDED")),
   ];
   assert.equal((await failure(sourceOf(nodes, "stale"))).code, "STALENESS_EXCEEDED");
 });

@@ -7,7 +7,7 @@ import { checkBackup } from "./backup-check.ts";
 import { KVClientError } from "./errors.ts";
 import { decodeCluster } from "./http/decode-documents.ts";
 import { exchange } from "./http/exchange.ts";
-import { refusalOf } from "./http/refusal.ts";
+import { rejectionOf } from "./http/rejection.ts";
 import type { CallOptions, ClientLimits } from "./options.ts";
 import type { Picked, Picker } from "./picking/picker.ts";
 import { nodeTimeoutMs } from "./requester.ts";
@@ -146,5 +146,5 @@ async function openAt(
       node: text(headers.node),
     };
   }
-  throw await refusalOf(picked.url, `GET ${PATH}`, response);
+  throw await rejectionOf(picked.url, `GET ${PATH}`, response);
 }

@@ -7,7 +7,7 @@ import { type MintOptions, mintToken } from "./token.ts";
 
 const secret = randomBytes(32);
 const options: MintOptions = { secret, subject: "alice", ttlSeconds: 60 };
-const refused = (message: RegExp) => (error: unknown) =>
+const rejected = (message: RegExp) => (error: unknown) =>
   error instanceof KVClientError && error.code === "CREDENTIALS" && message.test(error.message);
 
 test("a token says who, for whom, until when and what it grants", () => {
@@ -35,16 +35,16 @@ test("issuer and audience can be others, and a token may grant nothing itself", 
 
 test("what no node would take is not minted", () => {
   const mint = (change: Partial<MintOptions>) => () => mintToken({ ...options, ...change });
-  assert.throws(mint({ secret: randomBytes(31) }), refused(/31 bytes/));
-  assert.throws(mint({ subject: "" }), refused(/subject/));
+  assert.throws(mint({ secret: randomBytes(31) }), rejected(/31 bytes/));
+  assert.throws(mint({ subject: "" }), rejected(/subject/));
   for (const ttlSeconds of [0, -1, 0.5, Number.NaN, Number.POSITIVE_INFINITY, 1e9]) {
-    assert.throws(mint({ ttlSeconds }), refused(/a life of/));
+    assert.throws(mint({ ttlSeconds }), rejected(/a life of/));
   }
-  assert.throws(mint({ grants: [{ prefix: "a", verbs: [] }] }), refused(/no verb/));
+  assert.throws(mint({ grants: [{ prefix: "a", verbs: [] }] }), rejected(/no verb/));
   const typo = JSON.parse('[{"prefix": "a", "verbs": ["rread"]}]');
-  assert.throws(mint({ grants: typo }), refused(/"rread" isn.t one of/));
-  assert.throws(mint({ grants: [{ prefix: "\ud800", verbs: ["read"] }] }), refused(/Unicode/));
+  assert.throws(mint({ grants: typo }), rejected(/"rread" isn.t one of/));
+  assert.throws(mint({ grants: [{ prefix: "\ud800", verbs: ["read"] }] }), rejected(/Unicode/));
   const grant = { prefix: "x".repeat(1000), verbs: ["read"] as const };
-  assert.throws(mint({ grants: Array(65).fill(grant) }), refused(/65 grants/));
-  assert.throws(mint({ grants: Array(10).fill(grant) }), refused(/the limit is 8192/));
+  assert.throws(mint({ grants: Array(65).fill(grant) }), rejected(/65 grants/));
+  assert.throws(mint({ grants: Array(10).fill(grant) }), rejected(/the limit is 8192/));
 });

@@ -13,7 +13,7 @@ const defaultName = "kvcluster";
 const secretBytesMin = 32;
 const ttlSecondsMax = 366 * 24 * 3600;
 const grantsMax = 64;
-/** The node refuses a longer one, and so do many proxies. */
+/** The node rejects a longer one, and so do many proxies. */
 const tokenCharsMax = 8192;
 
 export interface MintOptions {

@@ -1,7 +1,7 @@
 /** Watches through nodes and proxies that fail in every way. */
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
-import { type Backend, type Behaviour, refuse, startBackend } from "../testing/http/backend.ts";
+import { type Backend, type Behaviour, reject, startBackend } from "../testing/http/backend.ts";
 import { KVStoreClient } from "./client.ts";
 import type { ClientLimits } from "./options.ts";
 import type { RevisionChanges } from "./watch.ts";
@@ -62,12 +62,12 @@ test("a node that only says where it begins isn't asked again without pauses", a
   assert.ok(node.received.length <= 5, `${node.received.length} connections in a second`);
 });
 
-test("a watch goes on after a proxy's error page and a node's refusal", async () => {
+test("a watch goes on after a proxy's error page and a node's rejection", async () => {
   const node = await startBackend("a");
   const page: Behaviour = (_request, response) => {
     response.writeHead(502, { "content-type": "text/html" }).end("<h1>Bad Gateway</h1>");
   };
-  node.behaviour = inTurn(page, refuse("SHUTTING_DOWN"), stream(put(7)));
+  node.behaviour = inTurn(page, reject("SHUTTING_DOWN"), stream(put(7)));
   assert.deepEqual(await take(open(node), 1), [7]);
 });
 

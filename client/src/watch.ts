@@ -28,7 +28,7 @@ import { type Bytes, type Entry, toBytes, toKey } from "./entries.ts";
 import { KVClientError } from "./errors.ts";
 import { ResponseTooLargeError } from "./http/response-too-large.ts";
 import { decodeWatchedRevision, type EntryPage, entryOf } from "./http/decode-documents.ts";
-import { refusalOf } from "./http/refusal.ts";
+import { rejectionOf } from "./http/rejection.ts";
 import { readServerEvents, type ServerEvent } from "./http/server-events.ts";
 import type { ClientLimits } from "./options.ts";
 import { pause } from "./pause.ts";
@@ -231,7 +231,7 @@ async function connect(
       signal,
     });
     const isStream = String(response.headers["content-type"]).startsWith("text/event-stream");
-    if (!isStream) throw await refusalOf(url, "GET /v1/watch", response);
+    if (!isStream) throw await rejectionOf(url, "GET /v1/watch", response);
     settle({ type: "responded", latencyMs: performance.now() - startedMs });
     const clusterId = response.headers[headers.clusterId];
     return { url, body: response.body, clusterId: typeof clusterId === "string" ? clusterId : null };

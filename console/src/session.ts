@@ -6,7 +6,7 @@
 import { KVClientError } from "@kvcluster/client/browser";
 import type { AccessResponse, SignInIssuer, Verb } from "@kvcluster/protocol";
 import { type ReadonlySignal, type Signal, signal } from "@preact/signals";
-import { ask, onTokenRefused, setToken } from "./api/request.ts";
+import { ask, onTokenRejected, setToken } from "./api/request.ts";
 import { messageOf } from "./api/words.ts";
 import { grantsVerb } from "./grants.ts";
 import { home, navigate } from "./route.ts";
@@ -102,7 +102,7 @@ async function comeBack(attempt: string, response: URLSearchParams): Promise<voi
 
 /** Takes the code of the address, or the token that this tab already has. */
 export async function begin(): Promise<void> {
-  onTokenRefused(endSession);
+  onTokenRejected(endSession);
   const response = new URLSearchParams(location.search);
   if (response.has("state")) {
     const attempt = sessionStorage.getItem(attemptName);

@@ -2248,7 +2248,7 @@ components:
                     - leases
                     - requestsServed
                     - bytesServed
-                    - refused
+                    - rejected
                   properties:
                     subject:
                       type: string
@@ -2297,10 +2297,10 @@ components:
                     bytesServed:
                       type: integer
                       description: Of request bodies and answers
-                    refused:
+                    rejected:
                       type: integer
                       description: Requests over a limit
-                description: Clients with limits; those that were refused most come first
+                description: Clients with limits; those that were rejected most come first
         silent:
           type: array
           items:

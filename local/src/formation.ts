@@ -70,7 +70,7 @@ type Step =
 const waitFor = (why: string): Step => ({ type: "wait", why });
 const done: Step = { type: "done" };
 
-/** Refusals that pass by themselves: a change under way, an election, a lagging learner. */
+/** Rejections that pass by themselves: a change under way, an election, a lagging learner. */
 const passing: ReadonlySet<string> = new Set([
   "changePending",
   "leaderNotReady",

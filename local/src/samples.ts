@@ -111,7 +111,7 @@ async function runSingleKeys(run: SampleRun): Promise<void> {
     expect: [200],
   });
   await run.send({
-    title: "compare-and-set with the old revision is refused and changes nothing",
+    title: "compare-and-set with the old revision is rejected and changes nothing",
     method: "PUT",
     path,
     headers: { "if-match": read.etag },

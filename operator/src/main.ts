@@ -10,9 +10,9 @@ import { createMetrics, type OperatorEnd, OperatorView, runOperator } from "./op
 /** Exit codes, as docs/reference/operator.md tells them. */
 const exitCodes = {
   stopped: 0,
-  /** A defect, or an API server that refuses what the operator needs: look at the log. */
+  /** A defect, or an API server that rejects what the operator needs: look at the log. */
   crashed: 1,
-  /** Settings, kubeconfig or CRD are refused: a restart will not help. */
+  /** Settings, kubeconfig or CRD are rejected: a restart will not help. */
   configuration: 2,
   /** The Lease was lost: another process acts now. */
   leaseLost: 3,
@@ -60,7 +60,7 @@ function exitCodeOf(end: OperatorEnd, log: Logger): number {
     case "leaseLost":
       log.error({}, "the Lease was lost: another process may act now, so this one ends");
       return exitCodes.leaseLost;
-    case "crdRefused":
+    case "crdRejected":
       log.fatal({ code: end.fault.code }, end.fault.message);
       return exitCodes.configuration;
   }

@@ -52,7 +52,7 @@ export type OperatorEnd =
   | { readonly type: "stopped" }
   /** Another process may act now. */
   | { readonly type: "leaseLost" }
-  | { readonly type: "crdRefused"; readonly fault: CrdFault };
+  | { readonly type: "crdRejected"; readonly fault: CrdFault };
 
 const CRD_RETRY_MS = 2_000;
 /** A pass takes seconds; one that takes this long hangs, and only a restart heals it. */
@@ -75,7 +75,7 @@ export async function runOperator(parts: OperatorParts, signal: AbortSignal): Pr
   const all = AbortSignal.any([signal, life.signal]);
   try {
     const fault = await untilCrdIsKnown(parts, signal);
-    if (fault !== null) return { type: "crdRefused", fault };
+    if (fault !== null) return { type: "crdRejected", fault };
     const work = new Work(parts);
     view.caches = work.caches;
     const watched = Promise.all([work.caches.run(all), work.issuer.run(all)]);

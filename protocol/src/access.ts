@@ -1,6 +1,6 @@
 /**
  * Who may do what: verbs on key prefixes, as a token's `kv` claim and the policies file grant them.
- * Everything that is not granted is refused.
+ * Everything that is not granted is rejected.
  */
 import Type from "typebox";
 import { type JsonSchema, schemaOf } from "./schema.ts";

@@ -3,7 +3,7 @@
  * node writes it, and `kv audit verify` checks it.
  *
  *   start    a node, or another file, goes on after the seal that it names
- *   request  what a client did, or was refused
+ *   request  what a client did, or was rejected
  *   lost     so many entries found no room
  *   cut      lines up to the position that it names were gone when the node started
  *   seal     ends a batch: the number of all lines so far without seals, and their hash

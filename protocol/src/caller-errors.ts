@@ -121,7 +121,7 @@ export const requestErrors = {
     status: 415,
     title: "Unsupported content encoding",
     retryable: false,
-    meaning: "The body is compressed. Values are stored as they come, so this is refused.",
+    meaning: "The body is compressed. Values are stored as they come, so this is rejected.",
     action: "Send the body without Content-Encoding.",
   },
   EXPECTATION_FAILED: {
@@ -151,7 +151,7 @@ export const accessErrors = {
   },
   TOKEN_INVALID: {
     status: 401,
-    title: "Token refused",
+    title: "Token rejected",
     retryable: false,
     meaning:
       "The token is malformed, its signature, algorithm, issuer or audience is not accepted.",

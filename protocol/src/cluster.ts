@@ -147,7 +147,7 @@ export const nodeIdentitySchema: JsonSchema<NodeIdentity> = schemaOf<NodeIdentit
 
 /**
  * Body of `POST /v1/cluster/join`: as the response to adding the member gave it. `members` lists the
- * new member too, and the node refuses the body unless its own incarnation is the one listed there.
+ * new member too, and the node rejects the body unless its own incarnation is the one listed there.
  */
 export interface JoinBody {
   readonly clusterId: string;

@@ -76,7 +76,7 @@ export const errorGroups: readonly {
 export const isErrorCode = (code: unknown): code is ErrorCode =>
   typeof code === "string" && Object.hasOwn(errorTable, code);
 
-/** Whether a request was refused for what the store holds. */
+/** Whether a request was rejected for what the store holds. */
 export const concernsData = (code: string): boolean => Object.hasOwn(dataErrors, code);
 
 /** Codes by which a node says: not here, not now. Another node may well answer. */

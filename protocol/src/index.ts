@@ -147,7 +147,7 @@ export {
   type ValueEncryption,
 } from "./operations.ts";
 export { type Problem, problemMediaType, problemSchema } from "./problem.ts";
-export { closeAfterUpload } from "./refused-upload.ts";
+export { closeAfterUpload } from "./rejected-upload.ts";
 export { type DocumentOf, type JsonSchema, schemaOf } from "./schema.ts";
 export {
   type AuditInUse,

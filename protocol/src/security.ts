@@ -4,7 +4,7 @@ import { type ClientLimits, clientLimitsSchema } from "./access.ts";
 import { type ValueEncryption, valueEncryptionSchema } from "./operations.ts";
 import { type JsonSchema, schemaOf } from "./schema.ts";
 
-/** Clients that a member lists; those that were refused most come first. */
+/** Clients that a member lists; those that were rejected most come first. */
 export const limitedClientsMax = 100;
 
 /** A certificate that a node shows to its clients, or to the other members. */
@@ -43,10 +43,10 @@ export interface LimitedClient {
   readonly watches: number;
   /** Created there. Some may have ended. */
   readonly leases: number;
-  /** Since the node knows the client, as `refused`. */
+  /** Since the node knows the client, as `rejected`. */
   readonly requestsServed: number;
   readonly bytesServed: number;
-  readonly refused: number;
+  readonly rejected: number;
 }
 
 /** What a member reports about itself. */
@@ -97,7 +97,7 @@ const clientField = Type.Object({
   leases: Type.Integer({ description: "Created there; some may have ended" }),
   requestsServed: Type.Integer({ description: "Since the node knows the client" }),
   bytesServed: Type.Integer({ description: "Of request bodies and answers" }),
-  refused: Type.Integer({ description: "Requests over a limit" }),
+  rejected: Type.Integer({ description: "Requests over a limit" }),
 });
 
 export const clusterSecuritySchema: JsonSchema<ClusterSecurity> = schemaOf<ClusterSecurity>()(
@@ -111,7 +111,7 @@ export const clusterSecuritySchema: JsonSchema<ClusterSecurity> = schemaOf<Clust
           audit: Type.Union([auditField, Type.Null()], { description: "null: there is none" }),
           values: valueEncryptionSchema,
           clients: Type.Array(clientField, {
-            description: "Clients with limits; those that were refused most come first",
+            description: "Clients with limits; those that were rejected most come first",
           }),
         }),
       ),

@@ -124,9 +124,9 @@ export const clusterErrors = {
   },
   CHANGE_REJECTED: {
     status: 409,
-    title: "Membership change refused",
+    title: "Membership change rejected",
     retryable: false,
-    meaning: "The leader refused a membership change or a transfer; `reason` says why.",
+    meaning: "The leader rejected a membership change or a transfer; `reason` says why.",
     action: "Wait for a pending change or a lagging learner, or correct the request.",
   },
 } satisfies Readonly<Record<string, ErrorInfo>>;

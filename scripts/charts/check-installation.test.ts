@@ -68,7 +68,7 @@ test("it passes when the operator is ready and KVClusters are served to its acco
   ]);
 });
 
-test("with watched namespaces it asks in each of them and names the one that refuses", async () => {
+test("with watched namespaces it asks in each of them and names the one that rejects", async () => {
   asked.length = 0;
   const { code, said } = await check("shop,forbidden");
   assert.equal(code, 1, said);

@@ -55,7 +55,7 @@ test("quantities, maps and free objects of a definition stay what they are", () 
   assert.deepEqual(toJsonSchema(free), { type: "object" });
 });
 
-test("a definition without a schema of spec is refused", () => {
+test("a definition without a schema of spec is rejected", () => {
   const bare = "metadata: { name: things.example.test }\nspec: { versions: [] }\n";
   assert.throws(() => valuesSchema(bare), /no schema of spec/);
   assert.throws(() => definitionTemplate("spec: {}"), /no metadata\.name/);

@@ -83,7 +83,7 @@ export function valuesReference(): string {
 # Values of the operator's chart
 
 \`charts/kvcluster-operator\`. A value that is not listed here, or of another type, is
-refused. How to install with them: [operations/install.md](../operations/install.md).
+rejected. How to install with them: [operations/install.md](../operations/install.md).
 
 | Value | Type | Default | Meaning |
 | --- | --- | --- | --- |

@@ -162,7 +162,7 @@ const page = (): string => `${origin}
 \`kvcluster.io/v1alpha1\`, kind \`${resourceNames.kind}\`, short name
 \`${resourceNames.shortNames.join(" ")}\`, namespaced, with the subresources
 \`status\` and \`scale\` (\`kubectl scale kvc NAME --replicas 5\`). The API server itself fills in
-the defaults and refuses what is out of bounds or against a rule, with the rule's words; there is
+the defaults and rejects what is out of bounds or against a rule, with the rule's words; there is
 no webhook. \`spec: {}\` is a cluster of three nodes. The operator refuses to work with a CRD that
 is older than itself.
 

@@ -43,8 +43,8 @@ standby is ready, too), \`/startupz\` (everything was listed) and \`/metrics\`.
 | Code | Meaning |
 |---|---|
 | 0 | Stopped by SIGTERM or SIGINT: passes under way have ended, the Lease is given back |
-| 1 | A defect, or an API server that refuses what the operator needs: the log's last line says |
-| 2 | Settings, kubeconfig or the CRD are refused (the CRD is absent, or older than the operator) |
+| 1 | A defect, or an API server that rejects what the operator needs: the log's last line says |
+| 2 | Settings, kubeconfig or the CRD are rejected (the CRD is absent, or older than the operator) |
 | 3 | The Lease was lost: another process acts now |
 
 ## Metrics

@@ -49,7 +49,7 @@ export const checkConvergence = (setup: ConvergenceSetup): Convergence => {
     const isUseful = (machine: Machine): boolean =>
       machine.state === "up" || wanted.some(({ name }) => name === machine.name);
     return machines.every((machine) => {
-      const isDeadMember = machine.state === "refused" && isUseful(machine);
+      const isDeadMember = machine.state === "rejected" && isUseful(machine);
       const isLostMember = machine.state === "blank" && isUseful(machine);
       return !isDeadMember && !isLostMember;
     });

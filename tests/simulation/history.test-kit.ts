@@ -28,7 +28,7 @@ export class History {
   readonly #log: CommittedLog;
   readonly #coverage: Coverage;
   readonly #claimed = new Set<number>();
-  readonly #refused: CommandWithValue[] = [];
+  readonly #rejected: CommandWithValue[] = [];
   readonly #nowUs: () => number;
   /** When each new highest revision was first told, oldest first. */
   readonly #told: { readonly atUs: number; readonly revision: number }[] = [];
@@ -76,14 +76,14 @@ export class History {
       this.#claimed.add(revision);
     }
     const kind = command.type;
-    this.#coverage.count(`answered ${kind}${result.type === "failed" ? " refused" : ""}`);
+    this.#coverage.count(`answered ${kind}${result.type === "failed" ? " rejected" : ""}`);
     this.#raise(revision);
   }
 
-  /** A command was refused as never proposed: it must never take effect. */
-  refused(command: Command): void {
+  /** A command was rejected as never proposed: it must never take effect. */
+  rejected(command: Command): void {
     const { type } = command;
-    if (type === "put" || type === "batch" || type === "transaction") this.#refused.push(command);
+    if (type === "put" || type === "batch" || type === "transaction") this.#rejected.push(command);
   }
 
   /** A linearizable read of the current record of a key. */
@@ -141,7 +141,7 @@ export class History {
         this.#failedAt(asked, revision, got);
         break;
     }
-    this.#coverage.count(`answered read at a revision${got.type === "failed" ? " refused" : ""}`);
+    this.#coverage.count(`answered read at a revision${got.type === "failed" ? " rejected" : ""}`);
   }
 
   /** A linearizable scan. */
@@ -149,7 +149,7 @@ export class History {
     const at = request.revision;
     if (result.type === "failed") {
       this.#failedAt(asked, at ?? 0, result);
-      this.#coverage.count("answered scan refused");
+      this.#coverage.count("answered scan rejected");
       return;
     }
     const what = (): string => `scan ${keyText(request.start)}.. at ${at}, told ${result.revision}`;
@@ -175,15 +175,15 @@ export class History {
     if (at === null) this.#raise(result.revision);
   }
 
-  /** At the end: nothing that was refused took effect. */
+  /** At the end: nothing that was rejected took effect. */
   finish(): void {
     const committed = new Set<string>();
     for (let revision = 1; revision <= this.#model.revision; revision += 1) {
       for (const value of valuesOf(this.#model.commandAt(revision))) committed.add(value);
     }
-    for (const command of this.#refused) {
+    for (const command of this.#rejected) {
       for (const value of valuesOf(command)) {
-        promise(!committed.has(value), "what was refused has no effect", () => describe(command));
+        promise(!committed.has(value), "what was rejected has no effect", () => describe(command));
       }
     }
   }

@@ -157,7 +157,7 @@ class Contest {
     }
   }
 
-  /** Asks any living node. @returns null when it refuses, or dies before it responds */
+  /** Asks any living node. @returns null when it rejects, or dies before it responds */
   async #ask<T>(request: (replica: Replica) => Promise<T>): Promise<T | null> {
     const { living, random } = this.#trio;
     const at = living[Math.floor(random() * living.length)] ?? 0;

@@ -26,8 +26,8 @@ import type { System } from "./system.test-kit.ts";
 import type { Trace } from "./trace.test-kit.ts";
 import { Violation } from "./violation.test-kit.ts";
 
-/** `refused`: its process would not start on what is on the disk. */
-export type MachineState = "blank" | "down" | "up" | "refused";
+/** `rejected`: its process would not start on what is on the disk. */
+export type MachineState = "blank" | "down" | "up" | "rejected";
 
 export interface MachineSetup {
   readonly name: string;
@@ -91,7 +91,7 @@ export class Machine {
   }
   /** Its disk holds what was written. */
   get isWell(): boolean {
-    return !this.#isDamaged && this.#state !== "refused";
+    return !this.#isDamaged && this.#state !== "rejected";
   }
   /** A row of its state can no longer be read, and nobody may know it yet. */
   get hasRot(): boolean {
@@ -262,9 +262,9 @@ export class Machine {
     const wasOpening = this.#life?.replica === null;
     this.#record("ends", [error]);
     if (this.#isDoomed || this.#isDamaged) {
-      this.#setup.coverage.count(wasOpening ? "refusals to start" : "ends by a bad disk");
+      this.#setup.coverage.count(wasOpening ? "rejections to start" : "ends by a bad disk");
       const isHopeless = this.#isDamaged && (wasOpening || this.hasRot);
-      this.#stop(isHopeless ? "refused" : "down");
+      this.#stop(isHopeless ? "rejected" : "down");
       return;
     }
     const detail = error instanceof Error ? (error.stack ?? error.message) : String(error);

@@ -105,14 +105,14 @@ export class NodeWatch {
         return;
       case "requestVoteResponse":
         if (message.voteGranted) this.#voted(message.term, message.to);
-        else this.#facts.coverage.count("votes refused");
+        else this.#facts.coverage.count("votes rejected");
         return;
       case "requestPreVoteResponse":
-        if (!message.voteGranted) this.#facts.coverage.count("pre-votes refused");
+        if (!message.voteGranted) this.#facts.coverage.count("pre-votes rejected");
         return;
       case "appendEntriesResponse":
         if (message.success) this.#acknowledges(message.term, message.matchIndex);
-        else this.#facts.coverage.count("appends refused");
+        else this.#facts.coverage.count("appends rejected");
         return;
       default:
         return;

@@ -53,18 +53,18 @@ export const observeStorage = (storage: Storage, observers: StorageObservers): S
   };
 };
 
-/** Checks that a snapshot is refused only when its chunks were damaged on their way. */
+/** Checks that a snapshot is rejected only when its chunks were damaged on their way. */
 const observeSink = (
   sink: SnapshotSink,
   metadata: IncomingSnapshot["metadata"],
   { watch, coverage, network }: StorageObservers,
 ): SnapshotSink => {
-  let mayRefuse = false;
+  let mayReject = false;
   return {
     write: (chunk, done) => {
-      mayRefuse ||= network.damagedChunks.has(chunk);
+      mayReject ||= network.damagedChunks.has(chunk);
       sink.write(chunk, (ok) => {
-        promise(ok || mayRefuse, "a whole snapshot is taken", () => JSON.stringify(metadata));
+        promise(ok || mayReject, "a whole snapshot is taken", () => JSON.stringify(metadata));
         done(ok);
       });
     },
@@ -80,7 +80,7 @@ const observeSink = (
       });
     },
     abort: () => {
-      mayRefuse = true;
+      mayReject = true;
       sink.abort();
     },
   };

@@ -96,12 +96,12 @@ export class Operator {
     if (machine.incarnation === member.incarnation) machine.join(member.id, members);
   }
 
-  /** Its disk is gone or refused: it can never come back under this id. */
+  /** Its disk is gone or rejected: it can never come back under this id. */
   #isLost({ id, incarnation, name }: Member): boolean {
     const machine = this.#setup.machines.find((candidate) => candidate.name === name);
     if (machine === undefined) return true;
     return (
-      machine.incarnation !== incarnation || (machine.state === "refused" && machine.nodeId === id)
+      machine.incarnation !== incarnation || (machine.state === "rejected" && machine.nodeId === id)
     );
   }
 

@@ -25,7 +25,7 @@ const REACHED_MIN: Readonly<Record<string, number>> = {
   "answered read at a revision": 250,
   "answered scan": 500,
   "answered transaction": 150,
-  "answered transaction refused": 10,
+  "answered transaction rejected": 10,
   "committed verifyHash": 10,
   crashes: 100,
   "elections won": 100,
@@ -42,12 +42,12 @@ const REACHED_MIN: Readonly<Record<string, number>> = {
   "log truncations": 3,
   "messages doubled": 2_500,
   "messages lost": 2_500,
-  "pre-votes refused": 50,
-  "refusals to start": 1,
+  "pre-votes rejected": 50,
+  "rejections to start": 1,
   "snapshot streams broken": 10,
   "snapshots installed": 25,
   "states checked after a start": 100,
-  "votes refused": 10,
+  "votes rejected": 10,
 };
 /** Each kind is rare, because a cluster may lose a minority for ever and nothing more. */
 const DAMAGES = ["flipBit", "misdirect", "loseVolume", "rotState"] as const;

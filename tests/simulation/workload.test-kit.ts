@@ -146,7 +146,7 @@ export class Workload {
         (error: unknown) => {
           const code = codeOf(error);
           coverage.count(`write ended ${code === "" ? String(error) : code}`);
-          if (NO_EFFECT.has(code)) history.refused(command);
+          if (NO_EFFECT.has(code)) history.rejected(command);
           else if (code !== "OUTCOME_UNKNOWN") throw error;
           end(false);
         },
@@ -188,7 +188,7 @@ export class Workload {
         .catch((error: unknown) => {
           if (hasOutlived(life, error)) return end(false);
           if (!isRot(error)) failed(error);
-          coverage.count("reads refused for rot");
+          coverage.count("reads rejected for rot");
           end(false);
         });
     });
@@ -269,7 +269,7 @@ export class Workload {
         ? ({ type: "put", key, value: this.#value() } as const)
         : ({ type: "delete", key } as const);
     });
-    // Now and then a batch names a key twice and must be refused whole.
+    // Now and then a batch names a key twice and must be rejected whole.
     if (random.chance(0.1)) return operations;
     const unique = new Map(operations.map((operation) => [keyText(operation.key), operation]));
     return [...unique.values()];

@@ -21,7 +21,7 @@ import {
 const DECODER = /(^|[/-])(codec|decode|decoder|decoding|types)([./-])/;
 const PURE = /^(protocol|node\/src\/(codec|raft|kv|replica))\//;
 
-/** Decoders turn bytes into branded types, and tests build what decoders would refuse. */
+/** Decoders turn bytes into branded types, and tests build what decoders would reject. */
 function mayCast(path: string): boolean {
   return isTestCode(path) || DECODER.test(path);
 }

@@ -107,7 +107,7 @@ const run = async (context: BenchContext): Promise<PartReport> => {
   const text =
     `A client puts ${rate(QUIET.rate)} values a second over ${QUIET.connections} connections. ` +
     `Another one sends puts over ${FLOOD_CONNECTIONS} connections as fast as it can and never ` +
-    "waits when it's refused. Its limit applies on each of the three nodes. " +
+    "waits when it's rejected. Its limit applies on each of the three nodes. " +
     `Medians of ${context.sizes.putTurns} turns, alone and beside it.`;
   const head = ["limit, puts/s", "latency of the first", "alone, ms", "beside, ms", "ratio"];
   return { text: `${text}\n\n${table(head, rows)}`, measurements: [] };

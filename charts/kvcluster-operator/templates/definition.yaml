@@ -570,7 +570,7 @@ spec:
                                 - verbs
                           limits:
                             type: object
-                            description: "Limits for each client on each node. Beyond them, requests are refused with status 429. Where several policies match, the highest limit counts. Left out: no limit."
+                            description: "Limits for each client on each node. Beyond them, requests are rejected with status 429. Where several policies match, the highest limit counts. Left out: no limit."
                             properties:
                               requestsPerSecond:
                                 type: integer
@@ -607,7 +607,7 @@ spec:
                           - grants
                     quotas:
                       type: array
-                      description: How much may be stored under some prefixes. Writes beyond it are refused; deletes work.
+                      description: How much may be stored under some prefixes. Writes beyond it are rejected; deletes work.
                       maxItems: 64
                       default: []
                       x-kubernetes-list-type: map
@@ -1855,9 +1855,9 @@ spec:
                     required:
                       - name
                       - since
-                refusals:
+                rejections:
                   type: array
-                  description: Actions that Kubernetes or the store refuses for now. After five minutes, the cluster is Degraded.
+                  description: Actions that Kubernetes or the store rejects for now. After five minutes, the cluster is Degraded.
                   maxItems: 16
                   x-kubernetes-list-type: atomic
                   items:
@@ -1869,11 +1869,11 @@ spec:
                         maxLength: 253
                       code:
                         type: string
-                        description: Why it is refused, in one word.
+                        description: Why it is rejected, in one word.
                         maxLength: 253
                       since:
                         type: string
-                        description: When it was refused first.
+                        description: When it was rejected first.
                         format: date-time
                         maxLength: 64
                     required:

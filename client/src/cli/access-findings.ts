@@ -16,7 +16,7 @@ function findFull({ prefix, used, ...quota }: QuotaInForce): Finding[] {
       {
         severity: "warning",
         message: `${name} uses ${used[unit]} of the ${max} ${unit} that its quota allows.`,
-        remedy: "Delete keys, or raise the quota: beyond it, writes are refused.",
+        remedy: "Delete keys, or raise the quota: beyond it, writes are rejected.",
       },
     ];
   });

@@ -25,7 +25,7 @@ const beginHash = ({ hash }: AuditPosition): Hash => createHash("sha256").update
 
 export class AuditChain {
   readonly faults: string[] = [];
-  /** What clients did, or were refused. */
+  /** What clients did, or were rejected. */
   entries = 0;
   /** Entries that the node had no room for. */
   lost = 0;

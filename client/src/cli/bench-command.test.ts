@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { kv } from "../../testing/cli/cli.ts";
-import { type Backend, refuse, startBackend } from "../../testing/http/backend.ts";
+import { type Backend, reject, startBackend } from "../../testing/http/backend.ts";
 import { figuresOf } from "./bench-command.ts";
 
 async function startStore(): Promise<{ node: Backend; env: NodeJS.ProcessEnv }> {
@@ -51,8 +51,8 @@ test("kv bench measures within its limits and leaves nothing", async () => {
 
 test("kv bench asks first, and cleans up after Ctrl-C and after a failure", async () => {
   const { node, env } = await startStore();
-  const refused = await kv(["bench"], { env, isTerminal: true, stdin: "n\n" });
-  assert.match(refused.err, /Continue\? \[y\/N\] .*nothing was changed/s);
+  const rejected = await kv(["bench"], { env, isTerminal: true, stdin: "n\n" });
+  assert.match(rejected.err, /Continue\? \[y\/N\] .*nothing was changed/s);
   assert.deepEqual(node.received, []);
 
   const ended = kv(["bench", "--time", "1h", "--clients", "2"], { env });
@@ -65,7 +65,7 @@ test("kv bench asks first, and cleans up after Ctrl-C and after a failure", asyn
   assert.equal(node.received.at(-1), "DELETE /v1/leases/7");
 
   const { behaviour } = node;
-  const full = refuse("STORAGE_FULL", { status: 507, retryable: false });
+  const full = reject("STORAGE_FULL", { status: 507, retryable: false });
   node.behaviour = (request, ...rest) =>
     (request.method === "PUT" ? full : behaviour)(request, ...rest);
   assert.notEqual((await kv(["bench"], { env })).code, 0);

@@ -6,7 +6,7 @@ import { crc32 } from "node:zlib";
 import { encodeBackupEnd } from "@kvcluster/protocol";
 import jwt from "jsonwebtoken";
 import { kv, makeFolder } from "../../testing/cli/cli.ts";
-import { type Backend, type Behaviour, refuse, startBackend } from "../../testing/http/backend.ts";
+import { type Backend, type Behaviour, reject, startBackend } from "../../testing/http/backend.ts";
 import { exitCodes } from "./exit-codes.ts";
 import { overview } from "./overview.ts";
 import { createProgram } from "./program.ts";
@@ -26,11 +26,11 @@ const json =
 test("each way to fail has its own exit code", async () => {
   const cases: readonly (readonly [Behaviour, number])[] = [
     [json({ revision: 1, created: true }), exitCodes.ok],
-    [refuse("VALUE_TOO_LARGE", { status: 413, retryable: false }), exitCodes.error],
-    [refuse("CONDITION_FAILED", { status: 412, retryable: false }), exitCodes.conditionFailed],
-    [refuse("UNAUTHENTICATED", { status: 401, retryable: false }), exitCodes.notAllowed],
-    [refuse("FORBIDDEN", { status: 403, retryable: false }), exitCodes.notAllowed],
-    [refuse("OVERLOADED"), exitCodes.unavailable],
+    [reject("VALUE_TOO_LARGE", { status: 413, retryable: false }), exitCodes.error],
+    [reject("CONDITION_FAILED", { status: 412, retryable: false }), exitCodes.conditionFailed],
+    [reject("UNAUTHENTICATED", { status: 401, retryable: false }), exitCodes.notAllowed],
+    [reject("FORBIDDEN", { status: 403, retryable: false }), exitCodes.notAllowed],
+    [reject("OVERLOADED"), exitCodes.unavailable],
     [(request) => request.socket.destroy(), exitCodes.outcomeUnknown],
   ];
   for (const [behaviour, expected] of cases) {
@@ -39,7 +39,7 @@ test("each way to fail has its own exit code", async () => {
     assert.equal(code, expected, err);
     assert.equal(err === "", expected === 0, err);
   }
-  const { env } = await nodeThat(refuse("KEY_NOT_FOUND", { status: 404, retryable: false }));
+  const { env } = await nodeThat(reject("KEY_NOT_FOUND", { status: 404, retryable: false }));
   assert.equal((await kv(["get", "k"], { env })).code, exitCodes.notFound);
   assert.equal((await kv(["delete", "k"], { env })).code, exitCodes.notFound);
   assert.equal((await kv(["members", "remove", "x"], { env })).code, exitCodes.notFound);
@@ -233,7 +233,7 @@ test("the token: from flags, then the environment, then the local folder", async
   const seen: string[] = [];
   const { node } = await nodeThat((request, response, body) => {
     seen.push(String(request.headers.authorization));
-    refuse("KEY_NOT_FOUND", { status: 404, retryable: false })(request, response, body);
+    reject("KEY_NOT_FOUND", { status: 404, retryable: false })(request, response, body);
   });
   const env = { KV_ENDPOINTS: node.url, KV_DATA: folder };
   await kv(["get", "k"], { env });
@@ -251,7 +251,7 @@ test("the token: from flags, then the environment, then the local folder", async
   assert.equal(seen.at(-1), "undefined", without.err);
 });
 
-test("a token is refused as an argument, which the process list shows", async () => {
+test("a token is rejected as an argument, which the process list shows", async () => {
   const { node, env } = await nodeThat(json({}));
   for (const flag of [["--token", "a.b.c"], ["--token=a.b.c"]]) {
     const { code, err } = await kv(["get", "k", ...flag], { env });
@@ -362,7 +362,7 @@ test("the status fails without a leader, or if an endpoint is down", async () =>
 });
 
 test("with --json, errors are documents too", async () => {
-  const { env } = await nodeThat(refuse("FORBIDDEN", { status: 403, retryable: false }));
+  const { env } = await nodeThat(reject("FORBIDDEN", { status: 403, retryable: false }));
   const error = async (...args: string[]) =>
     JSON.parse((await kv([...args, "--json"], { env })).err);
   const { code, exitCode } = await error("get", "k");
@@ -389,7 +389,7 @@ test("a list that was cut by its limit says so", async () => {
 });
 
 test("long keys don't flood messages", async () => {
-  const { env } = await nodeThat(refuse("KEY_TOO_LARGE", { status: 413, retryable: false }));
+  const { env } = await nodeThat(reject("KEY_TOO_LARGE", { status: 413, retryable: false }));
   const { err } = await kv(["get", "k".repeat(5_000)], { env });
   assert.match(err, /KEY_TOO_LARGE/);
   assert.ok(err.length < 300, err);

@@ -3,10 +3,10 @@ import { chmodSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { kv, makeFolder } from "../../testing/cli/cli.ts";
-import { refuse, startBackend } from "../../testing/http/backend.ts";
+import { reject, startBackend } from "../../testing/http/backend.ts";
 import { exitCodes } from "./exit-codes.ts";
 
-const notFound = refuse("KEY_NOT_FOUND", { status: 404, retryable: false });
+const notFound = reject("KEY_NOT_FOUND", { status: 404, retryable: false });
 
 /** A node that notes the tokens it gets, and a home whose contexts name it. */
 async function makeWorld() {
@@ -67,7 +67,7 @@ test("flags win over the environment, and that over the context", async () => {
   assert.deepEqual(seen, ["undefined", "undefined"]);
 });
 
-test("contexts that others can write are refused", async () => {
+test("contexts that others can write are rejected", async () => {
   const { seen, run, path } = await makeWorld();
   await run("context use prod");
   chmodSync(path, 0o620);

@@ -1,6 +1,6 @@
 /**
  * Named clusters: where they are, and which files have the credentials. Never a token itself. The
- * file decides where tokens are sent, so it's refused if somebody else could have written it.
+ * file decides where tokens are sent, so it's rejected if somebody else could have written it.
  */
 import {
   closeSync,

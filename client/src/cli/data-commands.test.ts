@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { kv } from "../../testing/cli/cli.ts";
-import { type Behaviour, refuse, startBackend } from "../../testing/http/backend.ts";
+import { type Behaviour, reject, startBackend } from "../../testing/http/backend.ts";
 import { exitCodes } from "./exit-codes.ts";
 import { describeProgress } from "./progress.ts";
 
@@ -66,7 +66,7 @@ test("an export that fails says how to continue at the same revision", async () 
   });
   const env = await environmentOf((request, response, body) => {
     if (request.url?.includes("continue")) {
-      return refuse("UNAUTHENTICATED", { status: 401, retryable: false })(request, response, body);
+      return reject("UNAUTHENTICATED", { status: 401, retryable: false })(request, response, body);
     }
     const page = request.url?.includes("revision=7")
       ? { items: ["a", "b", "c"].map(itemOf) }
@@ -85,7 +85,7 @@ test("an import is sent in parts, and says where to go on after a failure", asyn
   const take = batchesInto(batches);
   const env = await environmentOf((...exchange) => {
     if (batches.length < 2) take(...exchange);
-    else refuse("VALUE_TOO_LARGE", { status: 413, retryable: false })(...exchange);
+    else reject("VALUE_TOO_LARGE", { status: 413, retryable: false })(...exchange);
   });
   const lines = Array.from({ length: 300 }, (_, n) => `{"type":"delete","key":"${n}"}\n`);
   const failed = await kv(["import"], { env, stdin: lines.join("") });
@@ -134,8 +134,8 @@ test("kv history shows versions back to when the key was created, or to a compac
     "/v1/kv/k?revision=8": version(5),
     "/v1/kv/k?revision=4": version(3),
     "/v1/kv/old": version(9),
-    "/v1/kv/old?revision=8": refuse("REVISION_COMPACTED", { status: 410, retryable: false }),
-    "/v1/kv/none": refuse("KEY_NOT_FOUND", { status: 404, retryable: false }),
+    "/v1/kv/old?revision=8": reject("REVISION_COMPACTED", { status: 410, retryable: false }),
+    "/v1/kv/none": reject("KEY_NOT_FOUND", { status: 404, retryable: false }),
   };
   const env = await environmentOf((...exchange) => {
     const respond = responses[exchange[0].url ?? ""];
@@ -182,6 +182,6 @@ test("kv says when an address isn't a KVCluster's, or needs a token", async () =
   const { code, err } = await kv(["get", "a"], { env: page });
   assert.equal(code, exitCodes.error);
   assert.match(err, /GET \/v1\/kv\/a at http:\S+: status 404 .* not from a KVCluster/);
-  const closed = await environmentOf(refuse("UNAUTHENTICATED", { status: 401, retryable: false }));
+  const closed = await environmentOf(reject("UNAUTHENTICATED", { status: 401, retryable: false }));
   assert.match((await kv(["get", "a"], { env: closed })).err, /^kv: http:\S+ needs a token: set/);
 });

@@ -22,7 +22,7 @@ Exit codes:
   2  wrong usage
   3  no such key, member or lease
   4  a condition did not hold (--if-revision, --if-absent, cas, txn)
-  5  no token, a refused one, or one that does not allow this
+  5  no token, a rejected one, or one that does not allow this
   6  no node could serve the request; nothing was changed, try again
   7  a write was sent and its outcome is unknown: read before writing again
 kv lock and kv elect end with the code of their command.`;

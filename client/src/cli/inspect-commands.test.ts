@@ -3,7 +3,7 @@ import { readFileSync, rmSync } from "node:fs";
 import { dirname } from "node:path";
 import { test } from "node:test";
 import { kv } from "../../testing/cli/cli.ts";
-import { type Behaviour, refuse, startBackend } from "../../testing/http/backend.ts";
+import { type Behaviour, reject, startBackend } from "../../testing/http/backend.ts";
 import { exitCodes } from "./exit-codes.ts";
 import { diffLines, withContext } from "./line-diff.ts";
 
@@ -24,7 +24,7 @@ function makeKey(value: string) {
       return void response.end(state.value);
     }
     if (request.headers["if-match"] !== `"${state.revision}"`) {
-      return refuse("CONDITION_FAILED", { status: 412, retryable: false })(request, response, body);
+      return reject("CONDITION_FAILED", { status: 412, retryable: false })(request, response, body);
     }
     Object.assign(state, { value: body.toString(), revision: 6, query: request.url });
     response.end('{"revision":6,"created":false}');
@@ -58,9 +58,9 @@ test("an edit doesn't overwrite what others wrote meanwhile, and keeps the text"
 
 test("a text that can't be written is kept, and its place told", async () => {
   const { state, behaviour } = makeKey("red");
-  const refused = refuse("FORBIDDEN", { status: 403, retryable: false });
+  const rejected = reject("FORBIDDEN", { status: 403, retryable: false });
   const env = await environmentOf((request, response, body) =>
-    (request.method === "PUT" ? refused : behaviour)(request, response, body),
+    (request.method === "PUT" ? rejected : behaviour)(request, response, body),
   );
   for (const [editor, text] of [
     ["sed -i s/red/blue/", "blue"],

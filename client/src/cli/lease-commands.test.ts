@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { kv } from "../../testing/cli/cli.ts";
-import { type Backend, type Behaviour, refuse, startBackend } from "../../testing/http/backend.ts";
+import { type Backend, type Behaviour, reject, startBackend } from "../../testing/http/backend.ts";
 import { exitCodes } from "./exit-codes.ts";
 
 const TTL_MS = 60_000;
@@ -48,7 +48,7 @@ test("kv lease creates, shows, lists and revokes leases", async () => {
 
 test("a lease that has ended is not found", async () => {
   const { node, env } = await start();
-  node.behaviour = refuse("LEASE_NOT_FOUND", { status: 404, retryable: false });
+  node.behaviour = reject("LEASE_NOT_FOUND", { status: 404, retryable: false });
   for (const args of [["show"], ["revoke"], ["keep-alive"]]) {
     assert.equal(
       (await kv(["lease", ...args, "7"], { env })).code,

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { kv } from "../../testing/cli/cli.ts";
-import { type Behaviour, refuse, startBackend } from "../../testing/http/backend.ts";
+import { type Behaviour, reject, startBackend } from "../../testing/http/backend.ts";
 import { exitCodes } from "./exit-codes.ts";
 
 const own = { key: "job/7", modRevision: 5, createRevision: 5, version: 1 };
@@ -78,7 +78,7 @@ test("options of a command aren't taken for those of kv", async () => {
 test("kv elect --observe shows who leads", async () => {
   const node = await startBackend("a");
   const value = Buffer.from("anna").toString("base64");
-  const forbidden = refuse("FORBIDDEN", { status: 403, retryable: false });
+  const forbidden = reject("FORBIDDEN", { status: 403, retryable: false });
   node.behaviour = (request, response, body) => {
     if (request.url?.startsWith("/v1/watch") === true) forbidden(request, response, body);
     else response.end(JSON.stringify({ revision: 5, items: [{ ...own, value }] }));

@@ -11,7 +11,7 @@ import { UsageError } from "./exit-codes.ts";
 export interface GlobalFlags {
   readonly context?: string;
   readonly endpoints?: string;
-  /** Always refused: every user of the machine can read the arguments of a process. */
+  /** Always rejected: every user of the machine can read the arguments of a process. */
   readonly token?: string;
   readonly tokenFile?: string;
   readonly secretFile?: string;

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { PassThrough } from "node:stream";
 import { test } from "node:test";
 import { kv, makeFolder } from "../../testing/cli/cli.ts";
-import { type Backend, refuse, startBackend, until } from "../../testing/http/backend.ts";
+import { type Backend, reject, startBackend, until } from "../../testing/http/backend.ts";
 import { exitCodes } from "./exit-codes.ts";
 import { runCli } from "./program.ts";
 
@@ -12,7 +12,7 @@ import { runCli } from "./program.ts";
 async function startStore(): Promise<Backend & { readonly tokens: unknown[] }> {
   const node = await startBackend("a");
   const tokens: unknown[] = [];
-  const missing = refuse("KEY_NOT_FOUND", { status: 404, retryable: false });
+  const missing = reject("KEY_NOT_FOUND", { status: 404, retryable: false });
   node.behaviour = (request, response, body) => {
     tokens.push(request.headers.authorization);
     if (request.method === "PUT") response.end('{"revision":1,"created":true}');

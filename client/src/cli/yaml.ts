@@ -4,7 +4,7 @@
 const PLAIN = /^[A-Za-z_/][\w./@-]*$/;
 const RESERVED = /^(true|false|null|yes|no|on|off|y|n)$/i;
 
-/** Beyond what JSON escapes: terminals obey some of these, and readers of YAML refuse others. */
+/** Beyond what JSON escapes: terminals obey some of these, and readers of YAML reject others. */
 const CONTROLS = /(?!\t)[\p{Cc}\p{Cf}\p{Zl}\p{Zp}\ufffe\uffff]/gu;
 
 const escapeUnit = (unit: string): string =>

@@ -5,7 +5,7 @@ import { after, test } from "node:test";
 import {
   type Backend,
   type Behaviour,
-  refuse,
+  reject,
   startBackend,
   until,
 } from "../../testing/http/backend.ts";
@@ -39,7 +39,7 @@ const watch =
     }
   };
 
-const compacted = refuse("REVISION_COMPACTED", { status: 410, retryable: false });
+const compacted = reject("REVISION_COMPACTED", { status: 410, retryable: false });
 
 /** Answers each request with the next behaviour. */
 async function startWith(...behaviours: readonly Behaviour[]): Promise<Backend> {
@@ -99,7 +99,7 @@ test("a cache that has missed something lists again and emits the differences", 
 });
 
 test("a cache that can't be kept up to date throws instead of returning what was", async () => {
-  const forbidden = refuse("FORBIDDEN", { status: 403, retryable: false });
+  const forbidden = reject("FORBIDDEN", { status: 403, retryable: false });
   const cache = await connect(await startWith(list(10, ["a", 1]), forbidden)).cache();
   if (!cache.signal.aborted) await once(cache.signal, "abort");
   assert.throws(() => cache.get("a"), { code: "FORBIDDEN" });

@@ -113,7 +113,7 @@ export class Endpoint {
     this.#ejectedUntilMs = 0;
   }
 
-  /** A connection was refused, broke, or gave no response. Doubles the time it is left alone. */
+  /** A connection was rejected, broke, or gave no response. Doubles the time it is left alone. */
   recordFailure(reason: string, nowMs: number): void {
     this.failed += 1;
     const exponent = Math.min(this.consecutiveFailures, 16);

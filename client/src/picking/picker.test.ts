@@ -118,7 +118,7 @@ test("a failed endpoint is left alone, longer each time, and comes back by itsel
   const fail = (): void => {
     bench.picker
       .pick({ preferLeader: false, avoid: new Set([b]) })
-      .settle({ type: "failed", reason: "refused" });
+      .settle({ type: "failed", reason: "rejected" });
   };
   fail();
   assert.equal(countPicks(bench, 50).get(a), undefined);
@@ -135,11 +135,11 @@ test("a failed endpoint is left alone, longer each time, and comes back by itsel
 test("unready endpoints are used before unreachable ones, and only for want of ready ones", () => {
   const bench = createPicker();
   bench.picker.report(a, "unready", "starting");
-  bench.picker.report(b, "unreachable", "refused");
+  bench.picker.report(b, "unreachable", "rejected");
   assert.deepEqual([...countPicks(bench, 20)], [[c, 20]]);
-  bench.picker.report(c, "unreachable", "refused");
+  bench.picker.report(c, "unreachable", "rejected");
   assert.deepEqual([...countPicks(bench, 20)], [[a, 20]]);
-  bench.picker.report(a, "unreachable", "refused");
+  bench.picker.report(a, "unreachable", "rejected");
   assert.equal(bench.picker.bestHealth(), "unreachable");
   assert.equal(bench.picker.pick({ preferLeader: false }).health, "unreachable");
 });
@@ -166,7 +166,7 @@ test("settling twice is a programming error", () => {
   assert.throws(() => picked.settle({ type: "abandoned" }), /settled twice/);
 });
 
-test("no endpoint, too many and twice the same are refused", () => {
+test("no endpoint, too many and twice the same are rejected", () => {
   assert.throws(() => createPicker([]), /at least one/);
   assert.throws(() => createPicker([a, a]), /twice/);
   const many = Array.from({ length: 65 }, (_, i) => `http://n${i}:1`);

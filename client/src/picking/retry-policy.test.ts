@@ -6,14 +6,14 @@ const settings = { backoffBaseMs: 50, backoffMaxMs: 1_000, retryAfterMaxMs: 5_00
 
 test("a write is repeated only when it certainly had no effect", () => {
   assert.equal(judge("write", { type: "notSent" }), "retry");
-  assert.equal(judge("write", { type: "refused", retryAfterMs: null }), "retry");
+  assert.equal(judge("write", { type: "rejected", retryAfterMs: null }), "retry");
   assert.equal(judge("write", { type: "final" }), "fail");
   assert.equal(judge("write", { type: "broken" }), "outcomeUnknown");
 });
 
-test("a read is repeated after anything but a final refusal", () => {
+test("a read is repeated after anything but a final rejection", () => {
   assert.equal(judge("read", { type: "notSent" }), "retry");
-  assert.equal(judge("read", { type: "refused", retryAfterMs: 5 }), "retry");
+  assert.equal(judge("read", { type: "rejected", retryAfterMs: 5 }), "retry");
   assert.equal(judge("read", { type: "broken" }), "retry");
   assert.equal(judge("read", { type: "final" }), "fail");
 });

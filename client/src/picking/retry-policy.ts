@@ -8,10 +8,10 @@
 
 /** What one attempt came to, as far as repeating it is concerned. */
 export type AttemptFailure =
-  /** Not one byte of the request left: refused, not resolved, still queued. */
+  /** Not one byte of the request left: rejected, not resolved, still queued. */
   | { readonly type: "notSent" }
   /** The server says that it did not carry the request out and that repeating may help. */
-  | { readonly type: "refused"; readonly retryAfterMs: number | null }
+  | { readonly type: "rejected"; readonly retryAfterMs: number | null }
   /** The server says that it did not carry the request out, and repeating is of no use. */
   | { readonly type: "final" }
   /** The request left and no trustworthy response came. */
@@ -26,7 +26,7 @@ export type RetryVerdict = "retry" | "fail" | "outcomeUnknown";
 export function judge(kind: RequestKind, failure: AttemptFailure): RetryVerdict {
   switch (failure.type) {
     case "notSent":
-    case "refused":
+    case "rejected":
       return "retry";
     case "final":
       return "fail";

@@ -1,6 +1,6 @@
 /**
  * A real HTTP server that plays a node: says whether it is ready and who leads, counts what it got,
- * and can refuse, stall, break off or die in the middle of a request.
+ * and can reject, stall, break off or die in the middle of a request.
  */
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import type { AddressInfo, Socket } from "node:net";
@@ -33,7 +33,7 @@ export const respondOk: Behaviour = (request, response, body) => {
 };
 
 /** The problem document of a node that did nothing. */
-export function refuse(code: string, fields: Record<string, unknown> = {}): Behaviour {
+export function reject(code: string, fields: Record<string, unknown> = {}): Behaviour {
   return (_request, response) => {
     const problem = {
       type: "about:blank",

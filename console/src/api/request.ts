@@ -1,6 +1,6 @@
 /**
  * The one way from the console to a node: sends the token, ends at a deadline, and turns every
- * refusal into a KVClientError. Never repeats a write.
+ * rejection into a KVClientError. Never repeats a write.
  */
 import { KVClientError, UnknownOutcomeError } from "@kvcluster/client/browser";
 import { headers as names } from "@kvcluster/protocol";
@@ -28,15 +28,15 @@ const responseGraceMs = 1_000;
 export const respondingNode: Signal<string | null> = signal(null);
 
 let token: string | null = null;
-let whenRefused: (why: string) => void = () => {};
+let whenRejected: (why: string) => void = () => {};
 
 export const setToken = (next: string | null): void => {
   token = next;
 };
 
-/** @param listener told when a node refuses the token that was good before */
-export const onTokenRefused = (listener: (why: string) => void): void => {
-  whenRefused = listener;
+/** @param listener told when a node rejects the token that was good before */
+export const onTokenRejected = (listener: (why: string) => void): void => {
+  whenRejected = listener;
 };
 
 export const authorization = (): Readonly<Record<string, string>> =>
@@ -46,10 +46,10 @@ const isOfToken = (code: string): boolean =>
   code === "UNAUTHENTICATED" || code.startsWith("TOKEN_");
 
 /** The error for a response that isn't a success. */
-export async function refusalOf(response: Response, what: string): Promise<KVClientError> {
+export async function rejectionOf(response: Response, what: string): Promise<KVClientError> {
   const problem = await readProblem(response);
   const code = problem?.code ?? "BAD_RESPONSE";
-  if (isOfToken(code) && token !== null) whenRefused(problem?.detail ?? "");
+  if (isOfToken(code) && token !== null) whenRejected(problem?.detail ?? "");
   const details = {
     message: `${what}: ${problem?.detail ?? `status ${response.status}`}`,
     status: response.status,
@@ -101,7 +101,7 @@ export async function send(path: string, options: RequestOptions = {}): Promise<
     });
     respondingNode.value = response.headers.get(names.node) ?? respondingNode.value;
     if (response.ok) return response;
-    throw await refusalOf(response, what);
+    throw await rejectionOf(response, what);
   } catch (error) {
     throw error instanceof KVClientError ? error : toFailure(error, what, options);
   }

@@ -11,7 +11,7 @@ import {
 } from "@kvcluster/client/browser";
 import type { Problem, WatchedRevision } from "@kvcluster/protocol";
 import { decodeJson } from "./decode-response.ts";
-import { authorization, refusalOf } from "./request.ts";
+import { authorization, rejectionOf } from "./request.ts";
 
 export interface WatchOptions {
   /** The first revision to tell of; by default the next one. */
@@ -68,7 +68,7 @@ async function* connect(
       cache: "no-store",
       credentials: "omit",
     });
-    if (!response.ok || response.body === null) throw await refusalOf(response, "GET /v1/watch");
+    if (!response.ok || response.body === null) throw await rejectionOf(response, "GET /v1/watch");
     const events = readServerEvents(piecesOf(response.body, { restart }), eventCharsMax);
     for await (const event of events) yield toRevision(event);
   } finally {

@@ -14,11 +14,11 @@ export type AttemptEnd =
   /** `sent` false: not one byte left. */
   | { readonly type: "failed"; readonly sent: boolean; readonly error: Error }
   /** The node says that it did nothing and that trying again may help. */
-  | { readonly type: "refused"; readonly relay: () => void };
+  | { readonly type: "rejected"; readonly relay: () => void };
 
 export interface AttemptOwner {
   readonly response: ServerResponse;
-  /** Longest refusal that is read; 0 when a refusal would be passed on anyway. */
+  /** Longest rejection that is read; 0 when a rejection would be passed on anyway. */
   readonly problemBytesMax: number;
   /** Exactly once, unless the response reached the client or the client went away. */
   attemptEnded(attempt: Attempt, end: AttemptEnd): void;
@@ -159,11 +159,11 @@ export class Attempt implements Dispatcher.DispatchHandler {
     };
     // The response to HEAD has no body that says why, but reads may always be tried elsewhere.
     const isHead = this.#owner.response.req.method === "HEAD";
-    const isRefusal = isHead || (problem?.retryable === true && problem.outcome === undefined);
+    const isRejection = isHead || (problem?.retryable === true && problem.outcome === undefined);
     const reason = problem?.code ?? `status ${held.status}`;
     const speaksOfNode = problem === null ? !isHead : concernsNode(problem.code);
     this.#settle(speaksOfNode ? { type: "failed", reason } : { type: "abandoned" });
-    if (isRefusal) this.#owner.attemptEnded(this, { type: "refused", relay });
+    if (isRejection) this.#owner.attemptEnded(this, { type: "rejected", relay });
     else relay();
   }
 

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import {
   respondOk,
   type Backend,
-  refuse,
+  reject,
   startBackend,
   until,
 } from "../../../client/testing/http/backend.ts";
@@ -156,7 +156,7 @@ test("a 503 of a node that did nothing is tried elsewhere, writes with their bod
   const { a, b, balancer } = await startPair();
   lead(a, [a, b]);
   await until("a leads", () => balancer.status().leader === a.url);
-  a.behaviour = refuse("SHUTTING_DOWN");
+  a.behaviour = reject("SHUTTING_DOWN");
   const response = await fetch(`${balancer.address}/v1/kv/k`, { method: "PUT", body: "12345" });
   assert.equal(await response.text(), "PUT /v1/kv/k 5");
   assert.deepEqual([a.received.length, b.received.length], [1, 1]);
@@ -166,7 +166,7 @@ test("a 503 of a node that did nothing is tried elsewhere, writes with their bod
 test("a 503 that is not retryable, or of unknown outcome, is passed on as it is", async () => {
   const { a, b, balancer } = await startPair();
   for (const fields of [{ retryable: false }, { outcome: "unknown" }]) {
-    for (const node of [a, b]) node.behaviour = refuse("OVERLOADED", fields);
+    for (const node of [a, b]) node.behaviour = reject("OVERLOADED", fields);
     const before = a.received.length + b.received.length;
     const response = await fetch(`${balancer.address}/v1/kv/k`, { method: "PUT", body: "1" });
     assert.equal(response.status, 503);
@@ -188,9 +188,9 @@ test("a 503 without a problem document proves nothing, so the write is not repea
   assert.equal(a.received.length + b.received.length, 1);
 });
 
-test("when every node refuses, the last refusal is passed on", async () => {
+test("when every node rejects, the last rejection is passed on", async () => {
   const { a, b, balancer } = await startPair();
-  for (const node of [a, b]) node.behaviour = refuse("OVERLOADED");
+  for (const node of [a, b]) node.behaviour = reject("OVERLOADED");
   const response = await fetch(`${balancer.address}/v1/kv/k`, { method: "PUT", body: "1" });
   assert.equal((await problemOf(response))["code"], "OVERLOADED");
   assert.deepEqual([a.received.length, b.received.length], [1, 1]);
@@ -199,7 +199,7 @@ test("when every node refuses, the last refusal is passed on", async () => {
 test("a streamed body that has begun is not sent again", async () => {
   const [a, b] = [await startBackend("a"), await startBackend("b")];
   const balancer = await startBalancer([a, b], { bufferedBodyBytesMax: 10 });
-  for (const node of [a, b]) node.behaviour = refuse("NO_LEADER");
+  for (const node of [a, b]) node.behaviour = reject("NO_LEADER");
   const response = await fetch(`${balancer.address}/v1/kv/k`, {
     method: "PUT",
     body: Buffer.alloc(100),
@@ -208,7 +208,7 @@ test("a streamed body that has begun is not sent again", async () => {
   assert.equal(a.received.length + b.received.length, 1);
 });
 
-test("a streamed body whose node refuses the connection goes to another", async () => {
+test("a streamed body whose node rejects the connection goes to another", async () => {
   const [a, b] = [await startBackend("a"), await startBackend("b")];
   lead(a, [a, b]);
   const balancer = await startBalancer([a, b], {

@@ -72,8 +72,8 @@ export class Balancer {
   readonly #counters: ProxyCounters = {
     requests: 0,
     retried: 0,
-    refusedOverloaded: 0,
-    refusedNoNode: 0,
+    rejectedOverloaded: 0,
+    rejectedNoNode: 0,
     outcomeUnknown: 0,
     clientsGone: 0,
   };
@@ -169,7 +169,7 @@ export class Balancer {
     server.setTimeout(limits.clientStallTimeoutMs);
     server.on("connection", () => this.#arrivals.accept());
     server.on("clientError", (error: NodeJS.ErrnoException, socket: Socket) => {
-      refuseConnection(error, socket);
+      rejectConnection(error, socket);
     });
     return server;
   }
@@ -200,7 +200,7 @@ export class Balancer {
       return;
     }
     if (this.#requests >= this.#limits.requestsMax) {
-      this.#counters.refusedOverloaded += 1;
+      this.#counters.rejectedOverloaded += 1;
       const detail = `${this.#requests} requests are under way (requestsMax)`;
       sendProblem(response, { code: "OVERLOADED", detail });
       return;
@@ -295,7 +295,7 @@ function toOrigin(url: string): string {
 
 /**
  * Whether a response is under way, or awaited for a request that arrived whole: bytes between them
- * would be taken for that response, and a refusal for a write that takes effect.
+ * would be taken for that response, and a rejection for a write that takes effect.
  */
 function isResponding(socket: Socket): boolean {
   const response: unknown = Reflect.get(socket, "_httpMessage");
@@ -304,7 +304,7 @@ function isResponding(socket: Socket): boolean {
 }
 
 /** What is not an HTTP request gets one problem document and is closed. */
-function refuseConnection(error: NodeJS.ErrnoException, socket: Socket): void {
+function rejectConnection(error: NodeJS.ErrnoException, socket: Socket): void {
   const isShakingHands = Reflect.get(socket, "secureConnecting") === true;
   if (error.code === "ECONNRESET" || !socket.writable || isShakingHands || isResponding(socket)) {
     socket.destroy();

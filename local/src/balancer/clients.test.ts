@@ -7,7 +7,7 @@ import { closeAfterUpload } from "@kvcluster/protocol";
 import {
   respondOk,
   type Backend,
-  refuse,
+  reject,
   startBackend,
   until,
 } from "../../../client/testing/http/backend.ts";
@@ -19,7 +19,7 @@ const healthOf = (balancer: Balancer, { url }: Backend): string | undefined =>
   balancer.status().nodes.find((node) => node.url === url)?.health;
 
 test("a node that takes no new connections finishes its requests", async () => {
-  // It refuses connections. On a busy machine, it might seem silent before.
+  // It rejects connections. On a busy machine, it might seem silent before.
   const { a, b, balancer } = await startPair({ silentChecksMax: 1_000 });
   lead(a, [a, b]);
   await until("a leads", () => balancer.status().leader === a.url);
@@ -82,7 +82,7 @@ test("a node whose connections are all in use is not taken for a silent one", as
 
 test("HEAD is tried elsewhere where GET would be", async () => {
   const { a, b, balancer } = await startPair();
-  a.behaviour = refuse("OVERLOADED");
+  a.behaviour = reject("OVERLOADED");
   b.behaviour = respondOk;
   for (let i = 0; i < 10; i += 1) {
     const response = await fetch(`${balancer.address}/v1/kv/k`, { method: "HEAD" });
@@ -125,13 +125,13 @@ test("requests that a client sends ahead count as under way", async () => {
   const socket = connect(Number(port), hostname);
   socket.write("GET /v1/kv/k HTTP/1.1\r\nHost: x\r\n\r\n".repeat(50));
   await until("all arrived", () => balancer.status().totals.requests === 50);
-  assert.equal(balancer.status().totals.refusedOverloaded, 40);
+  assert.equal(balancer.status().totals.rejectedOverloaded, 40);
   assert.equal(balancer.status().requestsUnderWay, 10);
   socket.destroy();
   await until("they are forgotten", () => balancer.status().requestsUnderWay === 0);
 });
 
-test("a client that sends a refused upload to its end learns why it was refused", async () => {
+test("a client that sends a rejected upload to its end learns why it was rejected", async () => {
   const a = await startBackend("a");
   const balancer = await startBalancer([a], { checkIntervalMs: 60_000 });
   a.server.removeAllListeners("request").on("request", (request, response) => {

@@ -102,7 +102,7 @@ export class HealthChecker {
     node.outcome = outcome;
     picker.report(url, outcome.type, describe(outcome));
     picker.setLeader(leaderAmong(this.findings()));
-    // A node that refuses connections may still finish its requests, or their connections break.
+    // A node that rejects connections may still finish its requests, or their connections break.
     if (isSilent) onSilent(url);
   }
 

@@ -2,11 +2,11 @@ import assert from "node:assert/strict";
 import { request as httpRequest } from "node:http";
 import { connect } from "node:net";
 import { test } from "node:test";
-import { refuse, startBackend, until } from "../../../client/testing/http/backend.ts";
+import { reject, startBackend, until } from "../../../client/testing/http/backend.ts";
 import { lead, problemOf, startBalancer, startPair } from "../../testing/balancer.ts";
 import type { Balancer } from "./balancer.ts";
 
-test("requests beyond the limit are refused at once", async () => {
+test("requests beyond the limit are rejected at once", async () => {
   const a = await startBackend("a");
   let release = (): void => {};
   a.behaviour = (_request, response) => {
@@ -23,7 +23,7 @@ test("requests beyond the limit are refused at once", async () => {
 
 test("the retry budget ends repetition", async () => {
   const [a, b] = [await startBackend("a"), await startBackend("b")];
-  for (const node of [a, b]) node.behaviour = refuse("OVERLOADED");
+  for (const node of [a, b]) node.behaviour = reject("OVERLOADED");
   const balancer = await startBalancer([a, b], { retryBudgetMax: 2, retryBudgetRatio: 0 });
   for (let i = 0; i < 5; i += 1) await fetch(`${balancer.address}/v1/kv/k`);
   assert.equal(a.received.length + b.received.length, 7);
@@ -55,7 +55,7 @@ async function sendRaw(balancer: Balancer, text: string): Promise<string> {
   return response;
 }
 
-test("a write of HTTP/1.0 without a length is refused instead of storing nothing", async () => {
+test("a write of HTTP/1.0 without a length is rejected instead of storing nothing", async () => {
   const a = await startBackend("a");
   const balancer = await startBalancer([a]);
   const response = await sendRaw(balancer, "PUT /v1/kv/k HTTP/1.0\r\n\r\nvalue");
@@ -63,7 +63,7 @@ test("a write of HTTP/1.0 without a length is refused instead of storing nothing
   assert.deepEqual(a.received, []);
 });
 
-test("what is not HTTP, not a path or not a method is refused with a document", async () => {
+test("what is not HTTP, not a path or not a method is rejected with a document", async () => {
   const a = await startBackend("a");
   const balancer = await startBalancer([a]);
   assert.match(await sendRaw(balancer, "nonsense\r\n\r\n"), /^HTTP\/1.1 400 [\s\S]*BAD_REQUEST/);

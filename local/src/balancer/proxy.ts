@@ -22,8 +22,8 @@ import type { BalancerLimits } from "./settings.ts";
 export interface ProxyCounters {
   requests: number;
   retried: number;
-  refusedOverloaded: number;
-  refusedNoNode: number;
+  rejectedOverloaded: number;
+  rejectedNoNode: number;
   outcomeUnknown: number;
   clientsGone: number;
 }
@@ -81,7 +81,7 @@ export class ProxiedRequest implements AttemptOwner {
     });
   }
 
-  /** Only a refusal that could be tried elsewhere is worth holding back. */
+  /** Only a rejection that could be tried elsewhere is worth holding back. */
   get problemBytesMax(): number {
     return this.#mayTryElsewhere() && this.#isYoung() ? this.#parts.limits.problemBytesMax : 0;
   }
@@ -94,7 +94,7 @@ export class ProxiedRequest implements AttemptOwner {
     if (verdict === "retry" && this.#mayTryElsewhere() && this.#parts.budget.withdraw()) {
       this.#parts.counters.retried += 1;
       this.#tryNext();
-    } else if (end.type === "refused") {
+    } else if (end.type === "rejected") {
       end.relay();
     } else {
       this.#respondToFailure(verdict === "outcomeUnknown", end);
@@ -131,7 +131,7 @@ export class ProxiedRequest implements AttemptOwner {
   #tryNext(): void {
     const { picker, dispatcher, counters } = this.#parts;
     if (picker.bestHealth() === "unreachable") {
-      counters.refusedNoNode += 1;
+      counters.rejectedNoNode += 1;
       this.#respond("NO_NODE", "no node of the cluster responds");
       return;
     }
@@ -205,6 +205,6 @@ export const isPassedMethod = (method: string | undefined): boolean =>
   passedMethods.some((passed) => passed === method);
 
 function toFailure(end: AttemptEnd): AttemptFailure {
-  if (end.type === "refused") return { type: "refused", retryAfterMs: null };
+  if (end.type === "rejected") return { type: "rejected", retryAfterMs: null };
   return { type: end.sent ? "broken" : "notSent" };
 }

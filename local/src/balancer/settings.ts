@@ -18,13 +18,13 @@ export interface BalancerLimits {
   readonly problemBytesMax: number;
   /** Attempts at one request, the first included. */
   readonly attemptsMax: number;
-  /** A refused request is tried elsewhere only while it is younger than this. */
+  /** A rejected request is tried elsewhere only while it is younger than this. */
   readonly retryWindowMs: number;
   readonly retryBudgetMax: number;
   readonly retryBudgetRatio: number;
   readonly checkIntervalMs: number;
   readonly checkTimeoutMs: number;
-  /** Checks without a response, in a row, until a node counts as gone. A refusal counts at once. */
+  /** Checks without a response, in a row, until a node counts as gone. A rejection counts at once. */
   readonly silentChecksMax: number;
   /** A client must send its headers within this, and its whole request within the next. */
   readonly clientHeadersTimeoutMs: number;
@@ -53,14 +53,14 @@ export const defaultBalancerLimits: BalancerLimits = {
   clientRequestTimeoutMs: 60_000,
   clientIdleTimeoutMs: 65_000,
   clientStallTimeoutMs: 120_000,
-  // Above the nodes' own limit, so that it is the node that refuses and says why.
+  // Above the nodes' own limit, so that it is the node that rejects and says why.
   headerBytesMax: 49_152,
   closeGraceMs: 5_000,
 };
 
 /** Connections to the nodes. A node's longest request deadline is 60 s; it responds before this. */
 export const upstreamConnections: ConnectionSettings = {
-  // A flood can hold 1,024 of them, with refusals that the node delays.
+  // A flood can hold 1,024 of them, with rejections that the node delays.
   connectionsPerEndpointMax: 1_536,
   connectTimeoutMs: 1_000,
   idleTimeoutMs: 20_000,

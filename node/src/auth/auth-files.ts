@@ -1,5 +1,5 @@
 /**
- * Reads the files that decide who may do what: secrets, public keys, policies. Refuses a file that
+ * Reads the files that decide who may do what: secrets, public keys, policies. Rejects a file that
  * others could read (a secret) or change (any), and never puts content into a message.
  */
 import { constants, type Stats } from "node:fs";

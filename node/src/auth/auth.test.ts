@@ -122,7 +122,7 @@ test("a response says the code alone; the log has the reason, without the token"
         error instanceof ApiError && Boolean(responses.add(`${error.code} ${error.message}`)),
     );
   }
-  assert.deepEqual([...responses], ["TOKEN_INVALID The token was refused."]);
+  assert.deepEqual([...responses], ["TOKEN_INVALID The token was rejected."]);
   const logged = opened.log.lines.join("\n");
   for (const reason of ["signatureInvalid", "audienceWrong", "issuerUnknown", "tokenMalformed"]) {
     assert.match(logged, new RegExp(reason));
@@ -189,12 +189,12 @@ test("an idle node forgets the tokens that it got last", async (t) => {
   auth.close();
 });
 
-test("a start on bad files is refused", async () => {
+test("a start on bad files is rejected", async () => {
   using folder = makeFolder();
   await assert.rejects(open(folder, "policies: 7"), AuthConfigurationError);
 });
 
-test("a flood of refusals is counted in full and logged in part", async () => {
+test("a flood of rejections is counted in full and logged in part", async () => {
   using folder = makeFolder();
   using opened = await open(folder);
   for (let i = 0; i < failureLinesMax * 5; i += 1) {

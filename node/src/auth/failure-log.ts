@@ -1,5 +1,5 @@
 /**
- * Counts refusals by reason and logs them, at most so many lines a second: a flood of bad tokens
+ * Counts rejections by reason and logs them, at most so many lines a second: a flood of bad tokens
  * must not fill the disk. Never sees a token.
  */
 import { LineLimit } from "../service/index.ts";
@@ -12,7 +12,7 @@ export interface AuthLog {
   error(fields: object, message: string): void;
 }
 
-export interface RefusedRequest {
+export interface RejectedRequest {
   readonly reason: AuthFailureReason;
   readonly detail: string;
   /** Of a verified token; null when none was verified. */
@@ -20,8 +20,8 @@ export interface RefusedRequest {
 }
 
 export interface FailureLog {
-  record(refused: RefusedRequest): void;
-  /** Refusals since start, for every reason. */
+  record(rejected: RejectedRequest): void;
+  /** Rejections since start, for every reason. */
   counts(): ReadonlyMap<AuthFailureReason, number>;
 }
 
@@ -35,7 +35,7 @@ export function createFailureLog(log: AuthLog, nowMs: () => number): FailureLog 
     record({ reason, detail, subject }) {
       counts.set(reason, (counts.get(reason) ?? 0) + 1);
       const suppressed = limit.admit(nowMs());
-      if (suppressed !== null) log.info({ reason, detail, subject, suppressed }, "request refused");
+      if (suppressed !== null) log.info({ reason, detail, subject, suppressed }, "request rejected");
     },
     counts: () => counts,
   };

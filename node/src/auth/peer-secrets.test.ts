@@ -19,7 +19,7 @@ test("random bytes are one secret, though a line break is among them", () => {
   assert.deepEqual(parse(bytes), [bytes]);
 });
 
-test("a file with a short secret, too many or none is refused without quoting it", () => {
+test("a file with a short secret, too many or none is rejected without quoting it", () => {
   const long = "s".repeat(32);
   const short = /^\/secrets\/peer: a peer secret has 4 bytes, it needs at least 32$/;
   assert.throws(() => parse(`${long}\nshor`), { message: short });

@@ -1,5 +1,5 @@
 /**
- * Why a request was refused, in words for the log and the metrics. A client never learns more than
+ * Why a request was rejected, in words for the log and the metrics. A client never learns more than
  * the error code; a token, a signature or a secret is never part of a detail.
  */
 
@@ -9,7 +9,7 @@ export const authFailureReasons = [
   "schemeUnsupported",
   "tokenTooLarge",
   "tokenMalformed",
-  "algorithmRefused",
+  "algorithmRejected",
   "issuerUnknown",
   "keyUnknown",
   "signatureInvalid",
@@ -23,16 +23,16 @@ export const authFailureReasons = [
 
 export type AuthFailureReason = (typeof authFailureReasons)[number];
 
-/** A token that was refused: an expected outcome, so a value and not an exception. */
+/** A token that was rejected: an expected outcome, so a value and not an exception. */
 export interface AuthFailure {
-  readonly type: "refused";
+  readonly type: "rejected";
   readonly reason: AuthFailureReason;
   /** For the log only. */
   readonly detail: string;
 }
 
-export const refuse = (reason: AuthFailureReason, detail: string): AuthFailure => ({
-  type: "refused",
+export const reject = (reason: AuthFailureReason, detail: string): AuthFailure => ({
+  type: "rejected",
   reason,
   detail,
 });

@@ -63,7 +63,7 @@ test("bad content keeps the old value, is counted and logged once until it chang
   await watch.poll();
   assert.equal(watch.current(), 1);
   assert.deepEqual(watch.counters(), { reloads: 0, failures: 2, stale: true });
-  assert.equal(log.lines.filter((line) => line.includes("refused")).length, 1);
+  assert.equal(log.lines.filter((line) => line.includes("rejected")).length, 1);
   rmSync(file);
   await watch.poll();
   assert.equal(watch.current(), 1);

@@ -36,7 +36,7 @@ export interface WatchOptions {
 export interface WatchCounters {
   readonly reloads: number;
   readonly failures: number;
-  /** The files now hold something that was refused; the value in use is an older one. */
+  /** The files now hold something that was rejected; the value in use is an older one. */
   readonly stale: boolean;
 }
 
@@ -96,7 +96,7 @@ async function lookOnce<T>(
     if (fault !== state.fault) {
       options.log.error(
         { source: source.name, error: fault },
-        "changed auth files are refused; those loaded before stay in use",
+        "changed auth files are rejected; those loaded before stay in use",
       );
     }
     state.fault = fault;
@@ -112,7 +112,7 @@ async function loadFirst<T>(source: WatchedSource<T>, log: AuthLog): Promise<Wat
   } catch (error) {
     if (source.absent === undefined) throw error;
     const fault = error instanceof Error ? error.message : String(error);
-    log.error({ source: source.name, error: fault }, "auth files are refused: goes on without");
+    log.error({ source: source.name, error: fault }, "auth files are rejected: goes on without");
     return { value: source.absent, digest: "", reloads: 0, failures: 1, fault };
   }
 }

@@ -46,7 +46,7 @@ test("an interrupted download continues where it stopped, with and without range
   }
 });
 
-test("the header goes along; a refusal is final and shows no signature", async () => {
+test("the header goes along; a rejection is final and shows no signature", async () => {
   const seen: (string | undefined)[] = [];
   const response: RequestListener = ({ headers }, response) => {
     seen.push(headers.authorization);

@@ -19,7 +19,7 @@ const exitCodes = {
   stopped: 0,
   /** A failed read, write or sync, or a bug: restart and look at the log. */
   crashed: 1,
-  /** The configuration or a secret is refused. */
+  /** The configuration or a secret is rejected. */
   configuration: 2,
   /** The data folder is in use, foreign, of another node, or of an older format. */
   dataFolder: 3,

@@ -19,7 +19,7 @@ const totalMsMax = 12_000;
 const drainMsMax = 5000;
 /**
  * Until every Kubernetes node has stopped sending new connections here. The node serves meanwhile;
- * after SIGTERM it would refuse them.
+ * after SIGTERM it would reject them.
  */
 const noticeMs = 5000;
 

@@ -55,7 +55,7 @@ test("a large writer has memory of its own, pooled or not", () => {
   assert.equal(bytes.buffer.byteLength, bytes.length);
 });
 
-test("a number that does not fit its field is refused, never cut off", () => {
+test("a number that does not fit its field is rejected, never cut off", () => {
   const writer = new ByteWriter();
   for (const value of [-1, 0.5, Number.NaN]) {
     for (const field of ["u8", "u16", "u32", "u64"] as const) {

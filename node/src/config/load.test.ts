@@ -40,14 +40,14 @@ const load = ({ argv = [], env = {}, file, ...found }: Given): Config =>
     },
   });
 
-const refusal = (given: Given): string => {
+const rejection = (given: Given): string => {
   try {
     load(given);
   } catch (error) {
     assert.ok(error instanceof ConfigError, String(error));
     return error.message;
   }
-  assert.fail("was not refused");
+  assert.fail("was not rejected");
 };
 
 test("defaults fill what is not given", () => {
@@ -84,41 +84,41 @@ test("every setting can be given as a flag and in the environment under its own 
   }
 });
 
-test("unknown settings are refused with their name, source and the nearest known name", () => {
+test("unknown settings are rejected with their name, source and the nearest known name", () => {
   assert.match(
-    refusal({ file: "limits: { keyByteMax: 1 }" }),
+    rejection({ file: "limits: { keyByteMax: 1 }" }),
     /limits\.keyByteMax: unknown setting \(did you mean limits\.keyBytesMax\?\) \(file node\./,
   );
   assert.match(
-    refusal({ env: { KVCLUSTER_LOGLEVEL: "info" } }),
+    rejection({ env: { KVCLUSTER_LOGLEVEL: "info" } }),
     /KVCLUSTER_LOGLEVEL: unknown setting \(did you mean KVCLUSTER_LOG_LEVEL\?\) \(environment\)/,
   );
   assert.match(
-    refusal({ argv: ["--log-level", "info"] }),
+    rejection({ argv: ["--log-level", "info"] }),
     /--log-level: unknown setting \(did you mean --logLevel\?\) \(command line\)/,
   );
-  assert.match(refusal({ argv: ["serve"] }), /serve: not a flag/);
-  assert.match(refusal({ file: "limits: 5" }), /limits: is a section/);
+  assert.match(rejection({ argv: ["serve"] }), /serve: not a flag/);
+  assert.match(rejection({ file: "limits: 5" }), /limits: is a section/);
 });
 
-test("values of the wrong type or out of bounds are refused with bounds and source", () => {
+test("values of the wrong type or out of bounds are rejected with bounds and source", () => {
   assert.match(
-    refusal({ env: { KVCLUSTER_LIMITS_KEY_BYTES_MAX: "1e3" } }),
+    rejection({ env: { KVCLUSTER_LIMITS_KEY_BYTES_MAX: "1e3" } }),
     /limits\.keyBytesMax: must be a whole number from 1 to 65535 bytes, not "1e3" \(environment /,
   );
-  assert.match(refusal({ argv: ["--raft.tickMs", "0"] }), /raft\.tickMs: .*not 0 \(flag --raft\.t/);
+  assert.match(rejection({ argv: ["--raft.tickMs", "0"] }), /raft\.tickMs: .*not 0 \(flag --raft\.t/);
   assert.match(
-    refusal({ argv: ["--name", "Node_1"] }),
+    rejection({ argv: ["--name", "Node_1"] }),
     /name: .*pattern.*"Node_1" \(flag --name\)/,
   );
-  assert.match(refusal({ argv: ["--logLevel", "loud"] }), /logLevel: .*"loud"/);
-  assert.match(refusal({ file: "raft: { tickMs: '10' }" }), /raft\.tickMs: .*not "10"/);
+  assert.match(rejection({ argv: ["--logLevel", "loud"] }), /logLevel: .*"loud"/);
+  assert.match(rejection({ file: "raft: { tickMs: '10' }" }), /raft\.tickMs: .*not "10"/);
   assert.match(
-    refusal({ env: { KVCLUSTER_AUTH_KEYS: "not json" } }),
+    rejection({ env: { KVCLUSTER_AUTH_KEYS: "not json" } }),
     /auth\.keys: must be array, not "not json"/,
   );
   const weak = JSON.stringify([{ ...key, algorithm: "none" }]);
-  assert.match(refusal({ argv: ["--auth.keys", weak] }), /auth\.keys\.0\.algorithm/);
+  assert.match(rejection({ argv: ["--auth.keys", weak] }), /auth\.keys\.0\.algorithm/);
 });
 
 test("a key has a file and its algorithm, or a key set's file and neither", () => {
@@ -127,11 +127,11 @@ test("a key has a file and its algorithm, or a key set's file and neither", () =
   const set = { ...whose, name: "kubernetes", jwksFile: "/jwks.json" };
   assert.deepEqual(load(given(key, set)).auth.keys, [key, set]);
   const neither = /auth\.keys: key "local": needs algorithm and file, or jwksFile alone/;
-  assert.match(refusal(given(whose)), neither);
-  assert.match(refusal(given({ ...whose, algorithm })), neither);
-  assert.match(refusal(given({ ...whose, file })), neither);
+  assert.match(rejection(given(whose)), neither);
+  assert.match(rejection(given({ ...whose, algorithm })), neither);
+  assert.match(rejection(given({ ...whose, file })), neither);
   assert.match(
-    refusal(given({ ...set, file, algorithm }, { ...set, name: "b", keyId: "k" })),
+    rejection(given({ ...set, file, algorithm }, { ...set, name: "b", keyId: "k" })),
     /"kubernetes": algorithm and file must be left out beside jwksFile.*\n.*"b": keyId must be/,
   );
 });
@@ -149,10 +149,10 @@ test("people sign in to the console at an issuer with TLS, as one of its audienc
   const plain = ["http://id.example", "http://localhost.example/", "https://", "kvcluster"];
   for (const bad of [...plain, "https://*.example", "https://%2a", "https://id.example;a"]) {
     const fault = /"local": consoleClientId needs an issuer such as https:/;
-    assert.match(refusal(given({ issuer: bad, consoleClientId })), fault, bad);
+    assert.match(rejection(given({ issuer: bad, consoleClientId })), fault, bad);
   }
   const stranger = given({ issuer, consoleClientId: "stranger" });
-  assert.match(refusal(stranger), /consoleClientId must be one of its audiences/);
+  assert.match(rejection(stranger), /consoleClientId must be one of its audiences/);
 });
 
 test("a missing setting tells how to set it; all problems come at once", () => {
@@ -169,8 +169,8 @@ test("a missing setting tells how to set it; all problems come at once", () => {
   );
 });
 
-test("contradictory settings are refused with both sources", () => {
-  const message = refusal({ argv: ["--timeouts.requestMaxMs", "10"] });
+test("contradictory settings are rejected with both sources", () => {
+  const message = rejection({ argv: ["--timeouts.requestMaxMs", "10"] });
   assert.match(
     message,
     /timeouts\.requestDefaultMs: 5000 must not be above timeouts\.requestMaxMs/,
@@ -180,43 +180,43 @@ test("contradictory settings are refused with both sources", () => {
     /requestDefaultMs from default, timeouts\.requestMaxMs from flag --timeouts/,
   );
   assert.match(
-    refusal({ argv: ["--limits.bodyBytesMax", "5000"] }),
+    rejection({ argv: ["--limits.bodyBytesMax", "5000"] }),
     /bodyBytesMax: must be at least/,
   );
-  assert.match(refusal({ argv: ["--limits.keyBytesMax", "65535"] }), /headerBytesMax: must be at/);
+  assert.match(rejection({ argv: ["--limits.keyBytesMax", "65535"] }), /headerBytesMax: must be at/);
   assert.match(
-    refusal({ argv: ["--raft.electionTimeoutMs", "200"] }),
+    rejection({ argv: ["--raft.electionTimeoutMs", "200"] }),
     /electionTimeoutMs: must be at least three heartbeat intervals/,
   );
   assert.match(
-    refusal({ argv: ["--listen.http", "127.0.0.1:5100"] }),
+    rejection({ argv: ["--listen.http", "127.0.0.1:5100"] }),
     /is also listen\.peer|is also/,
   );
-  assert.match(refusal({ argv: ["--listen.http", "a:70000"] }), /port 70000 does not exist/);
-  assert.match(refusal({ argv: ["--listen.http", "0.0.0.0:1"] }), /advertise\.clientAddress: must/);
+  assert.match(rejection({ argv: ["--listen.http", "a:70000"] }), /port 70000 does not exist/);
+  assert.match(rejection({ argv: ["--listen.http", "0.0.0.0:1"] }), /advertise\.clientAddress: must/);
   for (const port of ["--listen.http", "--listen.etcd"]) {
-    assert.match(refusal({ argv: [port, "10.0.0.1:1"] }), /so set tls\.certificateFile/);
+    assert.match(rejection({ argv: [port, "10.0.0.1:1"] }), /so set tls\.certificateFile/);
   }
-  assert.match(refusal({ argv: ["--listen.peer", "[::]:1"] }), /advertise\.peerAddress: must/);
+  assert.match(rejection({ argv: ["--listen.peer", "[::]:1"] }), /advertise\.peerAddress: must/);
   const foreign = JSON.stringify([{ ...key, grants: "policies" }]);
-  assert.match(refusal({ argv: ["--auth.keys", foreign] }), /auth\.policiesFile: must be set/);
+  assert.match(rejection({ argv: ["--auth.keys", foreign] }), /auth\.policiesFile: must be set/);
   const twice = JSON.stringify([key, key]);
-  assert.match(refusal({ argv: ["--auth.keys", twice] }), /two keys are named "local"/);
+  assert.match(rejection({ argv: ["--auth.keys", twice] }), /two keys are named "local"/);
 });
 
-test("flags given twice or without a value are refused", () => {
-  assert.match(refusal({ argv: ["--name=a", "--name=b"] }), /name: given twice/);
-  assert.match(refusal({ argv: ["--name"] }), /name: needs a value/);
+test("flags given twice or without a value are rejected", () => {
+  assert.match(rejection({ argv: ["--name=a", "--name=b"] }), /name: given twice/);
+  assert.match(rejection({ argv: ["--name"] }), /name: needs a value/);
 });
 
-test("damaged, huge and aliased files are refused with their name", () => {
-  assert.match(refusal({ file: "a: [" }), /file node\.yaml: /);
-  assert.match(refusal({ file: "name: a\nname: b" }), /file node\.yaml: .*unique/);
-  assert.match(refusal({ file: "- a" }), /must hold settings by name/);
-  assert.match(refusal({ file: "a: &x {}\nb: *x" }), /file node\.yaml: .*alias/i);
-  assert.match(refusal({ file: `name: ${"a".repeat(2_000_000)}` }), /longer than/);
+test("damaged, huge and aliased files are rejected with their name", () => {
+  assert.match(rejection({ file: "a: [" }), /file node\.yaml: /);
+  assert.match(rejection({ file: "name: a\nname: b" }), /file node\.yaml: .*unique/);
+  assert.match(rejection({ file: "- a" }), /must hold settings by name/);
+  assert.match(rejection({ file: "a: &x {}\nb: *x" }), /file node\.yaml: .*alias/i);
+  assert.match(rejection({ file: `name: ${"a".repeat(2_000_000)}` }), /longer than/);
   assert.match(
-    refusal({ argv: ["--config", "absent.yaml"] }),
+    rejection({ argv: ["--config", "absent.yaml"] }),
     /absent\.yaml: cannot be read: ENOENT/,
   );
 });
@@ -244,9 +244,9 @@ test("addresses to advertise come from the listeners, and stay open while a port
   assert.equal(load({ argv: ["--listen.http=127.0.0.1:0"] }).advertise.clientAddress, "");
 });
 
-test("an address with credentials is refused", () => {
+test("an address with credentials is rejected", () => {
   const argv = ["--advertise.clientAddress", "http://user:secret@host:1"];
-  assert.match(refusal({ argv }), /advertise\.clientAddress/);
+  assert.match(rejection({ argv }), /advertise\.clientAddress/);
 });
 
 test("the reference names every setting with its default and environment name", () => {
@@ -305,7 +305,7 @@ test("clients may use plain HTTP beside TLS only where that is said", () => {
 
 test("a node refuses to start with less memory than it needs", () => {
   const little = 200 * 1_048_576;
-  const refusal = /needs at least 268435456 bytes of memory, and this one may use 209715200/;
-  assert.throws(() => load({ memoryBytes: little }), refusal);
-  assert.throws(() => load({ env: { KVCLUSTER_MEMORY_BYTES: `${little}` } }), refusal);
+  const rejection = /needs at least 268435456 bytes of memory, and this one may use 209715200/;
+  assert.throws(() => load({ memoryBytes: little }), rejection);
+  assert.throws(() => load({ env: { KVCLUSTER_MEMORY_BYTES: `${little}` } }), rejection);
 });

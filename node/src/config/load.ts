@@ -1,5 +1,5 @@
 /**
- * Puts a node's configuration together: defaults, then file, then environment, then flags. Refuses
+ * Puts a node's configuration together: defaults, then file, then environment, then flags. Rejects
  * everything unknown, out of bounds or contradictory at once, naming setting and source.
  */
 import Type, { type TSchema } from "typebox";
@@ -34,7 +34,7 @@ export class ConfigError extends Error {
   override readonly name = "ConfigError";
   readonly problems: readonly string[];
   constructor(problems: readonly string[]) {
-    super(`the configuration is refused:\n${problems.map((line) => `  ${line}`).join("\n")}`);
+    super(`the configuration is rejected:\n${problems.map((line) => `  ${line}`).join("\n")}`);
     this.problems = problems;
   }
 }
@@ -172,7 +172,7 @@ export function loadConfig({ argv, env, readFile, memoryBytes }: ConfigInput): C
 
 /**
  * Every setting with its value, for the log at start and for `/v1/status`. Settings hold no
- * secrets, only names of files that do; credentials in an address are refused by the schema.
+ * secrets, only names of files that do; credentials in an address are rejected by the schema.
  */
 export function effectiveConfig(config: Config): { readonly [setting: string]: unknown } {
   return Object.fromEntries(

@@ -1,6 +1,6 @@
 /**
  * Reads settings from a file, the environment and flags. Each value stays with the place it came
- * from, so that every refusal can name both. Knows nothing of what the settings mean.
+ * from, so that every rejection can name both. Knows nothing of what the settings mean.
  */
 import { parseArgs } from "node:util";
 import { parseDocument } from "yaml";
@@ -71,7 +71,7 @@ export function fromFile(path: string, content: string): SourceResult {
   if (content.length > configFileBytesMax) {
     return { given: [], problems: [`${source}: longer than ${configFileBytesMax} bytes`] };
   }
-  // YAML 1.2 contains JSON. Aliases are refused: nobody needs them here, and they can blow up.
+  // YAML 1.2 contains JSON. Aliases are rejected: nobody needs them here, and they can blow up.
   const document = parseDocument(content, { uniqueKeys: true, version: "1.2" });
   const wrong = [...document.errors, ...document.warnings];
   if (wrong.length > 0) {
@@ -92,7 +92,7 @@ export function fromFile(path: string, content: string): SourceResult {
   return result;
 }
 
-/** A text as the setting's type; stays a text when it cannot be read, and the schema refuses it. */
+/** A text as the setting's type; stays a text when it cannot be read, and the schema rejects it. */
 const parseText = (setting: Setting, value: string): unknown => {
   switch (setting.format) {
     case "text":

@@ -9,7 +9,7 @@ export type CryptoErrorCode =
   | "KEY_RING_INVALID"
   /** The key ring has a key that the key service has yet to decrypt: try again soon. */
   | "KEY_WRAPPED"
-  /** The key service doesn't respond, or refuses. */
+  /** The key service doesn't respond, or rejects. */
   | "KEY_SERVICE_UNAVAILABLE"
   /** Another ring, or another key under a known id, stands where the data's own was. */
   | "KEY_RING_CHANGED"

@@ -77,7 +77,7 @@ function start(
   return Object.assign(encryption, { timers: () => timers });
 }
 
-function refuses(act: () => unknown, code: CryptoErrorCode, message: RegExp): void {
+function rejects(act: () => unknown, code: CryptoErrorCode, message: RegExp): void {
   assert.throws(act, (error: unknown) => {
     assert.ok(error instanceof CryptoError, String(error));
     assert.equal(error.code, code);
@@ -101,26 +101,26 @@ test("a key is noted, durable, before it can seal anything", (t) => {
   assert.equal(readFileSync(at.use, "latin1"), note, "nothing is written twice");
 });
 
-test("a start with a key missing is refused, naming it, and works again with it", (t) => {
+test("a start with a key missing is rejected, naming it, and works again with it", (t) => {
   const at = place(t);
   write(at.ring, "k1", { k1: 1 });
   const sealed = start(at).seal(bytes("a"), bytes("v"));
   write(at.ring, "k3", { k3: 3 });
-  refuses(() => start(at), "KEY_MISSING", /ring ring-1 lacks key k1, /);
+  rejects(() => start(at), "KEY_MISSING", /ring ring-1 lacks key k1, /);
   write(at.ring, "k3", { k1: 1, k3: 3 });
   assert.deepEqual(start(at).open(bytes("a"), sealed), bytes("v"));
   write(at.ring, "k4", { k4: 4 });
-  refuses(() => start(at), "KEY_MISSING", /lacks keys k1, k3, /);
+  rejects(() => start(at), "KEY_MISSING", /lacks keys k1, k3, /);
 });
 
-test("another ring, or another key under a known id, is refused at start", (t) => {
+test("another ring, or another key under a known id, is rejected at start", (t) => {
   const at = place(t);
   write(at.ring, "k1", { k1: 1 });
   start(at);
   write(at.ring, "ring-2/k1", { k1: 1 });
-  refuses(() => start(at), "KEY_RING_CHANGED", /sealed with ring ring-1, this is ring ring-2/);
+  rejects(() => start(at), "KEY_RING_CHANGED", /sealed with ring ring-1, this is ring ring-2/);
   write(at.ring, "k1", { k1: 9 });
-  refuses(() => start(at), "KEY_RING_CHANGED", /key k1 of ring ring-1 is not the key/);
+  rejects(() => start(at), "KEY_RING_CHANGED", /key k1 of ring ring-1 is not the key/);
 });
 
 test("a changed file is followed without a restart", (t) => {
@@ -206,7 +206,7 @@ test("keys that no value needs may leave the ring, in this life and the next", (
   write(at.ring, "k1", { k1: 1, k2: 2 });
   start(at);
   write(at.ring, "k2", { k2: 2 });
-  refuses(() => start(at), "KEY_MISSING", /k1/);
+  rejects(() => start(at), "KEY_MISSING", /k1/);
 });
 
 test("a retired key is needed again once the cluster seals with it, active or not", (t) => {
@@ -219,10 +219,10 @@ test("a retired key is needed again once the cluster seals with it, active or no
   encryption.use(encryption.active());
   assert.deepEqual(encryption.olderKeys, ["k2"]);
   write(at.ring, "k1", { k1: 1 });
-  refuses(() => start(at), "KEY_MISSING", /k2/);
+  rejects(() => start(at), "KEY_MISSING", /k2/);
 });
 
-test("a torn last line of the note is cut off, other damage is refused by line", (t) => {
+test("a torn last line of the note is cut off, other damage is rejected by line", (t) => {
   const at = place(t);
   write(at.ring, "k1", { k1: 1 });
   start(at);
@@ -236,10 +236,10 @@ test("a torn last line of the note is cut off, other damage is refused by line",
     // A damaged end of the last line looks like a torn write: then the key is noted again.
     if (at2 === whole.length - 1) continue;
     writeFileSync(at.use, damaged);
-    refuses(() => start(at), "KEY_USE_DAMAGED", /line [123] is damaged/);
+    rejects(() => start(at), "KEY_USE_DAMAGED", /line [123] is damaged/);
   }
   truncateSync(at.use, 0);
-  refuses(() => start(at), "KEY_USE_DAMAGED", /empty/);
+  rejects(() => start(at), "KEY_USE_DAMAGED", /empty/);
 });
 
 test("a note that was being made when the process died is made again", (t) => {
@@ -264,8 +264,8 @@ test("a value gets the key that seals, once, and one that doesn't open is report
   assert.deepEqual(encryption.open(bytes("a"), sealed), bytes("v"));
   assert.equal(encryption.reseal(bytes("a"), sealed), null);
   const before = at.logs.length;
-  refuses(() => encryption.reseal(bytes("b"), old), "RECORD_REJECTED", /damaged/);
-  refuses(() => encryption.reseal(bytes("b"), old), "RECORD_REJECTED", /damaged/);
+  rejects(() => encryption.reseal(bytes("b"), old), "RECORD_REJECTED", /damaged/);
+  rejects(() => encryption.reseal(bytes("b"), old), "RECORD_REJECTED", /damaged/);
   assert.equal(at.logs.length, before + 1);
 });
 
@@ -276,7 +276,7 @@ test("a node seals nothing before it has the very key that the cluster seals wit
   const encryption = start(at);
   encryption.use(start(other).active());
   const message = /^key ring ring-1 lacks key k2, which the cluster encrypts with$/;
-  refuses(() => encryption.seal(bytes("a"), bytes("v")), "SEALING_KEY_MISSING", message);
+  rejects(() => encryption.seal(bytes("a"), bytes("v")), "SEALING_KEY_MISSING", message);
   assert.match(encryption.problem(), message);
   write(at.ring, "k1", { k1: 1, k2: 7 });
   encryption.poll();
@@ -305,14 +305,14 @@ test("a node that joined with the wrong ring seals nothing, and accepts the righ
       const at = place(t);
       write(at.ring, wrong, { k1: 7, k9: 9 });
       let joiner = start(at, leader.active());
-      refuses(() => joiner.seal(bytes("a"), bytes("v")), "SEALING_KEY_MISSING", /lacks key k1/);
+      rejects(() => joiner.seal(bytes("a"), bytes("v")), "SEALING_KEY_MISSING", /lacks key k1/);
       write(at.ring, "k1", { k1: 1 });
       if (isRestarted) joiner = start(at, leader.active());
       else joiner.poll();
       assert.deepEqual(joiner.open(bytes("a"), sealed), bytes("v"));
       assert.deepEqual(leader.open(bytes("b"), joiner.seal(bytes("b"), bytes("w"))), bytes("w"));
       write(at.ring, wrong, { k1: 7, k9: 9 });
-      refuses(() => start(at), "KEY_RING_CHANGED", /ring-1/);
+      rejects(() => start(at), "KEY_RING_CHANGED", /ring-1/);
     }
   }
 });

@@ -1,5 +1,5 @@
 /**
- * Encryption at rest as the composition root uses it: loads the ring, refuses one that lacks a key
+ * Encryption at rest as the composition root uses it: loads the ring, rejects one that lacks a key
  * that data may need, notes its keys before they seal anything, and follows changes of the file
  * without a restart. A file that turns bad while running is told and counted; the ring in force
  * stays.
@@ -134,7 +134,7 @@ export class Encryption implements SealingKeys {
     } catch (error) {
       if (!(error instanceof CryptoError)) throw error;
       // The next look finds the response of the key service.
-      if (error.code !== "KEY_WRAPPED") this.#refuse(error);
+      if (error.code !== "KEY_WRAPPED") this.#reject(error);
     }
   }
 
@@ -236,7 +236,7 @@ export class Encryption implements SealingKeys {
   }
 
   /** Told once per problem; tried again at each poll: permissions may be repaired in place. */
-  #refuse(error: CryptoError): void {
+  #reject(error: CryptoError): void {
     this.#reloadFailures += 1;
     const isNews = this.#reloadProblem?.message !== error.message;
     this.#reloadProblem = error;

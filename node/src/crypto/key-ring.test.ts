@@ -30,7 +30,7 @@ function folder(t: TestContext): string {
   return path;
 }
 
-function refuses(act: () => unknown, code: CryptoErrorCode, message: RegExp): void {
+function rejects(act: () => unknown, code: CryptoErrorCode, message: RegExp): void {
   assert.throws(act, (error: unknown) => {
     assert.ok(error instanceof CryptoError, String(error));
     assert.equal(error.code, code);
@@ -86,26 +86,26 @@ test("each mistake in a ring is named, without a key in the message", () => {
     ["text", /it must be a mapping/],
   ];
   for (const [content, message] of cases) {
-    refuses(() => parseKeyRing(JSON.stringify(content), "f"), "KEY_RING_INVALID", message);
+    rejects(() => parseKeyRing(JSON.stringify(content), "f"), "KEY_RING_INVALID", message);
   }
   const many = Object.fromEntries(
     Array.from({ length: 257 }, (_, at) => [`k${at}`, KEY_1] as const),
   );
-  refuses(
+  rejects(
     () => parseKeyRing(JSON.stringify({ ...good, keys: many }), "f"),
     "KEY_RING_INVALID",
     /257 keys, at most 256/,
   );
 });
 
-test("text that is neither JSON nor YAML is refused by line, without quoting it", () => {
+test("text that is neither JSON nor YAML is rejected by line, without quoting it", () => {
   const broken = `version: 1\nkeys:\n  k1: "${KEY_1}\n`;
-  refuses(() => parseKeyRing(broken, "f"), "KEY_RING_INVALID", /not JSON or YAML: \w+ in line \d/);
+  rejects(() => parseKeyRing(broken, "f"), "KEY_RING_INVALID", /not JSON or YAML: \w+ in line \d/);
   const twice = `version: 1\nid: r\nactive: k1\nkeys:\n  k1: ${KEY_1}\n  k1: ${KEY_2}\n`;
-  refuses(() => parseKeyRing(twice, "f"), "KEY_RING_INVALID", /DUPLICATE_KEY in line 6/);
+  rejects(() => parseKeyRing(twice, "f"), "KEY_RING_INVALID", /DUPLICATE_KEY in line 6/);
   const alias = `version: 1\nid: r\nactive: k1\nkeys: { k1: &a ${KEY_1}, k2: *a }\n`;
-  refuses(() => parseKeyRing(alias, "f"), "KEY_RING_INVALID", /aliases/);
-  refuses(() => parseKeyRing("", "f"), "KEY_RING_INVALID", /must be a mapping/);
+  rejects(() => parseKeyRing(alias, "f"), "KEY_RING_INVALID", /aliases/);
+  rejects(() => parseKeyRing("", "f"), "KEY_RING_INVALID", /must be a mapping/);
 });
 
 test("a generated ring is good, different each time, and its file is private", (t) => {
@@ -121,14 +121,14 @@ test("a generated ring is good, different each time, and its file is private", (
   assert.equal(readFileSync(path, "utf8"), before);
 });
 
-test("a file that others can read or change is refused with the command that repairs it", (t) => {
+test("a file that others can read or change is rejected with the command that repairs it", (t) => {
   const path = join(folder(t), "ring.json");
   createKeyRingFile(path);
   for (const mode of [0o640, 0o620, 0o604, 0o644, 0o610, 0o666, 0o777]) {
     chmodSync(path, mode);
     const shown = `mode 0${mode.toString(8)}`;
     const message = new RegExp(`${shown}.*chmod 600 ${path}`);
-    refuses(() => loadKeyRing(path), "KEY_RING_PERMISSIONS", message);
+    rejects(() => loadKeyRing(path), "KEY_RING_PERMISSIONS", message);
   }
   for (const mode of [0o600, 0o400]) {
     chmodSync(path, mode);
@@ -136,15 +136,15 @@ test("a file that others can read or change is refused with the command that rep
   }
 });
 
-test("a file that is not there, not a file or too large is refused", (t) => {
+test("a file that is not there, not a file or too large is rejected", (t) => {
   const path = folder(t);
-  refuses(() => loadKeyRing(join(path, "none")), "KEY_RING_UNREADABLE", /ENOENT/);
+  rejects(() => loadKeyRing(join(path, "none")), "KEY_RING_UNREADABLE", /ENOENT/);
   const sub = join(path, "sub");
   mkdirSync(sub);
-  refuses(() => loadKeyRing(sub), "KEY_RING_UNREADABLE", /not a regular file/);
+  rejects(() => loadKeyRing(sub), "KEY_RING_UNREADABLE", /not a regular file/);
   const large = join(path, "large");
   writeFileSync(large, Buffer.alloc(256 * 1024 + 1, " "), { mode: 0o600 });
-  refuses(() => loadKeyRing(large), "KEY_RING_UNREADABLE", /at most 262144/);
+  rejects(() => loadKeyRing(large), "KEY_RING_UNREADABLE", /at most 262144/);
 });
 
 test("missing keys are named in order", () => {

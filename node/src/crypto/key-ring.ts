@@ -162,7 +162,7 @@ function readKeys(value: unknown, decode: Decode, invalid: Invalid): Map<string,
     }
     keys.set(id, toKey(id, decode(id, encoded), invalid));
   }
-  refuseTwins(keys, invalid);
+  rejectTwins(keys, invalid);
   return keys;
 }
 
@@ -184,7 +184,7 @@ function toKey(id: string, bytes: Buffer, invalid: Invalid): KeyObject {
 }
 
 /** The same bytes under two ids would make a rotation that rotates nothing. */
-function refuseTwins(keys: ReadonlyMap<string, KeyObject>, invalid: Invalid): void {
+function rejectTwins(keys: ReadonlyMap<string, KeyObject>, invalid: Invalid): void {
   const seen: { readonly id: string; readonly bytes: Buffer }[] = [];
   for (const [id, key] of keys) {
     const bytes = key.export();

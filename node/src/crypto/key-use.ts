@@ -9,7 +9,7 @@
  *
  * Lines of text, appended and synced: a header with the ring's id, then `+ id fingerprint`, `- id`
  * and `confirmed`, each with the CRC-32 of what stands before it. A last line without its end is a
- * torn write, of which nothing was promised; any other damage is refused.
+ * torn write, of which nothing was promised; any other damage is rejected.
  */
 import {
   closeSync,

@@ -20,7 +20,7 @@ import { CryptoError } from "./crypto-error.ts";
 export interface KeyService {
   /** @returns what `unwrap` needs. @throws CryptoError KEY_SERVICE_UNAVAILABLE */
   wrap(plain: Uint8Array): Promise<Uint8Array>;
-  /** @throws CryptoError KEY_SERVICE_UNAVAILABLE, also if the service refuses */
+  /** @throws CryptoError KEY_SERVICE_UNAVAILABLE, also if the service rejects */
   unwrap(wrapped: Uint8Array): Promise<Uint8Array>;
 }
 
@@ -116,10 +116,10 @@ function prefixOf({ length }: Uint8Array): Buffer {
   return prefix;
 }
 
-/** @throws Error with the service's own words when it refuses */
+/** @throws Error with the service's own words when it rejects */
 async function readResponse(stream: ClientHttp2Stream): Promise<Uint8Array> {
   let status: IncomingHttpHeaders = {};
-  // A refusal has its status in the headers, a response behind its body.
+  // A rejection has its status in the headers, a response behind its body.
   stream.on("response", (headers) => {
     status = headers;
   });
@@ -136,7 +136,7 @@ async function readResponse(stream: ClientHttp2Stream): Promise<Uint8Array> {
   const code = status["grpc-status"];
   if (code !== "0") {
     const reason = decodeURIComponent(String(status["grpc-message"] ?? "no reason given"));
-    throw new Error(`it refuses with gRPC status ${code}: ${reason}`);
+    throw new Error(`it rejects with gRPC status ${code}: ${reason}`);
   }
   const body = Buffer.concat(pieces);
   const isWhole = body.length >= PREFIX_BYTES && body[0] === 0;

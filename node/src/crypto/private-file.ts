@@ -36,7 +36,7 @@ export function readPrivateFile(path: string): { text: string; version: FileVers
       if (stats.size > FILE_BYTES_MAX) {
         throw unreadable(path, `it has ${stats.size} bytes, at most ${FILE_BYTES_MAX}`);
       }
-      refuseShared(path, stats);
+      rejectShared(path, stats);
       return { text: readFileSync(file, "utf8"), version: versionOf(stats) };
     } finally {
       closeSync(file);
@@ -81,7 +81,7 @@ const unreadable = (path: string, why: string, cause?: unknown): CryptoError =>
  * The rule of PostgreSQL and OpenSSH: a file of ours only for us; a file of root at most for a
  * group.
  */
-function refuseShared(path: string, stats: Stats): void {
+function rejectShared(path: string, stats: Stats): void {
   const self = process.geteuid?.() ?? stats.uid;
   const forbidden = stats.uid === self ? GROUP_AND_OTHERS : ROOT_FILE_FORBIDDEN;
   const isTrustedOwner = stats.uid === self || stats.uid === 0;

@@ -16,7 +16,7 @@ const key = (seed: number): string =>
     "base64",
   );
 
-function refuses(act: () => unknown, code: CryptoErrorCode, message?: RegExp): void {
+function rejects(act: () => unknown, code: CryptoErrorCode, message?: RegExp): void {
   assert.throws(act, (error: unknown) => {
     assert.ok(error instanceof CryptoError, String(error));
     assert.equal(error.code, code);
@@ -56,7 +56,7 @@ test("the plaintext is nowhere in the record, and no two records are equal", () 
   assert.ok(records.every((record) => !record.includes("secret")));
 });
 
-test("every flipped bit of a record is refused", () => {
+test("every flipped bit of a record is rejected", () => {
   const cipher = new ValueCipher(newRing());
   const sealed = cipher.seal(bytes("name"), bytes("some value"));
   for (let bit = 0; bit < sealed.length * 8; bit += 1) {
@@ -67,14 +67,14 @@ test("every flipped bit of a record is refused", () => {
   assert.equal(cipher.stats().rejected, sealed.length * 8);
 });
 
-test("every prefix of a record is refused, and so is a longer one", () => {
+test("every prefix of a record is rejected, and so is a longer one", () => {
   const cipher = new ValueCipher(newRing());
   const sealed = cipher.seal(bytes("name"), bytes("some value"));
   for (let length = 0; length < sealed.length; length += 1) {
     assert.throws(() => cipher.open(bytes("name"), sealed.subarray(0, length)), CryptoError);
   }
-  refuses(() => cipher.open(bytes("name"), new Uint8Array(0)), "RECORD_TRUNCATED");
-  refuses(() => cipher.open(bytes("name"), Buffer.concat([sealed, sealed])), "RECORD_REJECTED");
+  rejects(() => cipher.open(bytes("name"), new Uint8Array(0)), "RECORD_TRUNCATED");
+  rejects(() => cipher.open(bytes("name"), Buffer.concat([sealed, sealed])), "RECORD_REJECTED");
 });
 
 test("random bytes meet nothing but a CryptoError", () => {
@@ -93,12 +93,12 @@ test("random bytes meet nothing but a CryptoError", () => {
   }
 });
 
-test("a record moved to another key name is refused", () => {
+test("a record moved to another key name is rejected", () => {
   const cipher = new ValueCipher(newRing());
   const sealed = cipher.seal(bytes("a"), bytes("value"));
-  refuses(() => cipher.open(bytes("b"), sealed), "RECORD_REJECTED");
-  refuses(() => cipher.open(bytes(""), sealed), "RECORD_REJECTED");
-  refuses(() => cipher.open(bytes("a\0"), sealed), "RECORD_REJECTED");
+  rejects(() => cipher.open(bytes("b"), sealed), "RECORD_REJECTED");
+  rejects(() => cipher.open(bytes(""), sealed), "RECORD_REJECTED");
+  rejects(() => cipher.open(bytes("a\0"), sealed), "RECORD_REJECTED");
 });
 
 test("key names longer than expected are bound whole", () => {
@@ -117,33 +117,33 @@ test("key names longer than expected are bound whole", () => {
     bytes("v"),
   );
   long[9_999] = 2;
-  refuses(() => cipher.open(long, sealed), "RECORD_REJECTED");
+  rejects(() => cipher.open(long, sealed), "RECORD_REJECTED");
 });
 
-test("a record of another ring is refused though key id and key are the same", () => {
+test("a record of another ring is rejected though key id and key are the same", () => {
   const sealed = new ValueCipher(ringOf("k1", { k1: 1 })).seal(bytes("a"), bytes("value"));
   const other = new ValueCipher(ringOf("k1", { k1: 1 }, "ring-2"));
-  refuses(() => other.open(bytes("a"), sealed), "RECORD_REJECTED");
+  rejects(() => other.open(bytes("a"), sealed), "RECORD_REJECTED");
 });
 
-test("a record whose key bytes are others under the same id is refused", () => {
+test("a record whose key bytes are others under the same id is rejected", () => {
   const sealed = new ValueCipher(ringOf("k1", { k1: 1 })).seal(bytes("a"), bytes("value"));
   const other = new ValueCipher(ringOf("k1", { k1: 2 }));
-  refuses(() => other.open(bytes("a"), sealed), "RECORD_REJECTED");
+  rejects(() => other.open(bytes("a"), sealed), "RECORD_REJECTED");
 });
 
 test("a missing key is named", () => {
   const sealed = new ValueCipher(ringOf("k2", { k1: 1, k2: 2 })).seal(bytes("a"), bytes("v"));
   assert.equal(keyIdOf(sealed), "k2");
   const without = new ValueCipher(ringOf("k1", { k1: 1 }));
-  refuses(() => without.open(bytes("a"), sealed), "KEY_MISSING", /key k2, which ring ring-1/);
+  rejects(() => without.open(bytes("a"), sealed), "KEY_MISSING", /key k2, which ring ring-1/);
 });
 
-test("a record of a later format is refused as such", () => {
+test("a record of a later format is rejected as such", () => {
   const cipher = new ValueCipher(newRing());
   const sealed = cipher.seal(bytes("a"), bytes("v"));
   sealed[0] = 2;
-  refuses(() => cipher.open(bytes("a"), sealed), "RECORD_VERSION", /unknown format 2/);
+  rejects(() => cipher.open(bytes("a"), sealed), "RECORD_VERSION", /unknown format 2/);
 });
 
 test("every node and every life of it opens what another sealed", () => {
@@ -166,8 +166,8 @@ test("after a rotation new values have the new key and old ones still open", () 
   assert.deepEqual(cipher.open(bytes("a"), old), bytes("old"));
   assert.deepEqual(cipher.open(bytes("a"), fresh), bytes("new"));
   cipher.replaceRing(ringOf("k2", { k2: 2 }));
-  refuses(() => cipher.open(bytes("a"), old), "KEY_MISSING", /k1/);
-  refuses(() => cipher.replaceRing(ringOf("k2", { k2: 2 }, "other")), "KEY_RING_CHANGED");
+  rejects(() => cipher.open(bytes("a"), old), "KEY_MISSING", /k1/);
+  rejects(() => cipher.replaceRing(ringOf("k2", { k2: 2 }, "other")), "KEY_RING_CHANGED");
 });
 
 /** Salt and counter of a record with the key id `k1`. */

@@ -66,7 +66,7 @@ function open({ kms, folder }: Place, path: string, onWaiting = async () => {}):
   return { encryption, reasons, errors };
 }
 
-const refusal = (code: CryptoErrorCode, message: RegExp) => ({ code, message });
+const rejection = (code: CryptoErrorCode, message: RegExp) => ({ code, message });
 
 test("an encrypted key ring has the same keys, and shows none", async (t) => {
   const at = await place(t);
@@ -81,16 +81,16 @@ test("an encrypted key ring has the same keys, and shows none", async (t) => {
 test("a node waits for the key service, and says why", async (t) => {
   const at = await place(t);
   await at.kms.stop();
-  at.kms.refusal = "no permission";
+  at.kms.rejection = "no permission";
   const opened = open(at, at.wrapped, async () => {
-    // First it's down, then it refuses, then it responds.
+    // First it's down, then it rejects, then it responds.
     if (opened.reasons.length === 1) await at.kms.start();
-    if (opened.reasons.at(-1)?.includes("refuses") === true) at.kms.refusal = "";
+    if (opened.reasons.at(-1)?.includes("rejects") === true) at.kms.rejection = "";
   });
   await opened.encryption;
-  const [down = "", ...refused] = opened.reasons;
+  const [down = "", ...rejected] = opened.reasons;
   assert.match(down, /^key service .*socket: connect ENOENT/);
-  assert.match(refused.at(-1) ?? "", /it refuses with gRPC status 7: no permission$/);
+  assert.match(rejected.at(-1) ?? "", /it rejects with gRPC status 7: no permission$/);
 });
 
 test("a running node needs the service for new keys only", async (t) => {
@@ -126,7 +126,7 @@ test("a running node needs the service for new keys only", async (t) => {
   assert.equal(encryption.stats().reloadProblem, null);
 });
 
-test("an encrypted key is refused elsewhere, when damaged, and without a service", async (t) => {
+test("an encrypted key is rejected elsewhere, when damaged, and without a service", async (t) => {
   const { kms, ring, wrapped: path } = await place(t);
   const { active, keys } = ring;
   const key = keys[active] ?? "";
@@ -136,12 +136,12 @@ test("an encrypted key is refused elsewhere, when damaged, and without a service
     return await wrapped.whenOpened(() => parseKeyRing(changed, path, wrapped));
   };
   await parse({});
-  const moved = refusal("KEY_RING_INVALID", /was encrypted as another key/);
+  const moved = rejection("KEY_RING_INVALID", /was encrypted as another key/);
   await assert.rejects(parse({ id: "ring-2" }), moved);
   await assert.rejects(parse({ active: "k", keys: { k: key } }), moved);
   const damaged = { keys: { [active]: "kms-v2:AAAA" } };
-  await assert.rejects(parse(damaged), refusal("KEY_RING_INVALID", /can't be read/));
-  const none = refusal("KEY_RING_INVALID", /set keyService.socket/);
+  await assert.rejects(parse(damaged), rejection("KEY_RING_INVALID", /can't be read/));
+  const none = rejection("KEY_RING_INVALID", /set keyService.socket/);
   await assert.rejects(parse({}, null), none);
   assert.throws(() => loadKeyRing(path), none);
 });
@@ -154,7 +154,7 @@ test("a wrong response of the key service isn't kept", async () => {
   });
   const openKey = () =>
     wrapped.whenOpened(() => wrapped.open({ ringId: "r", keyId: "k" }, "kms-v2:AAAA"));
-  await assert.rejects(openKey(), refusal("KEY_RING_INVALID", /was encrypted as another key/));
+  await assert.rejects(openKey(), rejection("KEY_RING_INVALID", /was encrypted as another key/));
   await new Promise(setImmediate);
   assert.equal((await openKey()).toString(), "key");
 });

@@ -1,7 +1,7 @@
 /**
  * What a command does: etcd's rules, decided over a small view of the state and told to a sink.
  * Deterministic; it must never see a clock, a random number or the outcome of I/O. A command emits
- * nothing before everything that could refuse it has been checked, so a refusal changes nothing.
+ * nothing before everything that could reject it has been checked, so a rejection changes nothing.
  */
 
 import { recordBytes } from "./codec/record.ts";
@@ -11,7 +11,7 @@ import {
   KEY_COPIES,
   type LeaseView,
   leaseAfter,
-  leaseRefusal,
+  leaseRejection,
 } from "./leases.ts";
 import type { OwnWrite, Row, Rows } from "./own-writes.ts";
 import {
@@ -106,7 +106,7 @@ export const applyCommand = (
       return applyLeaseEnd(view, sink, command);
     case "once":
       return applyOnce(view, sink, command);
-    case "refuse":
+    case "reject":
       return failed(view, command.code);
     case "compact":
       return applyCompact(view, sink, command.revision);
@@ -179,8 +179,8 @@ const applyPut = (
     return failed(view, "CONDITION_FAILED", previous?.modRevision);
   }
   if (!isSealedForNow(view.settings, command.value)) return failed(view, "SEALING_KEY_REPLACED");
-  const refusal = command.lease === undefined ? null : leaseRefusal(view, [command]);
-  if (refusal !== null) return failed(view, refusal);
+  const rejection = command.lease === undefined ? null : leaseRejection(view, [command]);
+  if (rejection !== null) return failed(view, rejection);
   const revision = nextRevision(view);
   sink.put(command.key, changed(command, revision, previous), previous);
   const result = { type: "put", revision, created: previous === undefined } as const;
@@ -232,8 +232,8 @@ const applyBatch = (
     (operation) => operation.type === "delete" || isSealedForNow(view.settings, operation.value),
   );
   if (!isSealed) return failed(view, "SEALING_KEY_REPLACED");
-  const refusal = leaseRefusal(view, operations);
-  if (refusal !== null) return failed(view, refusal);
+  const rejection = leaseRejection(view, operations);
+  if (rejection !== null) return failed(view, rejection);
   const revision = nextRevision(view);
   let puts = 0;
   let deletes = 0;
@@ -358,7 +358,7 @@ const applyOnce = (
   const record = view.recordOf(mark);
   if (record !== null) return { type: "repeated", revision: view.revision, record };
   const result = applyCommand(view, sink, command);
-  // A refusal is remembered too: its client knows that nothing happened, so nothing may happen
+  // A rejection is remembered too: its client knows that nothing happened, so nothing may happen
   // when a copy of the request arrives late. After a conflict, the proposer tries again.
   if (result.type !== "failed" || !isTriedAgain(result.code)) sink.remember(mark, result);
   return result;

@@ -65,7 +65,7 @@ test("a command from the future is told apart from a damaged one", () => {
   );
 });
 
-test("a change to settings that this program can't follow is refused before it is applied", () => {
+test("a change to settings that this program can't follow is rejected before it is applied", () => {
   const encoded = encodeCommand(header, changeTo({ featureVersion: next, sealingKey }));
   assert.throws(() => decodeCommand(encoded), isFromTheFuture);
 });

@@ -34,7 +34,7 @@ export const keysRead = (command: Command): readonly Uint8Array[] => {
     case "verifyHash":
     case "changeSettings":
     case "beginReencryption":
-    case "refuse":
+    case "reject":
     case "readOnlyTransaction":
     case "checkpointLeases":
       return noKeys;

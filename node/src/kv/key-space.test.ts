@@ -135,7 +135,7 @@ test("records, tombstones and events decode to what they were", () => {
   }
 });
 
-test("a block of events decodes to what it was, and refuses what is no block", () => {
+test("a block of events decodes to what it was, and rejects what is no block", () => {
   const events = [1, 2].map((sub) => {
     const event = {
       type: "put",
@@ -156,7 +156,7 @@ test("a block of events decodes to what it was, and refuses what is no block", (
   }
 });
 
-test("a record that no history can lead to is refused", () => {
+test("a record that no history can lead to is rejected", () => {
   const possible = {
     modRevision: toRevision(5),
     createRevision: toRevision(3),

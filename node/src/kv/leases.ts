@@ -42,7 +42,7 @@ export const leaseAfter = (
  * Why the leases of these operations don't take their keys; null: they do. Room that the same
  * command frees doesn't count.
  */
-export const leaseRefusal = (
+export const leaseRejection = (
   view: LeaseView,
   operations: readonly (PutOperation | { readonly type: "delete" })[],
 ): CommandFailure | null => {

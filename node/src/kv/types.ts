@@ -215,7 +215,7 @@ export interface IdempotencyRecord extends IdempotencyMark {
   readonly result: CommandResult;
 }
 
-/** What can take effect once: whatever clients write, and that a write was refused. */
+/** What can take effect once: whatever clients write, and that a write was rejected. */
 export type OnceCommand = Extract<
   Command,
   {
@@ -227,18 +227,18 @@ export type OnceCommand = Extract<
       | "transaction"
       | "readOnlyTransaction"
       | "grantLease"
-      | "refuse";
+      | "reject";
   }
 >;
 
 /**
- * What can be proposed. The codec gives each type a number of its own and refuses numbers it does
+ * What can be proposed. The codec gives each type a number of its own and rejects numbers it does
  * not know.
  */
 export type Command =
   | (PutOperation & { readonly condition: Condition })
   | (DeleteOperation & { readonly condition: Condition })
-  /** Deletes [start, end); an empty end means to the last key. Refused whole above `keysMax`. */
+  /** Deletes [start, end); an empty end means to the last key. Rejected whole above `keysMax`. */
   | {
       readonly type: "deleteRange";
       readonly start: Uint8Array;
@@ -258,7 +258,7 @@ export type Command =
       readonly revision: Revision;
       readonly succeeded: boolean;
     }
-  /** Refused if there are `leasesMax` leases. */
+  /** Rejected if there are `leasesMax` leases. */
   | ({ readonly type: "grantLease"; readonly lease: bigint; readonly leasesMax: number } & Lease)
   /** Ends a lease: deletes all of its keys in one revision. */
   | { readonly type: "revokeLease"; readonly lease: bigint }
@@ -286,8 +286,8 @@ export type Command =
     }
   /** Does nothing if a command with the same mark is remembered; its record has the result. */
   | { readonly type: "once"; readonly mark: IdempotencyMark; readonly command: OnceCommand }
-  /** Fails. Inside of `once`, no later copy of a refused request can take effect. */
-  | { readonly type: "refuse"; readonly code: CommandFailure }
+  /** Fails. Inside of `once`, no later copy of a rejected request can take effect. */
+  | { readonly type: "reject"; readonly code: CommandFailure }
   /** Forget history before `revision`; reads there answer COMPACTED afterwards. */
   | { readonly type: "compact"; readonly revision: Revision }
   /**
@@ -365,13 +365,13 @@ export type CommandResult =
   | {
       readonly type: "failed";
       readonly code: CommandFailure;
-      /** The store's revision when it was refused; it did not move. */
+      /** The store's revision when it was rejected; it did not move. */
       readonly revision: Revision;
       /** CONDITION_FAILED: modRevision of the key, 0 when absent. */
       readonly current: Revision;
     };
 
-/** Refusals decided by the state machine, the same on every replica. Codes of the error table. */
+/** Rejections decided by the state machine, the same on every replica. Codes of the error table. */
 export type CommandFailure =
   | "CONDITION_FAILED"
   /** Values that a transaction compared have changed. Its proposer retries; no client sees this. */
@@ -383,7 +383,7 @@ export type CommandFailure =
   /** The lease has so many keys that they could hardly be deleted at once. */
   | "LEASE_FULL"
   | "TOO_MANY_LEASES"
-  /** Decided by a node before it proposes a write; only `refuse` has it. */
+  /** Decided by a node before it proposes a write; only `reject` has it. */
   | "QUOTA_EXCEEDED"
   /** A value is encrypted with a key that the cluster has replaced. */
   | "SEALING_KEY_REPLACED"

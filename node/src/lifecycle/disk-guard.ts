@@ -89,7 +89,7 @@ export class DiskGuard {
   }
 
   /** Why `command` may not be proposed now; null when it may. */
-  refusal(command: Command): ReplicaError | null {
+  rejection(command: Command): ReplicaError | null {
     if (!this.#isLow || this.#space === null) return null;
     const { path, freeBytesMin } = this.#options;
     const { freeBytes, sizeBytes } = this.#space;
@@ -163,17 +163,17 @@ export class DiskGuard {
 export class GuardedReplica implements ReplicaService {
   readonly reader: StateReader;
   readonly #replica: ReplicaService;
-  readonly #guard: Pick<DiskGuard, "refusal">;
+  readonly #guard: Pick<DiskGuard, "rejection">;
 
-  constructor(replica: ReplicaService, guard: Pick<DiskGuard, "refusal">) {
+  constructor(replica: ReplicaService, guard: Pick<DiskGuard, "rejection">) {
     this.reader = replica.reader;
     this.#replica = replica;
     this.#guard = guard;
   }
 
   propose(command: Command, deadlineMs: number): Promise<CommandResult> {
-    const refusal = this.#guard.refusal(command);
-    return refusal === null ? this.#replica.propose(command, deadlineMs) : Promise.reject(refusal);
+    const rejection = this.#guard.rejection(command);
+    return rejection === null ? this.#replica.propose(command, deadlineMs) : Promise.reject(rejection);
   }
   readBarrier(deadlineMs: number): Promise<LogIndex> {
     return this.#replica.readBarrier(deadlineMs);

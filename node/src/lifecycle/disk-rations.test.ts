@@ -15,7 +15,7 @@ const someone = (subject: string): { readonly issuer: string; readonly subject: 
 
 /** Whether each of the commands is taken from this writer. */
 const take = (rations: DiskRations, subject: string, ...commands: readonly Command[]): boolean[] =>
-  commands.map((command) => rations.refusal(someone(subject), command, RATION_BYTES) === null);
+  commands.map((command) => rations.rejection(someone(subject), command, RATION_BYTES) === null);
 
 test("who has stored their ration can still delete, and others can write", () => {
   const rations = new DiskRations({ monotonicMs: () => 0 });

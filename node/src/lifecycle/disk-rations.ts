@@ -1,6 +1,6 @@
 /**
  * Keeps one writer from filling the disk for all. Before the reserve is reached, and puts of
- * everybody are refused, each writer may store only a small part of it in a while. Whoever writes
+ * everybody are rejected, each writer may store only a small part of it in a while. Whoever writes
  * little, such as an application that holds a lock, goes on for hours.
  *
  * Each node counts what its own clients store, and forgets it when it restarts.
@@ -22,7 +22,7 @@ export const rationOf = (reserveBytes: number): number => reserveBytes / RESERVE
 const bytesOfOne = (operation: PutOperation | DeleteOperation): number =>
   operation.type === "put" ? ROW_BYTES + operation.key.length + operation.value.length : 0;
 
-/** What a command adds to the disk. Whoever makes room is never refused. */
+/** What a command adds to the disk. Whoever makes room is never rejected. */
 export function bytesStoredBy(command: Command): number {
   switch (command.type) {
     case "put":
@@ -56,7 +56,7 @@ export class DiskRations {
   }
 
   /** Counts what `command` stores. Returns why it may not be proposed now; null when it may. */
-  refusal(writer: ClientIdentity, command: Command, rationBytes: number): ReplicaError | null {
+  rejection(writer: ClientIdentity, command: Command, rationBytes: number): ReplicaError | null {
     const bytes = bytesStoredBy(command);
     if (bytes === 0) return null;
     const nowMs = this.#runtime.monotonicMs();

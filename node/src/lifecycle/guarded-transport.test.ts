@@ -11,7 +11,7 @@ const index = toLogIndex(1);
 const key = Uint8Array.of(1);
 const condition = { type: "none" } as const;
 
-/** A node whose disk refuses puts, with what it gets and sends. */
+/** A node whose disk rejects puts, with what it gets and sends. */
 const guarded = (takesEntries: boolean) => {
   const received: PeerMessage[] = [];
   const sent: PeerMessage[] = [];
@@ -28,7 +28,7 @@ const guarded = (takesEntries: boolean) => {
     },
     {
       isLow: true,
-      refusal: ({ type }) => (type === "put" ? new ReplicaError("OVERLOADED", "full") : null),
+      rejection: ({ type }) => (type === "put" ? new ReplicaError("OVERLOADED", "full") : null),
       takesEntries: () => takesEntries,
     },
   );
@@ -55,7 +55,7 @@ const append = (entries: readonly Entry[]): PeerMessage => ({
   },
 });
 
-test("a leader with a full disk refuses forwarded puts, not forwarded deletes", () => {
+test("a leader with a full disk rejects forwarded puts, not forwarded deletes", () => {
   const node = guarded(true);
   const commands: readonly Command[] = [
     { type: "put", key, value: key, condition },

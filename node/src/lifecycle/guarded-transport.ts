@@ -1,6 +1,6 @@
 /**
- * Keeps the disk from being filled through other nodes. A leader refuses the puts that they forward
- * as it refuses those of its own clients. A follower whose disk is smaller than the leader's takes
+ * Keeps the disk from being filled through other nodes. A leader rejects the puts that they forward
+ * as it rejects those of its own clients. A follower whose disk is smaller than the leader's takes
  * no entries once half of the reserve is used: it stays alive and falls behind. When there is room
  * again, or a snapshot fits beside its state, it catches up.
  */
@@ -10,7 +10,7 @@ import type { Member, NodeId } from "../raft/index.ts";
 import type { PeerMessage, Transport, TransportHandlers } from "../replica/index.ts";
 import type { DiskGuard } from "./disk-guard.ts";
 
-type Guard = Pick<DiskGuard, "refusal" | "takesEntries" | "isLow">;
+type Guard = Pick<DiskGuard, "rejection" | "takesEntries" | "isLow">;
 type Forward = Extract<PeerMessage, { readonly type: "forward" }>;
 
 export class GuardedTransport implements Transport {
@@ -27,7 +27,7 @@ export class GuardedTransport implements Transport {
       ...handlers,
       onMessage: (from, message) => {
         if (message.type === "forward") handlers.onMessage(from, this.#admitted(from, message));
-        else if (!this.#isRefused(message)) handlers.onMessage(from, message);
+        else if (!this.#isRejected(message)) handlers.onMessage(from, message);
       },
     });
   }
@@ -49,7 +49,7 @@ export class GuardedTransport implements Transport {
   }
 
   /** A leader repeats entries that got no response. */
-  #isRefused(message: PeerMessage): boolean {
+  #isRejected(message: PeerMessage): boolean {
     if (message.type !== "raft" || message.message.type !== "appendEntries") return false;
     return message.message.entries.length > 0 && !this.#guard.takesEntries();
   }
@@ -57,15 +57,15 @@ export class GuardedTransport implements Transport {
   /** The message without the proposals that need more room; their node is told. */
   #admitted(from: NodeId, message: Forward): Forward {
     const { origin, term } = message;
-    const refused = message.proposals.filter(({ data }) => this.#needsRoom(data));
-    if (refused.length === 0) return message;
-    const sequences = refused.map(({ sequence }) => sequence);
+    const rejected = message.proposals.filter(({ data }) => this.#needsRoom(data));
+    if (rejected.length === 0) return message;
+    const sequences = rejected.map(({ sequence }) => sequence);
     const reason = "overloaded";
     this.send(from, { type: "forwardRejected", origin, term, sequences, reason });
-    return { ...message, proposals: message.proposals.filter((one) => !refused.includes(one)) };
+    return { ...message, proposals: message.proposals.filter((one) => !rejected.includes(one)) };
   }
 
   #needsRoom(data: Uint8Array): boolean {
-    return this.#guard.isLow && this.#guard.refusal(decodeCommand(data).command) !== null;
+    return this.#guard.isLow && this.#guard.rejection(decodeCommand(data).command) !== null;
   }
 }

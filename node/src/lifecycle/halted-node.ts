@@ -69,11 +69,11 @@ export class HaltedNode implements NodeService, Sealer {
   }
 
   async bootstrap(): Promise<Identity> {
-    throw this.#refusal();
+    throw this.#rejection();
   }
 
   async join(): Promise<Identity> {
-    throw this.#refusal();
+    throw this.#rejection();
   }
 
   async drain(): Promise<void> {
@@ -81,26 +81,26 @@ export class HaltedNode implements NodeService, Sealer {
   }
 
   async openSnapshot(): Promise<SnapshotSource> {
-    throw this.#refusal();
+    throw this.#rejection();
   }
 
   seal(): Uint8Array {
-    throw this.#refusal();
+    throw this.#rejection();
   }
 
   open(): Uint8Array {
-    throw this.#refusal();
+    throw this.#rejection();
   }
 
   fingerprint(): Uint8Array {
-    throw this.#refusal();
+    throw this.#rejection();
   }
 
   isFingerprintOf(): boolean {
-    throw this.#refusal();
+    throw this.#rejection();
   }
 
-  #refusal(): ReplicaError {
+  #rejection(): ReplicaError {
     return new ReplicaError(codes[this.#phase], this.#reason());
   }
 }

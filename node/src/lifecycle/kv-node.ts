@@ -151,9 +151,9 @@ export class KvNode implements NodeService {
     const { guarded, guard } = this.#running;
     const rationBytes = writer === null ? null : guard.rationBytes();
     if (writer === null || rationBytes === null) return guarded;
-    const refusal = (command: Command): ReplicaError | null =>
-      this.#rations.refusal(writer, command, rationBytes);
-    return new GuardedReplica(guarded, { refusal });
+    const rejection = (command: Command): ReplicaError | null =>
+      this.#rations.rejection(writer, command, rationBytes);
+    return new GuardedReplica(guarded, { rejection });
   }
 
   dataFault(): string | null {
@@ -399,7 +399,7 @@ export class KvNode implements NodeService {
       freeBytesMin: config.storage.freeBytesMin,
       runtime,
       onChange: (isLow, freeBytes) => {
-        if (isLow) log.error({ freeBytes }, "disk almost full: writes are refused");
+        if (isLow) log.error({ freeBytes }, "disk almost full: writes are rejected");
         else log.info({ freeBytes }, "there is room on the disk again");
       },
       onError: (error) => log.error({ err: error }, "the file system does not tell its free space"),

@@ -88,7 +88,7 @@ export const processMetrics: readonly PulledMetric[] = [
   ),
   bytes(
     "kvcluster_disk_free_bytes",
-    "Free on the file system of the data folder. Below the reserve writes are refused.",
+    "Free on the file system of the data folder. Below the reserve writes are rejected.",
     ({ disk }) => single(disk?.freeBytes),
   ),
   bytes("kvcluster_disk_size_bytes", "Size of the file system of the data folder.", ({ disk }) =>
@@ -101,7 +101,7 @@ export const accessMetrics: readonly PulledMetric[] = [
     ["reason"],
     items(
       "kvcluster_auth_failures_total",
-      "Requests refused by access control, by reason; verbMissing is 403, the others 401.",
+      "Requests rejected by access control, by reason; verbMissing is 403, the others 401.",
       ({ auth }) => [...auth.failures].map(([reason, value]) => ({ labels: { reason }, value })),
     ),
   ),
@@ -109,7 +109,7 @@ export const accessMetrics: readonly PulledMetric[] = [
     ["limit"],
     items(
       "kvcluster_limited_requests_total",
-      "Requests refused at a limit of their client's policies. The log says whose.",
+      "Requests rejected at a limit of their client's policies. The log says whose.",
       ({ limited }) => [...limited].map(([limit, value]) => ({ labels: { limit }, value })),
     ),
   ),

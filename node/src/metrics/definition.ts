@@ -45,7 +45,7 @@ export interface Snapshot {
   readonly watches: WatchStats;
   /** null: there is no audit log. */
   readonly audit: AuditStats | null;
-  /** Requests refused because their client was at its limit. */
+  /** Requests rejected because their client was at its limit. */
   readonly limited: ReadonlyMap<ClientLimitName, number>;
 }
 

@@ -4,7 +4,7 @@ import { items, labelled, type PulledMetric, single } from "./definition.ts";
 export const leaseMetrics: readonly PulledMetric[] = [
   items(
     "kvcluster_leases",
-    "Leases of the cluster. Further ones are refused at limits.leasesMax.",
+    "Leases of the cluster. Further ones are rejected at limits.leasesMax.",
     ({ replica }) => single(replica?.state.leases),
   ),
   items(

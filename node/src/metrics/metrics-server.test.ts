@@ -55,7 +55,7 @@ test("health checks respond with the status of the health port", async () => {
   assert.deepEqual([ready.status, await ready.json()], [503, { path: "/readyz", verbose: false }]);
 });
 
-test("other paths and methods are refused, and a body closes the connection", async () => {
+test("other paths and methods are rejected, and a body closes the connection", async () => {
   await using running = await start();
   assert.equal((await fetch(`${running.url}/v1/kv/a`)).status, 404);
   assert.equal((await fetch(`${running.url}/metrics/`)).status, 404);

@@ -153,10 +153,10 @@ const listenerMetrics: readonly PulledMetric[] = [
   labelled(
     ["reason"],
     items(
-      "kvcluster_transport_refused_total",
-      "Peer connections refused before their first frame, by reason.",
+      "kvcluster_transport_rejected_total",
+      "Peer connections rejected before their first frame, by reason.",
       ({ transport }) =>
-        [...(transport?.refused ?? [])].map(([reason, value]) => ({ labels: { reason }, value })),
+        [...(transport?.rejected ?? [])].map(([reason, value]) => ({ labels: { reason }, value })),
     ),
   ),
   items(

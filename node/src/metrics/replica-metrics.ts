@@ -114,7 +114,7 @@ const proposalMetrics: readonly PulledMetric[] = [
   ),
   entries(
     "kvcluster_proposals_failed_total",
-    "Proposals of clients of this node that were refused or not answered in time.",
+    "Proposals of clients of this node that were rejected or not answered in time.",
     pull(({ counters }) => counters.proposalsFailed),
   ),
   entries(

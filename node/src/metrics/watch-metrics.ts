@@ -4,7 +4,7 @@ import { items, type PulledMetric, single } from "./definition.ts";
 export const watchMetrics: readonly PulledMetric[] = [
   items(
     "kvcluster_watches",
-    "Watches that are open. Further ones are refused at limits.watchesMax.",
+    "Watches that are open. Further ones are rejected at limits.watchesMax.",
     ({ watches }) => single(watches.open),
   ),
   items(

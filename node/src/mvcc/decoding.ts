@@ -15,7 +15,7 @@ export const showKey = (key: Uint8Array): string => {
 
 /**
  * Runs a decoder on the row at `key`.
- * @throws StorageError CORRUPT, naming the folder and the key, when it refuses; NEWER_VERSION
+ * @throws StorageError CORRUPT, naming the folder and the key, when it rejects; NEWER_VERSION
  */
 export const decodeRow = <T>(
   place: { readonly path: string; readonly key: Uint8Array },

@@ -6,7 +6,7 @@
  * moment: never a write without all writes before it.
  *
  * Every method may throw StorageError: CORRUPT when bytes are not what was written (never wrong
- * data instead), DISK_FULL or IO when the system refused. After a failed write the process must
+ * data instead), DISK_FULL or IO when the system rejected. After a failed write the process must
  * crash; nothing may be retried. Keys and bounds have at least one byte: RocksDB as shipped ends
  * the process when it compares an empty one.
  */

@@ -45,24 +45,24 @@ const responseOf = async (read: () => unknown): Promise<unknown> => {
     return await read();
   } catch (error) {
     assert.ok(error instanceof StorageError && error.code === "CORRUPT", String(error));
-    return "refused";
+    return "rejected";
   }
 };
 
-test("with any one row rotten every read is right or refused", async () => {
+test("with any one row rotten every read is right or rejected", async () => {
   const sound = new MemoryEngine("sound");
   fill(sound);
   const rows = sound.approximateBytes();
-  let refused = 0;
+  let rejected = 0;
   for (let row = 0; row < rows; row += 1) {
     const engine = new MemoryEngine("rotten");
     fill(engine);
     engine.rot((row + 0.5) / rows);
     for (const [what, read] of reads(engine)) {
       const response = await responseOf(read);
-      if (response === "refused") refused += 1;
+      if (response === "rejected") rejected += 1;
       else assertSame(response, await reads(sound).get(what)?.(), `${what}, row ${row}`);
     }
   }
-  assert.ok(refused > rows, `${refused} reads refused over ${rows} rows`);
+  assert.ok(rejected > rows, `${rejected} reads rejected over ${rows} rows`);
 });

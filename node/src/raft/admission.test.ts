@@ -81,8 +81,8 @@ test("what no member can truthfully say is recognized before the core hears it",
   const { term, lastIndex } = status;
   const about = { from: STRANGER, to: status.id, term };
   const beyond = at(lastIndex + 1);
-  const refusal = { rejectedIndex: at(0), conflictIndex: at(0), conflictTerm: inTerm(0) };
-  const response = { ...about, ...refusal, type: "appendEntriesResponse", success: true } as const;
+  const rejection = { rejectedIndex: at(0), conflictIndex: at(0), conflictTerm: inTerm(0) };
+  const response = { ...about, ...rejection, type: "appendEntriesResponse", success: true } as const;
   const beat = { ...about, type: "heartbeat", readSequence: 0 } as const;
   const later = inTerm(term + 1);
   const lies: readonly Message[] = [

@@ -95,7 +95,7 @@ function admitLater(node: NodeState, message: Message): boolean {
       if (message.voteGranted) return true;
       break;
     case "requestVote":
-      // Silence, not a refusal: our earlier term would mean nothing to the candidate.
+      // Silence, not a rejection: our earlier term would mean nothing to the candidate.
       if (!message.leadershipTransfer && isLeaderAlive(node)) return false;
       break;
     default:

@@ -24,7 +24,7 @@ export interface RequestVote extends MessageBase {
   readonly type: "requestVote";
   readonly lastLogIndex: LogIndex;
   readonly lastLogTerm: Term;
-  /** Set by TimeoutNow: votes are not refused although a live leader is known (§3.10). */
+  /** Set by TimeoutNow: votes are not rejected although a live leader is known (§3.10). */
   readonly leadershipTransfer: boolean;
 }
 export interface RequestVoteResponse extends MessageBase {
@@ -45,9 +45,9 @@ export interface AppendEntriesResponse extends MessageBase {
   readonly success: boolean;
   /** Success: the highest index known durable and equal to the leader's. Else 0. */
   readonly matchIndex: LogIndex;
-  /** Refusal: the `prevLogIndex` that did not match, so that a late refusal is recognised. */
+  /** Rejection: the `prevLogIndex` that did not match, so that a late rejection is recognised. */
   readonly rejectedIndex: LogIndex;
-  /** Refusal: where the follower's log may agree: last index whose term ≤ prevLogTerm, its term. */
+  /** Rejection: where the follower's log may agree: last index whose term ≤ prevLogTerm, its term. */
   readonly conflictIndex: LogIndex;
   readonly conflictTerm: Term;
 }

@@ -76,7 +76,7 @@ export interface NodeState {
   leader: NodeId | null;
   /** Its state has diverged from the others': it must not lead. */
   isBarredFromLeading: boolean;
-  /** False once the connection to the leader broke: it is then no reason to refuse a vote. */
+  /** False once the connection to the leader broke: it is then no reason to reject a vote. */
   isLeaderReachable: boolean;
   /** Ticks since start. */
   ticks: number;

@@ -37,8 +37,8 @@ test("§3.10: TimeoutNow only once the target has the whole log; no proposals me
   const begun = raft.step([{ type: "transferLeadership", id: 2, target: toNodeId(2) }]);
   assert.ok(!typesOf(begun.messages).includes("timeoutNow"));
   assert.equal(raft.status().transferTarget, 2);
-  const refused = raft.step([{ type: "propose", id: 3, data: new Uint8Array(1) }]);
-  assert.equal(refused.rejected[0]?.reason, "leaderNotReady");
+  const rejected = raft.step([{ type: "propose", id: 3, data: new Uint8Array(1) }]);
+  assert.equal(rejected.rejected[0]?.reason, "leaderNotReady");
   const done = raft.step([received(acknowledgement(2, 2, 5))]);
   assert.ok(typesOf(done.messages).includes("timeoutNow"));
 });

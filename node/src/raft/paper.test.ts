@@ -39,7 +39,7 @@ test("§5.1: any role adopts a later term and becomes a follower of it", () => {
   }
 });
 
-test("§5.1: a request of an earlier term is refused, with the current term", () => {
+test("§5.1: a request of an earlier term is rejected, with the current term", () => {
   const raft = loneMember({}, { hardState: { currentTerm: inTerm(5), votedFor: null } });
   const { messages } = raft.step([received(append(4, [3, 1], { entries: [entry(4, 4)] }))]);
   assert.equal(raft.status().lastIndex, 3);
@@ -93,7 +93,7 @@ test("§5.2: a candidate raises the term, votes for itself and asks all other vo
 });
 
 test("§5.2: an election is won by a majority, lost or open otherwise", () => {
-  const outcomes: [size: number, granted: number, refused: number, role: string][] = [
+  const outcomes: [size: number, granted: number, rejected: number, role: string][] = [
     [3, 1, 0, "leader"],
     [3, 0, 2, "follower"],
     [3, 0, 1, "candidate"],
@@ -101,7 +101,7 @@ test("§5.2: an election is won by a majority, lost or open otherwise", () => {
     [5, 1, 2, "candidate"],
     [5, 1, 3, "follower"],
   ];
-  for (const [size, granted, refused, role] of outcomes) {
+  for (const [size, granted, rejected, role] of outcomes) {
     const members = Array.from({ length: size }, (_, n) => testMember(n + 1));
     const raft = loneMember({}, { configuration: { members } });
     raft.step(ticks(T));
@@ -112,10 +112,10 @@ test("§5.2: an election is won by a majority, lost or open otherwise", () => {
     ): Input =>
       received({ type, from: toNodeId(id), to: toNodeId(1), term: inTerm(2), voteGranted: vote });
     for (let id = 2; id <= size; id += 1) raft.step([respond("requestPreVoteResponse", id, true)]);
-    for (let n = 0; n < granted + refused; n += 1) {
+    for (let n = 0; n < granted + rejected; n += 1) {
       raft.step([respond("requestVoteResponse", n + 2, n < granted)]);
     }
-    assert.equal(raft.status().role, role, `${size} servers, ${granted} for, ${refused} against`);
+    assert.equal(raft.status().role, role, `${size} servers, ${granted} for, ${rejected} against`);
   }
 });
 
@@ -187,16 +187,16 @@ test("§5.3: a leader sends proposals to all, and commits what a majority has", 
   assert.deepEqual(cluster.node(1).disk.applied.commands, ["x"]);
 });
 
-test("§5.3: an append is refused when the follower lacks the entry before it", () => {
+test("§5.3: an append is rejected when the follower lacks the entry before it", () => {
   const raft = loneMember();
-  const refusalOf = (effects: Effects): unknown => {
+  const rejectionOf = (effects: Effects): unknown => {
     const [response] = effects.messages;
     assert.ok(response?.type === "appendEntriesResponse" && !response.success);
     return [response.rejectedIndex, response.conflictIndex, response.conflictTerm];
   };
-  assert.deepEqual(refusalOf(raft.step([received(append(2, [9, 2]))])), [9, 3, 1]);
+  assert.deepEqual(rejectionOf(raft.step([received(append(2, [9, 2]))])), [9, 3, 1]);
   raft.step([received(append(2, [3, 1], { entries: [entry(4, 2), entry(5, 2)] }))]);
-  assert.deepEqual(refusalOf(raft.step([received(append(3, [5, 3]))])), [5, 5, 2]);
+  assert.deepEqual(rejectionOf(raft.step([received(append(3, [5, 3]))])), [5, 5, 2]);
 });
 
 test("§5.3: a follower replaces entries that conflict, and only those", () => {

@@ -50,7 +50,7 @@ test("a configuration that is in the log but not applied is in force", () => {
   assert.equal(configurationIndex, 16);
 });
 
-test("what contradicts itself is refused", () => {
+test("what contradicts itself is rejected", () => {
   assert.throws(() => restored({ appliedIndex: at(21) }), InvariantViolation);
   assert.throws(() => restored({ appliedIndex: at(9) }), InvariantViolation);
   const old = { currentTerm: inTerm(2), votedFor: null };

@@ -1,4 +1,4 @@
-/** Builds a member's state from what its disk has, and refuses what contradicts itself. */
+/** Builds a member's state from what its disk has, and rejects what contradicts itself. */
 import { assertInvariant } from "./assertion.ts";
 import { RaftLog } from "./log/log.ts";
 import { higherIndex } from "./log/log-index.ts";

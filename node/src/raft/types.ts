@@ -17,7 +17,7 @@ export type LogIndex = number & { readonly __brand: "LogIndex" };
 export type NodeId = number & { readonly __brand: "NodeId" };
 /**
  * The Raft group of every member. A later release may run several groups in one process; this one
- * refuses what belongs to another (docs/adr/0006-formats.md).
+ * rejects what belongs to another (docs/adr/0006-formats.md).
  */
 export const RAFT_GROUP = 0;
 /** 32 lower-case hexadecimal digits, drawn once at bootstrap. */
@@ -75,7 +75,7 @@ export type MemberRole = "voter" | "learner";
 
 export interface Member {
   readonly id: NodeId;
-  /** Peers refuse connections from and to any other incarnation of this member. */
+  /** Peers reject connections from and to any other incarnation of this member. */
   readonly incarnation: Incarnation;
   /** Unique among the members: the pod or process name, 1–63 characters. */
   readonly name: string;
@@ -130,7 +130,7 @@ export type MembershipChange =
       readonly clientAddress: string;
     };
 
-/** Why the core refused an input; each maps to one code of the protocol's error table. */
+/** Why the core rejected an input; each maps to one code of the protocol's error table. */
 export type RejectionReason =
   /** Not the leader; forward to `leader` of the status. */
   | "notLeader"
@@ -142,7 +142,7 @@ export type RejectionReason =
   | "changePending"
   /** The change names no such member, a name in use, a voter to promote, the last voter, … */
   | "changeInvalid"
-  /** The voter set that would result has no live quorum now; refused for safety of progress. */
+  /** The voter set that would result has no live quorum now; rejected for safety of progress. */
   | "quorumAtRisk"
   /** The learner's gap is above the promotion limit. */
   | "learnerLagging"
@@ -161,7 +161,7 @@ export type Input =
       readonly mayLie?: boolean;
     }
   /**
-   * With `term` it is appended in that term or refused as `notLeader`: whoever sent it can then
+   * With `term` it is appended in that term or rejected as `notLeader`: whoever sent it can then
    * tell from the first applied entry of a later term that it never will be.
    */
   | {

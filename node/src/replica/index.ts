@@ -9,7 +9,7 @@ export type {
   ComparedHashes,
   Divergence,
   ForwardedProposal,
-  ForwardRefusal,
+  ForwardRejection,
   HashReport,
   Identity,
   IncomingSnapshot,

@@ -65,7 +65,7 @@ export class PeerIntake {
     }
     if (!isMember(status, from)) {
       // The clients of a node that was just removed learn that nothing happened.
-      if (message.type === "forward") forwarding.refuse(from, message, "notLeader");
+      if (message.type === "forward") forwarding.reject(from, message, "notLeader");
       return;
     }
     switch (message.type) {
@@ -75,7 +75,7 @@ export class PeerIntake {
         }
         return;
       case "forwardRejected":
-        forwarding.refused(from, message);
+        forwarding.rejected(from, message);
         return;
       case "leaderClock":
         forwarding.heardClock(message);

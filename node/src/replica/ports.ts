@@ -216,7 +216,7 @@ export interface ForwardedProposal {
 }
 
 /** Why a leader did not append a forwarded proposal. */
-export type ForwardRefusal = RejectionReason | "expired";
+export type ForwardRejection = RejectionReason | "expired";
 
 /** What a node tells its leader, so that it changes the settings once all members can follow. */
 export interface Announcement {
@@ -254,7 +254,7 @@ export type PeerMessage =
   | {
       readonly type: "forward";
       readonly origin: number;
-      /** Term of the leader that it is for; one of another term refuses it. */
+      /** Term of the leader that it is for; one of another term rejects it. */
       readonly term: Term;
       readonly proposals: readonly ForwardedProposal[];
     }
@@ -262,10 +262,10 @@ export type PeerMessage =
   | {
       readonly type: "forwardRejected";
       readonly origin: number;
-      /** As in the `forward` that is refused: one that was routed again since is not meant. */
+      /** As in the `forward` that is rejected: one that was routed again since is not meant. */
       readonly term: Term;
       readonly sequences: readonly number[];
-      readonly reason: ForwardRefusal;
+      readonly reason: ForwardRejection;
     }
   /** The monotonic time of the leader of a term, in which deadlines of forwarded writes are set. */
   | { readonly type: "leaderClock"; readonly term: Term; readonly leaderMs: number }
@@ -294,7 +294,7 @@ export interface IncomingSnapshot {
   readonly metadata: SnapshotMetadata;
   /** Starts the flow of chunks, one at a time; null ends it. `failed`: the connection broke. */
   read(onChunk: (chunk: Uint8Array | null, next: () => void) => void, onFailed: () => void): void;
-  /** Refuses or gives up; the sender is told. */
+  /** Rejects or gives up; the sender is told. */
   reject(): void;
   /** The snapshot is installed; the sender is told. */
   accept(): void;

@@ -138,8 +138,8 @@ export class Replica implements ReplicaService {
   }
 
   propose(command: Command, deadlineMs: number): Promise<CommandResult> {
-    const refusal = this.#standing.refusal() ?? this.#agreement.refusal(command);
-    if (refusal !== null) return Promise.reject(refusal);
+    const rejection = this.#standing.rejection() ?? this.#agreement.rejection(command);
+    if (rejection !== null) return Promise.reject(rejection);
     const { options, runtime } = this.#setup;
     const result = this.#proposals.add(runtime.monotonicMs() + deadlineMs, (sequence) =>
       encodeCommand({ origin: options.origin, sequence, timestampMs: 0 }, command),
@@ -150,8 +150,8 @@ export class Replica implements ReplicaService {
   }
 
   readBarrier(deadlineMs: number): Promise<LogIndex> {
-    const refusal = this.#standing.refusal();
-    if (refusal !== null) return Promise.reject(refusal);
+    const rejection = this.#standing.rejection();
+    if (rejection !== null) return Promise.reject(rejection);
     const barrier = this.#reads.wait(this.#setup.runtime.monotonicMs() + deadlineMs);
     this.#loop.schedule();
     return barrier;
@@ -160,16 +160,16 @@ export class Replica implements ReplicaService {
   lease(ask: LeaseAsk, deadlineMs: number): Promise<number> {
     // Members that can't take the message have no leases.
     const command = { type: "revokeLease", lease: ask.lease } as const;
-    const refusal = this.#standing.refusal() ?? this.#agreement.refusal(command);
-    if (refusal !== null) return Promise.reject(refusal);
+    const rejection = this.#standing.rejection() ?? this.#agreement.rejection(command);
+    if (rejection !== null) return Promise.reject(rejection);
     const remaining = this.#leases.add(ask, this.#setup.runtime.monotonicMs() + deadlineMs);
     this.#loop.schedule();
     return remaining;
   }
 
   admin(request: AdminRequest, deadlineMs: number): Promise<LogIndex> {
-    const refusal = this.#standing.refusal();
-    if (refusal !== null) return Promise.reject(refusal);
+    const rejection = this.#standing.rejection();
+    if (rejection !== null) return Promise.reject(rejection);
     const done = this.#admin.add(request, this.#setup.runtime.monotonicMs() + deadlineMs);
     this.#loop.schedule();
     return done;
@@ -387,7 +387,7 @@ export class Replica implements ReplicaService {
   #tick(): void {
     const now = this.#setup.runtime.monotonicMs();
     for (const requests of this.#pending) requests.tick(this.#loop.status, now);
-    if (this.#standing.refusal() === null && this.#health.due(now)) {
+    if (this.#standing.rejection() === null && this.#health.due(now)) {
       const probe = this.readBarrier(this.#setup.options.healthTimeoutMs);
       this.#health.follow(probe, () => this.#setup.runtime.monotonicMs());
     }

@@ -38,7 +38,7 @@ export type ReplicaErrorCode =
   | "OUTCOME_UNKNOWN"
   /** The deadline passed, of a write before a leader took it; nothing was changed. */
   | "DEADLINE_EXCEEDED"
-  /** A membership change or transfer was refused; `detail` says why. */
+  /** A membership change or transfer was rejected; `detail` says why. */
   | "CHANGE_REJECTED"
   /** This replica has diverged or its disk is damaged; it serves nothing. */
   | "CORRUPT"

@@ -1,5 +1,5 @@
 /**
- * What this node may still do: serve, or refuse because it stops, was removed or has diverged; and
+ * What this node may still do: serve, or reject because it stops, was removed or has diverged; and
  * whether it is ready, in words.
  */
 import type { NodeId, RaftStatus } from "../raft/index.ts";
@@ -58,8 +58,8 @@ export class Standing {
     return this.#removed;
   }
 
-  /** Why a request is refused before it is looked at; null when it is not. */
-  refusal(): ReplicaError | null {
+  /** Why a request is rejected before it is looked at; null when it is not. */
+  rejection(): ReplicaError | null {
     if (this.#stopped) return new ReplicaError("SHUTTING_DOWN", "the node is shutting down");
     if (this.#divergence !== null) {
       const { index } = this.#divergence;
@@ -75,6 +75,6 @@ export class Standing {
   /** Empty when the node is ready. */
   notReadyReason(facts: StandingFacts): string {
     if (facts.nowMs < this.#drainsUntilMs) return "this node is draining";
-    return this.refusal()?.message ?? this.#health.notReadyReason(facts);
+    return this.rejection()?.message ?? this.#health.notReadyReason(facts);
   }
 }

@@ -126,7 +126,7 @@ export const startNodeProcess = async (wanted: NodeProcessSetup): Promise<NodePr
     auth: () => auth.stats(),
     encryption: () => encryption.stats(),
     watches: () => service.watches.stats(),
-    limited: () => service.clients.refused,
+    limited: () => service.clients.rejected,
     audit: () => audit?.stats() ?? null,
   });
   metrics = made;
@@ -194,7 +194,7 @@ const serveReason = async (
     auth: () => auth.stats(),
     encryption: () => null,
     watches: () => service.watches.stats(),
-    limited: () => service.clients.refused,
+    limited: () => service.clients.rejected,
     audit: () => audit?.stats() ?? null,
   });
   return await startServers(setup, { service, auth, metrics });

@@ -20,7 +20,7 @@ export interface ApiErrorExtras {
   readonly allow?: string;
 }
 
-/** An expected refusal with a code of the error table. */
+/** An expected rejection with a code of the error table. */
 export class ApiError extends Error {
   override readonly name = "ApiError";
   readonly code: ErrorCode;
@@ -28,7 +28,7 @@ export class ApiError extends Error {
 
   /** @param detail what was attempted, with its values; never a stored value or a secret. */
   constructor(code: ErrorCode, detail: string, extras: ApiErrorExtras = {}) {
-    // Nobody reads the stack of a refusal, and it's a tenth of a get that finds no key.
+    // Nobody reads the stack of a rejection, and it's a tenth of a get that finds no key.
     const { stackTraceLimit } = Error;
     Error.stackTraceLimit = 0;
     super(detail, extras.cause === undefined ? undefined : { cause: extras.cause });

@@ -1,4 +1,4 @@
-/** Whatever clients change, and what they are refused, is in the audit log: over each API. */
+/** Whatever clients change, and what they are rejected, is in the audit log: over each API. */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -98,17 +98,17 @@ test("a batch with long keys names some of them, and counts the others", async (
     const headers = { authorization: bearer(grants) };
     assert.equal((await send({ ...request, headers })).statusCode, 403);
   });
-  const [done, refused] = entries;
+  const [done, rejected] = entries;
   const shown = Math.floor(namedBytesMax / (4096 + 16));
   assert.deepEqual(done?.["deletes"], keys.slice(0, shown));
-  assert.deepEqual([done?.["more"], refused?.["more"]], [100 - shown, 100 - shown]);
+  assert.deepEqual([done?.["more"], rejected?.["more"]], [100 - shown, 100 - shown]);
   assert.deepEqual(
-    refused?.["ranges"],
+    rejected?.["ranges"],
     keys.slice(0, shown).map((key) => ({ keys: [key] })),
   );
 });
 
-test("refusals, with what was asked for", async () => {
+test("rejections, with what was asked for", async () => {
   const entries = await auditOf(makeApi, async ({ send, bearer }: TestApi) => {
     const authorization = bearer([{ prefix: "a/", verbs: ["read", "write"] }]);
     const headers = { authorization };

@@ -52,8 +52,8 @@ export interface Audit {
   /** @throws ApiError OVERLOADED while nothing may happen, since it couldn't be recorded */
   admit(): void;
   record(actor: Actor, entry: AuditEntry): void;
-  /** Also records something, but not all of it when a client is refused again and again. */
-  refuse(actor: Actor, entry: AuditEntry): void;
+  /** Also records something, but not all of it when a client is rejected again and again. */
+  reject(actor: Actor, entry: AuditEntry): void;
   stats(): AuditStats;
 }
 
@@ -120,7 +120,7 @@ export const readsRecorded = ({ readRanges }: Audit, needs: readonly Need[]): bo
   readRanges.length > 0 &&
   needs.some(({ ranges }) => ranges.some((one) => readRanges.some((two) => touches(one, two))));
 
-/** null: a command that no client asks for, or that only remembers a refusal. */
+/** null: a command that no client asks for, or that only remembers a rejection. */
 function describeCommand(
   command: Command,
   result: CommandResult | null,
@@ -297,19 +297,19 @@ export async function recorded<T>(audit: Audit, actor: Actor, about: Recorded<T>
   }
 }
 
-/** What was refused, and the reason. */
-export interface Refusal extends Omit<AuditEntry, "outcome"> {
+/** What was rejected, and the reason. */
+export interface Rejection extends Omit<AuditEntry, "outcome"> {
   readonly error: unknown;
 }
 
-/** Records a refusal, and passes it on. */
-export function refuse(
+/** Records a rejection, and passes it on. */
+export function reject(
   audit: Audit | null,
   requester: Requester,
-  { error, ...entry }: Refusal,
+  { error, ...entry }: Rejection,
 ): never {
   if (error instanceof ApiError) {
-    audit?.refuse(actorOf(requester), { ...entry, outcome: error.code });
+    audit?.reject(actorOf(requester), { ...entry, outcome: error.code });
   }
   throw error;
 }

@@ -1,6 +1,6 @@
 /**
  * The ports through which the API asks who is calling and whether they may. Routes never decide
- * access themselves: they state what a request needs, and one authorizer grants or refuses it.
+ * access themselves: they state what a request needs, and one authorizer grants or rejects it.
  */
 import type { AccessRules, Claims, ClientLimits, Grant, Verb } from "@kvcluster/protocol";
 
@@ -72,7 +72,7 @@ export interface Authorizer<I extends Identity = Identity> {
   /** For clients that have no token. @throws ApiError TOKEN_EXPIRED, TOKEN_NOT_YET_VALID */
   authenticateCertificate(certificate: ClientCertificate): I;
   /**
-   * Refuses a caller who has `verb` on no key at all, before the body of the request is read.
+   * Rejects a caller who has `verb` on no key at all, before the body of the request is read.
    * @throws ApiError FORBIDDEN
    */
   authorizeVerb(identity: I, verb: Verb): void;

@@ -1,6 +1,6 @@
 /**
  * The one way to a node's data and membership. Whoever asks for them says what they are going to
- * do, and is refused unless they may. Nothing else in this folder holds the node.
+ * do, and is rejected unless they may. Nothing else in this folder holds the node.
  */
 import type { AccessResponse, AccessRules, Verb } from "@kvcluster/protocol";
 import type { NodeService, ReplicaService } from "../replica/index.ts";
@@ -16,7 +16,7 @@ import {
   type Recorded,
   readsRecorded,
   recorded,
-  refuse,
+  reject,
 } from "./audit.ts";
 import type {
   AccessQuestion,
@@ -29,11 +29,11 @@ import type {
 } from "./authorization.ts";
 import { type Consistency, catchUp } from "./kv/catch-up.ts";
 import type { IdempotentRequest } from "./kv/idempotency.ts";
-import { refusalOf } from "./kv/writes.ts";
+import { rejectionOf } from "./kv/writes.ts";
 
 /** Who asks, and how long they wait. */
 export interface Caller {
-  /** null when no token was verified: every call is refused. */
+  /** null when no token was verified: every call is rejected. */
   readonly identity: Identity | null;
   readonly deadlineMs: number;
   /** For the audit log. */
@@ -92,7 +92,7 @@ export class Gate {
       return this.#authorizer.authenticate(authorization);
     } catch (error) {
       const entry = { action: "authenticate", about: {}, error };
-      return refuse(this.#audit, { identity: null, peer }, entry);
+      return reject(this.#audit, { identity: null, peer }, entry);
     }
   }
 
@@ -106,7 +106,7 @@ export class Gate {
     try {
       this.#authorizer.authorizeVerb(identity, verb);
     } catch (error) {
-      refuse(this.#audit, caller, { action: verb, about: {}, error });
+      reject(this.#audit, caller, { action: verb, about: {}, error });
     }
   }
 
@@ -117,7 +117,7 @@ export class Gate {
     } catch (error) {
       const { commonName } = certificate;
       const entry = { action: "authenticate", about: { commonName }, error };
-      return refuse(this.#audit, { identity: null, peer }, entry);
+      return reject(this.#audit, { identity: null, peer }, entry);
     }
   }
 
@@ -166,7 +166,7 @@ export class Gate {
     const { state } = replica.status();
     if (revision !== null && (revision > state.revision || revision < state.compactRevision)) {
       const code = revision > state.revision ? "REVISION_IN_FUTURE" : "REVISION_COMPACTED";
-      throw refusalOf(code, state.revision);
+      throw rejectionOf(code, state.revision);
     }
     return this.positionFor(caller);
   }
@@ -196,7 +196,7 @@ export class Gate {
     try {
       this.#authorizer.authorizeQuestion(identity, this.#inCluster(question));
     } catch (error) {
-      refuse(this.#audit, caller, { action: question, about: {}, error });
+      reject(this.#audit, caller, { action: question, about: {}, error });
     }
     return this.#audited(caller);
   }
@@ -273,7 +273,7 @@ export class Gate {
       this.#authorizer.authorize(identity, needs);
     } catch (error) {
       const action = [...new Set(needs.map(({ verb }) => verb))].join("+");
-      refuse(this.#audit, caller, { action, about: describeNeeds(needs), error });
+      reject(this.#audit, caller, { action, about: describeNeeds(needs), error });
     }
   }
 

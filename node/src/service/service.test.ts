@@ -88,8 +88,8 @@ test("no call does anything for a caller without the right to it", async () => {
       [{ identity, deadlineMs: 1000 }, "FORBIDDEN"],
       [{ identity: null, deadlineMs: 1000 }, "UNAUTHENTICATED"],
     ] as const) {
-      const refused = async (): Promise<unknown> => await call(service, caller);
-      await assert.rejects(refused, (error) => {
+      const rejected = async (): Promise<unknown> => await call(service, caller);
+      await assert.rejects(rejected, (error) => {
         assert.ok(error instanceof ApiError, `${name}: ${error}`);
         assert.equal(error.code, code, name);
         return true;

@@ -1,6 +1,6 @@
 /**
  * A snapshot on its way into a state of its own, beside the one in force. Until it is installed, it
- * needs disk space for a second state. When there is too little, it is refused, and the member goes
+ * needs disk space for a second state. When there is too little, it is rejected, and the member goes
  * on with the state that it has. A full disk would end the process, again at each new attempt.
  */
 
@@ -63,7 +63,7 @@ export class Installation implements InstallationTarget {
         problem = error.message;
       }
     }
-    onNotice(`refused a snapshot: the disk has no room for a second state: ${problem}`);
+    onNotice(`rejected a snapshot: the disk has no room for a second state: ${problem}`);
     return null;
   }
 }

@@ -1,4 +1,4 @@
-// Limits of the store when they are reached, and a disk that refuses, on a simulated disk.
+// Limits of the store when they are reached, and a disk that rejects, on a simulated disk.
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { SIMULATED_STORAGE } from "../../testing/storage/simulated-disk.ts";
@@ -137,7 +137,7 @@ describe("limits of the store", () => {
   });
 });
 
-describe("a disk that refuses", () => {
+describe("a disk that rejects", () => {
   for (const [operation, code, expected, message] of [
     ["write", "ENOSPC", "DISK_FULL", /^disk full .* free space or grow the volume, then restart$/],
     ["sync", "EIO", "IO", /^could not fdatasync .*EIO/],
@@ -168,7 +168,7 @@ describe("a disk that refuses", () => {
     assert.ok(append(test, putEntries(2, 20, { valueBytes: 500 })));
     assert.ok(apply(test, 20));
     assert.equal(test.fatal.length, 0, "a healthy disk took what was due");
-    disk.states.refuseWriteBacks(ioError("fdatasync 000007.log", new Error("EIO")));
+    disk.states.rejectWriteBacks(ioError("fdatasync 000007.log", new Error("EIO")));
     assert.ok(append(test, putEntries(21, 40, { valueBytes: 500 })));
     apply(test, 40);
     assert.match(test.fatal[0]?.message ?? "", /^could not fdatasync 000007\.log/);

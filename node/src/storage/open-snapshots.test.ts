@@ -73,7 +73,7 @@ test("the snapshot after that aborts the reading, which is never taken for the e
   assert.equal(disk.states.list().length, 1, "replaced states are removed");
 });
 
-test("a snapshot that finds no room is refused, and the member goes on with its state", () => {
+test("a snapshot that finds no room is rejected, and the member goes on with its state", () => {
   const disk = newDisk(1);
   const store = openOn(disk);
   append(store, putEntries(2, 20, { valueBytes: 30_000 }));

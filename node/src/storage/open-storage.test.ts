@@ -223,7 +223,7 @@ describe("storage: snapshots", () => {
   });
 });
 
-describe("storage: what it refuses", () => {
+describe("storage: what it rejects", () => {
   it("refuses to open a damaged log and names the file", async () => {
     await withFolder(async (path) => {
       const opened = await open(path);
@@ -242,7 +242,7 @@ describe("storage: what it refuses", () => {
     });
   });
 
-  it("refuses a state that is ahead of the log or was lost after the log was trimmed", async () => {
+  it("rejects a state that is ahead of the log or was lost after the log was trimmed", async () => {
     await withFolder(async (path) => {
       const opened = await open(path);
       await appendTo(opened.storage, putEntries(2, 40));

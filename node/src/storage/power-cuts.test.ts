@@ -187,7 +187,7 @@ describe("snapshot install", () => {
     assert.equal(summary.appliedIndex, 40);
   });
 
-  it("refuses a damaged or incomplete snapshot and changes nothing", () => {
+  it("rejects a damaged or incomplete snapshot and changes nothing", () => {
     const { snapshot } = leader();
     const damaged = snapshot.chunks.map((chunk) => chunk.slice());
     const [first] = damaged;

@@ -68,11 +68,11 @@ test("a range delete of many small keys is applied", async () => {
   await applyAtOnce([...puts, { type: "deleteRange", ...everything, keysMax: count }]);
 });
 
-test("so are refusals, which name no key", async () => {
-  const refusals = Array.from({ length: 60_000 }, (_, n) => ({
+test("so are rejections, which name no key", async () => {
+  const rejections = Array.from({ length: 60_000 }, (_, n) => ({
     type: "once" as const,
     mark: { id: bytesOf(`${n}`.padStart(16)), fingerprint: new Uint8Array(16) },
-    command: { type: "refuse" as const, code: "LEASE_NOT_FOUND" as const },
+    command: { type: "reject" as const, code: "LEASE_NOT_FOUND" as const },
   }));
-  await applyAtOnce(refusals);
+  await applyAtOnce(rejections);
 });

@@ -1,5 +1,5 @@
 /**
- * What the parts of one transport share: its options, the counters per peer, the count of refusals,
+ * What the parts of one transport share: its options, the counters per peer, the count of rejections,
  * and how a proved socket becomes a connection. Keeps track of every socket, so that closing the
  * transport leaves none behind.
  */
@@ -11,32 +11,32 @@ import type { PeerMessage, TransportHandlers } from "../replica/index.ts";
 import { readPeerMessage } from "./codec/peer-message.ts";
 import { Connection, type ConnectionHandlers } from "./connection/connection.ts";
 import { type FrameType, route } from "./connection/frame.ts";
-import { type Credentials, type RefusalReason, SECRET_BYTES_MIN } from "./connection/handshake.ts";
+import { type Credentials, type RejectionReason, SECRET_BYTES_MIN } from "./connection/handshake.ts";
 import {
   type DialRequest,
   dial,
   type HandshakeOutcome,
   type ProvedSocket,
-  type RefusedSocket,
+  type RejectedSocket,
 } from "./connection/handshake-socket.ts";
 import { SecureSockets } from "./connection/secure-sockets.ts";
 import type { TransportOptions } from "./options.ts";
 import { newPeerCounters, type PeerCounters } from "./stats.ts";
 
-/** Refusals told in the log between two beats; a flood is only counted. */
-const REFUSALS_LOGGED_PER_BEAT = 8;
+/** Rejections told in the log between two beats; a flood is only counted. */
+const REJECTIONS_LOGGED_PER_BEAT = 8;
 
 export class TransportContext {
   readonly options: TransportOptions;
   readonly secure: SecureSockets;
-  readonly refusals: Map<RefusalReason, number> = new Map();
+  readonly rejections: Map<RejectionReason, number> = new Map();
   protocolErrors = 0;
   handlers: TransportHandlers | null = null;
   readonly #open = new Set<Socket>();
   readonly #counters = new Map<NodeId, PeerCounters>();
   /** Dials that a peer has not accepted, for whatever reason. */
-  readonly #refusedDials = new Map<NodeId, number>();
-  #refusalsLogged = 0;
+  readonly #rejectedDials = new Map<NodeId, number>();
+  #rejectionsLogged = 0;
 
   /** @throws RangeError when a secret is too short to withstand guessing. */
   constructor(options: TransportOptions) {
@@ -67,20 +67,20 @@ export class TransportContext {
 
   forget(peer: NodeId): void {
     this.#counters.delete(peer);
-    this.#refusedDials.delete(peer);
+    this.#rejectedDials.delete(peer);
   }
 
   /**
-   * Dials a peer; see `dial`. The socket is destroyed with the transport. After a refusal the next
+   * Dials a peer; see `dial`. The socket is destroyed with the transport. After a rejection the next
    * secret is tried: during a rotation the peer may not have loaded the new one yet.
    */
   dial(request: DialRequest, done: (outcome: HandshakeOutcome) => void): () => void {
     const { runtime, limits } = this.options;
     const { peer } = request;
     const { secure } = this;
-    const refusals = this.#refusedDials.get(peer) ?? 0;
+    const rejections = this.#rejectedDials.get(peer) ?? 0;
     const { secrets, ...handshake } = this.handshake();
-    const at = refusals % secrets.length;
+    const at = rejections % secrets.length;
     return dial(
       request,
       {
@@ -91,7 +91,7 @@ export class TransportContext {
         connectMsMax: limits.connectMsMax,
       },
       (outcome) => {
-        if (outcome.type === "refused") this.#refusedDials.set(peer, refusals + 1);
+        if (outcome.type === "rejected") this.#rejectedDials.set(peer, rejections + 1);
         done(outcome);
       },
     );
@@ -131,17 +131,17 @@ export class TransportContext {
   }
 
   /** @param repeated counted, but not told again. */
-  countRefusal(refusal: RefusedSocket, fields: object, repeated: boolean = false): void {
-    const { reason, detail } = refusal;
-    this.refusals.set(reason, (this.refusals.get(reason) ?? 0) + 1);
+  countRejection(rejection: RejectedSocket, fields: object, repeated: boolean = false): void {
+    const { reason, detail } = rejection;
+    this.rejections.set(reason, (this.rejections.get(reason) ?? 0) + 1);
     if (repeated) return;
-    this.#refusalsLogged += 1;
-    if (this.#refusalsLogged > REFUSALS_LOGGED_PER_BEAT) return;
-    this.options.log.warn({ ...fields, reason, detail }, "a peer connection was refused");
+    this.#rejectionsLogged += 1;
+    if (this.#rejectionsLogged > REJECTIONS_LOGGED_PER_BEAT) return;
+    this.options.log.warn({ ...fields, reason, detail }, "a peer connection was rejected");
   }
 
   beat(): void {
-    this.#refusalsLogged = 0;
+    this.#rejectionsLogged = 0;
   }
 
   track(socket: Socket): void {

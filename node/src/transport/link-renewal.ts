@@ -3,7 +3,7 @@
  * new connection can be made, and that it would use another certificate. So whatever is wrong with
  * new files, the connection in use stays.
  */
-import type { HandshakeOutcome, RefusedSocket } from "./connection/handshake-socket.ts";
+import type { HandshakeOutcome, RejectedSocket } from "./connection/handshake-socket.ts";
 import type { Secured } from "./connection/secure-sockets.ts";
 import type { TransportLimits, TransportRuntime } from "./options.ts";
 
@@ -17,7 +17,7 @@ export interface LinkRenewalOptions {
   /** A newer connection would be better. */
   renew(): void;
   /** `repeated`: it's not the first time. */
-  refused(refusal: RefusedSocket, repeated: boolean): void;
+  rejected(rejection: RejectedSocket, repeated: boolean): void;
 }
 
 export class LinkRenewal {
@@ -44,13 +44,13 @@ export class LinkRenewal {
   }
 
   #settle(outcome: HandshakeOutcome): void {
-    const { secured, renew, refused } = this.#options;
+    const { secured, renew, rejected } = this.#options;
     this.#cancel = null;
     if (outcome.type === "proved") outcome.socket.destroy();
     if (this.#isClosed) return;
-    if (outcome.type === "refused") {
+    if (outcome.type === "rejected") {
       this.#dueMs = this.#halfLife(secured.expiresMs);
-      refused(outcome, this.#isFailing);
+      rejected(outcome, this.#isFailing);
       this.#isFailing = true;
       return;
     }

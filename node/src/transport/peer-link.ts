@@ -6,11 +6,11 @@
 import type { Incarnation, NodeId } from "../raft/index.ts";
 import type { PeerMessage } from "../replica/index.ts";
 import type { Connection } from "./connection/connection.ts";
-import type { Purpose, RefusalReason } from "./connection/handshake.ts";
+import type { Purpose, RejectionReason } from "./connection/handshake.ts";
 import type {
   HandshakeOutcome,
   ProvedSocket,
-  RefusedSocket,
+  RejectedSocket,
 } from "./connection/handshake-socket.ts";
 import { LinkRenewal } from "./link-renewal.ts";
 import {
@@ -44,7 +44,7 @@ export interface PeerLinkOptions {
   /** Makes the connection of a proved socket; `onClosed` and `onDrain` come back to the owner. */
   adopt(proved: ProvedSocket, owner: PeerLink | UrgentLink): Connection;
   /** Counts an attempt that failed; `repeated`: it is known from an earlier one. */
-  refused(refusal: RefusedSocket, target: LinkTarget, repeated: boolean): void;
+  rejected(rejection: RejectedSocket, target: LinkTarget, repeated: boolean): void;
   /** Once per break, and once when the first attempt after one fails. */
   unreachable(): void;
 }
@@ -69,7 +69,7 @@ export class PeerLink {
   #state: State = { type: "idle" };
   #attempts = 0;
   #reported = false;
-  #lastRefusal: RefusalReason | null = null;
+  #lastRejection: RejectionReason | null = null;
   #retired = false;
   /** The connection ends for a newer one, which isn't made yet. */
   #isRenewing = false;
@@ -202,10 +202,10 @@ export class PeerLink {
   }
 
   #settle(outcome: HandshakeOutcome, target: LinkTarget): void {
-    if (outcome.type === "refused") {
+    if (outcome.type === "rejected") {
       this.counters.connectFailures += 1;
-      this.#options.refused(outcome, target, this.#lastRefusal === outcome.reason);
-      this.#lastRefusal = outcome.reason;
+      this.#options.rejected(outcome, target, this.#lastRejection === outcome.reason);
+      this.#lastRejection = outcome.reason;
       this.#retry();
       return;
     }
@@ -225,7 +225,7 @@ export class PeerLink {
       sinceMs: this.#options.runtime.monotonicMs(),
     };
     this.#reported = false;
-    this.#lastRefusal = null;
+    this.#lastRejection = null;
     const { peer, log } = this.#options;
     log.info({ peer, address: this.#address }, "connected to a peer");
     this.#outbox.attach(connection);
@@ -233,7 +233,7 @@ export class PeerLink {
   }
 
   #urgentLink(target: LinkTarget): UrgentLink {
-    const { peer, limits, counters, log, dial, adopt, refused } = this.#options;
+    const { peer, limits, counters, log, dial, adopt, rejected } = this.#options;
     return new UrgentLink({
       peer,
       limits,
@@ -241,7 +241,7 @@ export class PeerLink {
       log,
       dial: (done) => dial(target, done),
       adopt,
-      refused: (refusal, repeated) => refused(refusal, target, repeated),
+      rejected: (rejection, repeated) => rejected(rejection, target, repeated),
     });
   }
 
@@ -253,7 +253,7 @@ export class PeerLink {
       runtime,
       attempt: (done) => dial(target, done),
       renew: () => this.#renew(),
-      refused: ({ reason, detail }, repeated) => {
+      rejected: ({ reason, detail }, repeated) => {
         if (repeated) return;
         const what = "a connection to a peer can't be replaced before its certificate expires";
         log.warn({ peer, address: this.#address, reason, detail }, what);

@@ -3,7 +3,7 @@
  * grow while their peer is known.
  */
 import type { NodeId } from "../raft/index.ts";
-import type { RefusalReason } from "./connection/handshake.ts";
+import type { RejectionReason } from "./connection/handshake.ts";
 
 /** Traffic with one peer, both directions, all of its connections, since it became known. */
 export interface PeerStats {
@@ -33,8 +33,8 @@ export interface PeerStats {
 
 export interface TransportStats {
   readonly peers: readonly PeerStats[];
-  /** Connections refused before their first frame, by reason; on both sides of the handshake. */
-  readonly refused: ReadonlyMap<RefusalReason, number>;
+  /** Connections rejected before their first frame, by reason; on both sides of the handshake. */
+  readonly rejected: ReadonlyMap<RejectionReason, number>;
   /** Connections closed because of a damaged or impossible frame. */
   readonly protocolErrors: number;
   /** Messages for nodes that are neither members nor connected. */

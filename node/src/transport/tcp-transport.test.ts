@@ -289,7 +289,7 @@ test("connections of nodes that are not members are limited", async (t) => {
     await until(() => isConnected(stranger, 1), "a stranger within the limit");
   }
   strangers[2]?.transport.setPeers([a.member()]);
-  await until(() => a.transport.stats().refused.get("tooManyStrangers") === 1, "refused");
+  await until(() => a.transport.stats().rejected.get("tooManyStrangers") === 1, "rejected");
   // A member is always let in.
   const member = await startPeer(t, 9);
   a.transport.setPeers([member.member()]);

@@ -7,7 +7,7 @@ import type { Member, NodeId } from "../raft/index.ts";
 import type { PeerMessage, Transport, TransportHandlers } from "../replica/index.ts";
 import { Acceptor } from "./connection/acceptor.ts";
 import type { Connection } from "./connection/connection.ts";
-import type { RefusalReason } from "./connection/handshake.ts";
+import type { RejectionReason } from "./connection/handshake.ts";
 import type { ProvedSocket } from "./connection/handshake-socket.ts";
 import { InboundConnections } from "./connection/inbound-connections.ts";
 import { TransportContext } from "./context.ts";
@@ -48,7 +48,7 @@ export class TcpTransport implements Transport {
       admit: (proved) => this.#admit(proved),
       proved: () => this.#inbound.size + this.#snapshots.receiving,
       adopt: (proved) => this.#adopt(proved),
-      refused: (refusal, remoteAddress) => this.#context.countRefusal(refusal, { remoteAddress }),
+      rejected: (rejection, remoteAddress) => this.#context.countRejection(rejection, { remoteAddress }),
       failed: (error) => options.log.warn({ error: error.message }, "a peer could not be accepted"),
     });
     this.#cancelBeat = options.runtime.every(options.limits.pingMs, () => this.#beat());
@@ -98,7 +98,7 @@ export class TcpTransport implements Transport {
   stats(): TransportStats {
     return {
       peers: [...this.#links].map(([peer, link]) => peerStats(peer, link)),
-      refused: new Map(this.#context.refusals),
+      rejected: new Map(this.#context.rejections),
       protocolErrors: this.#context.protocolErrors,
       messagesUnroutable: this.#unroutable,
       pendingHandshakes: this.#acceptor.pendingHandshakes,
@@ -159,8 +159,8 @@ export class TcpTransport implements Transport {
       counters: this.#context.counters(peer),
       dial: (target, done) => this.#context.dial({ ...target, peer, incarnation, name }, done),
       adopt: (proved, owner) => this.#linkConnection(proved, owner),
-      refused: (refusal, { purpose }, repeated) =>
-        this.#context.countRefusal(refusal, { peer, address: link.address, purpose }, repeated),
+      rejected: (rejection, { purpose }, repeated) =>
+        this.#context.countRejection(rejection, { peer, address: link.address, purpose }, repeated),
       unreachable: () => runtime.defer(() => this.#reportUnreachable(peer)),
     });
     this.#links.set(peer, link);
@@ -193,7 +193,7 @@ export class TcpTransport implements Transport {
     this.#leaving.set(peer, { link, cancel });
   }
 
-  #admit({ peer, incarnation, purpose, secured }: ProvedSocket): RefusalReason | null {
+  #admit({ peer, incarnation, purpose, secured }: ProvedSocket): RejectionReason | null {
     if (this.#closed || this.#context.handlers === null) return "notReady";
     const member = this.#links.get(peer) ?? this.#leaving.get(peer)?.link;
     if (member !== undefined && member.incarnation !== incarnation) return "wrongIncarnation";

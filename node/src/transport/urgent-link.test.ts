@@ -23,8 +23,8 @@ interface Passing {
 /** The way from one peer to another, with every connection that takes it. */
 class Way {
   readonly open = new Set<Passing>();
-  urgentRefused = 0;
-  refusesUrgent = false;
+  urgentRejected = 0;
+  rejectsUrgent = false;
   port = 0;
 
   static async to(t: TestContext, peer: TestPeer): Promise<Way> {
@@ -58,8 +58,8 @@ class Way {
   #pass(near: Socket, hello: Buffer, port: number): void {
     // TLS hides the purpose. A peer only dials the second connection while it has the first.
     const purpose: Passing["purpose"] = this.purposes.includes("messages") ? "urgent" : "messages";
-    if (purpose === "urgent" && this.refusesUrgent) {
-      this.urgentRefused += 1;
+    if (purpose === "urgent" && this.rejectsUrgent) {
+      this.urgentRejected += 1;
       near.destroy();
       return;
     }
@@ -107,20 +107,20 @@ test("a heartbeat doesn't wait behind entries that are on their way", async (t) 
   assert.deepEqual(b.received.map(entrySizes), [null, [100_000], []]);
 });
 
-test("a peer that refuses the second connection gets everything on the first", async (t) => {
+test("a peer that rejects the second connection gets everything on the first", async (t) => {
   const { a, b, way } = await connected(t);
-  way.refusesUrgent = true;
+  way.rejectsUrgent = true;
   // At 1, 2, 4, 8 … seconds after the one before.
   for (let second = 0; second < 16; second += 1) {
     a.runtime.advance(1_000);
     b.runtime.advance(1_000);
     await turns(100);
   }
-  assert.equal(way.urgentRefused, 5);
+  assert.equal(way.urgentRejected, 5);
   a.transport.send(b.id, heartbeat(1, 2, 1));
   await until(() => b.received.length === 1, "the heartbeat arrives");
   assert.deepEqual(a.unreachable, []);
-  const told = a.logs.filter((line) => line.includes("refused"));
+  const told = a.logs.filter((line) => line.includes("rejected"));
   assert.equal(told.length, 1, "told once");
 });
 
@@ -197,9 +197,9 @@ test("a connection isn't taken for dead while its response has arrived but isn't
   assert.deepEqual(a.unreachable, []);
 });
 
-test("a connection for urgent messages alone is refused", async (t) => {
+test("a connection for urgent messages alone is rejected", async (t) => {
   const a = await startPeer(t, 1);
   const outcome = await dialAs(t, a, { purpose: "urgent", self: memberAt(2, 1).id });
-  assert.equal(outcome.type, "refused");
-  assert.equal(a.transport.stats().refused.get("unaccompanied"), 1);
+  assert.equal(outcome.type, "rejected");
+  assert.equal(a.transport.stats().rejected.get("unaccompanied"), 1);
 });

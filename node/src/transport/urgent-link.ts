@@ -9,7 +9,7 @@ import type { Connection } from "./connection/connection.ts";
 import type {
   HandshakeOutcome,
   ProvedSocket,
-  RefusedSocket,
+  RejectedSocket,
 } from "./connection/handshake-socket.ts";
 import { Outbox, type OutboxOptions } from "./outbox.ts";
 
@@ -19,12 +19,12 @@ export interface UrgentLinkOptions extends OutboxOptions {
   /** Makes the connection of a proved socket; `onClosed` and `onDrain` come back to the link. */
   adopt(proved: ProvedSocket, link: UrgentLink): Connection;
   /** Counts an attempt that failed; `repeated`: it is not the first one. */
-  refused(refusal: RefusedSocket, repeated: boolean): void;
+  rejected(rejection: RejectedSocket, repeated: boolean): void;
 }
 
 /**
  * Messages of Raft without entries, and the clock by which forwarded writes expire. All of them may
- * overtake entries. An append without entries may not: it would be refused, and sent again with all
+ * overtake entries. An append without entries may not: it would be rejected, and sent again with all
  * that is on its way.
  */
 export function isUrgent(message: PeerMessage): boolean {
@@ -106,8 +106,8 @@ export class UrgentLink {
       if (outcome.type === "proved") outcome.socket.destroy();
       return;
     }
-    if (outcome.type === "refused") {
-      this.#options.refused(outcome, this.#attempts > 1);
+    if (outcome.type === "rejected") {
+      this.#options.rejected(outcome, this.#attempts > 1);
       return;
     }
     this.#connection = this.#options.adopt(outcome, this);

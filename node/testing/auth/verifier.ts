@@ -35,5 +35,5 @@ export async function makeSecretVerifier(
 
 export function reasonOf(verifier: Verifier, token: string, atMs: number = nowMs): string {
   const outcome = verifier.verify(`Bearer ${token}`, atMs);
-  return outcome.type === "refused" ? outcome.reason : outcome.type;
+  return outcome.type === "rejected" ? outcome.reason : outcome.type;
 }

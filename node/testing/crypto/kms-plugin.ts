@@ -1,4 +1,4 @@
-/** A Kubernetes KMS v2 plugin with a key in memory, which tests can stop and have refuse. */
+/** A Kubernetes KMS v2 plugin with a key in memory, which tests can stop and have reject. */
 import { createCipheriv, createDecipheriv, randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -16,8 +16,8 @@ const PLACE = "kvcluster.test/place";
 
 export class TestKms {
   readonly socket: string;
-  /** Set: it refuses for this reason. */
-  refusal = "";
+  /** Set: it rejects for this reason. */
+  rejection = "";
   /** Calls answered. */
   calls = 0;
   readonly #key: Buffer;
@@ -62,8 +62,8 @@ export class TestKms {
     const body = Buffer.concat(await stream.toArray());
     this.calls += 1;
     const headers = { ":status": 200, "content-type": "application/grpc" };
-    if (this.refusal !== "") {
-      const status = { "grpc-status": "7", "grpc-message": encodeURIComponent(this.refusal) };
+    if (this.rejection !== "") {
+      const status = { "grpc-status": "7", "grpc-message": encodeURIComponent(this.rejection) };
       stream.respond({ ...headers, ...status }, { endStream: true });
       return;
     }

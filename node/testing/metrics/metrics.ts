@@ -1,6 +1,6 @@
 /**
  * Figures of a node as its parts would give them, and a parser of the Prometheus text format that
- * is strict enough to find what a scraper would refuse.
+ * is strict enough to find what a scraper would reject.
  */
 
 import {
@@ -119,7 +119,7 @@ const transportStats: TransportStats = {
     snapshotBytesSent: 0,
     snapshotBytesReceived: 0,
   })),
-  refused: new Map(),
+  rejected: new Map(),
   protocolErrors: 1,
   messagesUnroutable: 2,
   pendingHandshakes: 0,

@@ -41,7 +41,7 @@ export class MemoryEngine implements Engine {
   #unsynced: Tree[] = [];
   /** Keys of rows that cannot be read any more. */
   readonly #rotten = new Set<string>();
-  #refusal: Error | undefined;
+  #rejection: Error | undefined;
   #isClosed = false;
 
   /** @param path a name for error messages */
@@ -128,12 +128,12 @@ export class MemoryEngine implements Engine {
   /** What is in memory has nowhere to go before a sync. */
   writeBack(done: (error: unknown) => void): void {
     this.#assertOpen();
-    done(this.#refusal);
+    done(this.#rejection);
   }
 
   /** The disk fails: every write-back ends with this error. For tests. */
-  refuseWriteBacks(error: Error): void {
-    this.#refusal = error;
+  rejectWriteBacks(error: Error): void {
+    this.#rejection = error;
   }
 
   flush(): void {

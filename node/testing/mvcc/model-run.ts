@@ -306,7 +306,7 @@ class ModelRun {
     const disk = await this.#follower.disk.createBlank();
     const target = new SnapshotImport(disk.engine, source.metadata);
     for (let chunk = source.next(); chunk !== null; chunk = source.next()) {
-      assert.ok(target.write(chunk), "a chunk was refused");
+      assert.ok(target.write(chunk), "a chunk was rejected");
       if (this.#draw(10) === 0) this.#work();
       if (this.#draw(10) === 0) this.#leader.state.removeCompacted();
     }

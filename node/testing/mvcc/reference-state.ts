@@ -110,7 +110,7 @@ export class ReferenceState {
     switch (command.type) {
       case "once":
         return this.#once(command, entry, timestampMs);
-      case "refuse":
+      case "reject":
         return this.#failed(command.code);
       case "put":
       case "delete": {

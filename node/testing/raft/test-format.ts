@@ -42,7 +42,7 @@ function formatDetail(m: Message): string {
       return `last=${m.lastLogIndex}/${m.lastLogTerm}${m.leadershipTransfer ? " transfer" : ""}`;
     case "requestPreVoteResponse":
     case "requestVoteResponse":
-      return m.voteGranted ? "granted" : "refused";
+      return m.voteGranted ? "granted" : "rejected";
     case "appendEntries":
       return [
         `prev=${m.prevLogIndex}/${m.prevLogTerm}`,
@@ -51,7 +51,7 @@ function formatDetail(m: Message): string {
       ].join(" ");
     case "appendEntriesResponse":
       if (m.success) return `match=${m.matchIndex}`;
-      return `refused=${m.rejectedIndex} hint=${m.conflictIndex}/${m.conflictTerm}`;
+      return `rejected=${m.rejectedIndex} hint=${m.conflictIndex}/${m.conflictTerm}`;
     case "heartbeat":
       return `commit=${m.leaderCommit} read=${m.readSequence}`;
     case "heartbeatResponse":

@@ -1,7 +1,7 @@
 /**
  * A node in memory for the tests of the service and of its APIs: the real state machine, state
  * store and reader over the in-memory engine. Consensus is left out: what is proposed is applied at
- * once, and tests switch on the refusals that a replica can give.
+ * once, and tests switch on the rejections that a replica can give.
  */
 import assert from "node:assert/strict";
 import { setImmediate } from "node:timers/promises";
@@ -48,8 +48,8 @@ const term = toTerm(1);
 export class MemoryReplica implements ReplicaService {
   readonly reader: EngineReader;
   readonly store: StateMachine;
-  /** Every proposal, read or admin request is refused with it while it is set. */
-  refusal: ReplicaError | null = null;
+  /** Every proposal, read or admin request is rejected with it while it is set. */
+  rejection: ReplicaError | null = null;
   ready = true;
   unappliedEntries = 0;
   hasLeader = true;
@@ -75,15 +75,15 @@ export class MemoryReplica implements ReplicaService {
     this.#append("configuration", encodeConfiguration(this.#configuration));
   }
 
-  refuse(code: ReplicaErrorCode): void {
-    this.refusal = new ReplicaError(code, `the test refuses with ${code}`);
+  reject(code: ReplicaErrorCode): void {
+    this.rejection = new ReplicaError(code, `the test rejects with ${code}`);
   }
 
   async propose(command: Command, _deadlineMs: number): Promise<CommandResult> {
     this.waiting += 1;
     await this.gate;
     this.waiting -= 1;
-    if (this.refusal !== null) throw this.refusal;
+    if (this.rejection !== null) throw this.rejection;
     this.proposals += 1;
     const header = { origin, sequence: this.proposals, timestampMs: Date.now() };
     const [settled] = this.#append("command", encodeCommand(header, command)).settled;
@@ -94,14 +94,14 @@ export class MemoryReplica implements ReplicaService {
   async readBarrier(_deadlineMs: number): Promise<LogIndex> {
     this.barriers += 1;
     await this.gate;
-    if (this.refusal !== null) throw this.refusal;
+    if (this.rejection !== null) throw this.rejection;
     this.staleness = 0;
     return this.store.summary.appliedIndex;
   }
 
   /** Time stands still. */
   async lease({ lease }: LeaseAsk, _deadlineMs: number): Promise<number> {
-    if (this.refusal !== null) throw this.refusal;
+    if (this.rejection !== null) throw this.rejection;
     return this.reader.lease(lease)?.ttlMs ?? 0;
   }
 
@@ -110,7 +110,7 @@ export class MemoryReplica implements ReplicaService {
   }
 
   async admin(request: AdminRequest, _deadlineMs: number): Promise<LogIndex> {
-    if (this.refusal !== null) throw this.refusal;
+    if (this.rejection !== null) throw this.rejection;
     if (request.type === "transferLeadership") return this.store.summary.appliedIndex;
     this.#configuration = this.#changed(request.change);
     this.#append("configuration", encodeConfiguration(this.#configuration));

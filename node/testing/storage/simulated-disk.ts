@@ -86,8 +86,8 @@ export class SimulatedStates implements StateFolders {
   }
 
   /** From now on the disk takes nothing of any state that is open. */
-  refuseWriteBacks(error: Error): void {
-    for (const engine of this.#engines.values()) engine.refuseWriteBacks(error);
+  rejectWriteBacks(error: Error): void {
+    for (const engine of this.#engines.values()) engine.rejectWriteBacks(error);
   }
 
   crash(random: () => number): void {

@@ -34,7 +34,7 @@ test("probes respond with 200 or 503 with what is wrong", async () => {
   assert.equal((await fetch(`${url}/startupz`)).status, 200);
 });
 
-test("metrics are served, other paths and methods are refused", async () => {
+test("metrics are served, other paths and methods are rejected", async () => {
   const url = await start();
   const metrics = await fetch(`${url}/metrics`);
   assert.equal(metrics.headers.get("content-type"), "text/plain; version=0.0.4");

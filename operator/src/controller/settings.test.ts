@@ -41,17 +41,17 @@ test("every setting at fault is named, with what would be right", () => {
     OPERATOR_LABELS: "a",
     LOG_LEVEL: "loud",
   };
-  const refused = (error: unknown): boolean => {
+  const rejected = (error: unknown): boolean => {
     assert.ok(error instanceof SettingsError);
     for (const name of ["HTTP_PORT", "WORKERS", "OPERATOR_LABELS", "LOG_LEVEL"]) {
       assert.match(error.message, new RegExp(`${name} .*wanted: `));
     }
     return true;
   };
-  assert.throws(() => readSettings({ argv: [], env: wrong }), refused);
+  assert.throws(() => readSettings({ argv: [], env: wrong }), rejected);
 });
 
-test("what must be given is asked for, and unknown flags are refused", () => {
+test("what must be given is asked for, and unknown flags are rejected", () => {
   assert.throws(
     () => readSettings({ argv: [], env: {} }),
     /NODE_IMAGE \(--node-image\) is not set/,

@@ -1,6 +1,6 @@
 /**
  * The operator's own settings: from flags, else from the environment, else their defaults. What is
- * not understood is refused, with its name. The reference page is made from this table.
+ * not understood is rejected, with its name. The reference page is made from this table.
  */
 import { parseArgs } from "node:util";
 
@@ -217,7 +217,7 @@ export function readSettings(sources: SettingsSources): OperatorSettings {
     flags[flag] ?? sources.env[env] ?? fallback;
   const faults = Object.values(settingsTable).flatMap((setting) => findFault(setting, given));
   if (faults.length > 0) {
-    throw new SettingsError(`the operator's settings are refused:\n  ${faults.join("\n  ")}`);
+    throw new SettingsError(`the operator's settings are rejected:\n  ${faults.join("\n  ")}`);
   }
   const read = <T>(setting: Setting<T>): T => {
     const value = setting.read(given(setting) ?? "");

@@ -71,7 +71,7 @@ async function applyChild(
   { object, overwrite, isNew }: ApplyAction,
 ): Promise<LiveObject> {
   const { namespace, name } = object.metadata;
-  if (isNew === true) await refuseStranger(connection, cluster, object);
+  if (isNew === true) await rejectStranger(connection, cluster, object);
   const target = { resource: resourceOf(object), key: { namespace, name } };
   if (overwrite !== undefined) await patchObject(connection, target, overwrite);
   return await applyObject(connection, object);
@@ -169,7 +169,7 @@ async function releaseClaim(
  * labels is still owned by us; what was orphaned still has them.
  * @throws KubeError invalid: a stranger has the name
  */
-async function refuseStranger(
+async function rejectStranger(
   connection: KubeConnection,
   { metadata }: KVCluster,
   object: KubeObject,

@@ -34,7 +34,7 @@ test("a CRD of our schema version or a newer one is fine", async (t) => {
 });
 
 test("the CRD of KVRestore is required, too", async (t) => {
-  const absent = (request: Exchange): void => request.refuse(404, "NotFound");
+  const absent = (request: Exchange): void => request.reject(404, "NotFound");
   const problem = await check(t, withVersion(`${schemaVersion}`), absent);
   assert.match(problem?.message ?? "", /apply crds\/kvrestores\.kvcluster\.io\.yaml/);
 });
@@ -42,7 +42,7 @@ test("the CRD of KVRestore is required, too", async (t) => {
 test("an invalid, a foreign or an absent CRD is told apart, with what to do", async (t) => {
   const invalid = await check(t, withVersion("0"));
   const foreign = await check(t, (request) => request.reply(200, { metadata: {} }));
-  const absent = await check(t, (request) => request.refuse(404, "NotFound"));
+  const absent = await check(t, (request) => request.reject(404, "NotFound"));
   assert.equal(foreign?.code, "CRD_UNVERSIONED");
   assert.equal(absent?.code, "CRD_ABSENT");
   assert.equal(invalid?.code, "CRD_UNVERSIONED");
@@ -50,6 +50,6 @@ test("an invalid, a foreign or an absent CRD is told apart, with what to do", as
 });
 
 test("an API server that does not tell is no absent CRD", async (t) => {
-  const refuse = (request: Exchange): void => request.refuse(403, "Forbidden");
-  await assert.rejects(check(t, refuse), { code: "forbidden" });
+  const reject = (request: Exchange): void => request.reject(403, "Forbidden");
+  await assert.rejects(check(t, reject), { code: "forbidden" });
 });

@@ -96,7 +96,7 @@ test("after an hour, when the API server forgets it, the same is news", async (t
 test("what an earlier process told is counted, not told again", async (t) => {
   const bench = await start(t);
   const done = bench.record("a");
-  (await bench.server.next()).refuse(409, "AlreadyExists");
+  (await bench.server.next()).reject(409, "AlreadyExists");
   const patch = await bench.server.next();
   assert.equal(patch.method, "PATCH");
   patch.reply(200, {});
@@ -108,7 +108,7 @@ test("an event that the API server let go is made anew the next time", async (t)
   await created(bench, "a");
   bench.clock.advance(300_000);
   const done = bench.record("a");
-  (await bench.server.next()).refuse(404, "NotFound");
+  (await bench.server.next()).reject(404, "NotFound");
   await done;
   await created(bench, "a");
 });

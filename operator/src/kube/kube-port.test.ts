@@ -119,15 +119,15 @@ test("what is gone already was deleted, what has another uid was not", async (t)
   const bench = await start(t);
   const action = { type: "deletePod", pod: "store-1", uid: "u1", force: false, why: "" } as const;
   const gone = bench.port.execute(cluster, action);
-  (await bench.server.next()).refuse(404, "NotFound");
+  (await bench.server.next()).reject(404, "NotFound");
   await gone;
   const younger = bench.port.execute(cluster, action);
-  const refused = assert.rejects(younger, { name: "KubeError", code: "conflict" });
-  (await bench.server.next()).refuse(409, "Conflict");
-  await refused;
+  const rejected = assert.rejects(younger, { name: "KubeError", code: "conflict" });
+  (await bench.server.next()).reject(409, "Conflict");
+  await rejected;
 });
 
-test("an eviction names the uid that was seen; a budget that refuses is told once", async (t) => {
+test("an eviction names the uid that was seen; a budget that rejects is told once", async (t) => {
   const bench = await start(t);
   const action = { type: "evictPod", pod: "store-1", uid: "u1", why: "" } as const;
   const request = await requestOf(bench, action, {});
@@ -142,9 +142,9 @@ test("an eviction names the uid that was seen; a budget that refuses is told onc
     deleteOptions: { preconditions: { uid: "u1" } },
   });
   const gone = bench.port.execute(cluster, action);
-  (await bench.server.next()).refuse(404, "NotFound");
+  (await bench.server.next()).reject(404, "NotFound");
   await gone;
-  const refused = assert.rejects(bench.port.execute(cluster, action), {
+  const rejected = assert.rejects(bench.port.execute(cluster, action), {
     code: "disruptionBudget",
     message: /violate .*The disruption budget store needs 2 healthy pods and has 2 currently/,
   });
@@ -155,10 +155,10 @@ test("an eviction names the uid that was seen; a budget that refuses is told onc
     message: "Cannot evict pod as it would violate the pod's disruption budget.",
     details: { causes: [{ reason: "DisruptionBudget", message: cause }] },
   });
-  await refused;
+  await rejected;
   assert.equal(bench.server.count, 3, "it is not tried again at once");
   const replaced = assert.rejects(bench.port.execute(cluster, action), { code: "conflict" });
-  (await bench.server.next()).refuse(409, "Conflict");
+  (await bench.server.next()).reject(409, "Conflict");
   await replaced;
 });
 
@@ -174,12 +174,12 @@ test("a Secret is created; one that is there is success and stays as it is", asy
   const done = bench.port.execute(cluster, action);
   const create = await bench.server.next();
   assert.deepEqual([create.method, create.path], ["POST", `/api/v1/${SHOP}/secrets`]);
-  create.refuse(409, "AlreadyExists");
+  create.reject(409, "AlreadyExists");
   await done;
   assert.equal(bench.server.count, 1);
 });
 
-test("a Secret that is refused does not show up in the error", async (t) => {
+test("a Secret that is rejected does not show up in the error", async (t) => {
   const bench = await start(t);
   const action = {
     type: "createSecret",
@@ -250,7 +250,7 @@ test("status is applied to its subresource, on the version it was worked out fro
   const again = bench.port.writeStatus(cluster, { clusterId: "c1", leader: "store-0" });
   const second = await bench.server.next();
   assert.equal(Object(second.json()["metadata"]).resourceVersion, "101", "our own write is known");
-  second.refuse(409, "Conflict");
+  second.reject(409, "Conflict");
   await assert.rejects(again, { code: "conflict" });
 });
 
@@ -300,7 +300,7 @@ test("a fresh read asks the API server now, and tells when the cluster is gone",
   request.reply(200, wireCluster("200"));
   assert.equal((await there)?.metadata.resourceVersion, "200");
   const gone = bench.port.cluster(KEY, "fresh");
-  (await bench.server.next()).refuse(404, "NotFound");
+  (await bench.server.next()).reject(404, "NotFound");
   assert.equal(await gone, null);
 });
 
@@ -348,7 +348,7 @@ test("a fresh look reads StatefulSet, pods and claims anew, and lists no Secret"
       request.reply(200, { metadata: { ...metadata, ownerReferences: [controllerRef(cluster)] } });
     } else if (/(store-peer|data-store-2)$/.test(request.path)) {
       request.reply(200, wireObject(request.path.split("/").at(-1) ?? "", "1"));
-    } else request.refuse(404, "NotFound");
+    } else request.reject(404, "NotFound");
   }
   const view = await looking;
   assert.deepEqual(paths.filter((path) => path.includes("/secrets")).sort(), [
@@ -388,7 +388,7 @@ test("of ConfigMaps that the spec names the keys are read, by list: there is no 
   const looking = bench.port.look(clusterWith({ auth: { issuers } }));
   for (let i = 0; i < 7; i++) {
     const request = await bench.server.next();
-    if (request.path.includes("/secrets/")) request.refuse(404, "NotFound");
+    if (request.path.includes("/secrets/")) request.reject(404, "NotFound");
     else {
       assert.equal(request.path, `/api/v1/${SHOP}/configmaps`);
       assert.equal(request.query("fieldSelector"), "metadata.name=tokens");
@@ -403,7 +403,7 @@ test("of ConfigMaps that the spec names the keys are read, by list: there is no 
 test("the administrators' secret is read by name, null while there is none", async (t) => {
   const bench = await start(t);
   const absent = bench.port.adminSecret(cluster);
-  (await bench.server.next()).refuse(404, "NotFound");
+  (await bench.server.next()).reject(404, "NotFound");
   assert.equal(await absent, null);
   const present = bench.port.adminSecret(cluster);
   const request = await bench.server.next();

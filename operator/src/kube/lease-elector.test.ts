@@ -96,7 +96,7 @@ test("a process that was stalled for too long no longer leads, before any timer 
 
 test("a missing Lease is created with micro times and makes a leader", async (t) => {
   const { server, elector, leading } = await start(t);
-  (await server.next()).refuse(404, "NotFound");
+  (await server.next()).reject(404, "NotFound");
   const create = await server.next();
   assert.equal(create.method, "POST");
   assert.deepEqual(create.json()["spec"], {
@@ -148,7 +148,7 @@ test("a Lease that is not renewed for 15 s since it was first seen is taken", as
 test("of two that take it at once the API server's version lets one through", async (t) => {
   const { server, clock, elector, failures } = await start(t);
   (await server.next()).reply(200, leaseOf("", "1"));
-  (await server.next()).refuse(409, "Conflict");
+  (await server.next()).reject(409, "Conflict");
   await clock.timer(WAIT_MS);
   assert.equal(elector.isLeader, false);
   clock.advance(WAIT_MS);
@@ -174,7 +174,7 @@ test("renewals may fail for 10 s, then the work is aborted and the Lease lost", 
   const { server, clock, work, end, finish, failures, elector } = await startLeading(t);
   for (let ms = 2000; ms < 10_000; ms += 2000) {
     clock.advance(2000);
-    (await server.next()).refuse(500, "InternalError");
+    (await server.next()).reject(500, "InternalError");
     await clock.timer(2000);
   }
   assert.equal(work.aborted, false);
@@ -198,7 +198,7 @@ test("a renewal counts from when it was sent, not from when it was answered", as
   await clock.timer(2000);
   for (let ms = 0; ms < 6000; ms += 2000) {
     clock.advance(2000);
-    (await server.next()).refuse(500, "InternalError");
+    (await server.next()).reject(500, "InternalError");
     await clock.timer(2000);
   }
   assert.equal(work.aborted, false);

@@ -16,17 +16,17 @@ test("a StatefulSet is deleted only if the API server would accept the next one"
     spec: {},
   };
   const action = { type: "orphanStatefulSet", uid: "u1", object, why: "" } as const;
-  const refused = assert.rejects(carryOut(connection, clusterWith(), action), { code: "invalid" });
+  const rejected = assert.rejects(carryOut(connection, clusterWith(), action), { code: "invalid" });
   const check = await server.next();
   assert.deepEqual([check.method, check.path], ["POST", path]);
   assert.equal(check.query("dryRun"), "All");
   assert.deepEqual(check.json(), object);
-  check.refuse(422, "Invalid");
-  await refused;
+  check.reject(422, "Invalid");
+  await rejected;
   assert.equal(server.count, 1, "nothing was deleted");
   const done = carryOut(connection, clusterWith(), action);
   // It is valid: only the present one is in its way.
-  (await server.next()).refuse(409, "AlreadyExists");
+  (await server.next()).reject(409, "AlreadyExists");
   const deletion = await server.next();
   assert.deepEqual([deletion.method, deletion.path], ["DELETE", `${path}/store`]);
   const { preconditions, propagationPolicy } = deletion.json();

@@ -25,14 +25,14 @@ test("an object of a stranger that has a child's name is not taken over", async 
     const server = await ScriptedApiServer.start(t);
     const done = carryOut(server.connect(new ManualClock()), clusterWith(), action);
     const message = "Service shop/store exists and is not this KVCluster's: rename or delete one";
-    const refused = assert.rejects(done, { code: "invalid", message: new RegExp(message) });
+    const rejected = assert.rejects(done, { code: "invalid", message: new RegExp(message) });
     const list = await server.next();
     assert.deepEqual([list.method, list.path], ["GET", path], "with the right to list alone");
     assert.equal(list.query("fieldSelector"), "metadata.name=store");
     const live = { ...wireObject("store", "1") };
     const items = [{ ...live, metadata: { ...Object(live)["metadata"], ...metadata } }];
     list.reply(200, { metadata: { resourceVersion: "1" }, items });
-    await refused;
+    await rejected;
     assert.equal(server.count, 1, "nothing was written");
   }
 });

@@ -127,7 +127,7 @@ test("learners and strangers do not make up a majority", async () => {
   await assert.rejects(stranger, { code: "UNPROVEN" });
 });
 
-test("no leader, and a leader of another cluster, are refused", async () => {
+test("no leader, and a leader of another cluster, are rejected", async () => {
   await assert.rejects(confirm({ id: 1, members: three }), { code: "NO_LEADER" });
   const foreign = { members: three, clusterId: "c2" };
   const other = confirm({ id: 1, leads: true, ...foreign }, { id: 2, ...foreign });

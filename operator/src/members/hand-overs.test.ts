@@ -11,7 +11,7 @@ class Bench {
   ms = 0;
   leader = "demo-0";
   asked = 0;
-  isRefusing = false;
+  isRejecting = false;
   readonly handOvers = new HandOvers(() => this.ms);
 
   async handOver(): Promise<string> {
@@ -24,7 +24,7 @@ class Bench {
     })) as unknown as readonly NodeView[];
     const transferLeader = async (): Promise<void> => {
       this.asked += 1;
-      if (this.isRefusing) throw new Error("CHANGE_REJECTED");
+      if (this.isRejecting) throw new Error("CHANGE_REJECTED");
     };
     const client = { admin: { transferLeader } } as unknown as KVStoreClient;
     const store = {
@@ -60,11 +60,11 @@ test("a leader that was asked to hand over and still leads is asked ever less of
   assert.deepEqual(others, [], "always the same words, or each would be a write of the status");
 });
 
-test("a leader that refuses is asked again as after any failure", async () => {
+test("a leader that rejects is asked again as after any failure", async () => {
   const bench = new Bench();
-  bench.isRefusing = true;
+  bench.isRejecting = true;
   for (let time = 0; time < 2; time += 1) assert.match(await bench.handOver(), /CHANGE_REJECTED/);
-  bench.isRefusing = false;
+  bench.isRejecting = false;
   assert.equal(await bench.handOver(), "done");
 });
 

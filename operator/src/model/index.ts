@@ -19,7 +19,7 @@ export type {
   KVClusterStatus,
   KVRestore,
   KVRestoreStatus,
-  Refusal,
+  Rejection,
   TlsMode,
 } from "./api/types.ts";
 export { controllerRef, retainedMetadata } from "./desired/child-metadata.ts";

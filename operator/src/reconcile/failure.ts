@@ -17,8 +17,8 @@ export interface Failure {
 
 /** What an error without a code of its own is called: a bug of the operator. */
 export const internalCode = "internal";
-/** An eviction that a PodDisruptionBudget refuses: others' nodes have to come back first. */
-export const refusedEvictionCode = "disruptionBudget";
+/** An eviction that a PodDisruptionBudget rejects: others' nodes have to come back first. */
+export const rejectedEvictionCode = "disruptionBudget";
 /** A write that was worked out from an old object; the next pass sees the new one. */
 export const conflictCode = "conflict";
 
@@ -32,10 +32,10 @@ export function toFailure(attempted: string, error: unknown): Failure {
   return { attempted, code: codeOf(error), message, cause: error };
 }
 
-const refusals: ReadonlySet<string> = new Set([refusedEvictionCode, "LEADER_UNCHANGED"]);
+const rejections: ReadonlySet<string> = new Set([rejectedEvictionCode, "LEADER_UNCHANGED"]);
 
 /** It passes by itself, but not within milliseconds; if it lasts, somebody has to look. */
-export const isRefusal = ({ code }: Failure): boolean => refusals.has(code);
+export const isRejection = ({ code }: Failure): boolean => rejections.has(code);
 
 /** Says what an action is, in few words and without figures that change from pass to pass. */
 export function describeAction(action: Action): string {

@@ -12,7 +12,7 @@ import { isRepair } from "./action-kinds.ts";
 import { ActionRunner } from "./action-runner.ts";
 import { Attempts, ClusterLost } from "./attempts.ts";
 import { Decision } from "./decision.ts";
-import { type Failure, isRefusal } from "./failure.ts";
+import { type Failure, isRejection } from "./failure.ts";
 import type { KubeView, StoreAccess } from "./ports.ts";
 import type { ReconcileParts, ReconcileResult } from "./reconcile.ts";
 import { StatusTeller } from "./status-writer.ts";
@@ -21,7 +21,7 @@ import { StatusTeller } from "./status-writer.ts";
 const REQUEUE_AFTER_CHANGE_MS = 1_000;
 
 /** What others have to end first is not asked for again and again. */
-const RETRY_REFUSAL_MS = 5_000;
+const RETRY_REJECTION_MS = 5_000;
 
 export class Pass {
   readonly #parts: ReconcileParts;
@@ -105,7 +105,7 @@ export class Pass {
       status: this.#teller.status(),
       done,
       failures,
-      ...(isHeldBack ? { retryAfterMs: RETRY_REFUSAL_MS } : {}),
+      ...(isHeldBack ? { retryAfterMs: RETRY_REJECTION_MS } : {}),
       requeueAfterMs: hasChangedMuch ? Math.min(plannedMs, REQUEUE_AFTER_CHANGE_MS) : plannedMs,
     };
   }
@@ -115,7 +115,7 @@ export class Pass {
    * may be forbidden forever.
    */
   #isHarmless(failure: Failure): boolean {
-    if (isRefusal(failure)) return true;
+    if (isRejection(failure)) return true;
     const progressing = conditionOf(this.#decision.plan?.status, "Progressing");
     const isUnderWay = progressing?.status === "True" && progressing.reason !== "Repairing";
     return isUnderWay && this.#runner.hasPassedBy(failure);

@@ -26,10 +26,10 @@ export type KubeErrorCode =
   | "gone"
   | "forbidden"
   | "unauthorized"
-  /** The API server understood and refused: a retry of the same will fail again. */
+  /** The API server understood and rejected: a retry of the same will fail again. */
   | "invalid"
   | "tooManyRequests"
-  /** A PodDisruptionBudget refuses an eviction now. */
+  /** A PodDisruptionBudget rejects an eviction now. */
   | "disruptionBudget"
   /** No connection, or a 5xx. */
   | "unavailable"

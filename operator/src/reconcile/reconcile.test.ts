@@ -148,20 +148,20 @@ test("beside a forbidden object the work goes on soon, not with the backoff", as
   assert.equal(await retryOf("Repairing"), undefined);
 });
 
-test("an eviction that a budget refuses restarts nothing, and the Event says so", async () => {
+test("an eviction that a budget rejects restarts nothing, and the Event says so", async () => {
   const ports = new Ports();
   ports.failing.set("evictPod", codeError("disruptionBudget", "needs 2 healthy pods and has 2"));
   const restarting = { type: "Normal", reason: "RestartingPod", note: "restarts demo-1" } as const;
   const planned = { actions: [evictPod], events: [restarting] };
-  const refused = await run(ports, () => planned);
+  const rejected = await run(ports, () => planned);
   assert.deepEqual(ports.events, [
     {
       type: "Normal",
-      reason: "EvictionRefused",
+      reason: "EvictionRejected",
       note: "Could not evict pod demo-1: needs 2 healthy pods and has 2",
     },
   ]);
-  assert.equal(refused.retryAfterMs, 5_000, "not with backoff from milliseconds");
+  assert.equal(rejected.retryAfterMs, 5_000, "not with backoff from milliseconds");
   const ok = new Ports();
   const done = await run(ok, () => planned);
   assert.deepEqual([ok.events, done.retryAfterMs], [[restarting], undefined]);
@@ -275,10 +275,10 @@ test("a replacement is in the status before it is made", async () => {
   await run(ports, () => ({ actions: [removal], status }));
   assert.deepEqual(ports.calls.slice(-2), ["status", "store removeMember"]);
 
-  const refused = new Ports();
-  refused.failing.set("status", codeError("unavailable"));
-  await run(refused, () => ({ actions: [removal], status }));
-  assert.ok(!refused.calls.includes("store removeMember"));
+  const rejected = new Ports();
+  rejected.failing.set("status", codeError("unavailable"));
+  await run(rejected, () => ({ actions: [removal], status }));
+  assert.ok(!rejected.calls.includes("store removeMember"));
 });
 
 test("a status that was worked out from an old resource is worked out anew", async () => {

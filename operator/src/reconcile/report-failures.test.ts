@@ -42,21 +42,21 @@ test("what lasts makes the cluster Degraded, since now, and since then the next 
   assert.deepEqual(tellFailures(planned, [failure("forbidden")], later), once);
 });
 
-test("an eviction that a budget refuses is no fault until it has lasted for five minutes", () => {
+test("an eviction that a budget rejects is no fault until it has lasted for five minutes", () => {
   const planned = {
     conditions: [condition("Progressing", "True"), condition("Degraded", "False")],
   };
-  const refusal = (pod: string): readonly Failure[] => [
+  const rejection = (pod: string): readonly Failure[] => [
     toFailure(`evict pod ${pod}`, { code: "disruptionBudget", message: "no" }),
   ];
-  const first = tellFailures(planned, refusal("demo-1"), told);
+  const first = tellFailures(planned, rejection("demo-1"), told);
   assert.match(
     first.conditions?.[0]?.message ?? "",
     /Could not evict pod demo-1 \(disruptionBudget since 2026-02-02T00:00:00Z\)/,
   );
   assert.equal(first.conditions?.[1]?.status, "False");
   const after = (ms: number, pod: string): KVClusterStatus =>
-    tellFailures(planned, refusal(pod), { ...told, live: first, now: told.now + ms });
+    tellFailures(planned, rejection(pod), { ...told, live: first, now: told.now + ms });
   assert.deepEqual(after(299_000, "demo-1"), first, "no other words, so no write");
   assert.equal(after(301_000, "demo-2").conditions?.[1]?.status, "False", "another pod");
   const late = after(301_000, "demo-1");
@@ -65,7 +65,7 @@ test("an eviction that a budget refuses is no fault until it has lasted for five
     ["True", "ActionFailed"],
   );
   const later = { ...told, live: late, now: told.now + 600_000 };
-  const last = tellFailures(planned, refusal("demo-1"), later);
+  const last = tellFailures(planned, rejection("demo-1"), later);
   assert.deepEqual(last, late, "it stays so, in the same words");
 });
 

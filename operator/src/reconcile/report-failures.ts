@@ -7,11 +7,11 @@ import {
   formatTime,
   type KVClusterStatus,
   parseTime,
-  type Refusal,
+  type Rejection,
   statusLimits,
   withFailedAction,
 } from "../model/index.ts";
-import { type Failure, isRefusal, refusedEvictionCode } from "./failure.ts";
+import { type Failure, isRejection, rejectedEvictionCode } from "./failure.ts";
 
 /** Reason of a Degraded condition that this file makes; `docs/operations/conditions.md`. */
 export const actionFailedReason = "ActionFailed";
@@ -19,8 +19,8 @@ export const actionFailedReason = "ActionFailed";
 /** An Event's or condition's message is for people: enough to act on, not a page. */
 const MESSAGE_CHARACTERS_MAX = 400;
 
-/** A refusal that passes by itself and has not for so long is a fault. */
-const REFUSED_FOR_MS = 300_000;
+/** A rejection that passes by itself and has not for so long is a fault. */
+const REJECTED_FOR_MS = 300_000;
 
 /** What passes by itself, or is expected while the cluster changes: no reason to alarm anybody. */
 const passingCodes: ReadonlySet<string> = new Set([
@@ -50,57 +50,57 @@ export function tellFailures(
   failures: readonly Failure[],
   told: Told,
 ): KVClusterStatus {
-  const refusals = failures
-    .filter(isRefusal)
-    .slice(0, statusLimits.refusals)
-    .map((failure) => toRefusal(failure, told));
-  const lasting = failures.find((failure) => isLasting(failure, refusals, told));
+  const rejections = failures
+    .filter(isRejection)
+    .slice(0, statusLimits.rejections)
+    .map((failure) => toRejection(failure, told));
+  const lasting = failures.find((failure) => isLasting(failure, rejections, told));
   const failure = lasting ?? failures[0];
   if (failure === undefined) return status;
-  const text = describe(failure, refusals).slice(0, MESSAGE_CHARACTERS_MAX);
+  const text = describe(failure, rejections).slice(0, MESSAGE_CHARACTERS_MAX);
   const before = status.conditions ?? [];
   const conditions =
     lasting === undefined
       ? appendTo(before, "Progressing", { text, ...told })
       : degrade(before, { text, ...told });
-  const reported = { ...status, conditions, ...(refusals.length === 0 ? {} : { refusals }) };
+  const reported = { ...status, conditions, ...(rejections.length === 0 ? {} : { rejections }) };
   return lasting === undefined || !told.isPlanned
     ? reported
     : withFailedAction(reported, text, told);
 }
 
-function toRefusal({ attempted, code }: Failure, { live, now }: Told): Refusal {
-  const known = live.refusals?.find((one) => one.action === attempted && one.code === code);
+function toRejection({ attempted, code }: Failure, { live, now }: Told): Rejection {
+  const known = live.rejections?.find((one) => one.action === attempted && one.code === code);
   return known ?? { action: attempted, code, since: formatTime(now) };
 }
 
-const refusalOf = (failure: Failure, refusals: readonly Refusal[]): Refusal | undefined =>
-  refusals.find(({ action, code }) => action === failure.attempted && code === failure.code);
+const rejectionOf = (failure: Failure, rejections: readonly Rejection[]): Rejection | undefined =>
+  rejections.find(({ action, code }) => action === failure.attempted && code === failure.code);
 
-function describe(failure: Failure, refusals: readonly Refusal[]): string {
+function describe(failure: Failure, rejections: readonly Rejection[]): string {
   const { attempted, code, message } = failure;
-  const refusal = refusalOf(failure, refusals);
-  const since = refusal === undefined ? "" : ` since ${refusal.since}`;
+  const rejection = rejectionOf(failure, rejections);
+  const since = rejection === undefined ? "" : ` since ${rejection.since}`;
   return `Could not ${attempted} (${code}${since}): ${message}`;
 }
 
-function isLasting(failure: Failure, refusals: readonly Refusal[], { now }: Told): boolean {
-  const refusal = refusalOf(failure, refusals);
-  if (refusal === undefined) return !passingCodes.has(failure.code);
-  return now - (parseTime(refusal.since) ?? now) > REFUSED_FOR_MS;
+function isLasting(failure: Failure, rejections: readonly Rejection[], { now }: Told): boolean {
+  const rejection = rejectionOf(failure, rejections);
+  if (rejection === undefined) return !passingCodes.has(failure.code);
+  return now - (parseTime(rejection.since) ?? now) > REJECTED_FOR_MS;
 }
 
-/** An eviction that was refused restarts nothing: the Event says that instead. */
-export function withRefusals(
+/** An eviction that was rejected restarts nothing: the Event says that instead. */
+export function withRejections(
   events: readonly EventIntent[],
   failures: readonly Failure[],
 ): readonly EventIntent[] {
-  const refusals = failures.filter(({ code }) => code === refusedEvictionCode);
-  if (refusals.length === 0) return events;
-  const reason: EventReason = "EvictionRefused";
+  const rejections = failures.filter(({ code }) => code === rejectedEvictionCode);
+  if (rejections.length === 0) return events;
+  const reason: EventReason = "EvictionRejected";
   return [
     ...events.filter((event) => event.reason !== "RestartingPod"),
-    ...refusals.map(({ attempted, message }) => ({
+    ...rejections.map(({ attempted, message }) => ({
       type: eventReasons[reason],
       reason,
       note: `Could not ${attempted}: ${message}`,

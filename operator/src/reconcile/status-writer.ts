@@ -4,7 +4,7 @@ import type { Attempts } from "./attempts.ts";
 import type { Decision } from "./decision.ts";
 import { codeOf, conflictCode } from "./failure.ts";
 import type { ReconcileParts } from "./reconcile.ts";
-import { tellFailures, withRefusals } from "./report-failures.ts";
+import { tellFailures, withRejections } from "./report-failures.ts";
 
 export interface StatusTellerParts extends Pick<ReconcileParts, "kube" | "clock"> {
   readonly operatorClass: string;
@@ -93,7 +93,7 @@ export class StatusTeller {
 
   async #recordEvents(): Promise<void> {
     const { kube, decision, attempts } = this.#parts;
-    for (const event of withRefusals(decision.events, attempts.failures)) {
+    for (const event of withRejections(decision.events, attempts.failures)) {
       const said = JSON.stringify(event);
       if (this.#recorded.has(said)) continue;
       this.#recorded.add(said);

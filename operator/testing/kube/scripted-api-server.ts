@@ -106,7 +106,7 @@ export class Exchange {
   }
 
   /** A metav1.Status that says no. */
-  refuse(status: number, reason: string, headers: Record<string, string> = {}): void {
+  reject(status: number, reason: string, headers: Record<string, string> = {}): void {
     this.reply(
       status,
       { kind: "Status", code: status, reason, message: `said ${reason}` },
@@ -266,10 +266,10 @@ function serveObject(exchange: Exchange, objects: Map<string, WireObject>, name?
     exchange.reply(status, saved);
   };
   if (method === "POST" && found === undefined) save(201, sent);
-  else if (method === "POST") exchange.refuse(409, "AlreadyExists");
-  else if (found === undefined) exchange.refuse(404, "NotFound");
+  else if (method === "POST") exchange.reject(409, "AlreadyExists");
+  else if (found === undefined) exchange.reject(404, "NotFound");
   else if (method === "GET") exchange.reply(200, found);
-  else if (at(sent, "metadata", "resourceVersion") !== version) exchange.refuse(409, "Conflict");
+  else if (at(sent, "metadata", "resourceVersion") !== version) exchange.reject(409, "Conflict");
   else save(200, method === "PATCH" ? mergePatch(found, sent) : sent);
 }
 

@@ -42,7 +42,7 @@ test("what is cut off, damaged or nested too deep is no message", () => {
   assert.throws(() => TxnRequest.decode(wire), /more than 100 deep/);
 });
 
-test("a message with more parts than its reader allows is refused", () => {
+test("a message with more parts than its reader allows is rejected", () => {
   const wire = bytes("12 02 22 00".repeat(4));
   assert.equal(TxnRequest.decode(wire, 9).success.length, 4);
   assert.throws(() => TxnRequest.decode(wire, 8), /too many parts/);

@@ -141,7 +141,7 @@ const badTokens: readonly (readonly [string, () => string | null, string])[] = [
   ],
 ];
 
-async function refusal(
+async function rejection(
   matrix: Matrix,
   route: RegisteredRoute,
   token: string | null,
@@ -194,11 +194,11 @@ test("the matrix has every route of the server, and no route that is gone", asyn
 });
 
 for (const [name, makeToken, code] of badTokens) {
-  test(`every route refuses: ${name}`, async () => {
+  test(`every route rejects: ${name}`, async () => {
     await using matrix = await makeMatrix();
     const token = makeToken();
     for (const route of matrix.routes.filter((one) => !isPublic(one))) {
-      const got = await refusal(matrix, route, token);
+      const got = await rejection(matrix, route, token);
       assert.equal(got, expectedOf(route, code), `${route.method} ${route.url}`);
     }
     await assertUntouched(matrix);
@@ -211,30 +211,30 @@ test("what another member asks with is good for its response and nothing else", 
   await using matrix = await makeMatrix();
   const token = matrix.mintQuestion();
   for (const route of matrix.routes.filter((one) => !isPublic(one))) {
-    const got = await refusal(matrix, route, token);
+    const got = await rejection(matrix, route, token);
     if (route.url === "/v1/cluster/history") assert.match(got, /^200 .*"node-1"/);
     else assert.equal(got, expectedOf(route, "FORBIDDEN"), `${route.method} ${route.url}`);
   }
   await assertUntouched(matrix);
 });
 
-test("every route refuses a token that has every verb but its own", async () => {
+test("every route rejects a token that has every verb but its own", async () => {
   await using matrix = await makeMatrix();
   for (const route of matrix.routes.filter((one) => !isPublic(one) && !isForAnyVerb(one))) {
     const verbs = otherVerbs(sampleOf(route).verb);
-    const got = await refusal(matrix, route, tokenFor([{ prefix: "", verbs }]));
+    const got = await rejection(matrix, route, tokenFor([{ prefix: "", verbs }]));
     assert.equal(got, expectedOf(route, "FORBIDDEN"), `${route.method} ${route.url}`);
   }
   await assertUntouched(matrix);
 });
 
-test("every route refuses all verbs on the prefixes next door", async () => {
+test("every route rejects all verbs on the prefixes next door", async () => {
   await using matrix = await makeMatrix();
   const verbs: readonly Verb[] = ["read", "write", "admin"];
   const nextDoor = ["app.", "app0", "app/b", "apq/", "App/", "app/a\0", "\0", "~"];
   for (const route of matrix.routes.filter((one) => !isPublic(one) && isBoundToKeys(one))) {
     const token = tokenFor(nextDoor.map((prefix) => ({ prefix, verbs })));
-    const got = await refusal(matrix, route, token);
+    const got = await rejection(matrix, route, token);
     assert.equal(got, expectedOf(route, "FORBIDDEN"), `${route.method} ${route.url}`);
   }
   await assertUntouched(matrix);
@@ -247,7 +247,7 @@ test("admin on a prefix is not admin of the cluster", async () => {
   const adminRoutes = routes.filter((route) => sampleOf(route).verb === "admin");
   assert.ok(adminRoutes.length > 10);
   for (const route of adminRoutes) {
-    assert.equal(await refusal(matrix, route, token), "FORBIDDEN", route.url);
+    assert.equal(await rejection(matrix, route, token), "FORBIDDEN", route.url);
   }
   await assertUntouched(matrix);
 });
@@ -296,8 +296,8 @@ for (const [name, makeToken] of goodTokens) {
       // The response of a watch has no end of its own.
       watches.close();
       const response = await responding;
-      const refused = response.statusCode === 401 || response.statusCode === 403;
-      assert.equal(refused, false, `${route.method} ${route.url}: ${response.body}`);
+      const rejected = response.statusCode === 401 || response.statusCode === 403;
+      assert.equal(rejected, false, `${route.method} ${route.url}: ${response.body}`);
       assert.ok(response.statusCode < 500, `${route.method} ${route.url}: ${response.body}`);
     }
   });

@@ -132,7 +132,7 @@ test("of two Authorization headers the first counts, and no proxy header does", 
   }
 });
 
-test("a token that does not fit the limits is refused before it costs anything", async () => {
+test("a token that does not fit the limits is rejected before it costs anything", async () => {
   await using server = await listen();
   const get = "GET /v1/kv/a HTTP/1.1";
   const large = await server.send(get, bearer("x".repeat(9000)));
@@ -142,7 +142,7 @@ test("a token that does not fit the limits is refused before it costs anything",
   assert.equal(statusOf(huge), 431);
 });
 
-test("the body of a refused request is not read", async () => {
+test("the body of a rejected request is not read", async () => {
   await using server = await listen();
   const response = await server.send("PUT /v1/kv/a HTTP/1.1", "content-length: 1000000");
   assert.equal(statusOf(response), 401);

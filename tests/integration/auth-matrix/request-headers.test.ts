@@ -45,8 +45,8 @@ test("every route honors a condition or rejects it, and changes nothing", async 
       assert.equal(response.statusCode, expected, `${name} with ${header}: ${response.body}`);
       if (expected !== 400 || route.method === "HEAD") continue;
       const { code, detail } = response.json<{ code: string; detail: string }>();
-      const isRefused = code === "UNSUPPORTED_HEADER" || code === "INVALID_HEADER";
-      const isNamed = isRefused && detail.toLowerCase().includes(header);
+      const isRejected = code === "UNSUPPORTED_HEADER" || code === "INVALID_HEADER";
+      const isNamed = isRejected && detail.toLowerCase().includes(header);
       assert.ok(isNamed || name === "DELETE /v1/kv/{key}", `${name}, ${header}: ${detail}`);
     }
   }

@@ -38,7 +38,7 @@ function batchOf(operations: readonly BatchOperation[]) {
   } as const;
 }
 
-test("a batch with one operation outside is refused whole, wherever it stands", async () => {
+test("a batch with one operation outside is rejected whole, wherever it stands", async () => {
   await using matrix = await makeMatrix();
   await seed(matrix);
   const proposals = matrix.node.memory.proposals;
@@ -82,7 +82,7 @@ test("an empty batch is no way in", async () => {
   assert.ok(response.statusCode === 403 || response.statusCode === 400, response.body);
 });
 
-test("a range that starts inside and ends outside is refused, to list and to delete", async () => {
+test("a range that starts inside and ends outside is rejected, to list and to delete", async () => {
   await using matrix = await makeMatrix();
   await seed(matrix);
   const proposals = matrix.node.memory.proposals;

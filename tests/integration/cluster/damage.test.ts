@@ -27,7 +27,7 @@ const onShared = shareCluster();
 
 const SECTOR_BYTES = 512;
 const STOPPED_IN_ORDER = { code: 0, signal: null };
-const DATA_FOLDER_REFUSED = { code: 3, signal: null };
+const DATA_FOLDER_REJECTED = { code: 3, signal: null };
 
 const filesOf = (folder: string, suffix: string): readonly string[] =>
   readdirSync(folder, { recursive: true, encoding: "utf8" })
@@ -173,7 +173,7 @@ test(
 );
 
 test(
-  "a second process on a data folder is refused",
+  "a second process on a data folder is rejected",
   DEADLINE,
   onShared(async (cluster, t) => {
     const [first] = cluster.nodes;
@@ -187,7 +187,7 @@ test(
       dataFolder: first.dataFolder,
     });
     second.start();
-    assert.deepEqual(await second.ends(), DATA_FOLDER_REFUSED, second.logTail());
+    assert.deepEqual(await second.ends(), DATA_FOLDER_REJECTED, second.logTail());
     assert.ok(second.log().includes(`process ${first.pid}`), second.logTail());
     const load = await startLoad(cluster);
     await load.progresses();

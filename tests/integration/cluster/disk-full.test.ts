@@ -1,5 +1,5 @@
 /**
- * A node whose disk is full. With a reserve (the default) it refuses writes in time and lives;
+ * A node whose disk is full. With a reserve (the default) it rejects writes in time and lives;
  * without one it ends with a clear message. The others go on, and with room it comes back.
  */
 import assert from "node:assert/strict";
@@ -98,7 +98,7 @@ function diskTest(
   });
 }
 
-/** Puts until it is refused. @returns the number of puts, and why no more are taken */
+/** Puts until it is rejected. @returns the number of puts, and why no more are taken */
 async function flood(client: KVStoreClient): Promise<readonly [number, Error]> {
   const value = Buffer.alloc(64 * 1024, 1);
   for (let puts = 0; puts < FLOOD_PUTS_MAX; puts += 1) {
@@ -132,7 +132,7 @@ diskTest(
 );
 
 diskTest(
-  "a node at its disk reserve refuses writes, and one writer can't use up the room of others",
+  "a node at its disk reserve rejects writes, and one writer can't use up the room of others",
   { diskBytes: 256 * MIB, freeBytesMin: 64 * MIB },
   async ({ cluster, node, disk }, t) => {
     const load = await startLoad(cluster, { client: cluster.client(cluster.others(node)) });
@@ -140,7 +140,7 @@ diskTest(
     const client = cluster.at(node);
     await client.set("reserve/before", "x");
     disk.fill(60 * MIB);
-    const refusal = await eventually("writes are refused", async () => {
+    const rejection = await eventually("writes are rejected", async () => {
       try {
         await client.set("reserve/during", "x");
         return null;
@@ -148,7 +148,7 @@ diskTest(
         return error instanceof Error ? error : null;
       }
     });
-    assert.match(refusal.message, /OVERLOADED: disk almost full: .* are kept in reserve/);
+    assert.match(rejection.message, /OVERLOADED: disk almost full: .* are kept in reserve/);
     const alarms = async (): Promise<readonly string[]> =>
       ((await client.status()).alarms ?? []).map(({ code }) => code);
     assert.deepEqual(await alarms(), ["DISK_FULL"]);
@@ -178,7 +178,7 @@ diskTest(
 );
 
 diskTest(
-  "a node without room for a snapshot refuses it, lives, and catches up with room",
+  "a node without room for a snapshot rejects it, lives, and catches up with room",
   {
     diskBytes: 160 * MIB,
     freeBytesMin: 64 * MIB,
@@ -192,7 +192,7 @@ diskTest(
     await load.stop();
     disk.fill(20 * MIB);
     node.start();
-    await eventually("it refuses a snapshot", async () => /refused a snapshot/.test(node.log()));
+    await eventually("it rejects a snapshot", async () => /rejected a snapshot/.test(node.log()));
     disk.empty();
     await cluster.isReady(node);
     t.diagnostic(await verify(cluster, load));

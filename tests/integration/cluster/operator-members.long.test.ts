@@ -260,8 +260,8 @@ test("silent, foreign and untrusting nodes are told apart", DEADLINE, async () =
   const foreign = { ...operator.resource, status: { clusterId: "0".repeat(32) } };
   await eventually("a store of another cluster proves nothing", async () => {
     const access = await operator.access();
-    const refused = await operator.members.confirmMembers(foreign, access).catch((error) => error);
-    return refused.code === "FOREIGN_CLUSTER";
+    const rejected = await operator.members.confirmMembers(foreign, access).catch((error) => error);
+    return rejected.code === "FOREIGN_CLUSTER";
   });
 });
 

@@ -1,4 +1,4 @@
-/** Keys and policies of running nodes: what is on the disk, what is refused, what is read again. */
+/** Keys and policies of running nodes: what is on the disk, what is rejected, what is read again. */
 import assert from "node:assert/strict";
 import { readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
@@ -20,7 +20,7 @@ import { eventually } from "../harness/polling.test-kit.ts";
 
 const onShared = shareCluster();
 
-const CONFIGURATION_REFUSED = { code: 2, signal: null };
+const CONFIGURATION_REJECTED = { code: 2, signal: null };
 const PLAINTEXT = "the-plaintext-that-nobody-may-find-on-a-disk";
 
 const filesBelow = (folder: string): readonly string[] =>
@@ -81,7 +81,7 @@ test(
     await node.terminate();
     writeSecretly(node.keyRing, { ...rotated, keys: { "key-2": rotated.keys["key-2"] } });
     node.start();
-    assert.deepEqual(await node.ends(), CONFIGURATION_REFUSED, node.logTail());
+    assert.deepEqual(await node.ends(), CONFIGURATION_REJECTED, node.logTail());
     assert.match(node.log(), /lacks key key-1, which data here may be sealed with/);
     writeSecretly(node.keyRing, rotated);
     node.start();
@@ -123,10 +123,10 @@ test(
       await eventually("the application may write", () => app.set("app/x", "1"));
       await assert.rejects(app.set("apq", "1"), { code: "FORBIDDEN" }, "the prefix next door");
       writeSecretly(policiesFile, { policies: [] });
-      const isRefused = (error: unknown): boolean =>
+      const isRejected = (error: unknown): boolean =>
         error instanceof Error && "status" in error && error.status === 403;
       await eventually("nothing is left to the application", () =>
-        app.get("app/x").then(() => false, isRefused),
+        app.get("app/x").then(() => false, isRejected),
       );
       assert.deepEqual(
         cluster.nodes.map((node) => node.pid),

@@ -200,9 +200,9 @@ test(
     const expired = await tokenFor(cluster, { ttlSeconds: 1 });
     const address = cluster.nodes[0]?.clientAddress ?? "";
     const headers = { authorization: `Bearer ${expired}` };
-    const isRefused = async (): Promise<boolean> =>
+    const isRejected = async (): Promise<boolean> =>
       (await fetch(`${address}/v1/access`, { headers })).status === 401;
-    await eventually("the token has expired", isRefused);
+    await eventually("the token has expired", isRejected);
     await page.route("**/v1/kv/**", (route) =>
       route.continue({
         headers: { ...route.request().headers(), authorization: `Bearer ${expired}` },

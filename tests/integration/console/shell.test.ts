@@ -11,13 +11,13 @@ const scenario = shareCluster({ settings: { auth: { clockSkewMs: 0 } } });
 
 const addressOf = ({ nodes }: TestCluster): string => nodes[0]?.clientAddress ?? assert.fail();
 
-const refused = /status of 401/;
+const rejected = /status of 401/;
 
 test(
   "a token signs in, in this tab only, and signing out forgets it",
   scenario(async (cluster, t) => {
     // A request can leave between signing out and the next paint.
-    const page = await visit(t, { address: addressOf(cluster), expected: refused });
+    const page = await visit(t, { address: addressOf(cluster), expected: rejected });
     await page.getByLabel("Token").waitFor();
     await keepShot(page, "sign-in");
     await assertAccessible(page);
@@ -48,7 +48,7 @@ test(
     const page = await visit(t, { address: balancer.address, path });
     await page.getByRole("heading", { name: /members/ }).waitFor();
     assert.equal(page.url(), `${balancer.address}/console`, "the code left the address");
-    const second = await visit(t, { address: balancer.address, path, expected: refused });
+    const second = await visit(t, { address: balancer.address, path, expected: rejected });
     await second.getByRole("alert").getByText("was used already").waitFor();
     assert.notEqual(signIn.link(balancer.address), link);
     // Before the balancer, or the page would report that it's gone.
@@ -72,7 +72,7 @@ test(
     const token = await tokenFor(cluster, { ttlSeconds: 15 });
     const address = addressOf(cluster);
     const path = "/console/cluster?range=6h";
-    const page = await visit(t, { address, path, token, expected: refused });
+    const page = await visit(t, { address, path, token, expected: rejected });
     await page.getByRole("heading", { name: /members/ }).waitFor();
     await page.getByRole("alert").getByText("expired").waitFor({ timeout: 60_000 });
     await keepShot(page, "expired");

@@ -100,7 +100,7 @@ test("a second run renews the leases that the first one has copied", async (t) =
   assert.ok((await remaining()) > 97);
 });
 
-test("an empty source is refused before its target is emptied", async (t) => {
+test("an empty source is rejected before its target is emptied", async (t) => {
   const { start } = await startStores(t);
   await assert.rejects(start().assertSourceHasKeys(), /the source has no such keys/);
 });

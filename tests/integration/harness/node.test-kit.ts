@@ -183,7 +183,7 @@ export class TestNode {
     this.#child?.kill("SIGCONT");
   }
 
-  /** Waits for an end that the test is about: a refusal, a full disk. */
+  /** Waits for an end that the test is about: a rejection, a full disk. */
   async ends(): Promise<Ended> {
     this.#isEndExpected = true;
     const ended = await this.#ended;

@@ -141,7 +141,7 @@ test("a compare-and-set that should have succeeded, or saw the past, is found", 
   assertWrong(attempt(2, 1), "reads are not stale");
 });
 
-test("a refused write that has an effect is found", () => {
+test("a rejected write that has an effect is found", () => {
   const effective = history(twoWrites, bothWrites[0], during([3, 4], a2, failed));
   assertWrong(effective, "nothing happens unasked");
   assertRight(history(accountOf(a1), bothWrites[0], during([3, 4], a2, failed)));

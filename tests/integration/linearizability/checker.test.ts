@@ -9,7 +9,7 @@ import { distort, drawHistory } from "./random-history.test-kit.ts";
 
 const SEEDS = 4_000;
 
-test("right histories, with refused and unknown writes among them, pass", () => {
+test("right histories, with rejected and unknown writes among them, pass", () => {
   let resolved = 0;
   for (let seed = 1; seed <= SEEDS; seed += 1) {
     const history = drawHistory(new Random(seed), { operations: 40, clients: 5, keys: 3 });

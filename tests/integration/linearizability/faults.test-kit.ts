@@ -219,7 +219,7 @@ async function slowed(scene: Scene): Promise<void> {
   }
 }
 
-/** A refusal or an unknown outcome of an administrator's request is part of the game. */
+/** A rejection or an unknown outcome of an administrator's request is part of the game. */
 async function tolerate(task: () => Promise<unknown>): Promise<void> {
   try {
     await task();

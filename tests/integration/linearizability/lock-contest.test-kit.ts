@@ -7,7 +7,7 @@ export const LOCK = "lock";
 /** So short that elections and cut lines cost holders their lock. */
 const TTL_MS = 2_000;
 const HOLD_MS = 300;
-const REFUSED_PAUSE_MS = 150;
+const REJECTED_PAUSE_MS = 150;
 
 interface Held {
   readonly token: number;
@@ -61,7 +61,7 @@ export class LockContest {
       } catch (error) {
         if (signal.aborted) return;
         if (!(error instanceof KVClientError)) throw error;
-        await pause(REFUSED_PAUSE_MS);
+        await pause(REJECTED_PAUSE_MS);
       }
     }
   }

@@ -21,7 +21,7 @@ export class ModelStore {
     this.revision = states.length - 1;
   }
 
-  /** null: such a read is refused. */
+  /** null: such a read is rejected. */
   apply(request: Request): Applied | null {
     switch (request.type) {
       case "get":

@@ -73,7 +73,7 @@ export type Response =
 
 export type Outcome =
   | { readonly type: "ok"; readonly response: Response }
-  /** Refused for good: it has no effect, ever. */
+  /** Rejected for good: it has no effect, ever. */
   | { readonly type: "failed"; readonly code?: string; readonly isRetryable?: boolean }
   /** It may have taken effect, or may still. */
   | { readonly type: "unknown"; readonly code?: string };

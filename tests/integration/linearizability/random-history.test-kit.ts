@@ -40,7 +40,7 @@ function drawSpans(random: Random, { operations, clients }: Shape): readonly Spa
   return spans.sort((a, b) => a.effectAt - b.effectAt);
 }
 
-/** A history of a store that did everything right, unknown and refused writes among them. */
+/** A history of a store that did everything right, unknown and rejected writes among them. */
 export function drawHistory(random: Random, shape: Shape): History {
   let store = new ModelStore();
   const operations: Operation[] = [];
@@ -49,9 +49,9 @@ export function drawHistory(random: Random, shape: Shape): History {
     const { client, calledAt, returnedAt } = span;
     const request = drawRequest(random, { shape, revision: store.revision, value: `v${n}` });
     const fate = random.next();
-    const isRefused = fate < 0.08;
+    const isRejected = fate < 0.08;
     const isLost = fate >= 0.08 && fate < 0.14;
-    const applied = isRefused || isLost ? null : store.apply(request);
+    const applied = isRejected || isLost ? null : store.apply(request);
     if (applied !== null && applied.changes.length > 0) {
       store = applied.store;
       revisions.push({ revision: store.revision, changes: applied.changes });

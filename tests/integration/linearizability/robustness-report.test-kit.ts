@@ -59,11 +59,11 @@ The longest pause includes power loss and kill -9 of all three nodes at once.
 
 ## Operations
 
-| Kind | Answered | Refused | Unknown |
+| Kind | Answered | Rejected | Unknown |
 | --- | ---: | ---: | ---: |
 ${operationRows(figures)}
 
-A read that failed counts as refused.
+A read that failed counts as rejected.
 
 ## Faults
 

@@ -85,7 +85,7 @@ function findFault(
   const { operation, request, revision, isUsed } = claim;
   const told = describeOperation(operation);
   if (operation.outcome.type === "failed") {
-    return unasked(`a refused write took effect at revision ${revision}: ${told}`);
+    return unasked(`a rejected write took effect at revision ${revision}: ${told}`);
   }
   if (operation.outcome.type === "ok" || isUsed) {
     return unasked(`a write took effect again or elsewhere, at revision ${revision}: ${told}`);

@@ -104,7 +104,7 @@ async function surviveKills(local: LocalRun): Promise<void> {
     process.kill(local.pidOf(name), "SIGKILL");
     for (let i = 0; i < 20; i += 1) {
       const response = await send(local, ["PUT", `/v1/kv/kill/${name}`], { body: String(i) });
-      // A write under way at that moment may be unknown; one that was refused may not be lost.
+      // A write under way at that moment may be unknown; one that was rejected may not be lost.
       assert.ok([200, 201, 503, 504].includes(response.status), response.body);
     }
     await local.shows(new RegExp(`${name} died \\(signal SIGKILL\\); starting it again`), from);

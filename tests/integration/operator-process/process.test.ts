@@ -1,4 +1,4 @@
-/** The operator as a process: what it refuses, how it leads, and how it ends. */
+/** The operator as a process: what it rejects, how it leads, and how it ends. */
 import assert from "node:assert/strict";
 import { type ChildProcess, spawn } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
@@ -86,7 +86,7 @@ function serveCrd(server: ScriptedApiServer, version: number | null): void {
   server.serve(
     ({ path }) => path.includes("/customresourcedefinitions/"),
     (exchange) => {
-      if (version === null) exchange.refuse(404, "NotFound");
+      if (version === null) exchange.reject(404, "NotFound");
       else exchange.reply(200, { metadata: { annotations } });
     },
   );
@@ -100,7 +100,7 @@ function serveNothing(server: ScriptedApiServer): void {
       const isList = /\/(v1|v1alpha1)\/[a-z]+$/.test(exchange.path);
       if (exchange.query("watch") === "true") exchange.open();
       else if (isList) exchange.reply(200, { metadata: { resourceVersion: "1" }, items: [] });
-      else exchange.refuse(404, "NotFound");
+      else exchange.reject(404, "NotFound");
     },
   );
 }
@@ -139,7 +139,7 @@ async function serve(
   return { server, leases, env };
 }
 
-test("settings that are not understood are refused, each by name", DEADLINE, async () => {
+test("settings that are not understood are rejected, each by name", DEADLINE, async () => {
   const operator = new Operator({ WORKERS: "many" }, []);
   assert.equal(await operator.ended, 2);
   for (const name of ["NODE_IMAGE", "POD_NAME", "POD_NAMESPACE", "WORKERS"]) {
@@ -158,7 +158,7 @@ test("without Kubernetes it says so", DEADLINE, async (t) => {
   assert.match(operator.output, /no Kubernetes cluster to speak to/);
 });
 
-test("a CRD that is absent or older is refused with what to do", DEADLINE, async (t) => {
+test("a CRD that is absent or older is rejected with what to do", DEADLINE, async (t) => {
   const { server, env } = await serve(t);
   for (const [version, code] of [
     [null, "CRD_ABSENT"],

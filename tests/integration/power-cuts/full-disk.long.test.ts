@@ -40,7 +40,7 @@ const fill = async (client: KVStoreClient): Promise<number> => {
   for (let puts = 0; puts < PUTS_MAX; puts += 1) {
     const key = `fill/${puts}`;
     if (puts >= PUTS_MIN && !(await isTaken(client, key))) return puts;
-    // Files that are merged need room for a while, in which the store may refuse.
+    // Files that are merged need room for a while, in which the store may reject.
     if (puts < PUTS_MIN) await eventually(`there is room for ${key}`, () => isTaken(client, key));
   }
   return assert.fail("no put was rejected");

@@ -176,12 +176,12 @@ test("unfinished uploads share one memory budget, and it is free again", DEADLIN
   assert.equal(large.status, 201, "the budget was not released");
 });
 
-test("an upload that nobody may make is refused before it is sent", DEADLINE, async (t) => {
+test("an upload that nobody may make is rejected before it is sent", DEADLINE, async (t) => {
   const length = "Content-Length: 4000000000000\r\n";
   for (const { name, url } of target.doors) {
-    const refusal = await RawConnection.open(t, url);
-    refusal.write(`PUT /v1/kv/a HTTP/1.1\r\nHost: x\r\n${length}\r\nxxxx`);
-    assert.deepEqual(statusesOf(await isCut(name, refusal)), [401], name);
+    const rejection = await RawConnection.open(t, url);
+    rejection.write(`PUT /v1/kv/a HTTP/1.1\r\nHost: x\r\n${length}\r\nxxxx`);
+    assert.deepEqual(statusesOf(await isCut(name, rejection)), [401], name);
     const expecting = await RawConnection.open(t, target.node.clientAddress);
     expecting.write(`PUT /v1/kv/a HTTP/1.1\r\nHost: x\r\nExpect: 100-continue\r\n${length}\r\n`);
     assert.deepEqual(statusesOf(await isCut(name, expecting)).slice(-1), [401], name);

@@ -1,6 +1,6 @@
 /**
  * Files and settings as somebody who may write beside them would leave them: what cannot be a
- * secret or a policy is refused by name, without its content and without a hang.
+ * secret or a policy is rejected by name, without its content and without a hang.
  */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
@@ -44,27 +44,27 @@ function hostileFiles(): Readonly<Record<string, string>> {
 }
 const hostile = hostileFiles();
 
-/** The refusal names the file and repeats nothing of it. */
-function assertRefusal(error: unknown, path: string): true {
+/** The rejection names the file and repeats nothing of it. */
+function assertRejection(error: unknown, path: string): true {
   assert.ok(error instanceof Error);
   assert.ok(error.message.includes(path), error.message);
   assert.doesNotMatch(error.message, /correct-horse/);
   return true;
 }
 
-test("what is no private file is refused as a secret, and never waited for", DEADLINE, async () => {
+test("what is no private file is rejected as a secret, and never waited for", DEADLINE, async () => {
   for (const [what, path] of Object.entries(hostile)) {
-    await assert.rejects(readSecretFile(path), (error) => assertRefusal(error, path), what);
+    await assert.rejects(readSecretFile(path), (error) => assertRejection(error, path), what);
     assert.throws(
       () => loadKeyRing(path),
-      (error) => assertRefusal(error, path),
+      (error) => assertRejection(error, path),
       what,
     );
   }
   const never = ["directory", "pipe", "loop", "endless", "dangling", "huge"];
   for (const what of [...never, "writable", "of-the-group"]) {
     const path = hostile[what] ?? "";
-    await assert.rejects(readTextFile(path), (error) => assertRefusal(error, path), what);
+    await assert.rejects(readTextFile(path), (error) => assertRejection(error, path), what);
   }
 });
 
@@ -130,7 +130,7 @@ test("a policies file is data: no prototype, no alias bomb, no type of its own",
   assert.deepEqual(grantsOfPolicies(inherited, { iss: "i" }), [], "what is inherited is no claim");
 });
 
-test("a key ring is data, and its refusal repeats no key", () => {
+test("a key ring is data, and its rejection repeats no key", () => {
   const key = Buffer.alloc(32, "k1").toString("base64");
   const bad = [
     `{"version":1,"id":"r","active":"__proto__","keys":{"k":"${key}"}}`,

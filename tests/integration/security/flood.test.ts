@@ -1,9 +1,9 @@
 /** A client that ignores its limit. `make bench ONLY=flood` measures what it costs the others. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { refusalsPerSecond } from "../../../node/src/service/limits/clients.ts";
+import { rejectionsPerSecond } from "../../../node/src/service/limits/clients.ts";
 import { makeFolder } from "../../../node/testing/auth/auth.ts";
-import { DEADLINE, everything, refusalOf, startTarget } from "./target.test-kit.ts";
+import { DEADLINE, everything, rejectionOf, startTarget } from "./target.test-kit.ts";
 
 const CONNECTIONS = 16;
 const limits = { requestsPerSecond: 5 };
@@ -14,13 +14,13 @@ test("a flood gets few responses, and others are served meanwhile", DEADLINE, as
   const policiesFile = folder.write("policies.json", JSON.stringify({ policies }));
   const target = await startTarget({ auth: { policiesFile } });
   const headers = { authorization: `Bearer ${target.token(everything, "flood")}` };
-  const counts = { served: 0, refused: 0 };
-  const isOver = (): boolean => counts.refused >= 4 * refusalsPerSecond;
+  const counts = { served: 0, rejected: 0 };
+  const isOver = (): boolean => counts.rejected >= 4 * rejectionsPerSecond;
   const flood = async (method: string): Promise<void> => {
     while (!isOver()) {
       const response = await fetch(`${target.node.clientAddress}/v1/kv/a`, { method, headers });
-      counts[response.status === 429 ? "refused" : "served"] += 1;
-      await (response.status === 429 ? refusalOf(response, 429, "LIMIT_REACHED") : response.text());
+      counts[response.status === 429 ? "rejected" : "served"] += 1;
+      await (response.status === 429 ? rejectionOf(response, 429, "LIMIT_REACHED") : response.text());
     }
   };
   const startedMs = performance.now();
@@ -30,5 +30,5 @@ test("a flood gets few responses, and others are served meanwhile", DEADLINE, as
   // A second's worth can come at once.
   const seconds = (performance.now() - startedMs) / 1000 + 1.1;
   assert.ok(counts.served <= seconds * limits.requestsPerSecond, `${counts.served} served`);
-  assert.ok(counts.refused <= seconds * refusalsPerSecond, `${counts.refused} refused`);
+  assert.ok(counts.rejected <= seconds * rejectionsPerSecond, `${counts.rejected} rejected`);
 });

@@ -63,7 +63,7 @@ async function attackAsPeer(
     if (response.ok) place = ((await response.json()) as ClusterStatus).node;
     const at = { random, term: place.term, index: place.appliedIndex };
     const purpose = random.pick(["messages", "messages", "snapshot", "urgent"] as const);
-    // Refused where there is a snapshot already, or nothing that an urgent connection accompanies.
+    // Rejected where there is a snapshot already, or nothing that an urgent connection accompanies.
     const peer = await port.proved(t, { self, purpose }).catch(() => null);
     if (peer === null) continue;
     const { socket } = peer.connection;
@@ -89,7 +89,7 @@ async function carryOut(attack: Attack, member: NodeId): Promise<void> {
   const last = attack.sent.slice(-30).map(({ what }) => what);
   const report = `sent last:\n${last.join("\n")}\n${node.logTail()}`;
   assert.equal(node.unexpectedEnd, null, `the node ended; ${report}`);
-  // A connection is refused before this process learns that the node has ended.
+  // A connection is rejected before this process learns that the node has ended.
   for (const outcome of outcomes) {
     if (outcome.status === "rejected") throw new Error(report, { cause: outcome.reason });
   }

@@ -13,7 +13,7 @@ import {
   DEADLINE,
   everything,
   fetchOnce,
-  refusalOf,
+  rejectionOf,
   startTarget,
   type Target,
 } from "./target.test-kit.ts";
@@ -102,7 +102,7 @@ test("a prefix that is granted covers no other spelling of a key", DEADLINE, asy
   assert.equal(withNul.status, 403, "a prefix does not end at NUL");
 });
 
-test("compressed bodies are refused, not inflated", DEADLINE, async () => {
+test("compressed bodies are rejected, not inflated", DEADLINE, async () => {
   const body = gzipSync(Buffer.alloc(10_000_000));
   for (const encoding of ["gzip", "br", "deflate", "zstd", "gzip, identity", "x"]) {
     for (const { url } of target.doors) {
@@ -111,26 +111,26 @@ test("compressed bodies are refused, not inflated", DEADLINE, async () => {
         body,
         headers: { authorization: `Bearer ${target.token()}`, "content-encoding": encoding },
       });
-      await refusalOf(response, 415, "UNSUPPORTED_ENCODING");
+      await rejectionOf(response, 415, "UNSUPPORTED_ENCODING");
     }
   }
 });
 
-test("numbers are whole, decimal and within bounds, or refused by name", DEADLINE, async () => {
+test("numbers are whole, decimal and within bounds, or rejected by name", DEADLINE, async () => {
   const wrong = ["-1", "1e3", "0x10", "1.0", "%201", "", "NaN", "Infinity", "9007199254740993"];
   const huge = ["18446744073709551616", "1".repeat(400), "%D9%A1"];
   for (const name of ["limit", "revision", "timeout", "maxStaleness"]) {
     const beside = name === "maxStaleness" ? "&consistency=stale" : "";
     for (const value of [...wrong, ...huge]) {
       const response = await target.send(`/v1/kv?prefix=${beside}&${name}=${value}`);
-      const { detail } = await refusalOf(response, 400, "INVALID_PARAMETER");
+      const { detail } = await rejectionOf(response, 400, "INVALID_PARAMETER");
       assert.match(detail, new RegExp(`^parameter ${name} must be`), value);
     }
   }
   for (const etag of ['"-1"', '"0"', '"1e3"', '"9007199254740993"', 'W/"1"', '"1", "2"', "1"]) {
     const headers = { "if-match": etag };
     const response = await target.send("/v1/kv/a", { method: "PUT", body: "x", headers });
-    await refusalOf(response, 400, "INVALID_HEADER");
+    await rejectionOf(response, 400, "INVALID_HEADER");
   }
   for (const revision of [
     "-1",
@@ -145,11 +145,11 @@ test("numbers are whole, decimal and within bounds, or refused by name", DEADLIN
   ]) {
     const body = `{"revision":${revision}}`;
     const response = await target.send("/v1/compact", { method: "POST", body, headers: json });
-    await refusalOf(response, 400, "INVALID_BODY");
+    await rejectionOf(response, 400, "INVALID_BODY");
   }
   const last = `{"revision":${Number.MAX_SAFE_INTEGER}}`;
   const future = await target.send("/v1/compact", { method: "POST", body: last, headers: json });
-  await refusalOf(future, 400, "REVISION_IN_FUTURE");
+  await rejectionOf(future, 400, "REVISION_IN_FUTURE");
   await target.isUnharmed();
 });
 
@@ -181,7 +181,7 @@ test(
     }
     for (const name of ["__proto__", "constructor", "toString", "limit[]", "prefix%00"]) {
       const response = await target.send(`/v1/kv?prefix=&${name}=1`);
-      await refusalOf(response, 400, "INVALID_PARAMETER");
+      await rejectionOf(response, 400, "INVALID_PARAMETER");
     }
     await target.isUnharmed();
   },
@@ -219,18 +219,18 @@ test("a forged or foreign page token grants nothing and breaks nothing", DEADLIN
   const app = ["app/", "app0"] as const;
   const forged = await list("app/", forgePage(revision, "app/2", app));
   assert.deepEqual(await keysOf(forged), ["app/2"], "a forgery of what may be read anyhow");
-  await refusalOf(await list("", forgePage(revision, "a", ["", ""])), 403, "FORBIDDEN");
+  await rejectionOf(await list("", forgePage(revision, "a", ["", ""])), 403, "FORBIDDEN");
   const elsewhere = await list("app/", forgePage(revision, "secret/1", app));
-  await refusalOf(elsewhere, 400, "INVALID_CONTINUE");
+  await rejectionOf(elsewhere, 400, "INVALID_CONTINUE");
   const foreign = forgePage(revision, "app/2", ["app", "apq"]);
-  await refusalOf(await list("app/", foreign), 400, "INVALID_CONTINUE");
+  await rejectionOf(await list("app/", foreign), 400, "INVALID_CONTINUE");
   for (const edge of [2n ** 53n, 2n ** 63n, 2n ** 64n - 1n]) {
-    await refusalOf(await list("app/", forgePage(edge, "app/2", app)), 400, "INVALID_CONTINUE");
+    await rejectionOf(await list("app/", forgePage(edge, "app/2", app)), 400, "INVALID_CONTINUE");
   }
   const future = forgePage(2n ** 53n - 1n, "app/2", app);
-  await refusalOf(await list("app/", future), 400, "REVISION_IN_FUTURE");
+  await rejectionOf(await list("app/", future), 400, "REVISION_IN_FUTURE");
   for (const garbage of ["", "A", "AAAA", "__proto__", "A".repeat(20_000), "%00"]) {
-    await refusalOf(await list("app/", garbage), 400, "INVALID_CONTINUE");
+    await rejectionOf(await list("app/", garbage), 400, "INVALID_CONTINUE");
   }
 });
 

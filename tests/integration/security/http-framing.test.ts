@@ -1,6 +1,6 @@
 /**
  * Where one request ends and the next begins: bytes on which two readers could disagree, sent to a
- * node and to the balancer before it. Each must be refused, or be one request for both; the request
+ * node and to the balancer before it. Each must be rejected, or be one request for both; the request
  * hidden in it never runs.
  */
 import assert from "node:assert/strict";
@@ -15,8 +15,8 @@ const put = "PUT /v1/kv/a HTTP/1.1\r\n";
 const close = "Connection: close\r\n";
 const chunked = "Transfer-Encoding: chunked\r\n";
 
-/** Framing that has two readings: refused by both doors, and the connection is closed. */
-const refused: Readonly<Record<string, Attack>> = {
+/** Framing that has two readings: rejected by both doors, and the connection is closed. */
+const rejected: Readonly<Record<string, Attack>> = {
   "length and chunks": (head, hidden) =>
     `${put}${head}Content-Length: 5\r\n${chunked}\r\n0\r\n\r\n${hidden}`,
   "chunks and length": (head, hidden) =>
@@ -80,12 +80,12 @@ before(async () => {
   target = await startTarget();
 });
 
-test("framing with two readings is refused, and what it hides never runs", DEADLINE, async (t) => {
+test("framing with two readings is rejected, and what it hides never runs", DEADLINE, async (t) => {
   const head = `Host: x\r\nAuthorization: Bearer ${target.token()}\r\n`;
   const hidden = `PUT /v1/kv/smuggled HTTP/1.1\r\n${head}Content-Length: 1\r\n\r\nx`;
   assert.equal((await target.send("/v1/kv/a", { method: "PUT", body: "before" })).status, 201);
   for (const { name, url } of target.doors) {
-    for (const [attack, make] of Object.entries(refused)) {
+    for (const [attack, make] of Object.entries(rejected)) {
       const response = await exchangeRaw(t, url, make(head, hidden));
       const statuses = statusesOf(response);
       assert.equal(statuses.length, 1, `${name}, ${attack}: ${response}`);
@@ -126,7 +126,7 @@ test("garbage after a write closes the connection without another response", DEA
   for (const { name, url } of target.doors) {
     const write = `PUT /v1/kv/${name} HTTP/1.1\r\n${head}Content-Length: 1\r\n\r\nx`;
     const response = await exchangeRaw(t, url, `${write}GARBAGE\r\n\r\n`);
-    // A 400 here would be read as the refusal of a write that takes effect.
+    // A 400 here would be read as the rejection of a write that takes effect.
     assert.deepEqual(
       statusesOf(response).filter((status) => status >= 400),
       [],

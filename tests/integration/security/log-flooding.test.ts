@@ -6,7 +6,7 @@ import assert from "node:assert/strict";
 import { METHODS } from "node:http";
 import { before, test } from "node:test";
 import { exchangeRaw, statusesOf } from "./raw-connection.test-kit.ts";
-import { DEADLINE, fetchOnce, refusalOf, startTarget, type Target } from "./target.test-kit.ts";
+import { DEADLINE, fetchOnce, rejectionOf, startTarget, type Target } from "./target.test-kit.ts";
 
 let target: Target;
 before(async () => {
@@ -15,7 +15,7 @@ before(async () => {
 
 const errorLines = (): number => target.node.log().split('"request failed"').length - 1;
 
-test("a forged token with a byte order mark is refused like any other", DEADLINE, async () => {
+test("a forged token with a byte order mark is rejected like any other", DEADLINE, async () => {
   const encode = (text: string): string => Buffer.from(text).toString("base64url");
   const [header, claims] = ['{"alg":"HS256","typ":"JWT"}', '{"iss":"kvcluster"}'];
   const signature = Buffer.alloc(32, 7).toString("base64url");
@@ -26,7 +26,7 @@ test("a forged token with a byte order mark is refused like any other", DEADLINE
     const token = [...parts.map(encode), signature].join(".");
     const init = { headers: { authorization: `Bearer ${token}` } };
     const response = await fetchOnce(`${target.node.clientAddress}/v1/kv/a`, init);
-    await refusalOf(response, 401, "TOKEN_INVALID");
+    await rejectionOf(response, 401, "TOKEN_INVALID");
   }
   assert.equal(errorLines(), 0);
 });

@@ -45,13 +45,13 @@ const respondIn = (from: NodeId, term: number): PeerMessage => ({
   message: { type: "heartbeatResponse", from, to: SELF, term: toTerm(term), readSequence: 0 },
 });
 
-/** Says something. @returns why the node refused what was forwarded to it, once it dealt with it */
+/** Says something. @returns why the node rejected what was forwarded to it, once it dealt with it */
 async function say(t: TestContext, from: NodeId, message: PeerMessage): Promise<readonly string[]> {
   const peer = await port.proved(t, { self: from });
   peer.say(message);
   await peer.isHeard();
   await target.isUnharmed();
-  return peer.refusals;
+  return peer.rejections;
 }
 
 test("who isn't a member can't write, so no old value comes back", DEADLINE, async (t) => {
@@ -92,9 +92,9 @@ test("no member can end a node with a lie", DEADLINE, async (t) => {
   const about = { from: member, to: SELF, term: toTerm(term) };
   const far = toLogIndex(2 ** 40);
   const none = toLogIndex(0);
-  const refusal = { rejectedIndex: none, conflictIndex: none, conflictTerm: toTerm(0) };
+  const rejection = { rejectedIndex: none, conflictIndex: none, conflictTerm: toTerm(0) };
   const lies: readonly Message[] = [
-    { ...about, ...refusal, type: "appendEntriesResponse", success: true, matchIndex: far },
+    { ...about, ...rejection, type: "appendEntriesResponse", success: true, matchIndex: far },
     { ...about, type: "heartbeat", leaderCommit: none, readSequence: 0 },
     { ...about, type: "heartbeat", term: toTerm(term + 1), leaderCommit: far, readSequence: 0 },
   ];

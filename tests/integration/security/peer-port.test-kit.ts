@@ -102,8 +102,8 @@ interface ProvingConnection {
 export interface ProvedConnection {
   readonly connection: PeerConnection;
   readonly way: Route;
-  /** Why the node refused what was forwarded to it. */
-  readonly refusals: readonly string[];
+  /** Why the node rejected what was forwarded to it. */
+  readonly rejections: readonly string[];
   /** How many pings the node has responded to. */
   pongs(): number;
   say(message: PeerMessage): void;
@@ -191,7 +191,7 @@ export class PeerPort {
     const step = handshake.push(connection.received.subarray(NONCE_BYTES));
     assert.ok(step.type === "proved");
     const way = route(this.clusterId, self, SELF);
-    const refusals: string[] = [];
+    const rejections: string[] = [];
     let pongs = 0;
     const reader = new FrameReader({
       frameBytesMax: defaultTransportLimits.frameBytesMax,
@@ -200,7 +200,7 @@ export class PeerPort {
         if (type === "pong") pongs += 1;
         if (type !== "forwardRejected") return;
         const message = readPeerMessage(type, body, { from: SELF, to: self });
-        if (message.type === type) refusals.push(message.reason);
+        if (message.type === type) rejections.push(message.reason);
       },
     });
     reader.push(step.rest);
@@ -208,7 +208,7 @@ export class PeerPort {
     return {
       connection,
       way,
-      refusals,
+      rejections,
       pongs: () => pongs,
       say: (message) => {
         const frame = encodeFrame(message.type, way, (out) => writePeerMessage(out, message));

@@ -25,7 +25,7 @@ const ATTACK_TERM = toTerm(Number.MAX_SAFE_INTEGER);
 interface Relay {
   readonly address: string;
   /** Connections that the dialler closed after an injection. */
-  readonly refused: number;
+  readonly rejected: number;
 }
 
 /** Returns what the relay adds after bytes that it has passed on to the dialler. */
@@ -56,7 +56,7 @@ async function startRelay(
   assert.ok(target !== null);
   const waiting = [...injections];
   const sockets = new Set<Socket>();
-  let refused = 0;
+  let rejected = 0;
   const server = createServer((near) => {
     const far = connect(target);
     for (const [one, other] of [
@@ -81,7 +81,7 @@ async function startRelay(
       if (inject === undefined) return;
       near.write(inject(chunk));
       near.once("close", () => {
-        refused += 1;
+        rejected += 1;
       });
     });
   });
@@ -92,8 +92,8 @@ async function startRelay(
   });
   return {
     address: `127.0.0.1:${boundPort(server)}`,
-    get refused() {
-      return refused;
+    get rejected() {
+      return rejected;
     },
   };
 }
@@ -160,7 +160,7 @@ test(
       await redirect(cluster, victim.id, relay.address);
       await eventually("each injection ends its connection", () => {
         cluster.assertNoUnexpectedEnd();
-        return relay.refused === injections.length;
+        return relay.rejected === injections.length;
       });
       await client.put("after", "yes");
       assert.equal((await client.get("kept"))?.text(), "yes");

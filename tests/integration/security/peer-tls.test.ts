@@ -91,12 +91,12 @@ function attack(t: TestContext, { shows, at, ...caller }: Attack): Promise<Hands
   });
 }
 
-/** The node closes the connection and logs why: not each time, if many are refused at once. */
-async function isRefused(t: TestContext, attempt: Attack, reason: RegExp): Promise<void> {
+/** The node closes the connection and logs why: not each time, if many are rejected at once. */
+async function isRejected(t: TestContext, attempt: Attack, reason: RegExp): Promise<void> {
   const before = target.node.log().length;
   await eventually(`the log has ${reason}`, async () => {
     const { type } = await attack(t, attempt);
-    return type === "refused" && reason.test(target.node.log().slice(before));
+    return type === "rejected" && reason.test(target.node.log().slice(before));
   });
   await target.isUnharmed();
 }
@@ -106,15 +106,15 @@ test("a member connects with its certificate, and as nobody else", DEADLINE, asy
   const outcome = await attack(t, { shows });
   assert.equal(outcome.type, "proved", JSON.stringify(outcome));
   const other = await port.admit("node-3");
-  await isRefused(t, { shows, self: other }, /"badCertificate".*its certificate is that of node-2/);
+  await isRejected(t, { shows, self: other }, /"badCertificate".*its certificate is that of node-2/);
 });
 
 test("a certificate alone is no proof", DEADLINE, async (t) => {
   const secret = Buffer.alloc(64, "guess");
-  await isRefused(t, { shows: await issue(MEMBER), secret }, /"wrongProof"/);
+  await isRejected(t, { shows: await issue(MEMBER), secret }, /"wrongProof"/);
 });
 
-test("certificates that prove nothing are refused, and the log says why", DEADLINE, async (t) => {
+test("certificates that prove nothing are rejected, and the log says why", DEADLINE, async (t) => {
   const strangers = await createAuthority("Peers", validForDays(1));
   const attempts: readonly (readonly [CertificatePair, RegExp])[] = [
     [await issue(MEMBER, { by: strangers }), /"badCertificate".*(SIGNATURE|ISSUER|VERIFY)/],
@@ -123,7 +123,7 @@ test("certificates that prove nothing are refused, and the log says why", DEADLI
     [await issue(MEMBER, { validity: expired }), /CERT_HAS_EXPIRED by this node's clock, 20/],
     [await issue(MEMBER, { validity: notYetValid }), /CERT_NOT_YET_VALID by this node's clock, 20/],
   ];
-  for (const [shows, reason] of attempts) await isRefused(t, { shows }, reason);
+  for (const [shows, reason] of attempts) await isRejected(t, { shows }, reason);
 });
 
 test("TLS can't be left out, weakened or used without a certificate", DEADLINE, async (t) => {
@@ -175,7 +175,7 @@ async function startRelay(t: TestContext): Promise<HostPort> {
 }
 
 test("a relay with everybody's certificates can't pass on a proof", DEADLINE, async (t) => {
-  await isRefused(t, { shows: await issue(MEMBER), at: await startRelay(t) }, /"wrongProof"/);
+  await isRejected(t, { shows: await issue(MEMBER), at: await startRelay(t) }, /"wrongProof"/);
 });
 
 test("a node tells its secret to nobody who has another member's certificate", async (t) => {
@@ -192,7 +192,7 @@ test("a node tells its secret to nobody who has another member's certificate", a
   t.after(() => server.close());
   const at = { host: "127.0.0.1", port: boundPort(server) };
   const outcome = await attack(t, { shows: await issue(MEMBER), at });
-  assert.ok(outcome.type === "refused" && outcome.reason === "badCertificate");
+  assert.ok(outcome.type === "rejected" && outcome.reason === "badCertificate");
   assert.match(outcome.detail, /must name kvcluster:\/\/tests\/node-1, and names .*node-3/);
   assert.equal(received, 0);
 });
@@ -207,7 +207,7 @@ test("who cuts TLS off gets no plain connection instead", async (t) => {
   t.after(() => server.close());
   const at = { host: "127.0.0.1", port: boundPort(server) };
   const outcome = await attack(t, { shows: await issue(MEMBER), at });
-  assert.ok(outcome.type === "refused" && outcome.reason === "tlsFailed");
+  assert.ok(outcome.type === "rejected" && outcome.reason === "tlsFailed");
   assert.equal(connections, 1);
 });
 

@@ -111,8 +111,8 @@ export async function startTarget(
   };
 }
 
-/** The problem document of a refusal, whose status and code are as wanted. */
-export async function refusalOf(response: Response, status: number, code: string): Promise<Problem> {
+/** The problem document of a rejection, whose status and code are as wanted. */
+export async function rejectionOf(response: Response, status: number, code: string): Promise<Problem> {
   const text = await response.text();
   assert.equal(response.status, status, text);
   assert.match(response.headers.get("content-type") ?? "", /^application\/problem\+json/);

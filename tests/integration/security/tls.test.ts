@@ -82,7 +82,7 @@ const connectWith = (tls: TlsSettings): Promise<unknown> =>
     .connect({ endpoints: node.clientAddress, tls, limits: { attemptsMax: 1 } })
     .set("a", "value");
 
-test("a client refuses a node that it has no reason to trust", async () => {
+test("a client rejects a node that it has no reason to trust", async () => {
   assert.match(await statusesOver({ ca: strangers.authority.cert }), /^UNREACHABLE .*certificate/);
   assert.match(await statusesOver({}), /^UNREACHABLE .*certificate/);
   process.env["NODE_TLS_REJECT_UNAUTHORIZED"] = "0";

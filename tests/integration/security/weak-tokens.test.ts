@@ -6,21 +6,21 @@ import assert from "node:assert/strict";
 import { before, test } from "node:test";
 import type { KvClaim } from "@kvcluster/protocol";
 import { RawConnection, statusesOf } from "./raw-connection.test-kit.ts";
-import { DEADLINE, refusalOf, startTarget, type Target } from "./target.test-kit.ts";
+import { DEADLINE, rejectionOf, startTarget, type Target } from "./target.test-kit.ts";
 
 let target: Target;
 before(async () => {
   target = await startTarget();
 });
 
-test("a token without the verb is refused before the body is read", DEADLINE, async (t) => {
-  const refused: readonly (readonly [string, KvClaim])[] = [
+test("a token without the verb is rejected before the body is read", DEADLINE, async (t) => {
+  const rejected: readonly (readonly [string, KvClaim])[] = [
     ["POST /v1/batch", []],
     ["POST /v1/batch", [{ prefix: "", verbs: ["read", "admin"] }]],
     ["PUT /v1/kv/a", [{ prefix: "a", verbs: ["read"] }]],
     ["POST /v1/compact", [{ prefix: "a", verbs: ["admin"] }]],
   ];
-  for (const [request, grants] of refused) {
+  for (const [request, grants] of rejected) {
     const connection = await RawConnection.open(t, target.node.clientAddress);
     const lines = [
       `${request} HTTP/1.1`,
@@ -36,7 +36,7 @@ test("a token without the verb is refused before the body is read", DEADLINE, as
   await target.isUnharmed();
 });
 
-test("a batch of millions of parts is refused before it is parsed", DEADLINE, async () => {
+test("a batch of millions of parts is rejected before it is parsed", DEADLINE, async () => {
   const writer = target.token([{ prefix: "a/", verbs: ["write"] }]);
   const headers = { authorization: `Bearer ${writer}`, "content-type": "application/json" };
   const zeros = `[${"0,".repeat(1_000_000)}0]`;
@@ -48,10 +48,10 @@ test("a batch of millions of parts is refused before it is parsed", DEADLINE, as
     nested,
   ]) {
     const response = await target.send("/v1/batch", { method: "POST", headers, body });
-    await refusalOf(response, 413, "BATCH_TOO_LARGE");
+    await rejectionOf(response, 413, "BATCH_TOO_LARGE");
   }
   const deep = `${'{"success":[{"type":"txn",'.repeat(1_000)}"x":1${"}]}".repeat(1_000)}`;
   const response = await target.send("/v1/txn", { method: "POST", headers, body: deep });
-  await refusalOf(response, 413, "BODY_TOO_LARGE");
+  await rejectionOf(response, 413, "BODY_TOO_LARGE");
   await target.isUnharmed();
 });

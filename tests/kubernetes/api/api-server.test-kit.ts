@@ -20,7 +20,7 @@ export interface Cause {
 
 export type Response =
   | { readonly type: "accepted"; readonly object: JsonObject }
-  | { readonly type: "refused"; readonly causes: readonly Cause[]; readonly message: string };
+  | { readonly type: "rejected"; readonly causes: readonly Cause[]; readonly message: string };
 
 interface Request {
   readonly method: "POST" | "PUT" | "PATCH";
@@ -99,7 +99,7 @@ export class ApiServer {
     const response = await this.kube.send(strict, init);
     const said = JSON.parse(response.body);
     if (response.status < 300) return { type: "accepted", object: said };
-    return { type: "refused", causes: said.details?.causes ?? [], message: said.message };
+    return { type: "rejected", causes: said.details?.causes ?? [], message: said.message };
   }
 }
 

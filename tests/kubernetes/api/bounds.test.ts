@@ -1,5 +1,5 @@
 /**
- * Every bound of the schema, asked of a real API server: what is just outside is refused at that
+ * Every bound of the schema, asked of a real API server: what is just outside is rejected at that
  * field, what is just inside is taken. The cases are made from the schema, so none is forgotten.
  */
 import assert from "node:assert/strict";
@@ -107,7 +107,7 @@ const outside: Readonly<Record<string, Maker>> = {
   type: (schema) => (schema["type"] === "string" ? 7 : schema["type"] === undefined ? null : "x"),
 };
 
-const refusals: readonly Case[] = all
+const rejections: readonly Case[] = all
   .filter(({ path }) => path.length > 0)
   .flatMap(({ path, schema, base }) =>
     Object.entries(outside).flatMap(([what, make]) => {
@@ -138,20 +138,20 @@ test("that spec has a value for every field of the schema", () => {
   assert.deepEqual(unreached, []);
 });
 
-test("what is just outside a bound is refused at that field", async (t) => {
-  assert.ok(refusals.length > 200, `${refusals.length} cases`);
-  const kinds = new Set(refusals.map(({ what }) => what));
+test("what is just outside a bound is rejected at that field", async (t) => {
+  assert.ok(rejections.length > 200, `${rejections.length} cases`);
+  const kinds = new Set(rejections.map(({ what }) => what));
   assert.deepEqual([...kinds].sort(), Object.keys(outside).sort(), "a kind of bound has no case");
   const wrong: string[] = [];
-  for (const { path, base, what, value } of refusals) {
+  for (const { path, base, what, value } of rejections) {
     const response = await server().tryCreate(put(base, path, value));
     const isNamed =
-      response.type === "refused" &&
+      response.type === "rejected" &&
       response.causes.some((cause) => cause.field.startsWith(shownPath(path)));
     if (!isNamed) wrong.push(`${shownPath(path)} ${what}: ${JSON.stringify(response)}`);
   }
   assert.deepEqual(wrong, []);
-  t.diagnostic(`${refusals.length} illegal values refused`);
+  t.diagnostic(`${rejections.length} illegal values rejected`);
 });
 
 test("what is required is missed at its place", async () => {
@@ -162,7 +162,7 @@ test("what is required is missed at its place", async () => {
   assert.ok(required.length >= 10);
   for (const { path, base, name } of required) {
     const response = await server().tryCreate(put(base, [...path, name], undefined));
-    const fields = response.type === "refused" ? response.causes.map((cause) => cause.field) : [];
+    const fields = response.type === "rejected" ? response.causes.map((cause) => cause.field) : [];
     assert.ok(fields.includes(shownPath([...path, name])), `${shownPath(path)}.${name}: ${fields}`);
   }
 });
@@ -178,7 +178,7 @@ test("the bounds of numbers are legal themselves", async () => {
   }
 });
 
-test("a misspelt field is refused by name", async () => {
+test("a misspelt field is rejected by name", async () => {
   const response = await server().tryCreate({ replica: 3 });
-  assert.match(response.type === "refused" ? response.message : "", /unknown field "spec\.replica"/);
+  assert.match(response.type === "rejected" ? response.message : "", /unknown field "spec\.replica"/);
 });

@@ -108,7 +108,7 @@ test("a deletion waits until the operator has applied that data is retained", as
     };
     await report("Delete");
     await becomes(
-      "the deletion is refused",
+      "the deletion is rejected",
       async () => {
         const { stdout, stderr } = await run("kubectl", ["delete", ...store, "--dry-run=server"]);
         return stderr.includes("the data would be deleted") || new NotYet(stdout + stderr);

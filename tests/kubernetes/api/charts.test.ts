@@ -14,7 +14,7 @@ import {
   isServed,
   kubectl,
   operatorChart,
-  refusal,
+  rejection,
   render,
   root,
 } from "./helm.test-kit.ts";
@@ -106,7 +106,7 @@ for (const helm of helms) {
     }
   });
 
-  test(`${helm} refuses values that are misspelt or out of bounds`, async () => {
+  test(`${helm} rejects values that are misspelt or out of bounds`, async () => {
     const wrong: readonly (readonly [string, string])[] = [
       [operatorChart, "replica=3"],
       [operatorChart, "replicas=two"],
@@ -123,14 +123,14 @@ for (const helm of helms) {
       [clusterChart, "spec.auth.policies[0].grant=a"],
     ];
     for (const [chart, value] of wrong) {
-      const said = await refusal(helm, chart, value);
+      const said = await rejection(helm, chart, value);
       assert.match(said, /values don't meet the specifications of the schema/, value);
     }
   });
 
   test(`${helm} asks for an account's name when it is to make none`, async () => {
     const values = [...imageValues, "serviceAccount.create=false"].join(",");
-    const said = await refusal(helm, operatorChart, values);
+    const said = await rejection(helm, operatorChart, values);
     assert.match(said, /serviceAccount\.name is needed/);
   });
 }
@@ -138,7 +138,7 @@ for (const helm of helms) {
 test("the chart needs repositories: there is no public image of that name", async () => {
   for (const value of ["image", "nodeImage"]) {
     const others = imageValues.filter((one) => !one.startsWith(`${value}.`)).join(",");
-    const said = await refusal("helm", operatorChart, others);
+    const said = await rejection("helm", operatorChart, others);
     assert.match(said, new RegExp(`${value}\\.repository is needed: .*make images`));
   }
 });

@@ -166,7 +166,7 @@ test("the pods are let in where pod security is restricted", async () => {
     const pod = { apiVersion: "v1", kind: "Pod", metadata: { name: `try-${name}` }, spec: mounted };
     const response = await create(pod);
     assert.equal(response.status, 201, response.body);
-    // The door is shut indeed: the same pod without its security context is refused.
+    // The door is shut indeed: the same pod without its security context is rejected.
     const open = await create({ ...pod, spec: { ...mounted, securityContext: {} } });
     assert.equal(open.status, 403, open.body);
     assert.match(open.body, /violates PodSecurity/);

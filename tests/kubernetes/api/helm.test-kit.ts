@@ -68,8 +68,8 @@ export async function renderRights(
   return objects.filter(({ kind }) => /Role|^ServiceAccount/.test(kind));
 }
 
-/** What Helm says when it refuses. */
-export async function refusal(helm: string, chart: string, value: string): Promise<string> {
+/** What Helm says when it rejects. */
+export async function rejection(helm: string, chart: string, value: string): Promise<string> {
   const { code, stderr } = await run(helm, [
     ...["template", "trial", chart, ...kubeVersion],
     ...["--set", value],

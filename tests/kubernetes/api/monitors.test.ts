@@ -1,5 +1,5 @@
 /**
- * ServiceMonitor, PrometheusRule and dashboard on a real API server: nothing of them is refused or
+ * ServiceMonitor, PrometheusRule and dashboard on a real API server: nothing of them is rejected or
  * dropped, and what is read back is the intent, so that a settled KVCluster causes no writes.
  */
 import assert from "node:assert/strict";

@@ -39,8 +39,8 @@ function rightOf(method: string, target: string): Right | null {
 
 export class RecordedRights {
   readonly used: Set<Right> = new Set();
-  /** What was refused with 403. */
-  readonly refused: Set<string> = new Set();
+  /** What was rejected with 403. */
+  readonly rejected: Set<string> = new Set();
   readonly #account: string;
   readonly #upstream: number;
   readonly #proxy: ChildProcess;
@@ -99,7 +99,7 @@ export class RecordedRights {
   #note(method: string, url: string, status: number): void {
     const right = rightOf(method, url);
     if (right === null) return;
-    if (status === 403) this.refused.add(`${method} ${url}`);
+    if (status === 403) this.rejected.add(`${method} ${url}`);
     if (status >= 300) return;
     this.used.add(right);
     // A server-side apply of what was not there is a creation, and is authorised as both.

@@ -51,7 +51,7 @@ const status = {
   blocked: ["RollPaused"],
   mutated: ["StatefulSet shown (spec.replicas is 2, wanted 3)"],
   symptoms: [{ name: "PodNotReady/shown-2", since: "2026-11-22T10:00:00Z" }],
-  refusals: [
+  rejections: [
     { action: "evict pod shown-1", code: "disruptionBudget", since: "2026-11-22T10:00:00Z" },
   ],
   recoveredFrom: "f".repeat(32),
@@ -92,7 +92,7 @@ test("the scale subresource shows status and sets spec.replicas", async () => {
   assert.equal(cluster.spec.replicas, 5);
 });
 
-test("kubectl scale beyond the bounds is refused", async () => {
+test("kubectl scale beyond the bounds is rejected", async () => {
   await server().create({ paused: true }, "bounded");
   const path = `${server().pathOf("bounded")}/scale`;
   await assert.rejects(server().kube.patch(path, { spec: { replicas: 10 } }), /less than or equal/);

@@ -1,5 +1,5 @@
 /**
- * The rights that the chart gives are those that the operator uses: fewer and something is refused,
+ * The rights that the chart gives are those that the operator uses: fewer and something is rejected,
  * more and one is never used. The operator's own parts work here on a real API server, as its
  * account, with every kind of action; only the store is missing, which needs no rights.
  */
@@ -162,8 +162,8 @@ async function settle(): Promise<void> {
       const result = await reconcile(parts, key);
       assert.equal(result.type, "reconciled");
       assert.ok(result.type === "reconciled");
-      const refused = result.failures.filter(({ code }) => code === "forbidden");
-      assert.deepEqual(refused, []);
+      const rejected = result.failures.filter(({ code }) => code === "forbidden");
+      assert.deepEqual(rejected, []);
       return result.done.length + result.failures.length === 0 || new NotYet(result.done.join());
     },
     { withinMs: 60_000 },
@@ -341,7 +341,7 @@ test("the Lease can be taken, renewed and given back", { timeout: 60_000 }, asyn
   assert.equal(await kubectl([...transitions, "jsonpath={.spec.leaseTransitions}"]), "1");
 });
 
-test("nothing was refused, and every right that the chart gives was used", () => {
-  assert.deepEqual([...rights.refused], []);
+test("nothing was rejected, and every right that the chart gives was used", () => {
+  assert.deepEqual([...rights.rejected], []);
   assert.deepEqual([...rights.used].sort(), [...new Set(granted)].sort());
 });

@@ -1,5 +1,5 @@
 /**
- * Every rule (CEL) of the schema, broken in front of a real API server: refused at its field with
+ * Every rule (CEL) of the schema, broken in front of a real API server: rejected at its field with
  * its own words. The last test fails when a rule of the CRD was broken by none of the cases.
  */
 import assert from "node:assert/strict";
@@ -20,14 +20,14 @@ interface Told {
   readonly message: string;
 }
 
-/** Every refusal seen, to be held against the schema. */
+/** Every rejection seen, to be held against the schema. */
 const told: Told[] = [];
 const withoutPlaces = (path: string): string => path.replaceAll(/\[\d+\]/g, "[]");
 
-function assertRefused(response: Response, expected: { field: string; says: string }): void {
+function assertRejected(response: Response, expected: { field: string; says: string }): void {
   const { field, says } = expected;
-  assert.equal(response.type, "refused", `${field} was accepted; expected: ${says}`);
-  const causes = response.type === "refused" ? response.causes : [];
+  assert.equal(response.type, "rejected", `${field} was accepted; expected: ${says}`);
+  const causes = response.type === "rejected" ? response.causes : [];
   const hit = causes.find((cause) => cause.field === field && cause.message.includes(`: ${says}`));
   assert.ok(hit, `${field}: ${says}\nin ${JSON.stringify(causes, null, 1)}`);
   told.push({ path: withoutPlaces(field), message: hit.message });
@@ -216,10 +216,10 @@ const cases: readonly Case[] = [
   ...nameCases(["podTemplate", "imagePullSecrets", 0, "name"]),
 ];
 
-test("a spec against a rule is refused at its field, and told what to do", async () => {
+test("a spec against a rule is rejected at its field, and told what to do", async () => {
   for (const [path, value, says, where = path] of cases) {
     const response = await server().tryCreate(put(fullSpec, path, value));
-    assertRefused(response, { field: shownPath(where), says });
+    assertRejected(response, { field: shownPath(where), says });
   }
 });
 
@@ -255,7 +255,7 @@ test("values that look odd and are legal are taken", async () => {
   assert.equal(response.type, "accepted", JSON.stringify(response));
 });
 
-test("a name or a value that must be unique is refused the second time", async () => {
+test("a name or a value that must be unique is rejected the second time", async () => {
   const grants = onlyNamespaces.grants;
   const verbs = ["read", "read"];
   const issuers = Array.isArray(at(["auth", "issuers"])) ? at(["auth", "issuers"]) : [];
@@ -274,7 +274,7 @@ test("a name or a value that must be unique is refused the second time", async (
   ];
   for (const [path, value, where] of twice) {
     const response = await server().tryCreate(put(fullSpec, path, value));
-    const causes = response.type === "refused" ? response.causes : [];
+    const causes = response.type === "rejected" ? response.causes : [];
     const isTold = causes.some(
       (cause) => cause.field.endsWith(where) && cause.message.startsWith("Duplicate value"),
     );
@@ -287,12 +287,12 @@ const at = (path: readonly string[]): readonly Json[] => {
   return Array.isArray(value) ? value : [];
 };
 
-test("a name that pods and Services could not bear is refused", async () => {
+test("a name that pods and Services could not bear is rejected", async () => {
   const says = "metadata.name must be at most 52 lower-case letters";
   for (const name of ["a".repeat(53), "a.b", "1st"]) {
-    assertRefused(await server().tryCreate({}, name), { field: "<nil>", says });
+    assertRejected(await server().tryCreate({}, name), { field: "<nil>", says });
   }
-  assertRefused(await server().tryCreate({}, "store-peers"), {
+  assertRejected(await server().tryCreate({}, "store-peers"), {
     field: "<nil>",
     says: "metadata.name must not end in -peers",
   });
@@ -317,7 +317,7 @@ test("the class of a load balancer changes only with the type", async () => {
   await server().create({ paused: true, service: balancer }, "balanced");
   const change = (service: JsonObject): Promise<Response> =>
     server().tryPatch("balanced", { spec: { service } });
-  assertRefused(await change({ loadBalancerClass: "internal" }), {
+  assertRejected(await change({ loadBalancerClass: "internal" }), {
     field: "spec.service",
     says: "loadBalancerClass can't be changed while",
   });
@@ -336,7 +336,7 @@ test("the key ring's Secret is immutable, and the storage class isn't", async ()
   for (const [name, storageClassName, secretName] of changes) {
     const moved = { spec: { storage: { storageClassName: storageClassName || null } } };
     assert.equal((await server().tryPatch(name, moved)).type, "accepted");
-    assertRefused(await server().tryPatch(name, { spec: { encryption: { secretName } } }), {
+    assertRejected(await server().tryPatch(name, { spec: { encryption: { secretName } } }), {
       field: "spec.encryption",
       says: "secretName is immutable",
     });
@@ -353,7 +353,7 @@ test("the backup can be corrected until the store exists, and never changed late
   const status = { clusterId: "5f0c" };
   await server().kube.patch(`${server().pathOf("restored")}/status`, { status });
   for (const bootstrap of [{ restore }, null]) {
-    assertRefused(await server().tryPatch("restored", { spec: { bootstrap } }), {
+    assertRejected(await server().tryPatch("restored", { spec: { bootstrap } }), {
       field: "<nil>",
       says: "spec.bootstrap is used only when the store is created",
     });
@@ -362,7 +362,7 @@ test("the backup can be corrected until the store exists, and never changed late
   assert.equal(scaled.type, "accepted", JSON.stringify(scaled));
 });
 
-/** Every rule of a schema, with the path that the API server gives its refusals. */
+/** Every rule of a schema, with the path that the API server gives its rejections. */
 function* rulesIn(schema: Json | undefined, path: string): Iterable<Told> {
   if (!isJsonObject(schema)) return;
   const rules = schema["x-kubernetes-validations"];
@@ -384,7 +384,7 @@ test("each rule of the CRD was broken by a case above", () => {
   const rules = [...rulesIn(rootStructure, "")];
   assert.ok(rules.length >= 40, `${rules.length} rules`);
   const isTold = ({ path, message }: Told): boolean =>
-    told.some((refusal) => refusal.path === path && refusal.message.endsWith(`: ${message}`));
+    told.some((rejection) => rejection.path === path && rejection.message.endsWith(`: ${message}`));
   assert.deepEqual(
     rules.filter((rule) => !isTold(rule)),
     [],

@@ -52,7 +52,7 @@ test("the sample application reads and writes with its own token", {
   );
 });
 
-test("curl by hand: written, read, refused", { timeout: 120_000 }, async () => {
+test("curl by hand: written, read, rejected", { timeout: 120_000 }, async () => {
   const printed = await reader.type(byHand);
   const codes = [...printed.matchAll(/^HTTP\/1\.1 (\d+)/gm)].map(([, code]) => code);
   assert.deepEqual(codes, ["200", "403"], printed);

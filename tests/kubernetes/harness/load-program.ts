@@ -50,7 +50,7 @@ export interface LoadWindow {
   readonly seconds: number;
   readonly acknowledged: number;
   readonly unknown: number;
-  readonly refused: number;
+  readonly rejected: number;
   /** Longest time between two acknowledgements, all writers together. */
   readonly longestGapMs: number;
   /** Sum of the gaps of more than 250 ms. */
@@ -65,7 +65,7 @@ export interface LoadReport {
   readonly responded: number;
   /** Acknowledged writes. */
   readonly writes: number;
-  readonly refused: number;
+  readonly rejected: number;
   readonly unknown: number;
   /** Writes of unknown outcome that took effect. */
   readonly resolved: number;
@@ -142,7 +142,7 @@ function closeWindow(): LoadWindow {
     seconds: Math.round((window.fromMs - fromMs) / 100) / 10,
     acknowledged: times.length,
     unknown: count(failed, "unknown"),
-    refused: count(failed, "failed"),
+    rejected: count(failed, "failed"),
     longestGapMs: gaps.reduce((a, b) => Math.max(a, b)),
     unavailableMs: gaps.filter((ms) => ms > GAP_MS).reduce((a, b) => a + b, 0),
     reasons,
@@ -165,7 +165,7 @@ async function verify(): Promise<LoadReport> {
     operations: operations.length,
     responded: count(operations, "ok"),
     writes: workload.written,
-    refused: count(operations, "failed"),
+    rejected: count(operations, "failed"),
     unknown: count(operations, "unknown"),
     resolved: checked.resolved.size,
     revisions: revisions.length,

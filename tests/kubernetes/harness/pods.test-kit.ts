@@ -115,7 +115,7 @@ export class Shell {
   async curl(options: string, path: string): Promise<Curled> {
     const header = `-H "Authorization: Bearer $(cat ${tokenPath})"`;
     const url = `${this.#place.url}${path}`;
-    // A stranger to the store has no authorities to trust, and is still to be refused.
+    // A stranger to the store has no authorities to trust, and is still to be rejected.
     const unverified = `$(test -e ${authorities} || echo --insecure)`;
     const flags = `-sS --max-time 15 -w '\\n%{http_code}' ${unverified}`;
     const line = `curl ${flags} ${header} ${options} '${url}'`;

@@ -6,7 +6,7 @@ import type { Store } from "./store.test-kit.ts";
 import { timed } from "./waiting.test-kit.ts";
 
 export interface UnderLoad {
-  /** Writes that were refused, or whose outcome the client doesn't know. */
+  /** Writes that were rejected, or whose outcome the client doesn't know. */
   readonly failed: number;
   /** By how much the term grew. */
   readonly elections: number;
@@ -43,12 +43,12 @@ export async function observeChange(
   const window = await load.window();
   const elections = (await store.term()) - termBefore;
   return {
-    failed: window.refused + window.unknown,
+    failed: window.rejected + window.unknown,
     elections,
     figures: {
       "took s": seconds,
       "unknown outcomes": window.unknown,
-      "refused writes": window.refused,
+      "rejected writes": window.rejected,
       "longest write gap ms": window.longestGapMs,
       "write unavailability ms": window.unavailableMs,
       elections,

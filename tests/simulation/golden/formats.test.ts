@@ -117,7 +117,7 @@ const commands: readonly Command[] = [
   {
     type: "once",
     mark: { ...mark, id: mark.fingerprint },
-    command: { type: "refuse", code: "LEASE_NOT_FOUND" },
+    command: { type: "reject", code: "LEASE_NOT_FOUND" },
   },
   put("a", 3),
   {

@@ -17,7 +17,7 @@ export const authBugs: readonly Mutant[] = [
         file: "auth/tokens/claims.ts",
         find:
           "  if (nowMs >= window.notAfterMs) return " +
-          'refuse("tokenExpired", "exp has passed");\n',
+          'reject("tokenExpired", "exp has passed");\n',
         replace: "",
       },
     ],
@@ -63,7 +63,7 @@ export const authBugs: readonly Mutant[] = [
           "  const candidates = candidatesOf(token, keys);\n",
       },
     ],
-    caughtBy: byForgery("a token without signature is refused, however alg spells none"),
+    caughtBy: byForgery("a token without signature is rejected, however alg spells none"),
   },
   {
     bug: "a public key is taken for an HMAC secret",
@@ -119,7 +119,7 @@ export const authBugs: readonly Mutant[] = [
       },
     ],
     caughtBy: byShapes(
-      "a range that starts inside and ends outside is refused, to list and to delete",
+      "a range that starts inside and ends outside is rejected, to list and to delete",
     ),
   },
   {
@@ -132,7 +132,7 @@ export const authBugs: readonly Mutant[] = [
         replace: "ranges: write.operations.slice(0, 1).map(({ key }) => one(key))",
       },
     ],
-    caughtBy: byShapes("a batch with one operation outside is refused whole, wherever it stands"),
+    caughtBy: byShapes("a batch with one operation outside is rejected whole, wherever it stands"),
   },
   {
     bug: "a foreign issuer's token grants itself rights",

@@ -74,7 +74,7 @@ export const clientBugs: readonly Mutant[] = [
     ],
     caughtBy: {
       suite: "simulation",
-      promises: ["what was refused has no effect"],
+      promises: ["what was rejected has no effect"],
       scenario: { ...THREE, faults: ["isolate", "stall"] },
       seedsMax: 10,
     },

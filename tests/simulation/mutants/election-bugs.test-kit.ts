@@ -100,7 +100,7 @@ export const electionBugs: readonly Mutant[] = [
         replace: "",
       },
     ],
-    caughtBy: byGolden("votes refused while a live leader is known"),
+    caughtBy: byGolden("votes rejected while a live leader is known"),
   },
   {
     bug: "a pre-vote is granted although a live leader is known",

@@ -179,7 +179,7 @@ export const membershipBugs: readonly Mutant[] = [
         replace: "  if (voters.length === 0 && !hasQuorum(",
       },
     ],
-    caughtBy: byGolden("invalid changes are refused"),
+    caughtBy: byGolden("invalid changes are rejected"),
   },
   {
     bug: "a message for a wiped node's former self is handled",

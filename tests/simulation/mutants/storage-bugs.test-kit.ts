@@ -145,7 +145,7 @@ export const storageBugs: readonly Mutant[] = [
     caughtBy: {
       suite: "storage",
       files: ["node/src/mvcc/rot.test.ts"],
-      test: "with any one row rotten every read is right or refused",
+      test: "with any one row rotten every read is right or rejected",
     },
   },
   {

@@ -21,7 +21,7 @@ const awayFrom = ({ world }: Stage): number =>
   world.view().pods.filter(({ isReady, deletingUntil }) => isReady && deletingUntil === null)
     .length;
 
-test("a drain in the moment of a restart has the restart refused, which comes later", async () => {
+test("a drain in the moment of a restart has the restart rejected, which comes later", async () => {
   const stage = await installed();
   const { world } = stage;
   world.beforeEviction = () => {
@@ -30,12 +30,12 @@ test("a drain in the moment of a restart has the restart refused, which comes la
   };
   world.editSpec({ image: "kv:2" });
   let mostAway = 0;
-  let refusal = "";
-  for (let passes = 0; passes < 60 && refusal === ""; passes += 1) {
+  let rejection = "";
+  for (let passes = 0; passes < 60 && rejection === ""; passes += 1) {
     const result = await stage.pass();
     assert.ok(result !== "killed" && result.type === "reconciled");
     mostAway = Math.max(mostAway, awayFrom(stage));
-    refusal = result.failures.find(({ code }) => code === "disruptionBudget")?.message ?? "";
+    rejection = result.failures.find(({ code }) => code === "disruptionBudget")?.message ?? "";
   }
   assert.match(conditionOf(stage, "Progressing").message, /Could not evict pod demo-\d \(/);
   assert.equal(conditionOf(stage, "Degraded").status, "False");

@@ -122,7 +122,7 @@ const situations: Readonly<Record<string, Situation>> = {
   "a volume that can't grow": {
     about: "Could not grow claim",
     happens: (world) => {
-      world.volumeGrowth = "refused";
+      world.volumeGrowth = "rejected";
       grow(world);
     },
   },
@@ -179,7 +179,7 @@ test("the documentation quotes what an operator says about a cluster of another 
   assert.ok(quotes.includes(event?.note ?? ""), `${event?.note}`);
 });
 
-test("the documentation quotes why a deletion is refused", () => {
+test("the documentation quotes why a deletion is rejected", () => {
   const policy = read("charts/kvcluster-operator/templates/retention-policy.yaml");
   const [, message = ""] = /message: >-\n((?: {8}.*\n)+)/.exec(policy) ?? [];
   assert.ok(quotes.includes(oneLine(message)), message);

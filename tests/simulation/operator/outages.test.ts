@@ -147,7 +147,7 @@ const cases: Readonly<Record<string, Case>> = {
   },
   "a resize that the storage class rejects": {
     begin: (world) => {
-      world.volumeGrowth = "refused";
+      world.volumeGrowth = "rejected";
       world.editSpec({ storage: { ...storage, size: "2Gi" } });
     },
     afterMs: 70_000,

@@ -55,10 +55,10 @@ test("a size that Kubernetes rounds is settled", async () => {
   );
 });
 
-test("a size that the storage class refuses can be taken back", async () => {
+test("a size that the storage class rejects can be taken back", async () => {
   const stage = await installed();
   const { world } = stage;
-  world.volumeGrowth = "refused";
+  world.volumeGrowth = "rejected";
   world.editSpec(sized("2Gi"));
   await passes(stage);
   assert.match(degradedIn(stage), /Could not grow claim data-demo-0 to 2Gi \(forbidden\)/);

@@ -15,7 +15,7 @@ const privateKey = "-----BEGIN PRIVATE KEY-----\nTUlJRXZR\n-----END PRIVATE KEY-
 
 /** Places where people put secrets, or programs print them. */
 const leaks: readonly (readonly [text: string, hidden: string])[] = [
-  [`{"msg":"refused","token":"abcdefgh12345"}`, "abcdefgh12345"],
+  [`{"msg":"rejected","token":"abcdefgh12345"}`, "abcdefgh12345"],
   [`Authorization: Bearer abcdefgh12345`, "abcdefgh12345"],
   [`got ${token} from ann`, "c2lnbmF0dXJl"],
   [`key: ${privateKey}`, "TUlJRXZR"],
@@ -142,7 +142,7 @@ test("a support bundle of a store that can't be reached has no secret either", a
   const { plugin } = fakeKubectl({
     ...responsesFor(1),
     "port-forward": { err: "error: unable to forward port because pod is not running" },
-    logs: { out: `the key ${secret} is refused` },
+    logs: { out: `the key ${secret} is rejected` },
     get: { out: { items: [] } },
     version: { out: {} },
   });
@@ -150,6 +150,6 @@ test("a support bundle of a store that can't be reached has no secret either", a
   const { code, err } = await plugin(["support-bundle", "store", file]);
   assert.equal(code, 0, err);
   const all = execFileSync("tar", ["-xzOf", file]).toString();
-  assert.match(all, /the key \[removed\] is refused/);
+  assert.match(all, /the key \[removed\] is rejected/);
   assert.match(all, /status.yaml: .*pod is not running/);
 });

@@ -116,7 +116,7 @@ export async function signIn(
   try {
     const server = await discover(registration);
     const client = clientOf(registration);
-    // Without it, most providers give no refresh token; some refuse what they don't know.
+    // Without it, most providers give no refresh token; some reject what they don't know.
     const isKnown = server.scopes_supported?.includes("offline_access") ?? true;
     const scope = `openid${isKnown ? " offline_access" : ""}`;
     const request = await oauth.deviceAuthorizationRequest(

@@ -98,7 +98,7 @@ const status = {
 const judge = (
   away: readonly string[],
   leader: typeof status.leader | null = status.leader,
-  why = "refused",
+  why = "rejected",
 ) => {
   const silent = new Map(away.map((name) => [name, why]));
   const histories = new Map(members.map(({ name }) => [name, member(name)]));

@@ -8,6 +8,6 @@ test("members that didn't tell of their watches are named", () => {
     { name: "b", open: 1, groups: [] },
   ];
   assert.equal(describeCount({ members, silent: [] }), "1,001");
-  const silent = ["c", "d"].map((name) => ({ name, why: "refused" }));
+  const silent = ["c", "d"].map((name) => ({ name, why: "rejected" }));
   assert.equal(describeCount({ members, silent }), "1,001, without those of c and d");
 });

@@ -5,7 +5,7 @@ import { judgeClients } from "./clients.ts";
 
 const client = {
   ...{ subject: "b", issuer: "i", limits: { requestsPerSecond: 10, watches: 5 } },
-  ...{ requests: 1, watches: 2, leases: 0, requestsServed: 100, bytesServed: 0, refused: 3 },
+  ...{ requests: 1, watches: 2, leases: 0, requestsServed: 100, bytesServed: 0, rejected: 3 },
 };
 
 /** @param second of the members' clocks */
@@ -33,7 +33,7 @@ test("the busiest member counts, since each has its own limits", () => {
     requestsPerSecond: { used: 8, limit: 10 },
     watches: { used: 4, limit: 5 },
   });
-  assert.deepEqual([row?.refused, row?.isAtLimit], [6, false]);
+  assert.deepEqual([row?.rejected, row?.isAtLimit], [6, false]);
 });
 
 test("a rate is unknown at first, and after a restart", () => {
@@ -44,9 +44,9 @@ test("a rate is unknown at first, and after a restart", () => {
   }
 });
 
-test("who was refused of late comes first", () => {
+test("who was rejected of late comes first", () => {
   const before = respondAt(0, [{}, { subject: "a" }, { subject: "c" }]);
-  const now = respondAt(5, [{}, { subject: "a" }, { subject: "c", refused: 4 }]);
+  const now = respondAt(5, [{}, { subject: "a" }, { subject: "c", rejected: 4 }]);
   assert.deepEqual(
     judgeClients(now, before).map(({ subject }) => subject),
     ["c", "a", "b"],

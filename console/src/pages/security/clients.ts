@@ -15,9 +15,9 @@ export interface Use {
 export interface ClientRow {
   readonly subject: string;
   readonly issuer: string;
-  /** It was refused since the response before. */
+  /** It was rejected since the response before. */
   readonly isAtLimit: boolean;
-  readonly refused: number;
+  readonly rejected: number;
   /** Only of what is limited. */
   readonly uses: ReadonlyMap<ClientLimitName, Use>;
 }
@@ -82,10 +82,10 @@ function toRow([first, ...others]: readonly Seen[]): readonly ClientRow[] {
   const { subject, issuer } = first.client;
   const seen = [first, ...others];
   const isAtLimit = seen.some(({ client, before }) => {
-    return before !== null && client.refused > before.refused;
+    return before !== null && client.rejected > before.rejected;
   });
-  const refused = seen.reduce((sum, { client }) => sum + client.refused, 0);
-  return [{ subject, issuer, isAtLimit, refused, uses: usesOf(seen) }];
+  const rejected = seen.reduce((sum, { client }) => sum + client.rejected, 0);
+  return [{ subject, issuer, isAtLimit, rejected, uses: usesOf(seen) }];
 }
 
 /** By name, so that no row moves while somebody reads. Those at a limit come first. */

@@ -135,7 +135,7 @@ function findInAudit({ name, audit }: MemberSecurity): Finding[] {
         tone: "bad",
         title: `${name} can’t write its audit log`,
         effect:
-          "Entries wait in memory. Further ones are left out, or requests are refused: " +
+          "Entries wait in memory. Further ones are left out, or requests are rejected: " +
           "audit.whenFull says which.",
         remedy: "make room",
         steps: "Most often, the volume is full. The member’s log has the reason.",

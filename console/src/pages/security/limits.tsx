@@ -46,8 +46,8 @@ const Row = ({ client }: { client: ClientRow }): JSX.Element => (
     {clientLimitNames.map((name) => (
       <Cell key={name} name={name} use={client.uses.get(name)} />
     ))}
-    <td class="num" data-l="Refused">
-      {formatCount(client.refused)}
+    <td class="num" data-l="Rejected">
+      {formatCount(client.rejected)}
     </td>
   </tr>
 );
@@ -80,7 +80,7 @@ export const Limits = ({ clients }: { clients: readonly ClientRow[] }): JSX.Elem
               </th>
             ))}
             <th scope="col" class="num">
-              Refused
+              Rejected
             </th>
           </tr>
         </thead>

@@ -113,7 +113,7 @@ test("an earlier revision isn't mistaken for the present one in any branch", asy
 test("only serializable reads go without the leader, also for an empty range", async () => {
   await using etcd = await makeEtcd();
   const { memory } = etcd.node;
-  memory.refuse("DEADLINE_EXCEEDED");
+  memory.reject("DEADLINE_EXCEEDED");
   const nothing = { rangeEnd: bytes("0") };
   for (const more of [{}, nothing]) {
     await transact(etcd, { success: [read("a", { ...more, serializable: true })] });

@@ -33,18 +33,18 @@ test("a client that asks for nothing more still hears of what it watches", async
   while (etcd.service.watches.count > 0) await turn();
 });
 
-test("a watch that can't be is refused, and the others go on", async () => {
+test("a watch that can't be is rejected, and the others go on", async () => {
   await using etcd = await makeEtcd();
   const call = watch(etcd);
-  const refused = async (request: WatchRequest) => {
+  const rejected = async (request: WatchRequest) => {
     const response = await call.send(request).next();
     assert.deepEqual([response?.watchId, response?.created, response?.canceled], [-1n, true, true]);
     return response?.cancelReason;
   };
-  assert.equal(await refused(watchOf("b", "a")), "mvcc: watcher range is empty");
+  assert.equal(await rejected(watchOf("b", "a")), "mvcc: watcher range is empty");
   const own = watchOf("a", "", { watchId: 7n });
   assert.equal((await call.send(own).next())?.watchId, 7n);
-  assert.equal(await refused(own), "mvcc: duplicate watch ID provided on the WatchStream");
+  assert.equal(await rejected(own), "mvcc: duplicate watch ID provided on the WatchStream");
   assert.equal((await call.send(watchOf("a", "")).next())?.watchId, 0n);
 });
 

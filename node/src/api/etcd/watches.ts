@@ -138,9 +138,9 @@ class WatchStream {
     const { key, rangeEnd, startRevision, watchId, prevKv, fragment, progressNotify } = request;
     const start = key.length === 0 ? new Uint8Array(1) : key;
     const range = toRange(start, rangeEnd);
-    if (isEmpty(range)) return await this.#refuse("mvcc: watcher range is empty");
+    if (isEmpty(range)) return await this.#reject("mvcc: watcher range is empty");
     if (this.#watches.has(watchId) && watchId !== 0n) {
-      return await this.#refuse("mvcc: duplicate watch ID provided on the WatchStream");
+      return await this.#reject("mvcc: duplicate watch ID provided on the WatchStream");
     }
     try {
       if (startRevision < 0n) {
@@ -167,7 +167,7 @@ class WatchStream {
       this.#running.add(running);
     } catch (error) {
       if (!(error instanceof ApiError && !endsStream.has(error.code))) throw error;
-      await this.#refuse(toGrpcError(error, false).message);
+      await this.#reject(toGrpcError(error, false).message);
     }
   }
 
@@ -180,7 +180,7 @@ class WatchStream {
   }
 
   /** Answers a request for a watch that can't be. */
-  #refuse(cancelReason: string): Promise<void> {
+  #reject(cancelReason: string): Promise<void> {
     return this.#cancel(noWatch, { created: true, cancelReason });
   }
 

@@ -46,7 +46,7 @@ const unread = {
 const errorsOf = ({ logged }: TestEtcd): readonly string[] =>
   logged.filter((line) => line.includes('"level":50'));
 
-test("what no client should send is refused, and leaves nothing in the log", async () => {
+test("what no client should send is rejected, and leaves nothing in the log", async () => {
   await using etcd = await makeEtcd();
   for (const key of ["a", "b"]) await put(etcd, key, "1");
   const send = (method: string, message: Uint8Array) =>
@@ -150,10 +150,10 @@ test("answers that nobody reads take no more memory than they may", async () => 
       .send({ compare: [], success: [read], failure: [] })
       .end(),
   ]).flat();
-  const refused = new Set<number>();
-  for (const { ended } of unreadResponses) ended.then(({ status }) => refused.add(status));
-  while (refused.size < 2) await turn();
-  assert.deepEqual([...refused].sort(), [14, 8]);
+  const rejected = new Set<number>();
+  for (const { ended } of unreadResponses) ended.then(({ status }) => rejected.add(status));
+  while (rejected.size < 2) await turn();
+  assert.deepEqual([...rejected].sort(), [14, 8]);
 });
 
 test("strangers take no memory from those who have a token", async () => {
@@ -306,7 +306,7 @@ test("nobody can connect before the node has been ready, and everybody afterward
   assert.equal(await isLetIn(), true);
 });
 
-test("a request that any website could make a browser send is refused", async () => {
+test("a request that any website could make a browser send is rejected", async () => {
   await using etcd = await makeEtcd();
   const session = connect(`http://${etcd.address}`);
   const form = { ":path": `/${kv}/Put`, ":method": "POST", "content-type": "text/plain" };

@@ -16,7 +16,7 @@ import { useLoopClock } from "../../../../tests/loop-clock.test-kit.ts";
 import { makeEtcd } from "../../../testing/api/grpc/etcd.ts";
 import { bytes, rangeOf, watchOf } from "../../../testing/api/grpc/requests.ts";
 import { issuer, makeFolder } from "../../../testing/auth/auth.ts";
-import { refusalsPerSecond } from "../../service/limits/clients.ts";
+import { rejectionsPerSecond } from "../../service/limits/clients.ts";
 
 /** An API with a policy that limits the subject of all test tokens. */
 async function makeLimited(limits: ClientLimits) {
@@ -35,17 +35,17 @@ test("a client of etcd over its rate gets etcd's error for it", async () => {
   await using etcd = await makeLimited({ requestsPerSecond: 1 });
   const range = () => etcd.call("etcdserverpb.KV/Range", [RangeRequest, RangeResponse]);
   await etcd.ask(range(), rangeOf("a"));
-  const refused = range().send(rangeOf("a")).end();
-  assert.deepEqual(await refused.ended, { status: 8, text: "etcdserver: too many requests" });
+  const rejected = range().send(rangeOf("a")).end();
+  assert.deepEqual(await rejected.ended, { status: 8, text: "etcdserver: too many requests" });
 });
 
 test("a client of etcd that retries at once is slowed down", async () => {
   await using etcd = await makeLimited({ requestsPerSecond: 1 });
   const startedMs = performance.now();
-  for (let refused = 0; refused < 2 * refusalsPerSecond; ) {
+  for (let rejected = 0; rejected < 2 * rejectionsPerSecond; ) {
     const range = etcd.call("etcdserverpb.KV/Range", [RangeRequest, RangeResponse]);
     await range.send(rangeOf("a")).end().next();
-    if ((await range.ended).status === 8) refused += 1;
+    if ((await range.ended).status === 8) rejected += 1;
   }
   assert.ok(performance.now() - startedMs > 900);
 });

@@ -303,7 +303,7 @@ test("watches share a stream, and its progress covers them all", async () => {
   assert.equal((await call.ended).status, 0);
 });
 
-test("what is compacted is refused with the revision that is left", async () => {
+test("what is compacted is rejected with the revision that is left", async () => {
   await using etcd = await makeEtcd();
   let revision = 0n;
   for (const value of "1234") {
@@ -407,8 +407,8 @@ test("a token opens what it grants, in every call", async () => {
     await assert.rejects(etcd.ask(asApp("Txn", [TxnRequest, TxnResponse]), request), denied);
   }
   const watch = etcd.call("etcdserverpb.Watch/Watch", [WatchRequest, WatchResponse], onlyApp);
-  const refused = await watch.send(watchOf("secret", "")).next();
-  assert.deepEqual([refused?.canceled, refused?.watchId], [true, -1n]);
+  const rejected = await watch.send(watchOf("secret", "")).next();
+  assert.deepEqual([rejected?.canceled, rejected?.watchId], [true, -1n]);
   watch.end();
   const stranger = etcd.call(`${kv}/Range`, ranges, null);
   await assert.rejects(

@@ -24,13 +24,13 @@ test("messages arrive whole, however the body was cut", () => {
   }
 });
 
-test("a message that is too long is refused before it arrives", () => {
+test("a message that is too long is rejected before it arrives", () => {
   const reader = new MessageReader(10);
   const prefix = frame(Buffer.alloc(11)).subarray(0, 5);
   assert.throws(() => [...push(reader, prefix)], /request is too large/);
 });
 
-test("a compressed message is refused", () => {
+test("a compressed message is rejected", () => {
   const compressed = frame(Buffer.from("a"));
   compressed[0] = 1;
   assert.throws(() => [...push(new MessageReader(10), compressed)], /no compressed messages/);

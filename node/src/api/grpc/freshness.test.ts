@@ -109,7 +109,7 @@ test("a restarted node serves no stale read until it has caught up with itself",
   await using api = await makeApi();
   const { memory } = api.node;
   Object.assign(memory, { isRecovering: true, staleness: null });
-  memory.refuse("DEADLINE_EXCEEDED");
+  memory.reject("DEADLINE_EXCEEDED");
   for (const url of ["/v1/kv/k?consistency=stale", "/v1/kv?prefix=&consistency=stale"]) {
     assert.equal(problemOf(await api.send({ url })).code, "STALENESS_EXCEEDED");
   }

@@ -113,14 +113,14 @@ async function serveWithinLimits(
 /** Both are null if the method needs no identity. */
 interface Identified {
   readonly identity: Identity | null;
-  readonly refusal: unknown;
+  readonly rejection: unknown;
 }
 
 function identify(method: Method | undefined, call: Call): Identified {
   try {
-    return { identity: method?.isPublic === false ? call.identify() : null, refusal: null };
+    return { identity: method?.isPublic === false ? call.identify() : null, rejection: null };
   } catch (error) {
-    return { identity: null, refusal: error };
+    return { identity: null, rejection: error };
   }
 }
 
@@ -167,7 +167,7 @@ export class GrpcServer {
     this.#stopMonitor = service.freshness.monitor((problem) => {
       // Only a node that has been up to date can become stale. It still serves serializable reads.
       this.#hasBegun = true;
-      for (const [messages, request] of this.#streams) this.#refuse(problem, messages, request);
+      for (const [messages, request] of this.#streams) this.#reject(problem, messages, request);
     });
     this.#listener = new Listener(setup, {
       headerNames,
@@ -206,7 +206,7 @@ export class GrpcServer {
     );
     const isStream = method?.isStream === true;
     const call = new NodeCall(this.#shared, { headers, origin, client: messages, isStream });
-    const { identity, refusal } = identify(method, call);
+    const { identity, rejection } = identify(method, call);
     origin.connection.isKnown ||= identity !== null;
     if (!this.#open.open(messages, headers, identity)) return null;
     if (!isGrpc) {
@@ -216,7 +216,7 @@ export class GrpcServer {
       return messages;
     }
     if (isStream) stream.idleMsMax = Number.POSITIVE_INFINITY;
-    const request = { path, method, origin, identity, refusal, needsLeader: call.needsLeader };
+    const request = { path, method, origin, identity, rejection, needsLeader: call.needsLeader };
     this.#respond(messages, call, request).catch((error: unknown) => {
       this.#setup.log.error({ err: error }, "a call of the etcd API ended in an unexpected way");
       messages.end(statusCodes.internal, "kvcluster: INTERNAL: see the node's log");
@@ -230,13 +230,13 @@ export class GrpcServer {
   }
 
   async #respond(messages: CallStream, call: NodeCall, request: Request): Promise<void> {
-    const { path, method, identity, refusal } = request;
+    const { path, method, identity, rejection } = request;
     const startedAt = performance.now();
     const isStream = method?.isStream === true;
     let code = "OK";
     try {
       if (method === undefined) throw unknownMethod(path);
-      if (refusal !== null) throw refusal;
+      if (rejection !== null) throw rejection;
       if (this.#lacksLeader(request)) throw etcdError(etcdErrors.noLeader);
       if (isStream) this.#streams.set(messages, request);
       if (identity === null) await method.serve(messages, call);
@@ -244,7 +244,7 @@ export class GrpcServer {
       messages.end(statusCodes.ok, "");
     } catch (error) {
       if (messages.destroyed) messages.end(statusCodes.canceled, "");
-      else code = this.#refuse(error, messages, request);
+      else code = this.#reject(error, messages, request);
     } finally {
       if (isStream) this.#streams.delete(messages);
       messages.release();
@@ -265,7 +265,7 @@ export class GrpcServer {
   }
 
   /** Ends a call that has failed. Returns the code for the metrics. */
-  #refuse(error: unknown, messages: CallStream, request: Request): string {
+  #reject(error: unknown, messages: CallStream, request: Request): string {
     const { path, method, origin } = request;
     const isStale = error instanceof ApiError && error.code === "STALENESS_EXCEEDED";
     const { status, message } =

@@ -44,7 +44,7 @@ export interface RawExchange {
   readonly response: ServerResponse | PlainResponse;
 }
 
-/** A refused upload of up to so many bytes is read to its end, so that its connection can stay. */
+/** A rejected upload of up to so many bytes is read to its end, so that its connection can stay. */
 const drainBytesMax = 65_536;
 
 /** True when the rest of the body is too long, or of unknown length, to wait for. */
@@ -54,7 +54,7 @@ function leavesLongBody(request: RawExchange["request"]): boolean {
   return Number(request.headers["content-length"] ?? 0) > drainBytesMax;
 }
 
-/** The call has taken effect: a refusal of its response must not invite to repeat it. */
+/** The call has taken effect: a rejection of its response must not invite to repeat it. */
 const unanswered = (cause: unknown): ApiError => {
   const why = "the request may have taken effect, but its response could not be sent";
   return new ApiError("OUTCOME_UNKNOWN", why, { cause, outcome: "unknown" });
@@ -130,18 +130,18 @@ export class Exchange {
     const apiError = errorOf(error, this.route);
     const { delay } = apiError.extras;
     if (delay === undefined) {
-      this.#refuse(apiError);
+      this.#reject(apiError);
       return;
     }
     this.#ended = true;
     void delay.then((delayMs) => {
       // The node wasn't slow, so no alert must fire.
       this.#startedAt = Math.min(this.#startedAt + delayMs, performance.now());
-      this.#refuse(apiError);
+      this.#reject(apiError);
     });
   }
 
-  #refuse(apiError: ApiError): void {
+  #reject(apiError: ApiError): void {
     const response = problemResponse(apiError, this.requestId, this.#ports.facts.clusterId());
     // Behind a Service, a new connection leads to another node.
     this.#isLast ||= concernsNode(apiError.code);

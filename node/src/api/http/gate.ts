@@ -1,5 +1,5 @@
 /**
- * What happens before a body is read: requests that must not be served are refused here, while they
+ * What happens before a body is read: requests that must not be served are rejected here, while they
  * have cost nothing. Headers only; knows no route's meaning.
  */
 import type { IncomingHttpHeaders } from "node:http";

@@ -1,5 +1,5 @@
 /**
- * Random and mangled requests: whatever arrives, the response is a success or a clean refusal of
+ * Random and mangled requests: whatever arrives, the response is a success or a clean rejection of
  * class 4xx with a problem document. Never a crash or a hang, and no 5xx unless the request misses
  * a deadline that it has set itself.
  */
@@ -297,7 +297,7 @@ function makeClient(port: number, authorization: string) {
   return { send, close: () => agent.destroy() };
 }
 
-test("random paths, queries, headers and bodies are served or refused cleanly", async () => {
+test("random paths, queries, headers and bodies are served or rejected cleanly", async () => {
   useLoopClock();
   await using api = await makeApi("--limits.keyBytesMax=64", "--limits.valueBytesMax=128");
   keepAlive(api);
@@ -322,7 +322,7 @@ test("random paths, queries, headers and bodies are served or refused cleanly", 
   assert.equal(api.server.inFlight, 0);
 });
 
-test("JSON bodies are applied or refused, and refused ones change nothing", async () => {
+test("JSON bodies are applied or rejected, and rejected ones change nothing", async () => {
   await using api = await makeApi();
   keepAlive(api);
   const dice = new Dice(seed + 1);
@@ -347,7 +347,7 @@ test("JSON bodies are applied or refused, and refused ones change nothing", asyn
   }
 });
 
-test("a mangled continue token is refused, never followed", () => {
+test("a mangled continue token is rejected, never followed", () => {
   const dice = new Dice(seed + 2);
   const range = {
     start: Buffer.from("a"),

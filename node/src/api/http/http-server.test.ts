@@ -26,7 +26,7 @@ test("a chunked body is a value; the absolute form of a target is understood", a
   assert.match(wire.received, /abcde$/);
 });
 
-test("a write of HTTP/1.0 without a length is refused instead of storing nothing", async () => {
+test("a write of HTTP/1.0 without a length is rejected instead of storing nothing", async () => {
   await using on = await listen();
   await using wire = await on.open();
   wire.send("PUT /v1/kv/a HTTP/1.0", on.auth).socket.write("value");
@@ -91,7 +91,7 @@ test("an expectation other than 100-continue is EXPECTATION_FAILED", async () =>
   assert.deepEqual(patient.statuses, [100, 201]);
 });
 
-test("a value above the limit is refused before it is sent, and while it is sent", async () => {
+test("a value above the limit is rejected before it is sent, and while it is sent", async () => {
   await using on = await listen("--limits.valueBytesMax=10");
   await using declared = await on.open();
   declared.send("PUT /v1/kv/a HTTP/1.1", host, on.auth, "Content-Length: 999999999");
@@ -107,7 +107,7 @@ test("a value above the limit is refused before it is sent, and while it is sent
   assert.equal(on.api.node.memory.proposals, 0);
 });
 
-test("a request without a token is refused before its body is read", async () => {
+test("a request without a token is rejected before its body is read", async () => {
   await using on = await listen();
   await using wire = await on.open();
   wire.send("PUT /v1/kv/a HTTP/1.1", host, "Content-Length: 1000000");
@@ -117,7 +117,7 @@ test("a request without a token is refused before its body is read", async () =>
   await wire.untilClosed();
 });
 
-test("compressed transfer codings are refused", async () => {
+test("compressed transfer codings are rejected", async () => {
   await using on = await listen();
   await using wire = await on.open();
   wire.send("PUT /v1/kv/a HTTP/1.1", host, on.auth, "Transfer-Encoding: gzip, chunked");
@@ -343,8 +343,8 @@ test("a backup that its client leaves is closed; more than the limit are OVERLOA
   wire.socket.pause();
   wire.send("GET /v1/maintenance/snapshot HTTP/1.1", host, on.auth);
   await until(() => api.node.openSnapshots === 1);
-  const refused = await api.send({ url: "/v1/maintenance/snapshot" });
-  assert.equal(refused.json().code, "OVERLOADED");
+  const rejected = await api.send({ url: "/v1/maintenance/snapshot" });
+  assert.equal(rejected.json().code, "OVERLOADED");
   wire.socket.destroy();
   await until(() => api.node.openSnapshots === 0 && api.server.inFlight === 0);
   const again = await api.send({ url: "/v1/maintenance/snapshot" });

@@ -76,7 +76,7 @@ export interface Route {
   readonly path: string;
   /**
    * `public`: no token. `token`: what the request needs depends on its body. Else the verb that it
-   * needs: whoever has it on no key at all is refused before the body is read. `member`: an
+   * needs: whoever has it on no key at all is rejected before the body is read. `member`: an
    * administrator, or another member that asks on behalf of one.
    */
   readonly access: Verb | "member" | "token" | "public";

@@ -5,7 +5,7 @@ import { auditStart } from "@kvcluster/protocol";
 import { actor, makeAudit, putOf } from "../../../testing/auth/audit-log.ts";
 import { AuditFileError } from "./audit-file.ts";
 import type { AuditOutput } from "./audit-log.ts";
-import { refusalsMax, refusedClientsMax, waitingCharsMax } from "./audit-log.ts";
+import { rejectionsMax, rejectedClientsMax, waitingCharsMax } from "./audit-log.ts";
 
 const entriesOf = (text: string): readonly Record<string, unknown>[] =>
   text
@@ -167,35 +167,35 @@ test("with `block`, nothing begins that couldn't be recorded", async (t) => {
   assert.equal(entriesOf(disk.text).length, 2);
 });
 
-test("who is refused again and again can't fill the log, nor hide what others do", async () => {
+test("who is rejected again and again can't fill the log, nor hide what others do", async () => {
   using audit = makeAudit();
   const clock = { nowMs: 5 };
   const log = await audit.open({}, { nowMs: () => clock.nowMs });
   const stranger = { identity: null, address: "10.0.0.9" };
   const prober = { identity: { issuer: "here", subject: "prober" }, address: "10.0.0.8" };
-  const refused = { action: "read", about: {}, outcome: "FORBIDDEN" };
-  for (let i = 0; i < 10 * refusalsMax; i += 1) log.refuse(stranger, refused);
-  for (let i = 0; i < 10 * refusalsMax; i += 1) log.refuse(prober, refused);
-  log.refuse(actor, refused);
+  const rejected = { action: "read", about: {}, outcome: "FORBIDDEN" };
+  for (let i = 0; i < 10 * rejectionsMax; i += 1) log.reject(stranger, rejected);
+  for (let i = 0; i < 10 * rejectionsMax; i += 1) log.reject(prober, rejected);
+  log.reject(actor, rejected);
   log.record(actor, putOf("a"));
   clock.nowMs += 1000;
-  log.refuse(prober, refused);
+  log.reject(prober, rejected);
   await log.close();
   const entries = entriesOf(audit.text());
-  assert.equal(entries.length, 2 * refusalsMax + 3);
+  assert.equal(entries.length, 2 * rejectionsMax + 3);
   const { subject, suppressed } = entries.at(-1) ?? {};
-  assert.deepEqual([subject, suppressed], ["prober", 9 * refusalsMax]);
+  assert.deepEqual([subject, suppressed], ["prober", 9 * rejectionsMax]);
 });
 
-test("clients whose refusals count by themselves are limited, too", async () => {
+test("clients whose rejections count by themselves are limited, too", async () => {
   using audit = makeAudit();
   const log = await audit.open({}, { nowMs: () => 5 });
-  const refused = { action: "read", about: {}, outcome: "FORBIDDEN" };
-  for (let i = 0; i < refusedClientsMax + 2 * refusalsMax; i += 1) {
-    log.refuse({ identity: { issuer: "here", subject: `${i}` }, address: "" }, refused);
+  const rejected = { action: "read", about: {}, outcome: "FORBIDDEN" };
+  for (let i = 0; i < rejectedClientsMax + 2 * rejectionsMax; i += 1) {
+    log.reject({ identity: { issuer: "here", subject: `${i}` }, address: "" }, rejected);
   }
   await log.close();
-  assert.equal(entriesOf(audit.text()).length, refusedClientsMax + refusalsMax);
+  assert.equal(entriesOf(audit.text()).length, rejectedClientsMax + rejectionsMax);
 });
 
 test("while more waits than one batch takes, batches follow each other at once", async (t) => {

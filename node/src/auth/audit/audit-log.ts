@@ -59,12 +59,12 @@ const blockedChars = waitingCharsMax / 2;
 /** What is hashed and written at a time. */
 const batchChars = 2 ** 20;
 /**
- * Refusals of one client in a second, and of all strangers together. They cost a client nothing, so
+ * Rejections of one client in a second, and of all strangers together. They cost a client nothing, so
  * it could send more than a disk takes, and leave no room for the entries of others.
  */
-export const refusalsMax = 100;
-/** Clients whose refusals count by themselves. Those who come later count as strangers. */
-export const refusedClientsMax = 1000;
+export const rejectionsMax = 100;
+/** Clients whose rejections count by themselves. Those who come later count as strangers. */
+export const rejectedClientsMax = 1000;
 
 const nothing = new Uint8Array(0);
 const lineBreak = 0x0a;
@@ -75,8 +75,8 @@ const countLines = (bytes: Uint8Array): number =>
 export class AuditLog implements Audit {
   readonly readRanges: readonly KeyRange[];
   readonly #setup: AuditLogSetup;
-  readonly #strangers = new LineLimit(refusalsMax);
-  readonly #refused = new Map<string, LineLimit>();
+  readonly #strangers = new LineLimit(rejectionsMax);
+  readonly #rejected = new Map<string, LineLimit>();
   readonly #waiting: string[] = [];
   #waitingChars = 0;
   /** Not written, and not yet in the log as such. */
@@ -131,19 +131,19 @@ export class AuditLog implements Audit {
     this.#record(actor, entry, 0);
   }
 
-  refuse(actor: Actor, entry: AuditEntry): void {
-    const suppressed = this.#refusalsOf(actor).admit(this.#setup.nowMs());
+  reject(actor: Actor, entry: AuditEntry): void {
+    const suppressed = this.#rejectionsOf(actor).admit(this.#setup.nowMs());
     if (suppressed !== null) this.#record(actor, entry, suppressed);
   }
 
-  #refusalsOf({ identity }: Actor): LineLimit {
+  #rejectionsOf({ identity }: Actor): LineLimit {
     if (identity === null) return this.#strangers;
     const name = JSON.stringify([identity.issuer, identity.subject]);
-    const known = this.#refused.get(name);
+    const known = this.#rejected.get(name);
     if (known !== undefined) return known;
-    if (this.#refused.size >= refusedClientsMax) return this.#strangers;
-    const limit = new LineLimit(refusalsMax);
-    this.#refused.set(name, limit);
+    if (this.#rejected.size >= rejectedClientsMax) return this.#strangers;
+    const limit = new LineLimit(rejectionsMax);
+    this.#rejected.set(name, limit);
     return limit;
   }
 

@@ -1,7 +1,7 @@
 /**
  * Grants in the form in which requests are checked: byte ranges and a set of verbs. All comparisons
  * are of bytes, never of strings, because a key is any bytes and a prefix may end inside a
- * character. What no grant covers is refused.
+ * character. What no grant covers is rejected.
  */
 import { type Grant, prefixEnd, type Verb } from "@kvcluster/protocol";
 
@@ -55,7 +55,7 @@ export function allowsKey(grants: readonly KeyGrant[], verb: Verb, key: Uint8Arr
 
 /**
  * True when one grant has `verb` on all of [start, end); an empty `end` means to the last key. A
- * range over two granted prefixes is refused even when they touch: a scan is answered as a whole.
+ * range over two granted prefixes is rejected even when they touch: a scan is answered as a whole.
  */
 export function allowsRange(
   grants: readonly KeyGrant[],

@@ -115,7 +115,7 @@ test("of all matching policies, the highest of each limit counts", () => {
   assert.deepEqual(limitsOfPolicies(set, { iss: "other", sub: "busy" }), {});
 });
 
-test("a file that is not exactly right is refused whole, with the place", () => {
+test("a file that is not exactly right is rejected whole, with the place", () => {
   const good = { name: "p", match: { iss, sub: "alice" }, grants: [] };
   const bad: readonly (readonly [RegExp, unknown])[] = [
     [/test/, null],
@@ -144,7 +144,7 @@ test("a file that is not exactly right is refused whole, with the place", () => 
   }
 });
 
-test("broken YAML, repeated keys and exploding aliases are refused", () => {
+test("broken YAML, repeated keys and exploding aliases are rejected", () => {
   const bomb = [
     "a: &a [x,x,x,x,x,x,x,x,x]",
     ...["b", "c", "d", "e", "f"].map((name, i) => {
@@ -229,7 +229,7 @@ test("no beginning of a policies file grants more than the whole file", () => {
   }
 });
 
-test("a file whose beginning could grant more is refused", () => {
+test("a file whose beginning could grant more is rejected", () => {
   const policy = (rest: string): string => `policies:\n  - name: p\n${rest}`;
   const match = `    match:\n      iss: ${iss}\n      sub: alice\n`;
   const bad: readonly (readonly [RegExp, string])[] = [

@@ -189,7 +189,7 @@ function matchesScalar(matcher: ClaimMatcher, value: unknown): boolean {
 
 function matchesClaim(matcher: ClaimMatcher, claims: JsonObject): boolean {
   const values = findClaimValues(claims, matcher.path);
-  // A name that can be read in two ways is refused: whoever adds a claim must not shadow another.
+  // A name that can be read in two ways is rejected: whoever adds a claim must not shadow another.
   if (values.length !== 1) return false;
   const [value] = values;
   return Array.isArray(value)

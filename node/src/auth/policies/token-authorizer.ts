@@ -18,7 +18,7 @@ const codes: Readonly<Record<AuthFailureReason, ErrorCode>> = {
   schemeUnsupported: "UNAUTHENTICATED",
   tokenTooLarge: "TOKEN_INVALID",
   tokenMalformed: "TOKEN_INVALID",
-  algorithmRefused: "TOKEN_INVALID",
+  algorithmRejected: "TOKEN_INVALID",
   issuerUnknown: "TOKEN_INVALID",
   keyUnknown: "TOKEN_INVALID",
   signatureInvalid: "TOKEN_INVALID",
@@ -33,7 +33,7 @@ const codes: Readonly<Record<AuthFailureReason, ErrorCode>> = {
 /** Says nothing beyond the code, so that a forger learns nothing from trying. */
 const publicDetails: Partial<Readonly<Record<ErrorCode, string>>> = {
   UNAUTHENTICATED: "Send the header Authorization: Bearer <token>.",
-  TOKEN_INVALID: "The token was refused.",
+  TOKEN_INVALID: "The token was rejected.",
   TOKEN_EXPIRED: "The token has expired.",
   TOKEN_NOT_YET_VALID: "The token is not valid yet.",
 };
@@ -66,15 +66,15 @@ function findMissing(identity: VerifiedIdentity, need: Need): string | null {
   }
   // A need without a range would be granted to everybody; no request has one.
   if (ranges.length === 0) return `needs "${verb}", but names no key`;
-  const refused = ranges.find((range) =>
+  const rejected = ranges.find((range) =>
     range.end === null
       ? !allowsKey(grants, verb, range.start)
       : !allowsRange(grants, verb, { start: range.start, end: range.end }),
   );
-  return refused === undefined ? null : `needs "${verb}" on ${showRange(refused)}`;
+  return rejected === undefined ? null : `needs "${verb}" on ${showRange(rejected)}`;
 }
 
-/** Authorizes with `verifier`; refusals are counted and told to `failures`. */
+/** Authorizes with `verifier`; rejections are counted and told to `failures`. */
 export function createTokenAuthorizer(options: {
   readonly verifier: Verifier;
   readonly failures: FailureLog;

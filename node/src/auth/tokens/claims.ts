@@ -3,7 +3,7 @@
  * than the RFC: `exp` is required, times are numbers, and the audience must be named.
  */
 
-import { type AuthFailure, refuse } from "../reasons.ts";
+import { type AuthFailure, reject } from "../reasons.ts";
 import type { JsonObject } from "./compact-token.ts";
 import type { VerificationKey } from "./keys.ts";
 
@@ -38,8 +38,8 @@ function isMeantForUs(audience: unknown, audiences: readonly string[]): boolean 
 
 /** Says whether the window is open now. `exp` itself is already too late (RFC 7519 §4.1.4). */
 export function checkWindow(window: ValidityWindow, nowMs: number): AuthFailure | null {
-  if (nowMs < window.notBeforeMs) return refuse("tokenNotYetValid", "nbf is in the future");
-  if (nowMs >= window.notAfterMs) return refuse("tokenExpired", "exp has passed");
+  if (nowMs < window.notBeforeMs) return reject("tokenNotYetValid", "nbf is in the future");
+  if (nowMs >= window.notAfterMs) return reject("tokenExpired", "exp has passed");
   return null;
 }
 
@@ -56,11 +56,11 @@ function checkLifetime(
   limits: ClaimLimits,
 ): AuthFailure | null {
   if (limits.lifetimeSecondsMax === null) return null;
-  if (times.iat === null) return refuse("lifetimeTooLong", "iat is missing");
+  if (times.iat === null) return reject("lifetimeTooLong", "iat is missing");
   const lifetime = times.exp - times.iat;
   if (lifetime <= limits.lifetimeSecondsMax) return null;
   const limit = limits.lifetimeSecondsMax;
-  return refuse("lifetimeTooLong", `valid for ${lifetime} s, the limit is ${limit} s`);
+  return reject("lifetimeTooLong", `valid for ${lifetime} s, the limit is ${limit} s`);
 }
 
 /** All a signed token must say, expiry last: only a token that is right else is "expired". */
@@ -69,19 +69,19 @@ export function checkClaims(
   context: { readonly key: VerificationKey; readonly limits: ClaimLimits; readonly nowMs: number },
 ): CheckedClaims | AuthFailure {
   const { key, limits, nowMs } = context;
-  if (claims["iss"] !== key.issuer) return refuse("issuerUnknown", "iss is not that of the key");
+  if (claims["iss"] !== key.issuer) return reject("issuerUnknown", "iss is not that of the key");
   if (!isMeantForUs(claims["aud"], key.audiences)) {
-    return refuse("audienceWrong", `aud names none of ${key.audiences.join(", ")}`);
+    return reject("audienceWrong", `aud names none of ${key.audiences.join(", ")}`);
   }
   const { sub } = claims;
   if (sub !== undefined && typeof sub !== "string") {
-    return refuse("claimsInvalid", "sub is not a string");
+    return reject("claimsInvalid", "sub is not a string");
   }
   const times = readTimes(claims);
-  if (times === null) return refuse("claimsInvalid", "exp is missing, or exp, nbf, iat no numbers");
+  if (times === null) return reject("claimsInvalid", "exp is missing, or exp, nbf, iat no numbers");
   const skewMs = limits.clockSkewSeconds * 1000;
   if (times.iat !== null && times.iat * 1000 > nowMs + skewMs) {
-    return refuse("tokenNotYetValid", "iat is in the future");
+    return reject("tokenNotYetValid", "iat is in the future");
   }
   const tooLong = checkLifetime(times, limits);
   if (tooLong !== null) return tooLong;

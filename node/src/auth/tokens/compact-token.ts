@@ -2,7 +2,7 @@
  * Takes a compact JWS (RFC 7515 §7.1) apart, strictly: one spelling per token, nothing in the
  * header that could bring a key along. Nothing read here is believed before it is verified.
  */
-import { type AuthFailure, refuse } from "../reasons.ts";
+import { type AuthFailure, reject } from "../reasons.ts";
 
 export type JsonObject = Readonly<Record<string, unknown>>;
 
@@ -39,7 +39,7 @@ function parseObject(part: string): JsonObject | null {
     const value: unknown = JSON.parse(decoder.decode(bytes));
     return isJsonObject(value) ? value : null;
   } catch {
-    // Not UTF-8 or not JSON: told to the caller as null, which refuses the token.
+    // Not UTF-8 or not JSON: told to the caller as null, which rejects the token.
     return null;
   }
 }
@@ -48,7 +48,7 @@ function parseObject(part: string): JsonObject | null {
 function findHeaderFault(header: JsonObject): string | null {
   const { alg, kid, typ } = header;
   if (typeof alg !== "string") return "alg is not a string";
-  // RFC 7515 §4.1.11: an extension that is not understood must refuse the token; none is.
+  // RFC 7515 §4.1.11: an extension that is not understood must reject the token; none is.
   if ("crit" in header) return "crit names extensions";
   if (kid !== undefined && (typeof kid !== "string" || kid.length > keyIdCharsMax)) {
     return "kid is not a short string";
@@ -63,19 +63,19 @@ function findHeaderFault(header: JsonObject): string | null {
 /** Parses `token`, which is at most `charsMax` long; nothing is verified yet. */
 export function parseCompactToken(token: string, charsMax: number): CompactToken | AuthFailure {
   if (token.length > charsMax) {
-    return refuse("tokenTooLarge", `${token.length} characters, the limit is ${charsMax}`);
+    return reject("tokenTooLarge", `${token.length} characters, the limit is ${charsMax}`);
   }
-  if (!compactForm.test(token)) return refuse("tokenMalformed", "not three base64url parts");
+  if (!compactForm.test(token)) return reject("tokenMalformed", "not three base64url parts");
   const signatureAt = token.lastIndexOf(".");
   const headerEnd = token.indexOf(".");
   const header = parseObject(token.slice(0, headerEnd));
   const claims = parseObject(token.slice(headerEnd + 1, signatureAt));
   const signature = decodePart(token.slice(signatureAt + 1));
-  if (header === null) return refuse("tokenMalformed", "the header is not a JSON object");
-  if (claims === null) return refuse("tokenMalformed", "the payload is not a JSON object");
-  if (signature === null) return refuse("tokenMalformed", "the signature is not base64url");
+  if (header === null) return reject("tokenMalformed", "the header is not a JSON object");
+  if (claims === null) return reject("tokenMalformed", "the payload is not a JSON object");
+  if (signature === null) return reject("tokenMalformed", "the signature is not base64url");
   const fault = findHeaderFault(header);
-  if (fault !== null) return refuse("tokenMalformed", fault);
+  if (fault !== null) return reject("tokenMalformed", fault);
   return {
     type: "token",
     algorithm: String(header["alg"]),

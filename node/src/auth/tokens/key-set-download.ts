@@ -18,7 +18,7 @@ const downloadMsMax = 5000;
 /** Why a token of a key that isn't known yet is rejected. */
 const signsOfNewKey = [
   "keyUnknown",
-  "algorithmRefused",
+  "algorithmRejected",
   "signatureInvalid",
   "issuerUnknown",
 ] as const;

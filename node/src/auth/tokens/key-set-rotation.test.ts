@@ -35,7 +35,7 @@ interface Opened extends Disposable {
   readonly log: RecordingLog;
   readonly jwksFile: string;
   readonly secretFile: string;
-  /** "identity" or the code of the refusal. */
+  /** "identity" or the code of the rejection. */
   ask(signer: Signer, kid?: string): string;
   askOurs(signer: Signer): string;
 }

@@ -22,7 +22,7 @@ const spec: KeySetSpec = {
 
 const parse = (...keys: readonly object[]): KeySet => parseKeySet(spec, keySetText(...keys));
 
-const refused = (message: RegExp) => (error: unknown) =>
+const rejected = (message: RegExp) => (error: unknown) =>
   error instanceof AuthConfigurationError &&
   error.message.startsWith('auth key "kubernetes": /etc/jwks.json ') &&
   message.test(error.message);
@@ -81,11 +81,11 @@ test("keys of another purpose, type or strength are passed over, and told", () =
       String(message),
     );
     assert.match(skipped.join("\n"), message);
-    assert.throws(() => parse(jwk), refused(/has no key that verifies tokens/));
+    assert.throws(() => parse(jwk), rejected(/has no key that verifies tokens/));
   }
 });
 
-test("a private key or a secret in a key set refuses the whole file and is not repeated", () => {
+test("a private key or a secret in a key set rejects the whole file and is not repeated", () => {
   const secret = makeSecret().secret.toString("base64url");
   const rsaPair = generateKeyPairSync("rsa", { modulusLength: 2048 });
   const cases: readonly (readonly [object, RegExp])[] = [
@@ -99,12 +99,12 @@ test("a private key or a secret in a key set refuses the whole file and is not r
   for (const [jwk, message] of cases) {
     assert.throws(
       () => parse({ ...p256.publicJwk, kid: "good" }, jwk),
-      (error) => refused(message)(error) && !String(error).includes(secret),
+      (error) => rejected(message)(error) && !String(error).includes(secret),
     );
   }
 });
 
-test("what is no key set, an empty one and one without end are refused by name", () => {
+test("what is no key set, an empty one and one without end are rejected by name", () => {
   const cases: readonly (readonly [string, RegExp])[] = [
     ["", /is empty/],
     ["  \n", /is empty/],
@@ -116,12 +116,12 @@ test("what is no key set, an empty one and one without end are refused by name",
     ['{"keys":[]}', /its list is empty/],
   ];
   for (const [text, message] of cases) {
-    assert.throws(() => parseKeySet(spec, text), refused(message), text);
+    assert.throws(() => parseKeySet(spec, text), rejected(message), text);
   }
   const many = (count: number): object[] =>
     Array.from({ length: count }, (_, i) => ({ ...p256.publicJwk, kid: `k${i}` }));
   assert.equal(parse(...many(keySetKeysMax)).keys.length, keySetKeysMax);
-  assert.throws(() => parse(...many(keySetKeysMax + 1)), refused(/has 33 keys, the limit is 32/));
+  assert.throws(() => parse(...many(keySetKeysMax + 1)), rejected(/has 33 keys, the limit is 32/));
 });
 
 test("a key that is listed twice is one key; two keys may share an id", () => {

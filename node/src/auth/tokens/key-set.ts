@@ -1,7 +1,7 @@
 /**
  * Reads a JSON Web Key Set (RFC 7517 §5), as the API server of Kubernetes and identity providers
  * publish theirs. A set has a key for each purpose and generation of its issuer: what cannot verify
- * a signature is passed over and told; what must never be in a public document refuses the file.
+ * a signature is passed over and told; what must never be in a public document rejects the file.
  */
 import { createPublicKey, type KeyObject } from "node:crypto";
 import { AuthConfigurationError } from "../reasons.ts";
@@ -17,7 +17,7 @@ export interface KeySet {
 
 /** A rotation has two or three keys; a token without `kid` is tried with each. */
 export const keySetKeysMax = 32;
-/** A token with a longer one is refused. */
+/** A token with a longer one is rejected. */
 const keyIdCharsMax = 256;
 
 type PublicAlgorithm = Exclude<Algorithm, "HS256">;
@@ -79,7 +79,7 @@ function readKey(jwk: JsonObject): { algorithm: PublicAlgorithm; key: KeyObject 
 }
 
 function parseDocument(spec: KeySetSpec, text: string): readonly JsonObject[] {
-  const refuse = (why: string): never => {
+  const reject = (why: string): never => {
     throw new AuthConfigurationError(`auth key "${spec.name}": ${spec.place} ${why}`);
   };
   let document: unknown;
@@ -87,16 +87,16 @@ function parseDocument(spec: KeySetSpec, text: string): readonly JsonObject[] {
     document = JSON.parse(text);
   } catch {
     // The parser's message repeats the text, which may hold a secret by mistake.
-    return refuse(text.trim() === "" ? "is empty" : "is not JSON");
+    return reject(text.trim() === "" ? "is empty" : "is not JSON");
   }
   const keys = isJsonObject(document) ? document["keys"] : undefined;
   if (!Array.isArray(keys) || !keys.every(isJsonObject)) {
-    return refuse('is no key set: it needs a list "keys" of objects (RFC 7517)');
+    return reject('is no key set: it needs a list "keys" of objects (RFC 7517)');
   }
   const secret = keys.find((key) => key["kty"] === "oct" || secretMembers.some((m) => m in key));
   if (secret === undefined) return keys;
   const what = secret["kty"] === "oct" ? "a secret (oct)" : "a private key";
-  return refuse(`holds ${what}: a key set is public, and whoever reads it could sign tokens`);
+  return reject(`holds ${what}: a key set is public, and whoever reads it could sign tokens`);
 }
 
 /** Who the key belongs to and what tells it apart. */

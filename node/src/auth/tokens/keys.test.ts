@@ -17,13 +17,13 @@ import { authKeysMax, loadKeys } from "./keys.ts";
 
 const secret = randomBytes(32).toString("hex");
 
-const refused = (message: RegExp) => (error: unknown) =>
+const rejected = (message: RegExp) => (error: unknown) =>
   error instanceof AuthConfigurationError && message.test(error.message);
 
 test("an HS256 secret needs at least 32 bytes, final line break not counted", async () => {
   using folder = makeFolder();
   const short = folder.write("short", `${"x".repeat(31)}\n`);
-  await assert.rejects(loadKeys([makeSpec({ file: short })]), refused(/31 bytes.*at least 32/));
+  await assert.rejects(loadKeys([makeSpec({ file: short })]), rejected(/31 bytes.*at least 32/));
   const exact = folder.write("exact", `${"x".repeat(32)}\n`);
   const [key] = await loadKeys([makeSpec({ file: exact })]);
   assert.equal(key?.key.symmetricKeySize, 32);
@@ -39,12 +39,12 @@ test("a secret means the same with LF, CRLF or no final line break", async () =>
   assert.equal(twoBreaks.toString(), `${secret}\n`, "only one line break is taken off");
 });
 
-test("a secret that others may read is refused, whichever bit opens it", async () => {
+test("a secret that others may read is rejected, whichever bit opens it", async () => {
   using folder = makeFolder();
   const file = folder.write("secret", secret);
   for (const mode of [0o640, 0o620, 0o610, 0o604, 0o602, 0o601, 0o777]) {
     chmodSync(file, mode);
-    await assert.rejects(loadKeys([makeSpec({ file })]), refused(/open to others.*chmod 0600/));
+    await assert.rejects(loadKeys([makeSpec({ file })]), rejected(/open to others.*chmod 0600/));
   }
   for (const mode of [0o600, 0o400]) {
     chmodSync(file, mode);
@@ -69,29 +69,29 @@ test("the mode of a secret behind symlinks is that of the file", async () => {
   symlinkSync("..2026", join(folder.path, "..data"));
   symlinkSync("..data/secret", join(folder.path, "secret"));
   const file = join(folder.path, "secret");
-  await assert.rejects(readSecretFile(file), refused(/mode 0644/));
+  await assert.rejects(readSecretFile(file), rejected(/mode 0644/));
   chmodSync(file, 0o400);
   assert.equal((await readSecretFile(file)).toString(), secret);
 });
 
-test("a file that is missing, a folder, too large or no UTF-8 is refused by name", async () => {
+test("a file that is missing, a folder, too large or no UTF-8 is rejected by name", async () => {
   using folder = makeFolder();
-  await assert.rejects(readTextFile(join(folder.path, "none")), refused(/none.*ENOENT/));
-  await assert.rejects(readTextFile(folder.path), refused(/not a regular file/));
+  await assert.rejects(readTextFile(join(folder.path, "none")), rejected(/none.*ENOENT/));
+  await assert.rejects(readTextFile(folder.path), rejected(/not a regular file/));
   const large = folder.write("large", "x".repeat(authFileBytesMax + 1));
-  await assert.rejects(readTextFile(large), refused(/large has \d+ bytes, more than/));
+  await assert.rejects(readTextFile(large), rejected(/large has \d+ bytes, more than/));
   await assert.rejects(
     readTextFile(folder.write("latin1", Buffer.from([0xe4, 0x20]))),
-    refused(/not valid UTF-8/),
+    rejected(/not valid UTF-8/),
   );
 });
 
-test("a file that other users may change is refused", async () => {
+test("a file that other users may change is rejected", async () => {
   using folder = makeFolder();
   const file = folder.write("policies.yaml", "policies: []");
   for (const mode of [0o646, 0o664]) {
     chmodSync(file, mode);
-    await assert.rejects(readTextFile(file), refused(/other users could change it/));
+    await assert.rejects(readTextFile(file), rejected(/other users could change it/));
   }
   const fault = (uid: number): string => findWritableFault({ uid, mode: 0o644 }, 1000) ?? "";
   assert.deepEqual([fault(0), fault(1000)], ["", ""]);
@@ -108,7 +108,7 @@ test("a public key is taken for its own algorithm", async () => {
   }
 });
 
-test("a public key of another type, curve or strength is refused", async () => {
+test("a public key of another type, curve or strength is rejected", async () => {
   using folder = makeFolder();
   const p256 = folder.write("p256.pem", makeKeyPair("ES256").publicPem);
   const rsa = folder.write("rsa.pem", makeKeyPair("RS256").publicPem);
@@ -126,7 +126,7 @@ test("a public key of another type, curve or strength is refused", async () => {
     ["PS512", pssFile, /restricted to sha256/],
   ] as const;
   for (const [algorithm, file, message] of cases) {
-    await assert.rejects(loadKeys([makeSpec({ algorithm, file })]), refused(message));
+    await assert.rejects(loadKeys([makeSpec({ algorithm, file })]), rejected(message));
   }
   await loadKeys([makeSpec({ algorithm: "PS256", file: pssFile })]);
 });
@@ -135,7 +135,7 @@ test("a public key is no secret, and a private key is no public key", async () =
   using folder = makeFolder();
   const { publicPem, privatePem } = makeKeyPair("RS256");
   const file = folder.write("public.pem", publicPem);
-  await assert.rejects(loadKeys([makeSpec({ file })]), refused(/PEM file.*known to nobody/));
+  await assert.rejects(loadKeys([makeSpec({ file })]), rejected(/PEM file.*known to nobody/));
   const wrong = [
     ["private.pem", privatePem, /found PRIVATE KEY/],
     ["both.pem", privatePem + publicPem, /found PRIVATE KEY and PUBLIC KEY/],
@@ -145,29 +145,29 @@ test("a public key is no secret, and a private key is no public key", async () =
   ] as const;
   for (const [name, content, message] of wrong) {
     const spec = makeSpec({ algorithm: "RS256", file: folder.write(name, content) });
-    await assert.rejects(loadKeys([spec]), refused(message));
+    await assert.rejects(loadKeys([spec]), rejected(message));
   }
 });
 
-test("keys that contradict each other, are none or too many are refused", async () => {
+test("keys that contradict each other, are none or too many are rejected", async () => {
   using folder = makeFolder();
   const file = folder.write("secret", secret);
-  await assert.rejects(loadKeys([]), refused(/no auth key/));
+  await assert.rejects(loadKeys([]), rejected(/no auth key/));
   await assert.rejects(
     loadKeys([makeSpec({ file }), makeSpec({ file })]),
-    refused(/two auth keys "test"/),
+    rejected(/two auth keys "test"/),
   );
   await assert.rejects(
     loadKeys([
       makeSpec({ file, name: "a", keyId: "k" }),
       makeSpec({ file, name: "b", keyId: "k" }),
     ]),
-    refused(/"a" and "b" have the same issuer/),
+    rejected(/"a" and "b" have the same issuer/),
   );
-  await assert.rejects(loadKeys([makeSpec({ file, audiences: [] })]), refused(/an audience/));
-  await assert.rejects(loadKeys([makeSpec({ file, issuer: "" })]), refused(/an issuer/));
+  await assert.rejects(loadKeys([makeSpec({ file, audiences: [] })]), rejected(/an audience/));
+  await assert.rejects(loadKeys([makeSpec({ file, issuer: "" })]), rejected(/an issuer/));
   const many = Array.from({ length: authKeysMax + 1 }, (_, i) => makeSpec({ file, name: `k${i}` }));
-  await assert.rejects(loadKeys(many), refused(/33 auth keys, the limit is 32/));
+  await assert.rejects(loadKeys(many), rejected(/33 auth keys, the limit is 32/));
   assert.equal((await loadKeys(many.slice(1))).length, authKeysMax);
 });
 

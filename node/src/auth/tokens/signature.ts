@@ -4,7 +4,7 @@
  */
 import { verify as verifyBytes } from "node:crypto";
 import jwt from "jsonwebtoken";
-import { type AuthFailure, refuse } from "../reasons.ts";
+import { type AuthFailure, reject } from "../reasons.ts";
 import { isAlgorithm, signatureBytes } from "./algorithms.ts";
 import type { CompactToken } from "./compact-token.ts";
 import type { VerificationKey } from "./keys.ts";
@@ -39,18 +39,18 @@ function candidatesOf(
   token: CompactToken,
   keys: readonly VerificationKey[],
 ): readonly VerificationKey[] | AuthFailure {
-  if (!isAlgorithm(token.algorithm)) return refuse("algorithmRefused", "alg is not supported");
+  if (!isAlgorithm(token.algorithm)) return reject("algorithmRejected", "alg is not supported");
   const issuer = token.claims["iss"];
   const ofIssuer = keys.filter((key) => key.issuer === issuer);
-  if (ofIssuer.length === 0) return refuse("issuerUnknown", "no key has the issuer of the token");
+  if (ofIssuer.length === 0) return reject("issuerUnknown", "no key has the issuer of the token");
   const pinned = ofIssuer.filter((key) => key.algorithm === token.algorithm);
   if (pinned.length === 0) {
-    return refuse("algorithmRefused", `no key of the issuer is for ${token.algorithm}`);
+    return reject("algorithmRejected", `no key of the issuer is for ${token.algorithm}`);
   }
   if (token.keyId === null) return pinned;
   const named = pinned.filter((key) => key.keyId === token.keyId);
   const candidates = named.length > 0 ? named : pinned.filter((key) => key.keyId === null);
-  if (candidates.length === 0) return refuse("keyUnknown", "no key has the kid of the token");
+  if (candidates.length === 0) return reject("keyUnknown", "no key has the kid of the token");
   return candidates;
 }
 
@@ -69,5 +69,5 @@ export function verifySignature(
   const key = candidates.find((candidate) => isSignedBy(token, candidate));
   if (key !== undefined) return { type: "signed", key };
   const tried = candidates.map((candidate) => candidate.name).join(", ");
-  return refuse("signatureInvalid", `not signed by ${tried}`);
+  return reject("signatureInvalid", `not signed by ${tried}`);
 }

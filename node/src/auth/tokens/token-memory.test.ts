@@ -46,7 +46,7 @@ test("more recent headers than fit are dropped, and come back from their digests
   }
 });
 
-test("an expired token is given once more, for its refusal, and then gone", () => {
+test("an expired token is given once more, for its rejection, and then gone", () => {
   const memory = createTokenMemory(10);
   memory.remember("alice", verified(100));
   assert.notEqual(memory.recall("Bearer alice", "alice", 100), undefined);

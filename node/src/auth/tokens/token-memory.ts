@@ -41,7 +41,7 @@ export function createTokenMemory<T extends ValidityWindow>(tokensMax: number): 
     const known = byDigest.get(digest);
     if (known === undefined) return undefined;
     if (nowMs >= known.notAfterMs) {
-      // The caller will refuse it, now and ever after.
+      // The caller will reject it, now and ever after.
       byDigest.delete(digest);
       return known;
     }

@@ -36,15 +36,15 @@ test("a good token of each algorithm is accepted, with one bit changed it is not
   }
 });
 
-test("a token without signature is refused, however alg spells none", async () => {
+test("a token without signature is rejected, however alg spells none", async () => {
   using folder = makeFolder();
   const { verifier, secret } = await makeSecretVerifier(folder);
   for (const alg of ["none", "None", "NONE", "nOnE", ""]) {
-    assert.equal(reasonOf(verifier, unsignedToken(goodClaims(), alg)), "algorithmRefused");
+    assert.equal(reasonOf(verifier, unsignedToken(goodClaims(), alg)), "algorithmRejected");
   }
   assert.equal(reasonOf(verifier, unsignedToken(goodClaims(), "HS256")), "signatureInvalid");
   const signedNone = signToken({ algorithm: "HS256", secret }, goodClaims(), { alg: "none" });
-  assert.equal(reasonOf(verifier, signedNone), "algorithmRefused");
+  assert.equal(reasonOf(verifier, signedNone), "algorithmRejected");
 });
 
 test("a public key is never taken for an HMAC secret", async () => {
@@ -55,7 +55,7 @@ test("a public key is never taken for an HMAC secret", async () => {
     const verifier = await makeVerifier([makeSpec({ algorithm, file })]);
     for (const secret of [publicPem, publicPem.trimEnd()]) {
       const signer: Signer = { algorithm: "HS256", secret: Buffer.from(secret) };
-      assert.equal(reasonOf(verifier, signToken(signer, goodClaims())), "algorithmRefused");
+      assert.equal(reasonOf(verifier, signToken(signer, goodClaims())), "algorithmRejected");
       const claimed = signToken(signer, goodClaims(), { alg: algorithm });
       assert.equal(reasonOf(verifier, claimed), "signatureInvalid");
     }
@@ -70,11 +70,11 @@ test("a key works under its own algorithm only, even where another would fit it"
   const others: readonly Exclude<Algorithm, "HS256">[] = ["RS384", "RS512", "PS256", "PS512"];
   for (const algorithm of others) {
     const token = signToken({ algorithm, privateKey: pair.signer.privateKey }, goodClaims());
-    assert.equal(reasonOf(verifier, token), "algorithmRefused");
+    assert.equal(reasonOf(verifier, token), "algorithmRejected");
   }
   const { verifier: hmac, secret } = await makeSecretVerifier(folder);
   const token = signToken({ algorithm: "HS256", secret }, goodClaims(), { alg: "HS512" });
-  assert.equal(reasonOf(hmac, token), "algorithmRefused");
+  assert.equal(reasonOf(hmac, token), "algorithmRejected");
 });
 
 test("keys that a header brings along are not looked at", async () => {
@@ -94,7 +94,7 @@ test("keys that a header brings along are not looked at", async () => {
   }
 });
 
-test("critical extensions and tokens of another type are refused", async () => {
+test("critical extensions and tokens of another type are rejected", async () => {
   using folder = makeFolder();
   const { verifier, signer } = await makeSecretVerifier(folder);
   for (const header of [{ crit: ["b64"], b64: false }, { crit: [] }, { typ: "dpop+jwt" }]) {
@@ -105,7 +105,7 @@ test("critical extensions and tokens of another type are refused", async () => {
   }
 });
 
-test("garbage is refused without an exception", async () => {
+test("garbage is rejected without an exception", async () => {
   using folder = makeFolder();
   const { verifier, signer } = await makeSecretVerifier(folder);
   const good = signToken(signer, goodClaims());
@@ -178,11 +178,11 @@ test("several keys of several issuers are told apart by kid, issuer and algorith
   assert.equal(keyOf(first, { kid: "k2" }), "signatureInvalid", "kid is believed, not searched");
   assert.equal(keyOf(third, { kid: "unheard" }), "c", "a key without id takes any other kid");
   assert.equal(keyOf(foreign.signer, {}, { ...goodClaims(), iss: other }), "d");
-  assert.equal(keyOf(foreign.signer, {}), "algorithmRefused", "another issuer's name");
-  assert.equal(keyOf(first, {}, { ...goodClaims(), iss: other }), "algorithmRefused");
+  assert.equal(keyOf(foreign.signer, {}), "algorithmRejected", "another issuer's name");
+  assert.equal(keyOf(first, {}, { ...goodClaims(), iss: other }), "algorithmRejected");
 });
 
-test("a kid that no key has is refused when every key has one", async () => {
+test("a kid that no key has is rejected when every key has one", async () => {
   using folder = makeFolder();
   const signer = makeSecret();
   const spec = makeSpec({ keyId: "k1", file: folder.write("a", signer.secret) });
@@ -190,7 +190,7 @@ test("a kid that no key has is refused when every key has one", async () => {
   assert.equal(reasonOf(verifier, signToken(signer, goodClaims(), { kid: "k2" })), "keyUnknown");
 });
 
-test("an HMAC that is right for the first bytes only is refused", async () => {
+test("an HMAC that is right for the first bytes only is rejected", async () => {
   using folder = makeFolder();
   const { verifier, secret } = await makeSecretVerifier(folder);
   const [header = "", payload = ""] = signToken({ algorithm: "HS256", secret }, goodClaims()).split(

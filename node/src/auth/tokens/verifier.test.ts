@@ -119,7 +119,7 @@ test("only a trusted key's tokens grant themselves rights; policies add to both"
   assert.deepEqual(await prefixesFor("trusted"), ["app/", "x/"]);
 });
 
-test("a kv claim that is not exactly right refuses the whole token", async () => {
+test("a kv claim that is not exactly right rejects the whole token", async () => {
   using folder = makeFolder();
   const { verifier, signer } = await makeSecretVerifier(folder);
   const withKv = (kv: unknown): string =>
@@ -168,7 +168,7 @@ test("the scheme is Bearer in any case and nothing else", async () => {
   const token = signToken(signer, goodClaims());
   const outcomeOf = (header: string | undefined): string => {
     const outcome = verifier.verify(header, nowMs);
-    return outcome.type === "refused" ? outcome.reason : outcome.type;
+    return outcome.type === "rejected" ? outcome.reason : outcome.type;
   };
   for (const scheme of ["Bearer ", "bearer ", "BEARER ", "Bearer  "]) {
     assert.equal(outcomeOf(scheme + token), "identity");
@@ -203,7 +203,7 @@ test("a remembered token still expires, and is not valid before its time", async
   assert.equal(reasonOf(verifier, token, nowMs - 41_000), "tokenNotYetValid", "a clock set back");
 });
 
-test("refused tokens are not remembered, and memory is bounded", async () => {
+test("rejected tokens are not remembered, and memory is bounded", async () => {
   using folder = makeFolder();
   const { verifier, signer } = await makeSecretVerifier(folder, { cachedTokensMax: 3 });
   const stranger = makeSecret();

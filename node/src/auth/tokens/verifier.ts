@@ -12,7 +12,7 @@ import {
   type PolicySet,
 } from "../policies/policies.ts";
 import { createChecker } from "../policies/schema-check.ts";
-import { type AuthFailure, refuse } from "../reasons.ts";
+import { type AuthFailure, reject } from "../reasons.ts";
 import { type ClaimLimits, checkClaims, checkWindow, type ValidityWindow } from "./claims.ts";
 import { type JsonObject, parseCompactToken } from "./compact-token.ts";
 import type { VerificationKey } from "./keys.ts";
@@ -73,14 +73,14 @@ const bearerForm = /^bearer +([^\s]+)$/i;
 
 function readBearer(authorization: string | undefined): string | AuthFailure {
   if (authorization === undefined || authorization === "") {
-    return refuse("tokenMissing", "no Authorization header");
+    return reject("tokenMissing", "no Authorization header");
   }
   // What nearly every client sends, without a match of the whole header.
   if (authorization.startsWith("Bearer ") && authorization.charCodeAt(7) !== 0x20) {
     return authorization.slice(7);
   }
   return (
-    bearerForm.exec(authorization)?.[1] ?? refuse("schemeUnsupported", "not a Bearer token alone")
+    bearerForm.exec(authorization)?.[1] ?? reject("schemeUnsupported", "not a Bearer token alone")
   );
 }
 
@@ -92,10 +92,10 @@ function grantsOfClaim(
   const claim = claims["kv"];
   if (key.grants !== "trusted" || claim === undefined) return [];
   if (!kvClaimChecker.isValid(claim)) {
-    return refuse("claimsInvalid", `kv: ${kvClaimChecker.describeFault(claim)}`);
+    return reject("claimsInvalid", `kv: ${kvClaimChecker.describeFault(claim)}`);
   }
   const grants = compileClaimGrants(claim);
-  return typeof grants === "string" ? refuse("claimsInvalid", `kv: ${grants}`) : grants;
+  return typeof grants === "string" ? reject("claimsInvalid", `kv: ${grants}`) : grants;
 }
 
 function verifyToken(
@@ -104,13 +104,13 @@ function verifyToken(
 ): VerifiedIdentity | AuthFailure {
   const { rules, limits, nowMs } = context;
   const parsed = parseCompactToken(token, limits.tokenCharsMax);
-  if (parsed.type === "refused") return parsed;
+  if (parsed.type === "rejected") return parsed;
   const { members = [] } = rules;
   const signed = verifySignature(parsed, [...rules.keys, ...members]);
-  if (signed.type === "refused") return signed;
+  if (signed.type === "rejected") return signed;
   const { key } = signed;
   const checked = checkClaims(parsed.claims, { key, limits, nowMs });
-  if (checked.type === "refused") return checked;
+  if (checked.type === "rejected") return checked;
   const { subject, notBeforeMs, notAfterMs } = checked;
   const about = { subject, issuer: key.issuer, keyName: key.name, notBeforeMs, notAfterMs };
   // Nor can a policy grant anything to a member.
@@ -143,7 +143,7 @@ export function createVerifier(initial: AuthRules, limits: VerifierLimits): Veri
     const token = readBearer(authorization);
     if (typeof token !== "string") return token;
     if (token.length > limits.tokenCharsMax) {
-      return refuse("tokenTooLarge", `${token.length} characters`);
+      return reject("tokenTooLarge", `${token.length} characters`);
     }
     const known = recall(authorization ?? token, token, nowMs);
     if (known !== undefined) return checkWindow(known, nowMs) ?? known;

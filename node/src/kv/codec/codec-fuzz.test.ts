@@ -1,4 +1,4 @@
-/** Damaged and invented bytes: every decoder of this layer refuses with DecodeError or decodes. */
+/** Damaged and invented bytes: every decoder of this layer rejects with DecodeError or decodes. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { seededRandom } from "../../../../tests/seeded-random.test-kit.ts";
@@ -84,7 +84,7 @@ const mutate = (draw: Draw, valid: Uint8Array): Uint8Array => {
   return draw(5) === 0 ? Uint8Array.of(...bytes, draw(256)) : bytes;
 };
 
-const refusesOrDecodes = (decode: (bytes: Uint8Array) => unknown, bytes: Uint8Array): boolean => {
+const rejectsOrDecodes = (decode: (bytes: Uint8Array) => unknown, bytes: Uint8Array): boolean => {
   try {
     decode(bytes);
     return true;
@@ -95,27 +95,27 @@ const refusesOrDecodes = (decode: (bytes: Uint8Array) => unknown, bytes: Uint8Ar
   }
 };
 
-test("random bytes are refused with DecodeError", () => {
+test("random bytes are rejected with DecodeError", () => {
   const draw = drawFrom(seededRandom(2));
   for (let round = 0; round < ROUNDS; round += 1) {
     const bytes = Uint8Array.from({ length: draw(60) }, () => draw(256));
     // Most formats begin with a version or tag of 1 to 4: let some pass that gate.
     if (draw(2) === 0 && bytes.length > 1) bytes.set([1 + draw(4), draw(7)]);
-    for (const decode of decoders) refusesOrDecodes(decode, bytes);
+    for (const decode of decoders) rejectsOrDecodes(decode, bytes);
   }
 });
 
-test("mutated bytes are refused with DecodeError or decode to something", () => {
+test("mutated bytes are rejected with DecodeError or decode to something", () => {
   const draw = drawFrom(seededRandom(3));
-  let refused = 0;
+  let rejected = 0;
   let decoded = 0;
   for (let round = 0; round < ROUNDS; round += 1) {
     const bytes = mutate(draw, drawValid(draw));
     for (const decode of decoders) {
-      if (refusesOrDecodes(decode, bytes)) decoded += 1;
-      else refused += 1;
+      if (rejectsOrDecodes(decode, bytes)) decoded += 1;
+      else rejected += 1;
     }
   }
-  // A fuzz that only ever refuses, or never does, tests one branch.
-  assert.ok(refused > ROUNDS && decoded > ROUNDS / 10, `${refused} refused, ${decoded} decoded`);
+  // A fuzz that only ever rejects, or never does, tests one branch.
+  assert.ok(rejected > ROUNDS && decoded > ROUNDS / 10, `${rejected} rejected, ${decoded} decoded`);
 });

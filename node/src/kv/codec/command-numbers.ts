@@ -19,7 +19,7 @@ export const COMMAND_NUMBERS = {
   revokeLease: 10,
   expireLease: 11,
   once: 12,
-  refuse: 13,
+  reject: 13,
   beginReencryption: 14,
   reencrypt: 15,
   transaction: 16,
@@ -35,7 +35,7 @@ const ONCE_TYPES: ReadonlySet<Command["type"]> = new Set<OnceCommand["type"]>([
   "transaction",
   "readOnlyTransaction",
   "grantLease",
-  "refuse",
+  "reject",
 ]);
 
 /** Whether the command can have an idempotency mark. */
@@ -60,7 +60,7 @@ const FEATURE_VERSIONS = {
   revokeLease: 1,
   expireLease: 1,
   once: 1,
-  refuse: 1,
+  reject: 1,
   beginReencryption: 1,
   reencrypt: 1,
   transaction: 1,

@@ -58,7 +58,7 @@ test("the format on disk is the documented one", () => {
   );
 });
 
-test("numbers outside of their field and empty keys are refused when encoding", () => {
+test("numbers outside of their field and empty keys are rejected when encoding", () => {
   const none = { type: "none" } as const;
   const empty = new Uint8Array(0);
   for (const command of [
@@ -76,7 +76,7 @@ test("numbers outside of their field and empty keys are refused when encoding", 
   assert.throws(() => encodeCommand({ ...header, timestampMs: 0.5 }, compact), RangeError);
 });
 
-test("a version, a type or a byte too many that this release does not know is refused", () => {
+test("a version, a type or a byte too many that this release does not know is rejected", () => {
   const encoded = encodeCommand(header, compact);
   const version = Uint8Array.from(encoded);
   version[0] = FEATURE_VERSION + 1;
@@ -90,7 +90,7 @@ test("a version, a type or a byte too many that this release does not know is re
   assert.throws(() => stampTimestamp(encoded.subarray(0, 25), 1), DecodeError);
 });
 
-test("a batch that claims more operations than its bytes can hold is refused at once", () => {
+test("a batch that claims more operations than its bytes can hold is rejected at once", () => {
   const encoded = encodeCommand(header, { type: "batch", operations: [] });
   const bytes = Uint8Array.from(encoded);
   new DataView(bytes.buffer).setUint32(26, 0xffff_ffff);

@@ -157,7 +157,7 @@ const bodyBytes = (command: Command): number => {
       return 24;
     case "once":
       return MARK_BYTES + 1 + bodyBytes(command.command);
-    case "refuse":
+    case "reject":
       return 1;
     case "changeSettings":
       return SETTINGS_BYTES;
@@ -216,7 +216,7 @@ const writeBody = (writer: ByteWriter, command: Command): void => {
       writer.u8(numberOf(command.command));
       writeBody(writer, command.command);
       return;
-    case "refuse":
+    case "reject":
       writer.u8(numberOfFailure(command.code));
       return;
     case "changeSettings":
@@ -293,8 +293,8 @@ const readBody = (reader: ByteReader, number: number): Command => {
       return readExpiry(reader);
     case COMMAND_NUMBERS.once:
       return { type: "once", mark: readMark(reader), command: readOnceCommand(reader) };
-    case COMMAND_NUMBERS.refuse:
-      return { type: "refuse", code: failureOf(reader.u8()) };
+    case COMMAND_NUMBERS.reject:
+      return { type: "reject", code: failureOf(reader.u8()) };
     case COMMAND_NUMBERS.changeSettings: {
       const configurationIndex = reader.u64();
       return { type: "changeSettings", configurationIndex, settings: readClusterSettings(reader) };

@@ -80,11 +80,11 @@ test("a retry after a snapshot is not applied again", () => {
   assert.deepEqual(applyAt(StateMachine.open(engine, options), write), [repeated(1)]);
 });
 
-test("a refusal is remembered, a conflict is not", () => {
+test("a rejection is remembered, a conflict is not", () => {
   const state = StateMachine.open(new MemoryEngine(), options);
   const onlyNew = { ...put("a", "2"), condition: { type: "absent" } } as Command;
-  applyAt(state, now(put("a", "1")), now(once("refused", onlyNew)), now(remove("a")));
-  assert.deepEqual(applyAt(state, now(once("refused", onlyNew))), [repeated(2)]);
+  applyAt(state, now(put("a", "1")), now(once("rejected", onlyNew)), now(remove("a")));
+  assert.deepEqual(applyAt(state, now(once("rejected", onlyNew))), [repeated(2)]);
   const range = { start: bytes("b"), end: null };
   const guarded = (keys: number): Command => ({
     ...{ type: "transaction", keysMax: 9, bytesMax: 99 },
@@ -99,12 +99,12 @@ test("a refusal is remembered, a conflict is not", () => {
   assert.deepEqual(applyAt(state, first, second, second), [conflict, changed, repeated(3, 1)]);
 });
 
-test("after a request was refused early, no later copy of it takes effect", () => {
+test("after a request was rejected early, no later copy of it takes effect", () => {
   const state = StateMachine.open(new MemoryEngine(), options);
-  const refuse: Command = { type: "refuse", code: "LEASE_NOT_FOUND" };
-  const refused = { type: "failed", code: "LEASE_NOT_FOUND", revision: 0, current: 0 };
-  assert.deepEqual(applyAt(state, now(once("k", refuse)), now(once("k", put("a", "1")))), [
-    refused,
+  const reject: Command = { type: "reject", code: "LEASE_NOT_FOUND" };
+  const rejected = { type: "failed", code: "LEASE_NOT_FOUND", revision: 0, current: 0 };
+  assert.deepEqual(applyAt(state, now(once("k", reject)), now(once("k", put("a", "1")))), [
+    rejected,
     repeated(0),
   ]);
 });

@@ -107,14 +107,14 @@ test("each replica learns which leases begin and end", () => {
 test("a grant carries the limit on the number of leases, so that all replicas decide alike", () => {
   const { engine, state } = open();
   const grantOf = (lease: bigint, leasesMax: number): Command => ({ ...grant, lease, leasesMax });
-  const refusal = { type: "failed", code: "TOO_MANY_LEASES", revision: 0, current: 0 };
+  const rejection = { type: "failed", code: "TOO_MANY_LEASES", revision: 0, current: 0 };
   applyAll(state, grantOf(1n, 2), grantOf(2n, 2));
-  assert.deepEqual(resultOf(state, grantOf(3n, 2)), refusal);
+  assert.deepEqual(resultOf(state, grantOf(3n, 2)), rejection);
   // A client that asks again learns that it has its lease.
-  assert.deepEqual(resultOf(state, grantOf(2n, 2)), { ...refusal, code: "LEASE_EXISTS" });
+  assert.deepEqual(resultOf(state, grantOf(2n, 2)), { ...rejection, code: "LEASE_EXISTS" });
   const reopened = StateMachine.open(engine);
   assert.equal(reopened.summary.leases, 2);
-  assert.deepEqual(resultOf(reopened, grantOf(3n, 2)), refusal);
+  assert.deepEqual(resultOf(reopened, grantOf(3n, 2)), rejection);
   applyAll(reopened, { ...revoke, lease: 1n });
   const granted = { type: "granted", revision: 0, lease: 3n };
   assert.deepEqual(resultOf(reopened, grantOf(3n, 2)), granted);
@@ -127,8 +127,8 @@ test("a lease takes no more keys than can be deleted at once", () => {
   applyAll(state, grant);
   for (let at = 0; at < count; at += 1) applyAll(state, withLease(name(at), LEASE));
   const { revision } = state.summary;
-  const refusal = { type: "failed", code: "LEASE_FULL", revision, current: 0 };
-  assert.deepEqual(resultOf(state, withLease("x".repeat(4000), LEASE)), refusal);
+  const rejection = { type: "failed", code: "LEASE_FULL", revision, current: 0 };
+  assert.deepEqual(resultOf(state, withLease("x".repeat(4000), LEASE)), rejection);
   // A key that has the lease already takes no more room.
   assert.equal(state.apply([next(state, withLease(name(0), LEASE))], ORIGIN).settled.length, 1);
   assert.equal(state.summary.revision, revision + 1);

@@ -81,16 +81,16 @@ test("a long run of deletes is read in portions", () => {
   assert.ok(engine.largestRead < 5 * MIB, `${engine.largestRead} bytes were read at once`);
 });
 
-test("a range delete that needs more than its budget is refused and changes nothing", () => {
+test("a range delete that needs more than its budget is rejected and changes nothing", () => {
   const { engine, state, apply } = open();
   const longKey = (n: number): string => keyOf(n) + "k".repeat(4000);
   const count = Math.ceil(DELETION_BYTES_MAX / 4 / 4000);
   apply(...Array.from({ length: count }, (_, n) => put(longKey(n), "")));
   const before = state.summary;
   engine.forget();
-  const [refused] = apply(deleteAll(count)).settled;
+  const [rejected] = apply(deleteAll(count)).settled;
   const { revision } = before;
-  assert.deepEqual(refused?.result, {
+  assert.deepEqual(rejected?.result, {
     type: "failed",
     code: "RANGE_TOO_LARGE",
     revision,

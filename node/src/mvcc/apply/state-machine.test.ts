@@ -189,7 +189,7 @@ test("meta data that does not fit the data is corruption, told when the state is
   }
 });
 
-test("rows without meta data are refused: an import that never ended", () => {
+test("rows without meta data are rejected: an import that never ended", () => {
   const engine = new MemoryEngine();
   engine.overwrite(Uint8Array.of(2, 1), Uint8Array.of(1));
   assert.throws(() => StateMachine.open(engine), isCorrupt(/none with the applied index/));

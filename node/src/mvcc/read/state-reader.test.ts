@@ -212,7 +212,7 @@ test("a scan lets other work run between turns", async () => {
   assert.ok(turns >= 9 && turns <= 21, `${turns} turns`);
 });
 
-test("a closed reader refuses, and ends scans that are under way", async () => {
+test("a closed reader rejects, and ends scans that are under way", async () => {
   const engine = new MemoryEngine();
   applyAll(StateMachine.open(engine), put("a", "1"), put("b", "2"), put("c", "3"), put("d", "4"));
   const gate = Promise.withResolvers<void>();

@@ -172,7 +172,7 @@ export class EngineReader implements StateReader {
     }
   }
 
-  /** Ends running scans with an error and refuses new reads; then the engine may be closed. */
+  /** Ends running scans with an error and rejects new reads; then the engine may be closed. */
   async close(): Promise<void> {
     this.#isClosed = true;
     await Promise.allSettled(this.#scans);

@@ -1,7 +1,7 @@
 /**
  * Builds a state from the chunks of a snapshot on an engine of its own, beside the live state. The
  * meta data is written last and synced: an import that did not end leaves no state behind, only
- * rows that `StateMachine.open` refuses. A damaged or misplaced chunk ends the import for good.
+ * rows that `StateMachine.open` rejects. A damaged or misplaced chunk ends the import for good.
  */
 import { DecodeError, NewerVersionError } from "../../codec/index.ts";
 import { TAG_END, TAG_KEY, TAG_META } from "../../kv/index.ts";
@@ -24,12 +24,12 @@ export class SnapshotImport {
   readonly #onRow: (row: EngineRow) => void;
   readonly #decoder = new SnapshotDecoder();
   readonly #meta: EngineRow[] = [];
-  /** Refused or finished. */
+  /** Rejected or finished. */
   #isDead = false;
   #keys = 0;
 
   /**
-   * @param engine fresh and empty; after a refusal its folder must be thrown away
+   * @param engine fresh and empty; after a rejection its folder must be thrown away
    * @param metadata as the leader announced it; the snapshot must be that one. null for a backup
    * @param onRow is called with each row before it is written; what it throws ends the import
    */
@@ -46,7 +46,7 @@ export class SnapshotImport {
 
   /**
    * Takes the next chunk. @returns false when it is damaged or out of its place: the import is dead
-   * @throws StorageError NEWER_VERSION for a snapshot from the future, or when the disk refuses
+   * @throws StorageError NEWER_VERSION for a snapshot from the future, or when the disk rejects
    */
   write(chunk: Uint8Array): boolean {
     if (this.#isDead) return false;
@@ -55,7 +55,7 @@ export class SnapshotImport {
 
   /**
    * Verifies the whole and makes it durable. @returns null when it is not complete
-   * @throws StorageError when the disk refuses
+   * @throws StorageError when the disk rejects
    */
   finish(): StateSummary | null {
     const { header, isComplete } = this.#decoder;

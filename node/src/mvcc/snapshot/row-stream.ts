@@ -1,6 +1,6 @@
 /**
  * Cuts the row bytes of a snapshot back into rows, whatever the chunks were. Holds at most one row
- * that is not complete; a row that says it is larger than any can be is refused before it is held.
+ * that is not complete; a row that says it is larger than any can be is rejected before it is held.
  */
 import { DecodeError } from "../../codec/index.ts";
 import type { EngineRow } from "../engine.ts";

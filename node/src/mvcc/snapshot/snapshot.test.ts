@@ -152,7 +152,7 @@ const isAccepted = (source: SnapshotExport, chunks: readonly Uint8Array[]): bool
   return chunks.every((chunk) => target.write(chunk)) && target.finish() !== null;
 };
 
-test("a chunk that is damaged, missing, twice or out of order is refused", () => {
+test("a chunk that is damaged, missing, twice or out of order is rejected", () => {
   const source = makeState(new MemoryEngine(), 50).exportSnapshot();
   const chunks = drain(source);
   assert.ok(isAccepted(source, chunks));
@@ -176,7 +176,7 @@ test("a chunk that is damaged, missing, twice or out of order is refused", () =>
   assert.ok(!isAccepted(source, [...chunks, ...chunks.slice(-1)]));
 });
 
-test("well-formed chunks that do not make a whole are refused", () => {
+test("well-formed chunks that do not make a whole are rejected", () => {
   const source = makeState(new MemoryEngine(), 50).exportSnapshot();
   const [header = new Uint8Array(0), ...rest] = drain(source);
   const renumbered = (chunks: readonly Uint8Array[]): Uint8Array[] =>
@@ -189,7 +189,7 @@ test("well-formed chunks that do not make a whole are refused", () => {
   assert.ok(!isAccepted(source, []));
 });
 
-test("the snapshot of another moment is refused at its header", () => {
+test("the snapshot of another moment is rejected at its header", () => {
   const state = makeState(new MemoryEngine(), 50);
   const source = state.exportSnapshot();
   const { metadata } = source;

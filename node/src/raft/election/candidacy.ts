@@ -9,7 +9,7 @@
  *
  * That is safe. From its removal on, a node doesn't count for entries, so if they are committed, a
  * majority of the others has them. Every majority before or after one change includes one of those
- * (thesis §4.1), and that one refuses its vote to a log without the entries.
+ * (thesis §4.1), and that one rejects its vote to a log without the entries.
  *
  * A learner may count for entries that it got before it learned of its promotion. A candidate that
  * asks for its vote has an entry that promotes it. If that's the same one, the candidate's log has

@@ -30,7 +30,7 @@ export function handleRequestPreVote(node: NodeState, message: RequestPreVote): 
     type: "requestPreVoteResponse",
     from: node.id,
     to: message.from,
-    // Granted: the term asked about. Refused: ours, from which a stale candidate learns.
+    // Granted: the term asked about. Rejected: ours, from which a stale candidate learns.
     term: voteGranted ? message.term : node.currentTerm,
     voteGranted,
   });

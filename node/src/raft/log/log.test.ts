@@ -34,7 +34,7 @@ test("the term is known for every index after the compacted one, without the ent
   assert.equal(log.persistedIndex, 200);
 });
 
-test("a restored log with a gap after what is compacted is refused", () => {
+test("a restored log with a gap after what is compacted is rejected", () => {
   const termRuns = [{ index: at(12), term: inTerm(3) }];
   const restore = { compactedIndex: at(10), compactedTerm: inTerm(1), termRuns, lastIndex: at(20) };
   assert.throws(() => new RaftLog(restore), InvariantViolation);

@@ -135,13 +135,13 @@ test("uncommitted proposals are bounded; one is always taken, however large", ()
   );
 });
 
-test("a proposal at a follower is refused as not the leader's", () => {
+test("a proposal at a follower is rejected as not the leader's", () => {
   const { rejected, write } = loneMember().step(proposals(1, 1));
   assert.equal(rejected[0]?.reason, "notLeader");
   assert.equal(write, null);
 });
 
-test("a proposal meant for one term is appended in that term or refused", () => {
+test("a proposal meant for one term is appended in that term or rejected", () => {
   const raft = loneMember();
   elect(raft);
   const proposal = (id: number, term: number): Input => ({

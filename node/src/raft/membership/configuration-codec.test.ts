@@ -18,7 +18,7 @@ test("a configuration survives its bytes, learners and demotions included", () =
   assert.deepEqual(decodeConfiguration(encodeConfiguration({ members: [] })), { members: [] });
 });
 
-test("an unknown version or role, members out of order and left-over bytes are refused", () => {
+test("an unknown version or role, members out of order and left-over bytes are rejected", () => {
   const bytes = encodeConfiguration(configuration);
   const damaged = (at: number, value: number): Uint8Array => bytes.with(at, value);
   assert.throws(() => decodeConfiguration(damaged(0, 2)), DecodeError);

@@ -20,7 +20,7 @@ import type { MembershipChange, NodeId, RejectionReason } from "../types.ts";
 import { planConfiguration, votersOf } from "./membership-plan.ts";
 import { hasQuorum } from "./quorum.ts";
 
-type Refusal = { readonly reason: RejectionReason; readonly detail: string };
+type Rejection = { readonly reason: RejectionReason; readonly detail: string };
 
 /** Carries out a `changeMembership` input. */
 export function changeMembership(node: NodeState, id: number, change: MembershipChange): void {
@@ -29,9 +29,9 @@ export function changeMembership(node: NodeState, id: number, change: Membership
     outbox.reject(id, "notLeader", `node ${node.id} is not the leader of ${node.currentTerm}`);
     return;
   }
-  const refusal = refusalOf(node, leadership, change);
-  if (refusal !== null) {
-    outbox.reject(id, refusal.reason, `${change.type}: ${refusal.detail}`);
+  const rejection = rejectionOf(node, leadership, change);
+  if (rejection !== null) {
+    outbox.reject(id, rejection.reason, `${change.type}: ${rejection.detail}`);
     return;
   }
   const index = indexAfter(node.log.lastIndex);
@@ -55,11 +55,11 @@ function changesVoters(change: MembershipChange): boolean {
   return change.type !== "addLearner" && change.type !== "updateAddresses";
 }
 
-function refusalOf(
+function rejectionOf(
   node: NodeState,
   leadership: Leadership,
   change: MembershipChange,
-): Refusal | null {
+): Rejection | null {
   const obstacle = changeObstacle(node, leadership);
   if (obstacle !== null) return obstacle;
   if (change.type !== "promote") return null;
@@ -84,7 +84,7 @@ function keepsUp(node: NodeState, peer: PeerProgress): boolean {
 }
 
 /** Why no change at all is possible now. */
-function changeObstacle(node: NodeState, leadership: Leadership): Refusal | null {
+function changeObstacle(node: NodeState, leadership: Leadership): Rejection | null {
   if (node.transfer !== null) {
     return { reason: "leaderNotReady", detail: `handing over to node ${node.transfer.target}` };
   }

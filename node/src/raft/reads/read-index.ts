@@ -25,7 +25,7 @@ function confirmsItself(node: NodeState, leadership: Leadership, from: NodeId): 
   return hasQuorum(node.configurations.voters, (id) => id === node.id || id === from);
 }
 
-/** Answers a read that needs no round, queues it for the next one, or refuses it at the limit. */
+/** Answers a read that needs no round, queues it for the next one, or rejects it at the limit. */
 export function takeRead(node: NodeState, leadership: Leadership, read: WaitingRead): void {
   if (read.type === "remote" && confirmsItself(node, leadership, read.from)) {
     hurryFollower(node, leadership, read.from);

@@ -19,7 +19,7 @@ export function handleAppendEntries(node: NodeState, message: AppendEntries): vo
     return;
   }
   if (node.log.term(prevLogIndex) !== prevLogTerm) {
-    refuseAppend(node, message);
+    rejectAppend(node, message);
     return;
   }
   storeEntries(node, prevLogIndex, entries);
@@ -108,10 +108,10 @@ export function acknowledgeAppend(node: NodeState, leader: NodeId, matchIndex: L
 }
 
 /**
- * Says where the logs may agree, so that the leader skips whole terms (end of §5.3). A refusal
+ * Says where the logs may agree, so that the leader skips whole terms (end of §5.3). A rejection
  * promises nothing, so it waits for no write.
  */
-function refuseAppend(node: NodeState, message: AppendEntries): void {
+function rejectAppend(node: NodeState, message: AppendEntries): void {
   const { prevLogIndex, prevLogTerm } = message;
   const hint = node.log.lastAtMost(lowerIndex(prevLogIndex, node.log.lastIndex), prevLogTerm);
   node.outbox.send({

@@ -11,50 +11,50 @@ import {
   forgetSnapshotFailures,
   newProgress,
   type PeerProgress,
-  refuse,
+  reject,
   SNAPSHOT_PAUSE_ELECTION_TIMEOUTS_MAX,
 } from "./progress.ts";
 
 const probing = (nextIndex: number): PeerProgress =>
   newProgress(toNodeId(2), at(nextIndex), defaultOptions);
 
-test("a refusal while probing goes back to the hint, never below what is known to match", () => {
+test("a rejection while probing goes back to the hint, never below what is known to match", () => {
   const peer = probing(10);
-  assert.ok(refuse(peer, at(9), at(4)));
+  assert.ok(reject(peer, at(9), at(4)));
   assert.equal(peer.nextIndex, 5);
   peer.matchIndex = at(3);
-  assert.ok(refuse(peer, at(4), at(1)));
+  assert.ok(reject(peer, at(4), at(1)));
   assert.equal(peer.nextIndex, 4);
 });
 
-test("a hint beyond the refused index is not believed", () => {
+test("a hint beyond the rejected index is not believed", () => {
   const peer = probing(10);
-  assert.ok(refuse(peer, at(9), at(20)));
+  assert.ok(reject(peer, at(9), at(20)));
   assert.equal(peer.nextIndex, 9);
 });
 
-test("a late refusal of another append changes nothing", () => {
+test("a late rejection of another append changes nothing", () => {
   const peer = probing(10);
-  assert.ok(!refuse(peer, at(7), at(3)));
+  assert.ok(!reject(peer, at(7), at(3)));
   assert.equal(peer.nextIndex, 10);
 });
 
-test("a refusal while replicating goes back to the match index, unless it is older", () => {
+test("a rejection while replicating goes back to the match index, unless it is older", () => {
   const peer = probing(10);
   acknowledge(peer, at(5));
   becomeReplicate(peer);
   peer.nextIndex = at(20);
-  assert.ok(!refuse(peer, at(5), at(1)));
+  assert.ok(!reject(peer, at(5), at(1)));
   assert.equal(peer.state, "replicate");
-  assert.ok(refuse(peer, at(12), at(1)));
+  assert.ok(reject(peer, at(12), at(1)));
   assert.equal(peer.state, "probe");
   assert.equal(peer.nextIndex, 6);
 });
 
-test("refusals do not end the snapshot state", () => {
+test("rejections do not end the snapshot state", () => {
   const peer = probing(10);
   becomeSnapshot(peer);
-  assert.ok(!refuse(peer, at(9), at(3)));
+  assert.ok(!reject(peer, at(9), at(3)));
   assert.equal(peer.state, "snapshot");
 });
 
@@ -66,19 +66,19 @@ test("a late acknowledgement never lowers the match index", () => {
   assert.equal(peer.nextIndex, 13);
 });
 
-test("the pause after each refused snapshot doubles up to its maximum, and starts over", () => {
+test("the pause after each rejected snapshot doubles up to its maximum, and starts over", () => {
   const peer = probing(10);
   const options = { ...defaultOptions, heartbeatTicks: 1, electionTimeoutTicks: 10 };
-  const pauseAfterRefusal = (): number => {
+  const pauseAfterRejection = (): number => {
     delaySnapshot(peer, 1_000, options);
     return peer.snapshotDueTick - 1_000;
   };
-  const pauses = Array.from({ length: 9 }, pauseAfterRefusal);
+  const pauses = Array.from({ length: 9 }, pauseAfterRejection);
   const pauseMax = 10 * SNAPSHOT_PAUSE_ELECTION_TIMEOUTS_MAX;
   assert.deepEqual(pauses, [1, 2, 4, 8, 16, 32, 64, 128, pauseMax]);
-  for (let refusals = 0; refusals < 2_000; refusals += 1) pauseAfterRefusal();
-  assert.equal(pauseAfterRefusal(), pauseMax);
+  for (let rejections = 0; rejections < 2_000; rejections += 1) pauseAfterRejection();
+  assert.equal(pauseAfterRejection(), pauseMax);
   forgetSnapshotFailures(peer);
   assert.equal(peer.snapshotDueTick, 0);
-  assert.equal(pauseAfterRefusal(), 1);
+  assert.equal(pauseAfterRejection(), 1);
 });

@@ -30,8 +30,8 @@ export interface PeerProgress {
   isPaused: boolean;
   /** An append is due even if it is empty: its response tells whether one was lost. */
   isAppendDue: boolean;
-  /** `asked`: the store reads for this follower. `refused`: it had nothing; ask again later. */
-  reading: "idle" | "asked" | "refused";
+  /** `asked`: the store reads for this follower. `rejected`: it had nothing; ask again later. */
+  reading: "idle" | "asked" | "rejected";
   /** Snapshots in a row that this follower did not install. */
   snapshotFailures: number;
   /** No snapshot is sent before this tick. */
@@ -148,16 +148,16 @@ export function acknowledge(peer: PeerProgress, matchIndex: LogIndex): boolean {
 }
 
 /**
- * The follower refused an append after `rejectedIndex` and may agree at `hint`.
- * @returns false when the refusal is stale and changed nothing.
+ * The follower rejected an append after `rejectedIndex` and may agree at `hint`.
+ * @returns false when the rejection is stale and changed nothing.
  */
-export function refuse(peer: PeerProgress, rejectedIndex: LogIndex, hint: LogIndex): boolean {
+export function reject(peer: PeerProgress, rejectedIndex: LogIndex, hint: LogIndex): boolean {
   if (peer.state === "snapshot" || rejectedIndex <= peer.matchIndex) return false;
   if (peer.state === "replicate") {
     becomeProbe(peer, indexAfter(peer.matchIndex));
     return true;
   }
-  // In probe one message is out: a refusal of any other is a late copy.
+  // In probe one message is out: a rejection of any other is a late copy.
   if (rejectedIndex !== peer.nextIndex - 1) return false;
   becomeProbe(peer, lowerIndex(rejectedIndex, indexAfter(hint)));
   return true;

@@ -20,7 +20,7 @@ import {
   becomeSnapshot,
   forgetSnapshotFailures,
   type PeerProgress,
-  refuse,
+  reject,
 } from "./progress.ts";
 
 const NO_ENTRIES: readonly Entry[] = [];
@@ -70,7 +70,7 @@ export function handleAppendEntriesResponse(
   peer.heardAtTick = node.ticks;
   if (!message.success) {
     const hint = node.log.lastAtMost(message.conflictIndex, message.conflictTerm);
-    refuse(peer, message.rejectedIndex, hint.index);
+    reject(peer, message.rejectedIndex, hint.index);
     return;
   }
   assertInvariant(
@@ -94,7 +94,7 @@ export function handleHeartbeatResponse(
   if (peer === undefined) return;
   peer.heardAtTick = node.ticks;
   peer.isPaused = false;
-  if (peer.reading === "refused") peer.reading = "idle";
+  if (peer.reading === "rejected") peer.reading = "idle";
   if (peer.matchIndex < node.log.lastIndex) peer.isAppendDue = true;
   noteReadConfirmation(node, leadership, message);
 }
@@ -116,7 +116,7 @@ export function entriesRead(node: NodeState, to: NodeId, entries: readonly Entry
   if (peer === undefined || peer.reading !== "asked") return;
   const first = entries[0];
   const last = entries.at(-1);
-  peer.reading = first === undefined ? "refused" : "idle";
+  peer.reading = first === undefined ? "rejected" : "idle";
   if (first === undefined || last === undefined || peer.state !== "replicate") return;
   const isOurs =
     node.log.term(first.index) === first.term && node.log.term(last.index) === last.term;

@@ -56,7 +56,7 @@ export function snapshotSent(
 ): void {
   const peer = node.leadership?.peers.get(report.to);
   if (peer?.state !== "snapshot") return;
-  // Delivered means installed and durable, so an older refusal that comes late is recognised.
+  // Delivered means installed and durable, so an older rejection that comes late is recognised.
   if (report.delivered) {
     acknowledge(peer, report.index);
     forgetSnapshotFailures(peer);

@@ -58,13 +58,13 @@ test("a member is removed once a committed configuration of its time does withou
   assert.ok(!note(5, 5, 1), "before it was admitted");
   assert.ok(!note(7, 7, 1, 7));
   assert.ok(!note(9, 8, 1), "not committed: it may be rolled back");
-  assert.equal(standing.refusal(), null);
+  assert.equal(standing.rejection(), null);
   assert.ok(note(9, 9, 1));
-  assert.equal(standing.refusal()?.code, "REMOVED");
+  assert.equal(standing.rejection()?.code, "REMOVED");
   assert.ok(!note(9, 9, 1), "told once");
 });
 
-test("what ends service is refused by its own code, and draining ends readiness only", () => {
+test("what ends service is rejected by its own code, and draining ends readiness only", () => {
   const health = new Health(limits);
   health.succeeded(0);
   const standing = new Standing(node(1), health);
@@ -72,11 +72,11 @@ test("what ends service is refused by its own code, and draining ends readiness 
   assert.equal(standing.notReadyReason(facts), "");
   standing.drain(2);
   standing.drain(1);
-  assert.equal(standing.refusal(), null);
+  assert.equal(standing.rejection(), null);
   assert.match(standing.notReadyReason(facts), /draining/);
   assert.equal(standing.notReadyReason({ ...facts, nowMs: 2 }), "");
   standing.diverge({ index: 8 as never, expected: 1, actual: 2 });
-  assert.equal(standing.refusal()?.code, "CORRUPT");
+  assert.equal(standing.rejection()?.code, "CORRUPT");
   standing.stop();
-  assert.equal(standing.refusal()?.code, "SHUTTING_DOWN");
+  assert.equal(standing.rejection()?.code, "SHUTTING_DOWN");
 });

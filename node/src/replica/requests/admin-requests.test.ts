@@ -98,18 +98,18 @@ test("nothing is routed to a leader that cannot be reached", () => {
   assert.deepEqual(sent, []);
 });
 
-test("a refusal is told with its reason, unless another leader may not repeat it", async () => {
+test("a rejection is told with its reason, unless another leader may not repeat it", async () => {
   const { requests, sent } = createRequests();
   const promise = requests.add(remove, 1000);
-  const refuse = (reason: "notLeader" | "changePending"): void => {
+  const reject = (reason: "notLeader" | "changePending"): void => {
     requests.route(FOLLOWING);
     const message = sent.at(-1)?.message;
     assert.ok(message?.type === "adminRequest");
     requests.responded(message.requestId, { type: "rejected", reason, detail: "test" }, at(0));
   };
-  refuse("notLeader");
+  reject("notLeader");
   assert.equal(await endOf(promise), "pending");
-  refuse("changePending");
+  reject("changePending");
   assert.equal(await endOf(promise), "CHANGE_REJECTED");
   assert.equal(sent.length, 2);
 });

@@ -115,7 +115,7 @@ export class AdminRequests implements PendingRequests {
   responded(requestId: number, outcome: AdminOutcome, appliedIndex: LogIndex): void {
     const local = this.#local.get(requestId);
     if (local === undefined) return;
-    if (outcome.type === "rejected") this.#refuse(requestId, outcome);
+    if (outcome.type === "rejected") this.#reject(requestId, outcome);
     else local.state = { type: "appended", index: outcome.index };
     this.#resolveApplied(appliedIndex);
   }
@@ -222,11 +222,11 @@ export class AdminRequests implements PendingRequests {
     }
     const local = this.#local.get(requestId);
     if (local === undefined) return;
-    if (outcome.type === "rejected") this.#refuse(requestId, outcome);
+    if (outcome.type === "rejected") this.#reject(requestId, outcome);
     else local.state = { type: "appended", index: outcome.index };
   }
 
-  #refuse(requestId: number, outcome: Extract<AdminOutcome, { type: "rejected" }>): void {
+  #reject(requestId: number, outcome: Extract<AdminOutcome, { type: "rejected" }>): void {
     const local = this.#local.get(requestId);
     if (local === undefined) return;
     if (outcome.reason === "notLeader" || outcome.reason === "leaderNotReady") {

@@ -144,7 +144,7 @@ test("a leader takes nothing of a forward with a command that it cannot read", (
     const message = { type: "forward", origin: 9, term: toTerm(3), proposals } as const;
     assert.throws(() => bench.forwarding.receive(LEADER, message), DecodeError, what);
     const alone = { ...message, proposals: [good] };
-    // Twice as many fit (forwardedMax is 2): the refused message holds no room.
+    // Twice as many fit (forwardedMax is 2): the rejected message holds no room.
     assert.equal(bench.forwarding.receive(LEADER, alone).length, 1, what);
     assert.equal(bench.forwarding.receive(LEADER, alone).length, 1, what);
   }
@@ -175,14 +175,14 @@ test("what an earlier term did not apply before a later one is routed again", as
   assert.deepEqual(await result, done);
 });
 
-test("a late refusal of an earlier routing does not route a proposal twice", async () => {
+test("a late rejection of an earlier routing does not route a proposal twice", async () => {
   const bench = new Bench();
   const result = bench.propose();
   bench.route(LEADER, toTerm(3));
   bench.table.revive(toTerm(4));
   bench.route(LEADER, toTerm(4));
-  const refusal = { type: "forwardRejected", origin: ORIGIN, sequences: [0] } as const;
-  bench.forwarding.refused(LEADER, { ...refusal, term: toTerm(3), reason: "notLeader" });
+  const rejection = { type: "forwardRejected", origin: ORIGIN, sequences: [0] } as const;
+  bench.forwarding.rejected(LEADER, { ...rejection, term: toTerm(3), reason: "notLeader" });
   bench.tick();
   bench.route(LEADER, toTerm(4));
   assert.equal(bench.forwards().length, 2);
@@ -190,7 +190,7 @@ test("a late refusal of an earlier routing does not route a proposal twice", asy
   await result;
 });
 
-test("a refused proposal is routed again at the next tick, not at once", async () => {
+test("a rejected proposal is routed again at the next tick, not at once", async () => {
   const bench = new Bench();
   const result = bench.propose();
   const [input] = bench.route(SELF, toTerm(3));
@@ -225,7 +225,7 @@ test("a snapshot leaves what was routed in doubt and what is parked as it is", a
   await parked;
 });
 
-test("proposals beyond the limit are refused and were never routed", async () => {
+test("proposals beyond the limit are rejected and were never routed", async () => {
   const bench = new Bench();
   const results = [bench.propose(), bench.propose(), bench.propose()];
   await assert.rejects(bench.propose(), { code: "OVERLOADED" });
@@ -233,7 +233,7 @@ test("proposals beyond the limit are refused and were never routed", async () =>
   for (const result of results) await assert.rejects(result, { code: "SHUTTING_DOWN" });
 });
 
-test("forwarded proposals beyond the limit are refused with the term they were for", () => {
+test("forwarded proposals beyond the limit are rejected with the term they were for", () => {
   const bench = new Bench();
   const proposals = [0, 1, 2].map((sequence) => ({
     sequence,
@@ -264,7 +264,7 @@ test("the leader proposes to its own core, stamped with its clock", async () => 
   await result;
 });
 
-test("what the leader has no room for is refused for good", async () => {
+test("what the leader has no room for is rejected for good", async () => {
   const bench = new Bench();
   const result = bench.propose();
   const [input] = bench.route(SELF, toTerm(3));
@@ -273,7 +273,7 @@ test("what the leader has no room for is refused for good", async () => {
   await assert.rejects(result, { code: "OVERLOADED" });
 });
 
-test("refusals go back to the node, the life and the term they came from", () => {
+test("rejections go back to the node, the life and the term they came from", () => {
   const bench = new Bench();
   const proposals = [0, 1].map((sequence) => ({
     sequence,
@@ -285,8 +285,8 @@ test("refusals go back to the node, the life and the term they came from", () =>
   const ids = inputs.map((input) => (input.type === "propose" ? input.id : -1));
   bench.forwarding.accepted(appended({ id: ids[0] ?? -1, index: at(1), term: toTerm(3) }));
   bench.forwarding.rejected(ids.map((id) => ({ id, reason: "notLeader", detail: "test" })));
-  const refusal = { type: "forwardRejected", origin: 9, term: toTerm(3), sequences: [1] };
-  assert.deepEqual(bench.sent, [{ ...refusal, reason: "notLeader" }]);
+  const rejection = { type: "forwardRejected", origin: 9, term: toTerm(3), sequences: [1] };
+  assert.deepEqual(bench.sent, [{ ...rejection, reason: "notLeader" }]);
 });
 
 test("a write is forwarded only with its deadline in the leader's clock", async () => {
@@ -313,16 +313,16 @@ test("a leader appends nothing that has expired under way, and says so", () => {
   const message = { type: "forward", origin: 9, term: toTerm(3), proposals } as const;
   bench.nowMs = LATE;
   assert.equal(bench.forwarding.receive(LEADER, message).length, 1);
-  const refusal = { type: "forwardRejected", origin: 9, term: toTerm(3), sequences: [0] };
-  assert.deepEqual(bench.sent, [{ ...refusal, reason: "expired" }]);
+  const rejection = { type: "forwardRejected", origin: 9, term: toTerm(3), sequences: [0] };
+  assert.deepEqual(bench.sent, [{ ...rejection, reason: "expired" }]);
 });
 
 test("what expired too early in the leader's clock is routed again", async () => {
   const bench = new Bench();
   const result = bench.propose();
   bench.route(LEADER, toTerm(3));
-  const refusal = { origin: ORIGIN, term: toTerm(3), sequences: [0], reason: "expired" } as const;
-  bench.forwarding.refused(LEADER, { type: "forwardRejected", ...refusal });
+  const rejection = { origin: ORIGIN, term: toTerm(3), sequences: [0], reason: "expired" } as const;
+  bench.forwarding.rejected(LEADER, { type: "forwardRejected", ...rejection });
   bench.tick();
   bench.route(LEADER, toTerm(3));
   assert.deepEqual(bench.forwards(), [[0], [0]]);

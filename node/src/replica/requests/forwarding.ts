@@ -1,7 +1,7 @@
 /**
  * Routes proposals to whoever leads: into the core on the leader, in one message a turn on the
  * others, or a few when they are large. It keeps whose proposals the core has, until that has taken
- * or refused them. A proposal goes again only when it is certain that it was not appended: a leader
+ * or rejected them. A proposal goes again only when it is certain that it was not appended: a leader
  * said so, or an entry of a later term is applied and it was not before.
  */
 import { DecodeError } from "../../codec/index.ts";
@@ -17,7 +17,7 @@ import {
 import type {
   Applied,
   ForwardedProposal,
-  ForwardRefusal,
+  ForwardRejection,
   PeerMessage,
   Runtime,
   StateSummary,
@@ -42,7 +42,7 @@ interface Routed {
 
 export interface ForwardingPorts {
   readonly origin: number;
-  /** Forwarded proposals that may wait for the core at once; above it they are refused. */
+  /** Forwarded proposals that may wait for the core at once; above it they are rejected. */
   readonly forwardedMax: number;
   /** Commands in one message to the leader; it holds one at least. */
   readonly forwardBytesMax: number;
@@ -59,10 +59,10 @@ const clockTicks = 4;
  * Reasons after which the same proposal may be routed again: it was not appended. One that expired
  * in the leader's clock may have been a little early; its own node ends it when its time has come.
  */
-const mayRouteAgain = (reason: ForwardRefusal): boolean =>
+const mayRouteAgain = (reason: ForwardRejection): boolean =>
   reason === "notLeader" || reason === "leaderNotReady" || reason === "expired";
 
-interface RefusedGroup {
+interface RejectedGroup {
   readonly to: NodeId;
   readonly message: PeerMessage;
   readonly sequences: number[];
@@ -70,8 +70,8 @@ interface RefusedGroup {
 
 const groupOf = (
   to: NodeId,
-  about: { readonly origin: number; readonly term: Term; readonly reason: ForwardRefusal },
-): RefusedGroup => {
+  about: { readonly origin: number; readonly term: Term; readonly reason: ForwardRejection },
+): RejectedGroup => {
   const sequences: number[] = [];
   return { to, message: { type: "forwardRejected", ...about, sequences }, sequences };
 };
@@ -108,7 +108,7 @@ export class Forwarding implements PendingRequests {
   readonly #ports: ForwardingPorts;
   /** Proposals that the core has not answered yet, by the count in their request id. */
   readonly #routed = new NumberedQueue<Routed>();
-  /** A leader has just refused some: it would refuse them again. */
+  /** A leader has just rejected some: it would reject them again. */
   #waitForLeaderChange = false;
   readonly #leaderClock = new LeaderClock();
   /** The last term in which this node, as its leader, has sent its time. */
@@ -138,7 +138,7 @@ export class Forwarding implements PendingRequests {
     return [];
   }
 
-  /** Parked proposals that a leader refused wait for the next tick, lest they spin. */
+  /** Parked proposals that a leader rejected wait for the next tick, lest they spin. */
   tick(status: RaftStatus, nowMs: number): void {
     const { id, leader } = status;
     this.#table.expire(nowMs, leader === id || (leader !== null && this.#ports.reaches(leader)));
@@ -159,16 +159,16 @@ export class Forwarding implements PendingRequests {
   receive(from: NodeId, message: Forward): readonly Input[] {
     const { origin, term, proposals } = message;
     if (this.#routed.size + proposals.length > this.#ports.forwardedMax) {
-      this.refuse(from, message, "overloaded");
+      this.reject(from, message, "overloaded");
       return [];
     }
     const internal = proposals.filter((one) => isInternal(checkForwarded(from, origin, one)));
     // The one reason after which it isn't routed again.
-    this.refuse(from, { ...message, proposals: internal }, "overloaded");
+    this.reject(from, { ...message, proposals: internal }, "overloaded");
     const clients = proposals.filter((one) => !internal.includes(one));
     const nowMs = this.#ports.clock.monotonicMs();
     const expired = clients.filter(({ expiresAtMs }) => expiresAtMs <= nowMs);
-    this.refuse(from, { ...message, proposals: expired }, "expired");
+    this.reject(from, { ...message, proposals: expired }, "expired");
     const timely = clients.filter(({ expiresAtMs }) => expiresAtMs > nowMs);
     const now = this.#ports.clock.wallMs();
     return timely.map(({ data, sequence }) => {
@@ -178,7 +178,7 @@ export class Forwarding implements PendingRequests {
   }
 
   /** Tells the node that forwarded them that none of these was appended. */
-  refuse(from: NodeId, { origin, term, proposals }: Forward, reason: ForwardRefusal): void {
+  reject(from: NodeId, { origin, term, proposals }: Forward, reason: ForwardRejection): void {
     if (proposals.length === 0) return;
     const sequences = proposals.map(({ sequence }) => sequence);
     this.#ports.send(from, { type: "forwardRejected", origin, term, sequences, reason });
@@ -189,15 +189,15 @@ export class Forwarding implements PendingRequests {
     for (const { id } of accepted) this.#take(id);
   }
 
-  /** The core refused these: local ones are parked or failed, forwarded ones sent back. */
+  /** The core rejected these: local ones are parked or failed, forwarded ones sent back. */
   rejected(rejections: readonly Rejection[]): void {
-    const byPeer = new Map<string, RefusedGroup>();
+    const byPeer = new Map<string, RejectedGroup>();
     for (const { id, reason, detail } of rejections) {
       const routed = this.#take(id);
       if (routed === undefined) continue;
       const { from, origin, term, sequence } = routed;
       if (from === null) {
-        this.#refuse(routed, reason, detail);
+        this.#reject(routed, reason, detail);
         continue;
       }
       const key = `${from}/${origin}/${term}/${reason}`;
@@ -225,23 +225,23 @@ export class Forwarding implements PendingRequests {
   }
 
   /** The leader of another node did not append these local proposals. */
-  refused(from: NodeId, message: Extract<PeerMessage, { type: "forwardRejected" }>): void {
+  rejected(from: NodeId, message: Extract<PeerMessage, { type: "forwardRejected" }>): void {
     const { origin, term, reason } = message;
     if (origin !== this.#ports.origin) return;
     for (const sequence of message.sequences) {
-      this.#refuse({ term, sequence }, reason, `node ${from} answered ${reason}`);
+      this.#reject({ term, sequence }, reason, `node ${from} answered ${reason}`);
     }
   }
 
   /** The leader of `term` did not append it. One that was routed again since is not meant. */
-  #refuse(
+  #reject(
     { term, sequence }: Pick<Routed, "term" | "sequence">,
-    reason: ForwardRefusal,
+    reason: ForwardRejection,
     detail: string,
   ): void {
     if (!this.#table.isRoutedIn(sequence, term)) return;
     if (!mayRouteAgain(reason)) {
-      this.#table.fail(sequence, "OVERLOADED", `the leader refused the proposal: ${detail}`);
+      this.#table.fail(sequence, "OVERLOADED", `the leader rejected the proposal: ${detail}`);
       return;
     }
     this.#table.park(sequence);

@@ -31,13 +31,13 @@ export interface PendingRequests {
   route(status: RaftStatus, nowMs: number): readonly Input[];
   /** After a step. Ids of other kinds are ignored, here and in `rejected`. */
   accepted(accepted: Accepted, appliedIndex: LogIndex): void;
-  /** After a step, if the core refused anything. */
+  /** After a step, if the core rejected anything. */
   rejected(rejections: readonly Rejection[]): void;
   /** This node has applied entries. */
   applied(applied: Applied, survived: Survived): void;
   /** A snapshot replaced the state. Nobody knows what the entries before it did. */
   replaced(summary: StateSummary): void;
-  /** Ends requests whose deadline has passed. Those that were refused may be routed again. */
+  /** Ends requests whose deadline has passed. Those that were rejected may be routed again. */
   tick(status: RaftStatus, nowMs: number): void;
   /** Ends all requests: this node doesn't serve any more. */
   abandon(code: ReplicaErrorCode, detail: string): void;

@@ -67,7 +67,7 @@ test("what has expired is never routed, even if no tick has run since", async ()
   assert.equal(await endOf(timely), "pending");
 });
 
-test("what a leader refused is parked again, and safe to give up", async () => {
+test("what a leader rejected is parked again, and safe to give up", async () => {
   const table = new ProposalTable(limits, 0);
   const promise = table.add(10, encode);
   table.takeParked(term, 0);

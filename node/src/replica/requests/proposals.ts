@@ -2,7 +2,7 @@
  * Commands taken by this node that wait for their result. A proposal is parked until a leader is
  * known, then routed to the leader of one term; from that moment its outcome is unknown until this
  * node applies it, or applies an entry of a later term: log terms never fall, so what was not
- * applied by then never will be. Only then, or refused by that leader, is it routed again.
+ * applied by then never will be. Only then, or rejected by that leader, is it routed again.
  */
 import type { CommandResult } from "../../kv/index.ts";
 import type { Term } from "../../raft/index.ts";

@@ -12,6 +12,6 @@ test("a request id tells its kind, up to a count of 48 bits", () => {
   }
 });
 
-test("what is no request id is refused", () => {
+test("what is no request id is rejected", () => {
   assert.throws(() => requestKind(1.5), RangeError);
 });

@@ -112,9 +112,9 @@ test("a command is rejected until the cluster has the feature version that it ne
   const command: Command = { type: "compact", revision: toRevision(1) };
   const needed = neededFeatureVersion(command);
   world.settings = { ...world.settings, featureVersion: needed - 1 };
-  assert.equal(world.agreement.refusal(command)?.code, "UPGRADE_PENDING");
+  assert.equal(world.agreement.rejection(command)?.code, "UPGRADE_PENDING");
   world.settings = { ...world.settings, featureVersion: needed };
-  assert.equal(world.agreement.refusal(command), null);
+  assert.equal(world.agreement.rejection(command), null);
 });
 
 test("a member that went away has to announce again", async () => {

@@ -65,7 +65,7 @@ export class SettingsAgreement {
   }
 
   /** A command that some member can't read must never get into the log. */
-  refusal(command: Command): ReplicaError | null {
+  rejection(command: Command): ReplicaError | null {
     const needed = neededFeatureVersion(command);
     const { featureVersion } = this.#ports.state().settings;
     if (needed <= featureVersion) return null;

@@ -59,7 +59,7 @@ export class OnceWriter {
       release = await this.#quotas.hold(replica.reader, command);
     } catch (error) {
       if (!(error instanceof ApiError)) throw error;
-      const result = await this.refuse(replica, caller, "QUOTA_EXCEEDED");
+      const result = await this.reject(replica, caller, "QUOTA_EXCEEDED");
       if (result === null) throw error;
       return { result, isRepeated: true };
     }
@@ -91,17 +91,17 @@ export class OnceWriter {
   }
 
   /**
-   * For a request that is refused before it's proposed: no later copy of it can take effect.
+   * For a request that is rejected before it's proposed: no later copy of it can take effect.
    * @returns what an earlier copy came to; null: there was none
    * @throws ApiError IDEMPOTENCY_KEY_REUSED, or ReplicaError
    */
-  async refuse(
+  async reject(
     replica: ReplicaService,
     caller: Caller,
     code: CommandFailure,
   ): Promise<CommandResult | null> {
     if (caller.idempotency === undefined) return null;
-    const { result, isRepeated } = await this.propose(replica, caller, { type: "refuse", code });
+    const { result, isRepeated } = await this.propose(replica, caller, { type: "reject", code });
     return isRepeated ? result : null;
   }
 

@@ -27,7 +27,7 @@ import {
   leasesOf,
   needsOf,
   type ResultOf,
-  refusalOf,
+  rejectionOf,
   seal,
   sealBatch,
   type Write,
@@ -151,12 +151,12 @@ export class Keys {
       const earlier = this.#toResult(put, { result, isRepeated: true });
       return { ...earlier, lease: earlier.lease ?? NO_LEASE };
     }
-    // After a refusal, or an earlier copy of the request, it gets no key. Clients that try again
+    // After a rejection, or an earlier copy of the request, it gets no key. Clients that try again
     // and again must not use up all leases.
     const discard = (): Promise<void> => this.#leases.discard(caller, replica, lease);
     const proposed = await this.#propose(caller, replica, { ...put, lease }).catch(
       async (error: unknown) => {
-        // Refused by this node, as with a quota. With a ReplicaError, the key may exist.
+        // Rejected by this node, as with a quota. With a ReplicaError, the key may exist.
         if (error instanceof ApiError) await discard();
         throw error;
       },
@@ -183,7 +183,7 @@ export class Keys {
       return { found: this.#stored(key, records[0]), revision, age };
     }
     const past = await this.#turns.run(() => replica.reader.getAt(key, toRevision(revision)));
-    if (past.type === "failed") throw refusalOf(past.code, past.revision);
+    if (past.type === "failed") throw rejectionOf(past.code, past.revision);
     const record = past.type === "found" ? past.record : undefined;
     return { found: this.#stored(key, record), revision: past.revision, age };
   }
@@ -218,7 +218,7 @@ export class Keys {
         countMax: counts ? countMax : 0,
         ...(delimiter === null ? {} : { grouping: { delimiter, prefixBytes: start.length } }),
       });
-      if (result.type === "failed") throw refusalOf(result.code, result.revision);
+      if (result.type === "failed") throw rejectionOf(result.code, result.revision);
       const count = counts ? { keys: result.count, isTruncated: result.count >= countMax } : null;
       const rows = result.rows.map((row) => this.#row(row));
       return await format({ ...result, rows, count, age });
@@ -236,9 +236,9 @@ export class Keys {
     return await this.#writer.propose(replica, timed, command);
   }
 
-  /** @throws ApiError when the write was refused */
+  /** @throws ApiError when the write was rejected */
   #toResult<W extends Write>(write: W, { result }: Proposed): ResultOf<W["type"]> {
-    if (result.type === "failed") throw refusalOf(result.code, result.revision, result.current);
+    if (result.type === "failed") throw rejectionOf(result.code, result.revision, result.current);
     if (isResultOf<W["type"]>(write.type, result)) return result;
     throw new Error(`a ${write.type} command came to a ${result.type} result`);
   }
@@ -255,7 +255,7 @@ export class Keys {
   ): Promise<Proposed | null> {
     const [error] = (await this.#leases.findDenied(caller, leases)).values();
     if (error === undefined) return null;
-    const result = await this.#writer.refuse(replica, caller, "LEASE_NOT_FOUND");
+    const result = await this.#writer.reject(replica, caller, "LEASE_NOT_FOUND");
     if (result === null) throw error;
     return { result, isRepeated: true };
   }

@@ -94,7 +94,7 @@ export class ReadBatcher {
       const { records, revision } = await this.#turns.run(() => readCurrent(replica, keys));
       for (const [i, record] of records.entries()) part[i]?.resolve({ record, revision });
       from += records.length;
-      // Large values: their responses must be on their way, or refused, before more are read.
+      // Large values: their responses must be on their way, or rejected, before more are read.
       if (records.length < part.length) await nextTurn();
     }
   }

@@ -227,7 +227,7 @@ test("a transaction needs rights to everything that any branch could touch", asy
   };
   const writer = [{ prefix: "app/", verbs: ["write"] as const }];
   const both = [{ prefix: "app/", verbs: ["read", "write"] as const }];
-  const refused: readonly (readonly [typeof writer | typeof both, Partial<Transaction>])[] = [
+  const rejected: readonly (readonly [typeof writer | typeof both, Partial<Transaction>])[] = [
     [writer, { comparisons: [version("app/a", "=", 0)] }],
     [writer, { success: [read(one("app/a"))] }],
     [writer, { success: [put("app/a", "1", true)] }],
@@ -236,7 +236,7 @@ test("a transaction needs rights to everything that any branch could touch", asy
     [both, { success: [remove({ start: bytes("app/"), end: bytes("app1") })] }],
     [both, { comparisons: [{ ...version("app/a", "=", 0), range: under("ap") }] }],
   ];
-  for (const [grants, parts] of refused) {
+  for (const [grants, parts] of rejected) {
     await assert.rejects(run(grants, parts), { code: "FORBIDDEN" }, JSON.stringify(parts));
   }
   await run(writer, { success: [put("app/a", "1"), remove(one("app/b"))] });
@@ -458,7 +458,7 @@ test("a copy of a transaction needs no more room than the first one", async () =
   assert.equal((await run()).revision, first.revision);
 });
 
-test("a transaction whose response finds no room is not reported as refused", async (t) => {
+test("a transaction whose response finds no room is not reported as rejected", async (t) => {
   await using store = await open("--limits.responseBytesMax=1048576");
   const large = "x".repeat(700_000);
   await store.run({ success: [put("a", large), put("b", large)] });
@@ -476,9 +476,9 @@ test("a transaction whose response finds no room is not reported as refused", as
     const success = [{ type: "put", key, value: "", returnPrevious: true }];
     return store.api.send({ method: "POST", url: "/v1/txn", payload: { success } });
   });
-  const refused = (await Promise.all(responses)).find(({ statusCode }) => statusCode !== 200);
-  assert.ok(refused !== undefined);
-  const { code, outcome } = problemOf(refused);
+  const rejected = (await Promise.all(responses)).find(({ statusCode }) => statusCode !== 200);
+  assert.ok(rejected !== undefined);
+  const { code, outcome } = problemOf(rejected);
   assert.deepEqual({ code, outcome }, { code: "OUTCOME_UNKNOWN", outcome: "unknown" });
 });
 

@@ -51,7 +51,7 @@ import {
   needsOfTransaction,
 } from "./transaction-shape.ts";
 import { TransactionView, tooLarge } from "./transaction-view.ts";
-import { leasesOfOne, refusalOf } from "./writes.ts";
+import { leasesOfOne, rejectionOf } from "./writes.ts";
 
 export interface TransactionRequest extends ClientTransaction {
   /** Only for a transaction without writes: reads this node's state as it is. */
@@ -155,7 +155,7 @@ export class Transactions {
     if (result.type !== "failed") throw new Error(`a transaction came to a ${result.type} result`);
     if (result.code === "RANGE_TOO_LARGE") throw tooLarge(this.#limits);
     const denials = result.code === "LEASE_NOT_FOUND" ? [...denied.values()] : [];
-    throw denials[0] ?? refusalOf(result.code, result.revision, result.current);
+    throw denials[0] ?? rejectionOf(result.code, result.revision, result.current);
   }
 
   async #commit(call: Call, request: ClientTransaction): Promise<Proposed> {
@@ -278,7 +278,7 @@ export class Transactions {
 
   /** What an earlier copy of the request did may be the very reason for the failure. */
   async #noteFailure(call: Call, code: CommandFailure): Promise<Proposed> {
-    const earlier = await this.#ports.writer.refuse(call.replica, timed(call), code);
+    const earlier = await this.#ports.writer.reject(call.replica, timed(call), code);
     const none = toRevision(0);
     const result = earlier ?? { type: "failed", code, revision: none, current: none };
     return { result, isRepeated: earlier !== null };
@@ -308,7 +308,7 @@ export class Transactions {
     const evaluated = await view.evaluate(await view.compareValues(transaction));
     if (evaluated.type === "done") return evaluated;
     if (evaluated.code === "RANGE_TOO_LARGE") throw tooLarge(this.#limits);
-    throw refusalOf(evaluated.code, view.revision);
+    throw rejectionOf(evaluated.code, view.revision);
   }
 
   /** Runs `use` with a view. If memory is short, it runs it again when its turn has come. */

@@ -37,7 +37,7 @@ const resultTypes: ResultTypes = {
   compact: "compacted",
 };
 
-/** What a write comes to when it isn't refused. */
+/** What a write comes to when it isn't rejected. */
 export type ResultOf<T extends WriteType> = Extract<
   CommandResult,
   { readonly type: ResultTypes[T] }
@@ -128,7 +128,7 @@ export const batchTooLarge = (operationsMax: number): ApiError =>
   new ApiError("BATCH_TOO_LARGE", `more operations than the limit of ${operationsMax}`);
 
 /** @param current CONDITION_FAILED: the key's modRevision, 0 when absent. */
-export function refusalOf(
+export function rejectionOf(
   code: CommandFailure | ReadFailure,
   revision: number,
   current: number = revision,
@@ -156,7 +156,7 @@ export function refusalOf(
     case "TOO_MANY_LEASES":
       return new ApiError(code, "the cluster has as many leases as limits.leasesMax allows");
     case "QUOTA_EXCEEDED":
-      return new ApiError(code, "the request was refused before, because of a quota");
+      return new ApiError(code, "the request was rejected before, because of a quota");
     case "SEALING_KEY_REPLACED": {
       const why = "the cluster has replaced the key that the value was encrypted with";
       return new ApiError("SEALING_KEY_MISSING", `${why}; nothing was changed`);

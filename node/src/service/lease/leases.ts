@@ -9,7 +9,7 @@ import type { LeaseRow, ReplicaService } from "../../replica/index.ts";
 import { ApiError } from "../api-error.ts";
 import type { Caller, Gate } from "../gate.ts";
 import type { OnceWriter } from "../kv/idempotency.ts";
-import { refusalOf } from "../kv/writes.ts";
+import { rejectionOf } from "../kv/writes.ts";
 import type { Clients } from "../limits/clients.ts";
 
 /** A lease with what only the leader knows, and its keys. */
@@ -68,7 +68,7 @@ export class Leases {
       if (!(error instanceof ApiError && error.code === "LIMIT_REACHED")) throw error;
       const earlier = await this.findEarlierCopy(caller, error);
       if (earlier.type === "granted") return earlier.lease;
-      throw earlier.type === "failed" ? refusalOf(earlier.code, earlier.revision) : error;
+      throw earlier.type === "failed" ? rejectionOf(earlier.code, earlier.revision) : error;
     }
   }
 
@@ -83,7 +83,7 @@ export class Leases {
     // Clients retry after LIMIT_REACHED. CONFLICT isn't remembered, so a retry can succeed.
     const remembered = code === "TOO_MANY_LEASES" ? code : "CONFLICT";
     const replica = this.#gate.replicaForWriter(caller);
-    const earlier = await this.#writer.refuse(replica, caller, remembered);
+    const earlier = await this.#writer.reject(replica, caller, remembered);
     if (earlier === null) throw error;
     return earlier;
   }
@@ -101,7 +101,7 @@ export class Leases {
     // A copy of the request gets the lease of the first one.
     if (result.type === "granted") return result.lease;
     if (result.type !== "failed") throw new Error(`a new lease came to ${result.type}`);
-    if (result.code !== "TOO_MANY_LEASES") throw refusalOf(result.code, result.revision);
+    if (result.code !== "TOO_MANY_LEASES") throw rejectionOf(result.code, result.revision);
     const detail = `the cluster has ${replica.status().state.leases} leases`;
     const remedy = "revoke some, give several keys one lease, or raise the limit";
     throw new ApiError(result.code, `${detail}, and limits.leasesMax is ${leasesMax}: ${remedy}`);
@@ -175,7 +175,7 @@ export class Leases {
       throw new ApiError("FORBIDDEN", `This token needs "write" on all keys of lease ${id}.`);
     }
     const result = await replica.propose({ type: "revokeLease", lease: id }, caller.deadlineMs);
-    if (result.type === "failed") throw refusalOf(result.code, result.revision);
+    if (result.type === "failed") throw rejectionOf(result.code, result.revision);
     if (result.type !== "deleted") throw new Error(`a revoked lease came to ${result.type}`);
     if (caller.identity !== null) this.#clients.endLease(caller.identity, id);
     return { revision: result.revision, deleted: result.count };
@@ -227,7 +227,7 @@ export class Leases {
   /** @throws ApiError LEASE_NOT_FOUND, FORBIDDEN */
   #owned(caller: Caller, { reader }: ReplicaService, id: bigint): LeaseRow {
     const lease = reader.lease(id);
-    if (lease === undefined) throw refusalOf("LEASE_NOT_FOUND", 0);
+    if (lease === undefined) throw rejectionOf("LEASE_NOT_FOUND", 0);
     if (lease.owner !== ownerOf(caller)) this.#gate.replicaForAdmin(caller);
     return lease;
   }
@@ -238,7 +238,7 @@ export class Leases {
     { deadlineMs }: Caller,
   ): Promise<number> {
     const remainingMs = await replica.lease(ask, deadlineMs);
-    if (remainingMs === 0) throw refusalOf("LEASE_NOT_FOUND", 0);
+    if (remainingMs === 0) throw rejectionOf("LEASE_NOT_FOUND", 0);
     return remainingMs;
   }
 }

@@ -115,11 +115,11 @@ test("a call that fails in an outage removes its key afterwards", async () => {
   const left = new AbortController();
   const waiting = store.lock(11n, left.signal);
   await store.waiting(1);
-  memory.refuse("NO_LEADER");
+  memory.reject("NO_LEADER");
   left.abort(new Error("left"));
   await assert.rejects(waiting, /left/);
   assert.equal(store.state.keys, 2);
-  memory.refusal = null;
+  memory.rejection = null;
   await until(() => store.state.keys === 1);
 });
 

@@ -223,7 +223,7 @@ export class Locks {
   async #claim(caller: Caller, entry: QueueEntry): Promise<boolean> {
     const once = { ...caller, idempotency: removalOf(entry) };
     const replica = this.#gate.replicaForWriter(caller);
-    const earlier = await this.#ports.writer.refuse(replica, once, "CONDITION_FAILED");
+    const earlier = await this.#ports.writer.reject(replica, once, "CONDITION_FAILED");
     return earlier === null || earlier.type === "failed";
   }
 
@@ -249,7 +249,7 @@ export class Locks {
   /** Finds out whether a join of unknown outcome created its key, and makes that final. */
   async #undoJoin(once: Caller, place: Pick<Joined, "name" | "key">): Promise<void> {
     const replica = this.#gate.replicaForWriter(once);
-    const join = await this.#ports.writer.refuse(replica, once, "CONDITION_FAILED");
+    const join = await this.#ports.writer.reject(replica, once, "CONDITION_FAILED");
     if (join?.type !== "transaction" || !join.succeeded) return;
     await this.#remove(once, { ...place, createRevision: join.revision, isRepeated: false });
   }

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import type { ClientLimits } from "@kvcluster/protocol";
 import { ApiError } from "../api-error.ts";
 import type { Identity } from "../authorization.ts";
-import { Clients, clientsMax, delayedRefusalsMax, refusalsPerSecond } from "./clients.ts";
+import { Clients, clientsMax, delayedRejectionsMax, rejectionsPerSecond } from "./clients.ts";
 
 function makeClients(requestsInFlightMax = 1_000_000) {
   const clock = { nowMs: 5_000_000.25 };
@@ -22,8 +22,8 @@ const identityOf = (subject: string, limits: ClientLimits = {}): Identity => ({
   limits,
 });
 
-/** Sends requests one by one until one is refused. */
-function countUntilRefused(clients: Clients, identity: Identity): number {
+/** Sends requests one by one until one is rejected. */
+function countUntilRejected(clients: Clients, identity: Identity): number {
   for (let count = 0; ; count += 1) {
     try {
       clients.leave(clients.enter(identity), 0);
@@ -48,19 +48,19 @@ test("a client sends a second's worth at once, and then as much as its rate allo
   for (const requestsPerSecond of [1, 3, 7, 10, 300]) {
     const { clients, clock } = makeClients();
     const flood = identityOf("flood", { requestsPerSecond });
-    assert.equal(countUntilRefused(clients, flood), requestsPerSecond);
-    assert.equal(countUntilRefused(clients, flood), 0, "what is refused doesn't count");
+    assert.equal(countUntilRejected(clients, flood), requestsPerSecond);
+    assert.equal(countUntilRejected(clients, flood), 0, "what is rejected doesn't count");
     clock.nowMs += 1000;
-    assert.equal(countUntilRefused(clients, flood), requestsPerSecond);
+    assert.equal(countUntilRejected(clients, flood), requestsPerSecond);
     clock.nowMs += 3_600_000;
-    assert.equal(countUntilRefused(clients, flood), requestsPerSecond, "silence saves nothing up");
+    assert.equal(countUntilRejected(clients, flood), requestsPerSecond, "silence saves nothing up");
   }
 });
 
-test("a refusal says when the next request is let in", () => {
+test("a rejection says when the next request is let in", () => {
   const { clients, clock } = makeClients();
   const flood = identityOf("flood", { requestsPerSecond: 2 });
-  countUntilRefused(clients, flood);
+  countUntilRejected(clients, flood);
   const waitMs = waitOf(() => clients.enter(flood)) ?? 0;
   assert.equal(Math.round(waitMs), 500);
   clock.nowMs += waitMs;
@@ -115,20 +115,20 @@ test("leases count until they end, and so do those that are being created", asyn
       },
       exists,
     );
-  const refused = { code: "LIMIT_REACHED" };
+  const rejected = { code: "LIMIT_REACHED" };
   const pending = Promise.withResolvers<bigint>();
   const failing = clients.grantLease(holder, () => pending.promise, exists);
   const first = grant(1n);
-  await assert.rejects(grant(2n), refused);
+  await assert.rejects(grant(2n), rejected);
   pending.reject(new Error("no leader"));
   await assert.rejects(failing, /no leader/);
   await first;
   await grant(2n);
   living.delete(1n);
-  await assert.rejects(grant(3n), refused, "it's looked at once a second");
+  await assert.rejects(grant(3n), rejected, "it's looked at once a second");
   clock.nowMs += 1000;
   await grant(3n);
-  await assert.rejects(grant(4n), refused);
+  await assert.rejects(grant(4n), rejected);
   await clients.grantLease(identityOf("other"), async () => 5n, exists);
 });
 
@@ -186,7 +186,7 @@ test("a flood of clients without limits leaves places for others", () => {
   assert.equal(fill(identityOf("one too many")), 0);
 });
 
-test("messages of a stream wait instead of being refused, and never long", async (t) => {
+test("messages of a stream wait instead of being rejected, and never long", async (t) => {
   t.mock.timers.enable({ apis: ["setTimeout"] });
   const { clients } = makeClients();
   const stream = identityOf("stream", { requestsPerSecond: 10 });
@@ -220,19 +220,19 @@ test("clients that use nothing are forgotten when there are too many", () => {
   assert.ok(clients.size < clientsMax);
 });
 
-test("refusals are counted by limit, and the log says whose they are, a few times a second", () => {
+test("rejections are counted by limit, and the log says whose they are, a few times a second", () => {
   const { clients, lines } = makeClients();
   const flood = identityOf("flood", { requestsPerSecond: 1 });
   clients.enter(flood);
   for (let i = 0; i < 100; i += 1) waitOf(() => clients.enter(flood));
-  assert.equal(clients.refused.get("requestsPerSecond"), 100);
-  assert.equal(clients.refused.get("watches"), 0);
+  assert.equal(clients.rejected.get("requestsPerSecond"), 100);
+  assert.equal(clients.rejected.get("watches"), 0);
   assert.equal(lines.length, 10);
   const about = { limit: "requestsPerSecond", subject: "flood", issuer: "here", suppressed: 0 };
   assert.deepEqual(lines[0], about);
 });
 
-test("refusals of a flood are delayed, a limited number at a time", async () => {
+test("rejections of a flood are delayed, a limited number at a time", async () => {
   const { clients } = makeClients();
   const delayOf = (subject: string): Promise<number> | undefined => {
     try {
@@ -242,21 +242,21 @@ test("refusals of a flood are delayed, a limited number at a time", async () => 
       return error.extras.delay;
     }
   };
-  for (let i = 0; i < refusalsPerSecond; i += 1) assert.equal(delayOf("flood"), undefined);
+  for (let i = 0; i < rejectionsPerSecond; i += 1) assert.equal(delayOf("flood"), undefined);
   const first = delayOf("flood");
   assert.equal(delayOf("another"), undefined);
-  const others = Array.from({ length: delayedRefusalsMax - 1 }, () => delayOf("flood"));
+  const others = Array.from({ length: delayedRejectionsMax - 1 }, () => delayOf("flood"));
   assert.equal(delayOf("flood"), undefined, "too many are waiting");
-  assert.equal(await first, 1000 / refusalsPerSecond);
+  assert.equal(await first, 1000 / rejectionsPerSecond);
   assert.equal((await Promise.all(others)).at(-1), 1000);
   assert.notEqual(delayOf("flood"), undefined);
 });
 
-test("a request that is in flight is refused without a delay", () => {
+test("a request that is in flight is rejected without a delay", () => {
   const { clients } = makeClients();
   const watch = () => clients.openWatch(identityOf("a", { watches: 1 }));
   watch();
-  for (let i = 0; i < 2 * refusalsPerSecond; i += 1) {
+  for (let i = 0; i < 2 * rejectionsPerSecond; i += 1) {
     assert.throws(watch, ({ extras }: ApiError) => extras.delay === undefined);
   }
 });

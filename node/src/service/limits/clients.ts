@@ -19,7 +19,7 @@ import { LineLimit } from "./log-limit.ts";
 export const clientsMax = 16_384;
 /** What a rate allows in this time can come at once. */
 const burstMs = 1000;
-/** A shorter wait isn't worth a refusal. */
+/** A shorter wait isn't worth a rejection. */
 const waitMsMin = 1;
 /**
  * Requests that a client can have in flight for each free place. One alone gets four fifths of all
@@ -27,12 +27,12 @@ const waitMsMin = 1;
  */
 const requestsPerFreePlace = 4;
 /**
- * Refusals that a client gets in a second. More of them wait, so a client that retries at once
- * can't keep the node busy with refusing it.
+ * Rejections that a client gets in a second. More of them wait, so a client that retries at once
+ * can't keep the node busy with rejecting it.
  */
-export const refusalsPerSecond = 25;
-/** Of all clients. More refusals are sent at once. */
-export const delayedRefusalsMax = 1024;
+export const rejectionsPerSecond = 25;
+/** Of all clients. More rejections are sent at once. */
+export const delayedRejectionsMax = 1024;
 const leasesCheckMs = 1000;
 /** A few milliseconds' work: each look reads from the store. */
 const leasesPerTurn = 100;
@@ -65,12 +65,12 @@ export interface ClientUsage {
   requestsEndMs: number;
   /** The same for bytes. */
   bytesEndMs: number;
-  /** The same for refusals. */
-  refusalsEndMs: number;
+  /** The same for rejections. */
+  rejectionsEndMs: number;
   /** Since the client is known, as the next two. */
   requestsServed: number;
   bytesServed: number;
-  refused: number;
+  rejected: number;
 }
 
 export interface ClientsPorts {
@@ -85,10 +85,10 @@ export class Clients {
   readonly #ports: ClientsPorts;
   readonly #known = new Map<string, ClientUsage>();
   readonly #lines = new LineLimit(linesMax);
-  readonly #refused = new Map<ClientLimitName, number>(clientLimitNames.map((name) => [name, 0]));
+  readonly #rejected = new Map<ClientLimitName, number>(clientLimitNames.map((name) => [name, 0]));
   #forgetAt = clientsMax;
   #requests = 0;
-  #delayedRefusals = 0;
+  #delayedRejections = 0;
 
   constructor(ports: ClientsPorts) {
     this.#ports = ports;
@@ -99,22 +99,22 @@ export class Clients {
     return this.#known.size;
   }
 
-  /** Refusals since start, for each limit. */
-  get refused(): ReadonlyMap<ClientLimitName, number> {
-    return this.#refused;
+  /** Rejections since start, for each limit. */
+  get rejected(): ReadonlyMap<ClientLimitName, number> {
+    return this.#rejected;
   }
 
-  /** Clients with limits, those that were refused most first. */
+  /** Clients with limits, those that were rejected most first. */
   limited(): readonly LimitedClient[] {
     return [...this.#known.values()]
       .filter(({ limits }) => Object.keys(limits).length > 0)
-      .sort((a, b) => b.refused - a.refused || b.requestsServed - a.requestsServed)
+      .sort((a, b) => b.rejected - a.rejected || b.requestsServed - a.requestsServed)
       .slice(0, limitedClientsMax)
       .map(describe);
   }
 
   /**
-   * Lets a request in. What is refused doesn't count.
+   * Lets a request in. What is rejected doesn't count.
    * @returns what to call `leave` with when it is answered
    * @throws ApiError LIMIT_REACHED, OVERLOADED
    */
@@ -122,18 +122,18 @@ export class Clients {
     const client = this.#find(identity);
     const { requestsInFlight, requestsPerSecond, bytesPerSecond } = client.limits;
     if (requestsInFlight !== undefined && client.requests >= requestsInFlight) {
-      throw this.#refusal(client, "requestsInFlight");
+      throw this.#rejection(client, "requestsInFlight");
     }
     this.#checkShare(client);
     if (bytesPerSecond !== undefined) {
       const waitMs = client.bytesEndMs - burstMs - this.#ports.nowMs();
-      if (waitMs >= waitMsMin) throw this.#refusal(client, "bytesPerSecond", waitMs);
+      if (waitMs >= waitMsMin) throw this.#rejection(client, "bytesPerSecond", waitMs);
     }
     if (requestsPerSecond !== undefined) {
       const nowMs = this.#ports.nowMs();
       const endMs = endAfter(client.requestsEndMs, nowMs, 1 / requestsPerSecond);
       const waitMs = endMs - burstMs - nowMs;
-      if (waitMs >= waitMsMin) throw this.#refusal(client, "requestsPerSecond", waitMs);
+      if (waitMs >= waitMsMin) throw this.#rejection(client, "requestsPerSecond", waitMs);
       client.requestsEndMs = endMs;
     }
     client.requests += 1;
@@ -150,7 +150,7 @@ export class Clients {
   }
 
   /**
-   * Lets in one of many requests on a stream. To refuse it would end the others, so it waits until
+   * Lets in one of many requests on a stream. To reject it would end the others, so it waits until
    * its client may send it, for a second at most.
    */
   async pace(identity: Identity, bytes: number): Promise<void> {
@@ -170,7 +170,7 @@ export class Clients {
   openWatch(identity: Identity): () => void {
     const client = this.#find(identity);
     const { watches } = client.limits;
-    if (watches !== undefined && client.watches >= watches) throw this.#refusal(client, "watches");
+    if (watches !== undefined && client.watches >= watches) throw this.#rejection(client, "watches");
     client.watches += 1;
     return () => {
       client.watches -= 1;
@@ -194,7 +194,7 @@ export class Clients {
     if (hasAtLeast(Math.min(leasesMax, client.leasesCheckedFrom))) {
       await this.#forgetLeases(client, exists);
     }
-    if (hasAtLeast(leasesMax)) throw this.#refusal(client, "leases");
+    if (hasAtLeast(leasesMax)) throw this.#rejection(client, "leases");
     client.grants += 1;
     try {
       const lease = await grant();
@@ -238,9 +238,9 @@ export class Clients {
     throw new ApiError("OVERLOADED", `${own}; ${why}`);
   }
 
-  #refusal(client: ClientUsage, name: ClientLimitName, waitMs?: number): ApiError {
-    this.#refused.set(name, (this.#refused.get(name) ?? 0) + 1);
-    client.refused += 1;
+  #rejection(client: ClientUsage, name: ClientLimitName, waitMs?: number): ApiError {
+    this.#rejected.set(name, (this.#rejected.get(name) ?? 0) + 1);
+    client.rejected += 1;
     const { subject, issuer } = client.identity;
     const suppressed = this.#lines.admit(this.#ports.nowMs());
     if (suppressed !== null) {
@@ -249,21 +249,21 @@ export class Clients {
     }
     const detail = `${subject} may use ${client.limits[name]} ${limitWords[name]} on each node`;
     // These requests are in flight already. Delayed, they'd take the places of the client's others.
-    const delay = name === "watches" || name === "leases" ? {} : this.#delayRefusal(client);
+    const delay = name === "watches" || name === "leases" ? {} : this.#delayRejection(client);
     const extras = { ...(waitMs === undefined ? {} : { waitMs }), ...delay };
     return new ApiError("LIMIT_REACHED", detail, extras);
   }
 
   /** By a second at most, which takes nothing from the client's rate: it can save up that much. */
-  #delayRefusal(client: ClientUsage): Pick<ApiErrorExtras, "delay"> {
+  #delayRejection(client: ClientUsage): Pick<ApiErrorExtras, "delay"> {
     const nowMs = this.#ports.nowMs();
-    const endMs = endAfter(client.refusalsEndMs, nowMs, 1 / refusalsPerSecond);
-    client.refusalsEndMs = Math.min(endMs, nowMs + 2 * burstMs);
-    const waitMs = client.refusalsEndMs - burstMs - nowMs;
-    if (waitMs < waitMsMin || this.#delayedRefusals >= delayedRefusalsMax) return {};
-    this.#delayedRefusals += 1;
+    const endMs = endAfter(client.rejectionsEndMs, nowMs, 1 / rejectionsPerSecond);
+    client.rejectionsEndMs = Math.min(endMs, nowMs + 2 * burstMs);
+    const waitMs = client.rejectionsEndMs - burstMs - nowMs;
+    if (waitMs < waitMsMin || this.#delayedRejections >= delayedRejectionsMax) return {};
+    this.#delayedRejections += 1;
     const delay = wait(waitMs).then(() => {
-      this.#delayedRefusals -= 1;
+      this.#delayedRejections -= 1;
       return waitMs;
     });
     return { delay };
@@ -281,8 +281,8 @@ export class Clients {
     const client = {
       ...{ identity, limits, requests: 0, watches: 0, leases: new Set<bigint>(), grants: 0 },
       ...{ leasesCheckedMs: Number.NEGATIVE_INFINITY, leasesCheckedFrom: leasesCheckedMin },
-      ...{ requestsEndMs: 0, bytesEndMs: 0, refusalsEndMs: 0 },
-      ...{ requestsServed: 0, bytesServed: 0, refused: 0 },
+      ...{ requestsEndMs: 0, bytesEndMs: 0, rejectionsEndMs: 0 },
+      ...{ requestsServed: 0, bytesServed: 0, rejected: 0 },
     };
     this.#known.set(name, client);
     return client;
@@ -307,11 +307,11 @@ export class Clients {
 
 const describe = (client: ClientUsage): LimitedClient => {
   const { identity, limits, requests, watches, leases } = client;
-  const { requestsServed, bytesServed, refused } = client;
+  const { requestsServed, bytesServed, rejected } = client;
   return {
     subject: identity.subject.slice(0, nameCharsMax),
     issuer: identity.issuer.slice(0, nameCharsMax),
-    ...{ limits, requests, watches, leases: leases.size, requestsServed, bytesServed, refused },
+    ...{ limits, requests, watches, leases: leases.size, requestsServed, bytesServed, rejected },
   };
 };
 

@@ -32,8 +32,8 @@ test("a page whose turn comes after its deadline isn't built", async () => {
   const { promise, resolve } = Promise.withResolvers<void>();
   const first = slots.run(60_000, () => promise);
   const late = slots.run(0, () => assert.fail("built"));
-  const refused = assert.rejects(late, { code: "DEADLINE_EXCEEDED" });
+  const rejected = assert.rejects(late, { code: "DEADLINE_EXCEEDED" });
   resolve();
-  await Promise.all([first, refused]);
+  await Promise.all([first, rejected]);
   assert.equal(await slots.run(60_000, async () => 5), 5);
 });

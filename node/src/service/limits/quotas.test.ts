@@ -78,7 +78,7 @@ test("what a write deletes makes no room before it's applied", async () => {
   await assert.rejects(hold(lone("a/4", "")), exceeded(/has 2 of 2 keys/));
 });
 
-test("a write that one quota refuses doesn't count in another", async () => {
+test("a write that one quota rejects doesn't count in another", async () => {
   const none = { keys: 0, bytes: 0 };
   const { quotas, hold } = quotasOver({}, [none, none]);
   quotas.follow([

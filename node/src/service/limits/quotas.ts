@@ -1,6 +1,6 @@
 /**
  * Quotas of prefixes: how much may be stored there, whoever writes it. A write that would exceed
- * one is refused before it's proposed. Whatever makes room is let through, so a quota clears by
+ * one is rejected before it's proposed. Whatever makes room is let through, so a quota clears by
  * itself.
  *
  * A node knows exactly what it has applied and what its own clients are writing. It doesn't know

@@ -32,7 +32,7 @@ test("a watch of the future is not behind, and the furthest behind survive the l
   assert.deepEqual(groupWatches(many, watchGroupsMax + 1)[0]?.start, { key: "0" });
 });
 
-test("long keys make no response that other members would refuse", () => {
+test("long keys make no response that other members would reject", () => {
   const many = Array.from({ length: watchGroupsMax }, (_, at) => {
     const start = Buffer.alloc(4096, 1);
     start.writeUInt16BE(at);

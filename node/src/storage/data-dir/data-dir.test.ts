@@ -98,13 +98,13 @@ describe("data folder", () => {
       const members = membersWith(folder.incarnation);
       folder.close();
       const restarted = open(path);
-      const refused = (request: Partial<JoinRequest>, message: RegExp): void => {
+      const rejected = (request: Partial<JoinRequest>, message: RegExp): void => {
         const join = () => restarted.join({ clusterId, nodeId: toNodeId(9), members, ...request });
         assert.throws(join, { code: "WRONG_IDENTITY", message });
       };
-      refused({}, /member 9 was admitted as incarnation [0-9a-f]{32}, this node is now/);
-      refused({ nodeId: toNodeId(1) }, /member 1 is node-0, this is node-1/);
-      refused({ nodeId: toNodeId(5) }, /doesn't list member 5/);
+      rejected({}, /member 9 was admitted as incarnation [0-9a-f]{32}, this node is now/);
+      rejected({ nodeId: toNodeId(1) }, /member 1 is node-0, this is node-1/);
+      rejected({ nodeId: toNodeId(5) }, /doesn't list member 5/);
       assert.equal(restarted.identity, null);
       restarted.close();
     });
@@ -122,7 +122,7 @@ describe("data folder", () => {
 });
 
 describe("a data folder that cannot be served", () => {
-  it("refuses a folder of other files, says what is there and leaves it alone", async () => {
+  it("rejects a folder of other files, says what is there and leaves it alone", async () => {
     await withPath((path) => {
       mkdirSync(path);
       for (let n = 1; n <= 7; n += 1) writeFileSync(join(path, `photo-${n}.jpg`), "");
@@ -141,7 +141,7 @@ describe("a data folder that cannot be served", () => {
     });
   });
 
-  it("refuses the data of another node", async () => {
+  it("rejects the data of another node", async () => {
     await withPath((path) => {
       bootstrapped(path);
       assert.throws(() => openDataFolder(path, { name: "node-2" }), {
@@ -180,7 +180,7 @@ describe("a data folder that cannot be served", () => {
     });
   });
 
-  it("refuses damage to its small files and names them", async () => {
+  it("rejects damage to its small files and names them", async () => {
     for (const [name, text] of [
       ["member/identity.json", "{"],
       ["member/identity.json", '{"format":1,"group":0,"clusterId":"x"}'],
@@ -216,7 +216,7 @@ describe("a data folder after a crash", () => {
 });
 
 describe("the lock of a data folder", () => {
-  it("refuses a second opening and says who holds it", async () => {
+  it("rejects a second opening and says who holds it", async () => {
     await withPath((path) => {
       const first = open(path);
       assert.throws(() => open(path), {

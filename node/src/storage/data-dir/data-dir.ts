@@ -50,7 +50,7 @@ const IGNORED_NAMES: readonly string[] = ["lost+found"];
 const NAMES_SHOWN_MAX = 5;
 
 export interface DataFolderOptions {
-  /** Name of this node; the folder of another one is refused. */
+  /** Name of this node; the folder of another one is rejected. */
   readonly name: string;
   readonly storage?: StorageOptions;
   /** Told what was left by a crash and repaired. */

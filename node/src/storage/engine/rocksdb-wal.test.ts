@@ -115,7 +115,7 @@ test("a power cut that loses the end of an older log leaves no gap", (context) =
     assert.equal(await appliedIn(after), 100, "and stays so");
   }));
 
-test("a state with a gap is refused, whatever made the gap", (context) =>
+test("a state with a gap is rejected, whatever made the gap", (context) =>
   withWriter(context, async (writer, member) => {
     const after = cutPower(member, writer.reachSecondLog());
     // Without what RocksFolders does first.

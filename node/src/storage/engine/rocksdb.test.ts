@@ -46,7 +46,7 @@ const fill = async (folder: string): Promise<void> => {
   await engine.close();
 };
 
-test("a second opener of the same folder is refused and told why", async (context) => {
+test("a second opener of the same folder is rejected and told why", async (context) => {
   const folder = await tempFolder(context);
   const engine = await RocksEngine.open(folder, ROCKS_DEFAULTS);
   try {
@@ -72,16 +72,16 @@ test("flipped bytes in a table file are an error that names it, never other data
     return;
   }
   try {
-    let refused = 0;
+    let rejected = 0;
     for (let n = 0; n < ROWS; n += 97) {
       try {
         assert.deepEqual(opened.getMany([rowKey(n)]), [rowValue(n)]);
       } catch (error) {
         assertNamesTable(error, tables);
-        refused += 1;
+        rejected += 1;
       }
     }
-    assert.ok(refused > 10, `only ${refused} reads met the damage`);
+    assert.ok(rejected > 10, `only ${rejected} reads met the damage`);
     const rows = opened.iterate({ start: Uint8Array.of(0), end: Uint8Array.of(255) });
     assert.throws(
       () => {

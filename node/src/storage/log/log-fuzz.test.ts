@@ -1,4 +1,4 @@
-// Damaged segments and arbitrary bytes: a clean refusal or the true log, nothing else.
+// Damaged segments and arbitrary bytes: a clean rejection or the true log, nothing else.
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { seededRandom } from "../../../../tests/seeded-random.test-kit.ts";
@@ -52,11 +52,11 @@ describe("fuzz: log decoders", () => {
           return act();
         } catch (error) {
           assert.ok(error instanceof DecodeError || error instanceof RangeError, `${error}`);
-          return "refused";
+          return "rejected";
         }
       });
       // A term above 2^53 is the one thing that only the decoder looks at.
-      if (outcomes[0] !== "refused") assert.equal(outcomes[0], outcomes[1]);
+      if (outcomes[0] !== "rejected") assert.equal(outcomes[0], outcomes[1]);
     }
   });
 
@@ -69,8 +69,8 @@ describe("fuzz: log decoders", () => {
     }
   });
 
-  it("segments: the true entries or a refusal that names the file", () => {
-    let refused = 0;
+  it("segments: the true entries or a rejection that names the file", () => {
+    let rejected = 0;
     let opened = 0;
     for (let seed = 1; seed <= 400; seed += 1) {
       const random = seededRandom(seed);
@@ -93,9 +93,9 @@ describe("fuzz: log decoders", () => {
       } catch (error) {
         assert.ok(error instanceof StorageError, `${error}`);
         assert.ok(error.message.includes(FOLDER));
-        refused += 1;
+        rejected += 1;
       }
     }
-    assert.ok(refused > 100 && opened > 20, `${refused} refused, ${opened} opened`);
+    assert.ok(rejected > 100 && opened > 20, `${rejected} rejected, ${opened} opened`);
   });
 });

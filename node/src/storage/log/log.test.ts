@@ -1,4 +1,4 @@
-// What the log keeps, what it refuses and what it repairs, case by case.
+// What the log keeps, what it rejects and what it repairs, case by case.
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import {
@@ -156,8 +156,8 @@ describe("segmented log: trimming and resetting", () => {
   });
 });
 
-describe("segmented log: refusals", () => {
-  it("refuses gaps, appends before its start and a falling term without touching the disk", () => {
+describe("segmented log: rejections", () => {
+  it("rejects gaps, appends before its start and a falling term without touching the disk", () => {
     for (const act of [
       (test: TestLog) => put(test.log, [entry(5, 2)]),
       (test: TestLog) => put(test.log, [entry(0, 2)]),
@@ -190,7 +190,7 @@ describe("segmented log: refusals", () => {
     }
   });
 
-  it("refuses the log of another cluster and files that are no segments", () => {
+  it("rejects the log of another cluster and files that are no segments", () => {
     const test = newLog(1);
     test.files.create(`${FOLDER}/notes.txt`);
     assert.throws(() => reopen(test), { code: "FOREIGN_FOLDER" });

@@ -301,7 +301,7 @@ export class SegmentedLog {
     }
   }
 
-  /** Refuses what no correct core asks for, before it reaches the disk. */
+  /** Rejects what no correct core asks for, before it reaches the disk. */
   #checkAppend({ hardState, blocks }: Frame): void {
     if (hardState.currentTerm < this.#hardState.currentTerm) {
       const terms = `${hardState.currentTerm} after ${this.#hardState.currentTerm}`;

@@ -31,7 +31,7 @@ test("every kind of result comes back as it went, in order", () => {
   assert.deepEqual(unpackSettled(packSettled([])), []);
 });
 
-test("numbers that no result has are refused", () => {
+test("numbers that no result has are rejected", () => {
   assert.throws(() => unpackSettled(Float64Array.of(1, 99, 1, 0, 0)), /no command result.* 99/);
   assert.throws(() => unpackSettled(Float64Array.of(1, 6, 1, 99, 0)), /no failure.* 99/);
 });

@@ -1,6 +1,6 @@
 /**
  * Names on the wire are single bytes. A table maps both ways; a byte that it does not know is a
- * DecodeError, so that a newer peer's message is refused and never misread.
+ * DecodeError, so that a newer peer's message is rejected and never misread.
  */
 import { DecodeError } from "../../codec/index.ts";
 

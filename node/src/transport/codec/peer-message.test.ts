@@ -43,7 +43,7 @@ test("every message comes back as it was sent", () => {
   }
 });
 
-test("every prefix of a message, and a message with a byte more, is refused", () => {
+test("every prefix of a message, and a message with a byte more, is rejected", () => {
   for (const message of messages) {
     const bytes = encode(message);
     for (let length = 0; length < Math.min(bytes.length, 300); length += 1) {
@@ -67,7 +67,7 @@ test("what a newer program adds to its announcement is ignored", () => {
   });
 });
 
-test("entries that no log can hold are refused", () => {
+test("entries that no log can hold are rejected", () => {
   const entry = {
     index: index(5),
     term: toTerm(5),

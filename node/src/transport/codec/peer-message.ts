@@ -1,6 +1,6 @@
 /**
  * Everything that peers say to each other (ports.ts, PeerMessage) as the body of one frame. The
- * type is the frame's type byte; a decoder reads its body to the last byte or refuses it.
+ * type is the frame's type byte; a decoder reads its body to the last byte or rejects it.
  */
 import { ByteReader, type ByteWriter } from "../../codec/index.ts";
 import { readSealingKey, writeSealingKey } from "../../kv/index.ts";
@@ -18,7 +18,7 @@ import type {
   AdminRequest,
   Announcement,
   ForwardedProposal,
-  ForwardRefusal,
+  ForwardRejection,
   LeaseAsk,
   PeerMessage,
 } from "../../replica/index.ts";
@@ -45,7 +45,7 @@ const rejections = {
   readDropped: 9,
 } as const;
 const reasons = codeTable<RejectionReason>("rejection reason", rejections);
-const refusals = codeTable<ForwardRefusal>("reason of a refused forward", {
+const denials = codeTable<ForwardRejection>("reason of a rejected forward", {
   ...rejections,
   expired: 10,
 });
@@ -97,7 +97,7 @@ export function writePeerMessage(out: SegmentWriter, message: PeerMessage): void
       }
       return;
     case "forwardRejected":
-      out.fields.u64(message.origin).u64(message.term).u8(refusals.encode(message.reason));
+      out.fields.u64(message.origin).u64(message.term).u8(denials.encode(message.reason));
       out.fields.u32(message.sequences.length);
       for (const sequence of message.sequences) out.fields.u64(sequence);
       return;
@@ -176,7 +176,7 @@ function readBody(
     case "forwardRejected": {
       const origin = reader.u64();
       const term = toTerm(reader.u64());
-      const reason = refusals.decode(reader.u8());
+      const reason = denials.decode(reader.u8());
       return { type, origin, term, reason, sequences: readSequences(reader) };
     }
     case "announcement":

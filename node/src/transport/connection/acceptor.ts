@@ -10,8 +10,8 @@ import {
   type TransportLimits,
   type TransportRuntime,
 } from "../options.ts";
-import type { Credentials, RefusalReason } from "./handshake.ts";
-import { accept, type ProvedSocket, type RefusedSocket } from "./handshake-socket.ts";
+import type { Credentials, RejectionReason } from "./handshake.ts";
+import { accept, type ProvedSocket, type RejectedSocket } from "./handshake-socket.ts";
 import type { SecureSockets } from "./secure-sockets.ts";
 
 export interface AcceptorOptions {
@@ -21,12 +21,12 @@ export interface AcceptorOptions {
   readonly limits: TransportLimits;
   readonly runtime: Pick<TransportRuntime, "after">;
   /** Whether a proved peer may come in; null: yes. Asked before it gets our own proof. */
-  admit(proved: ProvedSocket): RefusalReason | null;
+  admit(proved: ProvedSocket): RejectionReason | null;
   /** Accepted connections that are proved and open. */
   proved(): number;
   /** Takes the socket over; must give it its data listener before it returns. */
   adopt(proved: ProvedSocket): void;
-  refused(refusal: RefusedSocket, remoteAddress: string): void;
+  rejected(rejection: RejectedSocket, remoteAddress: string): void;
   /** A connection could not be taken (no file descriptor left); the listener goes on. */
   failed(error: Error): void;
 }
@@ -35,7 +35,7 @@ export class Acceptor {
   readonly #options: AcceptorOptions;
   readonly #server: Server;
   /** In order of arrival; the value gives the handshake up. */
-  readonly #pending = new Map<Socket, (reason: RefusalReason) => void>();
+  readonly #pending = new Map<Socket, (reason: RejectionReason) => void>();
 
   constructor(options: AcceptorOptions) {
     this.#options = options;
@@ -65,7 +65,7 @@ export class Acceptor {
 
   /** Stops listening and drops whoever has not proved itself. */
   close(): Promise<void> {
-    for (const refuse of [...this.#pending.values()]) refuse("closed");
+    for (const reject of [...this.#pending.values()]) reject("closed");
     if (!this.#server.listening) return Promise.resolve();
     return new Promise((resolve, reject) => {
       this.#server.close((error) => (error === undefined ? resolve() : reject(error)));
@@ -82,21 +82,21 @@ export class Acceptor {
     if (this.#isCrowded()) {
       // Only proved connections are left, and they stay.
       socket.on("error", () => undefined).destroy();
-      this.#options.refused({ type: "refused", reason: "crowded", detail: "" }, remoteAddress);
+      this.#options.rejected({ type: "rejected", reason: "crowded", detail: "" }, remoteAddress);
       return;
     }
-    const refuse = accept(socket, {
+    const reject = accept(socket, {
       secure,
       handshake: handshake(),
       runtime,
       deadlineMs: limits.handshakeMsMax,
       done: (outcome) => {
         this.#pending.delete(socket);
-        if (outcome.type === "refused") this.#options.refused(outcome, remoteAddress);
+        if (outcome.type === "rejected") this.#options.rejected(outcome, remoteAddress);
         else this.#admit(outcome, remoteAddress);
       },
     });
-    this.#pending.set(socket, refuse);
+    this.#pending.set(socket, reject);
   }
 
   /** There is no room for one more. */
@@ -111,7 +111,7 @@ export class Acceptor {
     if (reason !== null) {
       proved.socket.destroy();
       const detail = `its certificate is that of ${proved.secured.member}`;
-      this.#options.refused({ type: "refused", reason, detail }, remoteAddress);
+      this.#options.rejected({ type: "rejected", reason, detail }, remoteAddress);
       return;
     }
     if (proved.bytes !== null) proved.socket.write(proved.bytes);

@@ -191,7 +191,7 @@ export class Connection {
     } catch (error) {
       if (!(error instanceof DecodeError)) throw error;
       this.#protocolError = true;
-      this.close(`refused a frame: ${error.message}`);
+      this.close(`rejected a frame: ${error.message}`);
     }
   }
 

@@ -21,7 +21,7 @@ function reader(frameBytesMax: number = 1_000_000) {
   return { frames, frameReader };
 }
 
-const refuses = (bytes: Uint8Array, message: RegExp): void => {
+const rejects = (bytes: Uint8Array, message: RegExp): void => {
   assert.throws(
     () => reader().frameReader.push(bytes),
     (error: unknown) => {
@@ -65,7 +65,7 @@ test("large data is a segment of its own and not copied on its way out", () => {
   assert.equal(bytes, FRAME_HEADER_BYTES + 1 + 4 + 10_000 + 1);
 });
 
-test("a length above the limit is refused by its four bytes alone", () => {
+test("a length above the limit is rejected by its four bytes alone", () => {
   const { frameReader } = reader(1_000);
   const four = Buffer.alloc(4);
   four.writeUInt32BE(0xffff_fff0);
@@ -75,8 +75,8 @@ test("a length above the limit is refused by its four bytes alone", () => {
   assert.throws(() => reader(1_000).frameReader.push(tooLong), DecodeError);
 });
 
-test("a length below a header is refused", () => {
-  refuses(Buffer.alloc(64), /frame length 0/);
+test("a length below a header is rejected", () => {
+  rejects(Buffer.alloc(64), /frame length 0/);
 });
 
 test("a header with a flipped bit never yields the frame that was sent", () => {
@@ -97,14 +97,14 @@ test("a header with a flipped bit never yields the frame that was sent", () => {
   }
 });
 
-test("a frame of another cluster, sender, receiver or version is refused", () => {
+test("a frame of another cluster, sender, receiver or version is rejected", () => {
   const other = toClusterId("f".repeat(32));
   const body = Uint8Array.of(1);
-  refuses(frame("raft", body).fill(2, 4, 5), /frame version 2/);
-  refuses(frame("raft", body, route(other, toNodeId(1), toNodeId(2))), /another cluster/);
-  refuses(frame("raft", body, route(CLUSTER, toNodeId(3), toNodeId(2))), /another cluster/);
-  refuses(frame("raft", body, route(CLUSTER, toNodeId(1), toNodeId(3))), /another cluster/);
-  refuses(frame("raft", body, route(CLUSTER, toNodeId(2), toNodeId(1))), /another cluster/);
+  rejects(frame("raft", body).fill(2, 4, 5), /frame version 2/);
+  rejects(frame("raft", body, route(other, toNodeId(1), toNodeId(2))), /another cluster/);
+  rejects(frame("raft", body, route(CLUSTER, toNodeId(3), toNodeId(2))), /another cluster/);
+  rejects(frame("raft", body, route(CLUSTER, toNodeId(1), toNodeId(3))), /another cluster/);
+  rejects(frame("raft", body, route(CLUSTER, toNodeId(2), toNodeId(1))), /another cluster/);
 });
 
 test("nothing comes out after stop, not even what is already here", () => {

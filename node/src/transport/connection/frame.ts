@@ -109,7 +109,7 @@ export function encodeFrame(
 }
 
 export interface FrameReaderOptions {
-  /** Frames above it are refused by their length alone. */
+  /** Frames above it are rejected by their length alone. */
   readonly frameBytesMax: number;
   /** The only addresses that frames of this connection may carry. */
   readonly expected: Route;

@@ -13,14 +13,14 @@ import {
   type DialTarget,
   type Handshake,
   type Purpose,
-  type RefusalReason,
+  type RejectionReason,
 } from "./handshake.ts";
 import {
   bindingOf,
   type Secured,
   type SecureSockets,
   securedBy,
-  tlsRefusal,
+  tlsRejection,
 } from "./secure-sockets.ts";
 
 export interface ProvedSocket {
@@ -36,14 +36,14 @@ export interface ProvedSocket {
   readonly rest: Uint8Array;
 }
 
-export interface RefusedSocket {
-  readonly type: "refused";
-  readonly reason: RefusalReason;
+export interface RejectedSocket {
+  readonly type: "rejected";
+  readonly reason: RejectionReason;
   /** The socket's error, for the log; empty without one. */
   readonly detail: string;
 }
 
-export type HandshakeOutcome = ProvedSocket | RefusedSocket;
+export type HandshakeOutcome = ProvedSocket | RejectedSocket;
 
 interface Run {
   readonly socket: TLSSocket;
@@ -55,7 +55,7 @@ interface Run {
 }
 
 /** Starts to listen for the other side. Returns how to give up with a reason. */
-function runHandshake(run: Run): (reason: RefusalReason) => void {
+function runHandshake(run: Run): (reason: RejectionReason) => void {
   const { socket } = run;
   let detail = "";
   let over = false;
@@ -64,20 +64,20 @@ function runHandshake(run: Run): (reason: RefusalReason) => void {
     over = true;
     cancelDeadline();
     socket.off("data", onData).off("close", onClose);
-    if (outcome.type === "refused") socket.destroy();
+    if (outcome.type === "rejected") socket.destroy();
     run.done(outcome);
   };
-  const refuse = (reason: RefusalReason): void => finish({ type: "refused", reason, detail });
+  const reject = (reason: RejectionReason): void => finish({ type: "rejected", reason, detail });
   const onData = (chunk: Buffer): void => {
     const step = run.handshake.push(chunk);
     if (step.type === "send") socket.write(step.bytes);
-    if (step.type === "refused") refuse(step.reason);
+    if (step.type === "rejected") reject(step.reason);
     if (step.type !== "proved") return;
     const secured = securedBy(socket);
-    if (secured === null) refuse("closed");
+    if (secured === null) reject("closed");
     else finish({ ...step, socket, secured });
   };
-  const onClose = (): void => refuse("closed");
+  const onClose = (): void => reject("closed");
   // `close` settles it. Node leaves a TLS socket open after a damaged record. The listener stays,
   // so this applies after the handshake, too.
   socket.on("error", (error) => {
@@ -85,8 +85,8 @@ function runHandshake(run: Run): (reason: RefusalReason) => void {
     socket.destroy();
   });
   socket.on("data", onData).on("close", onClose);
-  const cancelDeadline = run.runtime.after(run.deadlineMs, () => refuse("deadline"));
-  return refuse;
+  const cancelDeadline = run.runtime.after(run.deadlineMs, () => reject("deadline"));
+  return reject;
 }
 
 interface AcceptOptions extends Pick<Run, "runtime" | "deadlineMs" | "done"> {
@@ -94,36 +94,36 @@ interface AcceptOptions extends Pick<Run, "runtime" | "deadlineMs" | "done"> {
   readonly secure: SecureSockets;
 }
 
-type Refuse = (reason: RefusalReason) => void;
+type Reject = (reason: RejectionReason) => void;
 
 /** Runs the TLS handshake on an accepted connection, then ours. Returns how to give up. */
-export function accept(raw: Socket, { secure, handshake, ...run }: AcceptOptions): Refuse {
-  const prove = (socket: TLSSocket): Refuse => {
+export function accept(raw: Socket, { secure, handshake, ...run }: AcceptOptions): Reject {
+  const prove = (socket: TLSSocket): Reject => {
     const binding = (): Uint8Array => bindingOf(socket);
     const machine = new AcceptHandshake({ ...handshake, binding });
     return runHandshake({ ...run, socket, handshake: machine });
   };
-  let proving: Refuse | null = null;
-  let isRefused = false;
-  const refuse = (reason: RefusalReason, detail: string = ""): void => {
-    if (isRefused || proving !== null) return;
-    isRefused = true;
+  let proving: Reject | null = null;
+  let isRejected = false;
+  const reject = (reason: RejectionReason, detail: string = ""): void => {
+    if (isRejected || proving !== null) return;
+    isRejected = true;
     cancelDeadline();
     raw.destroy();
-    run.done({ type: "refused", reason, detail });
+    run.done({ type: "rejected", reason, detail });
   };
-  const cancelDeadline = run.runtime.after(run.deadlineMs, () => refuse("deadline"));
-  raw.on("error", () => undefined).once("close", () => refuse("closed"));
+  const cancelDeadline = run.runtime.after(run.deadlineMs, () => reject("deadline"));
+  raw.on("error", () => undefined).once("close", () => reject("closed"));
   secure.accept(raw, (outcome) => {
     if ("reason" in outcome) {
-      refuse(outcome.reason, outcome.detail);
+      reject(outcome.reason, outcome.detail);
       return;
     }
-    if (isRefused) return;
+    if (isRejected) return;
     cancelDeadline();
     proving = prove(outcome.socket);
   });
-  return (reason) => (proving ?? refuse)(reason);
+  return (reason) => (proving ?? reject)(reason);
 }
 
 export interface DialRequest extends DialTarget {
@@ -163,15 +163,15 @@ export function dial(
     isShakingHands = false;
     socket.write(handshake.hello);
   });
-  const refuse = runHandshake({
+  const reject = runHandshake({
     socket,
     handshake,
     runtime: options.runtime,
     deadlineMs: options.connectMsMax,
     done: (outcome) => {
-      const isTls = isShakingHands && outcome.type === "refused" && outcome.reason === "closed";
-      done(isTls ? { type: "refused", ...tlsRefusal(fault) } : outcome);
+      const isTls = isShakingHands && outcome.type === "rejected" && outcome.reason === "closed";
+      done(isTls ? { type: "rejected", ...tlsRejection(fault) } : outcome);
     },
   });
-  return () => refuse("closed");
+  return () => reject("closed");
 }

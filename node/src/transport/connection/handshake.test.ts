@@ -68,7 +68,7 @@ test("a proof made on one TLS connection proves nothing on another", () => {
   const elsewhere = { ...options(1), binding: () => new Uint8Array(32).fill(2) };
   const dialler = new DialHandshake(elsewhere, target(2, "messages"));
   const { accepted } = converse(dialler, new AcceptHandshake(options(2)));
-  assert.deepEqual(accepted, { type: "refused", reason: "wrongProof" });
+  assert.deepEqual(accepted, { type: "rejected", reason: "wrongProof" });
 });
 
 test("the secret is never on the wire, nor anything equal in two handshakes", () => {
@@ -86,16 +86,16 @@ test("the secret is never on the wire, nor anything equal in two handshakes", ()
   assert.equal(wire.includes(SECRET), false);
 });
 
-test("a wrong secret is refused by the acceptor before it gives anything made with its own", () => {
+test("a wrong secret is rejected by the acceptor before it gives anything made with its own", () => {
   const wrong = new DialHandshake(options(1, new Uint8Array(32).fill(8)), target(2, "messages"));
   const { accepted } = converse(wrong, new AcceptHandshake(options(2)));
-  assert.deepEqual(accepted, { type: "refused", reason: "wrongProof" });
+  assert.deepEqual(accepted, { type: "rejected", reason: "wrongProof" });
 });
 
-test("a wrong secret of the acceptor is refused by the dialler", () => {
+test("a wrong secret of the acceptor is rejected by the dialler", () => {
   const dialler = new DialHandshake(options(1), target(2, "messages"));
   assert.equal(dialler.push(new Uint8Array(32)).type, "send");
-  assert.deepEqual(dialler.push(new Uint8Array(32)), { type: "refused", reason: "wrongProof" });
+  assert.deepEqual(dialler.push(new Uint8Array(32)), { type: "rejected", reason: "wrongProof" });
 });
 
 test("a recorded handshake cannot be replayed to either side", () => {
@@ -103,16 +103,16 @@ test("a recorded handshake cannot be replayed to either side", () => {
   const old = converse(recorded, new AcceptHandshake(options(2)));
   const acceptor = new AcceptHandshake(options(2));
   acceptor.push(recorded.hello);
-  assert.deepEqual(acceptor.push(old.dialProof), { type: "refused", reason: "wrongProof" });
+  assert.deepEqual(acceptor.push(old.dialProof), { type: "rejected", reason: "wrongProof" });
   const dialler = new DialHandshake(options(1), target(2, "messages"));
   dialler.push(old.nonce);
-  assert.deepEqual(dialler.push(sent(old.accepted)), { type: "refused", reason: "wrongProof" });
+  assert.deepEqual(dialler.push(sent(old.accepted)), { type: "rejected", reason: "wrongProof" });
 });
 
 test("a dialler's proof reflected to it does not prove the acceptor", () => {
   const dialler = new DialHandshake(options(1), target(2, "messages"));
   const own = sent(dialler.push(new Uint8Array(32)));
-  assert.deepEqual(dialler.push(own), { type: "refused", reason: "wrongProof" });
+  assert.deepEqual(dialler.push(own), { type: "rejected", reason: "wrongProof" });
 });
 
 test("a proof made for one peer or purpose proves nothing to another", () => {
@@ -130,12 +130,12 @@ test("a proof made for one peer or purpose proves nothing to another", () => {
   for (const other of others) {
     const attempt = new AcceptHandshake({ ...options(2), ...fixed });
     attempt.push(right.hello);
-    assert.equal(attempt.push(other.proof).type, "refused");
+    assert.equal(attempt.push(other.proof).type, "rejected");
   }
   assert.equal(acceptor.push(right.proof).type, "proved");
 });
 
-test("every step survives being cut anywhere and refuses one byte too many", () => {
+test("every step survives being cut anywhere and rejects one byte too many", () => {
   const dialler = new DialHandshake(options(1), target(2, "messages"));
   const acceptor = new AcceptHandshake(options(2));
   for (const byte of dialler.hello.subarray(0, -1)) {
@@ -144,24 +144,24 @@ test("every step survives being cut anywhere and refuses one byte too many", () 
   assert.equal(acceptor.push(dialler.hello.subarray(-1)).type, "send");
   assert.deepEqual(
     new AcceptHandshake(options(2)).push(Buffer.concat([dialler.hello, Buffer.of(0)])),
-    { type: "refused", reason: "unexpectedBytes" },
+    { type: "rejected", reason: "unexpectedBytes" },
   );
   assert.deepEqual(dialler.push(new Uint8Array(33)), {
-    type: "refused",
+    type: "rejected",
     reason: "unexpectedBytes",
   });
 });
 
-test("each flipped bit of a hello is refused at once or at the proof", () => {
+test("each flipped bit of a hello is rejected at once or at the proof", () => {
   for (let bit = 0; bit < HELLO_BYTES * 8; bit += 1) {
     const dialler = new DialHandshake(options(1), target(2, "messages"));
     const hello = Uint8Array.from(dialler.hello);
     hello[bit >> 3] = (hello[bit >> 3] ?? 0) ^ (1 << (bit & 7));
     const acceptor = new AcceptHandshake(options(2));
     const step = acceptor.push(hello);
-    if (step.type === "refused") continue;
+    if (step.type === "rejected") continue;
     const end = acceptor.push(sent(dialler.push(sent(step))));
-    assert.deepEqual(end, { type: "refused", reason: "wrongProof" }, `bit ${bit}`);
+    assert.deepEqual(end, { type: "rejected", reason: "wrongProof" }, `bit ${bit}`);
   }
 });
 
@@ -171,16 +171,16 @@ test("neither side accepts another incarnation than the one that was admitted", 
   const lost = await startPeer(t, 2, { incarnation: revived });
   const admitted = { ...lost.member(), incarnation: incarnationOf(2) };
   a.transport.setPeers([a.member(), admitted]);
-  await until(() => refusedFor(lost, "wrongIncarnation"), "the revived node refuses the member");
+  await until(() => rejectedFor(lost, "wrongIncarnation"), "the revived node rejects the member");
   lost.transport.setPeers([a.member()]);
-  await until(() => refusedFor(a, "wrongIncarnation"), "the member refuses the revived node");
+  await until(() => rejectedFor(a, "wrongIncarnation"), "the member rejects the revived node");
   assert.equal(a.transport.reaches(lost.id) || lost.transport.reaches(a.id), false);
 });
 
-const refusedFor = (peer: TestPeer, reason: string): boolean =>
-  [...peer.transport.stats().refused].some(([name, count]) => name === reason && count > 0);
+const rejectedFor = (peer: TestPeer, reason: string): boolean =>
+  [...peer.transport.stats().rejected].some(([name, count]) => name === reason && count > 0);
 
-test("wrong secret, cluster, node and own id: refused, counted and told", async (t) => {
+test("wrong secret, cluster, node and own id: rejected, counted and told", async (t) => {
   const a = await startPeer(t, 1);
   const secrets = () => [new Uint8Array(32).fill(9)];
   const clusterId = toClusterId("ff".repeat(16));
@@ -206,7 +206,7 @@ test("wrong secret, cluster, node and own id: refused, counted and told", async 
     } else {
       peer.transport.setPeers([member]);
     }
-    await until(() => refusedFor(a, reason), reason);
+    await until(() => rejectedFor(a, reason), reason);
     assert.ok(
       a.logs.some((line) => line.includes(`"reason":"${reason}"`)),
       `${reason} is told`,
@@ -251,7 +251,7 @@ for (const { what, open, bytes, reason } of openings) {
     const socket = await open(a);
     socket.write(bytes);
     assert.equal((await untilClosed(t, socket)).length, 0);
-    assert.deepEqual([...a.transport.stats().refused], [[reason, 1]]);
+    assert.deepEqual([...a.transport.stats().rejected], [[reason, 1]]);
     assert.equal(a.transport.stats().pendingHandshakes, 0);
   });
 }
@@ -268,7 +268,7 @@ for (const step of ["TLS handshake", "proof"]) {
     assert.equal(a.transport.stats().pendingHandshakes, 1);
     a.runtime.advance(1);
     await closed;
-    assert.ok(refusedFor(a, "deadline"));
+    assert.ok(rejectedFor(a, "deadline"));
   });
 }
 
@@ -285,13 +285,13 @@ test("a dialled peer that never responds is given up at the deadline", async (t)
   a.transport.setPeers([{ ...silent.member(), peerAddress: `127.0.0.1:${address.port}` }]);
   a.runtime.advance(defaultTransportLimits.connectMsMax);
   await until(() => a.unreachable.length === 1, "given up");
-  assert.ok(refusedFor(a, "deadline"));
+  assert.ok(rejectedFor(a, "deadline"));
 });
 
 test("unproved connections are limited and the oldest gives way to a member", async (t) => {
   const a = await startPeer(t, 1, { limits: { pendingHandshakesMax: 5 } });
   const idlers = Array.from({ length: 12 }, () => idle(t, a));
-  await until(() => (a.transport.stats().refused.get("crowded") ?? 0) === 7, "the oldest go");
+  await until(() => (a.transport.stats().rejected.get("crowded") ?? 0) === 7, "the oldest go");
   assert.equal(a.transport.stats().pendingHandshakes, 5);
   const b = await startPeer(t, 2);
   b.transport.setPeers([a.member()]);
@@ -304,7 +304,7 @@ test("connections that proved nothing give way, and then no more are taken", asy
   const a = await startPeer(t, 1, { limits: { connectionsMax: 3 } });
   const [b, c] = [await startPeer(t, 2), await startPeer(t, 3)];
   const idlers = Array.from({ length: 5 }, () => idle(t, a));
-  const crowded = (): number => a.transport.stats().refused.get("crowded") ?? 0;
+  const crowded = (): number => a.transport.stats().rejected.get("crowded") ?? 0;
   await until(() => crowded() === 2, "no more than three");
   for (const peer of [b, c]) peer.transport.setPeers([a.member()]);
   await until(() => a.transport.stats().inboundConnections === 2, "members get in");
@@ -315,7 +315,7 @@ test("connections that proved nothing give way, and then no more are taken", asy
   const e = await startPeer(t, 5);
   const before = crowded();
   e.transport.setPeers([a.member()]);
-  await until(() => crowded() > before, "a fourth is refused");
+  await until(() => crowded() > before, "a fourth is rejected");
   assert.equal(a.transport.stats().inboundConnections, 3);
   assert.equal(a.transport.stats().pendingHandshakes, 0);
   await a.transport.close();
@@ -338,10 +338,10 @@ test("nothing is let in before the driver has started", async (t) => {
   const port = await early.listen();
   const b = await startPeer(t, 2);
   b.transport.setPeers([memberAt(1, port)]);
-  await until(() => early.stats().refused.get("notReady") === 1, "refused");
+  await until(() => early.stats().rejected.get("notReady") === 1, "rejected");
 });
 
-test("a secret that could be guessed is refused at start", async () => {
+test("a secret that could be guessed is rejected at start", async () => {
   const certificate = await certificateOf(1);
   const secrets = () => [new Uint8Array(31)];
   const short = { ...options(1), secrets, listen: { host: "127.0.0.1", port: 0 } };
@@ -390,8 +390,8 @@ test("during a rotation, nodes connect whoever has loaded the new secret first",
   held.set(1, [SECRET]);
   a.transport.setPeers([]);
   a.runtime.advance(defaultTransportLimits.removedLingerMs);
-  const before = b.transport.stats().refused.get("wrongProof") ?? 0;
+  const before = b.transport.stats().rejected.get("wrongProof") ?? 0;
   a.transport.setPeers([b.member()]);
-  const refused = () => b.transport.stats().refused.get("wrongProof") ?? 0;
-  await until(() => refused() > before, "the old secret is refused in the end");
+  const rejected = () => b.transport.stats().rejected.get("wrongProof") ?? 0;
+  await until(() => rejected() > before, "the old secret is rejected in the end");
 });

@@ -9,7 +9,7 @@
  *
  * Fresh nonces of both sides defeat a replay, the two labels a reflection. The dialler proves
  * itself first, so that whoever can merely reach the port never gets anything made with the secret.
- * Every message has a fixed length: a byte too many refuses the connection. The binding is known
+ * Every message has a fixed length: a byte too many rejects the connection. The binding is known
  * to the two ends of a TLS connection only, so a proof can't be passed on to another one.
  */
 import { createHmac, randomBytes, timingSafeEqual } from "node:crypto";
@@ -34,8 +34,8 @@ export const SECRET_BYTES_MIN = 32;
  */
 export type Purpose = "messages" | "snapshot" | "urgent" | "trial";
 
-/** Why a connection was refused before its first frame; each has a counter. */
-export type RefusalReason =
+/** Why a connection was rejected before its first frame; each has a counter. */
+export type RejectionReason =
   /** Not our protocol, or a version of it that this node does not speak. */
   | "badHello"
   | "wrongCluster"
@@ -87,7 +87,7 @@ export type Credentials = Omit<HandshakeOptions, "binding">;
 export type HandshakeStep =
   | { readonly type: "wait" }
   | { readonly type: "send"; readonly bytes: Uint8Array }
-  | { readonly type: "refused"; readonly reason: RefusalReason }
+  | { readonly type: "rejected"; readonly reason: RejectionReason }
   | {
       readonly type: "proved";
       readonly peer: NodeId;
@@ -107,7 +107,7 @@ export interface DialTarget {
   readonly purpose: Purpose;
 }
 
-/** One side of a handshake. `push` after `refused` or `proved` is a mistake of the caller. */
+/** One side of a handshake. `push` after `rejected` or `proved` is a mistake of the caller. */
 export interface Handshake {
   push(chunk: Uint8Array): HandshakeStep;
 }
@@ -155,7 +155,7 @@ function firstOf({ secrets }: HandshakeOptions): Uint8Array {
 const drawNonce = (options: HandshakeOptions): Uint8Array =>
   options.nonce?.() ?? randomBytes(NONCE_BYTES);
 
-const refused = (reason: RefusalReason): HandshakeStep => ({ type: "refused", reason });
+const rejected = (reason: RejectionReason): HandshakeStep => ({ type: "rejected", reason });
 
 /** Gathers exactly the bytes of one message. */
 class FixedBytes {
@@ -209,7 +209,7 @@ export class DialHandshake implements Handshake {
   }
 
   #respond(nonce: Uint8Array, rest: Uint8Array): HandshakeStep {
-    if (rest.length > 0) return refused("unexpectedBytes");
+    if (rest.length > 0) return rejected("unexpectedBytes");
     this.#challenge = { hello: this.hello, nonce, binding: this.#options.binding() };
     this.#awaited = new FixedBytes(PROOF_BYTES);
     const bytes = proof(firstOf(this.#options), DIALLER_LABEL, this.#challenge);
@@ -218,7 +218,7 @@ export class DialHandshake implements Handshake {
 
   #verify(challenge: Challenge, response: Uint8Array, rest: Uint8Array): HandshakeStep {
     const wanted = proof(firstOf(this.#options), ACCEPTOR_LABEL, challenge);
-    if (!timingSafeEqual(wanted, response)) return refused("wrongProof");
+    if (!timingSafeEqual(wanted, response)) return rejected("wrongProof");
     return { type: "proved", ...this.#target, bytes: null, rest };
   }
 }
@@ -238,7 +238,7 @@ export class AcceptHandshake implements Handshake {
     const message = this.#awaited.push(chunk);
     if (message === null) return WAIT;
     // The dialler waits for our response to each of its messages: nothing can follow one yet.
-    if (message.rest.length > 0) return refused("unexpectedBytes");
+    if (message.rest.length > 0) return rejected("unexpectedBytes");
     return this.#claim === null
       ? this.#challengeHello(message.whole)
       : this.#verify(this.#claim, message.whole);
@@ -250,16 +250,16 @@ export class AcceptHandshake implements Handshake {
     const version = reader.u8();
     const purpose = reader.u8();
     if (magic !== MAGIC || version !== PROTOCOL_VERSION || purpose < 1 || purpose > PURPOSE_MAX) {
-      return refused("badHello");
+      return rejected("badHello");
     }
     const cluster = Buffer.from(reader.raw(CLUSTER_BYTES)).toString("hex");
-    if (cluster !== this.#options.clusterId) return refused("wrongCluster");
+    if (cluster !== this.#options.clusterId) return rejected("wrongCluster");
     const from = readNode(reader);
     const to = readNode(reader);
-    if (from.id < 1 || from.group !== RAFT_GROUP) return refused("badHello");
-    if (to.id !== this.#options.self || to.group !== RAFT_GROUP) return refused("wrongNode");
-    if (from.id === this.#options.self) return refused("ownId");
-    if (to.incarnation !== this.#options.incarnation) return refused("wrongIncarnation");
+    if (from.id < 1 || from.group !== RAFT_GROUP) return rejected("badHello");
+    if (to.id !== this.#options.self || to.group !== RAFT_GROUP) return rejected("wrongNode");
+    if (from.id === this.#options.self) return rejected("ownId");
+    if (to.incarnation !== this.#options.incarnation) return rejected("wrongIncarnation");
     this.#claim = {
       peer: toNodeId(from.id),
       incarnation: from.incarnation,
@@ -275,7 +275,7 @@ export class AcceptHandshake implements Handshake {
     const secret = this.#options.secrets.find((one) =>
       timingSafeEqual(proof(one, DIALLER_LABEL, this.#challenge), response),
     );
-    if (secret === undefined) return refused("wrongProof");
+    if (secret === undefined) return rejected("wrongProof");
     const bytes = proof(secret, ACCEPTOR_LABEL, this.#challenge);
     return { type: "proved", ...claim, bytes, rest: NOTHING };
   }
@@ -287,7 +287,7 @@ interface NodeInHello {
   readonly incarnation: Incarnation;
 }
 
-/** Nothing is branded or refused here: a stranger's hello must not throw. */
+/** Nothing is branded or rejected here: a stranger's hello must not throw. */
 function readNode(reader: ByteReader): NodeInHello {
   const group = reader.u16();
   const id = reader.u16() * 2 ** 32 + reader.u32();

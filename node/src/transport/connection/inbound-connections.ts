@@ -8,7 +8,7 @@ import type { PeerMessage } from "../../replica/index.ts";
 import type { TransportContext } from "../context.ts";
 import { Outbox } from "../outbox.ts";
 import type { Connection } from "./connection.ts";
-import type { RefusalReason } from "./handshake.ts";
+import type { RejectionReason } from "./handshake.ts";
 import type { ProvedSocket } from "./handshake-socket.ts";
 
 interface Inbound {
@@ -42,7 +42,7 @@ export class InboundConnections {
     return this.#byPeer.has(peer);
   }
 
-  admit(peer: NodeId): RefusalReason | null {
+  admit(peer: NodeId): RejectionReason | null {
     if (this.#options.isMember(peer) || this.#byPeer.has(peer)) return null;
     const { strangersMax } = this.#options.context.options.limits;
     let strangers = 0;

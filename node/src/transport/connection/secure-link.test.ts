@@ -105,7 +105,7 @@ test("who is let in as a stranger must be whom the members' list says", async (t
   await until(() => isConnected(liar, 1), "a node without members lets it in");
   a.transport.setPeers([liar.member(), c.member()]);
   await until(() => !isConnected(liar, 1), "until it knows better");
-  await until(() => (a.transport.stats().refused.get("badCertificate") ?? 0) > 0, "for good");
+  await until(() => (a.transport.stats().rejected.get("badCertificate") ?? 0) > 0, "for good");
 });
 
 /** Peer 2 shows its own certificate, and claims to be peer 3. */
@@ -168,7 +168,7 @@ for (const [what, finish] of Object.entries(sequels)) {
     const server = { host: "127.0.0.1", port, ca: CA.cert, checkServerIdentity };
     const stranger = connectTls(server).on("error", () => undefined);
     t.after(() => stranger.destroy());
-    await until(() => a.transport.stats().refused.size > 0, "it's refused");
+    await until(() => a.transport.stats().rejected.size > 0, "it's rejected");
     await connectAll(a, b);
   });
 }

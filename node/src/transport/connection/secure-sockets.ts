@@ -21,7 +21,7 @@ import {
   withRules,
 } from "../../tls/index.ts";
 import type { CertificateSource, HostPort, PeerCertificate, TransportOptions } from "../options.ts";
-import type { RefusalReason } from "./handshake.ts";
+import type { RejectionReason } from "./handshake.ts";
 
 const BINDING_LABEL = "EXPORTER-kvcluster-peer-handshake";
 const BINDING_BYTES = 32;
@@ -63,13 +63,13 @@ function findNameFault(names: string | undefined, wanted: PeerName): string | nu
   return `its certificate must name ${showPeerName(wanted)}, and names ${names ?? "nothing"}`;
 }
 
-interface Refusal {
-  readonly reason: RefusalReason;
+interface Rejection {
+  readonly reason: RejectionReason;
   readonly detail: string;
 }
 
 /** Why a connection that this node made ended before TLS stood. @param error null: without one */
-export function tlsRefusal(error: Error | null): Refusal {
+export function tlsRejection(error: Error | null): Rejection {
   const code = String(Reflect.get(error ?? {}, "code") ?? "");
   if (error === null || code === "ECONNRESET" || code === "EPIPE") {
     return {
@@ -85,7 +85,7 @@ export function tlsRefusal(error: Error | null): Refusal {
 }
 
 /** Receives the socket of an accepted connection, or the reason why it was rejected. */
-type Entered = (outcome: { readonly socket: TLSSocket } | Refusal) => void;
+type Entered = (outcome: { readonly socket: TLSSocket } | Rejection) => void;
 
 export class SecureSockets {
   readonly #certificate: CertificateSource;
@@ -105,7 +105,7 @@ export class SecureSockets {
       rejectUnauthorized: false,
     });
     this.#server.on("secureConnection", (socket) => {
-      // Without a listener, an error on a connection that is refused would end this process.
+      // Without a listener, an error on a connection that is rejected would end this process.
       socket.on("error", () => undefined);
       const fault = this.#findFault(socket);
       const entered = this.#entering.get(placeOf(socket));

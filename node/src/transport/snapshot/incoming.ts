@@ -161,6 +161,6 @@ export class ReceivedSnapshot implements IncomingSnapshot {
     this.#waiting = [];
     const { connection } = this.#options;
     connection.write(connection.encode("snapshotResult", (out) => writeResult(out, accepted)));
-    connection.end(accepted ? "the snapshot is installed" : "the snapshot was refused");
+    connection.end(accepted ? "the snapshot is installed" : "the snapshot was rejected");
   }
 }

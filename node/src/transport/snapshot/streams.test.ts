@@ -191,21 +191,21 @@ test("a receiver that does not ask for more holds the sender within the window",
   assert.deepEqual(outcomes, [false]);
 });
 
-test("a refused snapshot is told to the sender, before and while it is read", async (t) => {
+test("a rejected snapshot is told to the sender, before and while it is read", async (t) => {
   const a = await startPeer(t, 1);
   const b = await startPeer(t, 2);
   await connectAll(a, b);
   const early = deliver(a, b, sourceOf(20));
-  const refused = await offered(b);
-  refused.reject();
-  refused.reject();
+  const rejected = await offered(b);
+  rejected.reject();
+  rejected.reject();
   await until(() => early.length === 1, "told");
   const late = deliver(a, b, sourceOf(20));
   await until(() => b.transport.stats().snapshotsReceiving <= 1, "the first is gone");
   const snapshot = await offered(b);
   snapshot.read(
     () => snapshot.reject(),
-    () => assert.fail("who refuses is not told of a break"),
+    () => assert.fail("who rejects is not told of a break"),
   );
   await until(() => late.length === 1, "told");
   assert.deepEqual([...early, ...late], [false, false]);
@@ -293,7 +293,7 @@ test("snapshots sent and received at one time are limited", async (t) => {
   await until(() => second.length === 1, "one more than may be sent");
   const third = deliver(c, b, sourceOf(5));
   await until(() => third.length === 1, "one more than may be received");
-  assert.equal(b.transport.stats().refused.get("tooManySnapshots"), 1);
+  assert.equal(b.transport.stats().rejected.get("tooManySnapshots"), 1);
   snapshot.accept();
   await until(() => first.length === 1, "the first goes on");
   assert.deepEqual([first, second, third], [[true], [false], [false]]);

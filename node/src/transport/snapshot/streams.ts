@@ -7,7 +7,7 @@ import { DecodeError } from "../../codec/index.ts";
 import type { NodeId, Term } from "../../raft/index.ts";
 import type { SnapshotSource } from "../../replica/index.ts";
 import type { Connection } from "../connection/connection.ts";
-import type { RefusalReason } from "../connection/handshake.ts";
+import type { RejectionReason } from "../connection/handshake.ts";
 import type { HandshakeOutcome, ProvedSocket } from "../connection/handshake-socket.ts";
 import type { TransportContext } from "../context.ts";
 import { parseAddress } from "../options.ts";
@@ -82,7 +82,7 @@ export class SnapshotStreams {
     this.#outgoing.set(outgoing, cancel);
   }
 
-  admit(peer: NodeId): RefusalReason | null {
+  admit(peer: NodeId): RejectionReason | null {
     if (this.#incoming.size >= this.#context.options.limits.snapshotsReceivedMax) {
       return "tooManySnapshots";
     }
@@ -147,8 +147,8 @@ export class SnapshotStreams {
   }
 
   #settle(outgoing: OutgoingSnapshot, outcome: HandshakeOutcome): void {
-    if (outcome.type === "refused") {
-      this.#context.countRefusal(outcome, { peer: outgoing.to, purpose: "snapshot" });
+    if (outcome.type === "rejected") {
+      this.#context.countRejection(outcome, { peer: outgoing.to, purpose: "snapshot" });
       outgoing.finish(false, `could not connect: ${outcome.detail || outcome.reason}`);
       return;
     }

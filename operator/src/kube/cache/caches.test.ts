@@ -83,7 +83,7 @@ async function fill({ server }: Bench, items: Items = {}): Promise<void> {
     list.reply(200, { metadata: { resourceVersion: "10" }, items: found });
     (await server.next(watchAt(`${root}/${plural}`))).open();
   }
-  (await server.next(listAt(DISCOVERY))).refuse(404, "NotFound");
+  (await server.next(listAt(DISCOVERY))).reject(404, "NotFound");
 }
 
 /** Resolves when `isTrue`; each look lets what has arrived be handled. */
@@ -103,7 +103,7 @@ test("nothing has synced before every kind is listed and the optional ones known
     await bench.server.next(watchAt(`${root}/${plural}`));
   }
   assert.equal(bench.caches.hasSynced, false, "discovery is missing");
-  (await bench.server.next(listAt(DISCOVERY))).refuse(404, "NotFound");
+  (await bench.server.next(listAt(DISCOVERY))).reject(404, "NotFound");
   await until(() => bench.caches.hasSynced);
   assert.equal(bench.caches.isFresh, true);
   assert.equal(bench.caches.reports().length, kinds.length);
@@ -244,7 +244,7 @@ test("prometheus-operator's kinds are noticed when they appear and when they go"
   await until(() => bench.caches.childrenOf(KEY).length === 2);
   await bench.clock.timer(60_000);
   bench.clock.advance(60_000);
-  (await bench.server.next(listAt(DISCOVERY))).refuse(404, "NotFound");
+  (await bench.server.next(listAt(DISCOVERY))).reject(404, "NotFound");
   await watch.closed();
   assert.deepEqual(bench.caches.capabilities, { serviceMonitor: false, prometheusRule: false });
   assert.deepEqual(bench.caches.childrenOf(KEY), []);
@@ -261,7 +261,7 @@ test("when the API server does not tell what it serves, all stays as it was", as
   await until(() => bench.caches.capabilities.serviceMonitor);
   await bench.clock.timer(60_000);
   bench.clock.advance(60_000);
-  (await bench.server.next(listAt(DISCOVERY))).refuse(403, "Forbidden");
+  (await bench.server.next(listAt(DISCOVERY))).reject(403, "Forbidden");
   await bench.clock.timer(60_000);
   assert.equal(bench.caches.capabilities.serviceMonitor, true);
 });

@@ -140,7 +140,7 @@ test("lists that fail are tried again with growing delays, for ever", async (t) 
   const bench = await start(t, 0.25);
   const delays: number[] = [600, 1200, 2400, 4800, 9600, 19_200, 22_500, 22_500];
   for (const delay of delays) {
-    (await bench.server.next()).refuse(500, "InternalError");
+    (await bench.server.next()).reject(500, "InternalError");
     await bench.clock.timer(delay);
     assert.equal(bench.reflector.hasSynced, false);
     bench.clock.advance(delay);
@@ -153,7 +153,7 @@ test("lists that fail are tried again with growing delays, for ever", async (t) 
 test("a server that is too busy is asked again when it says", async (t) => {
   const bench = await start(t);
   const busy = { "retry-after": "7" };
-  (await bench.server.next()).refuse(429, "TooManyRequests", busy);
+  (await bench.server.next()).reject(429, "TooManyRequests", busy);
   await bench.clock.timer(7000);
   bench.clock.advance(7000);
   replyList(await bench.server.next(), "5");
@@ -171,10 +171,10 @@ test("a list that hangs is given up after 30 s and asked again", async (t) => {
   assert.deepEqual(bench.log, ["timeout, again in 800", "listed 0: start"]);
 });
 
-test("a refused watch is opened again from where it was, without a list", async (t) => {
+test("a rejected watch is opened again from where it was, without a list", async (t) => {
   const bench = await start(t);
   replyList(await bench.server.next(), "5");
-  (await bench.server.next()).refuse(503, "ServiceUnavailable");
+  (await bench.server.next()).reject(503, "ServiceUnavailable");
   await bench.clock.timer(800);
   bench.clock.advance(800);
   const watch = await bench.server.next();
@@ -198,7 +198,7 @@ test("a connection reset in the middle of a watch loses nothing", async (t) => {
 test("an event shows that the server is well again: delays begin anew", async (t) => {
   const bench = await start(t);
   for (const delay of [800, 1600]) {
-    (await bench.server.next()).refuse(500, "InternalError");
+    (await bench.server.next()).reject(500, "InternalError");
     await bench.clock.timer(delay);
     bench.clock.advance(delay);
   }
@@ -224,9 +224,9 @@ test("410 within a watch lists anew, and what went meanwhile is noticed", async 
 test("410 over and over is not hammered", async (t) => {
   const bench = await start(t);
   replyList(await bench.server.next(), "5");
-  (await bench.server.next()).refuse(410, "Expired");
+  (await bench.server.next()).reject(410, "Expired");
   replyList(await bench.server.next(), "6");
-  (await bench.server.next()).refuse(410, "Expired");
+  (await bench.server.next()).reject(410, "Expired");
   await bench.clock.timer(1600);
   assert.equal(bench.server.count, 4);
   bench.clock.advance(1600);
@@ -237,7 +237,7 @@ test("a list whose continuation expired begins from its first page", async (t) =
   const bench = await start(t);
   const first = await bench.server.next();
   first.reply(200, { metadata: { resourceVersion: "7", continue: "page-2" }, items: [] });
-  (await bench.server.next()).refuse(410, "Expired");
+  (await bench.server.next()).reject(410, "Expired");
   const again = await bench.server.next();
   assert.equal(again.query("continue"), null);
   replyList(again, "9");
@@ -270,7 +270,7 @@ test("a server that closes watches at once is not hammered", async (t) => {
 
 test("stopping during the delay before a retry leaves no request behind", async (t) => {
   const bench = await start(t);
-  (await bench.server.next()).refuse(500, "InternalError");
+  (await bench.server.next()).reject(500, "InternalError");
   await bench.clock.timer(800);
   bench.stop.abort();
   await bench.ended;

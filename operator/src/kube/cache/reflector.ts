@@ -191,7 +191,7 @@ export class Reflector {
     if (retryMs > 0) await pause(this.#options.clock, retryMs, signal);
   }
 
-  /** What cannot be decoded, or a version that is refused, will not get better by watching on. */
+  /** What cannot be decoded, or a version that is rejected, will not get better by watching on. */
   #isUnusable(error: KubeError): boolean {
     return isKubeError(error, "malformed", "invalid");
   }

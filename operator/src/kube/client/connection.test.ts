@@ -63,7 +63,7 @@ test("what goes through a connection within a signal is given up when that abort
   assert.equal(server.count, 3);
 });
 
-test("each refusal of the API server has its stable code", async (t) => {
+test("each rejection of the API server has its stable code", async (t) => {
   const server = await ScriptedApiServer.start(t);
   const connection = server.connect(new ManualClock());
   const cases = [
@@ -80,7 +80,7 @@ test("each refusal of the API server has its stable code", async (t) => {
   ] as const;
   for (const [status, reason, code] of cases) {
     const failed = failure(connection.request({ ...post, retriesMax: 0 }));
-    (await server.next()).refuse(status, reason);
+    (await server.next()).reject(status, reason);
     const error = await failed;
     assert.deepEqual([error.code, error.status], [code, status]);
     assert.match(
@@ -114,11 +114,11 @@ test("a read is repeated after 5xx with growing delays, at most three times", as
   const clock = new ManualClock();
   const failed = failure(server.connect(clock).request(get));
   for (const delay of [250, 500, 1000]) {
-    (await server.next()).refuse(503, "ServiceUnavailable");
+    (await server.next()).reject(503, "ServiceUnavailable");
     await clock.timer(delay);
     clock.advance(delay);
   }
-  (await server.next()).refuse(503, "ServiceUnavailable");
+  (await server.next()).reject(503, "ServiceUnavailable");
   assert.equal((await failed).code, "unavailable");
   assert.equal(server.count, 4);
   assert.deepEqual(clock.waiting, []);
@@ -127,9 +127,9 @@ test("a read is repeated after 5xx with growing delays, at most three times", as
 test("a write is not repeated after 5xx or a reset: it may have been done", async (t) => {
   const server = await ScriptedApiServer.start(t);
   const connection = server.connect(new ManualClock());
-  const refused = failure(connection.request(post));
-  (await server.next()).refuse(500, "InternalError");
-  assert.equal((await refused).code, "unavailable");
+  const rejected = failure(connection.request(post));
+  (await server.next()).reject(500, "InternalError");
+  assert.equal((await rejected).code, "unavailable");
   const broken = failure(connection.request(post));
   (await server.next()).reset();
   assert.equal((await broken).code, "unavailable");
@@ -140,7 +140,7 @@ test("after 429 also a write waits as long as Retry-After says, then goes again"
   const server = await ScriptedApiServer.start(t);
   const clock = new ManualClock();
   const response = server.connect(clock).request(post);
-  (await server.next()).refuse(429, "TooManyRequests", { "retry-after": "7" });
+  (await server.next()).reject(429, "TooManyRequests", { "retry-after": "7" });
   await clock.timer(7000);
   clock.advance(7000);
   (await server.next()).reply(201, { done: true });
@@ -150,7 +150,7 @@ test("after 429 also a write waits as long as Retry-After says, then goes again"
 test("a Retry-After beyond our patience is left to the caller", async (t) => {
   const server = await ScriptedApiServer.start(t);
   const failed = failure(server.connect(new ManualClock()).request(get));
-  (await server.next()).refuse(429, "TooManyRequests", { "retry-after": "600" });
+  (await server.next()).reject(429, "TooManyRequests", { "retry-after": "600" });
   const error = await failed;
   assert.deepEqual([error.code, error.retryAfterMs], ["tooManyRequests", 600_000]);
 });
@@ -182,7 +182,7 @@ test("giving up ends a request and the delay before a repetition", async (t) => 
   const hanging = failure(connection.request({ ...get, signal: stop.signal }));
   const delayed = failure(connection.request({ ...get, signal: stop.signal }));
   const first = await server.next();
-  (await server.next()).refuse(503, "ServiceUnavailable");
+  (await server.next()).reject(503, "ServiceUnavailable");
   await clock.timer(250);
   stop.abort();
   assert.equal((await hanging).code, "aborted");
@@ -199,15 +199,15 @@ test("after a 401 a request is sent once more, with proof read anew", async (t) 
   const clock = new ManualClock();
   const connection = new KubeConnection({ config, clock, random: () => 0.5 });
   const response = connection.request(post);
-  const refused = await server.next();
-  assert.equal(refused.headers["authorization"], "Bearer old");
+  const rejected = await server.next();
+  assert.equal(rejected.headers["authorization"], "Bearer old");
   config.users = [{ ...user, token: "new" }];
-  refused.refuse(401, "Unauthorized");
+  rejected.reject(401, "Unauthorized");
   await clock.timer(0);
   clock.advance(0);
   const second = await server.next();
   assert.equal(second.headers["authorization"], "Bearer new");
-  second.refuse(401, "Unauthorized");
+  second.reject(401, "Unauthorized");
   assert.equal((await failure(response)).code, "unauthorized");
   assert.equal(server.count, 2);
 });

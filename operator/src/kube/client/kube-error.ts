@@ -88,17 +88,17 @@ export function errorOfResponse(response: FailedResponse): KubeError {
   const all = budget === null ? words : `${words} ${budget}`;
   const told = isConcealed ? "" : `: ${all.slice(0, MESSAGE_CHARACTERS_MAX)}`;
   const isForever = words.startsWith(UNTYPED_APPLY) || words.includes(MANY_BUDGETS);
-  const isRefused = status === 500 && isForever;
+  const isRejected = status === 500 && isForever;
   const plain = byReason.get(reason) ?? byStatus.get(status) ?? codeOfClass(status);
   const known = budget === null ? plain : "disruptionBudget";
-  const code = isRefused ? "invalid" : known;
+  const code = isRejected ? "invalid" : known;
   return new KubeError(code, `${asked} answered ${status} ${reason}${told}`, {
     status,
     retryAfterMs: retryAfterMs(response.retryAfter, said),
   });
 }
 
-/** What refuses an eviction, with its numbers; null: it is no budget. */
+/** What rejects an eviction, with its numbers; null: it is no budget. */
 function budgetIn(said: Readonly<Record<string, unknown>>): string | null {
   const causes = recordsOf(recordOf(said["details"])?.["causes"]);
   const cause = causes.find(({ reason }) => reason === "DisruptionBudget");

@@ -1,4 +1,4 @@
-/** metav1.MicroTime, which Leases and Events demand: the API server refuses milliseconds. */
+/** metav1.MicroTime, which Leases and Events demand: the API server rejects milliseconds. */
 
 /** @param ms since the epoch */
 export function microTime(ms: number): string {

@@ -168,7 +168,7 @@ export async function deleteObject(
 /**
  * Asks for the deletion of the pod of that name and uid as a drain does: counted against its
  * PodDisruptionBudget. One that is gone already is what was wanted.
- * @throws KubeError disruptionBudget: the budget refuses; conflict: another pod has the name now
+ * @throws KubeError disruptionBudget: the budget rejects; conflict: another pod has the name now
  */
 export async function evictPod(
   connection: KubeConnection,

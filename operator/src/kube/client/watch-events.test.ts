@@ -24,7 +24,7 @@ test("an event that was cut off by the end is left out: it comes again", async (
   assert.deepEqual(await readAll(text, 5), [{ type: "BOOKMARK", object: {} }]);
 });
 
-test("what is no JSON, and a line without end, are refused", async () => {
+test("what is no JSON, and a line without end, are rejected", async () => {
   await assert.rejects(readAll("<html>\n", 100), { code: "malformed" });
   const endless = "x".repeat(17 * 1024 * 1024);
   await assert.rejects(readAll(endless, 1024 * 1024), { code: "malformed" });

@@ -31,7 +31,7 @@ test("without cert-manager, or the right to use it, the rest of the cluster is s
     [403, "Forbidden", true],
   ] as const) {
     const reading = readCertManager(connection, cluster);
-    (await server.next()).refuse(status, reason);
+    (await server.next()).reject(status, reason);
     assert.deepEqual(await reading, { certificate, objects: [] });
   }
 });

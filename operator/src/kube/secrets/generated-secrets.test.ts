@@ -84,7 +84,7 @@ test("a peer secret may have the new and the old secret, each on its line", () =
   assert.equal(fault(`\x01${secret}\nshort`), null, "random bytes are one secret");
 });
 
-test("key rings that the node would refuse are faults that do not quote them", () => {
+test("key rings that the node would reject are faults that do not quote them", () => {
   const key = Buffer.alloc(32, "K").toString("base64");
   const ring = { version: 1, id: "ring", active: "k1", keys: { k1: key } };
   const fault = (text: string): string | null =>

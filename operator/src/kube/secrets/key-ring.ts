@@ -36,7 +36,7 @@ export function generateKeyRing(): string {
   return write({ id, active, keys: { [active]: newKey() } });
 }
 
-/** What the node would refuse, in the node's order; never quotes what may be a key. */
+/** What the node would reject, in the node's order; never quotes what may be a key. */
 export function findRingFault(text: string): string | null {
   const ring = parseRing(text);
   const fault = ring === null ? " is neither JSON nor YAML with a mapping" : faultOf(ring);
@@ -74,7 +74,7 @@ function parseRing(text: string): Readonly<Record<string, unknown>> | null {
   }
 }
 
-/** @returns null for one that nodes would refuse */
+/** @returns null for one that nodes would reject */
 function readRing(text: string): KeyRing | null {
   const ring = findRingFault(text) === null ? parseRing(text) : null;
   if (ring === null || !isRecord(ring["keys"])) return null;

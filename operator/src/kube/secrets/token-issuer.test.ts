@@ -72,7 +72,7 @@ test("a failure keeps what was known", async (t) => {
   const bench = await start(t);
   await reading(bench, [{ kid: "a" }]);
   const done = bench.issuer.refresh(alive);
-  (await bench.server.next()).refuse(403, "Forbidden");
+  (await bench.server.next()).reject(403, "Forbidden");
   await done;
   assert.deepEqual([kids(bench), bench.failures], [["a"], ["forbidden"]]);
 });
@@ -80,7 +80,7 @@ test("a failure keeps what was known", async (t) => {
 test("a failure before anything is known tells why", async (t) => {
   const bench = await start(t);
   const done = bench.issuer.refresh(alive);
-  (await bench.server.next()).refuse(403, "Forbidden");
+  (await bench.server.next()).reject(403, "Forbidden");
   await done;
   assert.match(String(kids(bench)), /openid-configuration answered 403 Forbidden/);
 });
@@ -125,7 +125,7 @@ test("keys are read again every five minutes, and sooner while nothing is known"
   const issuer = new TokenIssuer({ connection, clock, onChange: () => undefined });
   const stop = new AbortController();
   const ended = issuer.run(stop.signal);
-  (await server.next()).refuse(403, "Forbidden");
+  (await server.next()).reject(403, "Forbidden");
   await clock.timer(15_000);
   clock.advance(15_000);
   (await server.next()).reply(200, { issuer: ISSUER });

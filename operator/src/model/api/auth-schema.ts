@@ -182,7 +182,7 @@ const clientLimits = Type.Object(
   },
   {
     description:
-      "Limits for each client on each node. Beyond them, requests are refused with status " +
+      "Limits for each client on each node. Beyond them, requests are rejected with status " +
       "429. Where several policies match, the highest limit counts. Left out: no limit.",
   },
 );
@@ -244,7 +244,7 @@ export const authSchema = Type.Object(
     }),
     quotas: list(quota, {
       description:
-        "How much may be stored under some prefixes. Writes beyond it are refused; deletes work.",
+        "How much may be stored under some prefixes. Writes beyond it are rejected; deletes work.",
       max: 64,
       default: [],
       unique: "prefix",

@@ -14,7 +14,7 @@ test("a CRD of the same or a newer version is good enough", () => {
   assert.equal(judge("999999999"), undefined);
 });
 
-test("an older CRD is refused, with what to do", () => {
+test("an older CRD is rejected, with what to do", () => {
   const fault = judgeSchemaVersion(
     "kvclusters.kvcluster.io",
     { [schemaVersionAnnotation]: "9" },
@@ -28,7 +28,7 @@ test("an older CRD is refused, with what to do", () => {
   );
 });
 
-test("a CRD without a version is refused", () => {
+test("a CRD without a version is rejected", () => {
   assert.equal(judge("0"), "CRD_UNVERSIONED");
   for (const version of ["", "one", "1.5", "-1", "1 ", "01"]) {
     assert.equal(judge(version), "CRD_UNVERSIONED", version);
@@ -56,6 +56,6 @@ test("a changed schema has a new version", () => {
     .slice(0, 16);
   const told =
     "The schema changed. If a release has had the former one, raise schemaVersion in " +
-    "schema-version.ts; then put the new pair here, so that operators refuse the older CRD.";
+    "schema-version.ts; then put the new pair here, so that operators reject the older CRD.";
   assert.deepEqual([schemaVersion, digest], [1, "61b13fb76ac9fec4"], told);
 });

@@ -59,10 +59,10 @@ const member = Type.Object({
   missing: Type.Optional(missing),
 });
 
-const refusal = Type.Object({
+const rejection = Type.Object({
   action: said("What the operator tries."),
-  code: said("Why it is refused, in one word."),
-  since: time("When it was refused first."),
+  code: said("Why it is rejected, in one word."),
+  since: time("When it was rejected first."),
 });
 
 const symptom = Type.Object({
@@ -111,7 +111,7 @@ const storageMove = Type.Object(
 
 /** Longer lists and texts are cut. */
 export const statusLimits = {
-  refusals: 16,
+  rejections: 16,
   symptoms: 64,
   mutated: 32,
   mutatedCharacters: 512,
@@ -198,12 +198,12 @@ export const statusSchema = Type.Object(
         max: statusLimits.symptoms,
       }),
     ),
-    refusals: Type.Optional(
-      list(refusal, {
+    rejections: Type.Optional(
+      list(rejection, {
         description:
-          "Actions that Kubernetes or the store refuses for now. After five minutes, the " +
+          "Actions that Kubernetes or the store rejects for now. After five minutes, the " +
           "cluster is Degraded.",
-        max: statusLimits.refusals,
+        max: statusLimits.rejections,
       }),
     ),
   },

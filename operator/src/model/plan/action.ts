@@ -73,7 +73,7 @@ export type KubeAction =
     }
   /**
    * Restarts a node that is well. Unlike a deletion it is counted against the cluster's
-   * PodDisruptionBudget, so that an eviction by somebody else in the same moment is refused, or
+   * PodDisruptionBudget, so that an eviction by somebody else in the same moment is rejected, or
    * this one: its failure `disruptionBudget` passes by itself.
    */
   | { readonly type: "evictPod"; readonly pod: string; readonly uid: string; readonly why: string }

@@ -82,7 +82,7 @@ export function mutateService(world: World, fields: object): void {
 }
 
 function failResize(world: World): void {
-  world.volumeGrowth = world.random.pick(["pending", "refused"] as const);
+  world.volumeGrowth = world.random.pick(["pending", "rejected"] as const);
   world.editSpec({ storage: { ...world.cluster.spec.storage, size: "2Gi" } });
 }
 

@@ -12,13 +12,13 @@ import { SimKubeError } from "./world-error.ts";
 import type { SimClaim, SimStorageClass } from "./world-kubernetes.ts";
 
 /** What the storage class does with a larger request. `pending`: it never finishes. */
-export type VolumeGrowth = "done" | "pending" | "refused";
+export type VolumeGrowth = "done" | "pending" | "rejected";
 
 const isLess = (a: string, b: string): boolean => (compareQuantities(a, b) ?? 0) < 0;
 
 /** Validates and applies a new request as Kubernetes does since 1.32. */
 export function resizeClaim(claim: SimClaim, size: string, growth: VolumeGrowth): void {
-  if (growth === "refused") {
+  if (growth === "rejected") {
     throw new SimKubeError("forbidden", "the storageclass must support resize");
   }
   if (isLess(size, claim.requested) && !isLess(claim.capacity ?? "0", size)) {

@@ -55,9 +55,9 @@ test("a KVCluster that doesn't exist and a person without rights get a useful re
   const { code, stderr } = await tryKv("status", "nobody");
   assert.equal(code, 3);
   assert.match(stderr, /no such KVCluster: nobody \(there are kv;/);
-  const refused = await tryKv("status", "kv", "--as", "ann");
-  assert.equal(refused.code, 5, refused.stderr);
-  assert.match(refused.stderr, /User "ann" cannot get/);
+  const rejected = await tryKv("status", "kv", "--as", "ann");
+  assert.equal(rejected.code, 5, rejected.stderr);
+  assert.match(rejected.stderr, /User "ann" cannot get/);
 });
 
 test("a restart replaces every pod, and the store serves on", async () => {

@@ -43,24 +43,24 @@ export const ACCESS_CHECKS: Readonly<Record<string, (access: Access) => Promise<
     assert.match(await kv("kv lock load/job -- sh -c 'echo $KV_LOCK_TOKEN'"), /^\d+\n$/);
   },
 
-  "the same pod is refused outside its prefix": async ({ app }) => {
-    const refused = [
+  "the same pod is rejected outside its prefix": async ({ app }) => {
+    const rejected = [
       await app.curl("-X PUT -d x", "/v1/kv/other/key"),
       await app.curl("", "/v1/kv/other/key"),
       await app.curl("", "/v1/kv?prefix=lo"),
       await app.curl("", "/v1/cluster/members"),
     ];
-    for (const response of refused) assert.equal(response.status, 403, response.body);
-    assert.equal(codeOf(refused[0] ?? assert.fail()), "FORBIDDEN");
+    for (const response of rejected) assert.equal(response.status, 403, response.body);
+    assert.equal(codeOf(rejected[0] ?? assert.fail()), "FORBIDDEN");
   },
 
-  "a token of another audience is refused": async ({ stage, store }) => {
+  "a token of another audience is rejected": async ({ stage, store }) => {
     const stranger = await stage.startShell(store, "stranger", { audience: "e2e/another" });
     const response = await stranger.curl("", "/v1/kv/load/colour");
     assert.deepEqual([response.status, codeOf(response)], [401, "TOKEN_INVALID"]);
   },
 
-  "the account of the same name in another namespace is refused": async ({ stage, store }) => {
+  "the account of the same name in another namespace is rejected": async ({ stage, store }) => {
     const namespace = `${stage.namespace}-other`;
     await stage.makeNamespace(namespace);
     await store.createAccount("load", namespace);
@@ -69,7 +69,7 @@ export const ACCESS_CHECKS: Readonly<Record<string, (access: Access) => Promise<
     assert.deepEqual([response.status, codeOf(response)], [403, "FORBIDDEN"]);
   },
 
-  "another account of the namespace is refused until a policy names it": async ({
+  "another account of the namespace is rejected until a policy names it": async ({
     stage,
     store,
   }) => {

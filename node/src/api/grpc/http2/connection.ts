@@ -75,7 +75,7 @@ export interface ConnectionSetup {
   readonly keepAliveMs: number;
   /** How long a stream can be without progress, unless its handler allows more. */
   readonly stalledMs: number;
-  /** Must not throw. Returns null to refuse the stream, which lets the client try again. */
+  /** Must not throw. Returns null to reject the stream, which lets the client try again. */
   readonly handle: (stream: ServerStream) => StreamListener | null;
 }
 

@@ -19,7 +19,7 @@ const codes: Readonly<Record<string, readonly [ErrorCode, string]>> = {
 
 /**
  * Whether a response is under way, or awaited for a request that arrived whole: bytes between them
- * would be taken for that response, and a refusal for a write that takes effect.
+ * would be taken for that response, and a rejection for a write that takes effect.
  */
 function isResponding(socket: Socket): boolean {
   const response: unknown = Reflect.get(socket, "_httpMessage");
@@ -49,10 +49,10 @@ export function respondToConnectionError(
     return;
   }
   const [code, detail] = codes[cause] ?? ["BAD_REQUEST", "the request is not valid HTTP/1.1"];
-  const refusal = error instanceof ApiError ? error : new ApiError(code, detail);
-  const response = problemResponse(refusal, randomUUID(), null);
+  const rejection = error instanceof ApiError ? error : new ApiError(code, detail);
+  const response = problemResponse(rejection, randomUUID(), null);
   const { status, headers, body } = response;
-  metrics.finished({ method: "", route: "unknown", status, code: refusal.code, seconds: 0 });
+  metrics.finished({ method: "", route: "unknown", status, code: rejection.code, seconds: 0 });
   const lines = [`HTTP/1.1 ${status} ${STATUS_CODES[status]}`, "connection: close"];
   for (let i = 0; i < headers.length; i += 2) lines.push(`${headers[i]}: ${headers[i + 1]}`);
   lines.push(`content-length: ${Buffer.byteLength(body)}`, "", "");

@@ -69,7 +69,7 @@ function createTlsServer(
     handshakeTimeout: setup.timeouts.headersMs,
     requestCert: first.ca !== undefined,
     // Node would close the connection without a word, and the client would have to guess what
-    // became of its request. `refuseCertificate` says why.
+    // became of its request. `rejectCertificate` says why.
     rejectUnauthorized: false,
   };
   const server = createSecureServer(options, handler);
@@ -98,7 +98,7 @@ export const readyEvent = (server: Server): "connection" | "secureConnection" =>
  * Ends a connection whose client needs another certificate. False: nothing is wrong with it, or it
  * is a plain one, which only `tls.mode: accepted` lets through.
  */
-export function refuseCertificate(server: Server, socket: Socket): boolean {
+export function rejectCertificate(server: Server, socket: Socket): boolean {
   // Node sets it only if it has asked for a certificate.
   if (!(socket instanceof TLSSocket) || socket.authorizationError == null) return false;
   const fault = describeFault(String(socket.authorizationError));

@@ -106,11 +106,11 @@ test("wherever a stream of requests is cut, its responses are those of node:http
   await using on = await listen(...patient);
   await on.api.send({ method: "PUT", url: "/v1/kv/a", payload: "value" });
   // Nothing changes, so that all connections can be used at once.
-  const refused = { body: "1", field: "If-None-Match: *" };
+  const rejected = { body: "1", field: "If-None-Match: *" };
   const text =
-    write(on.auth, "PUT /v1/kv/a", refused) +
+    write(on.auth, "PUT /v1/kv/a", rejected) +
     write(on.auth, "GET /v1/kv/a") +
-    write(on.auth, "PUT /v1/kv/a", refused);
+    write(on.auth, "PUT /v1/kv/a", rejected);
   const slow = await openWithNode(on);
   slow.socket.write(text);
   const expected = await respondsOn(slow);

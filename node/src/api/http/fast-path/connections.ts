@@ -6,7 +6,7 @@
  */
 import type { Server } from "node:http";
 import type { Socket } from "node:net";
-import { readyEvent, refuseCertificate } from "../connections/listener.ts";
+import { readyEvent, rejectCertificate } from "../connections/listener.ts";
 import type { Exchange } from "../exchange.ts";
 import { KnownHeaders, type PlainRequest, plainHeadBytesMax, readPlainRequest } from "./request.ts";
 import { PlainResponse } from "./response.ts";
@@ -56,7 +56,7 @@ export class PlainConnections {
     server.on(event, (socket: Socket) => {
       // Node keeps it from now on. A client can reset the connection right after its request.
       Reflect.get(socket, "remoteAddress");
-      if (needsCertificate && refuseCertificate(server, socket)) return;
+      if (needsCertificate && rejectCertificate(server, socket)) return;
       new PlainConnection(this, socket).listen();
     });
   }

@@ -30,10 +30,10 @@ const last = `GET /livez HTTP/1.1\r\n${host}\r\n${close}\r\n\r\n`;
 const lastMax = 50;
 
 /**
- * Bytes after a request that aren't HTTP close the connection. Whether node:http refuses them first
+ * Bytes after a request that aren't HTTP close the connection. Whether node:http rejects them first
  * depends on the moment: not while it may still be sending the response to the request.
  */
-const lateRefusal = /(?<=HTTP.*)HTTP\/1\.1 400 Bad Request\r\nconnection: close\r\n.*$/s;
+const lateRejection = /(?<=HTTP.*)HTTP\/1\.1 400 Bad Request\r\nconnection: close\r\n.*$/s;
 const codesOf = ({ api }: Listening): readonly string[] =>
   api.finished.filter((code) => code !== "BAD_REQUEST").sort();
 
@@ -148,7 +148,7 @@ class Line {
       .replaceAll(/^Date: .*$/gm, "Date")
       .replaceAll(/^(x-request-id|x-kv-revision|content-length): .*$/gim, "$1")
       .replaceAll(/"requestId":"[^"]*"/g, "")
-      .replace(lateRefusal, "");
+      .replace(lateRejection, "");
   }
 }
 

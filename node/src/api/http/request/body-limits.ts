@@ -19,7 +19,7 @@ export function bodyBytesMax(route: Route | null, limits: LimitsConfig): number 
   }
 }
 
-/** The refusal of a longer one. */
+/** The rejection of a longer one. */
 export const tooLong = (route: Route | null, bytesMax: number): ApiError =>
   route?.body === "value"
     ? new ApiError("VALUE_TOO_LARGE", `the value is longer than ${bytesMax} bytes`)

@@ -9,7 +9,7 @@ const none: Condition = { type: "none" };
 const absent: Condition = { type: "absent" };
 const exists: Condition = { type: "exists" };
 
-const refuse = (header: string, why: string): ApiError =>
+const reject = (header: string, why: string): ApiError =>
   new ApiError("INVALID_HEADER", `${header}: ${why}`);
 
 /** No key has it. */
@@ -19,7 +19,7 @@ const neverRevision = toRevision(0);
 function readEtag(value: string, clusterId: string | null): Condition {
   const etag = parseEtag(value);
   if (etag === null || etag.modRevision === 0) {
-    throw refuse("If-Match", 'must be * or one ETag of this API, such as "1a2b3c4d-42"');
+    throw reject("If-Match", 'must be * or one ETag of this API, such as "1a2b3c4d-42"');
   }
   const { modRevision } = etag;
   const isOurs = etag.clusterId === null || value === formatEtag(clusterId, modRevision);
@@ -37,11 +37,11 @@ export function writeCondition(headers: IncomingHttpHeaders, clusterId: string |
   const ifNoneMatch = headers["if-none-match"];
   if (ifMatch === undefined && ifNoneMatch === undefined) return none;
   if (ifMatch !== undefined && ifNoneMatch !== undefined) {
-    throw refuse("If-Match", "cannot be combined with If-None-Match");
+    throw reject("If-Match", "cannot be combined with If-None-Match");
   }
   if (ifMatch !== undefined) return ifMatch === "*" ? exists : readEtag(ifMatch, clusterId);
   if (ifNoneMatch === "*") return absent;
-  throw refuse("If-None-Match", "only * is supported for a write");
+  throw reject("If-None-Match", "only * is supported for a write");
 }
 
 /** `*`, or ETags as they were sent. Never empty. */
@@ -62,7 +62,7 @@ const etagListPattern = new RegExp(
 function readEtagList(header: string, value: string | undefined): EtagList | null {
   if (value === undefined) return null;
   if (value === "*") return value;
-  if (!etagListPattern.test(value)) throw refuse(header, "must be * or ETags in quotes");
+  if (!etagListPattern.test(value)) throw reject(header, "must be * or ETags in quotes");
   return value.match(new RegExp(etagPattern, "g")) ?? [];
 }
 

@@ -1,7 +1,7 @@
 /**
  * The token that a list page hands out for the next one. It binds revision and place to the range
  * that was listed and to its cluster, and carries a digest, so that a changed or damaged token is
- * refused by name instead of giving another list. It is no secret and grants nothing: the next
+ * rejected by name instead of giving another list. It is no secret and grants nothing: the next
  * request is authorised for its whole range like the first, and the place must lie inside that
  * range.
  */
@@ -56,7 +56,7 @@ export function encodeContinue(point: ContinuePoint, scope: TokenScope): string 
   return Buffer.concat([payload, digest(payload, scope)]).toString("base64url");
 }
 
-const refuse = (why: string, cause?: unknown): ApiError =>
+const reject = (why: string, cause?: unknown): ApiError =>
   new ApiError("INVALID_CONTINUE", `the continue token ${why}`, { cause });
 
 function decodePayload(payload: Uint8Array): ContinuePoint {
@@ -75,23 +75,23 @@ const isInside = (key: Uint8Array, { start, end }: ListRange): boolean =>
 /** @throws ApiError INVALID_CONTINUE */
 export function decodeContinue(token: string, scope: TokenScope): ContinuePoint {
   if (token.length > tokenCharsMax || !/^[A-Za-z0-9_-]+$/.test(token)) {
-    throw refuse("is not one of this API");
+    throw reject("is not one of this API");
   }
   const bytes = Buffer.from(token, "base64url");
   const payload = bytes.subarray(0, Math.max(0, bytes.length - digestBytes));
   // Re-encoding shows bits beyond the last byte, which base64 decoders pass over.
   if (bytes.length <= digestBytes || bytes.toString("base64url") !== token) {
-    throw refuse("is damaged");
+    throw reject("is damaged");
   }
   if (Buffer.compare(bytes.subarray(payload.length), digest(payload, scope)) !== 0) {
-    throw refuse("was changed or belongs to a list of another range or cluster");
+    throw reject("was changed or belongs to a list of another range or cluster");
   }
   let point: ContinuePoint;
   try {
     point = decodePayload(payload);
   } catch (cause) {
-    throw refuse("is of an unknown format", cause);
+    throw reject("is of an unknown format", cause);
   }
-  if (!isInside(point.start, scope)) throw refuse("points outside of its range");
+  if (!isInside(point.start, scope)) throw reject("points outside of its range");
   return point;
 }

@@ -75,7 +75,7 @@ test("a transaction without effect has none later", async () => {
   assert.equal((await api.send({ url: "/v1/kv/b" })).statusCode, 404);
 });
 
-test("a refusal is repeated, although the condition would hold now", async () => {
+test("a rejection is repeated, although the condition would hold now", async () => {
   await using api = await makeApi();
   await api.send({ method: "PUT", url: "/v1/kv/a", payload: "1" });
   const condition = { "if-none-match": "*" };
@@ -120,7 +120,7 @@ test("nobody can foresee the lease of a request, and take its ID first", async (
   }
 });
 
-test("a transaction that a quota refuses gets the figures", async () => {
+test("a transaction that a quota rejects gets the figures", async () => {
   await using api = await makeApi();
   api.setup.service.quotas.follow([{ prefix: "", keys: 0 }]);
   const payload = { success: [{ type: "put", key: "a", value: "Mg==" }] };

@@ -1,4 +1,4 @@
-/** JSON bodies: parsed, then held to their schema. Every refusal names the place in the body. */
+/** JSON bodies: parsed, then held to their schema. Every rejection names the place in the body. */
 import { isUtf8 } from "node:buffer";
 import type { JsonSchema } from "@kvcluster/protocol";
 import { Compile } from "typebox/compile";

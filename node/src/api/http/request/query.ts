@@ -1,5 +1,5 @@
 /**
- * Reads query parameters strictly: unknown, repeated and malformed ones are refused by name, so
+ * Reads query parameters strictly: unknown, repeated and malformed ones are rejected by name, so
  * that a typing error never silently changes what a request means.
  */
 import { isUtf8 } from "node:buffer";

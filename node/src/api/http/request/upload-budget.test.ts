@@ -57,9 +57,9 @@ test("a body ends at its limit, or when there is no memory for it", async () => 
   const reserve = (): void => {
     throw new Error("no memory");
   };
-  const refused = await read(["x", "y"], { reserve });
-  assert.equal(refused.error?.message, "no memory");
-  assert.equal(refused.body, undefined);
+  const rejected = await read(["x", "y"], { reserve });
+  assert.equal(rejected.error?.message, "no memory");
+  assert.equal(rejected.body, undefined);
 });
 
 test("a body counts until its request is answered", async () => {

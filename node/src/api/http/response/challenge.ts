@@ -1,4 +1,4 @@
-/** The WWW-Authenticate header of a refusal (RFC 6750 §3). Says no more than the error code. */
+/** The WWW-Authenticate header of a rejection (RFC 6750 §3). Says no more than the error code. */
 import type { ErrorCode } from "@kvcluster/protocol";
 
 const realm = 'Bearer realm="kvcluster"';

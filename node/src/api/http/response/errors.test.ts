@@ -51,10 +51,10 @@ const phase =
   ({ node }: TestApi): void => {
     node.phaseNow = now;
   };
-const refusing =
-  (code: Parameters<TestApi["node"]["memory"]["refuse"]>[0]) =>
+const rejecting =
+  (code: Parameters<TestApi["node"]["memory"]["reject"]>[0]) =>
   ({ node }: TestApi): void =>
-    node.memory.refuse(code);
+    node.memory.reject(code);
 const batchOf = (operations: readonly object[]): InjectOptions => ({
   method: "POST",
   url: "/v1/batch",
@@ -177,7 +177,7 @@ const ways: Readonly<Partial<Record<ErrorCode, Way>>> = {
     request: { method: "POST", url: "/v1/cluster/join", payload: staleJoin },
   },
   CHANGE_REJECTED: {
-    prepare: refusing("CHANGE_REJECTED"),
+    prepare: rejecting("CHANGE_REJECTED"),
     request: { method: "POST", url: "/v1/cluster/leader" },
   },
   INTERNAL: {
@@ -195,15 +195,15 @@ const ways: Readonly<Partial<Record<ErrorCode, Way>>> = {
     },
     request: get,
   },
-  NO_LEADER: { prepare: refusing("NO_LEADER"), request: put },
-  OVERLOADED: { prepare: refusing("OVERLOADED"), request: put },
-  SHUTTING_DOWN: { prepare: refusing("SHUTTING_DOWN"), request: put },
+  NO_LEADER: { prepare: rejecting("NO_LEADER"), request: put },
+  OVERLOADED: { prepare: rejecting("OVERLOADED"), request: put },
+  SHUTTING_DOWN: { prepare: rejecting("SHUTTING_DOWN"), request: put },
   NOT_BOOTSTRAPPED: { prepare: phase("blank"), request: get },
   STARTING: { prepare: phase("starting"), request: get },
   REMOVED: { prepare: phase("removed"), request: get },
   CORRUPT: { prepare: phase("corrupt"), request: get },
   NEWER_VERSION: { prepare: phase("incompatible"), request: get },
-  UPGRADE_PENDING: { prepare: refusing("UPGRADE_PENDING"), request: put },
+  UPGRADE_PENDING: { prepare: rejecting("UPGRADE_PENDING"), request: put },
   SEALING_KEY_MISSING: {
     prepare: ({ node }) => {
       const error = new CryptoError("SEALING_KEY_MISSING", "key ring r lacks key k2");
@@ -214,12 +214,12 @@ const ways: Readonly<Partial<Record<ErrorCode, Way>>> = {
   STALENESS_EXCEEDED: {
     prepare: ({ node }) => {
       node.memory.staleness = 100;
-      node.memory.refuse("NO_LEADER");
+      node.memory.reject("NO_LEADER");
     },
     request: { url: "/v1/kv/a?consistency=stale&maxStaleness=99" },
   },
-  DEADLINE_EXCEEDED: { prepare: refusing("DEADLINE_EXCEEDED"), request: get },
-  OUTCOME_UNKNOWN: { prepare: refusing("OUTCOME_UNKNOWN"), request: put, outcome: "unknown" },
+  DEADLINE_EXCEEDED: { prepare: rejecting("DEADLINE_EXCEEDED"), request: get },
+  OUTCOME_UNKNOWN: { prepare: rejecting("OUTCOME_UNKNOWN"), request: put, outcome: "unknown" },
   FORBIDDEN: { request: get },
 };
 

@@ -60,7 +60,7 @@ test("rules can be asked for by what they allow, and to whom", async () => {
   }
 });
 
-test("a question that is half asked is refused", async () => {
+test("a question that is half asked is rejected", async () => {
   await using api = await makeApi();
   for (const parameters of [
     { key: "a" },
@@ -78,7 +78,7 @@ test("a question that is half asked is refused", async () => {
   }
 });
 
-test("a subject without an issuer is refused where it could be of several", async () => {
+test("a subject without an issuer is rejected where it could be of several", async () => {
   using folder = makeFolder();
   const [shop] = policies;
   const other = { ...shop, name: "other", match: { iss: "https://other.test" } };

@@ -55,7 +55,7 @@ test("a backup begins after a read barrier, so it has all writes acknowledged be
 test("without a leader a backup fails, unless a stale one is asked for", async () => {
   await using api = await makeApi("--limits.snapshotStreamsMax=1");
   await fill(api, 1);
-  api.node.memory.refuse("NO_LEADER");
+  api.node.memory.reject("NO_LEADER");
   assert.equal(problemOf(await api.send({ url })).code, "NO_LEADER");
   const stale = await api.send({ url: `${url}?consistency=stale` });
   assert.equal(stale.statusCode, 200);
@@ -68,7 +68,7 @@ test("a stale backup fails and names salvage rather than omitting entries of the
   const stale = { url: `${url}?consistency=stale` };
   api.node.memory.unappliedEntries = 2;
   assert.equal((await api.send(stale)).statusCode, 200, "with a leader, the node catches up");
-  api.node.memory.refuse("NO_LEADER");
+  api.node.memory.reject("NO_LEADER");
   const { code, detail } = problemOf(await api.send(stale));
   assert.equal(code, "STALENESS_EXCEEDED");
   assert.match(detail, /would lack 2 entries .*kv snapshot salvage/);

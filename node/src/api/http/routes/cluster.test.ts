@@ -108,9 +108,9 @@ test("the response to adding a member is the body of its join", async () => {
 test("a node that is too old for the cluster's data is not admitted", async () => {
   await using api = await makeApi();
   const payload = { ...learner, featureVersionSupported: 0 };
-  const refused = await api.send({ method: "POST", url: "/v1/cluster/members", payload });
-  assert.equal(problemOf(refused).code, "CHANGE_REJECTED");
-  assert.match(refused.body, /node-2 supports feature version 0, the cluster uses 1/);
+  const rejected = await api.send({ method: "POST", url: "/v1/cluster/members", payload });
+  assert.equal(problemOf(rejected).code, "CHANGE_REJECTED");
+  assert.match(rejected.body, /node-2 supports feature version 0, the cluster uses 1/);
   const { members } = (await api.send({ url: "/v1/cluster/members" })).json();
   assert.equal(members.length, 1);
 });
@@ -127,7 +127,7 @@ test("a blank node serves no data, bootstraps once, then serves", async () => {
   assert.equal((await api.send({ url: "/v1/kv/a" })).statusCode, 404);
 });
 
-test("addresses and names that nobody could use are refused", async () => {
+test("addresses and names that nobody could use are rejected", async () => {
   await using api = await makeApi();
   const wrong = [
     { ...learner, name: "Node 2" },
@@ -221,7 +221,7 @@ test("status shows the effective configuration and no secret", async () => {
   assertMatches(stateHashSchema, hash.json());
 });
 
-test("a read-write token is refused by every administrative route", async () => {
+test("a read-write token is rejected by every administrative route", async () => {
   await using api = await makeApi();
   const headers = { authorization: api.bearer([{ prefix: "", verbs: ["read", "write"] }]) };
   for (const url of ["/v1/cluster", "/v1/status", "/v1/maintenance/hash"]) {

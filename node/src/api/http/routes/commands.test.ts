@@ -22,13 +22,13 @@ test("a batch is one revision, and its keys may be any bytes", async () => {
   assert.equal((await api.send({ url: "/v1/kv/a" })).headers["etag"], '"01234567-2"');
 });
 
-test("a batch with the same key twice is refused and changes nothing", async () => {
+test("a batch with the same key twice is rejected and changes nothing", async () => {
   await using api = await makeApi();
-  const refused = await batch(api, [
+  const rejected = await batch(api, [
     { type: "put", key: "a", value: "" },
     { type: "delete", keyBase64: base64("a") },
   ]);
-  assert.equal(problemOf(refused).code, "DUPLICATE_KEY");
+  assert.equal(problemOf(rejected).code, "DUPLICATE_KEY");
   assert.equal((await api.send({ url: "/v1/kv/a" })).statusCode, 404);
 });
 
@@ -41,7 +41,7 @@ test("keys whose hashes are equal are different keys", async () => {
   assert.equal(done.json().puts, 3);
 });
 
-test("bodies that are not as the schema says are refused before anything is proposed", async () => {
+test("bodies that are not as the schema says are rejected before anything is proposed", async () => {
   await using api = await makeApi("--limits.batchOperationsMax=2", "--limits.keyBytesMax=8");
   const put = { type: "put", key: "a", value: "" };
   const wrong: readonly (readonly [unknown, string])[] = [
@@ -67,7 +67,7 @@ test("bodies that are not as the schema says are refused before anything is prop
   assert.equal(api.node.memory.proposals, 0);
 });
 
-test("what is not JSON, not declared as JSON or not UTF-8 is refused", async () => {
+test("what is not JSON, not declared as JSON or not UTF-8 is rejected", async () => {
   await using api = await makeApi();
   const send = (payload: string | Buffer, type?: string) =>
     api.send({
@@ -117,7 +117,7 @@ test("every operation of a batch must be granted", async () => {
   assert.equal(api.node.memory.proposals, 1);
 });
 
-test("a compaction beyond the present is refused", async () => {
+test("a compaction beyond the present is rejected", async () => {
   await using api = await makeApi();
   const compact = (revision: unknown) =>
     api.send({ method: "POST", url: "/v1/compact", payload: { revision } });

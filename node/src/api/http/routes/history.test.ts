@@ -114,8 +114,8 @@ test("a member that none of its addresses leads to is silent for a reason", asyn
   await using api = await makeApi();
   await addMember(t, api, () => undefined);
   const cause = Object.assign(new AggregateError([]), { code: "ECONNREFUSED" });
-  const refuse = () => Promise.reject(new TypeError("fetch failed", { cause }));
-  t.mock.method(globalThis, "fetch", refuse);
+  const reject = () => Promise.reject(new TypeError("fetch failed", { cause }));
+  t.mock.method(globalThis, "fetch", reject);
   const { silent } = await askHistory(api);
   assert.deepEqual(silent, [{ name: "node-2", why: "ECONNREFUSED" }]);
 });

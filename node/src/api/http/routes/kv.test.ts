@@ -152,7 +152,7 @@ test("If-None-Match: * creates only, If-Match: * changes only", async () => {
   assert.equal((await api.send({ ...change, payload: "3" })).statusCode, 200);
 });
 
-test("conditions that this API cannot keep are refused and change nothing", async () => {
+test("conditions that this API cannot keep are rejected and change nothing", async () => {
   await using api = await makeApi();
   await api.send({ method: "PUT", url: "/v1/kv/a", payload: "1" });
   const wrong = [
@@ -251,10 +251,10 @@ test("data older than maxStaleness is refreshed first, and not served if that fa
       assert.equal(memory.barriers, before + 1);
     }
     memory.staleness = 41;
-    memory.refuse("DEADLINE_EXCEEDED");
+    memory.reject("DEADLINE_EXCEEDED");
     const tooOld = await api.send({ url: `${url}consistency=stale&maxStaleness=40` });
     assert.equal(problemOf(tooOld).code, "STALENESS_EXCEEDED");
-    memory.refusal = null;
+    memory.rejection = null;
   }
 });
 

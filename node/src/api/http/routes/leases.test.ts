@@ -52,12 +52,12 @@ test("a write with a ttl makes a lease for its key", async () => {
   assert.deepEqual({ ttlMs, keys }, { ttlMs: 3000, keys: [{ key: "a" }] });
 });
 
-test("leases are limited, and a refused write with a ttl leaves none behind", async () => {
+test("leases are limited, and a rejected write with a ttl leaves none behind", async () => {
   await using api = await makeApi("--limits.leasesMax=2");
   await api.send(put("a?ttl=3000"));
   for (let attempt = 0; attempt < 3; attempt += 1) {
-    const refused = await api.send({ ...put("a?ttl=3000"), headers: { "if-none-match": "*" } });
-    assert.equal(problemOf(refused).code, "CONDITION_FAILED");
+    const rejected = await api.send({ ...put("a?ttl=3000"), headers: { "if-none-match": "*" } });
+    assert.equal(problemOf(rejected).code, "CONDITION_FAILED");
   }
   api.setup.service.quotas.follow([{ prefix: "full/", keys: 0 }]);
   for (let attempt = 0; attempt < 3; attempt += 1) {
@@ -129,20 +129,20 @@ test("only its owner and administrators can use a lease", async () => {
     put("app/a?lease=7"),
     { method: "POST", url: "/v1/txn", payload: { success: [leased] } },
   ] as const) {
-    const refused = await api.send({ ...request, headers: { authorization } });
-    assert.equal(problemOf(refused).code, "FORBIDDEN", `${request.url}`);
+    const rejected = await api.send({ ...request, headers: { authorization } });
+    assert.equal(problemOf(rejected).code, "FORBIDDEN", `${request.url}`);
   }
   assert.equal((await api.send(put("app/a?lease=7"))).statusCode, 201);
 });
 
-test("a refusal to revoke a lease doesn't name the key that is in the way", async () => {
+test("a rejection to revoke a lease doesn't name the key that is in the way", async () => {
   await using api = await makeApi();
   await api.send(grant({ id: "7", ttlMs: 5000 }));
   await api.send(put("secret?lease=7"));
   const headers = { authorization: api.bearer([{ prefix: "app/", verbs: ["write"] }]) };
-  const refused = await api.send({ method: "DELETE", url: "/v1/leases/7", headers });
-  assert.equal(problemOf(refused).code, "FORBIDDEN");
-  assert.doesNotMatch(refused.body, /secret/);
+  const rejected = await api.send({ method: "DELETE", url: "/v1/leases/7", headers });
+  assert.equal(problemOf(rejected).code, "FORBIDDEN");
+  assert.doesNotMatch(rejected.body, /secret/);
 });
 
 test("a node that is behind doesn't take an ID's former owner for the present one", async () => {
@@ -160,8 +160,8 @@ test("a node that is behind doesn't take an ID's former owner for the present on
     return await catchUp(deadlineMs);
   };
   const authorization = api.bearer([{ prefix: "app/", verbs: ["read", "write"] }]);
-  const refused = await api.send({ ...put("app/a?lease=7"), headers: { authorization } });
-  assert.equal(problemOf(refused).code, "FORBIDDEN");
+  const rejected = await api.send({ ...put("app/a?lease=7"), headers: { authorization } });
+  assert.equal(problemOf(rejected).code, "FORBIDDEN");
 });
 
 test("ending a lease needs the right to write its keys", async () => {
@@ -174,7 +174,7 @@ test("ending a lease needs the right to write its keys", async () => {
   assert.equal((await api.send(end)).statusCode, 200);
 });
 
-test("IDs and times that no lease can have are refused", async () => {
+test("IDs and times that no lease can have are rejected", async () => {
   await using api = await makeApi();
   for (const [request, code] of [
     [grant({ ttlMs: 999 }), "INVALID_BODY"],

@@ -110,11 +110,11 @@ test("pages of a tree have each key and prefix once, whatever is written meanwhi
   assert.deepEqual(found, [["b", "a/"], ["d", "c/"], ["e/"]]);
 });
 
-test("a delimiter that can't be used as asked is refused", async () => {
+test("a delimiter that can't be used as asked is rejected", async () => {
   await using api = await makeApi();
   await fill(api, ["a/1", "b"]);
   const { continue: token } = await list(api, "prefix=&delimiter=/&limit=1");
-  const refused = {
+  const rejected = {
     "prefix=&delimiter=": "INVALID_PARAMETER",
     "start=a&delimiter=/": "INVALID_PARAMETER",
     "prefix=&delimiter=/&count=true": "INVALID_PARAMETER",
@@ -122,7 +122,7 @@ test("a delimiter that can't be used as asked is refused", async () => {
     [`prefix=&continue=${token}`]: "INVALID_CONTINUE",
     [`prefix=&delimiter=.&continue=${token}`]: "INVALID_CONTINUE",
   };
-  for (const [query, code] of Object.entries(refused)) {
+  for (const [query, code] of Object.entries(rejected)) {
     assert.equal(problemOf(await api.send({ url: `/v1/kv?${query}` })).code, code, query);
   }
   assert.deepEqual(names(await list(api, `prefix=&delimiter=${"x".repeat(64)}`)), ["a/1", "b"]);
@@ -144,7 +144,7 @@ test("a page ends at its byte limit with at least one item", async () => {
   assert.notEqual(page.continue, undefined);
 });
 
-test("a changed, foreign or cut continue token is refused by name", async () => {
+test("a changed, foreign or cut continue token is rejected by name", async () => {
   await using api = await makeApi();
   await fill(api, ["a/1", "a/2", "b"]);
   const { continue: token = "" } = await list(api, "prefix=a/&limit=1");
@@ -189,7 +189,7 @@ test("a page whose revision was compacted meanwhile is 410", async () => {
   assert.equal(problemOf(response).code, "REVISION_COMPACTED");
 });
 
-test("ranges that cannot be meant are refused", async () => {
+test("ranges that cannot be meant are rejected", async () => {
   await using api = await makeApi();
   const wrong = [
     ["", "INVALID_PARAMETER"],
@@ -244,11 +244,11 @@ test("a stale read of a revision from another node catches up instead of failing
   assert.equal(one.statusCode, 200, "a single key too");
 });
 
-test("a range delete is one revision, and refused whole above its limit", async () => {
+test("a range delete is one revision, and rejected whole above its limit", async () => {
   await using api = await makeApi("--limits.rangeDeleteKeysMax=2");
   await fill(api, ["a/1", "a/2", "a/3", "b"]);
-  const refused = await api.send({ method: "DELETE", url: "/v1/kv?prefix=a/" });
-  assert.equal(problemOf(refused).code, "RANGE_TOO_LARGE");
+  const rejected = await api.send({ method: "DELETE", url: "/v1/kv?prefix=a/" });
+  assert.equal(problemOf(rejected).code, "RANGE_TOO_LARGE");
   assert.equal((await list(api, "prefix=")).items.length, 4);
   const done = await api.send({ method: "DELETE", url: "/v1/kv?start=a/2&end=b" });
   assert.deepEqual(done.json(), { revision: 5, deleted: 2 });

@@ -65,7 +65,7 @@ test("what was never known stays unknown", () => {
 test("it is told when applications cannot be let in, and only then", () => {
   const inputs = inputsWith({}, { issuer: silent });
   assert.deepEqual(issuerFaults(settled(inputs)), [
-    "service-account tokens are refused, for the API server's keys are unknown: no response",
+    "service-account tokens are rejected, for the API server's keys are unknown: no response",
   ]);
   assert.deepEqual(issuerFaults(settled(inputsWith({}, { issuer }), { issuer: silent })), []);
   const off = inputsWith({ auth: { serviceAccountTokens: false } }, { issuer: silent });

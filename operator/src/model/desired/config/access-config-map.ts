@@ -70,6 +70,6 @@ export function issuerFaults(observed: Observed): readonly string[] {
   const issuer = knownIssuer(observed);
   if (!observed.cluster.spec.auth.serviceAccountTokens || issuer.type === "known") return [];
   return [
-    `service-account tokens are refused, for the API server's keys are unknown: ${issuer.why}`,
+    `service-account tokens are rejected, for the API server's keys are unknown: ${issuer.why}`,
   ];
 }

@@ -112,7 +112,7 @@ test("the limits of a policy hold for everybody whom it names", () => {
   }
 });
 
-test("a policy that nodes would refuse is left out and told, and the others work on", () => {
+test("a policy that nodes would reject is left out and told, and the others work on", () => {
   const grants = [{ prefix: "p/", verbs: ["read"] }];
   const good = { name: "good", namespaces: ["shop"], grants };
   const bad: readonly (readonly [RegExp, object])[] = [

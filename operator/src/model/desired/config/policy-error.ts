@@ -1,5 +1,5 @@
 /**
- * Policies that the nodes would refuse although the resource's schema allows them. A node takes a
+ * Policies that the nodes would reject although the resource's schema allows them. A node takes a
  * policies file whole or not at all, and does not start with a bad one: one such policy must not
  * shut everybody out, so it is left out and told (node/src/auth/policies/policies.ts has the rules).
  */

@@ -14,7 +14,7 @@ export function auditAlerts(cluster: KVCluster): readonly Alert[] {
       after: "1m",
       summary: `{{ $labels.pod }} of ${title} can't write its audit log.`,
       description:
-        "Soon it leaves out what clients do, or refuses writes, depending on " +
+        "Soon it leaves out what clients do, or rejects writes, depending on " +
         "spec.settings.audit.whenFull.",
     },
     {

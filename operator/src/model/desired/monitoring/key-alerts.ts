@@ -14,7 +14,7 @@ export function keyAlerts(cluster: KVCluster): readonly Alert[] {
       severity: "warning",
       expression: `${of("kvcluster_keyring_stale")} == 1`,
       after: "5m",
-      summary: `{{ $labels.pod }} of ${title} refuses its key ring file.`,
+      summary: `{{ $labels.pod }} of ${title} rejects its key ring file.`,
       description: "It goes on with the former key ring and will not start with this file.",
     },
     {
@@ -42,7 +42,7 @@ export function keyAlerts(cluster: KVCluster): readonly Alert[] {
       severity: "warning",
       expression: `${of("kvcluster_auth_files_stale")} == 1`,
       after: "5m",
-      summary: `{{ $labels.pod }} of ${title} refuses its {{ $labels.source }} file.`,
+      summary: `{{ $labels.pod }} of ${title} rejects its {{ $labels.source }} file.`,
       description: "It goes on with the former content: new rights or keys are not in force.",
     },
     {

@@ -90,7 +90,7 @@ const requests = (of: Series): Row => ({
       },
       { expression: `sum(${rate(of("kvcluster_proposals_failed_total"))})`, legend: "failed" },
     ]),
-    perSecond("Refused by access control", "Requests without a right, by reason.", [
+    perSecond("Rejected by access control", "Requests without a right, by reason.", [
       {
         expression: `sum by (reason) (${rate(of("kvcluster_auth_failures_total"))})`,
         legend: "{{reason}}",

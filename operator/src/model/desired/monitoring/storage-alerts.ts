@@ -26,7 +26,7 @@ function diskAlerts(cluster: KVCluster): Alert[] {
       after: "5m",
       summary: `The volume of {{ $labels.pod }} of ${title} is almost full.`,
       description:
-        "{{ $value | humanizePercentage }} is free. At the reserve the node refuses writes " +
+        "{{ $value | humanizePercentage }} is free. At the reserve the node rejects writes " +
         "(OVERLOADED); deletes, compaction and reads go on.",
     },
   ];
@@ -67,7 +67,7 @@ function latencyAlerts(cluster: KVCluster): Alert[] {
       severity: "warning",
       expression: `${failed} / (${failed} + ${accepted}) > 0.05`,
       after: "10m",
-      summary: `${title} refuses writes or does not respond to them in time.`,
+      summary: `${title} rejects writes or does not respond to them in time.`,
       description: "{{ $value | humanizePercentage }} of the proposals of clients failed.",
     },
   ];

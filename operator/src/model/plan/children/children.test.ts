@@ -207,7 +207,7 @@ test("generated Secrets and claims are owned exactly when the retention is Delet
   assert.ok(told(plan(dropping, fresh)).includes("createSecret store-peer peerSecret true"));
 });
 
-test("claims get their labels and annotations, unless a webhook has refused them", () => {
+test("claims get their labels and annotations, unless a webhook has rejected them", () => {
   const lacks = [{ message: "metadata.labels.team is absent", live: undefined }];
   const lacking = settled(plain, { claims: [claim({ lacks })] });
   assert.deepEqual(told(plan(plain, lacking)), [

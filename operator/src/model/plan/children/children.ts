@@ -31,7 +31,7 @@ export function planChildren(
     ...desired.flatMap((object) => planChild(observed, object)),
     ...planRemovals(observed, desired),
     ...planOwnership(observed),
-    // Last: a storage class that cannot grow volumes refuses, and must hold up nothing else.
+    // Last: a storage class that cannot grow volumes rejects, and must hold up nothing else.
     ...planResizes(observed),
   ];
 }

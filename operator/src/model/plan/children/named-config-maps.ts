@@ -1,6 +1,6 @@
 /**
  * ConfigMaps of the user's own that the spec names: keys of token issuers. Pods start without them,
- * so that nothing but this tells that an issuer's tokens are refused.
+ * so that nothing but this tells that an issuer's tokens are rejected.
  */
 import type { KVCluster } from "../../api/types.ts";
 import type { Observed } from "../../observed.ts";

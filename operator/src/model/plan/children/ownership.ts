@@ -90,7 +90,7 @@ export const mutatedClaims = ({ claims, mutations }: Observed): readonly string[
       : [];
   });
 
-/** A webhook may refuse them: it would do so again. */
+/** A webhook may reject them: it would do so again. */
 const lacksMetadata = (
   { mutations }: Observed,
   kind: "PersistentVolumeClaim" | "Secret",

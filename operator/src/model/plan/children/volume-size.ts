@@ -1,6 +1,6 @@
 /**
  * The size of new volumes. `spec.storage.size` can be corrected: a growth that its storage class
- * refused, or that was a typing error, is taken back. Volumes that have grown never shrink, and a
+ * rejected, or that was a typing error, is taken back. Volumes that have grown never shrink, and a
  * new one must hold what they hold.
  */
 import type { KVCluster } from "../../api/types.ts";

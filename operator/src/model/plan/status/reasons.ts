@@ -94,7 +94,7 @@ export const eventReasons = {
   TransferringLeadership: "Normal",
   RollStarted: "Normal",
   RestartingPod: "Normal",
-  EvictionRefused: "Normal",
+  EvictionRejected: "Normal",
   RollPaused: "Warning",
   RollFailing: "Warning",
   RollDone: "Normal",

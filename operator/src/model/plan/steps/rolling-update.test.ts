@@ -56,8 +56,8 @@ test("a leader that can't hand over is restarted anyway", () => {
   const alarms = { 0: "AUDIT_LOG_BLOCKED" } as const;
   assert.deepEqual(respond(rollingUpdate, { podChanges, alarms }), ["evictPod demo-0"]);
   const after = (ms: number): unknown => {
-    const refusals = [{ action: "", code: "LEADER_UNCHANGED", since: formatTime(NOW - ms) }];
-    return respond(rollingUpdate, { podChanges, status: { clusterId: CLUSTER_ID, refusals } });
+    const rejections = [{ action: "", code: "LEADER_UNCHANGED", since: formatTime(NOW - ms) }];
+    return respond(rollingUpdate, { podChanges, status: { clusterId: CLUSTER_ID, rejections } });
   };
   assert.deepEqual(after(300_000), ["transferLeadership demo-1"]);
   assert.deepEqual(after(301_000), ["evictPod demo-0"]);

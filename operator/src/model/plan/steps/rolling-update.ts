@@ -126,8 +126,8 @@ function unstartable({ startFaults }: Facts, task: string): StepResult {
 function canHandOver({ cluster, now }: Facts, { place }: MemberFact): boolean {
   // A blocked audit log rejects the operator's requests, too.
   if (isAuditBlocked(place)) return false;
-  const refusal = cluster.status?.refusals?.find(({ code }) => code === "LEADER_UNCHANGED");
-  return now - (parseTime(refusal?.since ?? "") ?? now) <= ROLL_READY_WITHIN_MS;
+  const rejection = cluster.status?.rejections?.find(({ code }) => code === "LEADER_UNCHANGED");
+  return now - (parseTime(rejection?.since ?? "") ?? now) <= ROLL_READY_WITHIN_MS;
 }
 
 function handOver(facts: Facts, leader: MemberFact, task: string): StepResult {

@@ -31,7 +31,7 @@ export const scaleDown: Step = (facts) => {
   const next = surplus.find(
     (member) => isSafeWithout(facts, member) && doomedWithout(facts, member).length === 0,
   );
-  if (next === undefined) return refusal(facts, highest, task);
+  if (next === undefined) return rejection(facts, highest, task);
   return retireMember(facts, next, { reason: "ScalingDown", task, isReplacement: false });
 };
 
@@ -51,7 +51,7 @@ function hasLastingData({ place, isGhost }: MemberFact): boolean {
 
 const isDoomed = ({ place }: MemberFact): boolean => place !== null && whyDoomed(place) !== null;
 
-function refusal(facts: Facts, member: MemberFact, task: string): StepResult {
+function rejection(facts: Facts, member: MemberFact, task: string): StepResult {
   const rest = facts.members.filter(({ nodeId }) => nodeId !== member.nodeId);
   const doomed = isSafeWithout(facts, member) ? doomedWithout(facts, member) : [];
   const names = doomed.map(({ name }) => name).join(", ");

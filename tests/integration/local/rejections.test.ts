@@ -21,7 +21,7 @@ import {
   run,
 } from "./launched.test-kit.ts";
 
-async function refusedWith(env: Environment): Promise<string> {
+async function rejectedWith(env: Environment): Promise<string> {
   const started = run({ ...(await chooseClusterPorts()), ...env });
   assert.equal(await started.ended(), 1, started.output);
   return started.output;
@@ -32,7 +32,7 @@ test("a port in use is named with its purpose and the variable that moves it", a
   const taken = Number(ports["PEER_PORT_BASE"]) + 2;
   const server = await listen(taken);
   try {
-    const output = await refusedWith({ ...ports, KV_DATA: join(makeFolder(), "data") });
+    const output = await rejectedWith({ ...ports, KV_DATA: join(makeFolder(), "data") });
     const told = `port ${taken}, the peer port of node-2, is in use; PEER_PORT_BASE moves it`;
     assert.ok(output.includes(told), output);
   } finally {
@@ -41,7 +41,7 @@ test("a port in use is named with its purpose and the variable that moves it", a
 });
 
 test("two purposes on one port are told before anything starts", async () => {
-  const output = await refusedWith({
+  const output = await rejectedWith({
     KV_DATA: join(makeFolder(), "data"),
     HTTP_PORT_BASE: "21000",
     PEER_PORT_BASE: "21001",
@@ -49,19 +49,19 @@ test("two purposes on one port are told before anything starts", async () => {
   assert.match(output, /port 21002 would be both .*PEER_PORT_BASE.* and .*HTTP_PORT_BASE/);
 });
 
-test("a foreign folder is refused and nothing is written into it", async () => {
+test("a foreign folder is rejected and nothing is written into it", async () => {
   const folder = makeFolder();
   writeFileSync(join(folder, "thesis.tex"), "precious");
-  const output = await refusedWith({ KV_DATA: folder });
+  const output = await rejectedWith({ KV_DATA: folder });
   assert.match(output, /is not the data folder of a local cluster: it holds thesis.tex/);
   assert.deepEqual(readdirSync(folder), ["thesis.tex"]);
 });
 
-test("a folder with nodes but no record is half-written, and refused", async () => {
+test("a folder with nodes but no record is half-written, and rejected", async () => {
   const folder = makeFolder();
   mkdirSync(join(folder, "node-1/data"), { recursive: true });
   assert.match(
-    await refusedWith({ KV_DATA: folder }),
+    await rejectedWith({ KV_DATA: folder }),
     /holds node-1 but no cluster.json: it is half-written or damaged/,
   );
 });
@@ -80,13 +80,13 @@ test("a damaged record, one of a newer version and a missing secret are each nam
   const write = (text: string): void => writeFileSync(join(folder, "cluster.json"), text);
   write('{"format": "kvcl');
   assert.match(
-    await refusedWith({ KV_DATA: folder }),
+    await rejectedWith({ KV_DATA: folder }),
     /cluster.json cannot be read: it is not JSON/,
   );
   write(JSON.stringify({ ...record, version: 2 }));
-  assert.match(await refusedWith({ KV_DATA: folder }), /its version is 2, this program reads 1/);
+  assert.match(await rejectedWith({ KV_DATA: folder }), /its version is 2, this program reads 1/);
   write(JSON.stringify(record));
-  const output = await refusedWith({ KV_DATA: folder });
+  const output = await rejectedWith({ KV_DATA: folder });
   assert.match(
     output,
     /key-ring.json is missing: without it the stored values cannot be decrypted/,
@@ -109,7 +109,7 @@ test("a directory of a development build is rejected, and nothing in it changes"
   mkdirSync(join(directory, "node-1/data"), { recursive: true });
   writeFileSync(join(directory, "node-1/data/FORMAT"), "kvcluster data folder, format 3\n");
   const before = describeTree(directory);
-  const output = await refusedWith({ KV_DATA: directory });
+  const output = await rejectedWith({ KV_DATA: directory });
   assert.match(output, /development build .*UNSUPPORTED_FORMAT.*\nMove or delete the directory/);
   assert.deepEqual(describeTree(directory), before);
 });
@@ -117,14 +117,14 @@ test("a directory of a development build is rejected, and nothing in it changes"
 test("a data folder that is a file is told", async () => {
   const file = join(makeFolder(), "data");
   writeFileSync(file, "");
-  assert.match(await refusedWith({ KV_DATA: file }), /the data folder .* cannot be used: .*EEXIST/);
+  assert.match(await rejectedWith({ KV_DATA: file }), /the data folder .* cannot be used: .*EEXIST/);
 });
 
 test("variables out of bounds are named", async () => {
   const KV_DATA = join(makeFolder(), "data");
-  assert.match(await refusedWith({ KV_DATA, NODES: "0" }), /NODES must be .* from 1 to 9, not "0"/);
-  assert.match(await refusedWith({ KV_DATA, NODES: "three" }), /NODES must be/);
-  assert.match(await refusedWith({ KV_DATA, BALANCER_PORT: "70000" }), /BALANCER_PORT must be/);
+  assert.match(await rejectedWith({ KV_DATA, NODES: "0" }), /NODES must be .* from 1 to 9, not "0"/);
+  assert.match(await rejectedWith({ KV_DATA, NODES: "three" }), /NODES must be/);
+  assert.match(await rejectedWith({ KV_DATA, BALANCER_PORT: "70000" }), /BALANCER_PORT must be/);
   assert.equal(existsSync(KV_DATA), false);
 });
 
@@ -160,19 +160,19 @@ test("a node that does not start is told with the end of its log", async () => {
   assert.equal(await started.interrupt(), 0, started.output);
   const ring = join(KV_DATA, "secrets/key-ring.json");
   writeFileSync(ring, "{}", { mode: 0o600 });
-  const output = await refusedWith({ ...ports, KV_DATA });
+  const output = await rejectedWith({ ...ports, KV_DATA });
   assert.match(output, /node-1 did not start \(it ended with exit code 2\)/);
   assert.match(output, /the end of .*node-1.log:\n[\s\S]*key-ring.json/);
 });
 
-test("other peer ports than the members know each other by are refused", async () => {
+test("other peer ports than the members know each other by are rejected", async () => {
   const KV_DATA = join(makeFolder(), "data");
   const ports = await chooseClusterPorts();
   const started = run({ ...ports, KV_DATA, NODES: "1" });
   await started.isUp();
   await started.interrupt();
   const others = { ...ports, PEER_PORT_BASE: String(Number(ports["PEER_PORT_BASE"]) + 20) };
-  const output = await refusedWith({
+  const output = await rejectedWith({
     ...others,
     METRICS_PORT_BASE: ports["PEER_PORT_BASE"] ?? "",
     KV_DATA,

@@ -24,7 +24,7 @@ for (const [what, expected] of [
   });
 }
 
-test("nothing is done for a request that follows a refused upload", async () => {
+test("nothing is done for a request that follows a rejected upload", async () => {
   await using on = await listen("--limits.valueBytesMax=10");
   await using wire = await on.open();
   wire.send("PUT /v1/kv/a HTTP/1.1", host, on.auth, "Content-Length: 100000");
@@ -36,7 +36,7 @@ test("nothing is done for a request that follows a refused upload", async () => 
   assert.equal(on.api.node.memory.proposals, 0);
 });
 
-test("a refused upload that never ends is cut", async () => {
+test("a rejected upload that never ends is cut", async () => {
   await using on = await listen();
   await using wire = await on.open();
   // Such a client doesn't close its side when the server has closed its own.

@@ -6,7 +6,7 @@ import { decodeProblem } from "./decode-response.ts";
 const PROBLEM_BYTES_MAX = 65_536;
 
 /** The error of a response without a stream. @param what the request, for the message */
-export async function refusalOf(
+export async function rejectionOf(
   endpoint: string,
   what: string,
   response: Dispatcher.ResponseData,
