@@ -1,6 +1,6 @@
 /**
  * Where the CPU of one request goes: three nodes under one load, CPU per request by kind of thread
- * and, from V8's sampling profiles of all threads that run JavaScript, by source folder and by
+ * and, from V8's sampling profiles of all threads that run JavaScript, by source directory and by
  * function. CPU seconds are counted, so the figures bear other work on the machine better than a
  * rate does. `node bench/cpu-shares.ts --mix put --connections 256 --seconds 8 [--profile]`
  * With `--go http` or `--go grpc`, puts or gets come from that client of bench/go-client.
@@ -45,14 +45,14 @@ const sumOf = (times: readonly ThreadTimes[]): Map<string, number> => {
   return sum;
 };
 
-const folder = mkdtempSync(join(tmpdir(), "kvcluster-shares-"));
-const profiles = join(folder, "profiles");
+const directory = mkdtempSync(join(tmpdir(), "kvcluster-shares-"));
+const profiles = join(directory, "profiles");
 if (flags.profile) {
   process.env["NODE_OPTIONS"] = `--cpu-prof --cpu-prof-interval=500 --cpu-prof-dir=${profiles}`;
 }
 try {
-  if (flags.go !== undefined) await buildGoClient({ folder });
-  const running = await startKvCluster(join(folder, "data"));
+  if (flags.go !== undefined) await buildGoClient({ directory });
+  const running = await startKvCluster(join(directory, "data"));
   delete process.env["NODE_OPTIONS"];
   const order = {
     system: "kvcluster",
@@ -67,7 +67,7 @@ try {
   const play = async (seconds: number) => {
     if (flags.go !== undefined) {
       const load = `${flags.go} ${order.mix}`;
-      return { ...(await runLoad({ folder }, running, { ...goOrder, load, seconds })), errors: 0 };
+      return { ...(await runLoad({ directory }, running, { ...goOrder, load, seconds })), errors: 0 };
     }
     const result = await measure(running, { ...order, seconds });
     return { ...result, operations: result.perSecond * result.seconds };
@@ -78,7 +78,7 @@ try {
     // Otherwise gets would find nothing.
     await (flags.go === undefined
       ? fill(running.target, { ...order, from: 0, to: order.keys, secondsMax: 60 })
-      : runLoad({ folder }, running, { ...goOrder, load: "grpc fill", seconds: 0 }));
+      : runLoad({ directory }, running, { ...goOrder, load: "grpc fill", seconds: 0 }));
     await play(Number(flags.warmup));
     const counts = await batchCounts();
     const before = sumOf(running.pids().map(threadSeconds));
@@ -114,5 +114,5 @@ try {
       say(line);
   }
 } finally {
-  rmSync(folder, { recursive: true, force: true });
+  rmSync(directory, { recursive: true, force: true });
 }

@@ -35,7 +35,7 @@ const { values: flags } = parseArgs({
     only: { type: "string", default: "" },
     quick: { type: "boolean", default: false },
     write: { type: "boolean", default: false },
-    folder: { type: "string", default: tmpdir() },
+    directory: { type: "string", default: tmpdir() },
     /** Without etcd: our own figures only. */
     alone: { type: "boolean", default: false },
     mixes: { type: "string", default: "put,get,9:1" },
@@ -122,12 +122,12 @@ const report = async (part: Part, context: BenchContext): Promise<PartReport> =>
 if (flags.quick && flags.write) throw new RangeError("the figures of --quick are not for --write");
 const commit = commitMeasured();
 const when = new Date().toISOString().slice(0, 10);
-const folder = mkdtempSync(join(flags.folder, "kvcluster-bench-"));
+const directory = mkdtempSync(join(flags.directory, "kvcluster-bench-"));
 try {
   const etcd = flags.alone ? null : findEtcd();
   const chosen = chosenParts();
   say(settings(etcd));
-  const context: BenchContext = { folder, etcd, sizes: chosenSizes(), say };
+  const context: BenchContext = { directory, etcd, sizes: chosenSizes(), say };
   const measurements: Measurement[] = [];
   for (const part of chosen) {
     const made = await report(part, context);
@@ -143,5 +143,5 @@ try {
     publish("settings", settings(etcd));
   }
 } finally {
-  rmSync(folder, { recursive: true, force: true });
+  rmSync(directory, { recursive: true, force: true });
 }

@@ -110,11 +110,11 @@ const choices: readonly KvClusterChoice[] = [
     ...(flags.other === undefined ? {} : { checkout: flags.other }),
   },
 ];
-const folder = mkdtempSync(join(tmpdir(), "kvcluster-side-by-side-"));
+const directory = mkdtempSync(join(tmpdir(), "kvcluster-side-by-side-"));
 const running: RunningSystem[] = [];
 try {
   for (const [at, choice] of choices.entries()) {
-    running.push(await startKvCluster(join(folder, String(at)), choice));
+    running.push(await startKvCluster(join(directory, String(at)), choice));
   }
   // Otherwise gets would find nothing.
   const all = { ...data, from: 0, to: data.keys, secondsMax: 60 };
@@ -131,5 +131,5 @@ try {
   compare(of(0), of(1));
 } finally {
   for (const one of running) await one.stop();
-  rmSync(folder, { recursive: true, force: true });
+  rmSync(directory, { recursive: true, force: true });
 }

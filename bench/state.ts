@@ -134,14 +134,14 @@ if (run !== undefined && path !== undefined) {
 } else {
   const sizes = process.argv.slice(2).map(Number);
   for (const keys of sizes.length > 0 ? sizes : [100_000, 1_000_000]) {
-    const folder = mkdtempSync(join(tmpdir(), "kvcluster-bench-state-"));
+    const directory = mkdtempSync(join(tmpdir(), "kvcluster-bench-state-"));
     try {
       for (const name of Object.keys(phases)) {
-        const args = ["--expose-gc", import.meta.filename, name, folder, String(keys)];
+        const args = ["--expose-gc", import.meta.filename, name, directory, String(keys)];
         spawnSync(process.execPath, args, { stdio: "inherit" });
       }
     } finally {
-      rmSync(folder, { recursive: true });
+      rmSync(directory, { recursive: true });
     }
   }
 }

@@ -5,12 +5,12 @@ import { join } from "node:path";
 
 const root = join(import.meta.dirname, "..");
 
-/** Writes files or folders of a folder to a `.tar.gz`, with the commit's time as theirs. */
-export function packFolder(folder: string, names: readonly string[], path: string): void {
+/** Writes files or directories of a directory to a `.tar.gz`, with the commit's time as theirs. */
+export function packDirectory(directory: string, names: readonly string[], path: string): void {
   const time = execFileSync("git", ["log", "-1", "--format=%cI"], { cwd: root }).toString().trim();
   const same = ["--sort=name", "--owner=0", "--group=0", "--numeric-owner", "--mode=go=rX,u+rw"];
   const tar = `${path}.tar`;
-  execFileSync("tar", [...same, `--mtime=${time}`, "-C", folder, "-cf", tar, ...names]);
+  execFileSync("tar", [...same, `--mtime=${time}`, "-C", directory, "-cf", tar, ...names]);
   execFileSync("gzip", ["-n", tar]);
   renameSync(`${tar}.gz`, path);
 }

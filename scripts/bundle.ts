@@ -80,11 +80,11 @@ const oneByteText: Plugin = {
   },
 };
 
-export async function bundle(workspace: Workspace, folder: string): Promise<Metafile> {
-  if (workspace === "console") return (await bundleConsole(join(folder, "files"))).metafile;
+export async function bundle(workspace: Workspace, directory: string): Promise<Metafile> {
+  if (workspace === "console") return (await bundleConsole(join(directory, "files"))).metafile;
   const files = entries[workspace].map((entry) => join(root, workspace, "src", entry));
   const options: Partial<Record<Workspace, BuildOptions>> = { client: forClient, node: forNode };
-  return (await bundleFiles(files, folder, options[workspace])).metafile;
+  return (await bundleFiles(files, directory, options[workspace])).metafile;
 }
 
 const forNode: BuildOptions = { plugins: [requireHttp, withoutFastifyExtras, oneByteText] };
@@ -100,12 +100,12 @@ export const forClient: BuildOptions = {
 /** Code isn't minified: a stack trace must lead to a line that can be read. */
 export async function bundleFiles(
   files: readonly string[],
-  folder: string,
+  directory: string,
   options: BuildOptions = {},
 ): Promise<BuildResult<{ metafile: true }>> {
   return await build({
     entryPoints: [...files],
-    outdir: folder,
+    outdir: directory,
     entryNames: "[name]",
     bundle: true,
     splitting: true,
@@ -128,11 +128,11 @@ export async function bundleFiles(
  * removed last: `kv` may be started from them meanwhile.
  */
 export async function bundleAnew(workspace: Workspace): Promise<void> {
-  const folder = join(root, workspace, "dist");
-  const { outputs } = await bundle(workspace, folder);
+  const directory = join(root, workspace, "dist");
+  const { outputs } = await bundle(workspace, directory);
   const current = new Set(Object.keys(outputs).map((path) => basename(path)));
-  for (const file of globSync("*.js", { cwd: folder })) {
-    if (!current.has(file)) rmSync(join(folder, file));
+  for (const file of globSync("*.js", { cwd: directory })) {
+    if (!current.has(file)) rmSync(join(directory, file));
   }
 }
 

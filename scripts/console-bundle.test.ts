@@ -10,10 +10,10 @@ import { bundleConsole } from "./console-bundle.ts";
 const firstLoadBytesMax = 250_000;
 
 test("the first load stays below 250 KB, and a later build is the same", async (t) => {
-  const folder = mkdtempSync(join(tmpdir(), "kvcluster-console-"));
-  t.after(() => rmSync(folder, { recursive: true }));
-  const { sizes } = await bundleConsole(folder);
-  const page = gunzipSync(readFileSync(join(folder, "index.html"))).toString();
+  const directory = mkdtempSync(join(tmpdir(), "kvcluster-console-"));
+  t.after(() => rmSync(directory, { recursive: true }));
+  const { sizes } = await bundleConsole(directory);
+  const page = gunzipSync(readFileSync(join(directory, "index.html"))).toString();
   const named = [...page.matchAll(/\/console\/files\/([^"]+)/g)].map(([, name = ""]) => name);
   assert.ok(named.length >= 2, "a script and a style");
   // The page that is shown first comes on top.
@@ -21,5 +21,5 @@ test("the first load stays below 250 KB, and a later build is the same", async (
   const bytes = ["index.html", ...named, ...pages].map((name) => sizes.get(name) ?? Number.NaN);
   const total = bytes.reduce((sum, one) => sum + one, 0);
   assert.ok(total <= firstLoadBytesMax, `${total} bytes`);
-  assert.deepEqual((await bundleConsole(folder)).sizes, sizes);
+  assert.deepEqual((await bundleConsole(directory)).sizes, sizes);
 });

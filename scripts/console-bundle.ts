@@ -66,10 +66,10 @@ export interface ConsoleBundle {
 }
 
 /** Writes the files, compressed. */
-export async function bundleConsole(folder: string): Promise<ConsoleBundle> {
+export async function bundleConsole(directory: string): Promise<ConsoleBundle> {
   const { outputFiles, metafile } = await build({
     entryPoints: [join(root, entry)],
-    outdir: folder,
+    outdir: directory,
     entryNames: "console-[hash]",
     chunkNames: "[name]-[hash]",
     bundle: true,
@@ -85,12 +85,12 @@ export async function bundleConsole(folder: string): Promise<ConsoleBundle> {
     metafile: true,
     write: false,
   });
-  rmSync(folder, { recursive: true, force: true });
-  mkdirSync(folder, { recursive: true });
+  rmSync(directory, { recursive: true, force: true });
+  mkdirSync(directory, { recursive: true });
   const sizes = new Map<string, number>();
   const write = (name: string, contents: Uint8Array | string): void => {
     const compressed = gzipSync(contents, { level: 9 });
-    writeFileSync(join(folder, name), compressed);
+    writeFileSync(join(directory, name), compressed);
     sizes.set(name, compressed.length);
   };
   for (const { path, contents } of outputFiles) write(basename(path), contents);

@@ -10,15 +10,15 @@ import type { GeneratedFile, Generator } from "./generator.ts";
 
 const root = join(import.meta.dirname, "..");
 
-/** Folders that hold generated files only: a file there that no generator makes is stale. */
+/** Directories that hold generated files only: a file there that no generator makes is stale. */
 const generatedOnly = ["docs/reference"];
 
 async function loadGenerators(): Promise<Generator[]> {
-  const folder = join(import.meta.dirname, "generators");
-  const paths = globSync("*.ts", { cwd: folder, exclude: ["*.test.ts"] }).sort();
+  const directory = join(import.meta.dirname, "generators");
+  const paths = globSync("*.ts", { cwd: directory, exclude: ["*.test.ts"] }).sort();
   const generators: Generator[] = [];
   for (const path of paths) {
-    const module: { generator?: Generator } = await import(pathToFileURL(join(folder, path)).href);
+    const module: { generator?: Generator } = await import(pathToFileURL(join(directory, path)).href);
     if (module.generator === undefined) {
       throw new Error(`scripts/generators/${path} must export a constant named "generator"`);
     }
@@ -81,8 +81,8 @@ function findStale(files: readonly GeneratedFile[]): string[] {
     if (onDisk !== content) stale.push(`${path} differs at ${firstDifference(onDisk, content)}`);
   }
   const made = new Set(files.map((file) => file.path));
-  const present = generatedOnly.flatMap((folder) =>
-    globSync(`${folder}/**/*.*`, { cwd: root }).map((path) => relative(root, join(root, path))),
+  const present = generatedOnly.flatMap((directory) =>
+    globSync(`${directory}/**/*.*`, { cwd: root }).map((path) => relative(root, join(root, path))),
   );
   return [
     ...stale,

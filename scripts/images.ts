@@ -1,9 +1,9 @@
 /**
- * `make images`: bundles, prepares a context for each image in a folder of its own and builds it
+ * `make images`: bundles, prepares a context for each image in a directory of its own and builds it
  * with docker, podman or buildah, or with the lab, which loads it into its nodes, too.
  *
  * TOOL      docker, podman, buildah, lab, or none (contexts only); the first that works
- * CONTEXTS  folder that keeps the contexts; else they are gone when the images are built
+ * CONTEXTS  directory that keeps the contexts; else they are gone when the images are built
  * TAG       the version of package.json
  * REGISTRY  `host/project` to push to; without it `localhost`, where nobody else's image can be
  * IMAGES    "node operator"
@@ -65,7 +65,7 @@ function build(tool: string, image: { tag: string; context: string; platform: st
 }
 
 /** Two builds at the same time must not share one. */
-function contextFolder(): string {
+function contextDirectory(): string {
   const kept = env["CONTEXTS"];
   if (kept !== undefined && kept !== "") return resolve(kept);
   const made = mkdtempSync(join(tmpdir(), "kvcluster-images-"));
@@ -115,7 +115,7 @@ async function makeImage(image: ImageName, plan: Plan): Promise<readonly string[
     const platform = platforms[arch] ?? fail(`ARCH: ${arch} is not one of x64, arm64`);
     const suffix = architectures.length > 1 ? `-${arch}` : "";
     const context = join(contexts, `${image}${suffix}`);
-    const made = await makeContext({ root, image, folder: context, arch, revision });
+    const made = await makeContext({ root, image, directory: context, arch, revision });
     tag = `${name}:${env["TAG"] || made.version}`;
     const mebibytes = (made.bytes / 2 ** 20).toFixed(1);
     console.log(`${tag}${suffix}: ${made.files} files, ${mebibytes} MiB beside the base image`);
@@ -129,7 +129,7 @@ async function makeImage(image: ImageName, plan: Plan): Promise<readonly string[
 async function main(): Promise<void> {
   const tool = findTool();
   const architectures = wordsOf(env["ARCH"] || process.arch);
-  const plan = { tool, architectures, contexts: contextFolder() };
+  const plan = { tool, architectures, contexts: contextDirectory() };
   const commands: string[] = [];
   for (const image of wordsOf(env["IMAGES"] || "node operator")) {
     if (!isImage(image)) fail(`IMAGES: there is no image ${image}`);

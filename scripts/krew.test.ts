@@ -9,17 +9,17 @@ import { parse } from "yaml";
 import { krewManifest, packPlugin } from "./krew.ts";
 
 test("krew finds kubectl-kv for each platform, and the same archive each time", (t) => {
-  const folder = mkdtempSync(join(tmpdir(), "kv-krew-"));
-  t.after(() => rmSync(folder, { recursive: true }));
-  const executable = join(folder, "kv-linux-x64");
+  const directory = mkdtempSync(join(tmpdir(), "kv-krew-"));
+  t.after(() => rmSync(directory, { recursive: true }));
+  const executable = join(directory, "kv-linux-x64");
   writeFileSync(executable, "#!/bin/sh\necho kv\n");
   const archive = packPlugin(executable, "linux-x64");
   const bytes = readFileSync(archive.path);
   packPlugin(executable, "linux-x64");
   assert.ok(readFileSync(archive.path).equals(bytes));
-  execFileSync("tar", ["-xzf", archive.path, "-C", folder]);
-  assert.equal(execFileSync(join(folder, "kubectl-kv")).toString(), "kv\n");
-  assert.match(readFileSync(join(folder, "LICENSE"), "utf8"), /Apache/);
+  execFileSync("tar", ["-xzf", archive.path, "-C", directory]);
+  assert.equal(execFileSync(join(directory, "kubectl-kv")).toString(), "kv\n");
+  assert.match(readFileSync(join(directory, "LICENSE"), "utf8"), /Apache/);
 
   const url = "https://releases.test/0.1.0";
   const { metadata, spec } = parse(krewManifest([archive], { version: "0.1.0", url }));

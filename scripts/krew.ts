@@ -7,7 +7,7 @@ import { chmodSync, copyFileSync, mkdtempSync, readFileSync, rmSync } from "node
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { stringify } from "yaml";
-import { packFolder } from "./archives.ts";
+import { packDirectory } from "./archives.ts";
 
 const root = join(import.meta.dirname, "..");
 const program = "kubectl-kv";
@@ -20,16 +20,16 @@ export interface PluginArchive {
 
 /** @returns the archive, beside the executable */
 export function packPlugin(executable: string, platform: string): PluginArchive {
-  const folder = mkdtempSync(join(tmpdir(), "kv-krew-"));
+  const directory = mkdtempSync(join(tmpdir(), "kv-krew-"));
   try {
-    copyFileSync(executable, join(folder, program));
-    chmodSync(join(folder, program), 0o755);
-    copyFileSync(join(root, "LICENSE"), join(folder, "LICENSE"));
+    copyFileSync(executable, join(directory, program));
+    chmodSync(join(directory, program), 0o755);
+    copyFileSync(join(root, "LICENSE"), join(directory, "LICENSE"));
     const path = join(executable, "..", `${program}-${platform}.tar.gz`);
-    packFolder(folder, [program, "LICENSE"], path);
+    packDirectory(directory, [program, "LICENSE"], path);
     return { platform, path };
   } finally {
-    rmSync(folder, { recursive: true });
+    rmSync(directory, { recursive: true });
   }
 }
 

@@ -58,7 +58,7 @@ export interface Agent extends Dispatcher { close(): Promise<void>; destroy(): P
 };
 
 /** Declarations as the compiler wrote them, naming each other as files of this package. */
-function addTypes(folder: string): void {
+function addTypes(directory: string): void {
   execFileSync(join(root, "node_modules/.bin/tsc"), ["-b", "client"], { cwd: root });
   for (const workspace of ["client", "protocol"]) {
     const from = join(root, workspace, "dist");
@@ -71,24 +71,24 @@ function addTypes(folder: string): void {
         .replaceAll('"@kvcluster/protocol"', `"${up}protocol/index.js"`)
         .replaceAll(/from "(typebox|undici)"/g, `from "${up}$1.js"`)
         .replaceAll(/\n\/\/# sourceMappingURL=.*/g, "");
-      const to = join(folder, workspace, path);
+      const to = join(directory, workspace, path);
       mkdirSync(join(to, ".."), { recursive: true });
       writeFileSync(to, text);
     }
   }
   for (const [name, text] of Object.entries(stubs))
-    writeFileSync(join(folder, `${name}.d.ts`), text);
+    writeFileSync(join(directory, `${name}.d.ts`), text);
 }
 
 /** @returns the path of the packed client */
 export async function packClient(target: string): Promise<string> {
-  const folder = mkdtempSync(join(tmpdir(), "kv-package-"));
+  const directory = mkdtempSync(join(tmpdir(), "kv-package-"));
   try {
-    await bundle("client", join(folder, "dist"));
-    addTypes(join(folder, "types"));
-    cpSync(join(root, "client/bin"), join(folder, "bin"), { recursive: true });
-    copyFileSync(join(root, "client/README.md"), join(folder, "README.md"));
-    copyFileSync(join(root, "LICENSE"), join(folder, "LICENSE"));
+    await bundle("client", join(directory, "dist"));
+    addTypes(join(directory, "types"));
+    cpSync(join(root, "client/bin"), join(directory, "bin"), { recursive: true });
+    copyFileSync(join(root, "client/README.md"), join(directory, "README.md"));
+    copyFileSync(join(root, "LICENSE"), join(directory, "LICENSE"));
     const { name, version, description, license } = readManifest("client");
     const manifest = {
       ...{ name, version, description, license, type: "module", engines: { node: ">=20" } },
@@ -96,13 +96,13 @@ export async function packClient(target: string): Promise<string> {
       bin: { kv: "bin/kv.js", "kubectl-kv": "bin/kv.js" },
       exports: { ".": { types: "./types/client/index.d.ts", default: "./dist/index.js" } },
     };
-    writeFileSync(join(folder, "package.json"), `${JSON.stringify(manifest, null, 2)}\n`);
+    writeFileSync(join(directory, "package.json"), `${JSON.stringify(manifest, null, 2)}\n`);
     mkdirSync(target, { recursive: true });
-    const args = ["pack", folder, "--pack-destination", target, "--json", "--loglevel=error"];
+    const args = ["pack", directory, "--pack-destination", target, "--json", "--loglevel=error"];
     const [packed] = JSON.parse(execFileSync("npm", args).toString());
     return join(target, packed.filename);
   } finally {
-    rmSync(folder, { recursive: true });
+    rmSync(directory, { recursive: true });
   }
 }
 
@@ -159,16 +159,16 @@ export async function makeExecutable(
   target: string,
   distribution: NodeDistribution | null,
 ): Promise<string> {
-  const folder = mkdtempSync(join(tmpdir(), "kv-executable-"));
+  const directory = mkdtempSync(join(tmpdir(), "kv-executable-"));
   try {
-    const { builder, embedded } = await findNodes(platform, distribution, folder);
+    const { builder, embedded } = await findNodes(platform, distribution, directory);
     const plugins = [...(forClient.plugins ?? []), alone(readManifest("client").version)];
     const options = { ...forClient, plugins, splitting: false };
-    await bundleFiles([join(root, "client/src/cli/kv.ts")], folder, options);
+    await bundleFiles([join(root, "client/src/cli/kv.ts")], directory, options);
     const output = join(target, `kv-${platform}`);
     const settings = {
       ...{
-        // The executable contains this path, so it must not name the temporary folder.
+        // The executable contains this path, so it must not name the temporary directory.
         main: "kv.js",
         output,
         mainFormat: "module",
@@ -178,12 +178,12 @@ export async function makeExecutable(
       },
       executable: embedded,
     };
-    writeFileSync(join(folder, "sea.json"), JSON.stringify(settings));
+    writeFileSync(join(directory, "sea.json"), JSON.stringify(settings));
     mkdirSync(target, { recursive: true });
-    execFileSync(builder, ["--build-sea", "sea.json"], { cwd: folder });
+    execFileSync(builder, ["--build-sea", "sea.json"], { cwd: directory });
     return output;
   } finally {
-    rmSync(folder, { recursive: true });
+    rmSync(directory, { recursive: true });
   }
 }
 

@@ -14,16 +14,16 @@ const IMAGE_BYTES = 16 * 1_048_576;
 /** Why the power of no disk can be cut here; null if it can. */
 export function whyNoPowerLoss(): string | null {
   if (process.getuid?.() !== 0) return "only root may mount a file system";
-  const folders = (process.env["PATH"] ?? "").split(":").concat("/usr/sbin", "/sbin");
-  const missing = TOOLS.filter((tool) => !folders.some((at) => existsSync(join(at, tool))));
+  const directories = (process.env["PATH"] ?? "").split(":").concat("/usr/sbin", "/sbin");
+  const missing = TOOLS.filter((tool) => !directories.some((at) => existsSync(join(at, tool))));
   return missing.length > 0 ? `${missing.join(", ")} not found` : whyNoMount();
 }
 
 /** A container may have root and the tools and still not be allowed to mount. */
 function whyNoMount(): string | null {
-  const folder = mkdtempSync(join(tmpdir(), "kvcluster-mount-"));
-  const image = join(folder, "disk.ext4");
-  const place = join(folder, "disk");
+  const directory = mkdtempSync(join(tmpdir(), "kvcluster-mount-"));
+  const image = join(directory, "disk.ext4");
+  const place = join(directory, "disk");
   try {
     mkdirSync(place);
     writeFileSync(image, "");
@@ -35,6 +35,6 @@ function whyNoMount(): string | null {
   } catch (error) {
     return `no file system can be mounted: ${error instanceof Error ? error.message : error}`;
   } finally {
-    rmSync(folder, { recursive: true, force: true });
+    rmSync(directory, { recursive: true, force: true });
   }
 }

@@ -22,7 +22,7 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { packFolder } from "./archives.ts";
+import { packDirectory } from "./archives.ts";
 import { krewManifest, type PluginArchive, packPlugin } from "./krew.ts";
 import { HOST_PLATFORM } from "./node-runtime.js";
 import type { NodeDistribution } from "./official-node.ts";
@@ -68,14 +68,14 @@ function withRegistry(text: string, registry: string | null): string {
 
 /** As `helm package` does, but with the commit's time, so that it's the same each time. */
 function packChart(chart: string, version: string, { target, registry }: ReleaseOptions): void {
-  const folder = mkdtempSync(join(tmpdir(), "kvcluster-chart-"));
+  const directory = mkdtempSync(join(tmpdir(), "kvcluster-chart-"));
   try {
-    cpSync(join(root, "charts", chart), join(folder, chart), { recursive: true });
-    const values = join(folder, chart, "values.yaml");
+    cpSync(join(root, "charts", chart), join(directory, chart), { recursive: true });
+    const values = join(directory, chart, "values.yaml");
     writeFileSync(values, withRegistry(readFileSync(values, "utf8"), registry));
-    packFolder(folder, [chart], join(target, `${chart}-${version}.tgz`));
+    packDirectory(directory, [chart], join(target, `${chart}-${version}.tgz`));
   } finally {
-    rmSync(folder, { recursive: true });
+    rmSync(directory, { recursive: true });
   }
 }
 
@@ -90,11 +90,11 @@ function notes(version: string): string {
 }
 
 /** One line for each file, which `sha256sum --check` reads. */
-function checksums(folder: string): string {
-  const names = readdirSync(folder).sort();
+function checksums(directory: string): string {
+  const names = readdirSync(directory).sort();
   const sumOf = (name: string): string =>
     createHash("sha256")
-      .update(readFileSync(join(folder, name)))
+      .update(readFileSync(join(directory, name)))
       .digest("hex");
   return names.map((name) => `${sumOf(name)}  ${name}\n`).join("");
 }

@@ -5,7 +5,7 @@ import { join } from "node:path";
 
 const root = join(import.meta.dirname, "..");
 
-/** The same in every clone: without npm's time, serial number and name of the folder. */
+/** The same in every clone: without npm's time, serial number and name of the directory. */
 export function billOfMaterials(): string {
   const args = ["sbom", "--sbom-format=cyclonedx", "--omit=dev", "--loglevel=error"];
   const bill = JSON.parse(execFileSync("npm", args, { cwd: root, encoding: "utf8" }));

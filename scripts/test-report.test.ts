@@ -7,9 +7,9 @@ import { type Report, repeatFailures, report, slowestFiles, totalsLine } from ".
 
 /** Runs files with these contents as the real runner would, and returns totals and output. */
 async function runFiles(contents: readonly string[]): Promise<{ totals: Report; text: string }> {
-  const folder = mkdtempSync(join(tmpdir(), "kvcluster-report-"));
+  const directory = mkdtempSync(join(tmpdir(), "kvcluster-report-"));
   const files = contents.map((content, i) => {
-    const path = join(folder, `case-${i}.test.mjs`);
+    const path = join(directory, `case-${i}.test.mjs`);
     writeFileSync(path, `import { after, describe, test } from "node:test";\n${content}\n`);
     return path;
   });
@@ -19,10 +19,10 @@ async function runFiles(contents: readonly string[]): Promise<{ totals: Report; 
     // Each test file is a child of the runner; run() refuses to nest while this is set.
     delete process.env["NODE_TEST_CONTEXT"];
     const only = files.length === 1 ? files[0] : undefined;
-    const totals = await report(run({ files }), { root: folder, out, only });
+    const totals = await report(run({ files }), { root: directory, out, only });
     return { totals, text };
   } finally {
-    rmSync(folder, { recursive: true });
+    rmSync(directory, { recursive: true });
   }
 }
 

@@ -23,7 +23,7 @@ export const apiServerPolicies: string = JSON.stringify({
 interface Setup {
   readonly endpoints: readonly string[];
   readonly storeCaFile: string;
-  /** Its certificate, as a server and as a client. Its other files go into the same folder. */
+  /** Its certificate, as a server and as a client. Its other files go into the same directory. */
   readonly certFile: string;
   readonly keyFile: string;
   readonly caFile: string;

@@ -12,7 +12,7 @@ import type { Sizes } from "./sizes.ts";
 
 export interface BenchContext {
   /** For data; each system's is removed when it has been measured. */
-  readonly folder: string;
+  readonly directory: string;
   /** The binary; null: only KVCluster is measured. */
   readonly etcd: string | null;
   /** Clients and members of both use TLS; otherwise each has its defaults. */
@@ -73,18 +73,18 @@ const toldToStop = async (signal: AbortSignal): Promise<never> => {
   throw new Error(`ended by ${name}`);
 };
 
-/** Starts a system on an empty folder, uses it, stops it and removes what it wrote. */
+/** Starts a system on an empty directory, uses it, stops it and removes what it wrote. */
 export const withSystem = async <T>(
   context: BenchContext,
   system: System,
   use: (running: RunningSystem) => Promise<T>,
 ): Promise<T> => {
-  const folder = join(context.folder, system);
+  const directory = join(context.directory, system);
   const { etcd, isSecure = false, env = {} } = context;
   try {
     const running = await (system === "etcd" && etcd !== null
-      ? startEtcd(etcd, folder, isSecure)
-      : startKvCluster(folder, { isSecure, env }));
+      ? startEtcd(etcd, directory, isSecure)
+      : startKvCluster(directory, { isSecure, env }));
     const done = new AbortController();
     try {
       return await Promise.race([use(running), toldToStop(done.signal)]);
@@ -93,7 +93,7 @@ export const withSystem = async <T>(
       await running.stop();
     }
   } finally {
-    rmSync(folder, { recursive: true, force: true });
+    rmSync(directory, { recursive: true, force: true });
   }
 };
 

@@ -15,9 +15,9 @@ const STOP_MS = 20_000;
 /** From `ETCD`, the PATH, or the lab's binaries; null when there is none. */
 export const findEtcd = (): string | null => {
   const lab = process.env["LAB_HOME"] ?? "/var/lib/kvlab";
-  const folders = [...(process.env["PATH"] ?? "").split(delimiter), join(lab, "bin")];
+  const directories = [...(process.env["PATH"] ?? "").split(delimiter), join(lab, "bin")];
   const named = process.env["ETCD"];
-  const candidates = named === undefined ? folders.map((dir) => join(dir, "etcd")) : [named];
+  const candidates = named === undefined ? directories.map((dir) => join(dir, "etcd")) : [named];
   return candidates.find((path) => existsSync(path)) ?? null;
 };
 
@@ -28,7 +28,7 @@ export const etcdVersion = (binary: string): string =>
 /** How the members are started. */
 interface Installation {
   readonly binary: string;
-  readonly folder: string;
+  readonly directory: string;
   /** null: no TLS. */
   readonly tls: TlsFiles | null;
 }
@@ -48,10 +48,10 @@ const tlsArguments = ({ caFile, certFile, keyFile }: TlsFiles): string[] => [
 
 const memberArguments = (installation: Installation, member: number): string[] => {
   const { client, peer } = urlsOf(installation);
-  const { folder, tls } = installation;
+  const { directory, tls } = installation;
   const name = nameOf(member);
   return [
-    ...["--name", name, "--data-dir", join(folder, name)],
+    ...["--name", name, "--data-dir", join(directory, name)],
     ...["--listen-client-urls", client[member] ?? ""],
     ...["--advertise-client-urls", client[member] ?? ""],
     ...["--listen-peer-urls", peer[member] ?? ""],
@@ -74,7 +74,7 @@ const end = async (member: ChildProcess): Promise<void> => {
 };
 
 const spawnMember = (installation: Installation, member: number): ChildProcess => {
-  const log = openSync(join(installation.folder, `${nameOf(member)}.log`), "a", 0o600);
+  const log = openSync(join(installation.directory, `${nameOf(member)}.log`), "a", 0o600);
   const options = memberArguments(installation, member);
   const started = spawn(installation.binary, options, { stdio: ["ignore", log, log] });
   closeSync(log);
@@ -107,13 +107,13 @@ const findLeader = async (urls: readonly string[]): Promise<number | null> => {
 
 export const startEtcd = async (
   binary: string,
-  folder: string,
+  directory: string,
   isSecure: boolean,
 ): Promise<RunningSystem> => {
-  mkdirSync(folder, { recursive: true, mode: 0o700 });
-  const tls = isSecure ? await createTlsFiles(folder) : null;
+  mkdirSync(directory, { recursive: true, mode: 0o700 });
+  const tls = isSecure ? await createTlsFiles(directory) : null;
   if (tls !== null) trustAuthority(tls.caFile);
-  const installation: Installation = { binary, folder, tls };
+  const installation: Installation = { binary, directory, tls };
   const urls = urlsOf(installation).client;
   const members = MEMBERS.map((_, member) => spawnMember(installation, member));
   const stop = async (): Promise<void> => {

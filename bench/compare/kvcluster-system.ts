@@ -1,4 +1,4 @@
-/** KVCluster as a user starts it: `make run`'s launcher on ports and a folder of its own. */
+/** KVCluster as a user starts it: `make run`'s launcher on ports and a directory of its own. */
 import { spawn } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -15,7 +15,7 @@ export const NODES: readonly number[] = [1, 2, 3];
 
 /** Which build runs, where and how; by default this checkout's on the usual ports. */
 export interface KvClusterChoice {
-  /** Folder of a checkout that `make build` was run in. */
+  /** Directory of a checkout that `make build` was run in. */
   readonly checkout?: string;
   /** Added to every port. */
   readonly portOffset?: number;
@@ -36,8 +36,8 @@ const portsAt = (offset: number): Readonly<Record<string, string>> => ({
   BALANCER_PORT: String(26_000 + offset),
 });
 
-export const nodePid = (folder: string, id: number): number =>
-  Number(readFileSync(join(folder, `node-${id}`, "pid"), "latin1").split(/\s/)[0]);
+export const nodePid = (directory: string, id: number): number =>
+  Number(readFileSync(join(directory, `node-${id}`, "pid"), "latin1").split(/\s/)[0]);
 
 /** The position of the node that a node takes for the leader; null when it knows none. */
 const leaderAccordingTo = async (url: string, token: string): Promise<number | null> => {
@@ -54,20 +54,20 @@ const leaderAccordingTo = async (url: string, token: string): Promise<number | n
   }
 };
 
-/** @param folder where data and secrets go; data that is there is found again */
+/** @param directory where data and secrets go; data that is there is found again */
 export const startKvCluster = async (
-  folder: string,
+  directory: string,
   choice: KvClusterChoice = {},
 ): Promise<RunningSystem> => {
   const { checkout = CHECKOUT, portOffset = PORT_OFFSET, env = {}, isSecure = false } = choice;
   const program = join(checkout, LAUNCHER);
   const settings = {
     ...portsAt(portOffset),
-    KV_DATA: folder,
+    KV_DATA: directory,
     NODES: String(NODES.length),
     TLS: isSecure ? "1" : "0",
   };
-  const caFile = isSecure ? join(folder, "ca.pem") : "";
+  const caFile = isSecure ? join(directory, "ca.pem") : "";
   const scheme = isSecure ? "https" : "http";
   const endpoints = NODES.map((id) => `127.0.0.1:${HTTP_PORT_BASE + portOffset + id}`);
   const readyUrl = (member: number): string => `${scheme}://${endpoints[member]}/readyz`;
@@ -101,12 +101,12 @@ export const startKvCluster = async (
     await stop();
     throw error;
   }
-  const token = readFileSync(join(folder, "token"), "utf8").trim();
-  const pidOf = (member: number): number => nodePid(folder, NODES[member] ?? 0);
+  const token = readFileSync(join(directory, "token"), "utf8").trim();
+  const pidOf = (member: number): number => nodePid(directory, NODES[member] ?? 0);
   return {
     target: { system: "kvcluster", endpoints, token, caFile },
     etcdEndpoints: NODES.map((id) => `127.0.0.1:${ETCD_PORT_BASE + portOffset + id}`),
-    pids: () => NODES.map((id) => nodePid(folder, id)),
+    pids: () => NODES.map((id) => nodePid(directory, id)),
     leader: async () =>
       agreed(
         await Promise.all(endpoints.map((one) => leaderAccordingTo(`${scheme}://${one}`, token))),

@@ -1,4 +1,4 @@
-/** V8's CPU profiles as shares: by source folder and by function, idle time left out. */
+/** V8's CPU profiles as shares: by source directory and by function, idle time left out. */
 import { BundleLines } from "./bundle-lines.ts";
 
 interface ProfileNode {
@@ -21,7 +21,7 @@ interface Profile {
 const IDLE: ReadonlySet<string> = new Set(["(idle)", "(root)"]);
 
 /** `node/src/raft/log/log.ts` → `node/raft`; packages and Node's own modules by name. */
-const folderOf = (url: string): string => {
+const directoryOf = (url: string): string => {
   const ours = /\/(node|client|protocol)\/(?:dist|src)\/(?:([\w-]+)\/)?/.exec(url);
   if (ours !== null) return `${ours[1]}/${ours[2] ?? ""}`;
   const [, name] = /\/node_modules\/((?:@[^/]+\/)?[^/]+)/.exec(url) ?? [];
@@ -38,7 +38,7 @@ export interface Window {
 
 /** Microseconds by name; the window's busy time of all threads together. */
 interface Shares {
-  readonly folders: Map<string, number>;
+  readonly directories: Map<string, number>;
   readonly functions: Map<string, number>;
   busy: number;
 }
@@ -53,13 +53,13 @@ export const profileShares = (
   for (const text of texts) {
     const profile: Profile = JSON.parse(text);
     const kind = profile.nodes.some(isOfStore) ? "writer thread" : "main thread";
-    const shares = kinds.get(kind) ?? { folders: new Map(), functions: new Map(), busy: 0 };
+    const shares = kinds.get(kind) ?? { directories: new Map(), functions: new Map(), busy: 0 };
     kinds.set(kind, shares);
     addProfile(shares, profile, window);
   }
-  return [...kinds].flatMap(([kind, { folders, functions, busy }]) => [
+  return [...kinds].flatMap(([kind, { directories, functions, busy }]) => [
     `\n${kind}: ${(busy / requests).toFixed(1)} µs a request (wall clock while busy)`,
-    ...table("by folder or native function", folders, { requests, top }),
+    ...table("by directory or native function", directories, { requests, top }),
     ...table("by function", functions, { requests, top }),
   ]);
 };
@@ -82,7 +82,7 @@ const addProfile = (shares: Shares, profile: Profile, { from, to }: Window): voi
     const frame = nodes.get(id);
     if (frame === undefined || IDLE.has(frame.functionName) || at < from || at > to) continue;
     const native = frame.functionName || "(native)";
-    add(shares.folders, frame.url === "" ? native : folderOf(frame.url), micros);
+    add(shares.directories, frame.url === "" ? native : directoryOf(frame.url), micros);
     add(shares.functions, `${frame.functionName || "(anonymous)"} ${fileOf(frame.url)}`, micros);
     shares.busy += micros;
   }

@@ -16,12 +16,12 @@ export interface TlsFiles {
 }
 
 /** One certificate for all members, which are on this machine. */
-export const createTlsFiles = async (folder: string): Promise<TlsFiles> => {
+export const createTlsFiles = async (directory: string): Promise<TlsFiles> => {
   const validity = validForDays(1);
   const authority = await createAuthority("Benchmark", validity);
   const { cert, key } = await issueCertificate(authority, ["127.0.0.1"], validity);
   const write = (name: string, text: string): string => {
-    const path = join(folder, name);
+    const path = join(directory, name);
     writeFileSync(path, text, { mode: 0o600 });
     return path;
   };

@@ -11,7 +11,7 @@ export interface Timeouts {
 
 /** What must be named and has no meaning here. */
 const REQUIRED: readonly string[] = [
-  ...["--name", "node-1", "--dataFolder", "/data", "--keyRingFile", "/ring"],
+  ...["--name", "node-1", "--dataDir", "/data", "--keyRingFile", "/ring"],
   ...["--peers.secretFile", "/secret"],
   "--auth.keys",
   JSON.stringify([

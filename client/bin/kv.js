@@ -21,19 +21,19 @@ const isClone = existsSync(source);
 
 const changedMs = (path) => statSync(path, { throwIfNoEntry: false })?.mtimeMs ?? 0;
 
-/** Folders count, too: they change when a file is renamed or removed. */
-function isNewer(folder, thanMs) {
+/** Directories count, too: they change when a file is renamed or removed. */
+function isNewer(directory, thanMs) {
   return (
-    changedMs(folder) > thanMs ||
-    readdirSync(folder, { withFileTypes: true }).some((entry) => {
-      const path = join(folder, entry.name);
+    changedMs(directory) > thanMs ||
+    readdirSync(directory, { withFileTypes: true }).some((entry) => {
+      const path = join(directory, entry.name);
       return entry.isDirectory() ? isNewer(path, thanMs) : changedMs(path) > thanMs;
     })
   );
 }
 
 /** Not in a /tmp that others can write to. null: a home that isn't this user's, as with `sudo`. */
-function compiledFolder() {
+function compiledDirectory() {
   if (isClone) return pathOf("../../node_modules/.cache/kvcluster-compiled");
   const home = require("node:os").homedir();
   const owner = statSync(home, { throwIfNoEntry: false })?.uid;
@@ -42,12 +42,12 @@ function compiledFolder() {
 
 const sources = ["../src", "../../certificates/src", "../../protocol/src"].map(pathOf);
 const builtMs = changedMs(built);
-const isBuilt = !isClone || (builtMs > 0 && !sources.some((folder) => isNewer(folder, builtMs)));
+const isBuilt = !isClone || (builtMs > 0 && !sources.some((directory) => isNewer(directory, builtMs)));
 const main = isBuilt ? built : source;
 const major = Number(process.versions.node.split(".")[0]);
 
 if (major >= (isBuilt ? NODE_MAJOR_MIN : NODE_MAJOR_MIN_OF_SOURCES)) {
-  const compiled = compiledFolder();
+  const compiled = compiledDirectory();
   if (compiled !== null) nodeModule.enableCompileCache?.(compiled);
   // Node 20 optimizes the HTTP parser at the first response, which costs as much as the command.
   // Newer versions do that in less time than it takes to set the flag.

@@ -9,30 +9,30 @@ import { KVStoreClient } from "./client.ts";
 import { createTokenSource, readSecret } from "./credentials.ts";
 import { KVClientError } from "./errors.ts";
 
-function makeFolder(): string {
-  const folder = mkdtempSync(join(tmpdir(), "kv-credentials-"));
-  after(() => rmSync(folder, { recursive: true, force: true }));
-  return folder;
+function makeDirectory(): string {
+  const directory = mkdtempSync(join(tmpdir(), "kv-credentials-"));
+  after(() => rmSync(directory, { recursive: true, force: true }));
+  return directory;
 }
 
 const isCredentials = (error: unknown): boolean =>
   error instanceof KVClientError && error.code === "CREDENTIALS";
 
 test("a token file is read again when Kubernetes swaps the link behind it", async () => {
-  const folder = makeFolder();
-  writeFileSync(join(folder, "one"), "token-1\n");
-  writeFileSync(join(folder, "two"), "token-2\n");
-  symlinkSync("one", join(folder, "token"));
-  const source = createTokenSource({ tokenFile: join(folder, "token") });
+  const directory = makeDirectory();
+  writeFileSync(join(directory, "one"), "token-1\n");
+  writeFileSync(join(directory, "two"), "token-2\n");
+  symlinkSync("one", join(directory, "token"));
+  const source = createTokenSource({ tokenFile: join(directory, "token") });
   assert.equal(await source.token(), "token-1");
-  symlinkSync("two", join(folder, "next"));
-  renameSync(join(folder, "next"), join(folder, "token"));
+  symlinkSync("two", join(directory, "next"));
+  renameSync(join(directory, "next"), join(directory, "token"));
   source.renew();
   assert.equal(await source.token(), "token-2");
 });
 
 test("a call that is rejected with a rotated token is sent again with the new one", async () => {
-  const file = join(makeFolder(), "token");
+  const file = join(makeDirectory(), "token");
   writeFileSync(file, "old");
   const backend = await startBackend("a");
   const seen: string[] = [];
@@ -52,7 +52,7 @@ test("a call that is rejected with a rotated token is sent again with the new on
 });
 
 test("a token that stays rejected is told after one more try", async () => {
-  const file = join(makeFolder(), "token");
+  const file = join(makeDirectory(), "token");
   writeFileSync(file, "bad");
   const backend = await startBackend("a");
   backend.behaviour = reject("TOKEN_INVALID", { status: 401, retryable: false });
@@ -72,7 +72,7 @@ test("a given token that is rejected is not tried again", async () => {
 });
 
 test("from a secret a short-lived token for the user is made, and kept until it ages", async () => {
-  const file = join(makeFolder(), "secret");
+  const file = join(makeDirectory(), "secret");
   const secret = "0123456789abcdef0123456789abcdef";
   writeFileSync(file, `${secret}\n`);
   const grants = [{ prefix: "app/", verbs: ["read"] as const }];
@@ -86,7 +86,7 @@ test("from a secret a short-lived token for the user is made, and kept until it 
 });
 
 test("a secret is what stands in its file without the final line break", async () => {
-  const file = join(makeFolder(), "secret");
+  const file = join(makeDirectory(), "secret");
   for (const end of ["", "\n", "\r\n"]) {
     writeFileSync(file, `${"s".repeat(32)}${end}`);
     assert.equal((await readSecret(file)).byteLength, 32, JSON.stringify(end));
@@ -94,8 +94,8 @@ test("a secret is what stands in its file without the final line break", async (
 });
 
 test("missing, empty, torn and short files are told, without their content", async () => {
-  const folder = makeFolder();
-  const file = join(folder, "file");
+  const directory = makeDirectory();
+  const file = join(directory, "file");
   await assert.rejects(createTokenSource({ tokenFile: file }).token(), isCredentials);
   for (const content of ["", "two\nlines", "\u0000"]) {
     writeFileSync(file, content);

@@ -1,4 +1,4 @@
-/** What lies beside the `kv` command: this folder and `dist/` are equally deep. */
+/** What lies beside the `kv` command: this directory and `dist/` are equally deep. */
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 

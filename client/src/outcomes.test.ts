@@ -91,9 +91,9 @@ test("only what the store holds settles a write that may have taken effect", asy
 });
 
 test("a token that is gone after a write was sent doesn't settle it", async (t) => {
-  const folder = mkdtempSync(join(tmpdir(), "kv-token-"));
-  t.after(() => rmSync(folder, { recursive: true }));
-  const secretFile = join(folder, "secret");
+  const directory = mkdtempSync(join(tmpdir(), "kv-token-"));
+  t.after(() => rmSync(directory, { recursive: true }));
+  const secretFile = join(directory, "secret");
   writeFileSync(secretFile, "s".repeat(32));
   const node = await startBackend("a");
   const client = open([node], { auth: { secretFile, user: "u" } });

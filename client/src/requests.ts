@@ -107,7 +107,7 @@ export interface ListOptions extends ReadOptions, KeyRange {
   readonly count?: boolean;
   /**
    * Leaves out keys that have it behind the prefix. Pages have what these begin with, up to the
-   * delimiter, as `prefixes`, like the folders beside files.
+   * delimiter, as `prefixes`, like the directories beside files.
    */
   readonly delimiter?: Bytes;
 }

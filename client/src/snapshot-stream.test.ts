@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { crc32 } from "node:zlib";
 import { encodeBackupEnd } from "@kvcluster/protocol";
-import { kv, makeFolder } from "../testing/cli/cli.ts";
+import { kv, makeDirectory } from "../testing/cli/cli.ts";
 import { failure, open } from "../testing/client.ts";
 import {
   type Backend,
@@ -86,7 +86,7 @@ test("a stale backup doesn't fall back to a member that has fewer writes", async
 });
 
 test("two saves to one name each leave a whole backup", async () => {
-  const directory = makeFolder();
+  const directory = makeDirectory();
   const path = join(directory, "backup");
   const [slow, fast] = [backupOf("the slow save's data"), backupOf("fast")];
   const held = Promise.withResolvers<ServerResponse>();

@@ -4,8 +4,8 @@ import { githubAnchor, linkToSources, writeSources } from "./links.ts";
 import { sidebar } from "./sidebar.ts";
 
 /** Pages are outside of docs/site, and Node looks for packages above the file that imports them. */
-const packagesOfThisFolder: Plugin = {
-  name: "packages-of-this-folder",
+const packagesOfThisDirectory: Plugin = {
+  name: "packages-of-this-directory",
   enforce: "pre",
   resolveId(source, importer) {
     const isFromPage = importer?.endsWith(".md") === true && /^vue(\/|$)/.test(source);
@@ -22,7 +22,7 @@ export const site: UserConfig<DefaultTheme.Config> = {
   outDir: "dist",
   cacheDir: "node_modules/.cache/vitepress",
   cleanUrls: false,
-  // GitHub shows README.md for a folder, the site index.md.
+  // GitHub shows README.md for a directory, the site index.md.
   rewrites: {
     "README.md": "index.md",
     "adr/README.md": "adr/index.md",
@@ -34,7 +34,7 @@ export const site: UserConfig<DefaultTheme.Config> = {
     config: linkToSources,
   },
   buildEnd: ({ outDir }) => writeSources(outDir),
-  vite: { plugins: [packagesOfThisFolder] },
+  vite: { plugins: [packagesOfThisDirectory] },
   themeConfig: {
     nav: [
       { text: "Tutorial", link: "/tutorial" },

@@ -1,7 +1,7 @@
 /**
  * Makes the running nodes one cluster of the wanted size: looks at what is, does the next safe
  * step, looks again. No step is remembered, so it can be stopped anywhere and begun again: on first
- * start, after a restart, after a node's folder was wiped, when the number of nodes changed.
+ * start, after a restart, after a node's directory was wiped, when the number of nodes changed.
  */
 
 import { type Auth, KVClientError, KVStoreClient } from "@kvcluster/client";
@@ -33,7 +33,7 @@ export interface FormationNode {
   readonly node: LocalNode;
   readonly isRunning: boolean;
   explainFailure(what: string): LaunchError;
-  /** Stops it, puts its folder out of the way and starts it blank. */
+  /** Stops it, puts its directory out of the way and starts it blank. */
   startOver(): Promise<void>;
 }
 
@@ -196,7 +196,7 @@ export class Formation {
     if (this.#clusterId !== null) {
       throw new LaunchError(
         `the data of every node is gone, although cluster ${this.#clusterId} was made here.\n` +
-          "Bring the node folders back, or move the whole data folder away to begin anew.",
+          "Bring the node directories back, or move the whole data directory away to begin anew.",
       );
     }
     const { node } = first.process;
@@ -210,7 +210,7 @@ export class Formation {
     if (this.#clusterId === clusterId) return;
     if (this.#clusterId !== null) {
       throw new LaunchError(
-        `a node belongs to cluster ${clusterId}, but this folder is that of ${this.#clusterId}`,
+        `a node belongs to cluster ${clusterId}, but this directory is that of ${this.#clusterId}`,
       );
     }
     this.#clusterId = clusterId;
@@ -325,7 +325,7 @@ const isWithoutData = ({ phase }: Seen): boolean => phase === "blank" || phase =
 const damagedError = (process: FormationNode): LaunchError =>
   process.explainFailure(
     "found its data damaged and serves nothing. If the other nodes are whole, remove " +
-      `${process.node.dataFolder} and start again: it gets a copy from them`,
+      `${process.node.dataDir} and start again: it gets a copy from them`,
   );
 
 const isWanted =

@@ -1,11 +1,11 @@
-/** The environment that `make run` reads: how many nodes, which ports, which folder. Pure. */
+/** The environment that `make run` reads: how many nodes, which ports, which directory. Pure. */
 import { resolve } from "node:path";
 import { LaunchError } from "./launch-error.ts";
 
 export interface LaunchSettings {
-  /** null: as many as the data folder already has, or the default. */
+  /** null: as many as the data directory already has, or the default. */
   readonly nodes: number | null;
-  readonly dataFolder: string;
+  readonly dataDir: string;
   readonly httpPortBase: number;
   readonly peerPortBase: number;
   readonly metricsPortBase: number;
@@ -26,8 +26,8 @@ export const NODES_DEFAULT = 3;
 export const NODES_MAX = 9;
 
 const variables = {
-  NODES: "how many nodes, 1 to 9 (default 3, or as many as the data folder has)",
-  KV_DATA: "the data folder (default .data)",
+  NODES: "how many nodes, 1 to 9 (default 3, or as many as the data directory has)",
+  KV_DATA: "the data directory (default .data)",
   HTTP_PORT_BASE: "node N answers HTTP on this + N (default 5000)",
   PEER_PORT_BASE: "node N talks to the others on this + N (default 5100)",
   METRICS_PORT_BASE: "node N shows metrics on this + N (default 8000)",
@@ -68,11 +68,11 @@ const base: Bounds = { min: 1, max: 65_535 - NODES_MAX };
 
 /** @throws LaunchError naming the variable */
 export function readLaunchSettings(env: Environment, cwd: string): LaunchSettings {
-  const folder = env["KV_DATA"]?.trim() ?? "";
+  const directory = env["KV_DATA"]?.trim() ?? "";
   const restoreFile = env["RESTORE"]?.trim() ?? "";
   return {
     nodes: readNumber(env, "NODES", { min: 1, max: NODES_MAX }),
-    dataFolder: resolve(cwd, folder === "" ? ".data" : folder),
+    dataDir: resolve(cwd, directory === "" ? ".data" : directory),
     httpPortBase: readNumber(env, "HTTP_PORT_BASE", base) ?? 5_000,
     peerPortBase: readNumber(env, "PEER_PORT_BASE", base) ?? 5_100,
     metricsPortBase: readNumber(env, "METRICS_PORT_BASE", base) ?? 8_000,
@@ -96,8 +96,8 @@ export interface LocalNode {
   readonly clientAddress: string;
   readonly peerAddress: string;
   /** Everything of this node; its data is in `data/` below. */
-  readonly folder: string;
-  readonly dataFolder: string;
+  readonly directory: string;
+  readonly dataDir: string;
   readonly configFile: string;
   readonly logFile: string;
   readonly pidFile: string;
@@ -110,7 +110,7 @@ export const nodeName = (id: number): string => `node-${id}`;
 
 export function describeNode(settings: LaunchSettings, id: number): LocalNode {
   const name = nodeName(id);
-  const folder = resolve(settings.dataFolder, name);
+  const directory = resolve(settings.dataDir, name);
   const httpPort = settings.httpPortBase + id;
   const peerPort = settings.peerPortBase + id;
   return {
@@ -122,10 +122,10 @@ export function describeNode(settings: LaunchSettings, id: number): LocalNode {
     etcdPort: settings.etcdPortBase + id,
     clientAddress: `${settings.isSecure ? "https" : "http"}://${LOCAL_HOST}:${httpPort}`,
     peerAddress: `${LOCAL_HOST}:${peerPort}`,
-    folder,
-    dataFolder: resolve(folder, "data"),
-    configFile: resolve(folder, "config.yaml"),
-    logFile: resolve(folder, "log"),
-    pidFile: resolve(folder, "pid"),
+    directory,
+    dataDir: resolve(directory, "data"),
+    configFile: resolve(directory, "config.yaml"),
+    logFile: resolve(directory, "log"),
+    pidFile: resolve(directory, "pid"),
   };
 }

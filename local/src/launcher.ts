@@ -1,5 +1,5 @@
 /**
- * The local cluster as a whole: folder, node processes, formation, balancer, token. Owns their
+ * The local cluster as a whole: directory, node processes, formation, balancer, token. Owns their
  * order of starting and stopping; knows nothing of the terminal but a `say`.
  */
 import { readFileSync } from "node:fs";
@@ -7,7 +7,7 @@ import type { CertificatePair } from "@kvcluster/certificates";
 import { KVStoreClient, mintToken, readSecret } from "@kvcluster/client";
 import { Balancer } from "./balancer/balancer.ts";
 import { EtcdRelay } from "./balancer/etcd-relay.ts";
-import { type ClusterFolder, openClusterFolder } from "./cluster-folder.ts";
+import { type ClusterDirectory, openClusterDirectory } from "./cluster-directory.ts";
 import { ConsoleSignIn } from "./console-sign-in.ts";
 import { defaultFormationLimits, Formation, type FormationNode } from "./formation.ts";
 import { LaunchError, messageOf, systemCodeOf } from "./launch-error.ts";
@@ -44,7 +44,7 @@ export class Launcher {
   readonly #parts: LauncherParts;
   readonly #stopping = new AbortController();
   readonly #processes = new Map<number, NodeProcess>();
-  #folder: ClusterFolder | null = null;
+  #directory: ClusterDirectory | null = null;
   #isNew = false;
   #wanted: ReadonlySet<number> = new Set();
   readonly #signIn = new ConsoleSignIn({
@@ -84,12 +84,12 @@ export class Launcher {
   }
 
   get tokenFile(): string {
-    return this.#openFolder.tokenFile;
+    return this.#openDirectory.tokenFile;
   }
 
   /** null: the cluster speaks plain HTTP. */
   get caFile(): string | null {
-    return this.#certificate === null ? null : this.#openFolder.caFile;
+    return this.#certificate === null ? null : this.#openDirectory.caFile;
   }
 
   get token(): string {
@@ -104,16 +104,16 @@ export class Launcher {
 
   async #start(): Promise<void> {
     const { settings, say } = this.#parts;
-    const folder = openClusterFolder(settings, NODES_DEFAULT);
-    this.#folder = folder;
-    this.#isNew = folder.record.clusterId === null && settings.restoreFile === null;
-    for (const notice of folder.notices) say(notice);
-    this.#assertPeerPorts(folder);
-    const count = settings.nodes ?? folder.record.nodes;
+    const directory = openClusterDirectory(settings, NODES_DEFAULT);
+    this.#directory = directory;
+    this.#isNew = directory.record.clusterId === null && settings.restoreFile === null;
+    for (const notice of directory.notices) say(notice);
+    this.#assertPeerPorts(directory);
+    const count = settings.nodes ?? directory.record.nodes;
     this.#wanted = new Set(Array.from({ length: count }, (_, i) => i + 1));
-    await stopOrphans(this.#nodesToRun(folder), say);
+    await stopOrphans(this.#nodesToRun(directory), say);
     const isRecovered = finishRecovery(this.#recoveryParts);
-    const nodes = this.#nodesToRun(folder);
+    const nodes = this.#nodesToRun(directory);
     const ports = neededPorts(settings, nodes);
     assertDistinct(ports);
     await assertFree(ports);
@@ -121,19 +121,19 @@ export class Launcher {
     await this.#renewToken();
     this.#tokenTimer = setInterval(() => this.#renewTokenLater(), TOKEN_RENEW_MS);
     this.#tokenTimer.unref();
-    if (settings.isSecure) this.#certificate = await startTls(folder);
-    else stopTls(folder);
+    if (settings.isSecure) this.#certificate = await startTls(directory);
+    else stopTls(directory);
     await renewPeerCertificates(
-      folder.secrets,
+      directory.secrets,
       nodes.map(({ name }) => name),
     );
-    await this.#restore(folder);
+    await this.#restore(directory);
     this.#startNodes(nodes);
-    if (settings.recovers && !isRecovered) await this.#recover(folder);
+    if (settings.recovers && !isRecovered) await this.#recover(directory);
     await this.#formation({ deadIsFatal: true }).settle();
     this.#assertNotStopping();
     await this.#dropFormer();
-    folder.update({ nodes: count, peerPortBase: settings.peerPortBase });
+    directory.update({ nodes: count, peerPortBase: settings.peerPortBase });
     await this.#startBalancer();
   }
 
@@ -159,7 +159,7 @@ export class Launcher {
     }
   }
 
-  /** Takes no more requests, stops every node, gives the folder back. Never throws. */
+  /** Takes no more requests, stops every node, gives the directory back. Never throws. */
   async stop(): Promise<void> {
     this.#stopping.abort();
     if (this.#tokenTimer !== null) clearInterval(this.#tokenTimer);
@@ -167,48 +167,48 @@ export class Launcher {
     await Promise.allSettled([this.#starting, this.#forming]);
     await Promise.all([this.#balancer?.close(), this.#relay?.close()]);
     await Promise.all([...this.#processes.values()].map((process) => process.stop()));
-    this.#folder?.release();
-    this.#folder = null;
+    this.#directory?.release();
+    this.#directory = null;
   }
 
   /** Puts a backup into the first node; the others join it and receive its state. */
-  async #restore(folder: ClusterFolder): Promise<void> {
+  async #restore(directory: ClusterDirectory): Promise<void> {
     const { settings, env, say } = this.#parts;
     const { restoreFile } = settings;
     if (restoreFile === null) return;
-    if (folder.record.clusterId !== null) {
+    if (directory.record.clusterId !== null) {
       throw new LaunchError(
-        `${folder.path} has a cluster already; RESTORE makes a new one.\n` +
-          "Set KV_DATA to another folder, or leave RESTORE out.",
+        `${directory.path} has a cluster already; RESTORE makes a new one.\n` +
+          "Set KV_DATA to another directory, or leave RESTORE out.",
       );
     }
     say(`Restoring ${restoreFile}`);
     const signal = this.#stopping.signal;
     const node = describeNode(settings, 1);
-    await restoreNode(node, { restoreFile, secrets: folder.secrets, env, signal });
+    await restoreNode(node, { restoreFile, secrets: directory.secrets, env, signal });
   }
 
   /** The running nodes know the voters, so they decide whether a recovery is allowed. */
-  async #recover(folder: ClusterFolder): Promise<void> {
-    const isNew = folder.record.clusterId === null;
+  async #recover(directory: ClusterDirectory): Promise<void> {
+    const isNew = directory.record.clusterId === null;
     if (isNew || (await this.#formation({ deadIsFatal: true }).hasQuorum())) {
-      const reason = isNew ? `${folder.path} has no cluster` : "a majority of voters has its data";
+      const reason = isNew ? `${directory.path} has no cluster` : "a majority of voters has its data";
       throw new LaunchError(`there is nothing to recover: ${reason}.\nRun it without RECOVER.`);
     }
     await Promise.all([...this.#processes.values()].map((process) => process.stop()));
     this.#processes.clear();
     await recover(this.#recoveryParts);
     this.#assertNotStopping();
-    this.#startNodes(this.#nodesToRun(folder));
+    this.#startNodes(this.#nodesToRun(directory));
   }
 
   get #recoveryParts(): RecoveryParts {
-    return { ...this.#parts, folder: this.#openFolder, signal: this.#stopping.signal };
+    return { ...this.#parts, directory: this.#openDirectory, signal: this.#stopping.signal };
   }
 
-  get #openFolder(): ClusterFolder {
-    if (this.#folder === null) throw new Error("the data folder is not open");
-    return this.#folder;
+  get #openDirectory(): ClusterDirectory {
+    if (this.#directory === null) throw new Error("the data directory is not open");
+    return this.#directory;
   }
 
   #assertNotStopping(): void {
@@ -216,18 +216,18 @@ export class Launcher {
   }
 
   /** The wanted nodes, and members of the last run: those must take part until they are removed. */
-  #nodesToRun(folder: ClusterFolder): readonly LocalNode[] {
-    const former = folder.record.clusterId === null ? [] : folder.nodeIds();
+  #nodesToRun(directory: ClusterDirectory): readonly LocalNode[] {
+    const former = directory.record.clusterId === null ? [] : directory.nodeIds();
     const ids = [...new Set([...this.#wanted, ...former])].sort((a, b) => a - b);
     return ids.map((id) => describeNode(this.#parts.settings, id));
   }
 
-  #assertPeerPorts(folder: ClusterFolder): void {
-    const { peerPortBase, clusterId } = folder.record;
+  #assertPeerPorts(directory: ClusterDirectory): void {
+    const { peerPortBase, clusterId } = directory.record;
     const wanted = this.#parts.settings.peerPortBase;
     if (clusterId === null || peerPortBase === wanted) return;
     throw new LaunchError(
-      `the nodes in ${folder.path} know each other by ports from PEER_PORT_BASE=${peerPortBase}, ` +
+      `the nodes in ${directory.path} know each other by ports from PEER_PORT_BASE=${peerPortBase}, ` +
         `not ${wanted}.\nSet PEER_PORT_BASE=${peerPortBase}, or use another KV_DATA.`,
     );
   }
@@ -236,7 +236,7 @@ export class Launcher {
     const { env, say } = this.#parts;
     for (const node of nodes) {
       const process = new NodeProcess(node, {
-        secrets: this.#openFolder.secrets,
+        secrets: this.#openDirectory.secrets,
         env,
         limits: defaultNodeProcessLimits,
         say,
@@ -263,13 +263,13 @@ export class Launcher {
   }
 
   #formation({ deadIsFatal }: { deadIsFatal: boolean }): Formation {
-    const folder = this.#openFolder;
+    const directory = this.#openDirectory;
     return new Formation({
       running: () => [...this.#processes.values()].map((process) => this.#asFormationNode(process)),
       wanted: this.#wanted,
-      auth: { tokenFile: folder.tokenFile },
-      clusterId: folder.record.clusterId,
-      onBootstrapped: (clusterId) => folder.update({ clusterId }),
+      auth: { tokenFile: directory.tokenFile },
+      clusterId: directory.record.clusterId,
+      onBootstrapped: (clusterId) => directory.update({ clusterId }),
       say: this.#parts.say,
       deadIsFatal,
       limits: defaultFormationLimits,
@@ -290,7 +290,7 @@ export class Launcher {
     };
   }
 
-  /** Members of the last run that were removed now: their processes end, their folders are kept. */
+  /** Members of the last run that were removed now: their processes end, their directories are kept. */
   async #dropFormer(): Promise<void> {
     const former = [...this.#processes.values()].filter(({ node }) => !this.#wanted.has(node.id));
     for (const process of former) {
@@ -301,7 +301,7 @@ export class Launcher {
   }
 
   #setAside(node: LocalNode): void {
-    const place = this.#openFolder.setAside(node);
+    const place = this.#openDirectory.setAside(node);
     this.#parts.say(`What ${node.name} had is in ${place}; delete it when you like`);
   }
 
@@ -343,7 +343,7 @@ export class Launcher {
 
   async #mintToken(ttlSeconds: number): Promise<string> {
     return mintToken({
-      secret: await readSecret(this.#openFolder.secrets.tokenSecret),
+      secret: await readSecret(this.#openDirectory.secrets.tokenSecret),
       subject: TOKEN_SUBJECT,
       ttlSeconds,
       grants: [{ prefix: "", verbs: ["read", "write", "admin"] }],

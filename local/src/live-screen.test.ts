@@ -55,7 +55,7 @@ test("the status of five nodes fits a terminal of 80 × 24", () => {
   const lines = renderLiveStatus({
     nodes,
     consoleLink: `https://127.0.0.1:6500/console#code=${"x".repeat(32)}`,
-    dataFolder: ".data",
+    dataDir: ".data",
     preparation: [],
   }).map((line) => stripVTControlCharacters(line));
   assert.ok(lines.length < 24, `${lines.length} lines`);

@@ -13,7 +13,7 @@ export interface LiveNode {
 export interface LiveStatusParts {
   readonly nodes: readonly LiveNode[];
   readonly consoleLink: string;
-  readonly dataFolder: string;
+  readonly dataDir: string;
   /** What a shell needs before `kv` finds the cluster. */
   readonly preparation: readonly string[];
 }
@@ -24,7 +24,7 @@ const stateOf = ({ pid, isReady }: LiveNode): readonly ["green" | "yellow" | "re
 };
 
 export function renderLiveStatus(parts: LiveStatusParts): string[] {
-  const { nodes, consoleLink, dataFolder, preparation } = parts;
+  const { nodes, consoleLink, dataDir, preparation } = parts;
   const rows = nodes.map((node) => {
     const [color, word] = stateOf(node);
     const role = node.isLeader ? "leads" : "";
@@ -45,6 +45,6 @@ export function renderLiveStatus(parts: LiveStatusParts): string[] {
     "    npx kv watch --prefix greet",
     "    npx kv lock demo -- sleep 10",
     "",
-    styleText("dim", `  Data, keys, logs and a token: ${dataFolder}. Ctrl-C stops everything.`),
+    styleText("dim", `  Data, keys, logs and a token: ${dataDir}. Ctrl-C stops everything.`),
   ];
 }

@@ -1,4 +1,4 @@
-/** An authority of this machine, in one file that stays with the data folder. */
+/** An authority of this machine, in one file that stays with the data directory. */
 import { X509Certificate } from "node:crypto";
 import { existsSync, readFileSync } from "node:fs";
 import type { CertificatePair } from "@kvcluster/certificates";

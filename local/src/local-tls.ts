@@ -1,11 +1,11 @@
 /**
- * The certificates of `TLS=1 make run`: an authority that stays with the data folder, and one
+ * The certificates of `TLS=1 make run`: an authority that stays with the data directory, and one
  * certificate for the nodes and the balancer, which each start makes anew.
  */
 import { rmSync } from "node:fs";
 import { getCACertificates, setDefaultCACertificates } from "node:tls";
 import type { CertificatePair } from "@kvcluster/certificates";
-import type { ClusterFolder } from "./cluster-folder.ts";
+import type { ClusterDirectory } from "./cluster-directory.ts";
 import { LOCAL_HOST } from "./launch-settings.ts";
 import { openAuthority } from "./local-authority.ts";
 import { writePrivateFile } from "./private-files.ts";
@@ -17,7 +17,7 @@ const CERTIFICATE_DAYS = 365;
  * Writes the files for nodes and clients. This process trusts the authority from now on.
  * @returns the certificate for the balancer
  */
-export async function startTls({ caFile, secrets }: ClusterFolder): Promise<CertificatePair> {
+export async function startTls({ caFile, secrets }: ClusterDirectory): Promise<CertificatePair> {
   const authority = await openAuthority(secrets.authority);
   const { issueCertificate, validForDays } = await import("@kvcluster/certificates");
   const hosts = [LOCAL_HOST, "localhost"];
@@ -30,4 +30,4 @@ export async function startTls({ caFile, secrets }: ClusterFolder): Promise<Cert
 }
 
 /** `kv` uses TLS if the file is there. */
-export const stopTls = ({ caFile }: ClusterFolder): void => rmSync(caFile, { force: true });
+export const stopTls = ({ caFile }: ClusterDirectory): void => rmSync(caFile, { force: true });

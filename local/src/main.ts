@@ -46,9 +46,9 @@ async function showSamples({ address, token }: Launcher): Promise<void> {
   if (unexpected > 0) say(`${unexpected} of the samples did not respond as expected`);
 }
 
-const partsOf = (launcher: Launcher, { dataFolder }: LaunchSettings): Found => {
+const partsOf = (launcher: Launcher, { dataDir }: LaunchSettings): Found => {
   const { address: balancer, consoleLink, tokenFile, caFile } = launcher;
-  return { balancer, consoleLink, tokenFile, caFile, dataFolder, cwd: process.cwd() };
+  return { balancer, consoleLink, tokenFile, caFile, dataDir, cwd: process.cwd() };
 };
 
 async function startAndShow(launcher: Launcher, settings: LaunchSettings): Promise<void> {
@@ -67,11 +67,11 @@ async function startAndShow(launcher: Launcher, settings: LaunchSettings): Promi
 
 function showLive(live: LiveScreen, launcher: Launcher, settings: LaunchSettings): void {
   const parts = partsOf(launcher, settings);
-  const dataFolder = placeIn(parts.cwd, parts.dataFolder);
+  const dataDir = placeIn(parts.cwd, parts.dataDir);
   const { consoleLink } = parts;
   const preparation = exportLine(parts);
   const nodes = launcher.look();
-  live.show(renderLiveStatus({ nodes, consoleLink, dataFolder, preparation }));
+  live.show(renderLiveStatus({ nodes, consoleLink, dataDir, preparation }));
 }
 
 async function main(): Promise<number> {
@@ -81,7 +81,7 @@ async function main(): Promise<number> {
   try {
     const settings = readLaunchSettings(process.env, process.cwd());
     launcher = new Launcher({ settings, env: process.env, say });
-    say(`Starting the local cluster in ${settings.dataFolder}`);
+    say(`Starting the local cluster in ${settings.dataDir}`);
     const started = startAndShow(launcher, settings);
     const early = await Promise.race([started.then(() => null), stopped]);
     if (early !== null) {

@@ -1,7 +1,7 @@
 /** The configuration file of a node of the local cluster. Written anew at every start. */
 import { existsSync, mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import type { SecretFiles } from "./cluster-folder.ts";
+import type { SecretFiles } from "./cluster-directory.ts";
 import { LOCAL_HOST, type LocalNode } from "./launch-settings.ts";
 import { peerCertificateFiles } from "./peer-certificates.ts";
 import { writePrivateFile } from "./private-files.ts";
@@ -17,7 +17,7 @@ export function nodeConfig(node: LocalNode, secrets: SecretFiles): string {
   const peer = peerCertificateFiles(secrets, node.name);
   return `# Written by \`make run\` at every start; changes here are lost.
 name: ${text(node.name)}
-dataFolder: ${text(node.dataFolder)}
+dataDir: ${text(node.dataDir)}
 keyRingFile: ${text(secrets.keyRing)}
 listen:
   http: ${text(`${LOCAL_HOST}:${node.httpPort}`)}
@@ -48,7 +48,7 @@ ${node.clientAddress.startsWith("https:") ? tls : ""}`;
 export function writeNodeConfig(node: LocalNode, secrets: SecretFiles): void {
   const config = nodeConfig(node, secrets);
   if (existsSync(node.configFile) && readFileSync(node.configFile, "utf8") === config) return;
-  mkdirSync(node.folder, { recursive: true, mode: 0o700 });
+  mkdirSync(node.directory, { recursive: true, mode: 0o700 });
   writePrivateFile(node.configFile, config);
 }
 
@@ -56,7 +56,7 @@ export function writeNodeConfig(node: LocalNode, secrets: SecretFiles): void {
 const decidedHere = [
   "KVCLUSTER_NAME",
   "KVCLUSTER_CONFIG",
-  "KVCLUSTER_DATA_FOLDER",
+  "KVCLUSTER_DATA_DIR",
   "KVCLUSTER_KEY_RING_FILE",
   "KVCLUSTER_PEERS_SECRET_FILE",
   "KVCLUSTER_PEERS_TLS_",

@@ -6,7 +6,7 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { closeSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import type { SecretFiles } from "./cluster-folder.ts";
+import type { SecretFiles } from "./cluster-directory.ts";
 import { LaunchError, messageOf } from "./launch-error.ts";
 import type { LocalNode } from "./launch-settings.ts";
 import { nodeEnvironment, writeNodeConfig } from "./node-config.ts";

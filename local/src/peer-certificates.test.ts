@@ -10,11 +10,11 @@ import { peerCertificateFiles, renewPeerCertificates } from "./peer-certificates
 const DAY_MS = 86_400_000;
 
 test("certificates are kept, unless the clock was ahead when they were made", async (t) => {
-  const folder = mkdtempSync(join(tmpdir(), "kvcluster-peers-"));
-  t.after(() => rmSync(folder, { recursive: true }));
+  const directory = mkdtempSync(join(tmpdir(), "kvcluster-peers-"));
+  t.after(() => rmSync(directory, { recursive: true }));
   const secrets = {
-    peerAuthority: join(folder, "authority.pem"),
-    peerCertificates: join(folder, "peers"),
+    peerAuthority: join(directory, "authority.pem"),
+    peerCertificates: join(directory, "peers"),
   };
   const files = peerCertificateFiles(secrets, "node-1");
   const start = async (): Promise<readonly string[]> => {

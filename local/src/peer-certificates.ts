@@ -6,7 +6,7 @@ import { X509Certificate } from "node:crypto";
 import { existsSync, mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { CertificatePair } from "@kvcluster/certificates";
-import type { SecretFiles } from "./cluster-folder.ts";
+import type { SecretFiles } from "./cluster-directory.ts";
 import { isValidNow, openAuthority } from "./local-authority.ts";
 import { writePrivateFile } from "./private-files.ts";
 

@@ -13,10 +13,10 @@ export function writePrivateFile(path: string, content: string): void {
     closeSync(file);
   }
   renameSync(partial, path);
-  const folder = openSync(dirname(path), "r");
+  const directory = openSync(dirname(path), "r");
   try {
-    fsyncSync(folder);
+    fsyncSync(directory);
   } finally {
-    closeSync(folder);
+    closeSync(directory);
   }
 }

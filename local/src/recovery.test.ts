@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import type { ClusterStatus } from "@kvcluster/protocol";
-import { openClusterFolder } from "./cluster-folder.ts";
+import { openClusterDirectory } from "./cluster-directory.ts";
 import { readLaunchSettings } from "./launch-settings.ts";
 import { findLostQuorum } from "./lost-quorum.ts";
 import { finishRecovery, type RecoveryParts } from "./recovery.ts";
@@ -31,22 +31,22 @@ test("the quorum is lost when half of the most advanced survivor's voters have n
 function openWith(t: TestContext, directories: readonly string[]): RecoveryParts {
   const path = mkdtempSync(join(tmpdir(), "kv-recovery-"));
   const settings = readLaunchSettings({ KV_DATA: path }, path);
-  const folder = openClusterFolder(settings, 3);
+  const directory = openClusterDirectory(settings, 3);
   t.after(() => {
-    folder.release();
+    directory.release();
     rmSync(path, { recursive: true });
   });
-  folder.update({ clusterId: "old" });
+  directory.update({ clusterId: "old" });
   for (const directory of directories) mkdirSync(join(path, directory), { recursive: true });
-  return { settings, folder, env: {}, signal: t.signal, say: () => undefined };
+  return { settings, directory, env: {}, signal: t.signal, say: () => undefined };
 }
 
 test("a recovery that wasn't committed is discarded", (t) => {
   const parts = openWith(t, ["node-2/data/old", "recovering/data/new"]);
-  const { folder } = parts;
+  const { directory } = parts;
   assert.equal(finishRecovery(parts), false);
-  assert.deepEqual([folder.record.clusterId, folder.nodeIds()], ["old", [2]]);
-  assert.equal(existsSync(join(folder.path, "recovering")), false);
+  assert.deepEqual([directory.record.clusterId, directory.nodeIds()], ["old", [2]]);
+  assert.equal(existsSync(join(directory.path, "recovering")), false);
 });
 
 test("a committed recovery is finished, however many old directories were moved before", (t) => {
@@ -54,11 +54,11 @@ test("a committed recovery is finished, however many old directories were moved 
   for (let moved = 0; moved <= names.length; moved += 1) {
     const old = names.map((name, at) => `${at < moved ? "removed/" : ""}${name}/data/old`);
     const parts = openWith(t, [...old, "recovered/data/new"]);
-    const { folder } = parts;
-    writeFileSync(join(folder.path, "recovered/cluster-id"), "new");
+    const { directory } = parts;
+    writeFileSync(join(directory.path, "recovered/cluster-id"), "new");
     assert.deepEqual([finishRecovery(parts), finishRecovery(parts)], [true, false]);
-    assert.deepEqual([folder.record.clusterId, folder.nodeIds()], ["new", [1]]);
-    assert.deepEqual(readdirSync(join(folder.path, "node-1/data")), ["new"]);
-    assert.equal(readdirSync(join(folder.path, "removed")).length, 3);
+    assert.deepEqual([directory.record.clusterId, directory.nodeIds()], ["new", [1]]);
+    assert.deepEqual(readdirSync(join(directory.path, "node-1/data")), ["new"]);
+    assert.equal(readdirSync(join(directory.path, "removed")).length, 3);
   }
 });

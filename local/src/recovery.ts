@@ -11,7 +11,7 @@
  */
 import { existsSync, readFileSync, renameSync, rmSync } from "node:fs";
 import { basename, join } from "node:path";
-import type { ClusterFolder } from "./cluster-folder.ts";
+import type { ClusterDirectory } from "./cluster-directory.ts";
 import { LaunchError, messageOf } from "./launch-error.ts";
 import { describeNode, type LaunchSettings, type LocalNode } from "./launch-settings.ts";
 import { byLogEnd, type LogEnd } from "./lost-quorum.ts";
@@ -24,7 +24,7 @@ const CLUSTER_ID_FILE = "cluster-id";
 
 export interface RecoveryParts {
   readonly settings: LaunchSettings;
-  readonly folder: ClusterFolder;
+  readonly directory: ClusterDirectory;
   readonly env: NodeJS.ProcessEnv;
   readonly signal: AbortSignal;
   readonly say: (line: string) => void;
@@ -38,22 +38,22 @@ type Contents =
 
 /** All nodes must be stopped. @throws LaunchError; the old cluster is then unchanged */
 export async function recover(parts: RecoveryParts): Promise<void> {
-  const { settings, folder, say } = parts;
+  const { settings, directory, say } = parts;
   const survivor = await chooseSurvivor(parts);
   say(`Recovering from ${survivor.name}. Writes that reached only other nodes are lost.`);
   const first = describeNode(settings, 1);
-  const unfinished = join(folder.path, UNFINISHED);
-  const target = join(unfinished, basename(first.dataFolder));
-  const source = ["--salvage", survivor.dataFolder];
-  const words = ["restore", ...source, "--config", first.configFile, `--dataFolder=${target}`];
+  const unfinished = join(directory.path, UNFINISHED);
+  const target = join(unfinished, basename(first.dataDir));
+  const source = ["--salvage", survivor.dataDir];
+  const words = ["restore", ...source, "--config", first.configFile, `--dataDir=${target}`];
   const output = await runSnapshotTool(words, { ...parts, node: first }).catch((cause: unknown) => {
-    const advice = `To use another survivor, move ${survivor.folder} away and try again.`;
+    const advice = `To use another survivor, move ${survivor.directory} away and try again.`;
     const message = `${survivor.name} can't be salvaged: ${messageOf(cause)}\n${advice}`;
     throw new LaunchError(message, { cause });
   });
   const { identity, keys } = JSON.parse(output);
   writePrivateFile(join(unfinished, CLUSTER_ID_FILE), identity.clusterId);
-  renameSync(unfinished, join(folder.path, COMMITTED));
+  renameSync(unfinished, join(directory.path, COMMITTED));
   say(`Recovered ${keys} keys as the new cluster ${identity.clusterId}`);
   finishRecovery(parts);
 }
@@ -62,29 +62,29 @@ export async function recover(parts: RecoveryParts): Promise<void> {
  * Finishes a committed recovery, and discards one that wasn't committed. No node may be running.
  * @returns true if it finished one
  */
-export function finishRecovery({ settings, folder, say }: RecoveryParts): boolean {
-  rmSync(join(folder.path, UNFINISHED), { recursive: true, force: true });
-  const committed = join(folder.path, COMMITTED);
+export function finishRecovery({ settings, directory, say }: RecoveryParts): boolean {
+  rmSync(join(directory.path, UNFINISHED), { recursive: true, force: true });
+  const committed = join(directory.path, COMMITTED);
   if (!existsSync(committed)) return false;
   // This also syncs the directory, so the commit is durable before anything is moved.
-  folder.update({ clusterId: readFileSync(join(committed, CLUSTER_ID_FILE), "utf8") });
-  for (const id of folder.nodeIds()) {
+  directory.update({ clusterId: readFileSync(join(committed, CLUSTER_ID_FILE), "utf8") });
+  for (const id of directory.nodeIds()) {
     const node = describeNode(settings, id);
-    say(`The old directory of ${node.name} is kept in ${folder.setAside(node)}`);
+    say(`The old directory of ${node.name} is kept in ${directory.setAside(node)}`);
   }
   const first = describeNode(settings, 1);
-  renameSync(committed, first.folder);
-  rmSync(join(first.folder, CLUSTER_ID_FILE));
+  renameSync(committed, first.directory);
+  rmSync(join(first.directory, CLUSTER_ID_FILE));
   return true;
 }
 
 /** Reports what each node has, and returns the member with the most advanced log. */
 async function chooseSurvivor(parts: RecoveryParts): Promise<LocalNode> {
-  const { settings, folder, say } = parts;
-  const { clusterId } = folder.record;
+  const { settings, directory, say } = parts;
+  const { clusterId } = directory.record;
   const survivors: (LogEnd & { readonly node: LocalNode })[] = [];
-  for (const node of folder.nodeIds().map((id) => describeNode(settings, id))) {
-    const words = ["salvage", node.dataFolder, "--dry-run"];
+  for (const node of directory.nodeIds().map((id) => describeNode(settings, id))) {
+    const words = ["salvage", node.dataDir, "--dry-run"];
     const contents: Contents = JSON.parse(await runSnapshotTool(words, { ...parts, node }));
     say(`  ${node.name}: ${describeContents(contents, clusterId)}`);
     const isOurs = contents.state === "member" && contents.clusterId === clusterId;

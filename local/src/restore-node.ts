@@ -2,7 +2,7 @@
 import { execFile } from "node:child_process";
 import { rmSync, writeFileSync } from "node:fs";
 import { promisify } from "node:util";
-import type { SecretFiles } from "./cluster-folder.ts";
+import type { SecretFiles } from "./cluster-directory.ts";
 import { LaunchError, messageOf } from "./launch-error.ts";
 import type { LocalNode } from "./launch-settings.ts";
 import { nodeEnvironment, writeNodeConfig } from "./node-config.ts";

@@ -11,11 +11,11 @@ export interface ScreenParts {
   readonly tokenFile: string;
   /** null: plain HTTP. */
   readonly caFile: string | null;
-  readonly dataFolder: string;
+  readonly dataDir: string;
   readonly cwd: string;
 }
 
-/** A path as somebody in the folder `cwd` types it. */
+/** A path as somebody in the directory `cwd` types it. */
 export function placeIn(cwd: string, path: string): string {
   const below = relative(cwd, path);
   return below.startsWith("..") ? path : below || ".";
@@ -79,7 +79,7 @@ export function describeCluster(parts: ScreenParts): string[] {
     caFile === null
       ? "Clients use plain HTTP, on this machine only. `TLS=1 make run` uses TLS."
       : "Clients use TLS. The balancer decrypts their requests and encrypts them for the nodes.",
-    `Data, keys, logs: ${place(parts.dataFolder)}. Try kill -9 on a node: it comes back.`,
+    `Data, keys, logs: ${place(parts.dataDir)}. Try kill -9 on a node: it comes back.`,
     "Ctrl-C stops everything; the data stays.",
   ];
 }

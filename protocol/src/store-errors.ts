@@ -112,7 +112,7 @@ export const clusterErrors = {
     title: "Node already has an identity",
     retryable: false,
     meaning: "Bootstrap or join was asked of a node that belongs to a cluster.",
-    action: "None when it is the intended cluster; else give the node an empty data folder.",
+    action: "None when it is the intended cluster; else give the node an empty data directory.",
   },
   STALE_ADMISSION: {
     status: 409,

@@ -11,8 +11,8 @@ import { after, before, test } from "node:test";
 
 const chart = join(import.meta.dirname, "../../charts/kvcluster-operator");
 const program = readFileSync(join(chart, "files/check-installation.ts"), "utf8");
-const folder = mkdtempSync(join(tmpdir(), "kvcluster-check-"));
-const tokenFile = join(folder, "token");
+const directory = mkdtempSync(join(tmpdir(), "kvcluster-check-"));
+const tokenFile = join(directory, "token");
 
 /** `METHOD path authorization` of each request. */
 const asked: string[] = [];
@@ -30,7 +30,7 @@ before(async () => {
 
 after(() => {
   server.close();
-  rmSync(folder, { recursive: true });
+  rmSync(directory, { recursive: true });
 });
 
 /** Runs it as the pod does; one attempt, for there is nothing to wait for here. */

@@ -39,28 +39,28 @@ interface Rendered {
   readonly [field: string]: unknown;
 }
 
-/** A copy of the chart with the files that are being generated; `use` sees its folder. */
-function withChart<T>(generated: readonly GeneratedFile[], use: (folder: string) => T): T {
-  const folder = mkdtempSync(join(tmpdir(), "kvcluster-chart-"));
+/** A copy of the chart with the files that are being generated; `use` sees its directory. */
+function withChart<T>(generated: readonly GeneratedFile[], use: (directory: string) => T): T {
+  const directory = mkdtempSync(join(tmpdir(), "kvcluster-chart-"));
   try {
-    cpSync(join(root, chart), join(folder, chart), { recursive: true });
+    cpSync(join(root, chart), join(directory, chart), { recursive: true });
     for (const { path, content } of generated.filter(({ path }) => path.startsWith(`${chart}/`))) {
-      mkdirSync(dirname(join(folder, path)), { recursive: true });
-      writeFileSync(join(folder, path), content);
+      mkdirSync(dirname(join(directory, path)), { recursive: true });
+      writeFileSync(join(directory, path), content);
     }
-    return use(join(folder, chart));
+    return use(join(directory, chart));
   } finally {
-    rmSync(folder, { recursive: true });
+    rmSync(directory, { recursive: true });
   }
 }
 
-function hashOf(folder: string): string {
+function hashOf(directory: string): string {
   const hash = createHash("sha256").update(`rendering ${rendering}\n`);
-  const files = globSync("**/*", { cwd: folder, withFileTypes: true }).filter((e) => e.isFile());
+  const files = globSync("**/*", { cwd: directory, withFileTypes: true }).filter((e) => e.isFile());
   const paths = files.map((entry) => join(entry.parentPath, entry.name)).sort();
   for (const path of paths) {
     hash
-      .update(`${path.slice(folder.length)}\0`)
+      .update(`${path.slice(directory.length)}\0`)
       .update(readFileSync(path))
       .update("\0");
   }
@@ -69,11 +69,11 @@ function hashOf(folder: string): string {
 
 /** Helm's path, or null: on the PATH, else the lab's. */
 export function findHelm(env: Readonly<NodeJS.ProcessEnv> = process.env): string | null {
-  const folders = [
+  const directories = [
     ...(env["PATH"] ?? "").split(":"),
     join(env["LAB_HOME"] ?? "/var/lib/kvlab", "bin"),
   ];
-  return folders.map((f) => join(f, "helm")).find((path) => existsSync(path)) ?? null;
+  return directories.map((f) => join(f, "helm")).find((path) => existsSync(path)) ?? null;
 }
 
 /** Without what only a Helm release has. */
@@ -149,14 +149,14 @@ export const manifestPaths: readonly string[] = manifests.map(({ path }) => path
 
 interface Renderer {
   readonly helm: string;
-  readonly folder: string;
+  readonly directory: string;
 }
 
-function render({ helm, folder }: Renderer, { values, choose }: Manifest): readonly Rendered[] {
+function render({ helm, directory }: Renderer, { values, choose }: Manifest): readonly Rendered[] {
   const set = [...images, ...values].flatMap((value) => ["--set", value]);
   const place = ["--namespace", installNamespace, "--kube-version", "1.37.0"];
   const flags = ["--skip-tests", ...place, ...set];
-  const text = execFileSync(helm, ["template", release, folder, ...flags], {
+  const text = execFileSync(helm, ["template", release, directory, ...flags], {
     encoding: "utf8",
     stdio: ["ignore", "pipe", "pipe"],
     maxBuffer: 16 * 1024 * 1024,
@@ -184,13 +184,13 @@ export const chartHash = (generated: readonly GeneratedFile[]): string =>
 
 /** @throws Error without Helm when a manifest was rendered from another chart */
 export function chartManifests(generated: readonly GeneratedFile[]): readonly GeneratedFile[] {
-  return withChart(generated, (folder) => {
-    const hash = hashOf(folder);
+  return withChart(generated, (directory) => {
+    const hash = hashOf(directory);
     const helm = findHelm();
     return manifests.map((manifest) => {
       const { path } = manifest;
       if (helm === null) return asOnDisk(path, hash);
-      const documents = render({ helm, folder }, manifest).map((object) =>
+      const documents = render({ helm, directory }, manifest).map((object) =>
         stringify(object, { lineWidth: 0, aliasDuplicateObjects: false }),
       );
       return { path, content: `${head(path, hash)}---\n${documents.join("---\n")}` };

@@ -3,23 +3,23 @@ import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Generator } from "../generator.ts";
 
-const folder = "docs/recipes";
+const directory = "docs/recipes";
 const root = join(import.meta.dirname, "../..");
-const read = (name: string): string => readFileSync(join(root, folder, name), "utf8");
+const read = (name: string): string => readFileSync(join(root, directory, name), "utf8");
 
 /** The first block of TypeScript of a page is the program with the page's name. */
 function pageOf(name: string): string {
   const page = read(`${name}.md`);
   const block = /^```ts\n[\s\S]*?^```$/m;
-  if (!block.test(page)) throw new Error(`${folder}/${name}.md has no block of TypeScript`);
+  if (!block.test(page)) throw new Error(`${directory}/${name}.md has no block of TypeScript`);
   return page.replace(block, () => `\`\`\`ts\n${read(`${name}.ts`)}\`\`\``);
 }
 
 export const generator: Generator = {
   name: "recipes",
   generate: () =>
-    globSync("*.ts", { cwd: join(root, folder) })
+    globSync("*.ts", { cwd: join(root, directory) })
       .map((path) => path.replace(/\.ts$/, ""))
       .sort()
-      .map((name) => ({ path: `${folder}/${name}.md`, content: pageOf(name) })),
+      .map((name) => ({ path: `${directory}/${name}.md`, content: pageOf(name) })),
 };

@@ -1,5 +1,5 @@
 /**
- * Makes the folder that an image is built from: one file for each program, RocksDB's binary, the
+ * Makes the directory that an image is built from: one file for each program, RocksDB's binary, the
  * terms and the list of what is inside, and the Containerfile with its version. Nothing is
  * downloaded or run in the image, so each builder makes the same of it.
  */
@@ -29,7 +29,7 @@ export interface ContextOptions {
   readonly root: string;
   readonly image: ImageName;
   /** Made anew. */
-  readonly folder: string;
+  readonly directory: string;
   /** As `process.arch` names it. */
   readonly arch: string;
   /** Commit the code is from; empty when unknown. */
@@ -65,12 +65,12 @@ function copyFiles(from: string, to: string, wanted: (path: string) => boolean):
 }
 
 /** The only package that no bundle can hold, and the one that finds its binary. */
-function copyRocks({ root, folder, arch }: ContextOptions): void {
+function copyRocks({ root, directory, arch }: ContextOptions): void {
   if (arch === "arm64") unpackRocks(root);
   const binary = `prebuilds/linux-${arch}/`;
   const own = new Set(["binding.js", "package.json"]);
   const modules = "node_modules";
-  const [from, to] = [join(root, modules), join(folder, "app", modules)];
+  const [from, to] = [join(root, modules), join(directory, "app", modules)];
   copyFiles(join(from, "rocksdb"), join(to, "rocksdb"), (path) => {
     return own.has(path) || path.startsWith(binary);
   });
@@ -78,16 +78,16 @@ function copyRocks({ root, folder, arch }: ContextOptions): void {
 }
 
 /** The terms of what the bundles are made of, which have to go with it. */
-function copyLicenses({ root, folder, image }: ContextOptions): void {
+function copyLicenses({ root, directory, image }: ContextOptions): void {
   const lock: Lock = JSON.parse(readFileSync(join(root, "package-lock.json"), "utf8"));
   const isLicense = (path: string): boolean => license.test(path) && !path.includes("/");
   for (const path of productionClosure(lock, workspaces[image]).packages) {
     const from = join(root, path);
     if (!existsSync(from)) throw new Error(`${path} is not installed: run make install`);
     const name = path.slice(path.lastIndexOf("node_modules/") + "node_modules/".length);
-    copyFiles(from, join(folder, "app/licenses", name), isLicense);
+    copyFiles(from, join(directory, "app/licenses", name), isLicense);
   }
-  copyFileSync(join(root, "LICENSE"), join(folder, "app/LICENSE"));
+  copyFileSync(join(root, "LICENSE"), join(directory, "app/LICENSE"));
 }
 
 interface Manifest {
@@ -97,13 +97,13 @@ interface Manifest {
   readonly type: string;
 }
 
-const readManifest = (folder: string): Manifest =>
-  JSON.parse(readFileSync(join(folder, "package.json"), "utf8"));
+const readManifest = (directory: string): Manifest =>
+  JSON.parse(readFileSync(join(directory, "package.json"), "utf8"));
 
 /** One of our packages: its bundles, which here are what its name means. */
-async function addWorkspace({ root, folder }: ContextOptions, workspace: Workspace): Promise<void> {
+async function addWorkspace({ root, directory }: ContextOptions, workspace: Workspace): Promise<void> {
   const from = join(root, workspace);
-  const app = join(folder, "app");
+  const app = join(directory, "app");
   await bundle(workspace, join(app, workspace, "dist"));
   if (existsSync(join(from, "bin"))) {
     copyFiles(join(from, "bin"), join(app, workspace, "bin"), () => true);
@@ -118,22 +118,22 @@ async function addWorkspace({ root, folder }: ContextOptions, workspace: Workspa
 }
 
 /** The Containerfile with its arguments filled in, for builders that cannot be given any. */
-function writeContainerfile({ root, image, folder, revision }: ContextOptions): string {
+function writeContainerfile({ root, image, directory, revision }: ContextOptions): string {
   const { version } = readManifest(root);
   const given: Readonly<Record<string, string>> = { VERSION: version, REVISION: revision };
   const text = readFileSync(join(root, image, "Containerfile"), "utf8");
   const filled = text.replace(/^ARG (VERSION|REVISION)$/gm, (line, name: string) =>
     given[name] === undefined ? line : `ARG ${name}=${given[name]}`,
   );
-  writeFileSync(join(folder, "Containerfile"), filled);
+  writeFileSync(join(directory, "Containerfile"), filled);
   return version;
 }
 
 /** @throws Error when something is not installed or has no binary */
 export async function makeContext(options: ContextOptions): Promise<ContextSummary> {
-  const { image, folder } = options;
-  rmSync(folder, { recursive: true, force: true });
-  const app = join(folder, "app");
+  const { image, directory } = options;
+  rmSync(directory, { recursive: true, force: true });
+  const app = join(directory, "app");
   mkdirSync(app, { recursive: true });
   for (const workspace of workspaces[image]) await addWorkspace(options, workspace);
   if (image === "node") {

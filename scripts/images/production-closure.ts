@@ -17,9 +17,9 @@ export interface Lock {
 }
 
 export interface Closure {
-  /** Folders of our own packages, relative to the root: `protocol`. */
+  /** Directories of our own packages, relative to the root: `protocol`. */
   readonly workspaces: readonly string[];
-  /** Folders of other packages, relative to the root: `node_modules/ajv/node_modules/fast-uri`. */
+  /** Directories of other packages, relative to the root: `node_modules/ajv/node_modules/fast-uri`. */
   readonly packages: readonly string[];
 }
 
@@ -29,7 +29,7 @@ const buildOnly: ReadonlySet<string> = new Set(["prebuildify", "napi-macros"]);
 /** Some packages depend on types in production, which no running code reads. */
 const isForBuilding = (name: string): boolean => buildOnly.has(name) || name.startsWith("@types/");
 
-/** Node's search: beside the package, then in each folder above it. */
+/** Node's search: beside the package, then in each directory above it. */
 function locate(lock: Lock, from: string, name: string): string | undefined {
   const parts = from === "" ? [] : from.split("/");
   for (let length = parts.length; length >= 0; length -= 1) {

@@ -55,7 +55,7 @@ const PLATFORM = [
 
 /** Where Debian's packages and RocksDB's source are unpacked, and everything is compiled. */
 interface Workshop {
-  readonly folder: string;
+  readonly directory: string;
   readonly system: string;
   readonly source: string;
 }
@@ -66,19 +66,19 @@ function run(program: string, given: readonly string[], cwd: string): void {
 }
 
 /** Debian 13's packages for arm64. Neither apt's lists nor the system change. */
-function fetchPackages({ folder, system, source }: Workshop): void {
-  const packages = join(folder, "packages");
+function fetchPackages({ directory, system, source }: Workshop): void {
+  const packages = join(directory, "packages");
   for (const made of ["lists/partial", "cache/archives/partial", "packages", "system", "source"]) {
-    mkdirSync(join(folder, made), { recursive: true });
+    mkdirSync(join(directory, made), { recursive: true });
   }
-  writeFileSync(join(folder, "sources.list"), `deb ${ARCHIVE}deb-src ${ARCHIVE}`);
-  writeFileSync(join(folder, "status"), "");
+  writeFileSync(join(directory, "sources.list"), `deb ${ARCHIVE}deb-src ${ARCHIVE}`);
+  writeFileSync(join(directory, "status"), "");
   const settings = Object.entries({
-    "Dir::Etc::sourcelist": join(folder, "sources.list"),
+    "Dir::Etc::sourcelist": join(directory, "sources.list"),
     "Dir::Etc::sourceparts": "/dev/null",
-    "Dir::State::lists": join(folder, "lists"),
-    "Dir::State::status": join(folder, "status"),
-    "Dir::Cache": join(folder, "cache"),
+    "Dir::State::lists": join(directory, "lists"),
+    "Dir::State::status": join(directory, "status"),
+    "Dir::Cache": join(directory, "cache"),
     "APT::Architecture": "arm64",
     "APT::Architectures": "arm64",
     "APT::Sandbox::User": "root",
@@ -89,8 +89,8 @@ function fetchPackages({ folder, system, source }: Workshop): void {
   for (const file of readdirSync(packages)) {
     console.log(file);
     const path = join(packages, file);
-    if (file.endsWith(".deb")) run("dpkg-deb", ["-x", path, system], folder);
-    else run("tar", ["-xf", path, "--strip-components=1", "-C", source], folder);
+    if (file.endsWith(".deb")) run("dpkg-deb", ["-x", path, system], directory);
+    else run("tar", ["-xf", path, "--strip-components=1", "-C", source], directory);
   }
 }
 
@@ -107,17 +107,17 @@ function findFilesForPrograms(archive: string): readonly string[] {
     .map((member) => /\((.+)\.o\)/.exec(member)?.[1] ?? "");
 }
 
-function compileAgain(name: string, { folder, source }: Workshop): string {
+function compileAgain(name: string, { directory, source }: Workshop): string {
   const [path, ...others] = globSync(`**/${name}`, { cwd: source });
   if (path === undefined || others.length > 0) throw new Error(`RocksDB's source: which ${name}?`);
   const include = ["-I", source, "-I", join(source, "include")];
   const options = [...FLAGS, ...PLATFORM, "-std=c++17", ...include];
   const object = `${basename(name)}.o`;
-  run("aarch64-linux-gnu-g++", [...options, "-c", join(source, path), "-o", object], folder);
+  run("aarch64-linux-gnu-g++", [...options, "-c", join(source, path), "-o", object], directory);
   return object;
 }
 
-function compileBinding({ folder, source }: Workshop): readonly string[] {
+function compileBinding({ directory, source }: Workshop): readonly string[] {
   const modules = join(root, "node_modules");
   const include = [
     join(source, "include"),
@@ -127,26 +127,26 @@ function compileBinding({ folder, source }: Workshop): readonly string[] {
   ].flatMap((path) => ["-I", path]);
   const binding = join(modules, "rocksdb/binding.cc");
   const options = [...FLAGS, "-fvisibility=hidden", "-std=c++20", "-Wno-deprecated", ...include];
-  run("aarch64-linux-gnu-g++", [...options, "-c", binding, "-o", "binding.o"], folder);
+  run("aarch64-linux-gnu-g++", [...options, "-c", binding, "-o", "binding.o"], directory);
   const older = join(import.meta.dirname, "older-libc.c");
-  run("aarch64-linux-gnu-gcc", [...FLAGS, "-std=gnu17", "-c", older, "-o", "older.o"], folder);
+  run("aarch64-linux-gnu-gcc", [...FLAGS, "-std=gnu17", "-c", older, "-o", "older.o"], directory);
   return ["binding.o", "older.o"];
 }
 
 /** @returns the finished binary */
 function build(shop: Workshop): string {
-  const { folder, system } = shop;
+  const { directory, system } = shop;
   const archives = [
     ...LIBRARIES.map((name) => join(system, `usr/lib/aarch64-linux-gnu/lib${name}.a`)),
     join(system, "usr/lib/gcc/aarch64-linux-gnu/14/libstdc++.a"),
   ];
   const again = archives.flatMap(findFilesForPrograms).map((name) => compileAgain(name, shop));
   const objects = [...compileBinding(shop), ...again];
-  writeFileSync(join(folder, "exports"), EXPORTS);
+  writeFileSync(join(directory, "exports"), EXPORTS);
   const linker = ["-Wl,--gc-sections", "-Wl,--version-script=exports", "-Wl,--as-needed", "-s"];
   const given = [...objects, ...linker, ...archives, "-lm", "-lc", "-lgcc_s"];
-  run("aarch64-linux-gnu-gcc", ["-shared", "-o", "rocksdb.node", ...given], folder);
-  return join(folder, "rocksdb.node");
+  run("aarch64-linux-gnu-gcc", ["-shared", "-o", "rocksdb.node", ...given], directory);
+  return join(directory, "rocksdb.node");
 }
 
 /** Their licences ask that binaries carry them. */
@@ -160,8 +160,8 @@ function collectLicences(system: string): string {
 }
 
 function main(): void {
-  const folder = mkdtempSync(join(tmpdir(), "kvcluster-rocksdb-"));
-  const shop = { folder, system: join(folder, "system"), source: join(folder, "source") };
+  const directory = mkdtempSync(join(tmpdir(), "kvcluster-rocksdb-"));
+  const shop = { directory, system: join(directory, "system"), source: join(directory, "source") };
   try {
     fetchPackages(shop);
     const binary = readFileSync(build(shop));
@@ -175,7 +175,7 @@ function main(): void {
     writeFileSync(licences, collectLicences(shop.system));
     console.log(`${binary.length} bytes, ${packed.length} packed: ${packedBinary}`);
   } finally {
-    rmSync(folder, { recursive: true, force: true });
+    rmSync(directory, { recursive: true, force: true });
   }
 }
 

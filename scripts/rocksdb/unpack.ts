@@ -7,9 +7,9 @@ import { copyFileSync, mkdirSync, readFileSync, renameSync, writeFileSync } from
 import { join } from "node:path";
 import { zstdDecompressSync } from "node:zlib";
 
-const folder = import.meta.dirname;
-export const packedBinary: string = join(folder, "linux-arm64.node.zst");
-export const licences: string = join(folder, "linux-arm64.licences.txt");
+const directory = import.meta.dirname;
+export const packedBinary: string = join(directory, "linux-arm64.node.zst");
+export const licences: string = join(directory, "linux-arm64.licences.txt");
 
 /** @param root the repository, with its packages installed */
 export function unpackRocks(root: string): void {
@@ -23,4 +23,4 @@ export function unpackRocks(root: string): void {
   copyFileSync(licences, join(target, "LICENCES.txt"));
 }
 
-if (import.meta.main) unpackRocks(join(folder, "../.."));
+if (import.meta.main) unpackRocks(join(directory, "../.."));

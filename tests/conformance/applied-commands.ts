@@ -16,8 +16,8 @@ import { Model } from "../simulation/model.test-kit.ts";
 /** The judges' own form keeps longer values as hashes. */
 const VALUE_LENGTH_MAX = 19;
 
-function readLog({ dataFolder }: TestNode): readonly Entry[] {
-  const member = `${dataFolder}/member`;
+function readLog({ dataDir }: TestNode): readonly Entry[] {
+  const member = `${dataDir}/member`;
   const log = SegmentedLog.open(realFiles, `${member}/log`, {
     clusterId: readMember(realFiles, member).identity.clusterId,
     segmentBytes: 2 ** 26,

@@ -13,10 +13,10 @@ export const h2specSuite: string = `${module} ${version}`;
 
 function build(): string {
   return buildOnce("h2spec", version, (program) => {
-    const folder = join(cache, "h2spec");
-    mkdirSync(folder, { recursive: true });
-    writeFileSync(join(folder, "go.mod"), `module h2spec\ngo 1.26\nrequire ${h2specSuite}\n`);
-    go(["build", "-mod=mod", "-o", program, `${module}/cmd/h2spec`], folder);
+    const directory = join(cache, "h2spec");
+    mkdirSync(directory, { recursive: true });
+    writeFileSync(join(directory, "go.mod"), `module h2spec\ngo 1.26\nrequire ${h2specSuite}\n`);
+    go(["build", "-mod=mod", "-o", program, `${module}/cmd/h2spec`], directory);
   });
 }
 

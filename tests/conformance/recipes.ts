@@ -31,10 +31,10 @@ const adapt = (source: string): string =>
 function build(): string {
   const cluster = readFileSync(join(import.meta.dirname, "recipes_cluster.go"), "utf8");
   return buildOnce(`recipes-${version}`, [cluster, main, tests, adapt].join(), (program) => {
-    const folder = join(cache, "recipes");
-    const write = (name: string, text: string): void => writeFileSync(join(folder, name), text);
-    rmSync(folder, { recursive: true, force: true });
-    mkdirSync(join(folder, "framework/integration"), { recursive: true });
+    const directory = join(cache, "recipes");
+    const write = (name: string, text: string): void => writeFileSync(join(directory, name), text);
+    rmSync(directory, { recursive: true, force: true });
+    mkdirSync(join(directory, "framework/integration"), { recursive: true });
     const cwd = fetchModule(module, version);
     for (const path of globSync(tests, { cwd })) {
       write(basename(path), adapt(readFileSync(join(cwd, path), "utf8")));
@@ -42,7 +42,7 @@ function build(): string {
     write("main_test.go", main);
     write("framework/integration/cluster.go", cluster);
     write("go.mod", `module ${module}\ngo 1.26\nrequire go.etcd.io/etcd/client/v3 ${version}\n`);
-    go(["test", "-mod=mod", "-c", "-o", program, "."], folder);
+    go(["test", "-mod=mod", "-c", "-o", program, "."], directory);
   });
 }
 

@@ -11,11 +11,11 @@ const version = "v3.7.4";
 export const robustnessSuite: string = `${module}/robustness ${version}`;
 
 /** Its clients show no token: in this copy, they get one. */
-function copyWithToken(folder: string): void {
-  rmSync(folder, { recursive: true, force: true });
-  cpSync(fetchModule(module, version), folder, { recursive: true });
-  execFileSync("chmod", ["-R", "u+w", folder]);
-  const path = join(folder, "robustness/client/client.go");
+function copyWithToken(directory: string): void {
+  rmSync(directory, { recursive: true, force: true });
+  cpSync(fetchModule(module, version), directory, { recursive: true });
+  execFileSync("chmod", ["-R", "u+w", directory]);
+  const path = join(directory, "robustness/client/client.go");
   const patched = readFileSync(path, "utf8")
     .replace('\t"fmt"\n', '\t"fmt"\n\t"os"\n')
     .replace("clientv3.Config{\n", 'clientv3.Config{\n\t\tToken: os.Getenv("STORE_TOKEN"),\n');
@@ -25,14 +25,14 @@ function copyWithToken(folder: string): void {
 function build(): string {
   const test = join(import.meta.dirname, "robustness_test.go");
   return buildOnce(`robustness-${version}`, readFileSync(test, "utf8"), (program) => {
-    const folder = join(cache, "robustness");
-    mkdirSync(folder, { recursive: true });
-    copyFileSync(test, join(folder, "robustness_test.go"));
-    copyWithToken(join(folder, "etcd-tests"));
+    const directory = join(cache, "robustness");
+    mkdirSync(directory, { recursive: true });
+    copyFileSync(test, join(directory, "robustness_test.go"));
+    copyWithToken(join(directory, "etcd-tests"));
     const needs = `require ${module} ${version}\n\nreplace ${module} => ./etcd-tests`;
-    writeFileSync(join(folder, "go.mod"), `module robustness\n\ngo 1.26\n\n${needs}\n`);
-    go(["mod", "tidy"], folder);
-    go(["test", "-c", "-o", program, "."], folder);
+    writeFileSync(join(directory, "go.mod"), `module robustness\n\ngo 1.26\n\n${needs}\n`);
+    go(["mod", "tidy"], directory);
+    go(["test", "-c", "-o", program, "."], directory);
   });
 }
 

@@ -155,8 +155,8 @@ func simulate(t *testing.T, cluster *e2e.EtcdProcessCluster, workload traffic.Tr
 
 // save keeps what the clients have seen, for whoever looks into a failure.
 func save(t *testing.T, reports []report.ClientReport) {
-	folder := filepath.Join(os.Getenv("RESULTS"), t.Name())
-	kept, err := report.NewTestReport(zap.NewNop(), folder, nil, nil)
+	directory := filepath.Join(os.Getenv("RESULTS"), t.Name())
+	kept, err := report.NewTestReport(zap.NewNop(), directory, nil, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

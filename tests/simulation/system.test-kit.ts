@@ -1,4 +1,4 @@
-/** The code under simulation, loaded from a folder: the shipped one, or a mutant's copy of it. */
+/** The code under simulation, loaded from a directory: the shipped one, or a mutant's copy of it. */
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 
@@ -19,10 +19,10 @@ export interface System {
   readonly codec: PeerCodec;
 }
 
-/** The folder of the shipped node. */
+/** The directory of the shipped node. */
 export const shippedSource: string = join(import.meta.dirname, "../../node/src");
 
-/** @param source a folder like node/src */
+/** @param source a directory like node/src */
 export const loadSystem = async (source: string): Promise<System> => {
   const load = async <T>(path: string): Promise<T> =>
     (await import(pathToFileURL(join(source, path)).href)) as T;

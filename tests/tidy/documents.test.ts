@@ -16,7 +16,7 @@ interface Tree {
 
 const repository: Tree = { has: (path) => existsSync(join(root, path)), read: readText };
 
-const OUR_FOLDERS =
+const OUR_DIRECTORIES =
   /^(protocol|node|client|local|console|operator|tests|scripts|bench|docs|charts|crds)\//;
 
 interface Line {
@@ -77,12 +77,12 @@ function findDeadLinks(path: string, tree: Tree): string[] {
   });
 }
 
-/** A path in backticks names a file or folder, unless it is a pattern or a placeholder. */
+/** A path in backticks names a file or directory, unless it is a pattern or a placeholder. */
 function findLostPaths(path: string, tree: Tree): string[] {
   return proseLines(tree.read(path)).flatMap(({ number, text }) =>
     [...text.matchAll(/`([^`\s]+)`/g)].flatMap(([, quoted = ""]) => {
       const named = quoted.replace(/:\d+$/, "").replace(/#.*$/, "");
-      const isPath = OUR_FOLDERS.test(named) && !/[*<>{}$…|]|\.\.\.|(^|\/)dist\//.test(named);
+      const isPath = OUR_DIRECTORIES.test(named) && !/[*<>{}$…|]|\.\.\.|(^|\/)dist\//.test(named);
       return !isPath || tree.has(named) ? [] : [`${path}:${number} no such file: ${quoted}`];
     }),
   );

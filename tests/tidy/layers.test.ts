@@ -80,7 +80,7 @@ const PURE: ReadonlySet<string> = new Set([
 /** The schema of the resource is made with it; it reads nothing of the world. */
 const PURE_PACKAGES: ReadonlySet<string> = new Set(["typebox", "typebox/value"]);
 
-/** Packages that shape the architecture, and the only folders that may import them. */
+/** Packages that shape the architecture, and the only directories that may import them. */
 const homes: Readonly<Record<string, RegExp>> = {
   rocksdb: /^node\/src\/storage\//,
   fastify: /^node\/src\/api\/http\//,
@@ -89,11 +89,11 @@ const homes: Readonly<Record<string, RegExp>> = {
   "@kubernetes/client-node": /^operator\/src\/kube\//,
 };
 
-/** The layer of a path: its folder under src/, or the workspace for what lies above the layers. */
+/** The layer of a path: its directory under src/, or the workspace for what lies above the layers. */
 function layerOf(path: string): string | undefined {
-  const [, workspace = "", folder] = /^(\w+)\/src\/(?:((?:api\/)?[^/]+)\/)?/.exec(path) ?? [];
-  const inFolder = folder === undefined ? workspace : `${workspace}/${folder}`;
-  if (inFolder in layers) return inFolder;
+  const [, workspace = "", directory] = /^(\w+)\/src\/(?:((?:api\/)?[^/]+)\/)?/.exec(path) ?? [];
+  const inDirectory = directory === undefined ? workspace : `${workspace}/${directory}`;
+  if (inDirectory in layers) return inDirectory;
   return workspace in layers && workspace !== "node" ? workspace : layerOfNodeRoot(path);
 }
 
@@ -173,17 +173,17 @@ const packagesHaveHomes: Rule = (file) =>
           : [],
       );
 
-function folderOf(layer: string): string {
+function directoryOf(layer: string): string {
   return layer.replace("/", "/src/");
 }
 
 /** The layers that the compiler project of a layer refers to. */
 function referencesOf(layer: string): string[] {
-  const path = join(folderOf(layer), "tsconfig.json");
+  const path = join(directoryOf(layer), "tsconfig.json");
   const project: { references?: { path: string }[] } = JSON.parse(readText(path));
   return (project.references ?? []).map((reference) => {
-    const folder = relative(root, join(root, folderOf(layer), reference.path));
-    return folder.replace("/src/", "/");
+    const directory = relative(root, join(root, directoryOf(layer), reference.path));
+    return directory.replace("/src/", "/");
   });
 }
 
@@ -204,8 +204,8 @@ test("the compiler's projects see exactly the layers listed here", () => {
 test("each layer has one door", () => {
   for (const layer of Object.keys(layers)) {
     const top = layer === "node" ? "node/src/server" : `${layer}/src`;
-    const folder = layer.includes("/") ? folderOf(layer) : top;
-    assert.ok(existsSync(join(root, folder, "index.ts")), `${folder}/index.ts`);
+    const directory = layer.includes("/") ? directoryOf(layer) : top;
+    assert.ok(existsSync(join(root, directory, "index.ts")), `${directory}/index.ts`);
   }
 });
 

@@ -1,4 +1,4 @@
-/** Files and folders are kebab-case and named for the one thing inside (style.md habits 2, 5). */
+/** Files and directories are kebab-case and named for the one thing inside (style.md habits 2, 5). */
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -33,7 +33,7 @@ const opensWithItsPurpose: Rule = (file) => {
   return [`${file.path}:1 opens without a comment that says what the file owns`];
 };
 
-test("files and folders are kebab-case and no name is a drawer for everything", () => {
+test("files and directories are kebab-case and no name is a drawer for everything", () => {
   assertNone(listFiles("*.ts", "*.tsx").flatMap(checkName));
 });
 

@@ -28,11 +28,11 @@ const FLOOD_CONNECTIONS = 64;
 const FLOOD_RATES = [100, 10] as const;
 const QUIET = { mix: "put", connections: 32, rate: 200 } as const;
 
-/** @param folder of the cluster */
-const startFlood = async (running: RunningSystem, folder: string): Promise<ChildProcess> => {
+/** @param directory of the cluster */
+const startFlood = async (running: RunningSystem, directory: string): Promise<ChildProcess> => {
   const { endpoints } = running.target;
   const order: FloodOrder = { endpoints, connections: FLOOD_CONNECTIONS };
-  const secret = readFileSync(join(folder, "secrets", "jwt-secret"), "latin1").trimEnd();
+  const secret = readFileSync(join(directory, "secrets", "jwt-secret"), "latin1").trimEnd();
   const token = mintToken({
     secret: Buffer.from(secret, "latin1"),
     subject: "flood",
@@ -47,11 +47,11 @@ const startFlood = async (running: RunningSystem, folder: string): Promise<Child
   return flood;
 };
 
-const writePolicies = (folder: string, requestsPerSecond: number): string => {
+const writePolicies = (directory: string, requestsPerSecond: number): string => {
   const limits = { requestsPerSecond, requestsInFlight: 16 };
   const match = { iss: "kvcluster", sub: "flood" };
   const policies = [{ name: "flood", match, limits, grants: [] }];
-  const path = join(folder, "policies.json");
+  const path = join(directory, "policies.json");
   writeFileSync(path, JSON.stringify({ policies }));
   return path;
 };
@@ -62,12 +62,12 @@ interface Latencies {
 }
 
 const measureBoth = async (context: BenchContext, allowed: number): Promise<Latencies> => {
-  const folder = join(context.folder, `flooded-${allowed}`);
-  mkdirSync(folder, { recursive: true, mode: 0o700 });
+  const directory = join(context.directory, `flooded-${allowed}`);
+  mkdirSync(directory, { recursive: true, mode: 0o700 });
   const { sizes, say } = context;
   const { seconds, warmUpSeconds } = sizes;
-  const env = { KVCLUSTER_AUTH_POLICIES_FILE: writePolicies(context.folder, allowed) };
-  const running = await startKvCluster(folder, { env });
+  const env = { KVCLUSTER_AUTH_POLICIES_FILE: writePolicies(context.directory, allowed) };
+  const running = await startKvCluster(directory, { env });
   const ask = async (name: string): Promise<Measured> => {
     const load = { ...QUIET, seconds, warmUpSeconds, keys: KEYS, valueBytes: VALUE_BYTES };
     const result = await measure(running, load);
@@ -80,7 +80,7 @@ const measureBoth = async (context: BenchContext, allowed: number): Promise<Late
     await warmUp(running, sizes.firstSeconds);
     for (let turn = 0; turn < sizes.putTurns; turn += 1) {
       alone.push(await ask("alone"));
-      const flood = await startFlood(running, folder);
+      const flood = await startFlood(running, directory);
       try {
         besideFlood.push(await ask("beside the flood"));
       } finally {

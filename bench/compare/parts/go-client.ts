@@ -36,11 +36,11 @@ export interface Load {
 type Figure = "operations" | "perSecond" | "p50" | "p99" | "cpuMicros" | "generatorCpuSeconds";
 /** Only contests count `failed` and `entries`, and they have no latencies. */
 export type Result = Readonly<Record<Figure | "failed" | "entries", number>>;
-type Place = Pick<BenchContext, "folder">;
+type Place = Pick<BenchContext, "directory">;
 
 const API_SERVER_PORTS = { kvcluster: 25_401, etcd: 25_402 };
 const LOAD_MS_MAX = 120_000;
-const programOf = ({ folder }: Place): string => join(folder, "go-client");
+const programOf = ({ directory }: Place): string => join(directory, "go-client");
 const systemsOf = ({ kvcluster, etcd }: Both<RunningSystem>): readonly RunningSystem[] =>
   etcd === null ? [kvcluster] : [kvcluster, etcd];
 
@@ -126,8 +126,8 @@ const measureClients = (context: BenchContext): Promise<string[][]> =>
   });
 
 async function measureApiServers(context: BenchContext): Promise<string[][]> {
-  const tls = await createTlsFiles(context.folder);
-  const policies = join(context.folder, "policies.json");
+  const tls = await createTlsFiles(context.directory);
+  const policies = join(context.directory, "policies.json");
   writeFileSync(policies, apiServerPolicies, { mode: 0o600 });
   const env = {
     KVCLUSTER_TLS_IDENTITY_CA_FILE: tls.caFile,

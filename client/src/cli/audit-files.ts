@@ -39,9 +39,9 @@ interface LogFile {
 export async function* filesOf(path: string): AsyncGenerator<LogFile> {
   await using last = await open(path);
   const { ino } = await last.stat();
-  const folder = dirname(path);
-  for (const full of auditFullNames(basename(path), await readdir(folder))) {
-    const name = join(folder, full);
+  const directory = dirname(path);
+  for (const full of auditFullNames(basename(path), await readdir(directory))) {
+    const name = join(directory, full);
     await using file = await open(name);
     if ((await file.stat()).ino === ino) break;
     yield { name, file };

@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { crc32 } from "node:zlib";
 import { encodeBackupEnd } from "@kvcluster/protocol";
 import jwt from "jsonwebtoken";
-import { kv, makeFolder } from "../../testing/cli/cli.ts";
+import { kv, makeDirectory } from "../../testing/cli/cli.ts";
 import { type Backend, type Behaviour, reject, startBackend } from "../../testing/http/backend.ts";
 import { exitCodes } from "./exit-codes.ts";
 import { overview } from "./overview.ts";
@@ -210,7 +210,7 @@ test("deleting a range asks on a terminal, and only there", async () => {
 });
 
 test("a token grants what was asked for and no more", async () => {
-  const file = join(makeFolder(), "secret");
+  const file = join(makeDirectory(), "secret");
   const secret = "x".repeat(40);
   writeFileSync(file, `${secret}\n`);
   const args = ["--prefix", "a/", "--prefix", "b/", "--verbs", "read,write", "--ttl", "2h"];
@@ -226,23 +226,23 @@ test("a token grants what was asked for and no more", async () => {
   assert.deepEqual([unknown.code, /no such verb: fly/.test(unknown.err)], [2, true]);
 });
 
-test("the token: from flags, then the environment, then the local folder", async () => {
-  const folder = makeFolder();
-  writeFileSync(join(folder, "token"), "from-folder");
-  writeFileSync(join(folder, "other"), "from-file");
+test("the token: from flags, then the environment, then the local directory", async () => {
+  const directory = makeDirectory();
+  writeFileSync(join(directory, "token"), "from-directory");
+  writeFileSync(join(directory, "other"), "from-file");
   const seen: string[] = [];
   const { node } = await nodeThat((request, response, body) => {
     seen.push(String(request.headers.authorization));
     reject("KEY_NOT_FOUND", { status: 404, retryable: false })(request, response, body);
   });
-  const env = { KV_ENDPOINTS: node.url, KV_DATA: folder };
+  const env = { KV_ENDPOINTS: node.url, KV_DATA: directory };
   await kv(["get", "k"], { env });
-  await kv(["get", "k"], { env: { ...env, KV_TOKEN_FILE: join(folder, "other") } });
+  await kv(["get", "k"], { env: { ...env, KV_TOKEN_FILE: join(directory, "other") } });
   await kv(["get", "k"], { env: { ...env, KV_TOKEN: "from-env" } });
-  const flag = ["--token-file", join(folder, "other")];
+  const flag = ["--token-file", join(directory, "other")];
   await kv(["get", "k", ...flag], { env: { ...env, KV_TOKEN: "from-env" } });
   assert.deepEqual(seen, [
-    "Bearer from-folder",
+    "Bearer from-directory",
     "Bearer from-file",
     "Bearer from-env",
     "Bearer from-file",
@@ -264,7 +264,7 @@ test("a token is rejected as an argument, which the process list shows", async (
 });
 
 test("a snapshot appears under its name only when it is whole", async () => {
-  const path = join(makeFolder(), "backup");
+  const path = join(makeDirectory(), "backup");
   const store = Buffer.from("the whole store");
   const end = encodeBackupEnd({ bytes: store.length, crc: crc32(store) });
   const whole = Buffer.concat([store, end]);
@@ -297,7 +297,7 @@ test("a snapshot appears under its name only when it is whole", async () => {
   ];
   for (const behaviour of broken) {
     node.behaviour = behaviour;
-    const incomplete = join(makeFolder(), "incomplete");
+    const incomplete = join(makeDirectory(), "incomplete");
     const { code: failed, err } = await kv(["snapshot", "save", incomplete], { env });
     assert.equal(failed, exitCodes.unavailable, err);
     assert.match(err, /the backup is incomplete or damaged/);

@@ -65,7 +65,7 @@ const KEYS_MAX = 100;
  */
 const PLAIN = /^(?!-)[\p{L}\p{N}_.,:@%+=/-]+$/u;
 
-/** One level, as with the folders of a path. */
+/** One level, as with the directories of a path. */
 async function listKeys(client: KVStoreClient, prefix: string): Promise<string[]> {
   const pages = client.pages({
     ...{ prefix, delimiter: "/", limit: KEYS_MAX, keysOnly: true, timeoutMs: TIMEOUT_MS },

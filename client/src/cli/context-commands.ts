@@ -30,7 +30,7 @@ async function add(session: Session, [name = ""]: readonly string[]): Promise<vo
     contextFields.flatMap((field) => {
       const text = flags[field];
       if (text === undefined) return [];
-      // Used from every folder.
+      // Used from every directory.
       return [[field, field.endsWith("File") ? resolve(text) : text]];
     }),
   );

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { chmodSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { kv, makeFolder } from "../../testing/cli/cli.ts";
+import { kv, makeDirectory } from "../../testing/cli/cli.ts";
 import { reject, startBackend } from "../../testing/http/backend.ts";
 import { exitCodes } from "./exit-codes.ts";
 
@@ -16,7 +16,7 @@ async function makeWorld() {
     seen.push(String(request.headers.authorization));
     notFound(request, response, body);
   };
-  const home = makeFolder();
+  const home = makeDirectory();
   for (const name of ["prod", "other"]) writeFileSync(join(home, name), `token-of-${name}`);
   const run = (line: string, env: NodeJS.ProcessEnv = {}) =>
     kv(line.split(" "), { env: { HOME: home, ...env } });
@@ -38,7 +38,7 @@ test("a context stands for endpoints and credentials, and holds no token", async
     assert.doesNotMatch(text, /token-of-prod/);
   }
   assert.match((await run("context list")).out, /\* +prod/);
-  // Set, but empty: not a file of the folder that somebody is in.
+  // Set, but empty: not a file of the directory that somebody is in.
   assert.match((await run("context list", { XDG_CONFIG_HOME: "" })).out, /\* +prod/);
   assert.equal((await run("context remove prod")).code, exitCodes.ok);
   assert.match((await run("context list")).out, /\* +local/);

@@ -49,11 +49,11 @@ const GROUP_OR_OTHERS_CAN_WRITE = 0o022;
 
 export function contextPath(env: Environment): string | null {
   if (env["KV_CONFIG"] !== undefined) return env["KV_CONFIG"];
-  // What isn't absolute counts as unset: it would be a file of whatever folder somebody is in.
-  const folder = [env["XDG_CONFIG_HOME"], join(env["HOME"] ?? "", ".config")].find(
+  // What isn't absolute counts as unset: it would be a file of whatever directory somebody is in.
+  const directory = [env["XDG_CONFIG_HOME"], join(env["HOME"] ?? "", ".config")].find(
     (path) => path !== undefined && isAbsolute(path),
   );
-  return folder === undefined ? null : join(folder, "kvcluster/config.json");
+  return directory === undefined ? null : join(directory, "kvcluster/config.json");
 }
 
 /** @throws Error if the file isn't safe, or isn't one of these */

@@ -3,7 +3,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import jwt from "jsonwebtoken";
-import { kv, makeFolder } from "../../testing/cli/cli.ts";
+import { kv, makeDirectory } from "../../testing/cli/cli.ts";
 import { startBackend } from "../../testing/http/backend.ts";
 import { changePrefix } from "./current-prefix.ts";
 import { exitCodes } from "./exit-codes.ts";
@@ -72,7 +72,7 @@ test("a deletion without a range isn't one of the whole prefix", async () => {
 });
 
 test("a token that is made after cd is for keys below the prefix", async () => {
-  const file = join(makeFolder(), "secret");
+  const file = join(makeDirectory(), "secret");
   writeFileSync(file, "x".repeat(40));
   const stdin = "cd app\ntoken --prefix n --verbs read";
   const { out } = await kv(["--secret-file", file, "shell"], { stdin });

@@ -59,8 +59,8 @@ async function store(
 }
 
 async function edit(session: Session, [key = ""]: readonly string[]): Promise<void> {
-  const folder = await mkdtemp(join(tmpdir(), "kv-edit-"));
-  const path = join(folder, key.replace(/[^\w.-]+/g, "-").slice(-100) || "value");
+  const directory = await mkdtemp(join(tmpdir(), "kv-edit-"));
+  const path = join(directory, key.replace(/[^\w.-]+/g, "-").slice(-100) || "value");
   let isKept = false;
   try {
     await session.withClient(async (client) => {
@@ -87,7 +87,7 @@ async function edit(session: Session, [key = ""]: readonly string[]): Promise<vo
     });
   } finally {
     if (isKept) await session.note(`your text is in ${path}`);
-    else await rm(folder, { recursive: true });
+    else await rm(directory, { recursive: true });
   }
 }
 

@@ -92,7 +92,7 @@ async function printLevel(
     if (walk.left === 0) return;
     walk.left -= 1;
     const isLast = i === branches.length - 1;
-    // A key can have the name of its folder.
+    // A key can have the name of its directory.
     const label = show(bytes.subarray(level.prefix.length)) || ".";
     const start = `${level.indent}${isLast ? "└── " : "├── "}`;
     const text = `${start}${isGroup ? session.paint("bold", label) : label}`;
@@ -168,7 +168,7 @@ export function addInspectCommands(program: Command, streams: CliStreams): void 
     .action(actionOf(streams, count));
   program
     .command("tree [prefix]")
-    .description("show keys like the folders and files of a disk")
+    .description("show keys like the directories and files of a disk")
     .option("--depth <n>", "at most n levels", "3")
     .option("--limit <n>", "at most n lines", "200")
     .option("--delimiter <text>", "what separates the parts of a key", "/")

@@ -3,7 +3,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { parse } from "yaml";
-import { kv, makeFolder } from "../../testing/cli/cli.ts";
+import { kv, makeDirectory } from "../../testing/cli/cli.ts";
 import { startBackend } from "../../testing/http/backend.ts";
 import { exitCodes } from "./exit-codes.ts";
 import { alignColumns, cut, widthOf } from "./table.ts";
@@ -95,7 +95,7 @@ test("a value can come from a file, and begin with @", async () => {
     response.end('{"revision":1,"created":true}');
   };
   const env = { KV_ENDPOINTS: node.url, KV_TOKEN: "t", KV_TIMEOUT_MS: "20000" };
-  const file = join(makeFolder(), "value");
+  const file = join(makeDirectory(), "value");
   writeFileSync(file, "from a file\n");
   await kv(["put", "k", `@${file}`], { env });
   await kv(["put", "k", "@@anna"], { env });

@@ -15,7 +15,7 @@ export const overview: Readonly<Record<string, Readonly<Record<string, string>>>
   },
   "Many keys:": {
     list: "show keys and values",
-    tree: "show keys like folders and files",
+    tree: "show keys like directories and files",
     count: "count keys",
     watch: "show changes as they happen",
     export: "print keys and values as JSON lines",

@@ -3,11 +3,11 @@ import { createPrivateKey, X509Certificate } from "node:crypto";
 import { copyFileSync, readdirSync, readFileSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { kv, makeFolder } from "../../testing/cli/cli.ts";
+import { kv, makeDirectory } from "../../testing/cli/cli.ts";
 
 const DAY_MS = 86_400_000;
 
-const newDir = (): string => join(makeFolder(), "certs");
+const newDir = (): string => join(makeDirectory(), "certs");
 const run = (dir: string, ...args: string[]) => kv(["peer-certs", "--dir", dir, ...args]);
 const read = (dir: string, file: string): string => readFileSync(join(dir, file), "utf8");
 const contentsOf = (dir: string): Record<string, string> =>

@@ -62,8 +62,8 @@ Environment (a flag wins, and both win over the current context):
 /** Enough for an election, and little to wait for if nothing listens: 2 to 3 s. */
 const LOCAL_ATTEMPTS_MAX = 8;
 
-/** The folder of the local cluster, as `make run` has it. */
-export const dataFolder = (env: Environment): string => env["KV_DATA"] ?? ".data";
+/** The directory of the local cluster, as `make run` has it. */
+export const dataDir = (env: Environment): string => env["KV_DATA"] ?? ".data";
 
 const CONNECTION =
   /^KV_(CONTEXT|ENDPOINTS|TOKEN|TOKEN_FILE|SECRET_FILE|USER|CA_FILE|CERT_FILE|KEY_FILE)$/;
@@ -111,7 +111,7 @@ function resolveAuth(flags: GlobalFlags, env: Environment, context: Context | nu
   if (context?.secretFile !== undefined) return mintedBy(context.secretFile, user);
   if (context?.issuer !== undefined) return signedInTo(currentContext(flags, env) ?? "", env);
   if (context !== null) return null;
-  const local = join(dataFolder(env), "token");
+  const local = join(dataDir(env), "token");
   return existsSync(local) ? { tokenFile: local } : null;
 }
 
@@ -162,7 +162,7 @@ export function clientOptions(flags: GlobalFlags, shell: Environment): KVStoreCl
   const env = environmentFor(flags, shell);
   const endpoints = flags.endpoints ?? env["KV_ENDPOINTS"] ?? context?.endpoints;
   // A local cluster has this file while it uses TLS.
-  const caFile = join(dataFolder(env), "ca.pem");
+  const caFile = join(dataDir(env), "ca.pem");
   const isLocalWithTls = endpoints === undefined && existsSync(caFile);
   return {
     // Without a scheme, which depends on the TLS settings.

@@ -3,7 +3,7 @@ import { readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { PassThrough } from "node:stream";
 import { test } from "node:test";
-import { kv, makeFolder } from "../../testing/cli/cli.ts";
+import { kv, makeDirectory } from "../../testing/cli/cli.ts";
 import { type Backend, reject, startBackend, until } from "../../testing/http/backend.ts";
 import { exitCodes } from "./exit-codes.ts";
 import { runCli } from "./program.ts";
@@ -47,7 +47,7 @@ test("a command can't read the commands behind it", async () => {
 
 test("a line for another cluster doesn't get the shell's token", async () => {
   const [here, elsewhere] = [await startStore(), await startStore()];
-  const file = join(makeFolder(), "token");
+  const file = join(makeDirectory(), "token");
   writeFileSync(file, "secret");
   const flags = ["--endpoints", here.url, "--token-file", file];
   const stdin = `get a\nget a --endpoints ${elsewhere.url}`;
@@ -84,8 +84,8 @@ function openTerminal(env: NodeJS.ProcessEnv): {
 
 test("the prompt names the cluster, completes words and keeps what was typed", async () => {
   const node = await startStore();
-  const folder = makeFolder();
-  const config = join(folder, "config.json");
+  const directory = makeDirectory();
+  const config = join(directory, "config.json");
   const contexts = { prod: { endpoints: node.url } };
   writeFileSync(config, JSON.stringify({ current: "prod", contexts }), { mode: 0o600 });
   const { type, shows, ended } = openTerminal({ KV_CONFIG: config });
@@ -103,14 +103,14 @@ test("the prompt names the cluster, completes words and keeps what was typed", a
   await shows("created");
   type("\x04");
   assert.equal(await ended, exitCodes.ok);
-  const history = join(folder, "history");
+  const history = join(directory, "history");
   assert.equal(statSync(history).mode & 0o777, 0o600);
   assert.equal(readFileSync(history, "utf8"), "get a\n");
 });
 
 test("a shell stays with its context when another terminal chooses one", async () => {
   const [dev, prod] = [await startStore(), await startStore()];
-  const config = join(makeFolder(), "config.json");
+  const config = join(makeDirectory(), "config.json");
   const contexts = { dev: { endpoints: dev.url }, prod: { endpoints: prod.url } };
   const choose = (current: string): void =>
     writeFileSync(config, JSON.stringify({ current, contexts }), { mode: 0o600 });
@@ -132,7 +132,7 @@ test("Ctrl-C ends the command and not the shell", async () => {
   const node = await startStore();
   const response = node.behaviour;
   node.behaviour = () => undefined;
-  const env = { KV_ENDPOINTS: node.url, KV_TOKEN: "t", KV_CONFIG: join(makeFolder(), "config") };
+  const env = { KV_ENDPOINTS: node.url, KV_TOKEN: "t", KV_CONFIG: join(makeDirectory(), "config") };
   const { type, shows, ended } = openTerminal(env);
   await shows("> ");
   type("get a\r");
@@ -148,7 +148,7 @@ test("Ctrl-C ends the command and not the shell", async () => {
 
 test("a question before a deletion is answered at the prompt", async () => {
   const node = await startStore();
-  const env = { KV_ENDPOINTS: node.url, KV_TOKEN: "t", KV_CONFIG: join(makeFolder(), "config") };
+  const env = { KV_ENDPOINTS: node.url, KV_TOKEN: "t", KV_CONFIG: join(makeDirectory(), "config") };
   const { type, shows, ended } = openTerminal(env);
   await shows("> ");
   type("delete --all\r");

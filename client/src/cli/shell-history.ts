@@ -6,7 +6,7 @@ import { contextPath } from "./contexts.ts";
 /** Lines that a shell begins with. The file has up to twice as many. */
 export const historyMax = 1_000;
 
-/** null: there is no folder for it. */
+/** null: there is no directory for it. */
 export function historyPath(env: Readonly<NodeJS.ProcessEnv>): string | null {
   const config = contextPath(env);
   return config === null ? null : join(dirname(config), "history");

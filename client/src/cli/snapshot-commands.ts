@@ -45,8 +45,8 @@ export async function saveSnapshot(
       return { snapshot: stream, size: output.bytesWritten };
     })
     .finally(() => rm(partial, { force: true }));
-  const folder = await open(dirname(path), "r");
-  await folder.sync().finally(() => folder.close());
+  const directory = await open(dirname(path), "r");
+  await directory.sync().finally(() => directory.close());
   const { index, term, revision, clusterId, node } = snapshot;
   const document = { path, bytes: size, index, term, revision, clusterId, node };
   await session.print(document, `${path}: ${size} bytes, revision ${revision}, from ${node}`);

@@ -6,15 +6,15 @@ import { basename, join } from "node:path";
 import { test } from "node:test";
 import { promisify } from "node:util";
 import { bundle } from "../../../scripts/bundle.ts";
-import { makeFolder } from "../../testing/cli/cli.ts";
+import { makeDirectory } from "../../testing/cli/cli.ts";
 import { startBackend } from "../../testing/http/backend.ts";
 
 /** Code that a simple request loads. */
 const GET_BYTES_MAX = 870_000;
 
-const folder = makeFolder();
-writeFileSync(join(folder, "package.json"), '{"type":"module","version":"1.2.3"}');
-const { outputs } = await bundle("client", join(folder, "dist"));
+const directory = makeDirectory();
+writeFileSync(join(directory, "package.json"), '{"type":"module","version":"1.2.3"}');
+const { outputs } = await bundle("client", join(directory, "dist"));
 const sizes = new Map(
   Object.entries(outputs).map(([path, output]) => [basename(path), output] as const),
 );
@@ -40,9 +40,9 @@ interface Loaded {
 }
 
 async function loadedBy(args: readonly string[], env: NodeJS.ProcessEnv): Promise<Loaded> {
-  const [list, hooks] = [join(folder, `loaded-${args[0]}`), join(folder, "recorder.mjs")];
+  const [list, hooks] = [join(directory, `loaded-${args[0]}`), join(directory, "recorder.mjs")];
   writeFileSync(hooks, recorder);
-  const command = ["--import", hooks, join(folder, "dist/kv.js"), ...args];
+  const command = ["--import", hooks, join(directory, "dist/kv.js"), ...args];
   await promisify(execFile)(process.execPath, command, { env: { ...env, LOADED: list } });
   const names = readFileSync(list, "utf8").split("\n");
   const files = [...new Set(names)].flatMap((name) => sizes.get(basename(name)) ?? []);
@@ -81,29 +81,29 @@ test("kv get loads what a request needs, and nothing else", async () => {
 });
 
 test("kv fails if a file takes only a part of its last output", () => {
-  writeFileSync(join(folder, "full"), "x".repeat(1022));
+  writeFileSync(join(directory, "full"), "x".repeat(1022));
   const script = 'ulimit -f 1; exec "$0" dist/kv.js --version >> full';
-  const ran = spawnSync("bash", ["-c", script, process.execPath], { cwd: folder, env: {} });
+  const ran = spawnSync("bash", ["-c", script, process.execPath], { cwd: directory, env: {} });
   assert.match(ran.stderr.toString(), /the output can't be written: EFBIG/);
   assert.notEqual(ran.status, 0);
 });
 
 test("a clone runs the bundle of kv unless a source is newer", () => {
-  const folder = makeFolder();
+  const directory = makeDirectory();
   const [bin, source, built] = ["client/bin/kv.js", "client/src/cli/kv.ts", "client/dist/kv.js"];
   const sources = ["client/src/cli", "certificates/src", "protocol/src"];
   for (const path of ["client/bin", "client/dist", ...sources]) {
-    mkdirSync(join(folder, path), { recursive: true });
+    mkdirSync(join(directory, path), { recursive: true });
   }
-  copyFileSync(join(import.meta.dirname, "../../bin/kv.js"), join(folder, bin));
-  writeFileSync(join(folder, "package.json"), '{"type":"module"}');
-  writeFileSync(join(folder, source), 'console.log("source")');
-  const run = (): string => execFileSync(process.execPath, [join(folder, bin)]).toString();
+  copyFileSync(join(import.meta.dirname, "../../bin/kv.js"), join(directory, bin));
+  writeFileSync(join(directory, "package.json"), '{"type":"module"}');
+  writeFileSync(join(directory, source), 'console.log("source")');
+  const run = (): string => execFileSync(process.execPath, [join(directory, bin)]).toString();
   assert.equal(run(), "source\n");
-  writeFileSync(join(folder, built), 'console.log("built")');
+  writeFileSync(join(directory, built), 'console.log("built")');
   const at = (seconds: number, path: string): void => {
     const time = Date.now() / 1_000 + seconds;
-    utimesSync(join(folder, path), time, time);
+    utimesSync(join(directory, path), time, time);
   };
   at(10, built);
   assert.equal(run(), "built\n");

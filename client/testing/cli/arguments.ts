@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { exitCodes } from "../../src/cli/exit-codes.ts";
 import { Slot, usableArguments, vary } from "../slots.ts";
-import { kv, makeFolder } from "./cli.ts";
+import { kv, makeDirectory } from "./cli.ts";
 
 /** What Node makes of bytes that aren't UTF-8. */
 const notUtf8 = "a\ufffd";
@@ -29,7 +29,7 @@ const value = slot("value", "v");
 const count = slot("count", "3");
 const lease = slot("lease", "7");
 const member = slot("member", "node-1");
-const directory = makeFolder();
+const directory = makeDirectory();
 const file = slot("name", join(directory, "backup"));
 
 /** Usable arguments of each command, after its name. */
@@ -115,7 +115,7 @@ const configFile = join(directory, "node.json");
 const signer = { name: "k", algorithm: "HS256", file: secretFile, issuer: "i", audiences: ["a"] };
 const settings = {
   name: "node-1",
-  dataFolder: join(directory, "data"),
+  dataDir: join(directory, "data"),
   keyRingFile: ring.usable,
   auth: { keys: [{ ...signer, grants: "trusted" }] },
   peers: { secretFile },

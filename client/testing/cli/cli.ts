@@ -56,7 +56,7 @@ export async function kv(
   const [collected, stderr] = [new Collected(onOutput), new Collected()];
   const stdout =
     columns === undefined ? collected : Object.assign(collected, { isTTY: true, columns });
-  const noLocalCluster = { KV_DATA: join(tmpdir(), "there-is-no-such-folder") };
+  const noLocalCluster = { KV_DATA: join(tmpdir(), "there-is-no-such-directory") };
   const input = Object.assign(Readable.from([Buffer.from(stdin)]), { isTTY: isTerminal });
   const code = await run(args, {
     stdin: input,
@@ -68,8 +68,8 @@ export async function kv(
   return { code, bytes, out: bytes.toString(), err: Buffer.concat(stderr.chunks).toString() };
 }
 
-export function makeFolder(): string {
-  const folder = mkdtempSync(join(tmpdir(), "kv-cli-"));
-  after(() => rmSync(folder, { recursive: true, force: true }));
-  return folder;
+export function makeDirectory(): string {
+  const directory = mkdtempSync(join(tmpdir(), "kv-cli-"));
+  after(() => rmSync(directory, { recursive: true, force: true }));
+  return directory;
 }

@@ -5,7 +5,7 @@ import {
   goodClaims,
   issuer,
   makeAuthConfig,
-  makeFolder,
+  makeDirectory,
   makeKeyConfig,
   makeRecordingLog,
   makeSecret,
@@ -13,7 +13,7 @@ import {
   nowSeconds,
   type RecordingLog,
   signToken,
-  type TestFolder,
+  type TestDirectory,
 } from "../../testing/auth/auth.ts";
 import { ApiError } from "../service/api-error.ts";
 import type { Need } from "../service/authorization.ts";
@@ -32,10 +32,10 @@ interface Opened extends Disposable {
   readonly policiesFile: string;
 }
 
-async function open(folder: TestFolder, policies = "policies: []"): Promise<Opened> {
+async function open(directory: TestDirectory, policies = "policies: []"): Promise<Opened> {
   const signer = makeSecret();
-  const secretFile = folder.write("secret", signer.secret);
-  const policiesFile = folder.write("policies.yaml", policies);
+  const secretFile = directory.write("secret", signer.secret);
+  const policiesFile = directory.write("policies.yaml", policies);
   const log = makeRecordingLog();
   const auth = await openAuth({
     config: makeAuthConfig([makeKeyConfig({ file: secretFile })], policiesFile),
@@ -62,8 +62,8 @@ function mayDo(opened: Opened, claims: object, needs: readonly Need[]): string {
 }
 
 test("each range of each need must be granted", async () => {
-  using folder = makeFolder();
-  using opened = await open(folder);
+  using directory = makeDirectory();
+  using opened = await open(directory);
   const key = (name: string): { start: Uint8Array; end: null } => ({
     start: bytes(name),
     end: null,
@@ -83,8 +83,8 @@ test("each range of each need must be granted", async () => {
 });
 
 test("admin needs the verb on the empty prefix; other verbs there do not include it", async () => {
-  using folder = makeFolder();
-  using opened = await open(folder);
+  using directory = makeDirectory();
+  using opened = await open(directory);
   const admin: Need[] = [{ verb: "admin", ranges: [] }];
   const kv = (prefix: string, ...verbs: string[]): object => ({ kv: [{ prefix, verbs }] });
   assert.equal(mayDo(opened, kv("", "admin"), admin), "allowed");
@@ -95,8 +95,8 @@ test("admin needs the verb on the empty prefix; other verbs there do not include
 });
 
 test("a token without grants gets nothing, and a need without a key neither", async () => {
-  using folder = makeFolder();
-  using opened = await open(folder);
+  using directory = makeDirectory();
+  using opened = await open(directory);
   const read: Need[] = [{ verb: "read", ranges: [{ start: bytes("app/a"), end: null }] }];
   assert.equal(mayDo(opened, { kv: undefined }, read), "FORBIDDEN");
   assert.equal(mayDo(opened, { kv: [] }, read), "FORBIDDEN");
@@ -105,8 +105,8 @@ test("a token without grants gets nothing, and a need without a key neither", as
 });
 
 test("a response says the code alone; the log has the reason, without the token", async () => {
-  using folder = makeFolder();
-  using opened = await open(folder);
+  using directory = makeDirectory();
+  using opened = await open(directory);
   const { authorizer } = opened.auth;
   const responses = new Set<string>();
   const tokens = [
@@ -134,8 +134,8 @@ test("a response says the code alone; the log has the reason, without the token"
 });
 
 test("times have codes of their own", async () => {
-  using folder = makeFolder();
-  using opened = await open(folder);
+  using directory = makeDirectory();
+  using opened = await open(directory);
   assert.equal(mayDo(opened, { exp: nowSeconds - 60 }, []), "TOKEN_EXPIRED");
   assert.equal(mayDo(opened, { nbf: nowSeconds + 60 }, []), "TOKEN_NOT_YET_VALID");
   const { authorizer } = opened.auth;
@@ -146,8 +146,8 @@ test("times have codes of their own", async () => {
 });
 
 test("policies and keys are taken anew without a restart, for tokens in use too", async () => {
-  using folder = makeFolder();
-  using opened = await open(folder);
+  using directory = makeDirectory();
+  using opened = await open(directory);
   const read: Need[] = [{ verb: "read", ranges: [{ start: bytes("new/a"), end: null }] }];
   assert.equal(mayDo(opened, {}, read), "FORBIDDEN");
   const match = { iss: issuer, sub: "alice" };
@@ -169,9 +169,9 @@ test("policies and keys are taken anew without a restart, for tokens in use too"
 
 test("an idle node forgets the tokens that it got last", async (t) => {
   t.mock.timers.enable({ apis: ["setInterval"] });
-  using folder = makeFolder();
+  using directory = makeDirectory();
   const signer = makeSecret();
-  const config = makeAuthConfig([makeKeyConfig({ file: folder.write("secret", signer.secret) })]);
+  const config = makeAuthConfig([makeKeyConfig({ file: directory.write("secret", signer.secret) })]);
   const auth = await openAuth({
     config: { ...config, tokenCacheMax: 1 },
     log: makeRecordingLog(),
@@ -190,13 +190,13 @@ test("an idle node forgets the tokens that it got last", async (t) => {
 });
 
 test("a start on bad files is rejected", async () => {
-  using folder = makeFolder();
-  await assert.rejects(open(folder, "policies: 7"), AuthConfigurationError);
+  using directory = makeDirectory();
+  await assert.rejects(open(directory, "policies: 7"), AuthConfigurationError);
 });
 
 test("a flood of rejections is counted in full and logged in part", async () => {
-  using folder = makeFolder();
-  using opened = await open(folder);
+  using directory = makeDirectory();
+  using opened = await open(directory);
   for (let i = 0; i < failureLinesMax * 5; i += 1) {
     codeOf(() => opened.auth.authorizer.authenticate("Bearer x"));
   }

@@ -3,12 +3,12 @@ import { writeFileSync } from "node:fs";
 import { test } from "node:test";
 import {
   makeAuthConfig,
-  makeFolder,
+  makeDirectory,
   makeKeyConfig,
   makeRecordingLog,
   makeSecret,
   nowMs,
-  type TestFolder,
+  type TestDirectory,
 } from "../../testing/auth/auth.ts";
 import { MemoryNode } from "../../testing/service/memory-node.ts";
 import type { AuthConfig } from "../config/index.ts";
@@ -23,9 +23,9 @@ interface Opening {
   readonly change?: Partial<AuthConfig>;
 }
 
-const open = (folder: TestFolder, opening: Opening): Promise<Auth> => {
+const open = (directory: TestDirectory, opening: Opening): Promise<Auth> => {
   const { ownName, secretFile, atMs = nowMs, change = {} } = opening;
-  const keys = [makeKeyConfig({ file: folder.write("tokens", makeSecret().secret) })];
+  const keys = [makeKeyConfig({ file: directory.write("tokens", makeSecret().secret) })];
   return openAuth({
     config: { ...makeAuthConfig(keys), ...change },
     peers: { secretFile, ownName },
@@ -48,27 +48,27 @@ function ask(from: Auth, to: Auth, member: string): string {
 }
 
 test("a question is for one member and for a minute", async () => {
-  using folder = makeFolder();
-  const secretFile = folder.write("peers", makeSecret().secret);
-  const first = await open(folder, { ownName: "node-1", secretFile });
-  const second = await open(folder, { ownName: "node-2", secretFile });
-  const late = await open(folder, { ownName: "node-2", secretFile, atMs: nowMs + 90_001 });
+  using directory = makeDirectory();
+  const secretFile = directory.write("peers", makeSecret().secret);
+  const first = await open(directory, { ownName: "node-1", secretFile });
+  const second = await open(directory, { ownName: "node-2", secretFile });
+  const late = await open(directory, { ownName: "node-2", secretFile, atMs: nowMs + 90_001 });
   assert.equal(ask(first, second, "node-2"), "allowed");
   assert.equal(ask(first, second, "node-3"), "TOKEN_INVALID");
   assert.equal(ask(first, late, "node-2"), "TOKEN_EXPIRED");
   const change = { tokenLifetimeMaxMs: 5_000 };
-  const strict = await open(folder, { ownName: "node-1", secretFile, change });
+  const strict = await open(directory, { ownName: "node-1", secretFile, change });
   assert.equal(ask(strict, strict, "node-1"), "allowed");
   for (const auth of [first, second, late, strict]) auth.close();
 });
 
 test("members understand each other while the peer secret is rotated", async () => {
-  using folder = makeFolder();
+  using directory = makeDirectory();
   const [before, after] = [makeSecret().secret, makeSecret().secret];
-  const files = ["peers-1", "peers-2"].map((name) => folder.write(name, before));
+  const files = ["peers-1", "peers-2"].map((name) => directory.write(name, before));
   const [secretFile = "", other = ""] = files;
-  const first = await open(folder, { ownName: "node-1", secretFile });
-  const second = await open(folder, { ownName: "node-2", secretFile: other });
+  const first = await open(directory, { ownName: "node-1", secretFile });
+  const second = await open(directory, { ownName: "node-2", secretFile: other });
   writeFileSync(secretFile, `${after}\n${before}\n`);
   await first.reload();
   assert.equal(ask(second, first, "node-1"), "allowed");
@@ -83,9 +83,9 @@ test("members understand each other while the peer secret is rotated", async () 
 });
 
 test("a question is for one cluster, though another has the same secret and names", async () => {
-  using folder = makeFolder();
-  const secretFile = folder.write("peers", makeSecret().secret);
-  const { authorizer, close } = await open(folder, { ownName: "node-1", secretFile });
+  using directory = makeDirectory();
+  const secretFile = directory.write("peers", makeSecret().secret);
+  const { authorizer, close } = await open(directory, { ownName: "node-1", secretFile });
   const node = new MemoryNode();
   const administrator = { identity: { subject: "anna", issuer: "here" }, deadlineMs: 1_000 };
   const asking = new Gate(node, { ...authorizer, authorize: () => undefined });

@@ -4,7 +4,7 @@ import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
 import {
-  makeFolder,
+  makeDirectory,
   makeRecordingLog,
   type RecordingLog,
   silentLog,
@@ -41,8 +41,8 @@ async function watchNumber(
 }
 
 test("new content is used, and told once", async () => {
-  using folder = makeFolder();
-  const file = folder.write("n", "1");
+  using directory = makeDirectory();
+  const file = directory.write("n", "1");
   const { watch, changes } = await watchNumber(file);
   await watch.poll();
   assert.deepEqual(changes, []);
@@ -55,8 +55,8 @@ test("new content is used, and told once", async () => {
 });
 
 test("bad content keeps the old value, is counted and logged once until it changes", async () => {
-  using folder = makeFolder();
-  const file = folder.write("n", "1");
+  using directory = makeDirectory();
+  const file = directory.write("n", "1");
   const { watch, changes, log } = await watchNumber(file);
   writeFileSync(file, "many");
   await watch.poll();
@@ -76,8 +76,8 @@ test("bad content keeps the old value, is counted and logged once until it chang
 });
 
 test("a file put back to what is in use is no longer stale", async () => {
-  using folder = makeFolder();
-  const file = folder.write("n", "1");
+  using directory = makeDirectory();
+  const file = directory.write("n", "1");
   const { watch, changes } = await watchNumber(file);
   writeFileSync(file, "many");
   await watch.poll();
@@ -89,8 +89,8 @@ test("a file put back to what is in use is no longer stale", async () => {
 });
 
 test("the symlink swap of a Kubernetes volume is seen", async () => {
-  using folder = makeFolder();
-  const at = (name: string): string => join(folder.path, name);
+  using directory = makeDirectory();
+  const at = (name: string): string => join(directory.path, name);
   const publish = (version: string, content: string): void => {
     mkdirSync(at(version));
     writeFileSync(join(at(version), "n"), content);
@@ -128,8 +128,8 @@ test("content that is still being written is left for the next look", async () =
 });
 
 test("polls that are asked for together are one", async () => {
-  using folder = makeFolder();
-  const file = folder.write("n", "1");
+  using directory = makeDirectory();
+  const file = directory.write("n", "1");
   const { watch, changes } = await watchNumber(file);
   writeFileSync(file, "2");
   await Promise.all([watch.poll(), watch.poll(), watch.poll()]);
@@ -138,14 +138,14 @@ test("polls that are asked for together are one", async () => {
 });
 
 test("a first load that fails is thrown: nothing is watched", async () => {
-  using folder = makeFolder();
-  const file = folder.write("n", "none");
+  using directory = makeDirectory();
+  const file = directory.write("n", "none");
   await assert.rejects(watchNumber(file), /holds no number/);
 });
 
 test("the files are looked at by themselves every interval", async () => {
-  using folder = makeFolder();
-  const file = folder.write("n", "1");
+  using directory = makeDirectory();
+  const file = directory.write("n", "1");
   const options = { intervalMs: 5, settleMs: 0, log: silentLog };
   const watch = await loadWatched(numberIn(file), options);
   const changed = new Promise<void>((resolve) => watch.start(resolve));

@@ -21,8 +21,8 @@ const exitCodes = {
   crashed: 1,
   /** The configuration or a secret is rejected. */
   configuration: 2,
-  /** The data folder is in use, foreign, of another node, or of an older format. */
-  dataFolder: 3,
+  /** The data directory is in use, foreign, of another node, or of an older format. */
+  dataDir: 3,
   /** A port cannot be listened on. */
   listen: 4,
 } as const;
@@ -56,7 +56,7 @@ const exitCodeOf = (error: unknown): number => {
   if (error instanceof AuthConfigurationError) return exitCodes.configuration;
   if (error instanceof AuditFileError) return exitCodes.configuration;
   if (error instanceof CryptoError) return exitCodes.configuration;
-  if (error instanceof StorageError) return exitCodes.dataFolder;
+  if (error instanceof StorageError) return exitCodes.dataDir;
   const isListen = error instanceof Error && "syscall" in error && error.syscall === "listen";
   return isListen ? exitCodes.listen : exitCodes.crashed;
 };

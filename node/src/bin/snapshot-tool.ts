@@ -38,7 +38,7 @@ import {
   type BackupSummary,
   inspectDataDirectory,
   KEY_USE_FILE,
-  openDataFolder,
+  openDataDir,
   type StateSource,
   StoppedMember,
   StorageError,
@@ -120,13 +120,13 @@ const revisionAfter =
 
 const readText = (path: string): string => readFileSync(path, "utf8");
 
-/** @throws Error when the file system of the data folder has no room for the backup */
+/** @throws Error when the file system of the data directory has no room for the backup */
 const openBackup = async (
   source: string,
-  { dataFolder, storage }: Config,
+  { dataDir, storage }: Config,
   authorizationFile: string | null,
 ): Promise<AsyncIterable<Uint8Array>> => {
-  const { bavail, bsize } = await statfs(dataFolder);
+  const { bavail, bsize } = await statfs(dataDir);
   const bytesMax = Math.max(0, bavail * bsize - storage.freeBytesMin);
   if (isWebAddress(source)) {
     const authorization = authorizationFile === null ? null : readText(authorizationFile).trim();
@@ -135,7 +135,7 @@ const openBackup = async (
   if (source === STANDARD_INPUT) return process.stdin;
   const { size } = await stat(source);
   if (size <= bytesMax) return createReadStream(source);
-  throw new Error(`the backup has ${size} bytes, and ${dataFolder} has room for ${bytesMax}`);
+  throw new Error(`the backup has ${size} bytes, and ${dataDir} has room for ${bytesMax}`);
 };
 
 interface RestoreFlags {
@@ -227,27 +227,27 @@ const restore = async (words: readonly string[]): Promise<object> => {
   }
   const { bump, authorizationFile, resultFile, isOnlyIfBlank, settings } = readRestoreFlags(flags);
   const config = loadConfig({ argv: settings, env: process.env, readFile: readText });
-  if (survivor !== null) assertOutside(survivor, [config.dataFolder, resultFile]);
+  if (survivor !== null) assertOutside(survivor, [config.dataDir, resultFile]);
   const load = (wrapped: WrappedKeys): KeyRing => loadKeyRing(config.keyRingFile, wrapped).ring;
   const open = (): Promise<KeyRing> => openRing(config.keyService.socket, load);
   const ring = await awaitKeyService(open, isWaiting ? KEY_SERVICE_WAIT_MS : 0);
   const cipher = new ValueCipher(ring);
-  const folder = openDataFolder(config.dataFolder, { name: config.name });
+  const directory = openDataDir(config.dataDir, { name: config.name });
   const restoreFrom = (from: StateSource): Promise<object> =>
-    folder.restore({
+    directory.restore({
       ...config.advertise,
       from,
       revisionAfter: revisionAfter(bump, Date.now()),
       onValue: (key, sealed) => cipher.open(key, sealed),
       // Before the member exists, so that it can never start with another key ring.
       beforeCommit: () => {
-        const keyUse = new KeyUse(join(folder.path, KEY_USE_FILE));
+        const keyUse = new KeyUse(join(directory.path, KEY_USE_FILE));
         keyUse.note(ring);
         keyUse.confirm();
       },
     });
   try {
-    const { identity } = folder;
+    const { identity } = directory;
     if (isOnlyIfBlank && identity !== null) return report({ identity }, resultFile);
     const result =
       survivor === null
@@ -258,7 +258,7 @@ const restore = async (words: readonly string[]): Promise<object> => {
         : withMember(survivor, (member) => restoreFrom({ type: "member", member }));
     return report(await result, resultFile);
   } finally {
-    folder.close();
+    directory.close();
   }
 };
 

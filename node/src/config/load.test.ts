@@ -16,7 +16,7 @@ const key = {
 
 const required = {
   KVCLUSTER_NAME: "node-1",
-  KVCLUSTER_DATA_FOLDER: "/data",
+  KVCLUSTER_DATA_DIR: "/data",
   KVCLUSTER_KEY_RING_FILE: "/secrets/ring",
   KVCLUSTER_PEERS_SECRET_FILE: "/secrets/peers",
   KVCLUSTER_AUTH_KEYS: JSON.stringify([key]),
@@ -161,7 +161,7 @@ test("a missing setting tells how to set it; all problems come at once", () => {
     (error: ConfigError) => {
       assert.match(
         error.message,
-        /dataFolder: must be set, by --dataFolder or KVCLUSTER_DATA_FOLD/,
+        /dataDir: must be set, by --dataDir or KVCLUSTER_DATA_FOLD/,
       );
       assert.match(error.message, /--x: unknown setting/);
       return error.problems.length === Object.keys(required).length + 1;

@@ -283,8 +283,8 @@ export const configSchema = Type.Object(
     name: text("Name of this node, unique in its cluster: a DNS label.", {
       pattern: memberNamePattern.source,
     }),
-    dataFolder: text(
-      "Folder for the log, the state and the node's identity. Created if it's missing.",
+    dataDir: text(
+      "Directory for the log, the state and the node's identity. Created if it's missing.",
     ),
     memoryBytes: bytes(
       "Memory that this node may use; defaults of queues and caches depend on it. 0: the " +

@@ -28,16 +28,16 @@ const key = (seed: number): string =>
   );
 
 interface Place {
-  readonly folder: string;
+  readonly directory: string;
   readonly ring: string;
   readonly use: string;
   readonly logs: string[];
 }
 
 function place(t: TestContext): Place {
-  const folder = mkdtempSync(join(tmpdir(), "kv-encryption-"));
-  t.after(() => rmSync(folder, { recursive: true, force: true }));
-  return { folder, ring: join(folder, "ring"), use: join(folder, "keys-in-use"), logs: [] };
+  const directory = mkdtempSync(join(tmpdir(), "kv-encryption-"));
+  t.after(() => rmSync(directory, { recursive: true, force: true }));
+  return { directory, ring: join(directory, "ring"), use: join(directory, "keys-in-use"), logs: [] };
 }
 
 /** @param active the active key; `ring-2/k1` in another ring than ring-1. */
@@ -148,16 +148,16 @@ test("a Kubernetes Secret that is swapped by its symbolic link is followed", (t)
   const at = place(t);
   // As the kubelet lays it out: ring -> ..data/ring, ..data -> ..<timestamp>, renamed over.
   const publish = (stamp: string, active: string, keys: Record<string, number>): void => {
-    mkdirSync(join(at.folder, stamp));
-    write(join(at.folder, stamp, "ring"), active, keys);
-    symlinkSync(stamp, join(at.folder, "..data_tmp"));
-    renameSync(join(at.folder, "..data_tmp"), join(at.folder, "..data"));
+    mkdirSync(join(at.directory, stamp));
+    write(join(at.directory, stamp, "ring"), active, keys);
+    symlinkSync(stamp, join(at.directory, "..data_tmp"));
+    renameSync(join(at.directory, "..data_tmp"), join(at.directory, "..data"));
   };
   publish("..2026_1", "k1", { k1: 1 });
   symlinkSync("..data/ring", at.ring);
   const encryption = start(at);
   publish("..2026_2", "k2", { k1: 1, k2: 2 });
-  rmSync(join(at.folder, "..2026_1"), { recursive: true });
+  rmSync(join(at.directory, "..2026_1"), { recursive: true });
   encryption.poll();
   assert.equal(encryption.stats().activeKey, "k2");
 });

@@ -27,7 +27,7 @@ export interface EncryptionOptions {
   readonly keyRingPath: string;
   /** Opens keys of the ring that an external service has encrypted. */
   readonly wrappedKeys: WrappedKeys;
-  /** The note of keys in use, in the data folder. */
+  /** The note of keys in use, in the data directory. */
   readonly keyUsePath: string;
   /** How often the ring's file is looked at. */
   readonly pollMs: number;

@@ -24,7 +24,7 @@ const KEY_1 = Buffer.from(Array.from({ length: 32 }, (_, at) => at + 1)).toStrin
 const KEY_2 = Buffer.from(Array.from({ length: 32 }, (_, at) => at + 2)).toString("base64");
 const good = { version: 1, id: "ring-1", active: "k1", keys: { k1: KEY_1, k2: KEY_2 } };
 
-function folder(t: TestContext): string {
+function directory(t: TestContext): string {
   const path = mkdtempSync(join(tmpdir(), "kv-key-ring-"));
   t.after(() => rmSync(path, { recursive: true, force: true }));
   return path;
@@ -110,7 +110,7 @@ test("text that is neither JSON nor YAML is rejected by line, without quoting it
 
 test("a generated ring is good, different each time, and its file is private", (t) => {
   assert.notEqual(generateKeyRing(), generateKeyRing());
-  const path = join(folder(t), "ring.json");
+  const path = join(directory(t), "ring.json");
   createKeyRingFile(path);
   assert.equal(statSync(path).mode & 0o777, 0o600);
   const { ring } = loadKeyRing(path);
@@ -122,7 +122,7 @@ test("a generated ring is good, different each time, and its file is private", (
 });
 
 test("a file that others can read or change is rejected with the command that repairs it", (t) => {
-  const path = join(folder(t), "ring.json");
+  const path = join(directory(t), "ring.json");
   createKeyRingFile(path);
   for (const mode of [0o640, 0o620, 0o604, 0o644, 0o610, 0o666, 0o777]) {
     chmodSync(path, mode);
@@ -137,7 +137,7 @@ test("a file that others can read or change is rejected with the command that re
 });
 
 test("a file that is not there, not a file or too large is rejected", (t) => {
-  const path = folder(t);
+  const path = directory(t);
   rejects(() => loadKeyRing(join(path, "none")), "KEY_RING_UNREADABLE", /ENOENT/);
   const sub = join(path, "sub");
   mkdirSync(sub);

@@ -16,7 +16,7 @@ const text = (value: string): Uint8Array => new TextEncoder().encode(value);
 
 interface Place {
   readonly kms: TestKms;
-  readonly folder: string;
+  readonly directory: string;
   /** A key ring as it is generated. */
   readonly plain: string;
   /** The same one, encrypted. */
@@ -25,14 +25,14 @@ interface Place {
 }
 
 async function place(t: TestContext): Promise<Place> {
-  const folder = mkdtempSync(join(tmpdir(), "kv-wrapped-"));
-  t.after(() => rmSync(folder, { recursive: true, force: true }));
+  const directory = mkdtempSync(join(tmpdir(), "kv-wrapped-"));
+  t.after(() => rmSync(directory, { recursive: true, force: true }));
   const kms = await new TestKms(t).start();
-  const [plain, wrapped] = [join(folder, "plain"), join(folder, "wrapped")];
+  const [plain, wrapped] = [join(directory, "plain"), join(directory, "wrapped")];
   createKeyRingFile(plain);
   const ring = await wrapKeyRing(plain, new KmsPlugin(kms.socket));
   writeFileSync(wrapped, JSON.stringify(ring), { mode: 0o600 });
-  return { kms, folder, plain, wrapped, ring };
+  return { kms, directory, plain, wrapped, ring };
 }
 
 interface Opened {
@@ -43,11 +43,11 @@ interface Opened {
 }
 
 /** @param onWaiting after each failure */
-function open({ kms, folder }: Place, path: string, onWaiting = async () => {}): Opened {
+function open({ kms, directory }: Place, path: string, onWaiting = async () => {}): Opened {
   const [reasons, errors]: [string[], string[]] = [[], []];
   const encryption = openEncryption({
     keyRingPath: path,
-    keyUsePath: join(folder, "keys-in-use"),
+    keyUsePath: join(directory, "keys-in-use"),
     wrappedKeys: new WrappedKeys(new KmsPlugin(kms.socket)),
     pollMs: 1000,
     runtime: {
@@ -98,7 +98,7 @@ test("a running node needs the service for new keys only", async (t) => {
   const { encryption: opening, errors } = open(at, at.wrapped);
   const encryption = await opening;
   const { calls } = at.kms;
-  const both = join(at.folder, "both");
+  const both = join(at.directory, "both");
   const added = {
     ...at.ring,
     keys: { ...at.ring.keys, added: Buffer.alloc(32, "k1").toString("base64") },

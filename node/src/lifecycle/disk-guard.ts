@@ -71,7 +71,7 @@ export interface DiskGuardOptions {
   readonly onError: (error: unknown) => void;
 }
 
-/** The file system of the data folder, as last looked at. */
+/** The file system of the data directory, as last looked at. */
 export interface DiskSpace {
   readonly freeBytes: number;
   readonly sizeBytes: number;

@@ -12,7 +12,7 @@ export interface DiskShares {
   readonly historyBytesMax: number;
 }
 
-/** @param volumeBytes size of the file system with the data folder */
+/** @param volumeBytes size of the file system with the data directory */
 export const diskShares = (
   { log, compaction }: Pick<Config, "log" | "compaction">,
   volumeBytes: number,

@@ -1,5 +1,5 @@
 /**
- * Stands in for a node whose data folder is damaged, or was written by a newer program, or whose
+ * Stands in for a node whose data directory is damaged, or was written by a newer program, or whose
  * encryption keys aren't available yet. It opens nothing there and serves nothing, but it reports
  * why. Without that report, the operator couldn't know whether the data must be replaced or kept.
  */
@@ -47,7 +47,7 @@ export class HaltedNode implements NodeService, Sealer {
     return this.#phase;
   }
 
-  /** The folder may have one that this program can't read. */
+  /** The directory may have one that this program can't read. */
   identity(): null {
     return null;
   }

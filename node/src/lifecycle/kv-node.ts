@@ -27,7 +27,7 @@ import {
 import { listenAddress } from "../server/listen-address.ts";
 import { replicaOptions } from "../server/replica-settings.ts";
 import {
-  type DataFolder,
+  type DataDir,
   type OpenedStorage,
   openStorage,
   ROCKS_DEFAULTS,
@@ -58,7 +58,7 @@ import type { NodeUsage } from "./node-usage.ts";
 
 export interface KvNodeSetup {
   readonly config: Config;
-  readonly folder: DataFolder;
+  readonly directory: DataDir;
   readonly peerSecrets: () => readonly Uint8Array[];
   readonly peerCertificate: CertificateSource;
   readonly keys: SealingKeys;
@@ -117,12 +117,12 @@ export class KvNode implements NodeService {
 
   /** Recovers what is on the disk; a blank node stays blank. @throws StorageError, Error (ports) */
   async start(): Promise<void> {
-    const { folder, log } = this.#setup;
-    if (folder.identity === null) {
-      log.info({ dataFolder: folder.path }, "blank: waits for bootstrap or join");
+    const { directory, log } = this.#setup;
+    if (directory.identity === null) {
+      log.info({ dataDir: directory.path }, "blank: waits for bootstrap or join");
       return;
     }
-    await this.#open(folder.identity);
+    await this.#open(directory.identity);
   }
 
   phase(): NodePhase {
@@ -139,11 +139,11 @@ export class KvNode implements NodeService {
   }
 
   identity(): Identity | null {
-    return this.#setup.folder.identity;
+    return this.#setup.directory.identity;
   }
 
   incarnation(): Incarnation {
-    return this.#setup.folder.incarnation;
+    return this.#setup.directory.incarnation;
   }
 
   replica(writer: ClientIdentity | null = null): ReplicaService | null {
@@ -172,14 +172,14 @@ export class KvNode implements NodeService {
 
   async bootstrap(): Promise<Identity> {
     this.#assertBlank();
-    return this.#become(this.#setup.folder.bootstrap(this.#setup.config.advertise));
+    return this.#become(this.#setup.directory.bootstrap(this.#setup.config.advertise));
   }
 
   async join(request: JoinRequest): Promise<Identity> {
     this.#assertBlank();
-    const fault = this.#setup.folder.admissionFault(request);
+    const fault = this.#setup.directory.admissionFault(request);
     if (fault !== null) throw new ReplicaError("STALE_ADMISSION", fault);
-    return this.#become(this.#setup.folder.join(request));
+    return this.#become(this.#setup.directory.join(request));
   }
 
   async drain(durationMs: number = Number.POSITIVE_INFINITY): Promise<void> {
@@ -218,7 +218,7 @@ export class KvNode implements NodeService {
   async close(): Promise<void> {
     this.#isClosed = true;
     await this.#end();
-    this.#setup.folder.close();
+    this.#setup.directory.close();
   }
 
   async #end(): Promise<void> {
@@ -361,13 +361,13 @@ export class KvNode implements NodeService {
   }
 
   #openStorage(origin: number): Promise<OpenedStorage> {
-    const { config, folder, log, onTiming } = this.#setup;
+    const { config, directory, log, onTiming } = this.#setup;
     const { blockCacheBytes, writeBufferBytes, recordCacheBytes, compaction } = config.storage;
-    const volumeBytes = sizeOfVolume(folder.path);
+    const volumeBytes = sizeOfVolume(directory.path);
     const shares = diskShares(config, volumeBytes);
     const reserve = reserveBytes(config.storage.freeBytesMin, volumeBytes);
     return openStorage({
-      folder,
+      directory,
       origin,
       heapBytes: config.storage.heapBytes,
       options: {
@@ -393,9 +393,9 @@ export class KvNode implements NodeService {
   }
 
   #createGuard(): DiskGuard {
-    const { config, folder, runtime, log } = this.#setup;
+    const { config, directory, runtime, log } = this.#setup;
     return new DiskGuard({
-      path: folder.path,
+      path: directory.path,
       freeBytesMin: config.storage.freeBytesMin,
       runtime,
       onChange: (isLow, freeBytes) => {

@@ -88,10 +88,10 @@ export const processMetrics: readonly PulledMetric[] = [
   ),
   bytes(
     "kvcluster_disk_free_bytes",
-    "Free on the file system of the data folder. Below the reserve writes are rejected.",
+    "Free on the file system of the data directory. Below the reserve writes are rejected.",
     ({ disk }) => single(disk?.freeBytes),
   ),
-  bytes("kvcluster_disk_size_bytes", "Size of the file system of the data folder.", ({ disk }) =>
+  bytes("kvcluster_disk_size_bytes", "Size of the file system of the data directory.", ({ disk }) =>
     single(disk?.sizeBytes),
   ),
 ];

@@ -1,6 +1,6 @@
 /**
  * Reading what the state store wrote. A row that does not decode is corruption of this replica's
- * disk: it is told with the folder and the key, and never becomes wrong data or a default.
+ * disk: it is told with the directory and the key, and never becomes wrong data or a default.
  */
 import { DecodeError, NewerVersionError } from "../codec/index.ts";
 import { corrupt, newerVersion } from "./errors.ts";
@@ -15,7 +15,7 @@ export const showKey = (key: Uint8Array): string => {
 
 /**
  * Runs a decoder on the row at `key`.
- * @throws StorageError CORRUPT, naming the folder and the key, when it rejects; NEWER_VERSION
+ * @throws StorageError CORRUPT, naming the directory and the key, when it rejects; NEWER_VERSION
  */
 export const decodeRow = <T>(
   place: { readonly path: string; readonly key: Uint8Array },

@@ -65,7 +65,7 @@ export interface WriteOptions {
 }
 
 export interface Engine {
-  /** The folder, for error messages. */
+  /** The directory, for error messages. */
   readonly path: string;
   /**
    * One consistent read of many keys; undefined where absent.

@@ -16,10 +16,10 @@ export type StorageErrorCode =
   | "IO"
   /** A read came when the state was closed already: nothing is wrong with it. */
   | "CLOSED"
-  /** Another process works on the same data folder. */
+  /** Another process works on the same data directory. */
   | "LOCKED"
-  /** The folder holds files that are not ours. */
-  | "FOREIGN_FOLDER"
+  /** The directory holds files that are not ours. */
+  | "FOREIGN_DIRECTORY"
   /** The data belongs to another node or cluster than the configuration says. */
   | "WRONG_IDENTITY"
   /** Written by a version of this program that is too old for this one to read. */
@@ -28,7 +28,7 @@ export type StorageErrorCode =
   | "NEWER_VERSION"
   /** The data directory has nothing to salvage. */
   | "NO_DATA"
-  /** Bootstrap or join of a folder that already has an identity. */
+  /** Bootstrap or join of a directory that already has an identity. */
   | "ALREADY_BOOTSTRAPPED";
 
 export class StorageError extends Error {
@@ -76,7 +76,7 @@ export const unknownFormat = ({ path, what, found, known }: UnknownFormat): Stor
   if (found > known) return newerVersion(path, new NewerVersionError(what, found, known));
   const message =
     `${path} has ${what} ${found}, this program reads ${what} ${known} and converts nothing: use ` +
-    "the program that wrote it, or another folder";
+    "the program that wrote it, or another directory";
   return new StorageError("UNSUPPORTED_FORMAT", message);
 };
 

@@ -29,9 +29,9 @@ import {
 import type { NodeService, Runtime } from "../replica/index.ts";
 import { type OwnHistory, type Sealer, Service } from "../service/index.ts";
 import {
-  type DataFolder,
+  type DataDir,
   KEY_USE_FILE,
-  openDataFolder,
+  openDataDir,
   type StorageTiming,
 } from "../storage/index.ts";
 import type { CertificateSource } from "../transport/index.ts";
@@ -94,20 +94,20 @@ export const startNodeProcess = async (wanted: NodeProcessSetup): Promise<NodePr
     nowMs: Date.now,
   });
   const peerCertificate = requirePeerCertificate(auth, config);
-  const folder = openFolder(setup);
+  const directory = openDirectory(setup);
   // Only now: no other process of this node writes there.
   const audit = await openAuditLog(config.audit, {
     node: config.name,
     log,
     freeBytesMin: (volumeBytes) => lastReserveBytes(config.storage.freeBytesMin, volumeBytes),
   });
-  if ("haltedAs" in folder) return await startHalted(setup, { auth, audit }, folder);
-  const encryption = await openKeys(setup, { auth, audit, folder });
+  if ("haltedAs" in directory) return await startHalted(setup, { auth, audit }, directory);
+  const encryption = await openKeys(setup, { auth, audit, directory });
   const usage = new NodeUsage();
   let metrics: Metrics | null = null;
   const node = new KvNode({
     ...setup,
-    folder,
+    directory,
     peerSecrets: auth.peerSecrets,
     peerCertificate,
     keys: encryption,
@@ -144,17 +144,17 @@ export const startNodeProcess = async (wanted: NodeProcessSetup): Promise<NodePr
   };
 };
 
-/** A data folder that is damaged or too new. */
-interface UnusableFolder {
+/** A data directory that is damaged or too new. */
+interface UnusableDirectory {
   readonly haltedAs: HaltedPhase;
   readonly error: Error;
 }
 
 /** @throws StorageError when the process has to end */
-const openFolder = ({ config, log }: NodeProcessSetup): DataFolder | UnusableFolder => {
+const openDirectory = ({ config, log }: NodeProcessSetup): DataDir | UnusableDirectory => {
   try {
     const onNotice = (text: string): void => log.warn(text);
-    return openDataFolder(config.dataFolder, { name: config.name, onNotice });
+    return openDataDir(config.dataDir, { name: config.name, onNotice });
   } catch (error) {
     const haltedAs = haltedPhaseOf(error);
     if (haltedAs === null || !(error instanceof Error)) throw error;
@@ -166,7 +166,7 @@ const openFolder = ({ config, log }: NodeProcessSetup): DataFolder | UnusableFol
 const startHalted = async (
   setup: NodeProcessSetup,
   { auth, audit }: Pick<Served, "auth" | "audit">,
-  { haltedAs, error }: UnusableFolder,
+  { haltedAs, error }: UnusableDirectory,
 ): Promise<NodeProcess> => {
   const node = new HaltedNode(setup.config.name, haltedAs, () => error.message);
   const servers = await serveReason(setup, { auth, audit, node });
@@ -208,14 +208,14 @@ const closeServers = async ({ api, etcd, metrics }: Servers): Promise<void> => {
 /** While the key service doesn't respond, the ports do, and say so. */
 const openKeys = async (
   setup: NodeProcessSetup,
-  { folder, ...served }: Pick<Served, "auth" | "audit"> & { readonly folder: DataFolder },
+  { directory, ...served }: Pick<Served, "auth" | "audit"> & { readonly directory: DataDir },
 ): Promise<Encryption> => {
   const { config, log, runtime } = setup;
   const { socket } = config.keyService;
   const waiting: { reason: string; servers: Servers | null } = { reason: "", servers: null };
   const encryption = await openEncryption({
     keyRingPath: config.keyRingFile,
-    keyUsePath: join(folder.path, KEY_USE_FILE),
+    keyUsePath: join(directory.path, KEY_USE_FILE),
     wrappedKeys: new WrappedKeys(socket === "" ? null : new KmsPlugin(socket)),
     pollMs: KEY_RING_POLL_MS,
     runtime,

@@ -19,7 +19,7 @@ import {
 import { makeEtcd } from "../../testing/api/grpc/etcd.ts";
 import { deleteOf, putOf, rangeOf } from "../../testing/api/grpc/requests.ts";
 import { makeApi, type TestApi } from "../../testing/api/http/api.ts";
-import { issuer, makeFolder } from "../../testing/auth/auth.ts";
+import { issuer, makeDirectory } from "../../testing/auth/auth.ts";
 import { AuditLog } from "../auth/audit/audit-log.ts";
 import { namedBytesMax } from "./audit.ts";
 
@@ -31,8 +31,8 @@ async function auditOf<T extends AsyncDisposable>(
   task: (made: T) => Promise<void>,
   flags: readonly string[] = [],
 ): Promise<readonly Entry[]> {
-  using folder = makeFolder();
-  const path = join(folder.path, "audit.log");
+  using directory = makeDirectory();
+  const path = join(directory.path, "audit.log");
   {
     await using made = await make(`--audit.file=${path}`, ...flags);
     await task(made);

@@ -1,6 +1,6 @@
 /**
  * The one way to a node's data and membership. Whoever asks for them says what they are going to
- * do, and is rejected unless they may. Nothing else in this folder holds the node.
+ * do, and is rejected unless they may. Nothing else in this directory holds the node.
  */
 import type { AccessResponse, AccessRules, Verb } from "@kvcluster/protocol";
 import type { NodeService, ReplicaService } from "../replica/index.ts";

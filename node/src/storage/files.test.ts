@@ -12,32 +12,32 @@ import { type Files, readWhole, realFiles, writeAtomically } from "./files.ts";
 const bytesOf = (text: string): Uint8Array => new TextEncoder().encode(text);
 const textOf = (bytes: Uint8Array): string => new TextDecoder().decode(bytes);
 
-type WithFolder = (body: (files: Files, folder: string) => void) => void;
+type WithDirectory = (body: (files: Files, directory: string) => void) => void;
 
-const onRealFiles: WithFolder = (body) => {
-  const folder = mkdtempSync(join(tmpdir(), "kv-files-"));
+const onRealFiles: WithDirectory = (body) => {
+  const directory = mkdtempSync(join(tmpdir(), "kv-files-"));
   try {
-    body(realFiles, folder);
+    body(realFiles, directory);
   } finally {
-    rmSync(folder, { recursive: true });
+    rmSync(directory, { recursive: true });
   }
 };
 
-const onSimulatedFiles: WithFolder = (body) => {
+const onSimulatedFiles: WithDirectory = (body) => {
   const files = new SimulatedFiles(seededRandom(1));
-  files.makeFolder("/data");
-  files.syncFolder("/");
+  files.makeDirectory("/data");
+  files.syncDirectory("/");
   body(files, "/data");
 };
 
-for (const [name, withFolder] of [
+for (const [name, withDirectory] of [
   ["real", onRealFiles],
   ["simulated", onSimulatedFiles],
 ] as const) {
   describe(`files contract: ${name}`, () => {
     it("writes chunks at an offset and reads them back, short only at the end", () => {
-      withFolder((files, folder) => {
-        const file = files.create(`${folder}/a`);
+      withDirectory((files, directory) => {
+        const file = files.create(`${directory}/a`);
         file.write([bytesOf("hello "), bytesOf(""), bytesOf("world")], 3);
         file.sync();
         assert.equal(file.size(), 14);
@@ -46,14 +46,14 @@ for (const [name, withFolder] of [
         assert.equal(textOf(into.subarray(0, 11)), "hello world");
         assert.equal(file.read(into, 14), 0);
         file.close();
-        assert.equal(readWhole(files, `${folder}/a`)[0], 0);
+        assert.equal(readWhole(files, `${directory}/a`)[0], 0);
       });
     });
 
     it("syncs beside other work and says when it is done", async () => {
       await new Promise<void>((resolve) => {
-        withFolder((files, folder) => {
-          const file = files.create(`${folder}/a`);
+        withDirectory((files, directory) => {
+          const file = files.create(`${directory}/a`);
           file.write([bytesOf("abc")], 0);
           file.syncLater((error) => {
             assert.equal(error, undefined);
@@ -65,42 +65,42 @@ for (const [name, withFolder] of [
     });
 
     it("truncates and reads zeros where a file grew again", () => {
-      withFolder((files, folder) => {
-        const file = files.create(`${folder}/a`);
+      withDirectory((files, directory) => {
+        const file = files.create(`${directory}/a`);
         file.write([bytesOf("abcdef")], 0);
         file.truncate(2);
         file.truncate(4);
         file.close();
-        assert.deepEqual([...readWhole(files, `${folder}/a`)], [97, 98, 0, 0]);
+        assert.deepEqual([...readWhole(files, `${directory}/a`)], [97, 98, 0, 0]);
       });
     });
 
     it("refuses to create what exists and to open what does not", () => {
-      withFolder((files, folder) => {
-        files.create(`${folder}/a`).close();
-        assert.throws(() => files.create(`${folder}/a`), StorageError);
-        assert.throws(() => files.open(`${folder}/b`), StorageError);
-        assert.throws(() => files.unlink(`${folder}/b`), StorageError);
-        assert.throws(() => files.list(`${folder}/b`), StorageError);
+      withDirectory((files, directory) => {
+        files.create(`${directory}/a`).close();
+        assert.throws(() => files.create(`${directory}/a`), StorageError);
+        assert.throws(() => files.open(`${directory}/b`), StorageError);
+        assert.throws(() => files.unlink(`${directory}/b`), StorageError);
+        assert.throws(() => files.list(`${directory}/b`), StorageError);
       });
     });
 
     it("lists, renames over, unlinks and removes trees", () => {
-      withFolder((files, folder) => {
-        files.makeFolder(`${folder}/sub`);
-        files.makeFolder(`${folder}/sub`);
-        files.create(`${folder}/sub/x`).close();
-        writeAtomically(files, `${folder}/b`, bytesOf("one"));
-        writeAtomically(files, `${folder}/b`, bytesOf("two"));
-        assert.equal(textOf(readWhole(files, `${folder}/b`)), "two");
-        assert.deepEqual(files.list(folder), ["b", "sub"]);
-        files.rename(`${folder}/sub`, `${folder}/moved`);
-        assert.deepEqual(files.list(`${folder}/moved`), ["x"]);
-        files.removeTree(`${folder}/moved`);
-        files.removeTree(`${folder}/moved`);
-        files.unlink(`${folder}/b`);
-        assert.deepEqual(files.list(folder), []);
-        assert.equal(files.exists(`${folder}/b`), false);
+      withDirectory((files, directory) => {
+        files.makeDirectory(`${directory}/sub`);
+        files.makeDirectory(`${directory}/sub`);
+        files.create(`${directory}/sub/x`).close();
+        writeAtomically(files, `${directory}/b`, bytesOf("one"));
+        writeAtomically(files, `${directory}/b`, bytesOf("two"));
+        assert.equal(textOf(readWhole(files, `${directory}/b`)), "two");
+        assert.deepEqual(files.list(directory), ["b", "sub"]);
+        files.rename(`${directory}/sub`, `${directory}/moved`);
+        assert.deepEqual(files.list(`${directory}/moved`), ["x"]);
+        files.removeTree(`${directory}/moved`);
+        files.removeTree(`${directory}/moved`);
+        files.unlink(`${directory}/b`);
+        assert.deepEqual(files.list(directory), []);
+        assert.equal(files.exists(`${directory}/b`), false);
       });
     });
   });
@@ -108,11 +108,11 @@ for (const [name, withFolder] of [
 
 describe("real files", () => {
   it("are readable by their owner only", () => {
-    onRealFiles((files, folder) => {
-      files.makeFolder(`${folder}/sub`);
-      files.create(`${folder}/a`).close();
-      assert.equal(statSync(`${folder}/sub`).mode & 0o777, 0o700);
-      assert.equal(statSync(`${folder}/a`).mode & 0o777, 0o600);
+    onRealFiles((files, directory) => {
+      files.makeDirectory(`${directory}/sub`);
+      files.create(`${directory}/a`).close();
+      assert.equal(statSync(`${directory}/sub`).mode & 0o777, 0o700);
+      assert.equal(statSync(`${directory}/a`).mode & 0o777, 0o600);
     });
   });
 });
@@ -123,7 +123,7 @@ describe("a simulated sync that failed", () => {
     for (let seed = 0; seed < 50; seed += 1) {
       const files = new SimulatedFiles(seededRandom(seed));
       const file = files.create("/a");
-      files.syncFolder("/");
+      files.syncDirectory("/");
       file.write([Uint8Array.of(1)], 0);
       files.failNext("sync", "EIO");
       assert.throws(() => file.sync(), { code: "IO" });
@@ -141,7 +141,7 @@ describe("simulated files", () => {
     for (let seed = 0; seed < 300; seed += 1) {
       const files = new SimulatedFiles(seededRandom(seed));
       const file = files.create("/a");
-      files.syncFolder("/");
+      files.syncDirectory("/");
       file.write([new Uint8Array(1024).fill(1)], 0);
       file.sync();
       file.write([new Uint8Array(1024).fill(2)], 256);
@@ -153,7 +153,7 @@ describe("simulated files", () => {
     assert.deepEqual([...fates].sort(), ["11-", "112", "12-", "122", "21-", "212", "22-", "222"]);
   });
 
-  it("lose names whose folder was not synced", () => {
+  it("lose names whose directory was not synced", () => {
     const survived = new Set<boolean>();
     for (let seed = 0; seed < 20; seed += 1) {
       const files = new SimulatedFiles(seededRandom(seed));
@@ -179,7 +179,7 @@ describe("simulated files", () => {
   it("stop at the chosen operation and until the crash is carried out", () => {
     const files = new SimulatedFiles(seededRandom(1));
     const file = files.create("/a");
-    files.syncFolder("/");
+    files.syncDirectory("/");
     files.crashAfter(2);
     file.write([new Uint8Array(1)], 0);
     assert.throws(() => file.sync(), SimulatedCrash);
@@ -192,7 +192,7 @@ describe("simulated files", () => {
   it("flip a bit on the disk, not only in the cache", () => {
     const files = new SimulatedFiles(seededRandom(1));
     const file = files.create("/a");
-    files.syncFolder("/");
+    files.syncDirectory("/");
     file.write([new Uint8Array(4)], 0);
     file.sync();
     files.flipBit("/a", 2, 7);

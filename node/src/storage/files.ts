@@ -43,21 +43,21 @@ export interface OpenFile {
 
 /** @throws StorageError IO or DISK_FULL from every method */
 export interface Files {
-  /** A new file (0600). Its name is durable only after `syncFolder` of its folder. */
+  /** A new file (0600). Its name is durable only after `syncDirectory` of its directory. */
   create(path: string): OpenFile;
   open(path: string): OpenFile;
   exists(path: string): boolean;
-  /** Names in a folder, sorted. */
-  list(folder: string): readonly string[];
-  /** Makes a folder (0700) whose parent exists; nothing when it is there. */
-  makeFolder(folder: string): void;
+  /** Names in a directory, sorted. */
+  list(directory: string): readonly string[];
+  /** Makes a directory (0700) whose parent exists; nothing when it is there. */
+  makeDirectory(directory: string): void;
   /** Replaces `to` atomically. */
   rename(from: string, to: string): void;
   unlink(path: string): void;
-  /** Removes a folder and all in it; nothing when it is absent. */
-  removeTree(folder: string): void;
-  /** fsync of a folder: the names in it are durable when it returns. */
-  syncFolder(folder: string): void;
+  /** Removes a directory and all in it; nothing when it is absent. */
+  removeTree(directory: string): void;
+  /** fsync of a directory: the names in it are durable when it returns. */
+  syncDirectory(directory: string): void;
 }
 
 const attempt = <T>(attempted: string, call: () => T): T => {
@@ -152,18 +152,18 @@ export const realFiles: Files = {
       attempt(`open ${path}`, () => openSync(path, "r+")),
     ),
   exists: (path) => existsSync(path),
-  list: (folder) => attempt(`list ${folder}`, () => readdirSync(folder).sort()),
-  makeFolder: (folder) =>
-    attempt(`make folder ${folder}`, () => {
-      if (!existsSync(folder)) mkdirSync(folder, { mode: 0o700 });
+  list: (directory) => attempt(`list ${directory}`, () => readdirSync(directory).sort()),
+  makeDirectory: (directory) =>
+    attempt(`make directory ${directory}`, () => {
+      if (!existsSync(directory)) mkdirSync(directory, { mode: 0o700 });
     }),
   rename: (from, to) => attempt(`rename ${from} to ${to}`, () => renameSync(from, to)),
   unlink: (path) => attempt(`remove ${path}`, () => unlinkSync(path)),
-  removeTree: (folder) =>
-    attempt(`remove folder ${folder}`, () => rmSync(folder, { recursive: true, force: true })),
-  syncFolder: (folder) =>
-    attempt(`fsync folder ${folder}`, () => {
-      const descriptor = openSync(folder, "r");
+  removeTree: (directory) =>
+    attempt(`remove directory ${directory}`, () => rmSync(directory, { recursive: true, force: true })),
+  syncDirectory: (directory) =>
+    attempt(`fsync directory ${directory}`, () => {
+      const descriptor = openSync(directory, "r");
       try {
         fsyncSync(descriptor);
       } finally {
@@ -188,11 +188,11 @@ export const readOnlyFiles: Files = {
     attempt(`stat ${path}`, () => statSync(path, { throwIfNoEntry: false })) !== undefined,
   list: realFiles.list,
   create: rejectChange,
-  makeFolder: rejectChange,
+  makeDirectory: rejectChange,
   rename: rejectChange,
   unlink: rejectChange,
   removeTree: rejectChange,
-  syncFolder: rejectChange,
+  syncDirectory: rejectChange,
 };
 
 /** Reads a small file whole. */
@@ -208,7 +208,7 @@ export const readWhole = (files: Files, path: string): Uint8Array => {
 
 /**
  * Writes a file so that a crash at any point leaves the old content or the new: written beside it,
- * synced, renamed over it, folder synced.
+ * synced, renamed over it, directory synced.
  */
 export const writeAtomically = (files: Files, path: string, bytes: Uint8Array): void => {
   const temporary = `${path}.tmp`;
@@ -221,8 +221,8 @@ export const writeAtomically = (files: Files, path: string, bytes: Uint8Array): 
     file.close();
   }
   files.rename(temporary, path);
-  files.syncFolder(folderOf(path));
+  files.syncDirectory(directoryOf(path));
 };
 
-/** The folder part of a path with at least one slash. */
-export const folderOf = (path: string): string => path.slice(0, Math.max(1, path.lastIndexOf("/")));
+/** The directory part of a path with at least one slash. */
+export const directoryOf = (path: string): string => path.slice(0, Math.max(1, path.lastIndexOf("/")));

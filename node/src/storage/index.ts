@@ -2,7 +2,7 @@
 
 export { StorageError } from "../mvcc/index.ts";
 export { type BackupSummary, scanBackup } from "./backup/scan.ts";
-export { DataFolder, KEY_USE_FILE, openDataFolder } from "./data-dir/data-dir.ts";
+export { DataDir, KEY_USE_FILE, openDataDir } from "./data-dir/data-dir.ts";
 export type { StateSource } from "./data-dir/restore-member.ts";
 export {
   inspectDataDirectory,

@@ -7,10 +7,10 @@
 import { type Engine, SnapshotImport, StorageError } from "../mvcc/index.ts";
 import type { SnapshotMetadata } from "../raft/index.ts";
 import type { StateSummary } from "../replica/index.ts";
-import type { StateFolders } from "./state-folders.ts";
+import type { StateDirectories } from "./state-directories.ts";
 
 export interface InstallationSetup {
-  readonly states: Pick<StateFolders, "freeBytes">;
+  readonly states: Pick<StateDirectories, "freeBytes">;
   /** Disk space that an installation leaves. */
   readonly freeBytesMin: number;
   readonly onNotice: (text: string) => void;
@@ -19,7 +19,7 @@ export interface InstallationSetup {
 /** Where a snapshot goes. */
 export interface InstallationTarget {
   readonly engine: Engine;
-  /** Name of the engine's folder. */
+  /** Name of the engine's directory. */
   readonly state: string;
   readonly metadata: SnapshotMetadata;
 }

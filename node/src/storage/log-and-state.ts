@@ -33,8 +33,8 @@ import type {
 import { CorruptionRecord } from "./data-dir/corruption-record.ts";
 import {
   type CurrentState,
-  logFolder,
-  MEMBER_FOLDER,
+  logDirectory,
+  MEMBER_DIRECTORY,
   type MemberRecord,
   readCurrent,
   readMember,
@@ -49,13 +49,13 @@ import { SegmentedLog } from "./log/log.ts";
 import { OpenSnapshots } from "./open-snapshots.ts";
 import type { StorageOptions } from "./options.ts";
 import { checkAgreement, finishInstall, toRestore } from "./recovery.ts";
-import type { StateFolders } from "./state-folders.ts";
+import type { StateDirectories } from "./state-directories.ts";
 
 export interface LogAndStateSetup {
   readonly files: Files;
-  /** The data folder. */
+  /** The data directory. */
   readonly root: string;
-  readonly states: StateFolders;
+  readonly states: StateDirectories;
   readonly options: StorageOptions;
   /** Of this life of this node; answers go only to its own commands. */
   readonly origin: number;
@@ -83,13 +83,13 @@ export class LogAndState {
   private constructor(setup: LogAndStateSetup, engine: Engine, current: CurrentState) {
     this.#setup = setup;
     this.snapshots = new OpenSnapshots(setup.states);
-    this.#member = `${setup.root}/${MEMBER_FOLDER}`;
+    this.#member = `${setup.root}/${MEMBER_DIRECTORY}`;
     this.#record = readMember(setup.files, this.#member);
     this.#corruption = new CorruptionRecord(setup.files, this.#member);
     this.#current = current;
     this.#engine = engine;
     this.#state = openState(engine, setup.options);
-    this.log = SegmentedLog.open(setup.files, logFolder(this.#member), {
+    this.log = SegmentedLog.open(setup.files, logDirectory(this.#member), {
       ...setup.options,
       clusterId: this.#record.identity.clusterId,
       random: setup.random,
@@ -108,7 +108,7 @@ export class LogAndState {
    * sends them.
    */
   static open(setup: LogAndStateSetup, done: (core: LogAndState) => void): void {
-    const current = readCurrent(setup.files, `${setup.root}/${MEMBER_FOLDER}`);
+    const current = readCurrent(setup.files, `${setup.root}/${MEMBER_DIRECTORY}`);
     for (const name of setup.states.list()) {
       if (name === current.state) continue;
       setup.onNotice(`removed ${name}, which a snapshot install left behind`);

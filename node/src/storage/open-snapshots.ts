@@ -4,7 +4,7 @@
  * never holds more than two states.
  */
 import type { Engine, SnapshotExport } from "../mvcc/index.ts";
-import type { StateFolders } from "./state-folders.ts";
+import type { StateDirectories } from "./state-directories.ts";
 
 interface OpenExport {
   readonly snapshot: SnapshotExport;
@@ -19,11 +19,11 @@ interface ReplacedState {
 }
 
 export class OpenSnapshots {
-  readonly #states: StateFolders;
+  readonly #states: StateDirectories;
   readonly #exports = new Map<number, OpenExport>();
   #replaced: ReplacedState | null = null;
 
-  constructor(states: StateFolders) {
+  constructor(states: StateDirectories) {
     this.#states = states;
   }
 

@@ -16,7 +16,7 @@ import type {
   StateSummary,
   Storage,
 } from "../replica/index.ts";
-import { type DataFolder, openDataFolder } from "./data-dir/data-dir.ts";
+import { type DataDir, openDataDir } from "./data-dir/data-dir.ts";
 import { type OpenedStorage, openStorage } from "./open-storage.ts";
 import type { StorageTiming } from "./writer/client.ts";
 
@@ -41,7 +41,7 @@ const scanAll = (storage: Storage): Promise<ScanResult> =>
   });
 
 interface Opened extends OpenedStorage {
-  readonly folder: DataFolder;
+  readonly directory: DataDir;
   readonly timings: StorageTiming[];
 }
 
@@ -52,30 +52,30 @@ const open = async (
     throw error;
   },
 ): Promise<Opened> => {
-  const folder = openDataFolder(path, { name: "node-1" });
-  if (folder.identity === null) folder.bootstrap(ADDRESSES);
+  const directory = openDataDir(path, { name: "node-1" });
+  if (directory.identity === null) directory.bootstrap(ADDRESSES);
   const timings: StorageTiming[] = [];
   try {
     const opened = await openStorage({
-      folder,
+      directory,
       origin: ORIGIN,
       onFatal,
       onTiming: (timing) => timings.push(timing),
       onNotice: () => undefined,
     });
-    return { ...opened, folder, timings };
+    return { ...opened, directory, timings };
   } catch (error) {
-    folder.close();
+    directory.close();
     throw error;
   }
 };
 
 const close = async (opened: Opened): Promise<void> => {
   await opened.close();
-  opened.folder.close();
+  opened.directory.close();
 };
 
-const withFolder = async (body: (path: string) => Promise<void>): Promise<void> => {
+const withDirectory = async (body: (path: string) => Promise<void>): Promise<void> => {
   const parent = await mkdtemp(join(tmpdir(), "kv-storage-"));
   try {
     await body(join(parent, "node-1"));
@@ -101,7 +101,7 @@ const exportFrom = async (
 
 describe("storage", () => {
   it("bootstraps, appends, applies, reads, and goes on after a restart", async () => {
-    await withFolder(async (path) => {
+    await withDirectory(async (path) => {
       const first = await open(path);
       assert.equal(first.recovered.restore.lastIndex, 1);
       assert.equal(first.recovered.restore.configurationEntries.length, 1);
@@ -129,7 +129,7 @@ describe("storage", () => {
   });
 
   it("shares one sync between appends that wait, and answers each of them once", async () => {
-    await withFolder(async (path) => {
+    await withDirectory(async (path) => {
       const opened = await open(path);
       const order: string[] = [];
       const { storage } = opened;
@@ -158,7 +158,7 @@ describe("storage", () => {
 
 describe("storage: snapshots", () => {
   it("lets a sink that gave way to a later one do nothing to that one", async () => {
-    await withFolder(async (path) => {
+    await withDirectory(async (path) => {
       const leader = await open(`${path}-leader`);
       await appendTo(leader.storage, putEntries(2, 60, { valueBytes: 20_000 }));
       await applyTo(leader.storage, 60);
@@ -185,7 +185,7 @@ describe("storage: snapshots", () => {
   });
 
   it("takes over a snapshot, and readers move to the new state", async () => {
-    await withFolder(async (path) => {
+    await withDirectory(async (path) => {
       const leader = await open(`${path}-leader`);
       await appendTo(leader.storage, putEntries(2, 60, { valueBytes: 20_000 }));
       await applyTo(leader.storage, 60);
@@ -225,13 +225,13 @@ describe("storage: snapshots", () => {
 
 describe("storage: what it rejects", () => {
   it("refuses to open a damaged log and names the file", async () => {
-    await withFolder(async (path) => {
+    await withDirectory(async (path) => {
       const opened = await open(path);
       await appendTo(opened.storage, putEntries(2, 40));
       await appendTo(opened.storage, putEntries(41, 50));
       await close(opened);
-      const folder = join(path, "member", "log");
-      const segment = join(folder, readdirSync(folder)[0] ?? "");
+      const directory = join(path, "member", "log");
+      const segment = join(directory, readdirSync(directory)[0] ?? "");
       const bytes = readFileSync(segment);
       bytes[1000] = (bytes[1000] ?? 0) ^ 1;
       writeFileSync(segment, bytes);
@@ -243,7 +243,7 @@ describe("storage: what it rejects", () => {
   });
 
   it("rejects a state that is ahead of the log or was lost after the log was trimmed", async () => {
-    await withFolder(async (path) => {
+    await withDirectory(async (path) => {
       const opened = await open(path);
       await appendTo(opened.storage, putEntries(2, 40));
       await applyTo(opened.storage, 40);
@@ -263,7 +263,7 @@ describe("storage: what it rejects", () => {
   });
 
   it("reports a failure of the writing thread once and calls nothing back after it", async () => {
-    await withFolder(async (path) => {
+    await withDirectory(async (path) => {
       const fatal: StorageError[] = [];
       const { promise: failed, resolve } = Promise.withResolvers<void>();
       const opened = await open(path, (error) => {
@@ -275,7 +275,7 @@ describe("storage: what it rejects", () => {
       await failed;
       assert.match(fatal[0]?.message ?? "", /append at 9, the log can take entries at 1 to 2/);
       await opened.close();
-      opened.folder.close();
+      opened.directory.close();
       assert.equal(fatal.length, 1);
     });
   });

@@ -7,7 +7,7 @@ import { setFlagsFromString } from "node:v8";
 import { Worker, type WorkerOptions } from "node:worker_threads";
 import { EngineReader, ioError, StorageError } from "../mvcc/index.ts";
 import type { Recovered, StateReader, Storage, UsageMeter } from "../replica/index.ts";
-import type { DataFolder } from "./data-dir/data-dir.ts";
+import type { DataDir } from "./data-dir/data-dir.ts";
 import { ROCKS_DEFAULTS, RocksEngine, type RocksOptions } from "./engine/rocksdb.ts";
 import { STORAGE_DEFAULTS, type StorageOptions } from "./options.ts";
 import { type StorageListeners, WriterClient } from "./writer/client.ts";
@@ -16,7 +16,7 @@ import type { WriterThreadSetup } from "./writer/writer-thread.ts";
 
 export interface OpenStorageOptions extends StorageListeners {
   /** Must have an identity. */
-  readonly folder: DataFolder;
+  readonly directory: DataDir;
   /** 48-bit number drawn for this life of the node; the command headers carry it. */
   readonly origin: number;
   /** Maximum JavaScript heap of the writer thread. Left out: V8's default. */
@@ -29,7 +29,7 @@ export interface OpenedStorage {
   readonly storage: Storage;
   readonly recovered: Recovered;
   readonly meter: UsageMeter;
-  /** Makes the state durable and ends the thread; the folder may be closed afterwards. */
+  /** Makes the state durable and ends the thread; the directory may be closed afterwards. */
   close(): Promise<void>;
 }
 
@@ -46,9 +46,9 @@ type Opened = Extract<WriterResponse, { readonly type: "opened" }>;
  * on the disk cannot be served
  */
 export const openStorage = async (setup: OpenStorageOptions): Promise<OpenedStorage> => {
-  const { folder, onFatal, onTiming, onNotice } = setup;
-  if (folder.identity === null) {
-    throw new StorageError("IO", `${folder.path} is blank: bootstrap or join first`);
+  const { directory, onFatal, onTiming, onNotice } = setup;
+  if (directory.identity === null) {
+    throw new StorageError("IO", `${directory.path} is blank: bootstrap or join first`);
   }
   const thread = startThread(setup);
   const readers = new StateReaders();
@@ -143,7 +143,7 @@ const heapLimit = (heapBytes: number | undefined): WorkerOptions => {
 
 const startThread = (setup: OpenStorageOptions): Worker => {
   const workerData: WriterThreadSetup = {
-    root: setup.folder.path,
+    root: setup.directory.path,
     origin: setup.origin,
     options: setup.options ?? STORAGE_DEFAULTS,
     rocks: setup.rocks ?? ROCKS_DEFAULTS,

@@ -9,7 +9,7 @@ import { test } from "node:test";
 import { bytesOf, ORIGIN } from "../../testing/storage/storage.ts";
 import { type Command, encodeCommand } from "../kv/index.ts";
 import { type Entry, toLogIndex, toTerm } from "../raft/index.ts";
-import { openDataFolder } from "./data-dir/data-dir.ts";
+import { openDataDir } from "./data-dir/data-dir.ts";
 import { openStorage } from "./open-storage.ts";
 
 /** The least that can be set. */
@@ -26,19 +26,19 @@ const entryOf = (command: Command, at: number): Entry => {
 /** Applies all commands with one request. Fails when the thread does. */
 async function applyAtOnce(commands: readonly Command[]): Promise<void> {
   const parent = await mkdtemp(join(tmpdir(), "kv-small-heap-"));
-  const folder = openDataFolder(join(parent, "node-1"), { name: "node-1" });
-  folder.bootstrap(addresses);
+  const directory = openDataDir(join(parent, "node-1"), { name: "node-1" });
+  directory.bootstrap(addresses);
   const { promise: applied, resolve, reject } = Promise.withResolvers<unknown>();
   const silent = { onTiming: () => undefined, onNotice: () => undefined };
   try {
-    const options = { folder, origin: ORIGIN, heapBytes, onFatal: reject, ...silent };
+    const options = { directory, origin: ORIGIN, heapBytes, onFatal: reject, ...silent };
     const { storage, close } = await openStorage(options);
     storage.append({ hardState: null, entries: commands.map(entryOf) }, () => undefined);
     storage.apply(toLogIndex(1 + commands.length), resolve);
     await applied;
     await close();
   } finally {
-    folder.close();
+    directory.close();
     await rm(parent, { recursive: true });
   }
 }

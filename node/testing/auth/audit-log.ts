@@ -1,4 +1,4 @@
-/** An audit log in a folder of its own, and what a test wants to see of it. */
+/** An audit log in a directory of its own, and what a test wants to see of it. */
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -29,8 +29,8 @@ export interface TestAudit extends Disposable {
 }
 
 export function makeAudit(): TestAudit {
-  const folder = mkdtempSync(join(tmpdir(), "kvcluster-audit-"));
-  const path = join(folder, "audit.log");
+  const directory = mkdtempSync(join(tmpdir(), "kvcluster-audit-"));
+  const path = join(directory, "audit.log");
   const errors: string[] = [];
   const make: TestAudit["make"] = (output, log) =>
     new AuditLog({
@@ -57,9 +57,9 @@ export function makeAudit(): TestAudit {
       await log.close();
     },
     text: () => readFileSync(path, "utf8"),
-    files: () => readdirSync(folder).sort(),
+    files: () => readdirSync(directory).sort(),
     faults: async () =>
-      (await checkAuditFiles(path)).faults.map((fault) => fault.replaceAll(`${folder}/`, "")),
-    [Symbol.dispose]: () => rmSync(folder, { recursive: true, force: true }),
+      (await checkAuditFiles(path)).faults.map((fault) => fault.replaceAll(`${directory}/`, "")),
+    [Symbol.dispose]: () => rmSync(directory, { recursive: true, force: true }),
   };
 }

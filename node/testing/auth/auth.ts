@@ -24,14 +24,14 @@ export const audience = "kvcluster-test";
 export const nowMs: number = Date.UTC(2026, 10, 24, 12, 0, 0);
 export const nowSeconds: number = nowMs / 1000;
 
-/** A folder that is removed when the test scope ends (`using`). */
-export interface TestFolder extends Disposable {
+/** A directory that is removed when the test scope ends (`using`). */
+export interface TestDirectory extends Disposable {
   readonly path: string;
-  /** Writes a file of the folder and returns its path. */
+  /** Writes a file of the directory and returns its path. */
   write(name: string, content: string | Uint8Array, mode?: number): string;
 }
 
-export function makeFolder(): TestFolder {
+export function makeDirectory(): TestDirectory {
   const path = mkdtempSync(join(tmpdir(), "kvcluster-auth-"));
   return {
     path,

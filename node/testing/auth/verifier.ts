@@ -1,4 +1,4 @@
-/** Verifiers for tests, over keys in files of a test folder. */
+/** Verifiers for tests, over keys in files of a test directory. */
 
 import { noPolicies } from "../../src/auth/policies/policies.ts";
 import { type AuthKeySpec, loadKeys } from "../../src/auth/tokens/keys.ts";
@@ -7,7 +7,7 @@ import {
   type Verifier,
   type VerifierLimits,
 } from "../../src/auth/tokens/verifier.ts";
-import { makeSecret, makeSpec, nowMs, type Signer, type TestFolder } from "./auth.ts";
+import { makeSecret, makeSpec, nowMs, type Signer, type TestDirectory } from "./auth.ts";
 
 export const limits: VerifierLimits = {
   clockSkewSeconds: 30,
@@ -25,11 +25,11 @@ export async function makeVerifier(
 }
 
 export async function makeSecretVerifier(
-  folder: TestFolder,
+  directory: TestDirectory,
   overrides: Partial<VerifierLimits> = {},
 ): Promise<{ verifier: Verifier; signer: Signer; secret: Buffer }> {
   const signer = makeSecret();
-  const spec = makeSpec({ file: folder.write("secret", signer.secret) });
+  const spec = makeSpec({ file: directory.write("secret", signer.secret) });
   return { verifier: await makeVerifier([spec], overrides), signer, secret: signer.secret };
 }
 

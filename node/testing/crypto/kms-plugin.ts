@@ -30,11 +30,11 @@ export class TestKms {
       this.socket = fixed.socket;
       return;
     }
-    const folder = mkdtempSync(join(tmpdir(), "kv-kms-"));
-    this.socket = join(folder, "socket");
+    const directory = mkdtempSync(join(tmpdir(), "kv-kms-"));
+    this.socket = join(directory, "socket");
     t.after(async () => {
       await this.stop();
-      rmSync(folder, { recursive: true, force: true });
+      rmSync(directory, { recursive: true, force: true });
     });
   }
 

@@ -46,23 +46,23 @@ export class MemoryDisk implements ModelDisk {
 const ROCKS_OPTIONS = { ...ROCKS_DEFAULTS, memtableBytes: 256 * 1024 };
 
 export class RocksDisk implements ModelDisk {
-  readonly #folder: string;
+  readonly #directory: string;
   engine: RocksEngine;
 
-  private constructor(folder: string, engine: RocksEngine) {
-    this.#folder = folder;
+  private constructor(directory: string, engine: RocksEngine) {
+    this.#directory = directory;
     this.engine = engine;
   }
 
   static async create(): Promise<RocksDisk> {
-    const folder = mkdtempSync(join(tmpdir(), "kvcluster-model-"));
-    return new RocksDisk(folder, await RocksEngine.open(folder, ROCKS_OPTIONS));
+    const directory = mkdtempSync(join(tmpdir(), "kvcluster-model-"));
+    return new RocksDisk(directory, await RocksEngine.open(directory, ROCKS_OPTIONS));
   }
 
   async restart({ isPowerCut }: { readonly isPowerCut: boolean }): Promise<void> {
     await this.engine.close();
-    if (isPowerCut) removeUnprovenLog(realFiles, this.#folder);
-    this.engine = await RocksEngine.open(this.#folder, ROCKS_OPTIONS);
+    if (isPowerCut) removeUnprovenLog(realFiles, this.#directory);
+    this.engine = await RocksEngine.open(this.#directory, ROCKS_OPTIONS);
   }
 
   createBlank(): Promise<ModelDisk> {
@@ -71,6 +71,6 @@ export class RocksDisk implements ModelDisk {
 
   async remove(): Promise<void> {
     await this.engine.close();
-    rmSync(this.#folder, { recursive: true });
+    rmSync(this.#directory, { recursive: true });
   }
 }

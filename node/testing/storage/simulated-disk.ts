@@ -12,14 +12,14 @@ import {
   joinMember,
 } from "../../src/storage/data-dir/bootstrap.ts";
 import {
-  logFolder,
-  MEMBER_FOLDER,
+  logDirectory,
+  MEMBER_DIRECTORY,
   readMember,
-  UNFINISHED_MEMBER_FOLDER,
+  UNFINISHED_MEMBER_DIRECTORY,
 } from "../../src/storage/data-dir/member-files.ts";
 import type { LogOptions } from "../../src/storage/log/log.ts";
 import type { StorageOptions } from "../../src/storage/options.ts";
-import type { StateFolders } from "../../src/storage/state-folders.ts";
+import type { StateDirectories } from "../../src/storage/state-directories.ts";
 import { MemoryEngine } from "../mvcc/memory-engine.ts";
 import { SimulatedFiles } from "./simulated-files.ts";
 
@@ -44,7 +44,7 @@ export const SIMULATED_STORAGE: StorageOptions = {
 };
 
 /** The states of a simulated disk: engines in memory by name. */
-export class SimulatedStates implements StateFolders {
+export class SimulatedStates implements StateDirectories {
   readonly #engines = new Map<string, MemoryEngine>();
   /** Free space; tests may lower it. */
   room: number = Number.POSITIVE_INFINITY;
@@ -110,15 +110,15 @@ export class SimulatedDisk {
     this.random = random;
     this.#options = options;
     this.files = new SimulatedFiles(random);
-    this.files.makeFolder(SIMULATED_ROOT);
-    this.files.syncFolder("/");
+    this.files.makeDirectory(SIMULATED_ROOT);
+    this.files.syncDirectory("/");
   }
 
   /** Who the node on this disk is; null while it is blank. */
   identity(): Identity | null {
-    const unfinished = `${SIMULATED_ROOT}/${UNFINISHED_MEMBER_FOLDER}`;
+    const unfinished = `${SIMULATED_ROOT}/${UNFINISHED_MEMBER_DIRECTORY}`;
     this.files.removeTree(unfinished);
-    const member = `${SIMULATED_ROOT}/${MEMBER_FOLDER}`;
+    const member = `${SIMULATED_ROOT}/${MEMBER_DIRECTORY}`;
     return this.files.exists(member) ? readMember(this.files, member).identity : null;
   }
 
@@ -138,9 +138,9 @@ export class SimulatedDisk {
 
   /** Flips one bit of a log segment. @returns where, for the failure message */
   rotLog(): string {
-    const folder = logFolder(`${SIMULATED_ROOT}/${MEMBER_FOLDER}`);
-    const names = this.files.list(folder);
-    const path = `${folder}/${names[Math.floor(this.random() * names.length)] ?? ""}`;
+    const directory = logDirectory(`${SIMULATED_ROOT}/${MEMBER_DIRECTORY}`);
+    const names = this.files.list(directory);
+    const path = `${directory}/${names[Math.floor(this.random() * names.length)] ?? ""}`;
     const offset = Math.floor(this.random() * this.files.open(path).size());
     this.files.flipBit(path, offset, Math.floor(this.random() * 8));
     return `${path} at byte ${offset}`;

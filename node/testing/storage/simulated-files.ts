@@ -12,11 +12,11 @@ export class SimulatedCrash extends Error {
   override readonly name = "SimulatedCrash";
 }
 
-type SimulatedNode = SimulatedInode | SimulatedFolder;
+type SimulatedNode = SimulatedInode | SimulatedDirectory;
 type NameOperation = (names: Map<string, SimulatedNode>) => void;
 
-class SimulatedFolder {
-  readonly type = "folder";
+class SimulatedDirectory {
+  readonly type = "directory";
   names: Map<string, SimulatedNode> = new Map();
   #durable: Map<string, SimulatedNode> = new Map();
   #pending: NameOperation[] = [];
@@ -55,7 +55,7 @@ const errorOf = (call: () => void): unknown => {
 };
 
 export class SimulatedFiles implements Files {
-  readonly #root = new SimulatedFolder();
+  readonly #root = new SimulatedDirectory();
   readonly #random: () => number;
   readonly #failures: { operation: FaultyOperation; code: string }[] = [];
   #life = 0;
@@ -115,10 +115,10 @@ export class SimulatedFiles implements Files {
   }
 
   create(path: string): OpenFile {
-    const { folder, name } = this.#parent(path);
-    if (folder.names.has(name)) throw ioError(`create ${path}`, systemError("EEXIST"));
+    const { directory, name } = this.#parent(path);
+    if (directory.names.has(name)) throw ioError(`create ${path}`, systemError("EEXIST"));
     const inode = new SimulatedInode();
-    this.#change(() => folder.change((names) => names.set(name, inode)));
+    this.#change(() => directory.change((names) => names.set(name, inode)));
     return this.#handle(path, inode);
   }
 
@@ -130,25 +130,25 @@ export class SimulatedFiles implements Files {
     return this.#find(path) !== undefined;
   }
 
-  list(folder: string): readonly string[] {
-    return [...this.#folder(folder).names.keys()].sort();
+  list(directory: string): readonly string[] {
+    return [...this.#directory(directory).names.keys()].sort();
   }
 
-  makeFolder(path: string): void {
-    const { folder, name } = this.#parent(path);
-    if (folder.names.has(name)) return;
-    const made = new SimulatedFolder();
-    this.#change(() => folder.change((names) => names.set(name, made)));
+  makeDirectory(path: string): void {
+    const { directory, name } = this.#parent(path);
+    if (directory.names.has(name)) return;
+    const made = new SimulatedDirectory();
+    this.#change(() => directory.change((names) => names.set(name, made)));
   }
 
   rename(from: string, to: string): void {
     const source = this.#parent(from);
     const target = this.#parent(to);
-    const node = source.folder.names.get(source.name);
+    const node = source.directory.names.get(source.name);
     if (node === undefined) throw ioError(`rename ${from}`, systemError("ENOENT"));
-    if (source.folder !== target.folder) throw ioError(`rename ${from}`, systemError("EXDEV"));
+    if (source.directory !== target.directory) throw ioError(`rename ${from}`, systemError("EXDEV"));
     this.#change(() =>
-      target.folder.change((names) => {
+      target.directory.change((names) => {
         names.delete(source.name);
         names.set(target.name, node);
       }),
@@ -160,14 +160,14 @@ export class SimulatedFiles implements Files {
     this.#remove(path);
   }
 
-  removeTree(folder: string): void {
-    if (this.exists(folder)) this.#remove(folder);
+  removeTree(directory: string): void {
+    if (this.exists(directory)) this.#remove(directory);
   }
 
-  syncFolder(folder: string): void {
-    const found = this.#folder(folder);
+  syncDirectory(directory: string): void {
+    const found = this.#directory(directory);
     this.#change(() => {
-      this.#fail("sync", `fsync folder ${folder}`);
+      this.#fail("sync", `fsync directory ${directory}`);
       found.sync();
     });
   }
@@ -244,18 +244,18 @@ export class SimulatedFiles implements Files {
   }
 
   #remove(path: string): void {
-    const { folder, name } = this.#parent(path);
-    this.#change(() => folder.change((names) => names.delete(name)));
+    const { directory, name } = this.#parent(path);
+    this.#change(() => directory.change((names) => names.delete(name)));
   }
 
-  #parent(path: string): { folder: SimulatedFolder; name: string } {
+  #parent(path: string): { directory: SimulatedDirectory; name: string } {
     const cut = path.lastIndexOf("/");
-    return { folder: this.#folder(path.slice(0, Math.max(0, cut))), name: path.slice(cut + 1) };
+    return { directory: this.#directory(path.slice(0, Math.max(0, cut))), name: path.slice(cut + 1) };
   }
 
-  #folder(path: string): SimulatedFolder {
+  #directory(path: string): SimulatedDirectory {
     const node = this.#find(path);
-    if (node?.type !== "folder") throw ioError(`open folder ${path}`, systemError("ENOENT"));
+    if (node?.type !== "directory") throw ioError(`open directory ${path}`, systemError("ENOENT"));
     return node;
   }
 
@@ -269,7 +269,7 @@ export class SimulatedFiles implements Files {
     let node: SimulatedNode | undefined = this.#root;
     for (const name of path.split("/")) {
       if (name === "") continue;
-      if (node?.type !== "folder") return undefined;
+      if (node?.type !== "directory") return undefined;
       node = node.names.get(name);
     }
     return node;

@@ -1,5 +1,5 @@
 /**
- * Time as everything in this folder gets it: injected, so that tests decide when it passes. Owns
+ * Time as everything in this directory gets it: injected, so that tests decide when it passes. Owns
  * the one real implementation and what is built from its timer.
  */
 

@@ -1,4 +1,4 @@
-/** The reconciler's port to the API server. Owns how the parts of this folder are put together. */
+/** The reconciler's port to the API server. Owns how the parts of this directory are put together. */
 import {
   apiGroup,
   apiVersion,

@@ -1,4 +1,4 @@
-/** The one error of this folder: what was asked of which node, and a stable code. */
+/** The one error of this directory: what was asked of which node, and a stable code. */
 import { KVClientError } from "@kvcluster/client";
 
 /** Codes that no node and no client gives. */
@@ -14,7 +14,7 @@ export type MembersErrorCode =
 
 export class MembersError extends Error {
   override readonly name: string = "MembersError";
-  /** A code of the nodes' error table, of the client, or of this folder. */
+  /** A code of the nodes' error table, of the client, or of this directory. */
   readonly code: MembersErrorCode | KVClientError["code"];
 
   constructor(code: MembersError["code"], message: string, options: ErrorOptions = {}) {

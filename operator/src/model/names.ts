@@ -79,9 +79,9 @@ export const paths = {
   peerTls: "/etc/kvcluster/peer-tls",
   /** The key of this pod's certificate among them. */
   peerKey: "/etc/kvcluster/peer-key/tls.key",
-  /** The volume; the data folder is `data` in it, so that a `lost+found` does no harm. */
+  /** The volume; the data directory is `data` in it, so that a `lost+found` does no harm. */
   volume: "/var/lib/kvcluster",
-  dataFolder: "/var/lib/kvcluster/data",
+  dataDir: "/var/lib/kvcluster/data",
 } as const;
 
 /** Issuer, audience and `kid`-less HS256 key of administrators' and the operator's tokens. */

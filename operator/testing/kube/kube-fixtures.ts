@@ -1,4 +1,4 @@
-/** Objects as the API server hands them out, for tests of this folder. */
+/** Objects as the API server hands them out, for tests of this directory. */
 
 import { decodeObject, type LiveObject } from "../../src/kube/client/decode-json.ts";
 import type { Resource } from "../../src/kube/client/resources.ts";

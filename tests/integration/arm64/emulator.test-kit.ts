@@ -15,27 +15,27 @@ const LIBRARIES = "/usr/aarch64-linux-gnu/lib";
 const PACKAGES = "buildah qemu-user-static g++-aarch64-linux-gnu";
 
 export class ArmMachine {
-  readonly #folder: string;
+  readonly #directory: string;
   readonly #environment: NodeJS.ProcessEnv;
 
-  private constructor(folder: string) {
-    this.#folder = folder;
-    this.#environment = { ...process.env, CONTAINERS_STORAGE_CONF: join(folder, "storage.conf") };
+  private constructor(directory: string) {
+    this.#directory = directory;
+    this.#environment = { ...process.env, CONTAINERS_STORAGE_CONF: join(directory, "storage.conf") };
   }
 
   static make(): ArmMachine {
     if (!existsSync(LIBRARIES)) throw new Error(`${LIBRARIES} is missing: install ${PACKAGES}`);
-    const folder = mkdtempSync(join(tmpdir(), "kvcluster-arm64-"));
-    const [graph, state] = [join(folder, "images"), join(folder, "state")];
+    const directory = mkdtempSync(join(tmpdir(), "kvcluster-arm64-"));
+    const [graph, state] = [join(directory, "images"), join(directory, "state")];
     const storage = `[storage]\ndriver = "overlay"\ngraphroot = "${graph}"\nrunroot = "${state}"\n`;
-    writeFileSync(join(folder, "storage.conf"), storage);
-    return new ArmMachine(folder);
+    writeFileSync(join(directory, "storage.conf"), storage);
+    return new ArmMachine(directory);
   }
 
   /** Deletes its images. */
   destroy(): void {
     this.#run("buildah", ["rm", "--all"]);
-    rmSync(this.#folder, { recursive: true, force: true });
+    rmSync(this.#directory, { recursive: true, force: true });
   }
 
   /** `make images` for this processor. @returns the image's files */

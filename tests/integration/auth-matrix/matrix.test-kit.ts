@@ -16,14 +16,14 @@ import {
   issuer,
   keySetText,
   makeAuthConfig,
-  makeFolder,
+  makeDirectory,
   makeKeyConfig,
   makeKeyPair,
   makeKeySetConfig,
   makeSecret,
   type Signer,
   signToken,
-  type TestFolder,
+  type TestDirectory,
   type TestKeyPair,
 } from "../../../node/testing/auth/auth.ts";
 import { noHistory } from "../../../node/testing/service/history.ts";
@@ -86,35 +86,35 @@ export interface Matrix extends AsyncDisposable {
   send(options: InjectOptions, token: string | null): Promise<LightMyRequestResponse>;
 }
 
-function loadTestConfig(folder: TestFolder): Config {
+function loadTestConfig(directory: TestDirectory): Config {
   const config = loadConfig({
     argv: [
       "--name=node-1",
-      "--dataFolder=/nowhere",
+      "--dataDir=/nowhere",
       "--keyRingFile=/nowhere",
       "--peers.secretFile=/nowhere",
-      `--auth.keys=${JSON.stringify([makeKeyConfig({ file: folder.write("secret", "") })])}`,
+      `--auth.keys=${JSON.stringify([makeKeyConfig({ file: directory.write("secret", "") })])}`,
     ],
     env: {},
     readFile: () => "",
   });
   const foreign = { issuer: foreignIssuer, grants: "policies" } as const;
   const { secret, rsa, ecdsa, eddsa } = signers;
-  const pem = (name: string, text: string): string => folder.write(`${name}.pem`, text, 0o644);
+  const pem = (name: string, text: string): string => directory.write(`${name}.pem`, text, 0o644);
   const keys = [
-    makeKeyConfig({ name: "hs", file: folder.write("secret", secret.secret) }),
+    makeKeyConfig({ name: "hs", file: directory.write("secret", secret.secret) }),
     makeKeyConfig({ name: "rs", algorithm: "RS256", file: pem("rs", rsa.publicPem), ...foreign }),
     makeKeyConfig({ name: "es", algorithm: "ES256", file: pem("es", ecdsa.publicPem) }),
     makeKeyConfig({ name: "ed", algorithm: "EdDSA", file: pem("ed", eddsa.publicPem) }),
     makeKeySetConfig({
       name: "kubernetes",
-      jwksFile: folder.write("jwks.json", kubernetesKeySet, 0o644),
+      jwksFile: directory.write("jwks.json", kubernetesKeySet, 0o644),
       issuer: kubernetesIssuer,
       audiences: [kubernetesAudience],
     }),
   ];
   const policies = JSON.stringify({ policies: testPolicies });
-  return { ...config, auth: makeAuthConfig(keys, folder.write("policies.yaml", policies)) };
+  return { ...config, auth: makeAuthConfig(keys, directory.write("policies.yaml", policies)) };
 }
 
 const testPolicies = [
@@ -148,12 +148,12 @@ function watchRoutes(routes: RegisteredRoute[]): () => void {
 }
 
 export async function makeMatrix(): Promise<Matrix> {
-  const folder = makeFolder();
-  const config = loadTestConfig(folder);
+  const directory = makeDirectory();
+  const config = loadTestConfig(directory);
   const logged: string[] = [];
   const logger = pino({ level: "debug" }, { write: (line: string) => logged.push(line) });
   const node = new MemoryNode();
-  const peers = { secretFile: folder.write("peers", makeSecret().secret), ownName: node.name };
+  const peers = { secretFile: directory.write("peers", makeSecret().secret), ownName: node.name };
   const { auth: authConfig } = config;
   const auth = await openAuth({ config: authConfig, peers, log: logger, nowMs: Date.now });
   const routes: RegisteredRoute[] = [];
@@ -187,7 +187,7 @@ export async function makeMatrix(): Promise<Matrix> {
     [Symbol.asyncDispose]: async () => {
       await server.close();
       auth.close();
-      folder[Symbol.dispose]();
+      directory[Symbol.dispose]();
     },
   };
 }

@@ -13,8 +13,8 @@ import { eventually } from "../harness/polling.test-kit.ts";
 const WRITES_PER_CHECK = 1100;
 
 /** Changes one bit of the hash of a stopped node's state. */
-async function flipHash({ dataFolder }: TestNode): Promise<void> {
-  const engine = await RocksEngine.open(join(dataFolder, "member/state-1"), ROCKS_DEFAULTS);
+async function flipHash({ dataDir }: TestNode): Promise<void> {
+  const engine = await RocksEngine.open(join(dataDir, "member/state-1"), ROCKS_DEFAULTS);
   const [row] = engine.getMany([FIGURES_KEY]);
   assert.ok(row !== undefined);
   const figures = decodeFigures(row);

@@ -27,13 +27,13 @@ const onShared = shareCluster();
 
 const SECTOR_BYTES = 512;
 const STOPPED_IN_ORDER = { code: 0, signal: null };
-const DATA_FOLDER_REJECTED = { code: 3, signal: null };
+const DATA_DIR_REJECTED = { code: 3, signal: null };
 
-const filesOf = (folder: string, suffix: string): readonly string[] =>
-  readdirSync(folder, { recursive: true, encoding: "utf8" })
+const filesOf = (directory: string, suffix: string): readonly string[] =>
+  readdirSync(directory, { recursive: true, encoding: "utf8" })
     .filter((name) => name.endsWith(suffix))
     .sort()
-    .map((name) => join(folder, name));
+    .map((name) => join(directory, name));
 
 /**
  * Flips bits of some bytes at a fraction of the part of a file that is not zeros: never of zeros,
@@ -105,7 +105,7 @@ test(
   DEADLINE,
   onCluster(async (cluster, t) => {
     const [node, load] = await stopFollower(cluster);
-    const [segment] = filesOf(node.dataFolder, ".log").filter((path) => path.includes("/log/"));
+    const [segment] = filesOf(node.dataDir, ".log").filter((path) => path.includes("/log/"));
     assert.ok(segment !== undefined);
     damage(segment, 0.5);
     node.start();
@@ -123,7 +123,7 @@ test(
     node.start();
     await cluster.isReady(node);
     await node.terminate();
-    const tables = filesOf(node.dataFolder, ".sst");
+    const tables = filesOf(node.dataDir, ".sst");
     assert.ok(tables.length > 0, "no table file");
     for (const table of tables) damage(table, 0.3);
     node.start();
@@ -158,7 +158,7 @@ test(
     assert.ok(node !== undefined);
     await node.kill();
     await load.progresses();
-    tearWrite(filesOf(join(node.dataFolder, "member/log"), ".log").at(-1) ?? "");
+    tearWrite(filesOf(join(node.dataDir, "member/log"), ".log").at(-1) ?? "");
     node.start();
     await cluster.isReady(node);
     const notice = node
@@ -173,21 +173,21 @@ test(
 );
 
 test(
-  "a second process on a data folder is rejected",
+  "a second process on a data directory is rejected",
   DEADLINE,
   onShared(async (cluster, t) => {
     const [first] = cluster.nodes;
     assert.ok(first !== undefined);
     const second = await TestNode.make({
       name: first.name,
-      folder: join(cluster.folder, "second"),
+      directory: join(cluster.directory, "second"),
       secrets: cluster.secrets,
       peerTls: await cluster.peers.issue(first.name),
       settings: {},
-      dataFolder: first.dataFolder,
+      dataDir: first.dataDir,
     });
     second.start();
-    assert.deepEqual(await second.ends(), DATA_FOLDER_REJECTED, second.logTail());
+    assert.deepEqual(await second.ends(), DATA_DIR_REJECTED, second.logTail());
     assert.ok(second.log().includes(`process ${first.pid}`), second.logTail());
     const load = await startLoad(cluster);
     await load.progresses();
@@ -202,7 +202,7 @@ test(
     const [node] = cluster.others(await cluster.leader());
     assert.ok(node !== undefined);
     await node.terminate();
-    const identity = join(node.dataFolder, "member/identity.json");
+    const identity = join(node.dataDir, "member/identity.json");
     writeFileSync(identity, "{");
     node.start();
     await isCorrupt(cluster, node, identity);

@@ -91,7 +91,7 @@ function diskTest(
       const run = (cluster: TestCluster): Promise<void> =>
         scenario({ cluster, node: cluster.node("node-2"), disk }, t);
       const settings = { storage: { freeBytesMin }, log };
-      await runScenario(t, run, { settings, dataFolders: { "node-2": disk.data } });
+      await runScenario(t, run, { settings, dataDirs: { "node-2": disk.data } });
     } finally {
       disk.remove();
     }

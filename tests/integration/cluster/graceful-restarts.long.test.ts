@@ -12,7 +12,7 @@ import {
   viaAgent,
   viaFetch,
 } from "../ordinary-clients/ordinary-client.test-kit.ts";
-import { CertificateFolder } from "../security/certificates.test-kit.ts";
+import { CertificateDirectory } from "../security/certificates.test-kit.ts";
 
 const SMALL = 100;
 /** Too long for the balancer to hold, so it can send it only once. */
@@ -37,7 +37,7 @@ test(
   onCluster(assertNoFailure(3)),
 );
 
-const files = await CertificateFolder.make();
+const files = await CertificateDirectory.make();
 const ca = files.authority.cert;
 setDefaultCACertificates([...getCACertificates("default"), ca]);
 

@@ -61,7 +61,7 @@ test(
 );
 
 test(
-  "a data folder of a newer format is left as it is, by a process that stays",
+  "a data directory of a newer format is left as it is, by a process that stays",
   DEADLINE,
   onCluster(
     async (cluster) => {
@@ -69,7 +69,7 @@ test(
       assert.ok(node !== undefined);
       await cluster.at(node).set("k", "v");
       await node.terminate();
-      const file = join(node.dataFolder, "FORMAT");
+      const file = join(node.dataDir, "FORMAT");
       const known = readFileSync(file, "utf8");
       writeFileSync(file, "KVCluster data directory, format 99\n");
       node.start();

@@ -69,8 +69,8 @@ test(
       const kms = await new TestKms(t).start();
       writeSecretly(node.keyRing, await wrapKeyRing(node.keyRing, new KmsPlugin(kms.socket)));
       await kms.stop();
-      const survivor = `${node.dataFolder}.old`;
-      renameSync(node.dataFolder, survivor);
+      const survivor = `${node.dataDir}.old`;
+      renameSync(node.dataDir, survivor);
       const tool = [programOf("node/src/bin/snapshot-tool.ts"), "restore", "--salvage", survivor];
       const args = [...tool, "--wait-for-key-service", "--config", node.configFile];
       const env = { KVCLUSTER_KEY_SERVICE_SOCKET: kms.socket };

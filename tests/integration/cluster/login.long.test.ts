@@ -28,12 +28,12 @@ test(
   DEADLINE,
   onCluster(
     async (cluster, t) => {
-      const folder = mkdtempSync(join(tmpdir(), "kv-login-"));
-      t.after(() => rmSync(folder, { recursive: true }));
+      const directory = mkdtempSync(join(tmpdir(), "kv-login-"));
+      t.after(() => rmSync(directory, { recursive: true }));
       await using provider = await startProvider({ tokenSeconds: TOKEN_SECONDS });
       const node = await trustProvider(provider, { cluster, verbs: ["read", "write"] });
 
-      const env = { PATH: process.env["PATH"], KV_CONFIG: join(folder, "config.json") };
+      const env = { PATH: process.env["PATH"], KV_CONFIG: join(directory, "config.json") };
       const ask = (...args: string[]) => run(process.execPath, [kv, ...args], { env });
       await ask("context", "add", "prod", "--endpoints", node.clientAddress);
       await ask("context", "use", "prod");
@@ -46,7 +46,7 @@ test(
       await signInAt(url, "anna");
       const [code] = await once(login, "exit");
       assert.deepEqual([code, await said], [0, "signed in to prod as anna\n"]);
-      assert.equal(statSync(join(folder, "logins/prod.json")).mode & 0o777, 0o600);
+      assert.equal(statSync(join(directory, "logins/prod.json")).mode & 0o777, 0o600);
 
       // The provider ends the sign-in if one of them sends a refresh token that is used up.
       await Promise.all(["a", "b", "c", "d"].map((key) => ask("put", key, "1")));

@@ -71,7 +71,7 @@ test(
 );
 
 test(
-  "a node whose folder is gone is blank, inert, and joins under a new id",
+  "a node whose directory is gone is blank, inert, and joins under a new id",
   DEADLINE,
   onShared(async (cluster, t) => {
     const load = await startLoad(cluster);
@@ -82,7 +82,7 @@ test(
     const before = await cluster.client(others).members();
     const oldId = before.find(({ name }) => name === lost.name)?.id ?? assert.fail("no member");
     await lost.kill();
-    rmSync(lost.dataFolder, { recursive: true });
+    rmSync(lost.dataDir, { recursive: true });
     lost.start();
     assert.equal((await cluster.responses(lost)).phase, "blank");
     await assert.rejects(cluster.at(lost).get("load/0/p0"), { code: "NOT_BOOTSTRAPPED" });
@@ -111,7 +111,7 @@ test(
     const { clusterId, node, members } = await cluster.at(lost).cluster();
     const request = { clusterId, nodeId: node.id, members: members.map(toJoinMember) };
     await lost.kill();
-    rmSync(lost.dataFolder, { recursive: true });
+    rmSync(lost.dataDir, { recursive: true });
     lost.start();
     await cluster.responses(lost);
     await assert.rejects(cluster.at(lost).admin.join(request), { code: "STALE_ADMISSION" });

@@ -1,4 +1,4 @@
-/** The packed client in an empty folder: its documented examples, on our Node and on older ones. */
+/** The packed client in an empty directory: its documented examples, on our Node and on older ones. */
 import assert from "node:assert/strict";
 import { execFile, execFileSync } from "node:child_process";
 import { accessSync, constants, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -13,25 +13,25 @@ import { DEADLINE, onCluster, type TestCluster } from "../harness/cluster.test-k
 const NODE_MAJOR_MIN = 20;
 const run = promisify(execFile);
 
-const folder = mkdtempSync(join(tmpdir(), "kv-packages-"));
-after(() => rmSync(folder, { recursive: true }));
-const installed = join(folder, "node_modules/@kvcluster/client");
+const directory = mkdtempSync(join(tmpdir(), "kv-packages-"));
+after(() => rmSync(directory, { recursive: true }));
+const installed = join(directory, "node_modules/@kvcluster/client");
 
 before(async () => {
-  const archive = await packClient(folder);
-  writeFileSync(join(folder, "package.json"), '{"type":"module"}');
-  await run("npm", ["install", "--offline", archive], { cwd: folder });
+  const archive = await packClient(directory);
+  writeFileSync(join(directory, "package.json"), '{"type":"module"}');
+  await run("npm", ["install", "--offline", archive], { cwd: directory });
 });
 
 /** The Node that runs this test, and each other one of this machine that the client supports. */
 function findNodes(): string[] {
-  const folders = (process.env["PATH"] ?? "").split(delimiter);
+  const directories = (process.env["PATH"] ?? "").split(delimiter);
   const versions = new Map([[process.version, process.execPath]]);
-  for (const path of folders.map((one) => join(one, "node"))) {
+  for (const path of directories.map((one) => join(one, "node"))) {
     try {
       accessSync(path, constants.X_OK);
     } catch {
-      // There is none in this folder.
+      // There is none in this directory.
       continue;
     }
     const version = execFileSync(path, ["--version"]).toString().trim();
@@ -44,7 +44,7 @@ function findNodes(): string[] {
 function environmentOf(cluster: TestCluster): NodeJS.ProcessEnv {
   const secret = Buffer.from(readFileSync(cluster.secrets.tokenSecret, "utf8").trim());
   const grants = [{ prefix: "", verbs: ["read" as const, "write" as const] }];
-  const file = join(folder, "token");
+  const file = join(directory, "token");
   const token = mintToken({ secret, subject: "reader", ttlSeconds: 3_600, grants });
   writeFileSync(file, token, { mode: 0o600 });
   const endpoints = cluster.nodes.map((node) => node.clientAddress).join();
@@ -52,7 +52,7 @@ function environmentOf(cluster: TestCluster): NodeJS.ProcessEnv {
 }
 
 test(
-  "the packed client works in an empty folder",
+  "the packed client works in an empty directory",
   DEADLINE,
   onCluster(
     async (cluster) => {
@@ -62,7 +62,7 @@ test(
       assert.ok(examples.length >= 2);
       for (const node of findNodes()) {
         for (const [i, code] of examples.entries()) {
-          const path = join(folder, `example-${i}.js`);
+          const path = join(directory, `example-${i}.js`);
           writeFileSync(path, code);
           const { stdout } = await run(node, [path], { env });
           assert.match(
@@ -90,10 +90,10 @@ test("the types of the packed client are complete", async () => {
     // @ts-expect-error
     const wrong: number = entry;
     console.log(names, wrong);`;
-  writeFileSync(join(folder, "types.ts"), code);
+  writeFileSync(join(directory, "types.ts"), code);
   const modules = join(import.meta.dirname, "../../../node_modules");
   const flags =
     "--noEmit --strict --module nodenext --target es2024 --skipLibCheck false --types node";
   const args = [...flags.split(" "), "--typeRoots", join(modules, "@types"), "types.ts"];
-  await run(join(modules, ".bin/tsc"), args, { cwd: folder });
+  await run(join(modules, ".bin/tsc"), args, { cwd: directory });
 });

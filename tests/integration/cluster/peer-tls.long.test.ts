@@ -15,7 +15,7 @@ test(
   "a node without a certificate doesn't start, and connects with one from kv peer-certs",
   DEADLINE,
   onCluster(async (cluster) => {
-    const dir = join(cluster.folder, "by-hand");
+    const dir = join(cluster.directory, "by-hand");
     const issueAndStart = async (...nodes: readonly TestNode[]): Promise<void> => {
       const { code, err } = await kv([
         "peer-certs",

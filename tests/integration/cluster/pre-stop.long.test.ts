@@ -41,7 +41,7 @@ async function runHook(configFile: string): Promise<HookRun> {
 }
 
 const configOf = (cluster: TestCluster, node: TestNode): string =>
-  join(cluster.folder, node.name, "config.json");
+  join(cluster.directory, node.name, "config.json");
 
 /** As the kubelet ends a pod: the hook, then SIGTERM. */
 async function endPod(cluster: TestCluster, node: TestNode, t: TestContext): Promise<void> {

@@ -14,7 +14,7 @@ test(
   "a prefix takes as many keys as its quota allows, and deletes make room",
   DEADLINE,
   onCluster(async (cluster) => {
-    const policiesFile = join(cluster.folder, "policies.json");
+    const policiesFile = join(cluster.directory, "policies.json");
     const quota = (keys: number): object => ({ policies: [], quotas: [{ prefix: "q/", keys }] });
     writeSecretly(policiesFile, quota(KEYS));
     for (const node of cluster.nodes) {

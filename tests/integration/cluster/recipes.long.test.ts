@@ -20,10 +20,10 @@ after(() => {
   for (const child of running) child.kill("SIGKILL");
 });
 
-function makeTokenFile({ folder, secrets }: TestCluster): string {
+function makeTokenFile({ directory, secrets }: TestCluster): string {
   const secret = Buffer.from(readFileSync(secrets.tokenSecret, "utf8").trim());
   const grants = [{ prefix: "", verbs: ["read" as const, "write" as const] }];
-  const file = join(folder, "recipe-token");
+  const file = join(directory, "recipe-token");
   const token = mintToken({ secret, subject: "recipes", ttlSeconds: 3_600, grants });
   writeFileSync(file, token, { mode: 0o600 });
   return file;

@@ -23,9 +23,9 @@ const onShared = shareCluster();
 const CONFIGURATION_REJECTED = { code: 2, signal: null };
 const PLAINTEXT = "the-plaintext-that-nobody-may-find-on-a-disk";
 
-const filesBelow = (folder: string): readonly string[] =>
-  readdirSync(folder, { recursive: true, encoding: "utf8" })
-    .map((name) => join(folder, name))
+const filesBelow = (directory: string): readonly string[] =>
+  readdirSync(directory, { recursive: true, encoding: "utf8" })
+    .map((name) => join(directory, name))
     .filter((path) => statSync(path).isFile());
 
 async function bytesOf(chunks: AsyncIterable<Uint8Array>): Promise<Buffer> {
@@ -95,7 +95,7 @@ test(
   "a change of the policies file takes effect without a restart",
   DEADLINE,
   onShared(async (cluster, t) => {
-    const policiesFile = join(cluster.folder, "policies.json");
+    const policiesFile = join(cluster.directory, "policies.json");
     const grant = (verbs: readonly string[]): object => ({
       policies: [
         {
@@ -191,7 +191,7 @@ test(
       assert.ok(!snapshot.includes("plain/erased"), "the snapshot holds a deleted key");
     }
     for (const node of cluster.nodes) await node.terminate();
-    const files = cluster.nodes.flatMap((node) => filesBelow(node.dataFolder));
+    const files = cluster.nodes.flatMap((node) => filesBelow(node.dataDir));
     const withKey = files.filter((path) => readFileSync(path).includes("plain/key-7"));
     assert.ok(withKey.length >= cluster.nodes.length, "the files are not where this test looks");
     for (const path of [...files, ...cluster.nodes.map((node) => node.logFile)]) {

@@ -12,9 +12,9 @@ import { metric } from "../harness/metric.test-kit.ts";
 import type { TestNode } from "../harness/node.test-kit.ts";
 import { eventually } from "../harness/polling.test-kit.ts";
 import { OrdinaryClient, viaAgent } from "../ordinary-clients/ordinary-client.test-kit.ts";
-import { CertificateFolder } from "../security/certificates.test-kit.ts";
+import { CertificateDirectory } from "../security/certificates.test-kit.ts";
 
-const files = await CertificateFolder.make();
+const files = await CertificateDirectory.make();
 const ca = files.authority.cert;
 const memberCaFile = files.add("ca.pem", ca);
 const options = { settings: { tls: { ...files.settings["tls"], memberCaFile } }, ca };

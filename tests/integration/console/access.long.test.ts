@@ -14,9 +14,9 @@ import {
   visit,
 } from "./browser.test-kit.ts";
 
-const folder = mkdtempSync(join(tmpdir(), "kvcluster-policies-"));
-after(() => rmSync(folder, { recursive: true }));
-const policiesFile = join(folder, "policies.json");
+const directory = mkdtempSync(join(tmpdir(), "kvcluster-policies-"));
+after(() => rmSync(directory, { recursive: true }));
+const policiesFile = join(directory, "policies.json");
 const policies = [
   {
     name: "shop",

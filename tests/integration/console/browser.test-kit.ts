@@ -115,8 +115,8 @@ export async function assertFits(page: Page): Promise<void> {
   assert.ok(content <= window, `the page is ${content} px wide, the window ${window} px`);
 }
 
-/** SHOTS=folder keeps what was seen. */
+/** SHOTS=directory keeps what was seen. */
 export async function keepShot(page: Page, name: string): Promise<void> {
-  const folder = process.env["SHOTS"];
-  if (folder !== undefined) await page.screenshot({ path: join(folder, `${name}.png`) });
+  const directory = process.env["SHOTS"];
+  if (directory !== undefined) await page.screenshot({ path: join(directory, `${name}.png`) });
 }

@@ -9,7 +9,7 @@ import { fillStore, visitData } from "./data.test-kit.ts";
 const scenario = shareCluster({ nodes: 1 });
 
 test(
-  "a key is found through its folders and has a link",
+  "a key is found through its directories and has a link",
   scenario(async (cluster, t) => {
     await fillStore(cluster);
     const page = await visitData(t, cluster, { query: "" });

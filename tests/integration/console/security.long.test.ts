@@ -14,9 +14,9 @@ import {
   visit,
 } from "./browser.test-kit.ts";
 
-const folder = mkdtempSync(join(tmpdir(), "kvcluster-limits-"));
-after(() => rmSync(folder, { recursive: true }));
-const policiesFile = join(folder, "policies.json");
+const directory = mkdtempSync(join(tmpdir(), "kvcluster-limits-"));
+after(() => rmSync(directory, { recursive: true }));
+const policiesFile = join(directory, "policies.json");
 const limits = { requestsPerSecond: 500, bytesPerSecond: 10_485_760, watches: 50 };
 const match = { iss: "kvcluster", sub: "*" };
 writeFileSync(

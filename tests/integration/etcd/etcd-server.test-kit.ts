@@ -17,13 +17,13 @@ export interface Etcd {
 }
 
 export async function startEtcd(t: { after(stop: () => Promise<void>): void }): Promise<Etcd> {
-  const folder = mkdtempSync(join(tmpdir(), "kvcluster-etcd-"));
+  const directory = mkdtempSync(join(tmpdir(), "kvcluster-etcd-"));
   const [url, peers] = [await choosePort(), await choosePort()].map(
     (at) => `http://127.0.0.1:${at}`,
   );
   assert.ok(url !== undefined && peers !== undefined);
   const flags = {
-    "data-dir": folder,
+    "data-dir": directory,
     "listen-client-urls": url,
     "advertise-client-urls": url,
     "listen-peer-urls": peers,
@@ -39,7 +39,7 @@ export async function startEtcd(t: { after(stop: () => Promise<void>): void }): 
   t.after(async () => {
     etcd.kill();
     await once(etcd, "exit");
-    rmSync(folder, { recursive: true });
+    rmSync(directory, { recursive: true });
   });
   const ctl = async (...args: readonly string[]): Promise<string> => {
     const env = { PATH: process.env["PATH"], ETCDCTL_ENDPOINTS: url };

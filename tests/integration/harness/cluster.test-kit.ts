@@ -1,5 +1,5 @@
 /**
- * A cluster of real node processes with ports, secrets and a folder of its own: formed, observed
+ * A cluster of real node processes with ports, secrets and a directory of its own: formed, observed
  * and taken down. Everything is used through the public client.
  */
 import assert from "node:assert/strict";
@@ -21,10 +21,10 @@ import { choosePort } from "./ports.test-kit.ts";
 
 const everything: KvClaim = [{ prefix: "", verbs: ["read", "write", "admin"] }];
 
-/** Folders of clusters that stand: removed also when the run is cut short. */
-const folders = new Set<string>();
+/** Directories of clusters that stand: removed also when the run is cut short. */
+const directories = new Set<string>();
 process.on("exit", () => {
-  for (const folder of folders) rmSync(folder, { recursive: true, force: true });
+  for (const directory of directories) rmSync(directory, { recursive: true, force: true });
 });
 
 /** A busy machine can stall a process for longer than the default of 700 ms. */
@@ -33,8 +33,8 @@ const ELECTION_TIMEOUT_MS = 1_500;
 export interface ClusterOptions {
   readonly nodes?: number;
   readonly settings?: Settings;
-  /** Where a node's data is, by name, when not in its own folder. */
-  readonly dataFolders?: Readonly<Record<string, string>>;
+  /** Where a node's data is, by name, when not in its own directory. */
+  readonly dataDirs?: Readonly<Record<string, string>>;
   /** Where nodes run, by name, when not beside the tests. */
   readonly hosts?: Readonly<Record<string, Host>>;
   /** Another node than the one that ships. */
@@ -62,7 +62,7 @@ export interface PeerNetwork {
 }
 
 export class TestCluster {
-  readonly folder: string;
+  readonly directory: string;
   readonly secrets: Secrets;
   readonly peers: PeerCertificates;
   readonly nodes: TestNode[] = [];
@@ -72,10 +72,10 @@ export class TestCluster {
 
   constructor(options: ClusterOptions = {}) {
     this.#options = { ...defaultOptions, ...options };
-    this.folder = mkdtempSync(join(tmpdir(), "kvcluster-test-"));
-    folders.add(this.folder);
-    this.secrets = makeSecrets(join(this.folder, "secrets"));
-    this.peers = new PeerCertificates(join(this.folder, "peers"));
+    this.directory = mkdtempSync(join(tmpdir(), "kvcluster-test-"));
+    directories.add(this.directory);
+    this.secrets = makeSecrets(join(this.directory, "secrets"));
+    this.peers = new PeerCertificates(join(this.directory, "peers"));
   }
 
   /** Nodes that run, bootstrapped and joined, all voters and ready. */
@@ -93,10 +93,10 @@ export class TestCluster {
 
   async #restore(node: TestNode): Promise<void> {
     await this.isReady(node);
-    const backup = join(this.folder, "empty.kvsnap");
+    const backup = join(this.directory, "empty.kvsnap");
     await writeFile(backup, (await this.at(node).snapshot()).body);
     await node.terminate();
-    rmSync(node.dataFolder, { recursive: true });
+    rmSync(node.dataDir, { recursive: true });
     const tool = [programOf("node/src/bin/snapshot-tool.ts"), "restore", backup];
     await promisify(execFile)(process.execPath, [...tool, "--config", node.configFile], {
       env: {},
@@ -108,16 +108,16 @@ export class TestCluster {
   /** A blank node's process, no member yet. */
   async addProcess(name: string = `node-${this.nodes.length + 1}`): Promise<TestNode> {
     const { program, environment, network } = this.#options;
-    const dataFolder = this.#options.dataFolders?.[name];
+    const dataDir = this.#options.dataDirs?.[name];
     const host = this.#options.hosts?.[name];
-    const folder = join(this.folder, name);
+    const directory = join(this.directory, name);
     const node = await TestNode.make({
       name,
-      folder,
-      secrets: { ...this.secrets, keyRing: copyInto(folder, this.secrets.keyRing) },
+      directory,
+      secrets: { ...this.secrets, keyRing: copyInto(directory, this.secrets.keyRing) },
       peerTls: await this.peers.issue(name),
       settings: await this.#settings(),
-      ...(dataFolder === undefined ? {} : { dataFolder }),
+      ...(dataDir === undefined ? {} : { dataDir }),
       ...(host === undefined ? {} : { host }),
       ...(program === undefined ? {} : { program }),
       environment: { ...environment, ...network?.environmentOf(name) },
@@ -293,15 +293,15 @@ export class TestCluster {
   async destroy(): Promise<void> {
     await Promise.all(this.#clients.map((client) => client.close()));
     await Promise.all(this.nodes.map((node) => node.destroy()));
-    rmSync(this.folder, { recursive: true, force: true });
-    folders.delete(this.folder);
+    rmSync(this.directory, { recursive: true, force: true });
+    directories.delete(this.directory);
   }
 }
 
-function makeSecrets(folder: string): Secrets {
-  mkdirSync(folder);
+function makeSecrets(directory: string): Secrets {
+  mkdirSync(directory);
   const write = (name: string, text: string): string => {
-    const path = join(folder, name);
+    const path = join(directory, name);
     writeFileSync(path, text, { mode: 0o600 });
     return path;
   };
@@ -314,9 +314,9 @@ function makeSecrets(folder: string): Secrets {
 }
 
 /** Nodes read their files from places of their own: a change may reach one before another. */
-function copyInto(folder: string, file: string): string {
-  mkdirSync(folder, { recursive: true });
-  const copy = join(folder, basename(file));
+function copyInto(directory: string, file: string): string {
+  mkdirSync(directory, { recursive: true });
+  const copy = join(directory, basename(file));
   copyFileSync(file, copy);
   return copy;
 }
@@ -335,7 +335,7 @@ export const onCluster =
   (t: TestContext): Promise<void> =>
     runScenario(t, scenario, options);
 
-/** Processes and folders are gone afterwards, whatever happened. */
+/** Processes and directories are gone afterwards, whatever happened. */
 export async function runScenario(
   t: TestContext,
   scenario: Scenario,

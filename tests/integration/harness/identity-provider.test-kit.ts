@@ -78,7 +78,7 @@ export async function trustProvider(
 ): Promise<TestNode> {
   const [node] = cluster.nodes;
   assert.ok(node);
-  const policiesFile = join(cluster.folder, "policies.json");
+  const policiesFile = join(cluster.directory, "policies.json");
   const match = { iss: issuer, sub: "anna" };
   const policies = [{ name: "anna", match, grants: [{ prefix: "", verbs }] }];
   writeFileSync(policiesFile, JSON.stringify({ policies }));

@@ -36,12 +36,12 @@ const HERE: Host = { enter: [], clientHost: "127.0.0.1", peerHost: "127.0.0.1" }
 export interface NodeSetup {
   readonly name: string;
   /** Holds configuration, log and, unless told otherwise, data. */
-  readonly folder: string;
+  readonly directory: string;
   readonly secrets: Secrets;
   readonly settings: Settings;
   /** Settings in `peers.tls`. */
   readonly peerTls: PeerTlsFiles;
-  readonly dataFolder?: string;
+  readonly dataDir?: string;
   /** Beside the tests unless told otherwise. */
   readonly host?: Host;
   /** Another node than the one that ships: a test of the tests. */
@@ -73,7 +73,7 @@ for (const signal of ["SIGTERM", "SIGINT"] as const) {
 
 export class TestNode {
   readonly name: string;
-  readonly dataFolder: string;
+  readonly dataDir: string;
   readonly logFile: string;
   readonly #setup: NodeSetup;
   readonly #host: Host;
@@ -94,11 +94,11 @@ export class TestNode {
     this.#setup = setup;
     this.#host = setup.host ?? HERE;
     this.name = setup.name;
-    this.dataFolder = setup.dataFolder ?? join(setup.folder, "data");
-    this.logFile = join(setup.folder, "log");
+    this.dataDir = setup.dataDir ?? join(setup.directory, "data");
+    this.logFile = join(setup.directory, "log");
     this.#ports = { http: ports[0], peer: ports[1], metrics: ports[2] };
     this.#advertised = advertised ?? this.#peerListener;
-    mkdirSync(setup.folder, { recursive: true });
+    mkdirSync(setup.directory, { recursive: true });
   }
 
   static async make(setup: NodeSetup): Promise<TestNode> {
@@ -122,7 +122,7 @@ export class TestNode {
     return String(this.#setup.settings["listen"]?.["etcd"]);
   }
   get configFile(): string {
-    return join(this.#setup.folder, "config.json");
+    return join(this.#setup.directory, "config.json");
   }
   get keyRing(): string {
     return this.#setup.secrets.keyRing;
@@ -230,7 +230,7 @@ export class TestNode {
     };
     return {
       name: this.name,
-      dataFolder: this.dataFolder,
+      dataDir: this.dataDir,
       keyRingFile: secrets.keyRing,
       ...mergeSettings(mergeSettings(own, settings), more),
     };

@@ -16,11 +16,11 @@ export const peerUri = (member: string, cluster = "tests"): string =>
   `kvcluster://${cluster}/${member}`;
 
 export class PeerCertificates {
-  readonly #folder: string;
+  readonly #directory: string;
   #authority: Promise<CertificatePair> | null = null;
 
-  constructor(folder: string) {
-    this.#folder = folder;
+  constructor(directory: string) {
+    this.#directory = directory;
   }
 
   /** Made when it's first needed. */
@@ -37,7 +37,7 @@ export class PeerCertificates {
   }
 
   write(member: string, { cert, key, ca }: CertificatePair & { ca: string }): PeerTlsFiles {
-    mkdirSync(this.#folder, { recursive: true });
+    mkdirSync(this.#directory, { recursive: true });
     return {
       caFile: this.#replace(`${member}-ca.pem`, ca),
       keyFile: this.#replace(`${member}-key.pem`, key),
@@ -46,7 +46,7 @@ export class PeerCertificates {
   }
 
   #replace(name: string, text: string): string {
-    const path = join(this.#folder, name);
+    const path = join(this.#directory, name);
     writeFileSync(`${path}.next`, text, { mode: 0o600 });
     renameSync(`${path}.next`, path);
     return path;

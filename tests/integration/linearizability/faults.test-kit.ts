@@ -161,7 +161,7 @@ async function replaced(scene: Scene, choose: (scene: Scene) => Promise<TestNode
   );
   await lasts(scene);
   await node.kill();
-  rmSync(node.dataFolder, { recursive: true });
+  rmSync(node.dataDir, { recursive: true });
   node.start();
   await cluster.responses(node);
   await cluster.admit(node);

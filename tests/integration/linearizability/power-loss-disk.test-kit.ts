@@ -28,10 +28,10 @@ export class PowerLossDisk {
   #isFrozen = false;
   readonly #removeAtExit = (): void => this.remove();
 
-  /** @param folder gets the image and the mount point */
-  constructor(folder: string, bytes: number = DISK_BYTES) {
-    this.#image = join(folder, "disk.ext4");
-    this.#mount = join(folder, "disk");
+  /** @param directory gets the image and the mount point */
+  constructor(directory: string, bytes: number = DISK_BYTES) {
+    this.#image = join(directory, "disk.ext4");
+    this.#mount = join(directory, "disk");
     mkdirSync(this.#mount, { recursive: true });
     writeFileSync(this.#image, "");
     truncateSync(this.#image, bytes);
@@ -41,7 +41,7 @@ export class PowerLossDisk {
     process.once("exit", this.#removeAtExit);
   }
 
-  /** A folder on the disk for a node's data. */
+  /** A directory on the disk for a node's data. */
   get data(): string {
     return join(this.#mount, "data");
   }

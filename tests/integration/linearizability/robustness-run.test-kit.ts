@@ -1,7 +1,7 @@
 /**
  * A run in rounds: load and faults, then calm, everything read back, the history checked. The state
  * in which a round ends is where the next begins, so that a run of any length needs the memory of
- * one round. What fails leaves its evidence in a folder.
+ * one round. What fails leaves its evidence in a directory.
  */
 import assert from "node:assert/strict";
 import { cpSync, mkdirSync, writeFileSync } from "node:fs";
@@ -43,7 +43,7 @@ const PAST_LISTS = 40;
 const SEED_WRITES = 120;
 /** Calm between two faults, at most, when the nodes are not waited for. */
 const CALM_MS_MAX = 800;
-const evidenceFolder: string = join(import.meta.dirname, "../../../.robustness");
+const evidenceDirectory: string = join(import.meta.dirname, "../../../.robustness");
 
 export class ViolationError extends Error {
   override readonly name = "ViolationError";
@@ -223,23 +223,23 @@ class RobustnessRun {
     return this.#site.cluster.nodes.map((node) => this.#site.plainClient(node.clientAddress));
   }
 
-  /** @returns the folder with history and logs */
+  /** @returns the directory with history and logs */
   #keep(what: string, operations: readonly Operation[], history?: History): string {
     const { seed, site } = this.#options;
     const kind = site.hasPowerLoss ? "disks" : "plain";
-    const folder = join(evidenceFolder, `${kind}-seed-${seed}-round-${this.#round}`);
-    mkdirSync(folder, { recursive: true });
-    writeFileSync(join(folder, history === undefined ? "error" : "violations.json"), what);
+    const directory = join(evidenceDirectory, `${kind}-seed-${seed}-round-${this.#round}`);
+    mkdirSync(directory, { recursive: true });
+    writeFileSync(join(directory, history === undefined ? "error" : "violations.json"), what);
     const lines = operations.map((operation) => JSON.stringify(operation));
-    writeFileSync(join(folder, "operations.jsonl"), lines.join("\n"));
+    writeFileSync(join(directory, "operations.jsonl"), lines.join("\n"));
     if (history !== undefined) {
       const { base, revisions } = history;
-      writeFileSync(join(folder, "account.json"), JSON.stringify({ base, revisions }));
+      writeFileSync(join(directory, "account.json"), JSON.stringify({ base, revisions }));
     }
     for (const { name, logFile } of this.#site.cluster.nodes) {
-      cpSync(logFile, join(folder, `${name}.log`), { force: true });
+      cpSync(logFile, join(directory, `${name}.log`), { force: true });
     }
-    this.#options.log(`seed ${seed}: history and logs are in ${folder}`);
-    return folder;
+    this.#options.log(`seed ${seed}: history and logs are in ${directory}`);
+    return directory;
   }
 }

@@ -48,30 +48,30 @@ export class Site {
   readonly cluster: TestCluster;
   readonly network: FaultNetwork = new FaultNetwork();
   readonly disks: ReadonlyMap<string, PowerLossDisk>;
-  readonly #folder: string;
+  readonly #directory: string;
   readonly #clients: (PlainClient | KVStoreClient)[] = [];
-  readonly #removeFolder = (): void => rmSync(this.#folder, { recursive: true, force: true });
+  readonly #removeDirectory = (): void => rmSync(this.#directory, { recursive: true, force: true });
   #balancer: Balancer | null = null;
   #token = "";
   /** Disks that lost their power so far. */
   powerCuts = 0;
 
   constructor({ hasPowerLoss, program }: SiteOptions) {
-    this.#folder = mkdtempSync(join(tmpdir(), "kvcluster-site-"));
+    this.#directory = mkdtempSync(join(tmpdir(), "kvcluster-site-"));
     const disks = hasPowerLoss ? NAMES.map((name) => [name, this.#makeDisk(name)] as const) : [];
     this.disks = new Map(disks);
     // A run that is cut short: after the disks, which unmount themselves.
-    process.once("exit", this.#removeFolder);
-    const dataFolders = Object.fromEntries(disks.map(([name, disk]) => [name, disk.data]));
-    const environment = { NODE_COMPILE_CACHE: join(this.#folder, "compiled") };
+    process.once("exit", this.#removeDirectory);
+    const dataDirs = Object.fromEntries(disks.map(([name, disk]) => [name, disk.data]));
+    const environment = { NODE_COMPILE_CACHE: join(this.#directory, "compiled") };
     // Nodes start often: half of a start is compiling, of which a killed process keeps nothing.
-    const unusable = ["--config", join(this.#folder, "none")];
+    const unusable = ["--config", join(this.#directory, "none")];
     spawnSync(process.execPath, [program ?? shippedProgram, ...unusable], { env: environment });
     this.cluster = new TestCluster({
       servesEtcd: true,
       nodes: NAMES.length,
       settings,
-      dataFolders,
+      dataDirs,
       environment,
       network: this.network,
       ...(program === undefined ? {} : { program }),
@@ -181,13 +181,13 @@ export class Site {
     await this.cluster.destroy();
     this.network.close();
     for (const disk of this.disks.values()) disk.remove();
-    process.off("exit", this.#removeFolder);
-    this.#removeFolder();
+    process.off("exit", this.#removeDirectory);
+    this.#removeDirectory();
   }
 
   #makeDisk(name: string): PowerLossDisk {
-    const folder = join(this.#folder, name);
-    mkdirSync(folder);
-    return new PowerLossDisk(folder);
+    const directory = join(this.#directory, name);
+    mkdirSync(directory);
+    return new PowerLossDisk(directory);
   }
 }

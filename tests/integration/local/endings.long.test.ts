@@ -9,18 +9,18 @@ import {
   eventually,
   isAlive,
   type LocalRun,
-  makeFolder,
+  makeDirectory,
   run,
 } from "./launched.test-kit.ts";
 
-const start = async (folder: string, env = {}): Promise<LocalRun> => {
-  const local = run({ ...(await chooseClusterPorts()), KV_DATA: folder, NODES: "1", ...env });
+const start = async (directory: string, env = {}): Promise<LocalRun> => {
+  const local = run({ ...(await chooseClusterPorts()), KV_DATA: directory, NODES: "1", ...env });
   await local.isUp();
   return local;
 };
 
 test("when its output is closed, the launcher stops its nodes", async () => {
-  const local = await start(join(makeFolder(), "data"));
+  const local = await start(join(makeDirectory(), "data"));
   const pid = local.pidOf("node-1");
   local.child.stdout?.destroy();
   local.child.stderr?.destroy();
@@ -38,9 +38,9 @@ test("when its output is closed, the launcher stops its nodes", async () => {
 });
 
 test("a node that can't be started again for a while doesn't end the launcher", async () => {
-  const folder = join(makeFolder(), "data");
-  const local = await start(folder);
-  const log = join(folder, "node-1/log");
+  const directory = join(makeDirectory(), "data");
+  const local = await start(directory);
+  const log = join(directory, "node-1/log");
   // Like on a full disk, the log can't be written.
   renameSync(log, `${log}.before`);
   mkdirSync(log);
@@ -52,16 +52,16 @@ test("a node that can't be started again for a while doesn't end the launcher", 
 });
 
 test("a first start that was killed early is finished by the next", async () => {
-  const folder = join(makeFolder(), "data");
-  mkdirSync(folder);
-  for (const name of ["LOCK", "LOCK.owner"]) writeFileSync(join(folder, name), "");
-  const local = await start(folder);
+  const directory = join(makeDirectory(), "data");
+  mkdirSync(directory);
+  for (const name of ["LOCK", "LOCK.owner"]) writeFileSync(join(directory, name), "");
+  const local = await start(directory);
   assert.equal(await local.interrupt(), 0, local.output);
 });
 
 test("samples run at the first start and on request, and leave other keys alone", async () => {
-  const folder = join(makeFolder(), "data");
-  const first = await start(folder);
+  const directory = join(makeDirectory(), "data");
+  const first = await start(directory);
   assert.match(first.output, /lost update/);
   const headers = { authorization: `Bearer ${first.token}` };
   const mine = ["sample/greeting", "sample/fruit/apple"];
@@ -74,7 +74,7 @@ test("samples run at the first start and on request, and leave other keys alone"
     [{}, false],
     [{ SAMPLES: "1" }, true],
   ] as const) {
-    const again = await start(folder, { ...first.env, ...env });
+    const again = await start(directory, { ...first.env, ...env });
     assert.equal(/lost update/.test(again.output), hasSamples);
     const list = await request(`${again.balancer}/v1/kv?prefix=&keysOnly=true`, { headers });
     const { items }: { items: { key: string }[] } = JSON.parse(await list.body.text());

@@ -1,5 +1,5 @@
 /**
- * Runs `make run`'s program and `kv` as a user does: as processes, with ports and a folder of their
+ * Runs `make run`'s program and `kv` as a user does: as processes, with ports and a directory of their
  * own.
  */
 import assert from "node:assert/strict";
@@ -27,11 +27,11 @@ export interface Ended {
   readonly stderr: string;
 }
 
-/** A folder that is removed when the tests of the file are over. */
-export function makeFolder(): string {
-  const folder = mkdtempSync(join(tmpdir(), "kvcluster-local-"));
-  after(() => rmSync(folder, { recursive: true, force: true }));
-  return folder;
+/** A directory that is removed when the tests of the file are over. */
+export function makeDirectory(): string {
+  const directory = mkdtempSync(join(tmpdir(), "kvcluster-local-"));
+  after(() => rmSync(directory, { recursive: true, force: true }));
+  return directory;
 }
 
 export async function listen(port: number): Promise<Server> {

@@ -11,7 +11,7 @@ import {
   isAlive,
   kv,
   type LocalRun,
-  makeFolder,
+  makeDirectory,
   run,
 } from "./launched.test-kit.ts";
 
@@ -66,9 +66,9 @@ async function useWithCurl(local: LocalRun): Promise<void> {
   assert.equal((await send(local, ["DELETE", "/v1/kv/app/none"])).status, 404);
 }
 
-async function useWithKv(local: LocalRun, folder: string): Promise<void> {
+async function useWithKv(local: LocalRun, directory: string): Promise<void> {
   const env = kvEnv(local);
-  const secret = ["--secret-file", join(folder, "secrets/jwt-secret")];
+  const secret = ["--secret-file", join(directory, "secrets/jwt-secret")];
   const minted = await kv(
     ["token", ...secret, "--prefix", "app/", "--verbs", "read", "--ttl", "10m"],
     { env },
@@ -119,9 +119,9 @@ async function surviveKills(local: LocalRun): Promise<void> {
 }
 
 test("a newcomer's first hour", async (t) => {
-  const folder = join(makeFolder(), "data");
+  const directory = join(makeDirectory(), "data");
   const ports = await chooseClusterPorts();
-  const env = { ...ports, KV_DATA: folder };
+  const env = { ...ports, KV_DATA: directory };
   const local = run(env);
 
   await t.test("it starts, shows samples as they should be, and stays", async () => {
@@ -133,13 +133,13 @@ test("a newcomer's first hour", async (t) => {
   await t.test("curl with the shown token works, without one it does not", () =>
     useWithCurl(local),
   );
-  await t.test("kv works, with exit codes", () => useWithKv(local, folder));
+  await t.test("kv works, with exit codes", () => useWithKv(local, directory));
   await t.test("kill -9 of each node in turn is survived", () => surviveKills(local));
   await t.test("Ctrl-C stops everything", async () => {
     const pids = [1, 2, 3].map((id) => local.pidOf(`node-${id}`));
     assert.equal(await local.interrupt(), 0, local.output);
     assert.deepEqual(pids.filter(isAlive), []);
-    assert.equal(existsSync(join(folder, "node-1/pid")), false);
+    assert.equal(existsSync(join(directory, "node-1/pid")), false);
   });
 
   const again = run(env);
@@ -156,7 +156,7 @@ test("a newcomer's first hour", async (t) => {
     again.child.kill("SIGKILL");
     await again.ended();
     assert.deepEqual(pids.filter(isAlive), pids);
-    rmSync(join(folder, "node-2/data"), { recursive: true });
+    rmSync(join(directory, "node-2/data"), { recursive: true });
   });
 
   const third = run(env);
@@ -184,8 +184,8 @@ test("a newcomer's first hour", async (t) => {
 });
 
 test("a cluster grows and shrinks with NODES, and keeps its data", async () => {
-  const folder = join(makeFolder(), "data");
-  const env = { ...(await chooseClusterPorts()), KV_DATA: folder };
+  const directory = join(makeDirectory(), "data");
+  const env = { ...(await chooseClusterPorts()), KV_DATA: directory };
   const namesOf = async (local: LocalRun): Promise<string[]> => {
     const { body } = await send(local, ["GET", "/v1/cluster"]);
     const members: { name: string; role: string }[] = JSON.parse(body).members;
@@ -213,6 +213,6 @@ test("a cluster grows and shrinks with NODES, and keeps its data", async () => {
   assert.deepEqual(await namesOf(shrunk), ["node-1"]);
   assert.match(shrunk.output, /Removing node-3 \(member \d+\)[\s\S]*Removing node-2/);
   assert.equal((await send(shrunk, ["GET", "/v1/kv/kept"])).body, "yes");
-  assert.equal(existsSync(join(folder, "node-3")), false);
+  assert.equal(existsSync(join(directory, "node-3")), false);
   await shrunk.interrupt();
 });

@@ -11,7 +11,7 @@ import {
   eventually,
   isAlive,
   kv,
-  makeFolder,
+  makeDirectory,
   run,
 } from "./launched.test-kit.ts";
 
@@ -45,7 +45,7 @@ async function loseQuorum(env: Environment, directory: string): Promise<void> {
 }
 
 async function checkSalvagedFile(directory: string): Promise<void> {
-  const file = join(makeFolder(), "salvaged.kvsnap");
+  const file = join(makeDirectory(), "salvaged.kvsnap");
   const survivor = join(directory, "node-4/data");
   assert.equal((await kv(["snapshot", "salvage", survivor, join(survivor, "file")])).code, 2);
   const salvaged = await kv(["snapshot", "salvage", survivor, file, "--json"]);
@@ -59,7 +59,7 @@ async function checkSalvagedFile(directory: string): Promise<void> {
 }
 
 test("RECOVER=1 continues with the most advanced survivor, wherever it is killed", async () => {
-  const directory = join(makeFolder(), "data");
+  const directory = join(makeDirectory(), "data");
   const env = { ...(await chooseClusterPorts()), KV_DATA: directory };
   const recovering = { ...env, RECOVER: "1", NODES: "3" };
   assert.match(await rejection(recovering), /nothing to recover: .* has no cluster/);
@@ -93,7 +93,7 @@ test("RECOVER=1 continues with the most advanced survivor, wherever it is killed
 });
 
 test("a restored node rejects another key ring, and then accepts its own", async () => {
-  const [old, restored] = [join(makeFolder(), "old"), join(makeFolder(), "restored")];
+  const [old, restored] = [join(makeDirectory(), "old"), join(makeDirectory(), "restored")];
   const env = { ...(await chooseClusterPorts()), NODES: "1" };
   const first = run({ ...env, KV_DATA: old });
   await first.isUp();
@@ -108,7 +108,7 @@ test("a restored node rejects another key ring, and then accepts its own", async
     "--config",
     join(old, "node-1/config.yaml"),
   ];
-  const target = `--dataFolder=${join(restored, "node-1/data")}`;
+  const target = `--dataDir=${join(restored, "node-1/data")}`;
   const { code, stderr } = await kv(["snapshot", "restore", ...source, target]);
   assert.equal(code, 0, stderr);
   const ring = join(restored, "secrets/key-ring.json");

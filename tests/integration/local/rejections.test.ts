@@ -17,7 +17,7 @@ import {
   closeServer,
   type Environment,
   listen,
-  makeFolder,
+  makeDirectory,
   run,
 } from "./launched.test-kit.ts";
 
@@ -32,7 +32,7 @@ test("a port in use is named with its purpose and the variable that moves it", a
   const taken = Number(ports["PEER_PORT_BASE"]) + 2;
   const server = await listen(taken);
   try {
-    const output = await rejectedWith({ ...ports, KV_DATA: join(makeFolder(), "data") });
+    const output = await rejectedWith({ ...ports, KV_DATA: join(makeDirectory(), "data") });
     const told = `port ${taken}, the peer port of node-2, is in use; PEER_PORT_BASE moves it`;
     assert.ok(output.includes(told), output);
   } finally {
@@ -42,32 +42,32 @@ test("a port in use is named with its purpose and the variable that moves it", a
 
 test("two purposes on one port are told before anything starts", async () => {
   const output = await rejectedWith({
-    KV_DATA: join(makeFolder(), "data"),
+    KV_DATA: join(makeDirectory(), "data"),
     HTTP_PORT_BASE: "21000",
     PEER_PORT_BASE: "21001",
   });
   assert.match(output, /port 21002 would be both .*PEER_PORT_BASE.* and .*HTTP_PORT_BASE/);
 });
 
-test("a foreign folder is rejected and nothing is written into it", async () => {
-  const folder = makeFolder();
-  writeFileSync(join(folder, "thesis.tex"), "precious");
-  const output = await rejectedWith({ KV_DATA: folder });
-  assert.match(output, /is not the data folder of a local cluster: it holds thesis.tex/);
-  assert.deepEqual(readdirSync(folder), ["thesis.tex"]);
+test("a foreign directory is rejected and nothing is written into it", async () => {
+  const directory = makeDirectory();
+  writeFileSync(join(directory, "thesis.tex"), "precious");
+  const output = await rejectedWith({ KV_DATA: directory });
+  assert.match(output, /is not the data directory of a local cluster: it holds thesis.tex/);
+  assert.deepEqual(readdirSync(directory), ["thesis.tex"]);
 });
 
-test("a folder with nodes but no record is half-written, and rejected", async () => {
-  const folder = makeFolder();
-  mkdirSync(join(folder, "node-1/data"), { recursive: true });
+test("a directory with nodes but no record is half-written, and rejected", async () => {
+  const directory = makeDirectory();
+  mkdirSync(join(directory, "node-1/data"), { recursive: true });
   assert.match(
-    await rejectedWith({ KV_DATA: folder }),
+    await rejectedWith({ KV_DATA: directory }),
     /holds node-1 but no cluster.json: it is half-written or damaged/,
   );
 });
 
 test("a damaged record, one of a newer version and a missing secret are each named", async () => {
-  const folder = makeFolder();
+  const directory = makeDirectory();
   const record = {
     format: "kvcluster.io/local-cluster",
     version: 1,
@@ -77,26 +77,26 @@ test("a damaged record, one of a newer version and a missing secret are each nam
     peerPortBase: 5100,
     restoreFile: null,
   };
-  const write = (text: string): void => writeFileSync(join(folder, "cluster.json"), text);
+  const write = (text: string): void => writeFileSync(join(directory, "cluster.json"), text);
   write('{"format": "kvcl');
   assert.match(
-    await rejectedWith({ KV_DATA: folder }),
+    await rejectedWith({ KV_DATA: directory }),
     /cluster.json cannot be read: it is not JSON/,
   );
   write(JSON.stringify({ ...record, version: 2 }));
-  assert.match(await rejectedWith({ KV_DATA: folder }), /its version is 2, this program reads 1/);
+  assert.match(await rejectedWith({ KV_DATA: directory }), /its version is 2, this program reads 1/);
   write(JSON.stringify(record));
-  const output = await rejectedWith({ KV_DATA: folder });
+  const output = await rejectedWith({ KV_DATA: directory });
   assert.match(
     output,
     /key-ring.json is missing: without it the stored values cannot be decrypted/,
   );
   assert.match(output, /jwt-secret is missing/);
-  assert.equal(existsSync(join(folder, "secrets")), false, "no new secret is made in its place");
+  assert.equal(existsSync(join(directory, "secrets")), false, "no new secret is made in its place");
 });
 
 test("a directory of a development build is rejected, and nothing in it changes", async () => {
-  const directory = makeFolder();
+  const directory = makeDirectory();
   const record = {
     format: "kvcluster local cluster",
     version: 1,
@@ -107,21 +107,21 @@ test("a directory of a development build is rejected, and nothing in it changes"
   };
   writeFileSync(join(directory, "cluster.json"), JSON.stringify(record, null, 2));
   mkdirSync(join(directory, "node-1/data"), { recursive: true });
-  writeFileSync(join(directory, "node-1/data/FORMAT"), "kvcluster data folder, format 3\n");
+  writeFileSync(join(directory, "node-1/data/FORMAT"), "kvcluster data directory, format 3\n");
   const before = describeTree(directory);
   const output = await rejectedWith({ KV_DATA: directory });
   assert.match(output, /development build .*UNSUPPORTED_FORMAT.*\nMove or delete the directory/);
   assert.deepEqual(describeTree(directory), before);
 });
 
-test("a data folder that is a file is told", async () => {
-  const file = join(makeFolder(), "data");
+test("a data directory that is a file is told", async () => {
+  const file = join(makeDirectory(), "data");
   writeFileSync(file, "");
-  assert.match(await rejectedWith({ KV_DATA: file }), /the data folder .* cannot be used: .*EEXIST/);
+  assert.match(await rejectedWith({ KV_DATA: file }), /the data directory .* cannot be used: .*EEXIST/);
 });
 
 test("variables out of bounds are named", async () => {
-  const KV_DATA = join(makeFolder(), "data");
+  const KV_DATA = join(makeDirectory(), "data");
   assert.match(await rejectedWith({ KV_DATA, NODES: "0" }), /NODES must be .* from 1 to 9, not "0"/);
   assert.match(await rejectedWith({ KV_DATA, NODES: "three" }), /NODES must be/);
   assert.match(await rejectedWith({ KV_DATA, BALANCER_PORT: "70000" }), /BALANCER_PORT must be/);
@@ -129,31 +129,31 @@ test("variables out of bounds are named", async () => {
 });
 
 test("a start that was cut short before its record is finished by the next", async () => {
-  const folder = join(makeFolder(), "data");
-  mkdirSync(join(folder, "secrets"), { recursive: true });
+  const directory = join(makeDirectory(), "data");
+  mkdirSync(join(directory, "secrets"), { recursive: true });
   const secret = "a-secret-that-an-earlier-start-made-and-kept\n";
-  writeFileSync(join(folder, "secrets/jwt-secret"), secret, { mode: 0o600 });
-  const started = run({ ...(await chooseClusterPorts()), KV_DATA: folder, NODES: "1" });
+  writeFileSync(join(directory, "secrets/jwt-secret"), secret, { mode: 0o600 });
+  const started = run({ ...(await chooseClusterPorts()), KV_DATA: directory, NODES: "1" });
   await started.isUp();
   assert.match(started.output, /was begun by an earlier start that did not end; finishing it/);
-  assert.equal(readFileSync(join(folder, "secrets/jwt-secret"), "utf8"), secret);
+  assert.equal(readFileSync(join(directory, "secrets/jwt-secret"), "utf8"), secret);
 
-  const second = run({ ...(await chooseClusterPorts()), KV_DATA: folder, NODES: "1" });
+  const second = run({ ...(await chooseClusterPorts()), KV_DATA: directory, NODES: "1" });
   assert.equal(await second.ended(), 1);
-  const holder = `a local cluster already runs on ${folder} (process ${started.child.pid}`;
+  const holder = `a local cluster already runs on ${directory} (process ${started.child.pid}`;
   assert.ok(second.output.includes(holder), second.output);
   assert.equal(started.hasEnded, false, "the first goes on");
 
   assert.equal(await started.interrupt(), 0, started.output);
   for (const name of ["jwt-secret", "peer-secret", "key-ring.json"]) {
-    assert.equal(statSync(join(folder, "secrets", name)).mode & 0o777, 0o600, name);
+    assert.equal(statSync(join(directory, "secrets", name)).mode & 0o777, 0o600, name);
   }
-  assert.equal(statSync(join(folder, "token")).mode & 0o777, 0o600);
-  assert.equal(statSync(join(folder, "secrets")).mode & 0o777, 0o700);
+  assert.equal(statSync(join(directory, "token")).mode & 0o777, 0o600);
+  assert.equal(statSync(join(directory, "secrets")).mode & 0o777, 0o700);
 });
 
 test("a node that does not start is told with the end of its log", async () => {
-  const KV_DATA = join(makeFolder(), "data");
+  const KV_DATA = join(makeDirectory(), "data");
   const ports = await chooseClusterPorts();
   const started = run({ ...ports, KV_DATA, NODES: "1" });
   await started.isUp();
@@ -166,7 +166,7 @@ test("a node that does not start is told with the end of its log", async () => {
 });
 
 test("other peer ports than the members know each other by are rejected", async () => {
-  const KV_DATA = join(makeFolder(), "data");
+  const KV_DATA = join(makeDirectory(), "data");
   const ports = await chooseClusterPorts();
   const started = run({ ...ports, KV_DATA, NODES: "1" });
   await started.isUp();

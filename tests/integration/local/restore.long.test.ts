@@ -11,7 +11,7 @@ import {
   eventually,
   kv,
   type LocalRun,
-  makeFolder,
+  makeDirectory,
   run,
 } from "./launched.test-kit.ts";
 
@@ -83,17 +83,17 @@ async function assertRejected(file: string, ringFile: string): Promise<void> {
 }
 
 test("a backup begins a new cluster that is ahead of everything clients have seen", async () => {
-  const folder = makeFolder();
+  const directory = makeDirectory();
   const env = await chooseClusterPorts();
-  const [old, restored] = [join(folder, "old"), join(folder, "restored")];
-  const file = join(folder, "backup");
+  const [old, restored] = [join(directory, "old"), join(directory, "restored")];
+  const file = join(directory, "backup");
   const { before, revisions } = await backUpUnderLoad({ ...env, KV_DATA: old }, file);
   await assertRejected(file, join(old, "secrets/key-ring.json"));
 
-  const stranger = run({ ...env, KV_DATA: join(folder, "stranger"), RESTORE: file });
+  const stranger = run({ ...env, KV_DATA: join(directory, "stranger"), RESTORE: file });
   assert.equal(await stranger.ended(), 1);
   assert.match(stranger.output, /use the key ring of the cluster that the data came from/);
-  assert.equal(existsSync(join(folder, "stranger/node-1/data/member")), false);
+  assert.equal(existsSync(join(directory, "stranger/node-1/data/member")), false);
 
   cpSync(join(old, "secrets"), join(restored, "secrets"), { recursive: true });
   rotate(join(restored, "secrets/key-ring.json"));
@@ -114,7 +114,7 @@ test("a backup begins a new cluster that is ahead of everything clients have see
 
   const repeat = ["snapshot", "restore", file, "--config", join(restored, "node-1/config.yaml")];
   assert.match((await kv(repeat)).stderr, /already belongs to node/);
-  const resultFile = join(folder, "result.json");
+  const resultFile = join(directory, "result.json");
   const repeated = await kv([...repeat, "--if-blank", "--result-file", resultFile]);
   assert.equal(repeated.code, 0, repeated.stderr);
   assert.equal(JSON.parse(readFileSync(resultFile, "utf8")).identity.clusterId, clusterId);

@@ -3,16 +3,16 @@ import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { chooseClusterPorts, kv, type LocalRun, makeFolder, run } from "./launched.test-kit.ts";
+import { chooseClusterPorts, kv, type LocalRun, makeDirectory, run } from "./launched.test-kit.ts";
 
 test("a local cluster switches to TLS and back, and keeps its data", async () => {
-  const folder = join(makeFolder(), "data");
-  const caFile = join(folder, "ca.pem");
+  const directory = join(makeDirectory(), "data");
+  const caFile = join(directory, "ca.pem");
   const ports = await chooseClusterPorts();
-  const env = { ...ports, KV_DATA: folder, NODES: "1" };
+  const env = { ...ports, KV_DATA: directory, NODES: "1" };
   const plainAddress = `http://127.0.0.1:${ports["BALANCER_PORT"]}`;
   const secureAddress = plainAddress.replace("http:", "https:");
-  const client = { env: { KV_TOKEN_FILE: join(folder, "token") } };
+  const client = { env: { KV_TOKEN_FILE: join(directory, "token") } };
   const get = async (...flags: readonly string[]): Promise<string> => {
     const { stdout, stderr } = await kv([...flags, "get", "kept"], client);
     return stdout.toString() || stderr;

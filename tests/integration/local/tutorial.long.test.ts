@@ -6,7 +6,7 @@ import { symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { readExamples, toPattern } from "../../documented-commands.test-kit.ts";
-import { chooseClusterPorts, type Environment, makeFolder, run } from "./launched.test-kit.ts";
+import { chooseClusterPorts, type Environment, makeDirectory, run } from "./launched.test-kit.ts";
 
 interface Shell {
   readonly cwd: string;
@@ -34,7 +34,7 @@ async function print(command: string, expected: RegExp, { cwd, env }: Shell): Pr
 }
 
 test("every command of docs/tutorial.md prints what is shown", async () => {
-  const cwd = makeFolder();
+  const cwd = makeDirectory();
   // `npx kv` finds the command as it does in a clone.
   symlinkSync(join(import.meta.dirname, "../../../node_modules"), join(cwd, "node_modules"));
   const local = run({ ...(await chooseClusterPorts()), KV_DATA: join(cwd, ".data") });

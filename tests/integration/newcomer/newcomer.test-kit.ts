@@ -40,9 +40,9 @@ export interface Curled {
 }
 
 export class Newcomer {
-  readonly folder: string = mkdtempSync(join(tmpdir(), "kvcluster-e2e-"));
+  readonly directory: string = mkdtempSync(join(tmpdir(), "kvcluster-e2e-"));
   /** The space checks that paths are quoted. */
-  readonly clone: string = join(this.folder, "my kvcluster");
+  readonly clone: string = join(this.directory, "my kvcluster");
   readonly #env: NodeJS.ProcessEnv;
   #make: ChildProcess | null = null;
   #ended: Promise<number | null> = Promise.resolve(null);
@@ -165,7 +165,7 @@ export class Newcomer {
       for (const pid of nodes) process.kill(pid, "SIGKILL");
       await this.#ended;
     }
-    rmSync(this.folder, { recursive: true, force: true });
+    rmSync(this.directory, { recursive: true, force: true });
   }
 
   /** The first shell block of the README that uses curl. */

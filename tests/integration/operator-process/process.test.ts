@@ -114,8 +114,8 @@ async function serve(
   serveCrd(server, schemaVersion);
   const leases = server.serveObjects<Lease>("leases");
   const { url } = server;
-  const folder = mkdtempSync(join(tmpdir(), "kvcluster-operator-"));
-  const kubeconfig = join(folder, "kubeconfig.json");
+  const directory = mkdtempSync(join(tmpdir(), "kvcluster-operator-"));
+  const kubeconfig = join(directory, "kubeconfig.json");
   const one = "test";
   writeFileSync(
     kubeconfig,
@@ -128,7 +128,7 @@ async function serve(
       "current-context": one,
     }),
   );
-  t.after(() => rmSync(folder, { recursive: true, force: true }));
+  t.after(() => rmSync(directory, { recursive: true, force: true }));
   const env = {
     KUBECONFIG: kubeconfig,
     NODE_IMAGE: "kvcluster/node:1",

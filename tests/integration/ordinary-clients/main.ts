@@ -16,7 +16,7 @@ const isUsable = ([program = "", ...args]: readonly string[]): boolean =>
   spawnSync(program, args, { stdio: ["ignore", "ignore", "inherit"] }).status === 0;
 
 const cluster = new TestCluster();
-const goProgram = join(cluster.folder, "go-client");
+const goProgram = join(cluster.directory, "go-client");
 const candidates = [
   { name: "curl", check: ["curl", "--version"], command: ["bash", here("client.sh")] },
   {

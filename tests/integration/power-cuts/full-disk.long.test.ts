@@ -47,23 +47,23 @@ const fill = async (client: KVStoreClient): Promise<number> => {
 };
 
 const freeMiB = (cluster: TestCluster): readonly number[] =>
-  cluster.nodes.map(({ dataFolder }) => {
-    const { bavail, bsize } = statfsSync(dataFolder);
+  cluster.nodes.map(({ dataDir }) => {
+    const { bavail, bsize } = statfsSync(dataDir);
     return Math.round((bavail * bsize) / MIB);
   });
 
 test("a store that filled its disks takes deletes, frees their space and takes puts", {
   timeout: 600_000,
 }, async (t) => {
-  const folder = mkdtempSync(join(tmpdir(), "kvcluster-full-"));
+  const directory = mkdtempSync(join(tmpdir(), "kvcluster-full-"));
   const disks: PowerLossDisk[] = [];
   try {
-    const dataFolders: Record<string, string> = {};
+    const dataDirs: Record<string, string> = {};
     for (const [name, bytes] of Object.entries(DISK_BYTES)) {
-      mkdirSync(join(folder, name));
-      const disk = new PowerLossDisk(join(folder, name), bytes);
+      mkdirSync(join(directory, name));
+      const disk = new PowerLossDisk(join(directory, name), bytes);
       disks.push(disk);
-      dataFolders[name] = disk.data;
+      dataDirs[name] = disk.data;
     }
     const scenario = async (cluster: TestCluster): Promise<void> => {
       const client = cluster.at(await cluster.leader());
@@ -79,9 +79,9 @@ test("a store that filled its disks takes deletes, frees their space and takes p
       }
       await hashesAgree(cluster);
     };
-    await runScenario(t, scenario, { dataFolders });
+    await runScenario(t, scenario, { dataDirs });
   } finally {
     for (const disk of disks) disk.remove();
-    rmSync(folder, { recursive: true, force: true });
+    rmSync(directory, { recursive: true, force: true });
   }
 });

@@ -18,8 +18,8 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { PowerLossDisk } from "../linearizability/power-loss-disk.test-kit.ts";
 
-function syncFolder(folder: string): void {
-  const descriptor = openSync(folder, "r");
+function syncDirectory(directory: string): void {
+  const descriptor = openSync(directory, "r");
   fsyncSync(descriptor);
   closeSync(descriptor);
 }
@@ -32,13 +32,13 @@ function write(path: string, text: string, { isSynced }: { readonly isSynced: bo
 }
 
 test("power loss keeps what was synced and drops what was not", async () => {
-  const folder = mkdtempSync(join(tmpdir(), "kvcluster-power-"));
-  const disk = new PowerLossDisk(folder);
+  const directory = mkdtempSync(join(tmpdir(), "kvcluster-power-"));
+  const disk = new PowerLossDisk(directory);
   try {
     mkdirSync(disk.data);
     const file = join(disk.data, "log");
     write(file, "synced,", { isSynced: true });
-    syncFolder(disk.data);
+    syncDirectory(disk.data);
     write(file, "not synced", { isSynced: false });
     write(join(disk.data, "never"), "x", { isSynced: false });
     assert.equal(readFileSync(file, "utf8"), "synced,not synced", "the page cache has it");
@@ -53,13 +53,13 @@ test("power loss keeps what was synced and drops what was not", async () => {
     assert.equal(readFileSync(file, "utf8"), "synced,again");
   } finally {
     disk.remove();
-    rmSync(folder, { recursive: true, force: true });
+    rmSync(directory, { recursive: true, force: true });
   }
 });
 
 test("a frozen disk takes no write until it thaws", async () => {
-  const folder = mkdtempSync(join(tmpdir(), "kvcluster-power-"));
-  const disk = new PowerLossDisk(folder);
+  const directory = mkdtempSync(join(tmpdir(), "kvcluster-power-"));
+  const disk = new PowerLossDisk(directory);
   try {
     mkdirSync(disk.data);
     await disk.freeze();
@@ -69,7 +69,7 @@ test("a frozen disk takes no write until it thaws", async () => {
       return handle;
     });
     // A file beside it goes to the same disk below, is asked for later, and is there whole.
-    const beside = await open(join(folder, "beside"), "w");
+    const beside = await open(join(directory, "beside"), "w");
     await beside.write("x");
     await beside.sync();
     await beside.close();
@@ -78,6 +78,6 @@ test("a frozen disk takes no write until it thaws", async () => {
     await (await opening).close();
   } finally {
     disk.remove();
-    rmSync(folder, { recursive: true, force: true });
+    rmSync(directory, { recursive: true, force: true });
   }
 });

@@ -1,5 +1,5 @@
 /**
- * A process that applies puts to a state until it's killed: `node state-writer.test-kit.ts FOLDER`.
+ * A process that applies puts to a state until it's killed: `node state-writer.test-kit.ts DIRECTORY`.
  * Entry n writes the key n, so after a crash every key up to the applied index must be there. It
  * reports `recovered n` once it has checked that, then `synced n` or `written n` after each batch.
  */
@@ -10,7 +10,7 @@ import {
 } from "../../../node/src/mvcc/apply/state-machine.ts";
 import type { Engine } from "../../../node/src/mvcc/index.ts";
 import { ROCKS_DEFAULTS } from "../../../node/src/storage/engine/rocksdb.ts";
-import { RocksFolders } from "../../../node/src/storage/engine/rocksdb-folders.ts";
+import { RocksDirectories } from "../../../node/src/storage/engine/rocksdb-directories.ts";
 import { bytes, commandEntry, ORIGIN, put } from "../../../node/testing/mvcc/state.ts";
 
 const MIB = 1_048_576;
@@ -59,7 +59,7 @@ const write = async (engine: Engine): Promise<void> => {
   }
 };
 
-const [folder = ""] = process.argv.slice(2);
-new RocksFolders(folder, ROCKS, fail).open("state-1", (engine) => {
+const [directory = ""] = process.argv.slice(2);
+new RocksDirectories(directory, ROCKS, fail).open("state-1", (engine) => {
   write(engine).catch(fail);
 });

@@ -27,8 +27,8 @@ class Writer {
   /** As it reported last. */
   synced = 0;
 
-  constructor(folder: string) {
-    this.#child = spawn(process.execPath, [WRITER, folder], { stdio: ["ignore", "pipe", 2] });
+  constructor(directory: string) {
+    this.#child = spawn(process.execPath, [WRITER, directory], { stdio: ["ignore", "pipe", 2] });
     const { stdout } = this.#child;
     assert.ok(stdout !== null);
     this.#lines = createInterface({ input: stdout })[Symbol.asyncIterator]();
@@ -54,8 +54,8 @@ class Writer {
 }
 
 test("a state under load is whole after each of many power cuts", async (t) => {
-  const folder = mkdtempSync(join(tmpdir(), "kvcluster-power-"));
-  const disk = new PowerLossDisk(folder);
+  const directory = mkdtempSync(join(tmpdir(), "kvcluster-power-"));
+  const disk = new PowerLossDisk(directory);
   const random = new Random(seed);
   let writer: Writer | null = null;
   try {
@@ -75,6 +75,6 @@ test("a state under load is whole after each of many power cuts", async (t) => {
   } finally {
     await writer?.kill();
     disk.remove();
-    rmSync(folder, { recursive: true, force: true });
+    rmSync(directory, { recursive: true, force: true });
   }
 });

@@ -11,8 +11,8 @@ import { makeRelease } from "../../../scripts/release.ts";
 const scripts = join(import.meta.dirname, "../../../scripts");
 
 test("a release is the same each time, signed, and names its registry", async (t) => {
-  const folder = mkdtempSync(join(tmpdir(), "kvcluster-release-"));
-  t.after(() => rmSync(folder, { recursive: true }));
+  const directory = mkdtempSync(join(tmpdir(), "kvcluster-release-"));
+  t.after(() => rmSync(directory, { recursive: true }));
   const { privateKey, publicKey } = generateKeyPairSync("ed25519");
   const pem = privateKey.export({ type: "pkcs8", format: "pem" }).toString();
   const options = {
@@ -22,7 +22,7 @@ test("a release is the same each time, signed, and names its registry", async (t
     node: null,
     privateKey: pem,
   };
-  const [first, second] = [join(folder, "1"), join(folder, "2")];
+  const [first, second] = [join(directory, "1"), join(directory, "2")];
   await makeRelease({ ...options, target: first });
   // The compiler keeps the declarations of sources that were deleted.
   const stale = join(import.meta.dirname, "../../../client/dist/deleted-source.d.ts");
@@ -39,7 +39,7 @@ test("a release is the same each time, signed, and names its registry", async (t
   assert.ok(verify(null, Buffer.from(sums), publicKey, signature));
 
   const { metadata } = JSON.parse(readFileSync(join(first, "sbom.cdx.json"), "utf8"));
-  assert.equal(metadata.component.name, "kvcluster", "not the name of the clone's folder");
+  assert.equal(metadata.component.name, "kvcluster", "not the name of the clone's directory");
 
   const manifest = readFileSync(join(first, "install.yaml"), "utf8");
   assert.match(manifest, /image: registry\.test\/shop\/kvcluster\/operator:/);

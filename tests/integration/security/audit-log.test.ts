@@ -3,14 +3,14 @@ import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
-import { makeFolder } from "../../../node/testing/auth/auth.ts";
+import { makeDirectory } from "../../../node/testing/auth/auth.ts";
 import { programOf } from "../../program.test-kit.ts";
 import { eventually } from "../harness/polling.test-kit.ts";
 import { DEADLINE, startTarget } from "./target.test-kit.ts";
 
 test("kv audit verify finds an edited and a truncated log", DEADLINE, async () => {
-  using folder = makeFolder();
-  const file = folder.write("audit.log", "");
+  using directory = makeDirectory();
+  const file = directory.write("audit.log", "");
   const read = (): string => readFileSync(file, "utf8");
   const { node, send } = await startTarget({ audit: { file } });
   await eventually("the log has a seal", () => /"bootstrap".*"seal".*\n$/s.test(read()));

@@ -22,20 +22,20 @@ export const notYetValid: Validity = {
   notAfter: new Date(Date.now() + 7_200_000),
 };
 
-export class CertificateFolder {
+export class CertificateDirectory {
   readonly authority: CertificatePair;
-  readonly #folder = mkdtempSync(join(tmpdir(), "kvcluster-tls-"));
+  readonly #directory = mkdtempSync(join(tmpdir(), "kvcluster-tls-"));
 
   constructor(authority: CertificatePair) {
     this.authority = authority;
-    process.once("exit", () => rmSync(this.#folder, { recursive: true, force: true }));
+    process.once("exit", () => rmSync(this.#directory, { recursive: true, force: true }));
   }
 
   /** With a certificate for this machine. */
-  static async make(validity: Validity = validForDays(1)): Promise<CertificateFolder> {
-    const folder = new CertificateFolder(await createAuthority("Tests", validForDays(1)));
-    folder.write(await folder.issue(validity));
-    return folder;
+  static async make(validity: Validity = validForDays(1)): Promise<CertificateDirectory> {
+    const directory = new CertificateDirectory(await createAuthority("Tests", validForDays(1)));
+    directory.write(await directory.issue(validity));
+    return directory;
   }
 
   get settings(): Settings {
@@ -66,6 +66,6 @@ export class CertificateFolder {
   }
 
   #path(name: string): string {
-    return join(this.#folder, name);
+    return join(this.#directory, name);
   }
 }

@@ -12,14 +12,14 @@ import type { TlsConfig } from "../../../node/src/config/index.ts";
 import { makeRecordingLog } from "../../../node/testing/auth/auth.ts";
 import { TestCluster } from "../harness/cluster.test-kit.ts";
 import { eventually } from "../harness/polling.test-kit.ts";
-import { CertificateFolder, expired } from "./certificates.test-kit.ts";
+import { CertificateDirectory, expired } from "./certificates.test-kit.ts";
 import { DEADLINE } from "./target.test-kit.ts";
 
 test(
   "a certificate has what its policy grants, and no browser can lend it",
   DEADLINE,
   async (t) => {
-    const [files, clients] = [await CertificateFolder.make(), await CertificateFolder.make()];
+    const [files, clients] = [await CertificateDirectory.make(), await CertificateDirectory.make()];
     const match = { iss: "client-certificate", sub: "127.0.0.1" };
     const policies = [{ name: "p", match, grants: [{ prefix: "app/", verbs: ["read", "write"] }] }];
     const ca = files.authority.cert;
@@ -73,7 +73,7 @@ test(
 );
 
 test("the members' authority can't vouch for an issuer of tokens", DEADLINE, async (t) => {
-  const files = await CertificateFolder.make();
+  const files = await CertificateDirectory.make();
   const issuer = createServer(await files.issue()).listen(0, "127.0.0.1");
   t.after(() => issuer.close().closeAllConnections());
   await once(issuer, "listening");

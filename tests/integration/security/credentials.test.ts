@@ -84,11 +84,11 @@ test(
   },
 );
 
-test("the data folder has key names, but no value and no secret", DEADLINE, () => {
-  const { dataFolder } = target.node;
-  const files = readdirSync(dataFolder, { recursive: true, withFileTypes: true });
+test("the data directory has key names, but no value and no secret", DEADLINE, () => {
+  const { dataDir } = target.node;
+  const files = readdirSync(dataDir, { recursive: true, withFileTypes: true });
   const contents = files
     .filter((file) => file.isFile())
     .map((file) => readFileSync(join(file.parentPath, file.name)));
-  assertSealed("the data folder", Buffer.concat(contents));
+  assertSealed("the data directory", Buffer.concat(contents));
 });

@@ -71,19 +71,19 @@ test("public routes, log and status hold no secret, no key and no value", DEADLI
 });
 
 test("the process list and the environment hold no secret", DEADLINE, async () => {
-  const folder = `/proc/${target.node.pid}`;
+  const directory = `/proc/${target.node.pid}`;
   for (const name of ["cmdline", "environ"]) {
-    assertHolds(name, readFileSync(join(folder, name), "latin1"), secretsOf());
+    assertHolds(name, readFileSync(join(directory, name), "latin1"), secretsOf());
   }
 });
 
-test("others on the machine can read nothing of the data folder", DEADLINE, async () => {
+test("others on the machine can read nothing of the data directory", DEADLINE, async () => {
   for (const name of ["", "member"]) {
-    const { mode } = statSync(join(target.node.dataFolder, name));
+    const { mode } = statSync(join(target.node.dataDir, name));
     assert.equal(mode & 0o077, 0, `${name}: ${mode.toString(8)}`);
   }
-  for (const name of readdirSync(target.node.dataFolder)) {
-    const { mode } = statSync(join(target.node.dataFolder, name));
+  for (const name of readdirSync(target.node.dataDir)) {
+    const { mode } = statSync(join(target.node.dataDir, name));
     assert.equal(mode & 0o077, 0, `${name}: ${mode.toString(8)}`);
   }
 });

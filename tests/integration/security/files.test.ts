@@ -16,30 +16,30 @@ import { TestCluster } from "../harness/cluster.test-kit.ts";
 import { type Secrets, type Settings, TestNode } from "../harness/node.test-kit.ts";
 import { DEADLINE } from "./target.test-kit.ts";
 
-const folder = mkdtempSync(join(tmpdir(), "kvcluster-files-"));
-after(() => rmSync(folder, { recursive: true, force: true }));
-const inFolder = (name: string): string => join(folder, name);
+const directory = mkdtempSync(join(tmpdir(), "kvcluster-files-"));
+after(() => rmSync(directory, { recursive: true, force: true }));
+const inDirectory = (name: string): string => join(directory, name);
 
 /** Every kind of file that is no readable secret, by what it is. */
 function hostileFiles(): Readonly<Record<string, string>> {
   const text = "correct-horse-battery-staple-correct-horse-battery";
-  mkdirSync(inFolder("directory"), { mode: 0o700 });
-  execFileSync("mkfifo", ["-m", "0600", inFolder("pipe")]);
-  symlinkSync(inFolder("loop"), inFolder("loop"));
-  symlinkSync("/dev/zero", inFolder("endless"));
-  symlinkSync(inFolder("nothing"), inFolder("dangling"));
+  mkdirSync(inDirectory("directory"), { mode: 0o700 });
+  execFileSync("mkfifo", ["-m", "0600", inDirectory("pipe")]);
+  symlinkSync(inDirectory("loop"), inDirectory("loop"));
+  symlinkSync("/dev/zero", inDirectory("endless"));
+  symlinkSync(inDirectory("nothing"), inDirectory("dangling"));
   const write = (name: string, content: string | Uint8Array, mode: number): void => {
-    writeFileSync(inFolder(name), content);
-    chmodSync(inFolder(name), mode);
+    writeFileSync(inDirectory(name), content);
+    chmodSync(inDirectory(name), mode);
   };
   write("open", text, 0o644);
   write("writable", text, 0o622);
   write("of-the-group", "policies: []", 0o664);
   write("huge", Buffer.alloc(10_000_000, "x"), 0o600);
-  symlinkSync(inFolder("open"), inFolder("link-to-open"));
+  symlinkSync(inDirectory("open"), inDirectory("link-to-open"));
   const names = ["directory", "pipe", "loop", "endless", "dangling", "open", "huge"];
   return Object.fromEntries(
-    [...names, "writable", "of-the-group", "link-to-open"].map((name) => [name, inFolder(name)]),
+    [...names, "writable", "of-the-group", "link-to-open"].map((name) => [name, inDirectory(name)]),
   );
 }
 const hostile = hostileFiles();
@@ -84,7 +84,7 @@ test("a node with such a file does not start, and says which", DEADLINE, async (
     const name = `node-${i + 1}`;
     const node = await TestNode.make({
       name,
-      folder: join(cluster.folder, name),
+      directory: join(cluster.directory, name),
       secrets: given,
       peerTls: await cluster.peers.issue(name),
       settings,

@@ -2,16 +2,16 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { rejectionsPerSecond } from "../../../node/src/service/limits/clients.ts";
-import { makeFolder } from "../../../node/testing/auth/auth.ts";
+import { makeDirectory } from "../../../node/testing/auth/auth.ts";
 import { DEADLINE, everything, rejectionOf, startTarget } from "./target.test-kit.ts";
 
 const CONNECTIONS = 16;
 const limits = { requestsPerSecond: 5 };
 
 test("a flood gets few responses, and others are served meanwhile", DEADLINE, async () => {
-  using folder = makeFolder();
+  using directory = makeDirectory();
   const policies = [{ name: "p", match: { iss: "kvcluster", sub: "flood" }, limits, grants: [] }];
-  const policiesFile = folder.write("policies.json", JSON.stringify({ policies }));
+  const policiesFile = directory.write("policies.json", JSON.stringify({ policies }));
   const target = await startTarget({ auth: { policiesFile } });
   const headers = { authorization: `Bearer ${target.token(everything, "flood")}` };
   const counts = { served: 0, rejected: 0 };

@@ -11,8 +11,8 @@ import { SegmentedLog } from "../../../node/src/storage/log/log.ts";
 import { DEADLINE, onCluster } from "../harness/cluster.test-kit.ts";
 import { eventually } from "../harness/polling.test-kit.ts";
 
-function raiseTerm(dataFolder: string): void {
-  const member = `${dataFolder}/member`;
+function raiseTerm(dataDir: string): void {
+  const member = `${dataDir}/member`;
   const log = SegmentedLog.open(realFiles, `${member}/log`, {
     clusterId: readMember(realFiles, member).identity.clusterId,
     segmentBytes: 2 ** 26,
@@ -35,7 +35,7 @@ test(
       const client = cluster.at(node);
       await client.put("kept", "yes");
       await node.terminate();
-      raiseTerm(node.dataFolder);
+      raiseTerm(node.dataDir);
       node.start();
       const read = async (): Promise<boolean> => {
         cluster.assertNoUnexpectedEnd();

@@ -7,18 +7,18 @@ import { KVClientError, type TlsSettings } from "@kvcluster/client";
 import { TestCluster } from "../harness/cluster.test-kit.ts";
 import type { TestNode } from "../harness/node.test-kit.ts";
 import { eventually } from "../harness/polling.test-kit.ts";
-import { CertificateFolder, expired, notYetValid } from "./certificates.test-kit.ts";
+import { CertificateDirectory, expired, notYetValid } from "./certificates.test-kit.ts";
 import { exchangeRaw, RawConnection } from "./raw-connection.test-kit.ts";
 import { DEADLINE, quick } from "./target.test-kit.ts";
 
-let files: CertificateFolder;
-let strangers: CertificateFolder;
+let files: CertificateDirectory;
+let strangers: CertificateDirectory;
 let cluster: TestCluster;
 let node: TestNode;
 
 before(async () => {
-  files = await CertificateFolder.make();
-  strangers = await CertificateFolder.make();
+  files = await CertificateDirectory.make();
+  strangers = await CertificateDirectory.make();
   const settings = { ...quick, ...files.settings };
   cluster = new TestCluster({ nodes: 1, settings, ca: files.authority.cert });
   node = await cluster.addProcess();

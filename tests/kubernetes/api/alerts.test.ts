@@ -29,12 +29,12 @@ import {
   scenarios,
 } from "./alert-scenarios.test-kit.ts";
 
-const folder = mkdtempSync(join(tmpdir(), "kvcluster-alerts-"));
-after(() => rmSync(folder, { recursive: true }));
+const directory = mkdtempSync(join(tmpdir(), "kvcluster-alerts-"));
+after(() => rmSync(directory, { recursive: true }));
 
 /** JSON is YAML. */
 function write(name: string, content: Json): string {
-  const path = join(folder, name);
+  const path = join(directory, name);
   writeFileSync(path, JSON.stringify(content));
   return path;
 }
@@ -52,8 +52,8 @@ const PROMTOOL_IMAGE = "quay.io/prometheus/prometheus:v2.42.0";
 function findPromtool(): readonly [string, ...string[]] {
   if (spawnSync("promtool", ["--version"]).status === 0) return ["promtool"];
   // The container runs as another user.
-  chmodSync(folder, 0o755);
-  const flags = ["--rm", "--volume", `${folder}:${folder}:ro,z`, "--entrypoint", "promtool"];
+  chmodSync(directory, 0o755);
+  const flags = ["--rm", "--volume", `${directory}:${directory}:ro,z`, "--entrypoint", "promtool"];
   return [findEngine(), "run", ...flags, PROMTOOL_IMAGE];
 }
 

@@ -98,7 +98,7 @@ export const fullSpec: JsonObject = {
   monitoring: {
     serviceMonitor: { enabled: true, interval: "15s", labels: { release: "prometheus" } },
     prometheusRule: { enabled: false, labels: { release: "prometheus" } },
-    dashboard: { enabled: true, labels: { "example.com/folder": "Stores" } },
+    dashboard: { enabled: true, labels: { "example.com/directory": "Stores" } },
   },
   etcd: {
     enabled: true,

@@ -204,7 +204,7 @@ async function loseLocalQuorum(context: StepContext): Promise<void> {
 /** Writes `node-1.yaml`: the local cluster's configuration, with a blank data directory. */
 function configureBlankNode({ workspace }: StepContext): Promise<void> {
   const config = parse(workspace.read(".data/node-1/config.yaml"));
-  workspace.write("node-1.yaml", stringify({ ...config, dataFolder: workspace.path("blank") }));
+  workspace.write("node-1.yaml", stringify({ ...config, dataDir: workspace.path("blank") }));
   return Promise.resolve();
 }
 

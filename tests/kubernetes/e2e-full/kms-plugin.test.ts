@@ -18,7 +18,7 @@ test(
   DEADLINE,
   onCluster(
     async (cluster, t) => {
-      const socket = join(cluster.folder, "kms");
+      const socket = join(cluster.directory, "kms");
       const running = spawn(plugin, [socket], { stdio: ["ignore", "ignore", "inherit"] });
       t.after(() => running.kill());
       const node = await cluster.leader();

@@ -27,7 +27,7 @@ async function renewAndRestart(t: TestContext): Promise<void> {
   const store = stage().store("secure");
   await store.create({ tls: { certificateLifetime: "5m" } });
   await store.settles();
-  assert.deepEqual(await foldersWithKeys(store), ["peer-key", "tls"], "one file each");
+  assert.deepEqual(await directoriesWithKeys(store), ["peer-key", "tls"], "one file each");
   const { figures } = await underLoad(stage(), store, {
     isPlanned: true,
     act: async () => {
@@ -72,8 +72,8 @@ async function switchOnAndOff(t: TestContext): Promise<void> {
   await store.delete();
 }
 
-/** The folders below `/etc/kvcluster` with private keys, as the first node sees them. */
-async function foldersWithKeys({ kube, namespace, name }: Store): Promise<readonly string[]> {
+/** The directories below `/etc/kvcluster` with private keys, as the first node sees them. */
+async function directoriesWithKeys({ kube, namespace, name }: Store): Promise<readonly string[]> {
   const find = ["grep", "-rl", "PRIVATE KEY", "/etc/kvcluster"];
   const exec = ["-n", namespace, "exec", `${name}-0`, "-c", "node", "--", ...find];
   const files = (await kube.kubectl(exec)).trim().split("\n");

@@ -4,7 +4,7 @@ import { existsSync, mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { mustRun, run } from "./kube.test-kit.ts";
-import { reportFolder } from "./report.test-kit.ts";
+import { reportDirectory } from "./report.test-kit.ts";
 
 const NAME = "kvcluster-e2e";
 /** Includes pulling kind's node image. */
@@ -34,10 +34,10 @@ export async function reachKind(): Promise<void> {
   if (missing.length > 0) {
     throw new Error(`Not in PATH: ${missing.join(", ")}. See tests/kubernetes/e2e/README.md`);
   }
-  const kubeconfig = join(reportFolder, "kubeconfig");
+  const kubeconfig = join(reportDirectory, "kubeconfig");
   process.env["KUBECONFIG"] = kubeconfig;
   if (existsSync(kubeconfig) && (await areNodesReady(0))) return;
-  mkdirSync(reportFolder, { recursive: true });
+  mkdirSync(reportDirectory, { recursive: true });
   const cluster = ["--name", NAME, "--kubeconfig", kubeconfig];
   if ((await kind(["get", "clusters"])).split("\n").includes(NAME)) {
     await kind(["export", "kubeconfig", ...cluster]);

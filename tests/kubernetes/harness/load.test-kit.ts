@@ -7,7 +7,7 @@ import { seed } from "../../budget.test-kit.ts";
 import type { LoadReport, LoadSettings, LoadWindow } from "./load-program.ts";
 import { tokenPath } from "./pods.test-kit.ts";
 import { ProgramPod } from "./program-pod.test-kit.ts";
-import { reportFolder } from "./report.test-kit.ts";
+import { reportDirectory } from "./report.test-kit.ts";
 import type { Store } from "./store.test-kit.ts";
 import { becomes, NotYet } from "./waiting.test-kit.ts";
 
@@ -124,8 +124,8 @@ export class Load {
   }
 
   async #saveHistory(): Promise<void> {
-    mkdirSync(reportFolder, { recursive: true });
-    const path = join(reportFolder, "history.json");
+    mkdirSync(reportDirectory, { recursive: true });
+    const path = join(reportDirectory, "history.json");
     writeFileSync(path, await this.#pod.ask("/history", AbortSignal.timeout(VERIFY_MS)));
     console.log(`the history with the violations: ${path}`);
   }

@@ -2,10 +2,10 @@
 import { describePod, type Kube, type Ran, run } from "./kube.test-kit.ts";
 import { becomes, NotYet } from "./waiting.test-kit.ts";
 
-const TOKEN_FOLDER = "/var/run/secrets/kvcluster";
-export const tokenPath: string = `${TOKEN_FOLDER}/token`;
+const TOKEN_DIRECTORY = "/var/run/secrets/kvcluster";
+export const tokenPath: string = `${TOKEN_DIRECTORY}/token`;
 
-const authorities = `${TOKEN_FOLDER}/ca.crt`;
+const authorities = `${TOKEN_DIRECTORY}/ca.crt`;
 const trust = { NODE_EXTRA_CA_CERTS: authorities, CURL_CA_BUNDLE: authorities };
 
 export interface ClientContainer {
@@ -36,7 +36,7 @@ export function clientContainer({
       runAsUser: 10_002,
       seccompProfile: { type: "RuntimeDefault" },
     },
-    volumeMounts: [{ name: "token", mountPath: TOKEN_FOLDER, readOnly: true }, ...mounts],
+    volumeMounts: [{ name: "token", mountPath: TOKEN_DIRECTORY, readOnly: true }, ...mounts],
   };
 }
 

@@ -8,7 +8,7 @@ import { becomes, NotYet } from "./waiting.test-kit.ts";
 
 const PORT = 7_000;
 /** Must lie under /app, so that programs find @kvcluster/client in the image. */
-const FOLDER = "/app/load";
+const DIRECTORY = "/app/load";
 const root = join(import.meta.dirname, "../../..");
 
 export interface ProgramPlace {
@@ -93,9 +93,9 @@ function manifest(store: Store, place: ProgramPlace): object {
       containers: [
         clientContainer({
           image,
-          command: ["node", "--conditions=kvcluster-dist", `${FOLDER}/${program}`],
+          command: ["node", "--conditions=kvcluster-dist", `${DIRECTORY}/${program}`],
           env: { PROGRAM_PORT: String(PORT), ...env },
-          mounts: [{ name: "program", mountPath: FOLDER }],
+          mounts: [{ name: "program", mountPath: DIRECTORY }],
         }),
       ],
       volumes: [tokenVolume(store.audience), { name: "program", configMap: { name, items } }],

@@ -24,7 +24,7 @@ export function shellBlocks(document: string, title: string): readonly (readonly
 }
 
 export class Reader {
-  readonly #folder: string = mkdtempSync(join(tmpdir(), "kvcluster-readme-"));
+  readonly #directory: string = mkdtempSync(join(tmpdir(), "kvcluster-readme-"));
   readonly #namespace: string;
   readonly #spec: object | undefined;
 
@@ -39,7 +39,7 @@ export class Reader {
    */
   static async sitDown(namespace: string, spec?: object): Promise<Reader> {
     const reader = new Reader(namespace, spec);
-    const own = join(reader.#folder, "kubeconfig");
+    const own = join(reader.#directory, "kubeconfig");
     const flat = ["config", "view", "--raw", "--flatten"];
     writeFileSync(own, await mustRun("kubectl", flat), { mode: 0o600 });
     const set = ["config", "set-context", "--current", `--namespace=${namespace}`];
@@ -57,7 +57,7 @@ export class Reader {
         script.push("until curl -sk -o /dev/null https://127.0.0.1:5000/livez; do sleep 0.2; done");
       }
     }
-    const env = { ...process.env, KUBECONFIG: join(this.#folder, "kubeconfig") };
+    const env = { ...process.env, KUBECONFIG: join(this.#directory, "kubeconfig") };
     const shell = { cwd: root, env, timeoutMs: TYPING_MS };
     return await mustRun("bash", ["-c", `${script.join("\n")}\n`], shell);
   }
@@ -67,7 +67,7 @@ export class Reader {
     const sample = /-f (manifests\/samples\/\S+)/.exec(line)?.[1];
     const ours = `${this.#namespace}/store`;
     if (sample !== undefined) {
-      const copy = join(this.#folder, "sample.yaml");
+      const copy = join(this.#directory, "sample.yaml");
       const text = readFileSync(join(root, sample), "utf8").replaceAll("default/store", ours);
       writeFileSync(copy, sample.endsWith("/kvcluster.yaml") ? this.#withSpec(text) : text);
       return line.replace(sample, copy);
@@ -83,7 +83,7 @@ export class Reader {
   }
 
   leave(): void {
-    rmSync(this.#folder, { recursive: true, force: true });
+    rmSync(this.#directory, { recursive: true, force: true });
   }
 }
 

@@ -1,14 +1,14 @@
 /**
  * What a run measured and what it leaves for whoever looks into a failure: figures as lines of JSON
- * and logs as files, under `.e2e/` in the repository (or E2E_FOLDER).
+ * and logs as files, under `.e2e/` in the repository (or E2E_DIRECTORY).
  */
 import { appendFileSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type Kube, type Ran, run } from "./kube.test-kit.ts";
 
 const root = join(import.meta.dirname, "../../..");
-export const reportFolder: string = process.env["E2E_FOLDER"] ?? join(root, ".e2e");
-export const measuresFile: string = join(reportFolder, "measures.jsonl");
+export const reportDirectory: string = process.env["E2E_DIRECTORY"] ?? join(root, ".e2e");
+export const measuresFile: string = join(reportDirectory, "measures.jsonl");
 
 export interface Measure {
   readonly area: string;
@@ -26,22 +26,22 @@ export interface Teller {
 export function measure(teller: Teller, area: string, figures: Measure["figures"]): void {
   const told = Object.entries(figures).map(([what, value]) => `${what} ${value}`);
   teller.diagnostic(told.join(", "));
-  mkdirSync(reportFolder, { recursive: true });
+  mkdirSync(reportDirectory, { recursive: true });
   const line: Measure = { area, scenario: teller.name, figures };
   appendFileSync(measuresFile, `${JSON.stringify(line)}\n`);
 }
 
-/** Logs and descriptions of everything in these namespaces. @returns the folder */
+/** Logs and descriptions of everything in these namespaces. @returns the directory */
 export async function keepLogs(
   kube: Kube,
   area: string,
   namespaces: readonly string[],
 ): Promise<string> {
   const stamp = new Date().toISOString().replace(/[:.]/g, "-");
-  const folder = join(reportFolder, "failures", `${area}-${stamp}`);
-  mkdirSync(folder, { recursive: true });
+  const directory = join(reportDirectory, "failures", `${area}-${stamp}`);
+  mkdirSync(directory, { recursive: true });
   const keep = (name: string, { stdout, stderr }: Ran): void =>
-    writeFileSync(join(folder, name), `${stdout}${stderr === "" ? "" : `\n---\n${stderr}`}`);
+    writeFileSync(join(directory, name), `${stdout}${stderr === "" ? "" : `\n---\n${stderr}`}`);
   const ask = async (name: string, args: readonly string[]): Promise<void> =>
     keep(name, await run("kubectl", args, { timeoutMs: 60_000 }));
   await ask("nodes.txt", ["describe", "nodes"]);
@@ -58,5 +58,5 @@ export async function keepLogs(
       if (last.code === 0) keep(`${namespace}-${name}-previous.log`, last);
     }
   }
-  return folder;
+  return directory;
 }

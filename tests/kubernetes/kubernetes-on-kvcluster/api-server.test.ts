@@ -5,13 +5,13 @@ import { ApiServer, apiServerPolicies } from "../../../bench/compare/api-server.
 import { DEADLINE, onCluster } from "../../integration/harness/cluster.test-kit.ts";
 import { eventually, forEachAtMost } from "../../integration/harness/polling.test-kit.ts";
 import { choosePort } from "../../integration/harness/ports.test-kit.ts";
-import { CertificateFolder } from "../../integration/security/certificates.test-kit.ts";
+import { CertificateDirectory } from "../../integration/security/certificates.test-kit.ts";
 
 const objects = 2_000;
 const perPage = 500;
 const creatorsMax = 16;
 
-const files = await CertificateFolder.make();
+const files = await CertificateDirectory.make();
 const ca = files.authority.cert;
 const caFile = files.add("ca.pem", ca);
 const tls = { ...files.settings["tls"], identityCaFile: caFile };

@@ -9,7 +9,7 @@ import { labHome } from "../harness/lab.test-kit.ts";
 /** Always the same place: a run takes down what one before it has left. */
 const home = join(tmpdir(), "kvcluster-lab");
 /** What a running lab writes. The rest is shared with the lab that is installed. */
-const ownFolders = ["bin", "run", "nodes", "disks"];
+const ownDirectories = ["bin", "run", "nodes", "disks"];
 
 export interface EtcdFlags {
   readonly servers: readonly string[];
@@ -28,13 +28,13 @@ export function useLabOn(lab: string, etcd: EtcdFlags): void {
   rmSync(home, { recursive: true, force: true });
   mkdirSync(join(home, "bin"), { recursive: true });
   const link = (name: string): void => symlinkSync(join(installed, name), join(home, name));
-  for (const name of readdirSync(installed)) if (!ownFolders.includes(name)) link(name);
+  for (const name of readdirSync(installed)) if (!ownDirectories.includes(name)) link(name);
   for (const name of readdirSync(join(installed, "bin"))) link(`bin/${name}`);
   const replace = (name: string, script: string): void => {
     rmSync(join(home, "bin", name));
     writeFileSync(join(home, "bin", name), `#!/bin/bash\n${script}\n`, { mode: 0o755 });
   };
-  // The lab ends what names its folder.
+  // The lab ends what names its directory.
   replace("etcd", `exec tail -f ${home}/run/nodes`);
   replace("etcdctl", "exit 0");
   const flags = [

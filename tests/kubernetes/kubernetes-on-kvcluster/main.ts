@@ -11,7 +11,7 @@ import { join } from "node:path";
 import { requireLab } from "../../../scripts/lab.ts";
 import { TestCluster } from "../../integration/harness/cluster.test-kit.ts";
 import { eventually, forEachAtMost } from "../../integration/harness/polling.test-kit.ts";
-import { CertificateFolder } from "../../integration/security/certificates.test-kit.ts";
+import { CertificateDirectory } from "../../integration/security/certificates.test-kit.ts";
 import { bringUpLab } from "../harness/lab.test-kit.ts";
 import { Stage } from "../harness/stage.test-kit.ts";
 import { timed } from "../harness/waiting.test-kit.ts";
@@ -26,7 +26,7 @@ const PER_PAGE = 500;
 const KILLS_AT: readonly number[] = [1_500, 3_500];
 const path = "/api/v1/namespaces/default/configmaps";
 
-const files = await CertificateFolder.make();
+const files = await CertificateDirectory.make();
 const caFile = files.add("ca.pem", files.authority.cert);
 // The API server shows a certificate of this machine. Its common name is 127.0.0.1.
 const policies = {

@@ -1,5 +1,5 @@
 /**
- * Runs every script of this folder and compares all that happened with what is recorded there.
+ * Runs every script of this directory and compares all that happened with what is recorded there.
  * `UPDATE=1` records anew; assertions must hold even then.
  */
 import assert from "node:assert/strict";

@@ -1,4 +1,4 @@
-/** A copy of the source in a temporary folder, with edits; the original stays as it is. */
+/** A copy of the source in a temporary directory, with edits; the original stays as it is. */
 import assert from "node:assert/strict";
 import { cp, mkdir, mkdtemp, readFile, rm, symlink, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -32,25 +32,25 @@ export const withMutatedCopy = async <T>(
   copies: "simulated" | "tested",
   work: (root: string) => Promise<T>,
 ): Promise<T> => {
-  const folder = await mkdtemp(join(tmpdir(), "kvcluster-mutant-"));
+  const directory = await mkdtemp(join(tmpdir(), "kvcluster-mutant-"));
   try {
-    await copySource(folder, copies);
-    for (const edit of edits) await apply(join(folder, "node/src"), edit);
-    return await work(folder);
+    await copySource(directory, copies);
+    for (const edit of edits) await apply(join(directory, "node/src"), edit);
+    return await work(directory);
   } finally {
-    await rm(folder, { recursive: true, force: true });
+    await rm(directory, { recursive: true, force: true });
   }
 };
 
-const copySource = async (folder: string, copies: "simulated" | "tested"): Promise<void> => {
+const copySource = async (directory: string, copies: "simulated" | "tested"): Promise<void> => {
   const isTested = copies === "tested";
   for (const path of isTested ? TESTED : SIMULATED) {
-    await mkdir(dirname(join(folder, path)), { recursive: true });
+    await mkdir(dirname(join(directory, path)), { recursive: true });
     const filter = isTested ? (): boolean => true : isShipped;
-    await cp(join(root, path), join(folder, path), { recursive: true, filter });
+    await cp(join(root, path), join(directory, path), { recursive: true, filter });
   }
-  await writeFile(join(folder, "package.json"), '{ "type": "module" }\n');
-  await symlink(join(root, "node_modules"), join(folder, "node_modules"));
+  await writeFile(join(directory, "package.json"), '{ "type": "module" }\n');
+  await symlink(join(root, "node_modules"), join(directory, "node_modules"));
 };
 
 const apply = async (source: string, { file, find, replace }: Edit): Promise<void> => {

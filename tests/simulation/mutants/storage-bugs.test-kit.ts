@@ -115,7 +115,7 @@ export const storageBugs: readonly Mutant[] = [
     seenIn: "this repository, until December 2026",
     edits: [
       {
-        file: "storage/engine/rocksdb-folders.ts",
+        file: "storage/engine/rocksdb-directories.ts",
         find: "    removeUnprovenLog(realFiles, path);\n",
         replace: "",
       },
@@ -154,7 +154,7 @@ export const storageBugs: readonly Mutant[] = [
     edits: [
       {
         file: "storage/log/segment.ts",
-        find: "    files.syncFolder(folder);\n    return new Segment(",
+        find: "    files.syncDirectory(directory);\n    return new Segment(",
         replace: "    return new Segment(",
       },
     ],

@@ -174,7 +174,7 @@ interface Writing {
 
 /** Writes what there is. @returns what couldn't be had, and why */
 async function write(
-  folder: string,
+  directory: string,
   files: Readonly<Record<string, Contents>>,
   { session, secrets, signal }: Writing,
 ): Promise<readonly string[]> {
@@ -185,8 +185,8 @@ async function write(
       const found = await Promise.race([contents(), stopped]);
       signal.throwIfAborted();
       const plain = typeof found === "string" ? found : toYaml(redactObject(found));
-      await mkdir(dirname(join(folder, path)), { recursive: true });
-      await writeFile(join(folder, path), redactText(plain, secrets));
+      await mkdir(dirname(join(directory, path)), { recursive: true });
+      await writeFile(join(directory, path), redactText(plain, secrets));
       if (session.isTerminal && !session.wantsDocuments) await session.note(`  ${path}`);
     } catch (error) {
       signal.throwIfAborted();
@@ -223,36 +223,36 @@ async function makeBundle(
   const about = `kubectl kv ${version()}, ${cluster.namespace}/${name}, ${time}`;
   await withStops(async ({ isAsked: { signal } }) => {
     const writing = { session, secrets: secretsOf(auth), signal };
-    const missing = await pack(file, title, async (folder) => {
-      const lacking = await write(folder, files, writing);
+    const missing = await pack(file, title, async (directory) => {
+      const lacking = await write(directory, files, writing);
       const lines = lacking.map((line) => `\n${line}`).join("");
       const readme = `${about}\n\nNot in here:${lines || " nothing"}\n`;
-      await writeFile(join(folder, "README.txt"), readme);
+      await writeFile(join(directory, "README.txt"), readme);
       return lacking;
     });
     await session.print({ file, missing }, `${file} is ready. Look into it before you share it.`);
   });
 }
 
-/** Makes a file of a folder that a task fills. If that fails, neither is left. */
+/** Makes a file of a directory that a task fills. If that fails, neither is left. */
 async function pack<T>(
   file: string,
   title: string,
-  fill: (folder: string) => Promise<T>,
+  fill: (directory: string) => Promise<T>,
 ): Promise<T> {
   // Logs say who did what: they're for whoever gets the file, and for no other user.
   await (await open(file, "wx", 0o600)).close();
-  const folder = await mkdtemp(join(tmpdir(), "kv-support-"));
+  const directory = await mkdtemp(join(tmpdir(), "kv-support-"));
   try {
-    await mkdir(join(folder, title));
-    const filled = await fill(join(folder, title));
-    await promisify(execFile)("tar", ["-czf", file, "-C", folder, title]);
+    await mkdir(join(directory, title));
+    const filled = await fill(join(directory, title));
+    await promisify(execFile)("tar", ["-czf", file, "-C", directory, title]);
     return filled;
   } catch (error) {
     await rm(file, { force: true });
     throw error;
   } finally {
-    await rm(folder, { recursive: true });
+    await rm(directory, { recursive: true });
   }
 }
 

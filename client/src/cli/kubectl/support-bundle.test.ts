@@ -4,7 +4,7 @@ import { readdirSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { makeFolder } from "../../../testing/cli/cli.ts";
+import { makeDirectory } from "../../../testing/cli/cli.ts";
 import { responsesFor, fakeKubectl, secret } from "../../../testing/cli/kubectl/kubectl.ts";
 import { startBackend } from "../../../testing/http/backend.ts";
 import { redactObject, redactText } from "./redaction.ts";
@@ -95,8 +95,8 @@ test("a support bundle has no secret, and says what it lacks", async () => {
     get: { out: { items: [] } },
     version: { out: { serverVersion: {} } },
   });
-  const folder = makeFolder();
-  const file = join(folder, "bundle.tar.gz");
+  const directory = makeDirectory();
+  const file = join(directory, "bundle.tar.gz");
   const { code, err } = await plugin(["support-bundle", "store", file]);
   assert.equal(code, 0, err);
   assert.equal(statSync(file).mode & 0o777, 0o600);
@@ -127,15 +127,15 @@ test("a support bundle that is stopped leaves nothing", async (t) => {
     get: { out: { items: [] } },
     version: { out: {} },
   });
-  const folder = makeFolder();
+  const directory = makeDirectory();
   const usual = tmpdir();
-  process.env["TMPDIR"] = folder;
+  process.env["TMPDIR"] = directory;
   t.after(() => {
     process.env["TMPDIR"] = usual;
   });
-  const { code, err } = await plugin(["support-bundle", "store", join(folder, "bundle.tar.gz")]);
+  const { code, err } = await plugin(["support-bundle", "store", join(directory, "bundle.tar.gz")]);
   assert.deepEqual([code, err], [1, "kv: stopped by SIGINT\n"]);
-  assert.deepEqual([readdirSync(folder), running()], [[], []]);
+  assert.deepEqual([readdirSync(directory), running()], [[], []]);
 });
 
 test("a support bundle of a store that can't be reached has no secret either", async () => {
@@ -146,7 +146,7 @@ test("a support bundle of a store that can't be reached has no secret either", a
     get: { out: { items: [] } },
     version: { out: {} },
   });
-  const file = join(makeFolder(), "bundle.tar.gz");
+  const file = join(makeDirectory(), "bundle.tar.gz");
   const { code, err } = await plugin(["support-bundle", "store", file]);
   assert.equal(code, 0, err);
   const all = execFileSync("tar", ["-xzOf", file]).toString();

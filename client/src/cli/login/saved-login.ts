@@ -19,7 +19,7 @@ const RENEW_BEFORE_MS = 30_000;
 const LOCK_MS_MAX = 60_000;
 const LOCK_POLL_MS = 100;
 
-/** @throws KVClientError CREDENTIALS where there is no folder for it */
+/** @throws KVClientError CREDENTIALS where there is no directory for it */
 export function loginPath(env: Environment, context: string): string {
   const config = contextPath(env);
   if (config !== null) return join(dirname(config), "logins", `${context}.json`);

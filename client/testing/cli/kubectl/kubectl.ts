@@ -2,7 +2,7 @@
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { runPlugin } from "../../../src/cli/kubectl/plugin.ts";
-import { type Given, kv, makeFolder, type Ran } from "../cli.ts";
+import { type Given, kv, makeDirectory, type Ran } from "../cli.ts";
 
 export interface Response {
   readonly out?: unknown;
@@ -66,16 +66,16 @@ export interface FakeKubectl {
 }
 
 export function fakeKubectl(responses: Readonly<Record<string, Response>>): FakeKubectl {
-  const folder = makeFolder();
+  const directory = makeDirectory();
   const all = Object.entries(responses);
-  writeFileSync(join(folder, "kubectl"), programFor(all), { mode: 0o755 });
+  writeFileSync(join(directory, "kubectl"), programFor(all), { mode: 0o755 });
   for (const [i, [, { out = "", err = "" }]] of all.entries()) {
-    writeFileSync(join(folder, `${i}.out`), typeof out === "string" ? out : JSON.stringify(out));
-    writeFileSync(join(folder, `${i}.err`), err);
+    writeFileSync(join(directory, `${i}.out`), typeof out === "string" ? out : JSON.stringify(out));
+    writeFileSync(join(directory, `${i}.err`), err);
   }
-  writeFileSync(join(folder, "calls"), "");
-  const env = { PATH: `${folder}:${process.env["PATH"]}`, KV_TIMEOUT_MS: "20000" };
-  const lines = (): string[] => readFileSync(join(folder, "calls"), "utf8").trim().split("\n");
+  writeFileSync(join(directory, "calls"), "");
+  const env = { PATH: `${directory}:${process.env["PATH"]}`, KV_TIMEOUT_MS: "20000" };
+  const lines = (): string[] => readFileSync(join(directory, "calls"), "utf8").trim().split("\n");
   return {
     plugin: (args, given = {}) =>
       kv(args, { ...given, env: { ...env, ...given.env }, run: runPlugin }),
@@ -84,7 +84,7 @@ export function fakeKubectl(responses: Readonly<Record<string, Response>>): Fake
       ...lines()
         .map((line) => Number.parseInt(line, 10))
         .filter(isRunning),
-      ...readdirSync(folder).filter((name) => name.startsWith("helper-")),
+      ...readdirSync(directory).filter((name) => name.startsWith("helper-")),
     ],
   };
 }

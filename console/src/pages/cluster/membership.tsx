@@ -26,7 +26,7 @@ function AddMember({
     <Dialog title="Add a member" onClose={onClose}>
       <ol class="steps">
         <li>
-          Start a node with an empty data folder and the secrets of the others.
+          Start a node with an empty data directory and the secrets of the others.
           <div class="fields">
             <Field label="Its name" value={name} onChange={setName} />
             <Field label="Its host" value={host} onChange={setHost} />

@@ -1,5 +1,5 @@
 /**
- * The keys of the cluster: folders, the keys in one of them, and one key. What is shown is in the
+ * The keys of the cluster: directories, the keys in one of them, and one key. What is shown is in the
  * address, so that each key has a link.
  */
 import { useSignal } from "@preact/signals";
@@ -9,7 +9,7 @@ import { formatCount } from "../../components/formats.ts";
 import { Icon } from "../../components/icon.tsx";
 import { isShortcut } from "../../shell/go-to.tsx";
 import type { ByteString } from "./byte-string.ts";
-import { FolderPane } from "./folder-pane.tsx";
+import { DirectoryPane } from "./directory-pane.tsx";
 import { KeyList } from "./key-list.tsx";
 import { KeyPane } from "./key-pane.tsx";
 import { useLevel } from "./level.ts";
@@ -81,7 +81,7 @@ export function DataPage(): JSX.Element | null {
           actions={at === null && mayWriteBelow(prefix) ? <NewKeyButton prefix={prefix} /> : null}
         />
         {key === null ? (
-          <FolderPane key={`${at} ${prefix}`} place={place} />
+          <DirectoryPane key={`${at} ${prefix}`} place={place} />
         ) : (
           <KeyPane key={`${at} ${key}`} place={place} level={level} />
         )}

@@ -1,4 +1,4 @@
-/** The keys of a folder, and the folders in it: a row for each, however many there are. */
+/** The keys of a directory, and the directories in it: a row for each, however many there are. */
 import type { Signal } from "@preact/signals";
 import { useSignal } from "@preact/signals";
 import type { JSX } from "preact";
@@ -22,7 +22,7 @@ const waitingRows = 4;
 const rowsAhead = 60;
 
 const placeOfRow = (place: Place, row: LevelRow): Place =>
-  row.type === "folder"
+  row.type === "directory"
     ? { prefix: row.id, key: null, at: place.at }
     : { ...place, key: row.id, showsTree: false };
 
@@ -44,7 +44,7 @@ const columnsOf = (place: Place): readonly Column<LevelRow>[] => [
   {
     name: "value",
     title: "Value",
-    render: (row) => (row.type === "key" ? summarize(atob(row.item.value ?? "")) : "Folder"),
+    render: (row) => (row.type === "key" ? summarize(atob(row.item.value ?? "")) : "Directory"),
   },
   {
     name: "revision",
@@ -54,7 +54,7 @@ const columnsOf = (place: Place): readonly Column<LevelRow>[] => [
   },
 ];
 
-/** What is typed narrows a small folder anywhere in its names, a large one by how they begin. */
+/** What is typed narrows a small directory anywhere in its names, a large one by how they begin. */
 function useFound(
   place: Place,
   level: Level,

@@ -16,7 +16,7 @@ import { drafts, EditValue } from "./edit-value.tsx";
 import { isCompacted } from "./history.ts";
 import type { Level } from "./level.ts";
 import { linkTo, mayWrite } from "./links.ts";
-import { folderOf, type Place } from "./place.ts";
+import { directoryOf, type Place } from "./place.ts";
 import { changedMeanwhile, deleteKey, readKey, type StoredValue, writeKey } from "./stored-key.ts";
 import { TimeTravel } from "./time-travel.tsx";
 import { ValueView } from "./value-view.tsx";
@@ -147,7 +147,7 @@ const Actions = ({ name, stored, onEdit, onDelete }: ActionsProps): JSX.Element 
 
 const Head = ({ place, children }: { place: Place; children: JSX.Element | null }): JSX.Element => {
   const key = place.key ?? "";
-  const folder = folderOf(key);
+  const directory = directoryOf(key);
   return (
     <div class="pane-head">
       <a
@@ -158,8 +158,8 @@ const Head = ({ place, children }: { place: Place; children: JSX.Element | null 
         <Icon name="back" />
       </a>
       <h1 class="cut" title={showBytes(key)}>
-        <span class="dim">{showBytes(folder)}</span>
-        <LongName text={showBytes(key.slice(folder.length))} />
+        <span class="dim">{showBytes(directory)}</span>
+        <LongName text={showBytes(key.slice(directory.length))} />
       </h1>
       {children}
     </div>

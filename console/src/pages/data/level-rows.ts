@@ -1,5 +1,5 @@
 /**
- * The rows of one folder: its keys and the folders in it, in the order of their bytes. Pages come
+ * The rows of one directory: its keys and the directories in it, in the order of their bytes. Pages come
  * one after the other, and changes arrive for what is known already. Pure.
  */
 import type { ListItem, ListPage, WatchedChange } from "@kvcluster/protocol";
@@ -8,7 +8,7 @@ import { delimiter } from "./place.ts";
 
 export type LevelRow =
   /** Keys begin with `id`, which ends with the delimiter. */
-  | { readonly type: "folder"; readonly id: ByteString }
+  | { readonly type: "directory"; readonly id: ByteString }
   | { readonly type: "key"; readonly id: ByteString; readonly item: ListItem };
 
 const compare = (one: LevelRow, other: LevelRow): number =>
@@ -17,7 +17,7 @@ const compare = (one: LevelRow, other: LevelRow): number =>
 export const rowsOf = ({ items, prefixes = [] }: ListPage): readonly LevelRow[] =>
   [
     ...items.map((item) => ({ type: "key", id: fromJson(item), item }) as const),
-    ...prefixes.map((prefix) => ({ type: "folder", id: fromJson(prefix) }) as const),
+    ...prefixes.map((prefix) => ({ type: "directory", id: fromJson(prefix) }) as const),
   ].sort(compare);
 
 /** Where a row is, or would be. */
@@ -36,7 +36,7 @@ export function placeOf(rows: readonly LevelRow[], id: ByteString): number {
 function rowOf(change: WatchedChange, begin: ByteString): LevelRow {
   const id = fromJson(change);
   const end = id.indexOf(delimiter, begin.length);
-  if (end !== -1) return { type: "folder", id: id.slice(0, end + delimiter.length) };
+  if (end !== -1) return { type: "directory", id: id.slice(0, end + delimiter.length) };
   const { modRevision = 0, createRevision = 0, version = 0 } = change;
   return { type: "key", id, item: { ...change, modRevision, createRevision, version } };
 }
@@ -48,7 +48,7 @@ export interface KnownRows {
 }
 
 /**
- * The rows after changes. A folder stays when a key in it is deleted: others may be left.
+ * The rows after changes. A directory stays when a key in it is deleted: others may be left.
  * @param begin what all keys of the list begin with
  */
 export function applyChanges(

@@ -1,5 +1,5 @@
 /**
- * One folder as it's shown: loads page after page as somebody scrolls, and follows its changes. All
+ * One directory as it's shown: loads page after page as somebody scrolls, and follows its changes. All
  * pages are of one revision, and changes begin right after it, so that nothing is missed.
  */
 import type { ListPage, WatchedChange } from "@kvcluster/protocol";
@@ -11,7 +11,7 @@ import { type ByteString, fromJson, inQuery } from "./byte-string.ts";
 import { applyChanges, type KnownRows, rowsOf } from "./level-rows.ts";
 
 const pageRows = 200;
-/** Changes are shown together, so that a busy folder doesn't keep the browser busy. */
+/** Changes are shown together, so that a busy directory doesn't keep the browser busy. */
 const gatherMs = 150;
 /** Nobody can read more at a time. Then the list is only as current as its last refresh. */
 const gatheredMax = 500;
@@ -36,7 +36,7 @@ const nothing: LevelState = {
 };
 
 export interface LevelOptions {
-  /** What all keys begin with: a folder, maybe with the beginning of a name. */
+  /** What all keys begin with: a directory, maybe with the beginning of a name. */
   readonly begin: ByteString;
   readonly at: number | null;
 }
@@ -145,7 +145,7 @@ export class Level {
   }
 }
 
-/** The folder as long as the component shows it. @param options null: none */
+/** The directory as long as the component shows it. @param options null: none */
 export function useLevel(options: LevelOptions | null, round = 0): Level | null {
   const { begin = null, at = null } = options ?? {};
   const level = useMemo(

@@ -5,7 +5,7 @@ import { useEffect, useRef } from "preact/hooks";
 import { Dialog } from "../../components/dialog.tsx";
 import { type ByteString, fromText, showBytes, toText } from "./byte-string.ts";
 import { goTo, mayWrite } from "./links.ts";
-import { folderOf } from "./place.ts";
+import { directoryOf } from "./place.ts";
 import { writeKey } from "./stored-key.ts";
 
 export interface NewKeyDialogProps {
@@ -32,7 +32,7 @@ export function NewKeyDialog({ prefix, onClose }: NewKeyDialogProps): JSX.Elemen
       onConfirm={async () => {
         const isDone = await writeKey(key, fromText(value.value), null);
         if (!isDone) throw new Error(`${showBytes(key)} exists already. Open it to change it.`);
-        goTo({ prefix: folderOf(key), key, at: null });
+        goTo({ prefix: directoryOf(key), key, at: null });
       }}
       onClose={onClose}
     >

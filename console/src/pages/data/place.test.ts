@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { fromText } from "./byte-string.ts";
-import { folderOf, type Place, parentOf, queryOf, readPlace, rootsOf } from "./place.ts";
+import { directoryOf, type Place, parentOf, queryOf, readPlace, rootsOf } from "./place.ts";
 
 const there = (place: Place): Place => {
   const query = new URLSearchParams({ ...queryOf(place) }).toString();
@@ -30,8 +30,8 @@ test("an address that names nothing leads to the entrance", () => {
   }
 });
 
-test("folders have folders around them", () => {
-  assert.deepEqual(["a/b/c", "a", "a//", "/a"].map(folderOf), ["a/b/", "", "a//", "/"]);
+test("directories have directories around them", () => {
+  assert.deepEqual(["a/b/c", "a", "a//", "/a"].map(directoryOf), ["a/b/", "", "a//", "/"]);
   assert.deepEqual(["a/b/", "a/", "a//", "/", ""].map(parentOf), ["a/", "", "a/", "", ""]);
 });
 

@@ -1,11 +1,11 @@
 /**
- * What the data page shows, as its address has it: a folder, maybe one of its keys, maybe as they
+ * What the data page shows, as its address has it: a directory, maybe one of its keys, maybe as they
  * were at an earlier revision. Pure.
  */
 import type { Grant } from "@kvcluster/protocol";
 import { type ByteString, fromText, toText } from "./byte-string.ts";
 
-/** Prefixes end with it, as folders do. */
+/** Prefixes end with it, as directories do. */
 export const delimiter = "/";
 
 export interface Place {
@@ -19,12 +19,12 @@ export interface Place {
   readonly showsTree?: boolean;
 }
 
-/** The folder that a key is listed in; it can end with the delimiter itself. */
-export const folderOf = (key: ByteString): ByteString =>
+/** The directory that a key is listed in; it can end with the delimiter itself. */
+export const directoryOf = (key: ByteString): ByteString =>
   key.slice(0, key.lastIndexOf(delimiter) + 1);
 
-/** The folder around a folder. */
-export const parentOf = (folder: ByteString): ByteString => folderOf(folder.slice(0, -1));
+/** The directory around a directory. */
+export const parentOf = (directory: ByteString): ByteString => directoryOf(directory.slice(0, -1));
 
 const read = (query: URLSearchParams, name: string): ByteString | null => {
   const text = query.get(name);
@@ -45,12 +45,12 @@ const write = (name: string, bytes: ByteString | null): Record<string, string> =
   return text === null ? { [`${name}Base64`]: btoa(bytes) } : { [name]: text };
 };
 
-/** @param entrance the folder of an address that names none */
+/** @param entrance the directory of an address that names none */
 export function readPlace(query: URLSearchParams, entrance: ByteString): Place {
   const key = read(query, "key");
   const at = Number(query.get("at") ?? Number.NaN);
   return {
-    prefix: read(query, "prefix") ?? (key === null ? entrance : folderOf(key)),
+    prefix: read(query, "prefix") ?? (key === null ? entrance : directoryOf(key)),
     key: key === "" ? null : key,
     at: Number.isSafeInteger(at) && at >= 0 ? at : null,
     showsTree: query.has("tree"),
@@ -60,7 +60,7 @@ export function readPlace(query: URLSearchParams, entrance: ByteString): Place {
 /** The parameters of a place's address. */
 export function queryOf(place: Place): Readonly<Record<string, string>> {
   const { prefix, key, at, showsTree = false } = place;
-  const isImplied = key !== null && folderOf(key) === prefix;
+  const isImplied = key !== null && directoryOf(key) === prefix;
   return {
     ...write("prefix", isImplied ? null : prefix),
     ...write("key", key),

@@ -1,5 +1,5 @@
 /**
- * Folders as a tree. Each is read when it's opened: a folder costs one request, however many keys
+ * Directories as a tree. Each is read when it's opened: a directory costs one request, however many keys
  * are in it.
  */
 import type { ListPage } from "@kvcluster/protocol";
@@ -15,24 +15,24 @@ import { type Place, parentOf } from "./place.ts";
 const refreshMs = 15_000;
 const rowsMax = 1_000;
 
-interface FolderProps {
+interface DirectoryProps {
   readonly prefix: ByteString;
   readonly depth: number;
   readonly place: Place;
   readonly opened: Signal<ReadonlySet<ByteString>>;
 }
 
-function Folders({ prefix, depth, place, opened }: FolderProps): JSX.Element | null {
+function Directories({ prefix, depth, place, opened }: DirectoryProps): JSX.Element | null {
   const revision = place.at === null ? "" : `&revision=${place.at}`;
   const query = `prefix=${inQuery(prefix)}&delimiter=%2F&keysOnly=true&limit=${rowsMax}`;
   const { value, error } = usePolled<ListPage>(`/v1/kv?${query}${revision}`, refreshMs);
   if (value === null) return error === null ? <Skeleton /> : <p class="empty">{error.message}</p>;
-  const folders = (value.prefixes ?? []).map(fromJson);
-  if (folders.length === 0 && value.continue === undefined) return null;
+  const directories = (value.prefixes ?? []).map(fromJson);
+  if (directories.length === 0 && value.continue === undefined) return null;
   return (
     <ul>
-      {folders.map((folder) => (
-        <Folder key={folder} prefix={folder} depth={depth} place={place} opened={opened} />
+      {directories.map((directory) => (
+        <Directory key={directory} prefix={directory} depth={depth} place={place} opened={opened} />
       ))}
       {value.continue === undefined ? null : (
         <li class="more" style={{ "--depth": depth }}>
@@ -43,7 +43,7 @@ function Folders({ prefix, depth, place, opened }: FolderProps): JSX.Element | n
   );
 }
 
-function Folder({ prefix, depth, place, opened }: FolderProps): JSX.Element {
+function Directory({ prefix, depth, place, opened }: DirectoryProps): JSX.Element {
   const isOpen = opened.value.has(prefix);
   const name = showBytes(prefix.slice(depth === 0 ? 0 : parentOf(prefix).length));
   const toggle = (): void => {
@@ -57,7 +57,7 @@ function Folder({ prefix, depth, place, opened }: FolderProps): JSX.Element {
         <button
           type="button"
           aria-expanded={isOpen}
-          aria-label={`Folders in ${showBytes(prefix)}`}
+          aria-label={`Directories in ${showBytes(prefix)}`}
           onClick={toggle}
         >
           <svg class="i" viewBox="0 0 16 16" aria-hidden="true">
@@ -73,12 +73,12 @@ function Folder({ prefix, depth, place, opened }: FolderProps): JSX.Element {
           {name}
         </a>
       </div>
-      {isOpen ? <Folders prefix={prefix} depth={depth + 1} place={place} opened={opened} /> : null}
+      {isOpen ? <Directories prefix={prefix} depth={depth + 1} place={place} opened={opened} /> : null}
     </li>
   );
 }
 
-/** The folder and all around it. */
+/** The directory and all around it. */
 function pathTo(prefix: ByteString): readonly ByteString[] {
   return prefix === "" ? [] : [...pathTo(parentOf(prefix)), prefix];
 }
@@ -101,11 +101,11 @@ export function PrefixTree({ place }: { place: Place }): JSX.Element {
         ) : null}
       </div>
       {root === "" ? (
-        <Folders prefix="" depth={0} place={place} opened={opened} />
+        <Directories prefix="" depth={0} place={place} opened={opened} />
       ) : (
         <ul>
           {roots().map((one) => (
-            <Folder key={one} prefix={one} depth={0} place={place} opened={opened} />
+            <Directory key={one} prefix={one} depth={0} place={place} opened={opened} />
           ))}
         </ul>
       )}

@@ -28,7 +28,7 @@ import {
 import { makeEtcd, makeServer, type TestEtcd } from "../../../testing/api/grpc/etcd.ts";
 import { bytes, putOf, rangeOf, watchOf } from "../../../testing/api/grpc/requests.ts";
 import { makeApi } from "../../../testing/api/http/api.ts";
-import { makeFolder } from "../../../testing/auth/auth.ts";
+import { makeDirectory } from "../../../testing/auth/auth.ts";
 import { ReadTurns } from "../../service/index.ts";
 
 const kv = "etcdserverpb.KV";
@@ -111,8 +111,8 @@ test("a contender that gives up makes room, but not for itself", async () => {
 });
 
 test("a contender that loses its connection makes room, also with an audit log", async () => {
-  using folder = makeFolder();
-  await using etcd = await makeEtcd(`--audit.file=${folder.path}/audit.log`);
+  using directory = makeDirectory();
+  await using etcd = await makeEtcd(`--audit.file=${directory.path}/audit.log`);
   const locks = [LockRequest, LockResponse] as const;
   const lock = { name: bytes("job"), lease: 0n };
   const { key } = await etcd.ask(etcd.call("v3lockpb.Lock/Lock", locks), lock);

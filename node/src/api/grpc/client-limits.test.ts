@@ -15,19 +15,19 @@ import { LockRequest, LockResponse } from "@kvcluster/protocol/etcd-locks";
 import { useLoopClock } from "../../../../tests/loop-clock.test-kit.ts";
 import { makeEtcd } from "../../../testing/api/grpc/etcd.ts";
 import { bytes, rangeOf, watchOf } from "../../../testing/api/grpc/requests.ts";
-import { issuer, makeFolder } from "../../../testing/auth/auth.ts";
+import { issuer, makeDirectory } from "../../../testing/auth/auth.ts";
 import { rejectionsPerSecond } from "../../service/limits/clients.ts";
 
 /** An API with a policy that limits the subject of all test tokens. */
 async function makeLimited(limits: ClientLimits) {
   useLoopClock();
-  const folder = makeFolder();
+  const directory = makeDirectory();
   const policies = [{ name: "p", match: { iss: issuer, sub: "test" }, limits, grants: [] }];
-  const path = folder.write("policies.json", JSON.stringify({ policies }));
+  const path = directory.write("policies.json", JSON.stringify({ policies }));
   try {
     return await makeEtcd(`--auth.policiesFile=${path}`);
   } finally {
-    folder[Symbol.dispose]();
+    directory[Symbol.dispose]();
   }
 }
 

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import type { ClientLimits } from "@kvcluster/protocol";
 import { useLoopClock } from "../../../../tests/loop-clock.test-kit.ts";
 import { makeApi, type TestApi, until } from "../../../testing/api/http/api.ts";
-import { issuer, makeFolder } from "../../../testing/auth/auth.ts";
+import { issuer, makeDirectory } from "../../../testing/auth/auth.ts";
 
 interface Limited extends AsyncDisposable {
   readonly api: TestApi;
@@ -13,9 +13,9 @@ interface Limited extends AsyncDisposable {
 /** An API with a policy that limits the subject of all test tokens. */
 async function makeLimited(limits: ClientLimits): Promise<Limited> {
   useLoopClock();
-  const folder = makeFolder();
+  const directory = makeDirectory();
   const policies = [{ name: "p", match: { iss: issuer, sub: "test" }, limits, grants: [] }];
-  const path = folder.write("policies.json", JSON.stringify({ policies }));
+  const path = directory.write("policies.json", JSON.stringify({ policies }));
   const api = await makeApi(`--auth.policiesFile=${path}`);
   const address = await api.server.listen("127.0.0.1:0");
   const headers = { authorization: api.bearer() };
@@ -24,7 +24,7 @@ async function makeLimited(limits: ClientLimits): Promise<Limited> {
     ask: (path, options) => fetch(`http://${address}${path}`, { headers, ...options }),
     [Symbol.asyncDispose]: async () => {
       await api[Symbol.asyncDispose]();
-      folder[Symbol.dispose]();
+      directory[Symbol.dispose]();
     },
   };
 }

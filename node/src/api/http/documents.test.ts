@@ -7,14 +7,14 @@ import { test } from "node:test";
 import { promisify } from "node:util";
 import { readExamples, toPattern } from "../../../../tests/documented-commands.test-kit.ts";
 import { makeApi } from "../../../testing/api/http/api.ts";
-import { makeFolder } from "../../../testing/auth/auth.ts";
+import { makeDirectory } from "../../../testing/auth/auth.ts";
 import { apiRoutes } from "./create.ts";
 
 const run = promisify(execFile);
 
 test("every command of docs/api.md answers as shown", async () => {
   await using api = await makeApi();
-  using folder = makeFolder();
+  using directory = makeDirectory();
   const address = await api.server.listen("127.0.0.1:0");
   const token = api.bearer().slice("Bearer ".length);
   const env = { ...process.env, KV: `http://${address}`, KV_TOKEN: token };
@@ -23,7 +23,7 @@ test("every command of docs/api.md answers as shown", async () => {
   for (const { place, command, expected } of examples) {
     const { stdout } = await run("bash", ["-euo", "pipefail", "-c", command], {
       env,
-      cwd: folder.path,
+      cwd: directory.path,
     });
     const printed = stdout.replaceAll("\r", "").trimEnd();
     assert.match(printed, toPattern(expected), place);

@@ -56,12 +56,12 @@ const findFullNames = async (path: string): Promise<readonly string[]> =>
   auditFullNames(basename(path), await readdir(dirname(path)));
 
 /** Else a power cut could undo a change of names. */
-async function syncFolder(path: string): Promise<void> {
-  const folder = await open(path, "r");
+async function syncDirectory(path: string): Promise<void> {
+  const directory = await open(path, "r");
   try {
-    await folder.sync();
+    await directory.sync();
   } finally {
-    await folder.close();
+    await directory.close();
   }
 }
 
@@ -180,7 +180,7 @@ export class AuditFile implements AuditOutput {
       const known = await readHead(head);
       const isWhole = known === null || known.lines < sealed.lines || known.hash === sealed.hash;
       const { size: bytes } = await log.stat();
-      await syncFolder(dirname(path));
+      await syncDirectory(dirname(path));
       const end = { sealed, unsealed: found.unsealed };
       return new AuditFile(setup, { log, head }, { end, missing: isWhole ? null : known, bytes });
     } catch (cause) {
@@ -221,11 +221,11 @@ export class AuditFile implements AuditOutput {
   /** If it fails, nothing has changed but that the oldest files are gone. */
   async beginAnother(): Promise<void> {
     const { path, filesMax } = this.#setup;
-    const folder = dirname(path);
+    const directory = dirname(path);
     const full = await findFullNames(path);
     // One more will be full, and another one written.
     const old = full.slice(0, Math.max(0, full.length + 2 - filesMax));
-    for (const name of old) await unlink(join(folder, name));
+    for (const name of old) await unlink(join(directory, name));
     await this.#log.datasync();
     const next = await open(`${path}.next`, logFlags | constants.O_TRUNC, mode);
     const last = full.at(-1);
@@ -233,7 +233,7 @@ export class AuditFile implements AuditOutput {
     try {
       await unlessRemoved(rename(path, auditFullName(path, number)));
       await rename(`${path}.next`, path);
-      await syncFolder(folder);
+      await syncDirectory(directory);
     } catch (error) {
       await next.close();
       throw error;

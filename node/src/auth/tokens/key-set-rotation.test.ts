@@ -5,7 +5,7 @@ import {
   goodClaims,
   keySetText,
   makeAuthConfig,
-  makeFolder,
+  makeDirectory,
   makeKeyConfig,
   makeKeyPair,
   makeKeySetConfig,
@@ -15,7 +15,7 @@ import {
   type RecordingLog,
   type Signer,
   signToken,
-  type TestFolder,
+  type TestDirectory,
 } from "../../../testing/auth/auth.ts";
 import { ApiError } from "../../service/api-error.ts";
 import { type Auth, openAuth } from "../auth.ts";
@@ -40,9 +40,9 @@ interface Opened extends Disposable {
   askOurs(signer: Signer): string;
 }
 
-async function open(folder: TestFolder, jwks: string): Promise<Opened> {
-  const jwksFile = folder.write("jwks.json", jwks, 0o644);
-  const secretFile = folder.write("secret", makeSecret().secret);
+async function open(directory: TestDirectory, jwks: string): Promise<Opened> {
+  const jwksFile = directory.write("jwks.json", jwks, 0o644);
+  const secretFile = directory.write("secret", makeSecret().secret);
   const log = makeRecordingLog();
   const keys = [
     makeKeyConfig({ file: secretFile }),
@@ -70,8 +70,8 @@ async function open(folder: TestFolder, jwks: string): Promise<Opened> {
 }
 
 test("a rotation brings the new key in and puts the old one out, at once", async () => {
-  using folder = makeFolder();
-  using opened = await open(folder, keySetText(jwk(first, "1")));
+  using directory = makeDirectory();
+  using opened = await open(directory, keySetText(jwk(first, "1")));
   assert.equal(opened.ask(first.signer, "1"), "identity");
   assert.equal(opened.ask(second.signer, "2"), "TOKEN_INVALID");
   writeFileSync(opened.jwksFile, keySetText(jwk(first, "1"), jwk(second, "2")));
@@ -89,8 +89,8 @@ test("a rotation brings the new key in and puts the old one out, at once", async
 });
 
 test("a broken new file keeps the old keys, is told, and holds up no other file", async () => {
-  using folder = makeFolder();
-  using opened = await open(folder, keySetText(jwk(first, "1")));
+  using directory = makeDirectory();
+  using opened = await open(directory, keySetText(jwk(first, "1")));
   const privateJwk = first.signer.privateKey.export({ format: "jwk" });
   for (const broken of ["", "{", '{"keys":[]}', keySetText(jwk(second, "2"), privateJwk)]) {
     writeFileSync(opened.jwksFile, broken);
@@ -116,24 +116,24 @@ test("a broken new file keeps the old keys, is told, and holds up no other file"
 });
 
 test("a node does not start without its key set", async () => {
-  using folder = makeFolder();
+  using directory = makeDirectory();
   for (const text of ["", '{"keys":[]}']) {
-    await assert.rejects(open(folder, text), AuthConfigurationError);
+    await assert.rejects(open(directory, text), AuthConfigurationError);
   }
-  const jwksFile = `${folder.path}/none.json`;
+  const jwksFile = `${directory.path}/none.json`;
   const config = makeAuthConfig([makeKeySetConfig({ jwksFile })]);
   const opening = openAuth({ config, log: makeRecordingLog(), nowMs: () => nowMs });
   await assert.rejects(opening, /cannot read .*none\.json.*ENOENT/);
 });
 
 test("a node starts without an optional key, and takes it once it is there", async () => {
-  using folder = makeFolder();
-  const jwksFile = folder.write("jwks.json", keySetText(jwk(first, "1")), 0o644);
-  const foreign = folder.write("foreign.pem", "no key", 0o644);
+  using directory = makeDirectory();
+  const jwksFile = directory.write("jwks.json", keySetText(jwk(first, "1")), 0o644);
+  const foreign = directory.write("foreign.pem", "no key", 0o644);
   const keys = [
-    makeKeyConfig({ file: folder.write("secret", makeSecret().secret) }),
+    makeKeyConfig({ file: directory.write("secret", makeSecret().secret) }),
     makeKeySetConfig({ name: "kubernetes", jwksFile, issuer: cluster }),
-    makeKeySetConfig({ name: "a", jwksFile: `${folder.path}/a.json`, optional: true }),
+    makeKeySetConfig({ name: "a", jwksFile: `${directory.path}/a.json`, optional: true }),
     makeKeyConfig({ name: "b", algorithm: "RS256", file: foreign, optional: true }),
   ];
   const log = makeRecordingLog();
@@ -148,7 +148,7 @@ test("a node starts without an optional key, and takes it once it is there", asy
   writeFileSync(jwksFile, keySetText(jwk(second, "2")));
   await auth.reload();
   assert.deepEqual(names(), ["test", "kubernetes/2"], "nobody waits for the broken one");
-  folder.write("a.json", keySetText(jwk(first, "1")), 0o644);
+  directory.write("a.json", keySetText(jwk(first, "1")), 0o644);
   await auth.reload();
   assert.deepEqual(names(), ["test", "kubernetes/2", "a/1"]);
   assert.equal(auth.stats().reloads.jwks.stale, false);
@@ -156,9 +156,9 @@ test("a node starts without an optional key, and takes it once it is there", asy
 });
 
 test("keys that cannot be used are told in the log, and status names those that can", async () => {
-  using folder = makeFolder();
+  using directory = makeDirectory();
   const odd = { kty: "LATTICE", kid: "odd" };
-  using opened = await open(folder, keySetText(jwk(first, "1"), odd));
+  using opened = await open(directory, keySetText(jwk(first, "1"), odd));
   assert.match(opened.log.lines.join("\n"), /odd: its type, curve or algorithm is not supported/);
   const names = opened.auth.stats().keys.map(({ name, algorithm }) => `${name} ${algorithm}`);
   assert.deepEqual(names, ["test HS256", "kubernetes/1 RS256"]);

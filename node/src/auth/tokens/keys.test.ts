@@ -3,7 +3,7 @@ import { generateKeyPairSync, randomBytes } from "node:crypto";
 import { chmodSync, mkdirSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { makeFolder, makeKeyPair, makeSpec } from "../../../testing/auth/auth.ts";
+import { makeDirectory, makeKeyPair, makeSpec } from "../../../testing/auth/auth.ts";
 import { algorithms } from "../../config/index.ts";
 import {
   authFileBytesMax,
@@ -21,27 +21,27 @@ const rejected = (message: RegExp) => (error: unknown) =>
   error instanceof AuthConfigurationError && message.test(error.message);
 
 test("an HS256 secret needs at least 32 bytes, final line break not counted", async () => {
-  using folder = makeFolder();
-  const short = folder.write("short", `${"x".repeat(31)}\n`);
+  using directory = makeDirectory();
+  const short = directory.write("short", `${"x".repeat(31)}\n`);
   await assert.rejects(loadKeys([makeSpec({ file: short })]), rejected(/31 bytes.*at least 32/));
-  const exact = folder.write("exact", `${"x".repeat(32)}\n`);
+  const exact = directory.write("exact", `${"x".repeat(32)}\n`);
   const [key] = await loadKeys([makeSpec({ file: exact })]);
   assert.equal(key?.key.symmetricKeySize, 32);
 });
 
 test("a secret means the same with LF, CRLF or no final line break", async () => {
-  using folder = makeFolder();
+  using directory = makeDirectory();
   for (const ending of ["", "\n", "\r\n"]) {
-    const bytes = await readSecretFile(folder.write("secret", secret + ending));
+    const bytes = await readSecretFile(directory.write("secret", secret + ending));
     assert.equal(bytes.toString(), secret);
   }
-  const twoBreaks = await readSecretFile(folder.write("secret", `${secret}\n\n`));
+  const twoBreaks = await readSecretFile(directory.write("secret", `${secret}\n\n`));
   assert.equal(twoBreaks.toString(), `${secret}\n`, "only one line break is taken off");
 });
 
 test("a secret that others may read is rejected, whichever bit opens it", async () => {
-  using folder = makeFolder();
-  const file = folder.write("secret", secret);
+  using directory = makeDirectory();
+  const file = directory.write("secret", secret);
   for (const mode of [0o640, 0o620, 0o610, 0o604, 0o602, 0o601, 0o777]) {
     chmodSync(file, mode);
     await assert.rejects(loadKeys([makeSpec({ file })]), rejected(/open to others.*chmod 0600/));
@@ -63,32 +63,32 @@ test("a secret of root may be open to the node's group, one of somebody else to 
 });
 
 test("the mode of a secret behind symlinks is that of the file", async () => {
-  using folder = makeFolder();
-  mkdirSync(join(folder.path, "..2026"));
-  folder.write("..2026/secret", secret, 0o644);
-  symlinkSync("..2026", join(folder.path, "..data"));
-  symlinkSync("..data/secret", join(folder.path, "secret"));
-  const file = join(folder.path, "secret");
+  using directory = makeDirectory();
+  mkdirSync(join(directory.path, "..2026"));
+  directory.write("..2026/secret", secret, 0o644);
+  symlinkSync("..2026", join(directory.path, "..data"));
+  symlinkSync("..data/secret", join(directory.path, "secret"));
+  const file = join(directory.path, "secret");
   await assert.rejects(readSecretFile(file), rejected(/mode 0644/));
   chmodSync(file, 0o400);
   assert.equal((await readSecretFile(file)).toString(), secret);
 });
 
-test("a file that is missing, a folder, too large or no UTF-8 is rejected by name", async () => {
-  using folder = makeFolder();
-  await assert.rejects(readTextFile(join(folder.path, "none")), rejected(/none.*ENOENT/));
-  await assert.rejects(readTextFile(folder.path), rejected(/not a regular file/));
-  const large = folder.write("large", "x".repeat(authFileBytesMax + 1));
+test("a file that is missing, a directory, too large or no UTF-8 is rejected by name", async () => {
+  using directory = makeDirectory();
+  await assert.rejects(readTextFile(join(directory.path, "none")), rejected(/none.*ENOENT/));
+  await assert.rejects(readTextFile(directory.path), rejected(/not a regular file/));
+  const large = directory.write("large", "x".repeat(authFileBytesMax + 1));
   await assert.rejects(readTextFile(large), rejected(/large has \d+ bytes, more than/));
   await assert.rejects(
-    readTextFile(folder.write("latin1", Buffer.from([0xe4, 0x20]))),
+    readTextFile(directory.write("latin1", Buffer.from([0xe4, 0x20]))),
     rejected(/not valid UTF-8/),
   );
 });
 
 test("a file that other users may change is rejected", async () => {
-  using folder = makeFolder();
-  const file = folder.write("policies.yaml", "policies: []");
+  using directory = makeDirectory();
+  const file = directory.write("policies.yaml", "policies: []");
   for (const mode of [0o646, 0o664]) {
     chmodSync(file, mode);
     await assert.rejects(readTextFile(file), rejected(/other users could change it/));
@@ -99,23 +99,23 @@ test("a file that other users may change is rejected", async () => {
 });
 
 test("a public key is taken for its own algorithm", async () => {
-  using folder = makeFolder();
+  using directory = makeDirectory();
   for (const algorithm of algorithms) {
     if (algorithm === "HS256") continue;
-    const file = folder.write(`${algorithm}.pem`, makeKeyPair(algorithm).publicPem, 0o644);
+    const file = directory.write(`${algorithm}.pem`, makeKeyPair(algorithm).publicPem, 0o644);
     const [key] = await loadKeys([makeSpec({ algorithm, file })]);
     assert.match(key?.fingerprint ?? "", /^[0-9a-f]{12}$/);
   }
 });
 
 test("a public key of another type, curve or strength is rejected", async () => {
-  using folder = makeFolder();
-  const p256 = folder.write("p256.pem", makeKeyPair("ES256").publicPem);
-  const rsa = folder.write("rsa.pem", makeKeyPair("RS256").publicPem);
+  using directory = makeDirectory();
+  const p256 = directory.write("p256.pem", makeKeyPair("ES256").publicPem);
+  const rsa = directory.write("rsa.pem", makeKeyPair("RS256").publicPem);
   const small = generateKeyPairSync("rsa", { modulusLength: 1024 }).publicKey;
-  const weak = folder.write("weak.pem", small.export({ type: "spki", format: "pem" }));
+  const weak = directory.write("weak.pem", small.export({ type: "spki", format: "pem" }));
   const pss = generateKeyPairSync("rsa-pss", { modulusLength: 2048, hashAlgorithm: "sha256" });
-  const pssFile = folder.write("pss.pem", pss.publicKey.export({ type: "spki", format: "pem" }));
+  const pssFile = directory.write("pss.pem", pss.publicKey.export({ type: "spki", format: "pem" }));
   const cases = [
     ["ES384", p256, /needs a key on secp384r1, this is prime256v1/],
     ["EdDSA", p256, /needs an Ed25519 key, this is ec/],
@@ -132,9 +132,9 @@ test("a public key of another type, curve or strength is rejected", async () => 
 });
 
 test("a public key is no secret, and a private key is no public key", async () => {
-  using folder = makeFolder();
+  using directory = makeDirectory();
   const { publicPem, privatePem } = makeKeyPair("RS256");
-  const file = folder.write("public.pem", publicPem);
+  const file = directory.write("public.pem", publicPem);
   await assert.rejects(loadKeys([makeSpec({ file })]), rejected(/PEM file.*known to nobody/));
   const wrong = [
     ["private.pem", privatePem, /found PRIVATE KEY/],
@@ -144,14 +144,14 @@ test("a public key is no secret, and a private key is no public key", async () =
     ["torn.pem", publicPem.slice(0, 200), /no readable public key/],
   ] as const;
   for (const [name, content, message] of wrong) {
-    const spec = makeSpec({ algorithm: "RS256", file: folder.write(name, content) });
+    const spec = makeSpec({ algorithm: "RS256", file: directory.write(name, content) });
     await assert.rejects(loadKeys([spec]), rejected(message));
   }
 });
 
 test("keys that contradict each other, are none or too many are rejected", async () => {
-  using folder = makeFolder();
-  const file = folder.write("secret", secret);
+  using directory = makeDirectory();
+  const file = directory.write("secret", secret);
   await assert.rejects(loadKeys([]), rejected(/no auth key/));
   await assert.rejects(
     loadKeys([makeSpec({ file }), makeSpec({ file })]),
@@ -172,8 +172,8 @@ test("keys that contradict each other, are none or too many are rejected", async
 });
 
 test("no message about a secret shows the secret", async () => {
-  using folder = makeFolder();
+  using directory = makeDirectory();
   const word = "correct-horse";
-  const file = folder.write("secret", word);
+  const file = directory.write("secret", word);
   await assert.rejects(loadKeys([makeSpec({ file })]), (error) => !String(error).includes(word));
 });

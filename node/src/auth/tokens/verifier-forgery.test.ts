@@ -3,7 +3,7 @@ import { createHmac } from "node:crypto";
 import { test } from "node:test";
 import {
   goodClaims,
-  makeFolder,
+  makeDirectory,
   makeKeyPair,
   makeSecret,
   makeSpec,
@@ -17,11 +17,11 @@ import { algorithms } from "../../config/index.ts";
 import type { Algorithm } from "./algorithms.ts";
 
 test("a good token of each algorithm is accepted, with one bit changed it is not", async () => {
-  using folder = makeFolder();
+  using directory = makeDirectory();
   for (const algorithm of algorithms) {
     if (algorithm === "HS256") continue;
     const pair = makeKeyPair(algorithm);
-    const file = folder.write(`${algorithm}.pem`, pair.publicPem);
+    const file = directory.write(`${algorithm}.pem`, pair.publicPem);
     const verifier = await makeVerifier([makeSpec({ algorithm, file })]);
     const token = signToken(pair.signer, goodClaims());
     assert.equal(reasonOf(verifier, token), "identity", algorithm);
@@ -37,8 +37,8 @@ test("a good token of each algorithm is accepted, with one bit changed it is not
 });
 
 test("a token without signature is rejected, however alg spells none", async () => {
-  using folder = makeFolder();
-  const { verifier, secret } = await makeSecretVerifier(folder);
+  using directory = makeDirectory();
+  const { verifier, secret } = await makeSecretVerifier(directory);
   for (const alg of ["none", "None", "NONE", "nOnE", ""]) {
     assert.equal(reasonOf(verifier, unsignedToken(goodClaims(), alg)), "algorithmRejected");
   }
@@ -48,10 +48,10 @@ test("a token without signature is rejected, however alg spells none", async () 
 });
 
 test("a public key is never taken for an HMAC secret", async () => {
-  using folder = makeFolder();
+  using directory = makeDirectory();
   for (const algorithm of ["RS256", "ES256", "EdDSA"] as const) {
     const { publicPem } = makeKeyPair(algorithm);
-    const file = folder.write(`${algorithm}.pem`, publicPem);
+    const file = directory.write(`${algorithm}.pem`, publicPem);
     const verifier = await makeVerifier([makeSpec({ algorithm, file })]);
     for (const secret of [publicPem, publicPem.trimEnd()]) {
       const signer: Signer = { algorithm: "HS256", secret: Buffer.from(secret) };
@@ -63,23 +63,23 @@ test("a public key is never taken for an HMAC secret", async () => {
 });
 
 test("a key works under its own algorithm only, even where another would fit it", async () => {
-  using folder = makeFolder();
+  using directory = makeDirectory();
   const pair = makeKeyPair("RS256");
-  const file = folder.write("rsa.pem", pair.publicPem);
+  const file = directory.write("rsa.pem", pair.publicPem);
   const verifier = await makeVerifier([makeSpec({ algorithm: "RS256", file })]);
   const others: readonly Exclude<Algorithm, "HS256">[] = ["RS384", "RS512", "PS256", "PS512"];
   for (const algorithm of others) {
     const token = signToken({ algorithm, privateKey: pair.signer.privateKey }, goodClaims());
     assert.equal(reasonOf(verifier, token), "algorithmRejected");
   }
-  const { verifier: hmac, secret } = await makeSecretVerifier(folder);
+  const { verifier: hmac, secret } = await makeSecretVerifier(directory);
   const token = signToken({ algorithm: "HS256", secret }, goodClaims(), { alg: "HS512" });
   assert.equal(reasonOf(hmac, token), "algorithmRejected");
 });
 
 test("keys that a header brings along are not looked at", async () => {
-  using folder = makeFolder();
-  const { verifier } = await makeSecretVerifier(folder);
+  using directory = makeDirectory();
+  const { verifier } = await makeSecretVerifier(directory);
   const attacker = makeSecret();
   const jwk = { kty: "oct", k: attacker.secret.toString("base64url") };
   for (const header of [
@@ -95,8 +95,8 @@ test("keys that a header brings along are not looked at", async () => {
 });
 
 test("critical extensions and tokens of another type are rejected", async () => {
-  using folder = makeFolder();
-  const { verifier, signer } = await makeSecretVerifier(folder);
+  using directory = makeDirectory();
+  const { verifier, signer } = await makeSecretVerifier(directory);
   for (const header of [{ crit: ["b64"], b64: false }, { crit: [] }, { typ: "dpop+jwt" }]) {
     assert.equal(reasonOf(verifier, signToken(signer, goodClaims(), header)), "tokenMalformed");
   }
@@ -106,8 +106,8 @@ test("critical extensions and tokens of another type are rejected", async () => 
 });
 
 test("garbage is rejected without an exception", async () => {
-  using folder = makeFolder();
-  const { verifier, signer } = await makeSecretVerifier(folder);
+  using directory = makeDirectory();
+  const { verifier, signer } = await makeSecretVerifier(directory);
   const good = signToken(signer, goodClaims());
   const [header = "", payload = "", signature = ""] = good.split(".");
   const json = (text: string): string => Buffer.from(text).toString("base64url");
@@ -137,8 +137,8 @@ test("garbage is rejected without an exception", async () => {
 });
 
 test("a token has one spelling: unused bits of base64url must be zero", async () => {
-  using folder = makeFolder();
-  const { verifier, signer } = await makeSecretVerifier(folder);
+  using directory = makeDirectory();
+  const { verifier, signer } = await makeSecretVerifier(directory);
   const token = signToken(signer, goodClaims());
   const alphabet = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
   const last = alphabet.indexOf(token.slice(-1));
@@ -152,19 +152,19 @@ test("a token has one spelling: unused bits of base64url must be zero", async ()
 });
 
 test("several keys of several issuers are told apart by kid, issuer and algorithm", async () => {
-  using folder = makeFolder();
+  using directory = makeDirectory();
   const [first, second, third] = [makeSecret(), makeSecret(), makeSecret()];
   const foreign = makeKeyPair("ES256");
   const other = "https://other.test";
   const specs = [
-    makeSpec({ name: "a", keyId: "k1", file: folder.write("a", first.secret) }),
-    makeSpec({ name: "b", keyId: "k2", file: folder.write("b", second.secret) }),
-    makeSpec({ name: "c", file: folder.write("c", third.secret) }),
+    makeSpec({ name: "a", keyId: "k1", file: directory.write("a", first.secret) }),
+    makeSpec({ name: "b", keyId: "k2", file: directory.write("b", second.secret) }),
+    makeSpec({ name: "c", file: directory.write("c", third.secret) }),
     makeSpec({
       name: "d",
       algorithm: "ES256",
       issuer: other,
-      file: folder.write("d", foreign.publicPem),
+      file: directory.write("d", foreign.publicPem),
     }),
   ];
   const verifier = await makeVerifier(specs);
@@ -183,16 +183,16 @@ test("several keys of several issuers are told apart by kid, issuer and algorith
 });
 
 test("a kid that no key has is rejected when every key has one", async () => {
-  using folder = makeFolder();
+  using directory = makeDirectory();
   const signer = makeSecret();
-  const spec = makeSpec({ keyId: "k1", file: folder.write("a", signer.secret) });
+  const spec = makeSpec({ keyId: "k1", file: directory.write("a", signer.secret) });
   const verifier = await makeVerifier([spec]);
   assert.equal(reasonOf(verifier, signToken(signer, goodClaims(), { kid: "k2" })), "keyUnknown");
 });
 
 test("an HMAC that is right for the first bytes only is rejected", async () => {
-  using folder = makeFolder();
-  const { verifier, secret } = await makeSecretVerifier(folder);
+  using directory = makeDirectory();
+  const { verifier, secret } = await makeSecretVerifier(directory);
   const [header = "", payload = ""] = signToken({ algorithm: "HS256", secret }, goodClaims()).split(
     ".",
   );

@@ -4,7 +4,7 @@ import {
   audience,
   goodClaims,
   issuer,
-  makeFolder,
+  makeDirectory,
   makeSecret,
   makeSpec,
   nowMs,
@@ -18,8 +18,8 @@ import { type AuthKeySpec, loadKeys } from "./keys.ts";
 import { createVerifier } from "./verifier.ts";
 
 test("a verified token tells subject, issuer, key and its own grants", async () => {
-  using folder = makeFolder();
-  const { verifier, signer } = await makeSecretVerifier(folder);
+  using directory = makeDirectory();
+  const { verifier, signer } = await makeSecretVerifier(directory);
   const outcome = verifier.verify(`Bearer ${signToken(signer, goodClaims())}`, nowMs);
   assert.equal(outcome.type, "identity");
   if (outcome.type !== "identity") return;
@@ -28,8 +28,8 @@ test("a verified token tells subject, issuer, key and its own grants", async () 
 });
 
 test("issuer, audience and times are required and exact", async () => {
-  using folder = makeFolder();
-  const { verifier, signer } = await makeSecretVerifier(folder);
+  using directory = makeDirectory();
+  const { verifier, signer } = await makeSecretVerifier(directory);
   const cases: readonly (readonly [AuthFailureReason | "identity", object])[] = [
     ["issuerUnknown", { iss: "https://other.test" }],
     ["issuerUnknown", { iss: `${issuer}/` }],
@@ -59,8 +59,8 @@ test("issuer, audience and times are required and exact", async () => {
 });
 
 test("the clock skew is allowed to the second, and no more", async () => {
-  using folder = makeFolder();
-  const { verifier, signer } = await makeSecretVerifier(folder);
+  using directory = makeDirectory();
+  const { verifier, signer } = await makeSecretVerifier(directory);
   const at = (change: object): string => {
     return reasonOf(verifier, signToken(signer, { ...goodClaims(), ...change }));
   };
@@ -73,8 +73,8 @@ test("the clock skew is allowed to the second, and no more", async () => {
 });
 
 test("a wrong token is never called expired: that is said of good ones only", async () => {
-  using folder = makeFolder();
-  const { verifier, signer } = await makeSecretVerifier(folder);
+  using directory = makeDirectory();
+  const { verifier, signer } = await makeSecretVerifier(directory);
   const expired = { ...goodClaims(), exp: nowSeconds - 3600 };
   assert.equal(reasonOf(verifier, signToken(signer, expired)), "tokenExpired");
   assert.equal(reasonOf(verifier, signToken(makeSecret(), expired)), "signatureInvalid");
@@ -83,8 +83,8 @@ test("a wrong token is never called expired: that is said of good ones only", as
 });
 
 test("a longest lifetime, when set, is held and needs iat", async () => {
-  using folder = makeFolder();
-  const { verifier, signer } = await makeSecretVerifier(folder, { lifetimeSecondsMax: 600 });
+  using directory = makeDirectory();
+  const { verifier, signer } = await makeSecretVerifier(directory, { lifetimeSecondsMax: 600 });
   const lived = (iat: number | undefined, exp: number): string =>
     reasonOf(verifier, signToken(signer, { ...goodClaims(), iat, exp }));
   assert.equal(lived(nowSeconds, nowSeconds + 600), "identity");
@@ -93,9 +93,9 @@ test("a longest lifetime, when set, is held and needs iat", async () => {
 });
 
 test("only a trusted key's tokens grant themselves rights; policies add to both", async () => {
-  using folder = makeFolder();
+  using directory = makeDirectory();
   const signer = makeSecret();
-  const spec = makeSpec({ grants: "policies", file: folder.write("a", signer.secret) });
+  const spec = makeSpec({ grants: "policies", file: directory.write("a", signer.secret) });
   const policies = parsePolicies(
     JSON.stringify({
       policies: [
@@ -120,8 +120,8 @@ test("only a trusted key's tokens grant themselves rights; policies add to both"
 });
 
 test("a kv claim that is not exactly right rejects the whole token", async () => {
-  using folder = makeFolder();
-  const { verifier, signer } = await makeSecretVerifier(folder);
+  using directory = makeDirectory();
+  const { verifier, signer } = await makeSecretVerifier(directory);
   const withKv = (kv: unknown): string =>
     reasonOf(verifier, signToken(signer, { ...goodClaims(), kv }));
   const grant = { prefix: "a/", verbs: ["read"] };
@@ -150,8 +150,8 @@ test("a kv claim that is not exactly right rejects the whole token", async () =>
 });
 
 test("a token at the size limit is read, one character more is not even hashed", async () => {
-  using folder = makeFolder();
-  const { verifier, signer } = await makeSecretVerifier(folder, { tokenCharsMax: 1000 });
+  using directory = makeDirectory();
+  const { verifier, signer } = await makeSecretVerifier(directory, { tokenCharsMax: 1000 });
   const sized = (pad: number): string =>
     signToken(signer, { ...goodClaims(), pad: "x".repeat(pad) });
   const fits = Array.from({ length: 600 }, (_, i) => sized(i)).filter((t) => t.length <= 1000);
@@ -163,8 +163,8 @@ test("a token at the size limit is read, one character more is not even hashed",
 });
 
 test("the scheme is Bearer in any case and nothing else", async () => {
-  using folder = makeFolder();
-  const { verifier, signer } = await makeSecretVerifier(folder);
+  using directory = makeDirectory();
+  const { verifier, signer } = await makeSecretVerifier(directory);
   const token = signToken(signer, goodClaims());
   const outcomeOf = (header: string | undefined): string => {
     const outcome = verifier.verify(header, nowMs);
@@ -183,8 +183,8 @@ test("the scheme is Bearer in any case and nothing else", async () => {
 });
 
 test("a remembered token is let in without its signature being computed again", async () => {
-  using folder = makeFolder();
-  const { verifier, signer } = await makeSecretVerifier(folder);
+  using directory = makeDirectory();
+  const { verifier, signer } = await makeSecretVerifier(directory);
   const header = `Bearer ${signToken(signer, goodClaims())}`;
   const first = verifier.verify(header, nowMs);
   assert.equal(verifier.verify(header, nowMs), first, "the very same identity");
@@ -193,8 +193,8 @@ test("a remembered token is let in without its signature being computed again", 
 });
 
 test("a remembered token still expires, and is not valid before its time", async () => {
-  using folder = makeFolder();
-  const { verifier, signer } = await makeSecretVerifier(folder);
+  using directory = makeDirectory();
+  const { verifier, signer } = await makeSecretVerifier(directory);
   const token = signToken(signer, { ...goodClaims(), exp: nowSeconds + 100 });
   assert.equal(reasonOf(verifier, token), "identity");
   assert.equal(reasonOf(verifier, token, nowMs + 130_000 - 1), "identity");
@@ -204,8 +204,8 @@ test("a remembered token still expires, and is not valid before its time", async
 });
 
 test("rejected tokens are not remembered, and memory is bounded", async () => {
-  using folder = makeFolder();
-  const { verifier, signer } = await makeSecretVerifier(folder, { cachedTokensMax: 3 });
+  using directory = makeDirectory();
+  const { verifier, signer } = await makeSecretVerifier(directory, { cachedTokensMax: 3 });
   const stranger = makeSecret();
   for (let i = 0; i < 10; i += 1) {
     assert.equal(
@@ -221,11 +221,11 @@ test("rejected tokens are not remembered, and memory is bounded", async () => {
 });
 
 test("other rules apply to the very next request of a remembered token", async () => {
-  using folder = makeFolder();
-  const { verifier, signer } = await makeSecretVerifier(folder);
+  using directory = makeDirectory();
+  const { verifier, signer } = await makeSecretVerifier(directory);
   const token = signToken(signer, goodClaims());
   assert.equal(reasonOf(verifier, token), "identity");
-  const spec = makeSpec({ file: folder.write("next", makeSecret().secret) });
+  const spec = makeSpec({ file: directory.write("next", makeSecret().secret) });
   verifier.setRules({ keys: await loadKeys([spec]), policies: noPolicies });
   assert.equal(reasonOf(verifier, token), "signatureInvalid");
 });

@@ -1,6 +1,6 @@
 /**
  * Keys that a list shows as one: those with the same beginning up to a delimiter, like the files of
- * a folder. A scan reads the first key of each group and seeks past the rest.
+ * a directory. A scan reads the first key of each group and seeks past the rest.
  */
 import { prefixEnd } from "../../kv/index.ts";
 import type { KeyGrouping } from "../../replica/index.ts";

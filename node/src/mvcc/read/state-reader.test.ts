@@ -176,9 +176,9 @@ test("a long history of one key costs seeks, not a walk over its versions", asyn
 test("a group costs a seek, not a walk over its keys", async () => {
   const engine = new MemoryEngine();
   const state = StateMachine.open(engine);
-  const folders = ["a/", "b//", "c"];
-  const names = folders.flatMap((folder) =>
-    Array.from({ length: 1000 }, (_, n) => `${folder}${n}${folder === "c" ? "" : "/x"}`),
+  const directories = ["a/", "b//", "c"];
+  const names = directories.flatMap((directory) =>
+    Array.from({ length: 1000 }, (_, n) => `${directory}${n}${directory === "c" ? "" : "/x"}`),
   );
   applyAll(state, ...names.map((name) => put(name, "old")), put("d", "old"));
   applyAll(state, ...names.map((name) => put(name, "new")), remove("d"));
@@ -230,7 +230,7 @@ test("a closed reader rejects, and ends scans that are under way", async () => {
   assert.throws(() => reader.getAt(bytes("a"), toRevision(1)), /the reader is closed/);
 });
 
-test("a row that does not decode is corruption that names the folder and the key", async () => {
+test("a row that does not decode is corruption that names the directory and the key", async () => {
   const engine = new MemoryEngine("/data/state");
   applyAll(StateMachine.open(engine), put("kk", "1"), put("kk", "2"));
   const reader = readerOf(engine);

@@ -29,7 +29,7 @@ export class SnapshotImport {
   #keys = 0;
 
   /**
-   * @param engine fresh and empty; after a rejection its folder must be thrown away
+   * @param engine fresh and empty; after a rejection its directory must be thrown away
    * @param metadata as the leader announced it; the snapshot must be that one. null for a backup
    * @param onRow is called with each row before it is written; what it throws ends the import
    */

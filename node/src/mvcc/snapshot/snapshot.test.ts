@@ -112,10 +112,10 @@ test("a backup has no history, and applies later entries like the state that it 
   }
 });
 
-test("a snapshot passes between RocksDB folders and holds the moment it was opened", async () => {
-  const folder = mkdtempSync(join(tmpdir(), "kvcluster-snapshot-"));
-  const from = await RocksEngine.open(join(folder, "from"), ROCKS_DEFAULTS);
-  const to = await RocksEngine.open(join(folder, "to"), ROCKS_DEFAULTS);
+test("a snapshot passes between RocksDB directories and holds the moment it was opened", async () => {
+  const directory = mkdtempSync(join(tmpdir(), "kvcluster-snapshot-"));
+  const from = await RocksEngine.open(join(directory, "from"), ROCKS_DEFAULTS);
+  const to = await RocksEngine.open(join(directory, "to"), ROCKS_DEFAULTS);
   try {
     const state = makeState(from, 100);
     const { summary } = state;
@@ -127,7 +127,7 @@ test("a snapshot passes between RocksDB folders and holds the moment it was open
   } finally {
     await from.close();
     await to.close();
-    rmSync(folder, { recursive: true });
+    rmSync(directory, { recursive: true });
   }
 });
 
@@ -205,7 +205,7 @@ test("the snapshot of another moment is rejected at its header", () => {
   source.close();
 });
 
-test("an import that did not end leaves a folder that cannot be opened as a state", () => {
+test("an import that did not end leaves a directory that cannot be opened as a state", () => {
   const source = makeState(new MemoryEngine(), 50).exportSnapshot();
   const engine = new MemoryEngine();
   const target = new SnapshotImport(engine, source.metadata);

@@ -1,4 +1,4 @@
-// What a node finds in its data folder, and what it makes of it.
+// What a node finds in its data directory, and what it makes of it.
 import assert from "node:assert/strict";
 import { type ChildProcessByStdio, spawn } from "node:child_process";
 import { once } from "node:events";
@@ -25,14 +25,14 @@ import {
   toNodeId,
 } from "../../raft/index.ts";
 import type { JoinRequest } from "../../replica/index.ts";
-import { type DataFolder, openDataFolder } from "./data-dir.ts";
+import { type DataDir, openDataDir } from "./data-dir.ts";
 
 const ADDRESSES = { peerAddress: "127.0.0.1:5101", clientAddress: "http://127.0.0.1:5001" };
 
-const DATA_FOLDER_MODULE = import.meta.resolve("./data-dir.ts");
+const DATA_DIR_MODULE = import.meta.resolve("./data-dir.ts");
 
 const withPath = async (body: (path: string) => unknown): Promise<void> => {
-  const parent = await mkdtemp(join(tmpdir(), "kv-folder-"));
+  const parent = await mkdtemp(join(tmpdir(), "kv-directory-"));
   try {
     await body(join(parent, "data"));
   } finally {
@@ -40,8 +40,8 @@ const withPath = async (body: (path: string) => unknown): Promise<void> => {
   }
 };
 
-const open = (path: string, onNotice: (text: string) => void = () => undefined): DataFolder =>
-  openDataFolder(path, { name: "node-1", onNotice });
+const open = (path: string, onNotice: (text: string) => void = () => undefined): DataDir =>
+  openDataDir(path, { name: "node-1", onNotice });
 
 const membersWith = (incarnation: Incarnation): readonly Member[] => [
   { id: toNodeId(9), incarnation, name: "node-1", ...ADDRESSES, role: "learner" },
@@ -55,12 +55,12 @@ const membersWith = (incarnation: Incarnation): readonly Member[] => [
 ];
 
 const bootstrapped = (path: string): void => {
-  const folder = open(path);
-  folder.bootstrap(ADDRESSES);
-  folder.close();
+  const directory = open(path);
+  directory.bootstrap(ADDRESSES);
+  directory.close();
 };
 
-describe("data folder", () => {
+describe("data directory", () => {
   it("is blank at first, and belongs to a node after bootstrap", async () => {
     await withPath((path) => {
       const blank = open(path);
@@ -79,11 +79,11 @@ describe("data folder", () => {
   it("takes the identity that a leader gave it", async () => {
     await withPath((path) => {
       const clusterId = toClusterId("ab".repeat(16));
-      const folder = open(path);
-      const { incarnation } = folder;
-      folder.join({ clusterId, nodeId: toNodeId(9), members: membersWith(incarnation) });
-      assert.equal(folder.incarnation, incarnation);
-      folder.close();
+      const directory = open(path);
+      const { incarnation } = directory;
+      directory.join({ clusterId, nodeId: toNodeId(9), members: membersWith(incarnation) });
+      assert.equal(directory.incarnation, incarnation);
+      directory.close();
       const again = open(path);
       assert.deepEqual(again.identity, { clusterId, nodeId: 9, incarnation, name: "node-1" });
       assert.equal(again.incarnation, incarnation);
@@ -94,9 +94,9 @@ describe("data folder", () => {
   it("joins only under the incarnation that was admitted; a restart draws another", async () => {
     await withPath((path) => {
       const clusterId = toClusterId("ab".repeat(16));
-      const folder = open(path);
-      const members = membersWith(folder.incarnation);
-      folder.close();
+      const directory = open(path);
+      const members = membersWith(directory.incarnation);
+      directory.close();
       const restarted = open(path);
       const rejected = (request: Partial<JoinRequest>, message: RegExp): void => {
         const join = () => restarted.join({ clusterId, nodeId: toNodeId(9), members, ...request });
@@ -121,14 +121,14 @@ describe("data folder", () => {
   });
 });
 
-describe("a data folder that cannot be served", () => {
-  it("rejects a folder of other files, says what is there and leaves it alone", async () => {
+describe("a data directory that cannot be served", () => {
+  it("rejects a directory of other files, says what is there and leaves it alone", async () => {
     await withPath((path) => {
       mkdirSync(path);
       for (let n = 1; n <= 7; n += 1) writeFileSync(join(path, `photo-${n}.jpg`), "");
       assert.throws(() => open(path), {
-        code: "FOREIGN_FOLDER",
-        message: /it holds photo-1\.jpg, .*photo-5\.jpg and 2 more; choose an empty folder/,
+        code: "FOREIGN_DIRECTORY",
+        message: /it holds photo-1\.jpg, .*photo-5\.jpg and 2 more; choose an empty directory/,
       });
       assert.equal(existsSync(join(path, "LOCK")), false);
     });
@@ -144,7 +144,7 @@ describe("a data folder that cannot be served", () => {
   it("rejects the data of another node", async () => {
     await withPath((path) => {
       bootstrapped(path);
-      assert.throws(() => openDataFolder(path, { name: "node-2" }), {
+      assert.throws(() => openDataDir(path, { name: "node-2" }), {
         code: "WRONG_IDENTITY",
         message: /holds the data of node "node-1" of cluster [0-9a-f]{32}, this node is "node-2"/,
       });
@@ -155,7 +155,7 @@ describe("a data folder that cannot be served", () => {
     for (const format of [1, 2, 3]) {
       await withPath((path) => {
         bootstrapped(path);
-        writeFileSync(join(path, "FORMAT"), `kvcluster data folder, format ${format}\n`);
+        writeFileSync(join(path, "FORMAT"), `kvcluster data directory, format ${format}\n`);
         // Opening a directory would create the first and remove the second.
         rmSync(join(path, "LOCK"));
         mkdirSync(join(path, "member.new"));
@@ -199,23 +199,23 @@ describe("a data folder that cannot be served", () => {
   });
 });
 
-describe("a data folder after a crash", () => {
+describe("a data directory after a crash", () => {
   it("throws a half-written bootstrap away and says so", async () => {
     await withPath((path) => {
       open(path).close();
       mkdirSync(join(path, "member.new", "log"), { recursive: true });
       writeFileSync(join(path, "member.new", "CURRENT"), "");
       const notices: string[] = [];
-      const folder = open(path, (text) => notices.push(text));
-      assert.equal(folder.identity, null);
+      const directory = open(path, (text) => notices.push(text));
+      assert.equal(directory.identity, null);
       assert.match(notices[0] ?? "", /member\.new, a bootstrap cut short/);
-      folder.bootstrap(ADDRESSES);
-      folder.close();
+      directory.bootstrap(ADDRESSES);
+      directory.close();
     });
   });
 });
 
-describe("the lock of a data folder", () => {
+describe("the lock of a data directory", () => {
   it("rejects a second opening and says who holds it", async () => {
     await withPath((path) => {
       const first = open(path);
@@ -246,7 +246,7 @@ describe("the lock of a data folder", () => {
     });
   });
 
-  it("still holds after this process tried to open the folder twice", async () => {
+  it("still holds after this process tried to open the directory twice", async () => {
     await withPath(async (path) => {
       const first = open(path);
       assert.throws(() => open(path), { code: "LOCKED" });
@@ -262,12 +262,12 @@ describe("the lock of a data folder", () => {
   });
 });
 
-/** Another process that opens the folder, says how that went and stays. */
+/** Another process that opens the directory, says how that went and stays. */
 const spawnOpener = (path: string): ChildProcessByStdio<null, Readable, null> => {
   const script = `
-    const { openDataFolder } = await import(${JSON.stringify(DATA_FOLDER_MODULE)});
+    const { openDataDir } = await import(${JSON.stringify(DATA_DIR_MODULE)});
     try {
-      openDataFolder(${JSON.stringify(path)}, { name: "node-1" });
+      openDataDir(${JSON.stringify(path)}, { name: "node-1" });
       console.log("held");
     } catch (error) {
       console.log(error.code);

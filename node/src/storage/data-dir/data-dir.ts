@@ -1,10 +1,10 @@
 /**
- * The folder of one node on the real disk: locked while it is open, told apart from folders that
+ * The directory of one node on the real disk: locked while it is open, told apart from directories that
  * are not ours, and blank until bootstrap or join. Nothing in it is changed before the lock is
  * held.
  *
  *   FORMAT       version of this layout; written first
- *   LOCK         see folder-lock.ts
+ *   LOCK         see directory-lock.ts
  *   member/      see member-files.ts; absent on a blank node
  *   keys-in-use  which encryption keys data here may be sealed with; the crypto layer's
  */
@@ -18,8 +18,8 @@ import { readOnlyFiles, readWhole, realFiles, writeAtomically } from "../files.t
 import type { LogOptions } from "../log/log.ts";
 import { STORAGE_DEFAULTS, type StorageOptions } from "../options.ts";
 import { type BootstrapRequest, bootstrapMember, joinMember } from "./bootstrap.ts";
-import { type FolderLock, LOCK_FILE, LOCK_OWNER_FILE, lockFolder } from "./lock.ts";
-import { MEMBER_FOLDER, readMember, UNFINISHED_MEMBER_FOLDER } from "./member-files.ts";
+import { type DirectoryLock, LOCK_FILE, LOCK_OWNER_FILE, lockDirectory } from "./lock.ts";
+import { MEMBER_DIRECTORY, readMember, UNFINISHED_MEMBER_DIRECTORY } from "./member-files.ts";
 import {
   type Restored,
   type RestoreRequest,
@@ -34,14 +34,14 @@ const FORMAT = 1;
 const FORMAT_TEXT = `KVCluster data directory, format ${FORMAT}\n`;
 const FORMAT_PATTERN = /^KVCluster data directory, format ([1-9]\d{0,8})\n$/;
 /** Development builds numbered their formats from 1, too. Only this text distinguishes them. */
-const DEVELOPMENT_FORMAT_PATTERN = /^kvcluster data folder, format \d+\n$/;
+const DEVELOPMENT_FORMAT_PATTERN = /^kvcluster data directory, format \d+\n$/;
 const OUR_NAMES: readonly string[] = [
   FORMAT_FILE,
   `${FORMAT_FILE}.tmp`,
   LOCK_FILE,
   LOCK_OWNER_FILE,
-  MEMBER_FOLDER,
-  UNFINISHED_MEMBER_FOLDER,
+  MEMBER_DIRECTORY,
+  UNFINISHED_MEMBER_DIRECTORY,
   KEY_USE_FILE,
   `${KEY_USE_FILE}.new`,
 ];
@@ -49,8 +49,8 @@ const OUR_NAMES: readonly string[] = [
 const IGNORED_NAMES: readonly string[] = ["lost+found"];
 const NAMES_SHOWN_MAX = 5;
 
-export interface DataFolderOptions {
-  /** Name of this node; the folder of another one is rejected. */
+export interface DataDirOptions {
+  /** Name of this node; the directory of another one is rejected. */
   readonly name: string;
   readonly storage?: StorageOptions;
   /** Told what was left by a crash and repaired. */
@@ -69,18 +69,18 @@ export interface RestoreSource
   readonly from: StateSource;
 }
 
-export class DataFolder {
+export class DataDir {
   readonly path: string;
-  readonly options: DataFolderOptions;
-  readonly #lock: FolderLock;
+  readonly options: DataDirOptions;
+  readonly #lock: DirectoryLock;
   /**
-   * Not stored before the node has joined. A copy of a blank folder therefore gets another one, and
+   * Not stored before the node has joined. A copy of a blank directory therefore gets another one, and
    * a join request is valid for one start of one blank node.
    */
   readonly #blankIncarnation: Incarnation = toIncarnation(randomBytes(16).toString("hex"));
   #identity: Identity | null;
 
-  constructor(path: string, options: DataFolderOptions, lock: FolderLock) {
+  constructor(path: string, options: DataDirOptions, lock: DirectoryLock) {
     this.path = path;
     this.options = options;
     this.#lock = lock;
@@ -118,7 +118,7 @@ export class DataFolder {
   }
 
   /**
-   * Why this folder can't become the member that a request admits; null when it can. After the data
+   * Why this directory can't become the member that a request admits; null when it can. After the data
    * was lost, repeating the request would revive a member that has forgotten its votes and the
    * entries that it acknowledged.
    */
@@ -159,22 +159,22 @@ export class DataFolder {
     const names = readdirSync(this.path).filter((name) => !IGNORED_NAMES.includes(name));
     const foreign = names.filter((name) => !OUR_NAMES.includes(name));
     if (foreign.length > 0) throw foreignError(this.path, foreign);
-    const isMember = names.includes(MEMBER_FOLDER);
+    const isMember = names.includes(MEMBER_DIRECTORY);
     checkFormat(this.path, names.includes(FORMAT_FILE), isMember);
-    if (names.includes(UNFINISHED_MEMBER_FOLDER)) {
-      this.#notice(`removed ${this.path}/${UNFINISHED_MEMBER_FOLDER}, a bootstrap cut short`);
-      realFiles.removeTree(`${this.path}/${UNFINISHED_MEMBER_FOLDER}`);
+    if (names.includes(UNFINISHED_MEMBER_DIRECTORY)) {
+      this.#notice(`removed ${this.path}/${UNFINISHED_MEMBER_DIRECTORY}, a bootstrap cut short`);
+      realFiles.removeTree(`${this.path}/${UNFINISHED_MEMBER_DIRECTORY}`);
     }
     // A blank node has no data, so a key ring that it once had must not rule out another.
     if (!isMember && names.includes(KEY_USE_FILE)) {
       realFiles.unlink(`${this.path}/${KEY_USE_FILE}`);
-      realFiles.syncFolder(this.path);
+      realFiles.syncDirectory(this.path);
     }
     return isMember ? this.#readIdentity() : null;
   }
 
   #readIdentity(): Identity {
-    const { identity } = readMember(realFiles, `${this.path}/${MEMBER_FOLDER}`);
+    const { identity } = readMember(realFiles, `${this.path}/${MEMBER_DIRECTORY}`);
     if (identity.name === this.options.name) return identity;
     throw new StorageError(
       "WRONG_IDENTITY",
@@ -210,21 +210,21 @@ export class DataFolder {
 }
 
 /**
- * Opens (or makes) and locks the data folder of a node.
- * @throws StorageError LOCKED, FOREIGN_FOLDER, WRONG_IDENTITY, UNSUPPORTED_FORMAT, NEWER_VERSION,
+ * Opens (or makes) and locks the data directory of a node.
+ * @throws StorageError LOCKED, FOREIGN_DIRECTORY, WRONG_IDENTITY, UNSUPPORTED_FORMAT, NEWER_VERSION,
  * CORRUPT, IO
  */
-export const openDataFolder = (path: string, options: DataFolderOptions): DataFolder => {
+export const openDataDir = (path: string, options: DataDirOptions): DataDir => {
   const absolute = resolve(path);
   try {
     mkdirSync(absolute, { recursive: true, mode: 0o700 });
   } catch (cause) {
-    throw ioError(`make the data folder ${absolute}`, cause);
+    throw ioError(`make the data directory ${absolute}`, cause);
   }
   assertOurs(absolute);
-  const lock = lockFolder(absolute);
+  const lock = lockDirectory(absolute);
   try {
-    return new DataFolder(absolute, options, lock);
+    return new DataDir(absolute, options, lock);
   } catch (error) {
     lock.release();
     throw error;
@@ -234,14 +234,14 @@ export const openDataFolder = (path: string, options: DataFolderOptions): DataFo
 /**
  * Reports whether a data directory has a member, without changing it. A directory that no node has
  * created yet is blank.
- * @throws StorageError FOREIGN_FOLDER, UNSUPPORTED_FORMAT, NEWER_VERSION, CORRUPT, IO
+ * @throws StorageError FOREIGN_DIRECTORY, UNSUPPORTED_FORMAT, NEWER_VERSION, CORRUPT, IO
  */
 export const hasMember = (path: string): boolean => {
   if (!readOnlyFiles.exists(path) && readOnlyFiles.exists(dirname(path))) return false;
   const names = readOnlyFiles.list(path);
-  if (!names.includes(MEMBER_FOLDER)) {
-    if (readOnlyFiles.exists(`${path}/data/${MEMBER_FOLDER}`)) {
-      throw new StorageError("FOREIGN_FOLDER", `${path} isn't a data directory: use ${path}/data`);
+  if (!names.includes(MEMBER_DIRECTORY)) {
+    if (readOnlyFiles.exists(`${path}/data/${MEMBER_DIRECTORY}`)) {
+      throw new StorageError("FOREIGN_DIRECTORY", `${path} isn't a data directory: use ${path}/data`);
     }
     assertOurs(path);
     return false;
@@ -266,8 +266,8 @@ const foreignError = (path: string, names: readonly string[]): StorageError => {
   const shown = names.slice(0, NAMES_SHOWN_MAX).join(", ");
   const rest = names.length > NAMES_SHOWN_MAX ? ` and ${names.length - NAMES_SHOWN_MAX} more` : "";
   return new StorageError(
-    "FOREIGN_FOLDER",
-    `${path} is not a data folder of KVCluster: it holds ${shown}${rest}; choose an empty folder`,
+    "FOREIGN_DIRECTORY",
+    `${path} is not a data directory of KVCluster: it holds ${shown}${rest}; choose an empty directory`,
   );
 };
 

@@ -1,5 +1,5 @@
 /**
- * Keeps a second process off a data folder. SQLite's exclusive lock on an empty file serves as the
+ * Keeps a second process off a data directory. SQLite's exclusive lock on an empty file serves as the
  * lock: it is a POSIX lock of the kernel, so it is atomic, works between containers that share a
  * volume, and ends with the process however it ends: after kill -9 there is nothing to clean up.
  * It is part of Node; a lock of our own would need native code or leave stale files.
@@ -14,7 +14,7 @@ export const LOCK_FILE = "LOCK";
 export const LOCK_OWNER_FILE = "LOCK.owner";
 const SQLITE_BUSY = 5;
 
-export interface FolderLock {
+export interface DirectoryLock {
   release(): void;
 }
 
@@ -22,20 +22,20 @@ export interface FolderLock {
 const held = new Set<DatabaseSync>();
 
 /** @throws StorageError LOCKED when another process (or this one) holds it, IO, DISK_FULL */
-export const lockFolder = (folder: string): FolderLock => {
-  const path = `${folder}/${LOCK_FILE}`;
+export const lockDirectory = (directory: string): DirectoryLock => {
+  const path = `${directory}/${LOCK_FILE}`;
   const database = openLockFile(path);
   try {
     // No journal file: nothing is ever written.
     database.exec("PRAGMA journal_mode = MEMORY; PRAGMA locking_mode = EXCLUSIVE; BEGIN EXCLUSIVE");
   } catch (cause) {
     database.close();
-    if (isBusy(cause)) throw lockedError(folder, cause, "two nodes cannot share it");
+    if (isBusy(cause)) throw lockedError(directory, cause, "two nodes cannot share it");
     throw ioError(`lock ${path}`, cause);
   }
   const lock = hold(database);
   const owner = `process ${process.pid} on ${hostname()} since ${new Date().toISOString()}`;
-  writeFileSync(`${folder}/${LOCK_OWNER_FILE}`, `${owner}\n`, { mode: 0o600 });
+  writeFileSync(`${directory}/${LOCK_OWNER_FILE}`, `${owner}\n`, { mode: 0o600 });
   return lock;
 };
 
@@ -43,8 +43,8 @@ export const lockFolder = (folder: string): FolderLock => {
  * Takes a shared lock without writing anything. No node can start on the directory meanwhile.
  * @throws StorageError LOCKED if a node is running there, IO
  */
-export const lockForReading = (folder: string): FolderLock => {
-  const path = `${folder}/${LOCK_FILE}`;
+export const lockForReading = (directory: string): DirectoryLock => {
+  const path = `${directory}/${LOCK_FILE}`;
   // A node creates the file before anything else, so none is running.
   if (!existsSync(path)) return { release: () => undefined };
   let database: DatabaseSync | undefined;
@@ -54,12 +54,12 @@ export const lockForReading = (folder: string): FolderLock => {
     return hold(database);
   } catch (cause) {
     database?.close();
-    if (isBusy(cause)) throw lockedError(folder, cause, "stop that node first");
+    if (isBusy(cause)) throw lockedError(directory, cause, "stop that node first");
     throw ioError(`lock ${path}`, cause);
   }
 };
 
-const hold = (database: DatabaseSync): FolderLock => {
+const hold = (database: DatabaseSync): DirectoryLock => {
   held.add(database);
   return {
     release: () => {
@@ -82,9 +82,9 @@ const openLockFile = (path: string): DatabaseSync => {
 const isBusy = (cause: unknown): boolean =>
   cause instanceof Error && "errcode" in cause && cause.errcode === SQLITE_BUSY;
 
-const lockedError = (folder: string, cause: unknown, advice: string): StorageError => {
-  const path = `${folder}/${LOCK_OWNER_FILE}`;
+const lockedError = (directory: string, cause: unknown, advice: string): StorageError => {
+  const path = `${directory}/${LOCK_OWNER_FILE}`;
   const owner = existsSync(path) ? readFileSync(path, "utf8").trim() : "another process";
-  const message = `the data folder ${folder} is in use by ${owner}; ${advice}`;
+  const message = `the data directory ${directory} is in use by ${owner}; ${advice}`;
   return new StorageError("LOCKED", message, { cause });
 };

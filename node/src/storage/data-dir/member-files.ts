@@ -1,14 +1,14 @@
 /**
- * The small files of a member's folder and how they are made: who the member is (`identity.json`),
- * and which state is current (`CURRENT`). A member folder is built under another name and renamed
+ * The small files of a member's directory and how they are made: who the member is (`identity.json`),
+ * and which state is current (`CURRENT`). A member directory is built under another name and renamed
  * into place when it is complete, so half a bootstrap is never mistaken for a member.
  *
- *   <data folder>/member/identity.json      written once
- *   <data folder>/member/CURRENT            replaced atomically by each snapshot install
- *   <data folder>/member/DIVERGED           written once, when the state differs from the others'
- *   <data folder>/member/COPIED             while no check has confirmed the state of a snapshot
- *   <data folder>/member/log/               segments
- *   <data folder>/member/state-<n>/         one RocksDB
+ *   <data directory>/member/identity.json      written once
+ *   <data directory>/member/CURRENT            replaced atomically by each snapshot install
+ *   <data directory>/member/DIVERGED           written once, when the state differs from the others'
+ *   <data directory>/member/COPIED             while no check has confirmed the state of a snapshot
+ *   <data directory>/member/log/               segments
+ *   <data directory>/member/state-<n>/         one RocksDB
  */
 
 import { checkGroup, corrupt, StorageError, unknownFormat } from "../../mvcc/index.ts";
@@ -31,8 +31,8 @@ import { type Files, readWhole, writeAtomically } from "../files.ts";
 import { packEntries } from "../log/entry-block.ts";
 import { type LogOptions, SegmentedLog } from "../log/log.ts";
 
-export const MEMBER_FOLDER = "member";
-export const UNFINISHED_MEMBER_FOLDER = "member.new";
+export const MEMBER_DIRECTORY = "member";
+export const UNFINISHED_MEMBER_DIRECTORY = "member.new";
 const FORMAT = 1;
 
 /** Who this member is, and whom it was told of before its log could tell. */
@@ -44,7 +44,7 @@ export interface MemberRecord {
 
 /** Which state is in force. */
 export interface CurrentState {
-  /** Name of the folder, `state-<n>`. */
+  /** Name of the directory, `state-<n>`. */
   readonly state: string;
   /** The snapshot that the state is, while the log may not have given way to it yet. */
   readonly pendingSnapshot: { readonly index: number; readonly term: number } | null;
@@ -58,34 +58,34 @@ export interface NewMember extends MemberRecord {
   readonly log: LogOptions;
 }
 
-export const logFolder = (member: string): string => `${member}/log`;
+export const logDirectory = (member: string): string => `${member}/log`;
 export const stateName = (number: number): string => `state-${number}`;
 export const stateNumber = (name: string): number | null => {
   const match = /^state-([1-9]\d{0,14})$/.exec(name);
   return match === null ? null : Number(match[1]);
 };
 
-/** Makes a member in a data folder; whole or not at all, whenever power fails. */
+/** Makes a member in a data directory; whole or not at all, whenever power fails. */
 export const createMember = (files: Files, root: string, made: NewMember): void => {
   beginMember(files, root);
   finishMember(files, root, made);
 };
 
-/** @returns an empty folder; the state may be put there before `finishMember` */
+/** @returns an empty directory; the state may be put there before `finishMember` */
 export const beginMember = (files: Files, root: string): string => {
-  const unfinished = `${root}/${UNFINISHED_MEMBER_FOLDER}`;
+  const unfinished = `${root}/${UNFINISHED_MEMBER_DIRECTORY}`;
   files.removeTree(unfinished);
-  files.makeFolder(unfinished);
+  files.makeDirectory(unfinished);
   return unfinished;
 };
 
 export const finishMember = (files: Files, root: string, made: NewMember): void => {
-  const unfinished = `${root}/${UNFINISHED_MEMBER_FOLDER}`;
-  files.makeFolder(logFolder(unfinished));
+  const unfinished = `${root}/${UNFINISHED_MEMBER_DIRECTORY}`;
+  files.makeDirectory(logDirectory(unfinished));
   const { hardState, identity } = made;
   const { clusterId } = identity;
   const start = { ...made.log, clusterId, hardState };
-  const log = SegmentedLog.create(files, logFolder(unfinished), start);
+  const log = SegmentedLog.create(files, logDirectory(unfinished), start);
   if (made.base !== undefined) log.reset(made.base.index, made.base.term);
   if (made.entries.length > 0) log.append(null, [packEntries(made.entries)]);
   log.close();
@@ -93,9 +93,9 @@ export const finishMember = (files: Files, root: string, made: NewMember): void 
   const provisional = Buffer.from(encodeConfiguration(made.provisional)).toString("base64");
   const record = { format: FORMAT, group: RAFT_GROUP, ...identity, provisional };
   writeJson(files, `${unfinished}/identity.json`, record);
-  files.syncFolder(unfinished);
-  files.rename(unfinished, `${root}/${MEMBER_FOLDER}`);
-  files.syncFolder(root);
+  files.syncDirectory(unfinished);
+  files.rename(unfinished, `${root}/${MEMBER_DIRECTORY}`);
+  files.syncDirectory(root);
 };
 
 /** @throws StorageError CORRUPT, UNSUPPORTED_FORMAT or NEWER_VERSION */

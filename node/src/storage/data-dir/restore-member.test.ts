@@ -17,7 +17,7 @@ import { type Entry, toLogIndex } from "../../raft/index.ts";
 import type { Applied } from "../../replica/index.ts";
 import { BackupError } from "../backup/reader.ts";
 import { type OpenedStorage, openStorage } from "../open-storage.ts";
-import { openDataFolder, type RestoreSource } from "./data-dir.ts";
+import { openDataDir, type RestoreSource } from "./data-dir.ts";
 
 const ENTRIES = 100;
 const BUMP = 1_000_000;
@@ -54,7 +54,7 @@ const sourceOf = (bytes: Uint8Array): RestoreSource => ({
   from: { type: "backup", bytes: inPieces(bytes) },
 });
 
-const withFolder = async (body: (path: string) => Promise<void>): Promise<void> => {
+const withDirectory = async (body: (path: string) => Promise<void>): Promise<void> => {
   const parent = await mkdtemp(join(tmpdir(), "kv-restore-"));
   try {
     await body(join(parent, "node-1"));
@@ -68,12 +68,12 @@ const useStorage = async (
   path: string,
   body: (opened: OpenedStorage) => Promise<void>,
 ): Promise<void> => {
-  const folder = openDataFolder(path, { name: "node-1" });
+  const directory = openDataDir(path, { name: "node-1" });
   const listeners = { onFatal: assert.fail, onTiming: () => undefined, onNotice: assert.fail };
-  const opened = await openStorage({ folder, origin: ORIGIN, ...listeners });
+  const opened = await openStorage({ directory, origin: ORIGIN, ...listeners });
   await body(opened);
   await opened.close();
-  folder.close();
+  directory.close();
 };
 
 const write = async ({ storage }: OpenedStorage, entry: Entry): Promise<Applied> => {
@@ -82,10 +82,10 @@ const write = async ({ storage }: OpenedStorage, entry: Entry): Promise<Applied>
 };
 
 test("a restored node is a new cluster whose revisions are ahead of the backup's", async () => {
-  await withFolder(async (path) => {
-    const folder = openDataFolder(path, { name: "node-1" });
-    const restored = await folder.restore(sourceOf(makeBackup()));
-    folder.close();
+  await withDirectory(async (path) => {
+    const directory = openDataDir(path, { name: "node-1" });
+    const restored = await directory.restore(sourceOf(makeBackup()));
+    directory.close();
     const revision = ENTRIES + BUMP;
     assert.deepEqual([restored.keys, restored.revision], [17, revision]);
     await useStorage(path, async (opened) => {
@@ -120,10 +120,10 @@ test("leases are restored with their keys, for the next leader to begin their ti
     { type: "grantLease", lease, ...owned, leasesMax: 9 },
     { type: "put", key, value, lease, condition },
   );
-  await withFolder(async (path) => {
-    const folder = openDataFolder(path, { name: "node-1" });
-    await folder.restore(sourceOf(backup));
-    folder.close();
+  await withDirectory(async (path) => {
+    const directory = openDataDir(path, { name: "node-1" });
+    await directory.restore(sourceOf(backup));
+    directory.close();
     await useStorage(path, async (opened) => {
       const { reader } = opened.storage;
       assert.equal(opened.recovered.summary.leases, 1);
@@ -141,9 +141,9 @@ test("leases are restored with their keys, for the next leader to begin their ti
 });
 
 test("a damaged, incomplete or foreign file leaves the node blank", async () => {
-  await withFolder(async (path) => {
+  await withDirectory(async (path) => {
     const backup = makeBackup();
-    const folder = openDataFolder(path, { name: "node-1" });
+    const directory = openDataDir(path, { name: "node-1" });
     const flipped = (at: number): Buffer => {
       const damaged = Buffer.from(backup);
       damaged[at] = (damaged[at] ?? 0) ^ 1;
@@ -159,51 +159,51 @@ test("a damaged, incomplete or foreign file leaves the node blank", async () => 
       Buffer.alloc(100_000, "<html>"),
     ];
     for (const [at, bytes] of rejected.entries()) {
-      await assert.rejects(folder.restore(sourceOf(bytes)), BackupError, `file ${at}`);
-      assert.equal(folder.identity, null);
+      await assert.rejects(directory.restore(sourceOf(bytes)), BackupError, `file ${at}`);
+      assert.equal(directory.identity, null);
       assert.equal(existsSync(join(path, "member.new")), false);
     }
-    folder.close();
+    directory.close();
   });
 });
 
 test("a backup of a development build is rejected, whatever its format number is", async () => {
-  await withFolder(async (path) => {
-    const folder = openDataFolder(path, { name: "node-1" });
+  await withDirectory(async (path) => {
+    const directory = openDataDir(path, { name: "node-1" });
     const rest = makeBackup().subarray("KVBACKUP".length + 1);
     for (const format of [1, 2]) {
       const backup = Buffer.concat([bytesOf("KVSNAP"), Buffer.of(format), rest]);
       const message = /development build .*UNSUPPORTED_FORMAT.*kv export/;
-      await assert.rejects(folder.restore(sourceOf(backup)), { name: "BackupError", message });
-      assert.equal(folder.identity, null);
+      await assert.rejects(directory.restore(sourceOf(backup)), { name: "BackupError", message });
+      assert.equal(directory.identity, null);
     }
-    folder.close();
+    directory.close();
   });
 });
 
 test("a value that can't be decrypted leaves the node blank", async () => {
-  await withFolder(async (path) => {
-    const folder = openDataFolder(path, { name: "node-1" });
+  await withDirectory(async (path) => {
+    const directory = openDataDir(path, { name: "node-1" });
     let values = 0;
     const onValue = (): void => {
       values += 1;
       if (values === 10) throw new Error("no key");
     };
-    await assert.rejects(folder.restore({ ...sourceOf(makeBackup()), onValue }), /no key/);
-    assert.equal(folder.identity, null);
+    await assert.rejects(directory.restore({ ...sourceOf(makeBackup()), onValue }), /no key/);
+    assert.equal(directory.identity, null);
     assert.equal(existsSync(join(path, "member.new")), false);
-    folder.close();
+    directory.close();
   });
 });
 
 test("a restore that a crash interrupted can be repeated, one that succeeded can't", async () => {
-  await withFolder(async (path) => {
-    openDataFolder(path, { name: "node-1" }).close();
+  await withDirectory(async (path) => {
+    openDataDir(path, { name: "node-1" }).close();
     mkdirSync(join(path, "member.new", "state-1"), { recursive: true });
     writeFileSync(join(path, "member.new", "state-1", "000004.log"), "half a write");
-    const folder = openDataFolder(path, { name: "node-1" });
-    assert.equal((await folder.restore(sourceOf(makeBackup()))).keys, 17);
-    await assert.rejects(folder.restore(sourceOf(makeBackup())), { code: "ALREADY_BOOTSTRAPPED" });
-    folder.close();
+    const directory = openDataDir(path, { name: "node-1" });
+    assert.equal((await directory.restore(sourceOf(makeBackup()))).keys, 17);
+    await assert.rejects(directory.restore(sourceOf(makeBackup())), { code: "ALREADY_BOOTSTRAPPED" });
+    directory.close();
   });
 });

@@ -12,7 +12,7 @@ import { type Entry, toLogIndex, toTerm } from "../../raft/index.ts";
 import { ROCKS_DEFAULTS, RocksEngine } from "../engine/rocksdb.ts";
 import { realFiles } from "../files.ts";
 import { openStorage } from "../open-storage.ts";
-import { openDataFolder } from "./data-dir.ts";
+import { openDataDir } from "./data-dir.ts";
 import { writeCurrent, writeDivergence } from "./member-files.ts";
 import { inspectDataDirectory, StoppedMember } from "./stopped-member.ts";
 
@@ -28,17 +28,17 @@ const temporary = (t: TestContext): string => {
 /** A stopped member that has appended each group of entries, and applied up to entry 20. */
 const makeMember = async (t: TestContext, ...groups: (readonly Entry[])[]): Promise<string> => {
   const path = temporary(t);
-  const folder = openDataFolder(path, { name: "node-1" });
-  folder.bootstrap(ADDRESSES);
+  const directory = openDataDir(path, { name: "node-1" });
+  directory.bootstrap(ADDRESSES);
   const listeners = { onFatal: assert.fail, onTiming: () => undefined, onNotice: assert.fail };
-  const { storage, close } = await openStorage({ folder, origin: ORIGIN, ...listeners });
+  const { storage, close } = await openStorage({ directory, origin: ORIGIN, ...listeners });
   for (const entries of groups) {
     const hardState = { currentTerm: toTerm(9), votedFor: null };
     await new Promise<void>((done) => storage.append({ hardState, entries }, done));
   }
   await new Promise((done) => storage.apply(toLogIndex(20), done));
   await close();
-  folder.close();
+  directory.close();
   return path;
 };
 
@@ -144,25 +144,25 @@ test("a snapshot counts from the moment that CURRENT names it", async (t) => {
 
 test("a running member is rejected, and no node starts during a salvage", (t) => {
   const path = temporary(t);
-  const folder = openDataFolder(path, { name: "node-1" });
-  folder.bootstrap(ADDRESSES);
+  const directory = openDataDir(path, { name: "node-1" });
+  directory.bootstrap(ADDRESSES);
   assert.throws(() => inspectDataDirectory(path), { code: "LOCKED" });
-  folder.close();
+  directory.close();
   const member = StoppedMember.open(path);
-  assert.throws(() => openDataFolder(path, { name: "node-1" }), { code: "LOCKED" });
+  assert.throws(() => openDataDir(path, { name: "node-1" }), { code: "LOCKED" });
   member?.close();
-  openDataFolder(path, { name: "node-1" }).close();
+  openDataDir(path, { name: "node-1" }).close();
 });
 
 test("a directory without a member is blank, unless it has foreign files", (t) => {
   const path = temporary(t);
   assert.deepEqual(inspectDataDirectory(path), { state: "blank" });
   assert.throws(() => inspectDataDirectory(join(path, "typo")), { code: "IO" });
-  openDataFolder(path, { name: "node-1" }).close();
+  openDataDir(path, { name: "node-1" }).close();
   fs.mkdirSync(join(path, "member.new"));
   assert.deepEqual(inspectDataDirectory(path), { state: "blank" });
   fs.writeFileSync(join(path, "config.yaml"), "");
-  assert.throws(() => inspectDataDirectory(path), { code: "FOREIGN_FOLDER" });
+  assert.throws(() => inspectDataDirectory(path), { code: "FOREIGN_DIRECTORY" });
   fs.mkdirSync(join(path, "data/member"), { recursive: true });
   assert.throws(() => inspectDataDirectory(path), { message: /: use .*\/data$/ });
 });
@@ -171,7 +171,7 @@ test("a restore from a stopped member checks every value, or leaves the node bla
   const member = StoppedMember.open(await makeMember(t, PUTS));
   assert.ok(member !== null);
   const path = temporary(t);
-  const folder = openDataFolder(path, { name: "new-1" });
+  const directory = openDataDir(path, { name: "new-1" });
   const sizes: number[] = [];
   const source = {
     ...ADDRESSES,
@@ -181,16 +181,16 @@ test("a restore from a stopped member checks every value, or leaves the node bla
     beforeCommit: () => undefined,
   };
   const onValue = (): never => assert.fail("wrong key");
-  await assert.rejects(folder.restore({ ...source, onValue }), /wrong key/);
+  await assert.rejects(directory.restore({ ...source, onValue }), /wrong key/);
   assert.deepEqual(fs.readdirSync(path).sort(), ["FORMAT", "LOCK", "LOCK.owner"]);
-  const { identity, keys, revision } = await folder.restore(source);
+  const { identity, keys, revision } = await directory.restore(source);
   member.close();
   assert.deepEqual([keys, revision, sizes], [17, 1060, Array(17).fill(3000)]);
   assert.notEqual(identity.clusterId, member.identity.clusterId);
   const listeners = { onFatal: assert.fail, onTiming: () => undefined, onNotice: assert.fail };
-  const { recovered, close } = await openStorage({ folder, origin: ORIGIN, ...listeners });
+  const { recovered, close } = await openStorage({ directory, origin: ORIGIN, ...listeners });
   await close();
-  folder.close();
+  directory.close();
   assert.deepEqual(
     recovered.restore.configuration.members.map(({ name }) => name),
     ["new-1"],

@@ -15,11 +15,11 @@ import { type ReadOnlyLog, SegmentedLog } from "../log/log.ts";
 import { STORAGE_DEFAULTS } from "../options.ts";
 import { checkAgreement, checkInstalled } from "../recovery.ts";
 import { hasMember } from "./data-dir.ts";
-import { type FolderLock, lockForReading } from "./lock.ts";
+import { type DirectoryLock, lockForReading } from "./lock.ts";
 import {
   type CurrentState,
-  logFolder,
-  MEMBER_FOLDER,
+  logDirectory,
+  MEMBER_DIRECTORY,
   readCurrent,
   readDivergence,
   readMember,
@@ -58,14 +58,14 @@ export class StoppedMember {
   readonly identity: Identity;
   readonly summary: MemberSummary;
   readonly #member: string;
-  readonly #lock: FolderLock;
+  readonly #lock: DirectoryLock;
   readonly #current: CurrentState;
   readonly #log: ReadOnlyLog;
   /** The snapshot that replaces the log, if the member stopped before it had reset the log. */
   readonly #replacingLog: CurrentState["pendingSnapshot"];
 
-  private constructor(root: string, lock: FolderLock) {
-    const member = `${root}/${MEMBER_FOLDER}`;
+  private constructor(root: string, lock: DirectoryLock) {
+    const member = `${root}/${MEMBER_DIRECTORY}`;
     this.#member = member;
     this.#lock = lock;
     this.identity = readMember(readOnlyFiles, member).identity;
@@ -75,9 +75,9 @@ export class StoppedMember {
     }
     this.#current = readCurrent(readOnlyFiles, member);
     const { clusterId, name } = this.identity;
-    if (!readOnlyFiles.exists(logFolder(member))) throw corrupt(member, "the log is missing");
+    if (!readOnlyFiles.exists(logDirectory(member))) throw corrupt(member, "the log is missing");
     const options = { ...STORAGE_DEFAULTS, clusterId };
-    const { log, tornBytes } = SegmentedLog.openReadOnly(readOnlyFiles, logFolder(member), options);
+    const { log, tornBytes } = SegmentedLog.openReadOnly(readOnlyFiles, logDirectory(member), options);
     this.#log = log;
     const pending = this.#current.pendingSnapshot;
     this.#replacingLog = pending && log.termAt(pending.index) !== pending.term ? pending : null;
@@ -95,7 +95,7 @@ export class StoppedMember {
   /**
    * Checks the whole log. No node can start on the directory until `close` is called.
    * @returns null if the directory is blank
-   * @throws StorageError LOCKED if the member is running; CORRUPT, WRONG_IDENTITY, FOREIGN_FOLDER,
+   * @throws StorageError LOCKED if the member is running; CORRUPT, WRONG_IDENTITY, FOREIGN_DIRECTORY,
    * UNSUPPORTED_FORMAT, NEWER_VERSION, IO
    */
   static open(path: string): StoppedMember | null {
@@ -181,7 +181,7 @@ export class StoppedMember {
 
 /**
  * Reports what a data directory contains. It checks the log, but doesn't read the state's files.
- * @throws StorageError if the contents can't be determined: LOCKED, FOREIGN_FOLDER,
+ * @throws StorageError if the contents can't be determined: LOCKED, FOREIGN_DIRECTORY,
  * UNSUPPORTED_FORMAT, NEWER_VERSION, or IO (missing permissions, for example)
  */
 export const inspectDataDirectory = (path: string): DirectoryContents => {
@@ -206,7 +206,7 @@ const isDamage = ({ code, cause }: StorageError): boolean =>
 
 /** The copy is durable when this returns. */
 const copyState = async (source: string, target: string): Promise<void> => {
-  realFiles.makeFolder(target);
+  realFiles.makeDirectory(target);
   const buffer = new Uint8Array(COPY_BYTES);
   for (const name of readOnlyFiles.exists(source) ? readOnlyFiles.list(source) : []) {
     const from = readOnlyFiles.open(`${source}/${name}`);
@@ -217,7 +217,7 @@ const copyState = async (source: string, target: string): Promise<void> => {
     }
     await nextTurn();
   }
-  realFiles.syncFolder(target);
+  realFiles.syncDirectory(target);
 };
 
 const copyFile = (from: OpenFile, path: string, buffer: Uint8Array): void => {

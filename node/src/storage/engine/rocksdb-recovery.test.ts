@@ -24,22 +24,22 @@ const keysOf = (engine: RocksEngine): number => {
   return count;
 };
 
-/** Leaves a folder as kill -9 would: everything synced, nothing closed. */
-const writeSynced = async (folder: string, copy: string): Promise<void> => {
-  const engine = await RocksEngine.open(folder, ROCKS_DEFAULTS);
+/** Leaves a directory as kill -9 would: everything synced, nothing closed. */
+const writeSynced = async (directory: string, copy: string): Promise<void> => {
+  const engine = await RocksEngine.open(directory, ROCKS_DEFAULTS);
   for (let index = 1; index <= BATCHES; index += 1) {
     const batch = engine.createBatch();
     batch.put(keyOf(index), new Uint8Array(256).fill(index));
     engine.write(batch, { sync: true });
   }
-  await cp(folder, copy, { recursive: true });
+  await cp(directory, copy, { recursive: true });
   await engine.close();
 };
 
-const flipInTheMiddle = (folder: string): void => {
-  const sizes = readdirSync(folder)
+const flipInTheMiddle = (directory: string): void => {
+  const sizes = readdirSync(directory)
     .filter((name) => name.endsWith(".log"))
-    .map((name) => ({ path: join(folder, name), bytes: readFileSync(join(folder, name)) }))
+    .map((name) => ({ path: join(directory, name), bytes: readFileSync(join(directory, name)) }))
     .sort((a, b) => b.bytes.length - a.bytes.length);
   const log = sizes[0];
   assert.ok(log !== undefined && log.bytes.length > BATCHES * 256);
@@ -52,9 +52,9 @@ describe("RocksDB's write-ahead log, as the binding opens it", () => {
   it("loses every synced write after one flipped bit, and says nothing", async () => {
     const parent = await mkdtemp(join(tmpdir(), "kv-wal-"));
     try {
-      const folder = join(parent, "state");
+      const directory = join(parent, "state");
       const copy = join(parent, "copy");
-      await writeSynced(folder, copy);
+      await writeSynced(directory, copy);
       flipInTheMiddle(copy);
       const engine = await RocksEngine.open(copy, ROCKS_DEFAULTS);
       const kept = keysOf(engine);

@@ -5,14 +5,14 @@ import { SimulatedCrash, SimulatedFiles } from "../../../testing/storage/simulat
 import { readWhole } from "../files.ts";
 import { type LogEnd, WalEndFile } from "./rocksdb-wal-end.ts";
 
-const FOLDER = "/state";
-const PATH = `${FOLDER}/DURABLE`;
+const DIRECTORY = "/state";
+const PATH = `${DIRECTORY}/DURABLE`;
 const SEEDS = 300;
 
 const filesOf = (seed: number): SimulatedFiles => {
   const files = new SimulatedFiles(seededRandom(seed));
-  files.makeFolder(FOLDER);
-  files.syncFolder("/");
+  files.makeDirectory(DIRECTORY);
+  files.syncDirectory("/");
   return files;
 };
 
@@ -42,7 +42,7 @@ test("a record that is written only in part leaves the promise before it", () =>
     file.promise({ log: 1, bytes });
     const after = readWhole(files, PATH);
     const torn = after.map((byte, at) => (byte === before[at] ? byte : byte ^ 0xff));
-    const copy = files.create(`${FOLDER}/torn-${bytes}`);
+    const copy = files.create(`${DIRECTORY}/torn-${bytes}`);
     copy.write([torn], 0);
     assert.equal(WalEndFile.open(files, copy.path).read().bytes, bytes - 1);
   }

@@ -11,7 +11,7 @@
  */
 import { crc32 } from "node:zlib";
 import { ByteReader, ByteWriter } from "../../codec/index.ts";
-import { type Files, folderOf, type OpenFile } from "../files.ts";
+import { type Files, directoryOf, type OpenFile } from "../files.ts";
 
 /** A place in the write-ahead log. */
 export interface LogEnd {
@@ -42,7 +42,7 @@ export class WalEndFile {
     // Space for all pages, so that a full disk can't keep a promise from being recorded.
     file.write([new Uint8Array(PAGE_BYTES * PAGES)], 0);
     file.sync();
-    files.syncFolder(folderOf(path));
+    files.syncDirectory(directoryOf(path));
     return new WalEndFile(file);
   }
 

@@ -9,21 +9,21 @@ import { StateMachine } from "../../mvcc/apply/state-machine.ts";
 import { StorageError } from "../../mvcc/errors.ts";
 import type { Engine } from "../../mvcc/index.ts";
 import { ROCKS_DEFAULTS, RocksEngine } from "./rocksdb.ts";
-import { RocksFolders } from "./rocksdb-folders.ts";
+import { RocksDirectories } from "./rocksdb-directories.ts";
 import { RocksWal } from "./rocksdb-wal.ts";
 
 /** RocksDB begins another log after 64 KiB, and keeps the one before until both are full. */
 const SMALL = { ...ROCKS_DEFAULTS, memtableBytes: 256 * 1024 };
 const STATE = "state-1";
 
-const tempFolder = (context: TestContext): string => {
-  const folder = mkdtempSync(join(tmpdir(), "kvcluster-write-ahead-"));
-  context.after(() => rmSync(folder, { recursive: true, force: true }));
-  return folder;
+const tempDirectory = (context: TestContext): string => {
+  const directory = mkdtempSync(join(tmpdir(), "kvcluster-write-ahead-"));
+  context.after(() => rmSync(directory, { recursive: true, force: true }));
+  return directory;
 };
 
 const open = (member: string): Promise<Engine> =>
-  new Promise((resolve, reject) => new RocksFolders(member, SMALL, reject).open(STATE, resolve));
+  new Promise((resolve, reject) => new RocksDirectories(member, SMALL, reject).open(STATE, resolve));
 
 const logsIn = (member: string): readonly { readonly path: string; readonly bytes: number }[] =>
   readdirSync(join(member, STATE))
@@ -97,7 +97,7 @@ const withWriter = async (
   context: TestContext,
   body: (writer: Writer, member: string) => Promise<void>,
 ): Promise<void> => {
-  const member = tempFolder(context);
+  const member = tempDirectory(context);
   const engine = await open(member);
   try {
     await body(new Writer(member, engine), member);
@@ -118,7 +118,7 @@ test("a power cut that loses the end of an older log leaves no gap", (context) =
 test("a state with a gap is rejected, whatever made the gap", (context) =>
   withWriter(context, async (writer, member) => {
     const after = cutPower(member, writer.reachSecondLog());
-    // Without what RocksFolders does first.
+    // Without what RocksDirectories does first.
     const engine = await RocksEngine.open(join(after, STATE), SMALL);
     try {
       assert.throws(
@@ -151,7 +151,7 @@ test("a state that was never synced begins anew", (context) =>
   }));
 
 test("a write-back that ends after the database was closed records nothing", async (context) => {
-  const member = tempFolder(context);
+  const member = tempDirectory(context);
   const engine = await open(member);
   const writer = new Writer(member, engine);
   writer.apply(10);
@@ -162,7 +162,7 @@ test("a write-back that ends after the database was closed records nothing", asy
 });
 
 test("a failed write-back is an error that says what was attempted", async (context) => {
-  const member = tempFolder(context);
+  const member = tempDirectory(context);
   const log = new RocksWal(member);
   rmSync(member, { recursive: true });
   const error = await new Promise((resolve) => log.writeBack(resolve));

@@ -3,7 +3,7 @@
  * several files and syncs them only when it's told to. After a power cut, the kernel may have
  * written a newer file and not the end of an older one, and RocksDB continues with the newer one
  * without noticing. So this file records how far the log is durable as a whole
- * (`rocksdb-wal-end.ts`), and removes everything after that place before RocksDB opens the folder.
+ * (`rocksdb-wal-end.ts`), and removes everything after that place before RocksDB opens the directory.
  * What remains is the state as it was at some moment, and the Raft log has the entries after it.
  */
 import { type FileHandle, open } from "node:fs/promises";
@@ -19,26 +19,26 @@ export const DURABLE_END_FILE = "DURABLE";
 const numberOf = (name: string): number => Number(/^(\d+)\.log$/.exec(name)?.[1] ?? -1);
 
 /** Names of the logs, oldest first. */
-const listLogs = (files: Files, folder: string): readonly string[] =>
+const listLogs = (files: Files, directory: string): readonly string[] =>
   files
-    .list(folder)
+    .list(directory)
     .filter((name) => numberOf(name) >= 0)
     .sort((one, other) => numberOf(one) - numberOf(other));
 
 /**
  * Removes the part of a write-ahead log that may have gaps, whatever ended the process.
- * @param folder of a database that isn't open: call it only while the data folder is locked
+ * @param directory of a database that isn't open: call it only while the data directory is locked
  */
-export const removeUnprovenLog = (files: Files, folder: string): void => {
-  const record = WalEndFile.open(files, join(folder, DURABLE_END_FILE));
+export const removeUnprovenLog = (files: Files, directory: string): void => {
+  const record = WalEndFile.open(files, join(directory, DURABLE_END_FILE));
   const end = record.read();
   record.close();
-  for (const name of listLogs(files, folder)) {
-    const path = join(folder, name);
+  for (const name of listLogs(files, directory)) {
+    const path = join(directory, name);
     if (numberOf(name) > end.log) files.unlink(path);
     else if (numberOf(name) === end.log) truncate(files, path, end.bytes);
   }
-  files.syncFolder(folder);
+  files.syncDirectory(directory);
 };
 
 const truncate = (files: Files, path: string, bytes: number): void => {
@@ -54,18 +54,18 @@ const truncate = (files: Files, path: string, bytes: number): void => {
 
 /** The write-ahead log of a database that this thread has open and writes to. */
 export class RocksWal {
-  readonly #folder: string;
+  readonly #directory: string;
   readonly #record: WalEndFile;
   #isClosed = false;
 
-  constructor(folder: string) {
-    this.#folder = folder;
-    this.#record = WalEndFile.open(realFiles, join(folder, DURABLE_END_FILE));
+  constructor(directory: string) {
+    this.#directory = directory;
+    this.#record = WalEndFile.open(realFiles, join(directory, DURABLE_END_FILE));
   }
 
   /** Records that everything written so far is durable, as it is after a synced write. */
   recordSynced(): void {
-    this.#record.promise(this.#end(listLogs(realFiles, this.#folder)));
+    this.#record.promise(this.#end(listLogs(realFiles, this.#directory)));
   }
 
   /**
@@ -83,19 +83,19 @@ export class RocksWal {
   }
 
   async #writeBack(): Promise<void> {
-    const logs = listLogs(realFiles, this.#folder);
+    const logs = listLogs(realFiles, this.#directory);
     // Now, between two writes, so that the end lies between two records of the log.
     const end = this.#end(logs);
-    for (const name of logs) await syncPath(join(this.#folder, name));
-    await syncPath(this.#folder);
+    for (const name of logs) await syncPath(join(this.#directory, name));
+    await syncPath(this.#directory);
     if (!this.#isClosed) this.#record.note(end);
   }
 
   /** The newest log is the one being written, so RocksDB can't have removed it. */
   #end(logs: readonly string[]): LogEnd {
     const newest = logs.at(-1);
-    if (newest === undefined) throw new Error(`${this.#folder} has no write-ahead log`);
-    const file = realFiles.open(join(this.#folder, newest));
+    if (newest === undefined) throw new Error(`${this.#directory} has no write-ahead log`);
+    const file = realFiles.open(join(this.#directory, newest));
     try {
       return { log: numberOf(newest), bytes: file.size() };
     } finally {

@@ -9,25 +9,25 @@ import { testEngineContract } from "../../../testing/mvcc/engine-contract.ts";
 import { StorageError } from "../../mvcc/errors.ts";
 import { ROCKS_DEFAULTS, RocksEngine } from "./rocksdb.ts";
 
-const makeFolder = (): Promise<string> => mkdtemp(join(tmpdir(), "kvcluster-rocksdb-"));
+const makeDirectory = (): Promise<string> => mkdtemp(join(tmpdir(), "kvcluster-rocksdb-"));
 
-const tempFolder = async (context: TestContext): Promise<string> => {
-  const folder = await makeFolder();
-  context.after(() => rmSync(folder, { recursive: true }));
-  return folder;
+const tempDirectory = async (context: TestContext): Promise<string> => {
+  const directory = await makeDirectory();
+  context.after(() => rmSync(directory, { recursive: true }));
+  return directory;
 };
 
 testEngineContract("rocksdb", async (body) => {
-  const folder = await makeFolder();
+  const directory = await makeDirectory();
   try {
-    const engine = await RocksEngine.open(folder, ROCKS_DEFAULTS);
+    const engine = await RocksEngine.open(directory, ROCKS_DEFAULTS);
     try {
       body(engine);
     } finally {
       await engine.close();
     }
   } finally {
-    rmSync(folder, { recursive: true });
+    rmSync(directory, { recursive: true });
   }
 });
 
@@ -36,8 +36,8 @@ const SMALL = { ...ROCKS_DEFAULTS, memtableBytes: 256 * 1024, cacheBytes: 64 * 1
 const rowKey = (n: number): Uint8Array => Buffer.from(`key ${n.toString().padStart(6, "0")}`);
 const rowValue = (n: number): Uint8Array => Buffer.from(`value of ${n}. `.repeat(8));
 
-const fill = async (folder: string): Promise<void> => {
-  const engine = await RocksEngine.open(folder, SMALL);
+const fill = async (directory: string): Promise<void> => {
+  const engine = await RocksEngine.open(directory, SMALL);
   const batch = engine.createBatch();
   for (let n = 0; n < ROWS; n += 1) {
     batch.put(rowKey(n), rowValue(n));
@@ -46,12 +46,12 @@ const fill = async (folder: string): Promise<void> => {
   await engine.close();
 };
 
-test("a second opener of the same folder is rejected and told why", async (context) => {
-  const folder = await tempFolder(context);
-  const engine = await RocksEngine.open(folder, ROCKS_DEFAULTS);
+test("a second opener of the same directory is rejected and told why", async (context) => {
+  const directory = await tempDirectory(context);
+  const engine = await RocksEngine.open(directory, ROCKS_DEFAULTS);
   try {
     await assert.rejects(
-      RocksEngine.open(folder, ROCKS_DEFAULTS),
+      RocksEngine.open(directory, ROCKS_DEFAULTS),
       (error) => error instanceof StorageError && error.code === "LOCKED",
     );
   } finally {
@@ -60,13 +60,13 @@ test("a second opener of the same folder is rejected and told why", async (conte
 });
 
 test("flipped bytes in a table file are an error that names it, never other data", async (t) => {
-  const folder = await tempFolder(t);
-  await fill(folder);
-  const tables = readdirSync(folder).filter((name) => name.endsWith(".sst"));
+  const directory = await tempDirectory(t);
+  await fill(directory);
+  const tables = readdirSync(directory).filter((name) => name.endsWith(".sst"));
   assert.ok(tables.length > 0, "the test needs rows in table files");
-  for (const name of tables) damage(join(folder, name));
-  // Damage in a table's index or footer may already be found when the folder is opened.
-  const opened = await RocksEngine.open(folder, SMALL).catch((error: unknown) => error);
+  for (const name of tables) damage(join(directory, name));
+  // Damage in a table's index or footer may already be found when the directory is opened.
+  const opened = await RocksEngine.open(directory, SMALL).catch((error: unknown) => error);
   if (!(opened instanceof RocksEngine)) {
     assertNamesTable(opened, tables);
     return;
@@ -114,28 +114,28 @@ const assertNamesTable = (error: unknown, tables: readonly string[]): void => {
   );
 };
 
-test("a table file that is missing or cut is found when the folder is opened", async (context) => {
+test("a table file that is missing or cut is found when the directory is opened", async (context) => {
   for (const spoil of [
     (path: string): void => rmSync(path),
     (path: string): void => {
       writeFileSync(path, readFileSync(path).subarray(0, statSync(path).size - 100));
     },
   ]) {
-    const folder = await tempFolder(context);
-    await fill(folder);
-    const [table = ""] = readdirSync(folder).filter((name) => name.endsWith(".sst"));
-    spoil(join(folder, table));
-    await assert.rejects(RocksEngine.open(folder, SMALL), (error) => {
+    const directory = await tempDirectory(context);
+    await fill(directory);
+    const [table = ""] = readdirSync(directory).filter((name) => name.endsWith(".sst"));
+    spoil(join(directory, table));
+    await assert.rejects(RocksEngine.open(directory, SMALL), (error) => {
       assertNamesTable(error, [table]);
       return true;
     });
   }
 });
 
-test("a folder may change between the two ways of merging its files", async (t) => {
-  const folder = await tempFolder(t);
+test("a directory may change between the two ways of merging its files", async (t) => {
+  const directory = await tempDirectory(t);
   for (const [round, compaction] of (["level", "universal", "level"] as const).entries()) {
-    const engine = await RocksEngine.open(folder, { ...SMALL, compaction });
+    const engine = await RocksEngine.open(directory, { ...SMALL, compaction });
     try {
       const batch = engine.createBatch();
       for (let n = round; n < ROWS; n += 3) {
@@ -154,36 +154,36 @@ test("a folder may change between the two ways of merging its files", async (t) 
 });
 
 test("another thread reads through the handle what this one writes", async (context) => {
-  const folder = await tempFolder(context);
-  const engine = await RocksEngine.open(folder, ROCKS_DEFAULTS);
+  const directory = await tempDirectory(context);
+  const engine = await RocksEngine.open(directory, ROCKS_DEFAULTS);
   try {
     const batch = engine.createBatch();
     batch.put(Uint8Array.of(1), Uint8Array.of(42));
     engine.write(batch, { sync: false });
-    const reader = await RocksEngine.attach(folder, engine.handle);
+    const reader = await RocksEngine.attach(directory, engine.handle);
     assert.equal(reader.getMany([Uint8Array.of(1)])[0]?.[0], 42);
     batch.put(Uint8Array.of(1), Uint8Array.of(43));
     assert.throws(() => reader.write(batch, { sync: false }), /only the thread that opened/);
     await reader.close();
     assert.throws(() => reader.getMany([Uint8Array.of(1)]), /closed/);
     assert.equal(engine.getMany([Uint8Array.of(1)])[0]?.[0], 42, "the owner is still open");
-    assert.equal(await readInThread(folder, engine.handle), 42);
+    assert.equal(await readInThread(directory, engine.handle), 42);
   } finally {
     await engine.close();
   }
   assert.throws(() => engine.getMany([Uint8Array.of(1)]), /closed/);
 });
 
-const readInThread = (folder: string, handle: bigint): Promise<unknown> => {
+const readInThread = (directory: string, handle: bigint): Promise<unknown> => {
   const url = new URL("./rocksdb.ts", import.meta.url).href;
   const source = `
     import { parentPort, workerData } from "node:worker_threads";
     const { RocksEngine } = await import(workerData.url);
-    const engine = await RocksEngine.attach(workerData.folder, workerData.handle);
+    const engine = await RocksEngine.attach(workerData.directory, workerData.handle);
     parentPort.postMessage(engine.getMany([Uint8Array.of(1)])[0][0]);
     await engine.close();`;
   const worker = new Worker(new URL(`data:text/javascript,${encodeURIComponent(source)}`), {
-    workerData: { url, folder, handle },
+    workerData: { url, directory, handle },
   });
   return new Promise((resolve, reject) => {
     let response: unknown;

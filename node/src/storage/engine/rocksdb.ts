@@ -1,7 +1,7 @@
 /**
  * The only file that knows the RocksDB binding (npm `rocksdb`, an alias of @nxtedition/rocksdb). It
  * talks to the native part directly: the package's own JavaScript is built for callbacks and keeps
- * a reference to every iterator. One thread opens the folder and writes; other threads of the
+ * a reference to every iterator. One thread opens the directory and writes; other threads of the
  * process attach to its handle and must only read, and must stop before the owner closes.
  *
  * What the binding does not offer, and how we live with it: no way to turn the write-ahead log off
@@ -39,7 +39,7 @@ export interface RocksOptions {
   readonly backgroundThreads: number;
   /**
    * `level` keeps the files close to the size of the data. `universal` rewrites each row less
-   * often, but needs more space for a while (docs/adr/0002-state-layout.md). A folder may change.
+   * often, but needs more space for a while (docs/adr/0002-state-layout.md). A directory may change.
    */
   readonly compaction: "level" | "universal";
 }
@@ -120,7 +120,7 @@ export class RocksEngine implements Engine {
   }
 
   /**
-   * Opens a folder for reading and writing, made when missing.
+   * Opens a directory for reading and writing, made when missing.
    * @throws StorageError CORRUPT, LOCKED, DISK_FULL or IO
    */
   static async open(path: string, options: RocksOptions): Promise<RocksEngine> {

@@ -5,7 +5,7 @@ import { seededRandom } from "../../../../tests/seeded-random.test-kit.ts";
 import {
   entries,
   entry,
-  FOLDER,
+  DIRECTORY,
   newLog,
   openLog,
   put,
@@ -77,9 +77,9 @@ describe("fuzz: log decoders", () => {
       const test = newLog(seed, { segmentBytes: 2048, zeroFillBytes: 512 });
       for (let index = 1; index <= 12; index += 1) put(test.log, [entry(index, 1, 150)], 1);
       test.log.close();
-      const names = test.files.list(FOLDER);
+      const names = test.files.list(DIRECTORY);
       const name = names[Math.floor(random() * names.length)] ?? "";
-      const file = test.files.open(`${FOLDER}/${name}`);
+      const file = test.files.open(`${DIRECTORY}/${name}`);
       const at = random() < 0.2 ? 0 : SEGMENT_HEADER_BYTES;
       const offset = at + Math.floor(random() * (file.size() - at));
       if (random() < 0.2) file.truncate(offset);
@@ -92,7 +92,7 @@ describe("fuzz: log decoders", () => {
         opened += 1;
       } catch (error) {
         assert.ok(error instanceof StorageError, `${error}`);
-        assert.ok(error.message.includes(FOLDER));
+        assert.ok(error.message.includes(DIRECTORY));
         rejected += 1;
       }
     }

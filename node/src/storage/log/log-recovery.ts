@@ -1,5 +1,5 @@
 /**
- * Finds the segments of a log folder, orders them and checks that none is missing. Leaves of
+ * Finds the segments of a log directory, orders them and checks that none is missing. Leaves of
  * a crash are told apart from damage: unfinished segments end in `.tmp`, segments before the latest
  * reset are void, everything else must be whole.
  */
@@ -26,16 +26,16 @@ export interface FoundSegments {
   readonly leftovers: readonly string[];
 }
 
-/** @throws StorageError CORRUPT, WRONG_IDENTITY, FOREIGN_FOLDER */
-export const findSegments = (files: Files, folder: string, clusterId: ClusterId): FoundSegments => {
+/** @throws StorageError CORRUPT, WRONG_IDENTITY, FOREIGN_DIRECTORY */
+export const findSegments = (files: Files, directory: string, clusterId: ClusterId): FoundSegments => {
   const leftovers: string[] = [];
   const named: { path: string; sequence: number; firstIndex: number }[] = [];
-  for (const name of files.list(folder)) {
-    const path = `${folder}/${name}`;
+  for (const name of files.list(directory)) {
+    const path = `${directory}/${name}`;
     const parsed = parseSegmentName(name);
     if (parsed !== null) named.push({ path, ...parsed });
     else if (name.endsWith(".log.tmp")) leftovers.push(path);
-    else throw new StorageError("FOREIGN_FOLDER", `${path} is no segment of a KVCluster log`);
+    else throw new StorageError("FOREIGN_DIRECTORY", `${path} is no segment of a KVCluster log`);
   }
   named.sort((a, b) => a.sequence - b.sequence);
   const found = named.map(({ path, sequence, firstIndex }) => {
@@ -51,7 +51,7 @@ export const findSegments = (files: Files, folder: string, clusterId: ClusterId)
   );
   leftovers.push(...found.slice(0, start).map(({ path }) => path));
   const live = found.slice(start);
-  checkSequence(folder, live, clusterId);
+  checkSequence(directory, live, clusterId);
   return { live, leftovers };
 };
 
@@ -66,11 +66,11 @@ const readHeader = (files: Files, path: string): SegmentHeader => {
 };
 
 const checkSequence = (
-  folder: string,
+  directory: string,
   live: readonly FoundSegment[],
   clusterId: ClusterId,
 ): void => {
-  if (live.length === 0) throw corrupt(folder, "the log has no segment");
+  if (live.length === 0) throw corrupt(directory, "the log has no segment");
   let previous: FoundSegment | undefined;
   for (const segment of live) {
     const { header, path } = segment;
@@ -80,7 +80,7 @@ const checkSequence = (
     }
     if (previous !== undefined && header.sequence !== previous.header.sequence + 1) {
       const missing = previous.header.sequence + 1;
-      throw corrupt(folder, `segment ${missing} is missing between ${previous.path} and ${path}`);
+      throw corrupt(directory, `segment ${missing} is missing between ${previous.path} and ${path}`);
     }
     previous = segment;
   }

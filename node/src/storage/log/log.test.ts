@@ -4,7 +4,7 @@ import { describe, it } from "node:test";
 import {
   entries,
   entry,
-  FOLDER,
+  DIRECTORY,
   lastSegment,
   newLog,
   openLog,
@@ -90,7 +90,7 @@ describe("segmented log: reading and rolling", () => {
     const test = newLog(1, { segmentBytes: 2048 });
     put(test.log, entries(1, 1, 1, 10_000), 1);
     for (let index = 2; index <= 20; index += 1) put(test.log, [entry(index, 1, 300)]);
-    assert.ok(test.files.list(FOLDER).length > 3);
+    assert.ok(test.files.list(DIRECTORY).length > 3);
     assert.deepEqual(indexes(readAll(reopen(test))), indexes(entries(1, 20, 1)));
   });
 });
@@ -152,7 +152,7 @@ describe("segmented log: trimming and resetting", () => {
     }
     put(test.log, entries(16, 17, 6));
     assert.deepEqual(indexes(readAll(reopen(test))), [16, 17]);
-    assert.equal(test.files.list(FOLDER).length, 1);
+    assert.equal(test.files.list(DIRECTORY).length, 1);
   });
 });
 
@@ -192,8 +192,8 @@ describe("segmented log: rejections", () => {
 
   it("rejects the log of another cluster and files that are no segments", () => {
     const test = newLog(1);
-    test.files.create(`${FOLDER}/notes.txt`);
-    assert.throws(() => reopen(test), { code: "FOREIGN_FOLDER" });
+    test.files.create(`${DIRECTORY}/notes.txt`);
+    assert.throws(() => reopen(test), { code: "FOREIGN_DIRECTORY" });
   });
 });
 
@@ -259,15 +259,15 @@ describe("damage", () => {
 
   it("finds a missing segment and one cut short", () => {
     const cases: ((test: TestLog, names: readonly string[]) => void)[] = [
-      ({ files }, names) => files.unlink(`${FOLDER}/${names[2]}`),
-      ({ files }, names) => files.open(`${FOLDER}/${names[2]}`).truncate(1024),
-      ({ files }, names) => files.open(`${FOLDER}/${names[2]}`).truncate(100),
-      ({ files }, names) => files.rename(`${FOLDER}/${names[2]}`, `${FOLDER}/${names[1]}`),
+      ({ files }, names) => files.unlink(`${DIRECTORY}/${names[2]}`),
+      ({ files }, names) => files.open(`${DIRECTORY}/${names[2]}`).truncate(1024),
+      ({ files }, names) => files.open(`${DIRECTORY}/${names[2]}`).truncate(100),
+      ({ files }, names) => files.rename(`${DIRECTORY}/${names[2]}`, `${DIRECTORY}/${names[1]}`),
     ];
     for (const damage of cases) {
       const test = newLog(1, { segmentBytes: 2048 });
       for (let index = 1; index <= 30; index += 1) put(test.log, [entry(index, 1, 300)], 1);
-      damage(test, test.files.list(FOLDER));
+      damage(test, test.files.list(DIRECTORY));
       assert.throws(() => reopen(test), { code: "CORRUPT" });
     }
   });

@@ -34,7 +34,7 @@ export type ReadOnlyLog = Pick<
 
 interface LogPlace {
   readonly files: Files;
-  readonly folder: string;
+  readonly directory: string;
   readonly options: LogOptions;
 }
 
@@ -51,7 +51,7 @@ const salt = (random: () => number): number => Math.floor(random() * 0x1_0000_00
 
 export class SegmentedLog {
   readonly #files: Files;
-  readonly #folder: string;
+  readonly #directory: string;
   readonly #options: LogOptions;
   readonly #segments: Segment[];
   readonly #view: LogView;
@@ -62,7 +62,7 @@ export class SegmentedLog {
 
   private constructor(place: LogPlace, contents: LogContents) {
     this.#files = place.files;
-    this.#folder = place.folder;
+    this.#directory = place.directory;
     this.#options = place.options;
     this.#segments = contents.segments;
     this.#view = contents.view;
@@ -70,11 +70,11 @@ export class SegmentedLog {
     this.#hardState = contents.hardState;
   }
 
-  /** Makes the log of a new member in an empty folder: no entries, only the hard state. */
-  static create(files: Files, folder: string, options: LogOptions & LogStart): SegmentedLog {
+  /** Makes the log of a new member in an empty directory: no entries, only the hard state. */
+  static create(files: Files, directory: string, options: LogOptions & LogStart): SegmentedLog {
     const { hardState } = options;
     const contents = { segments: [], view: new LogView(), hardState, tornBytes: 0 };
-    const log = new SegmentedLog({ files, folder, options }, contents);
+    const log = new SegmentedLog({ files, directory, options }, contents);
     log.#addSegment({
       sequence: 1,
       clusterId: options.clusterId,
@@ -90,14 +90,14 @@ export class SegmentedLog {
 
   /**
    * Opens and checks every frame.
-   * @throws StorageError CORRUPT with file and offset, WRONG_IDENTITY, FOREIGN_FOLDER
+   * @throws StorageError CORRUPT with file and offset, WRONG_IDENTITY, FOREIGN_DIRECTORY
    */
   static open(
     files: Files,
-    folder: string,
+    directory: string,
     options: LogOptions & { readonly clusterId: ClusterId },
   ): SegmentedLog {
-    const { live, leftovers } = findSegments(files, folder, options.clusterId);
+    const { live, leftovers } = findSegments(files, directory, options.clusterId);
     const contents = scanSegments(files, live, options);
     const last = contents.segments.at(-1);
     if (last !== undefined && contents.tornBytes > 0) {
@@ -109,20 +109,20 @@ export class SegmentedLog {
       options.onNotice(`removed ${path}, which a crash left behind`);
       files.unlink(path);
     }
-    if (leftovers.length > 0) files.syncFolder(folder);
-    return new SegmentedLog({ files, folder, options }, contents);
+    if (leftovers.length > 0) files.syncDirectory(directory);
+    return new SegmentedLog({ files, directory, options }, contents);
   }
 
   /** Like `open`, but ignores what a crash left behind instead of removing it. */
   static openReadOnly(
     files: Files,
-    folder: string,
+    directory: string,
     limits: SegmentOptions & { readonly clusterId: ClusterId },
   ): { readonly log: ReadOnlyLog; readonly tornBytes: number } {
-    const { live } = findSegments(files, folder, limits.clusterId);
+    const { live } = findSegments(files, directory, limits.clusterId);
     const contents = scanSegments(files, live, limits);
     const options = { ...limits, tailBytesMax: 0, random: () => 0, onNotice: () => undefined };
-    const log = new SegmentedLog({ files, folder, options }, contents);
+    const log = new SegmentedLog({ files, directory, options }, contents);
     return { log, tornBytes: contents.tornBytes };
   }
 
@@ -349,14 +349,14 @@ export class SegmentedLog {
 
   #addSegment(header: SegmentHeader): Segment {
     const options = this.#options;
-    const segment = Segment.create(this.#files, this.#folder, { header, options });
+    const segment = Segment.create(this.#files, this.#directory, { header, options });
     this.#segments.push(segment);
     return segment;
   }
 
   #last(): Segment {
     const last = this.#segments.at(-1);
-    if (last === undefined) throw new Error(`the log in ${this.#folder} has no segment`);
+    if (last === undefined) throw new Error(`the log in ${this.#directory} has no segment`);
     return last;
   }
 
@@ -365,7 +365,7 @@ export class SegmentedLog {
     const sequence = found?.row.segment;
     const segment = this.#segments.find(({ header }) => header.sequence === sequence);
     if (found === null || segment === undefined) {
-      throw corrupt(this.#folder, `entry ${from} is in no frame`);
+      throw corrupt(this.#directory, `entry ${from} is in no frame`);
     }
     const { firstIndex, count, position } = found.row;
     const bytes = segment.readPayload(position, firstIndex);
@@ -397,6 +397,6 @@ export class SegmentedLog {
     if (segment === undefined) return;
     segment.close();
     this.#files.unlink(segment.path);
-    this.#files.syncFolder(this.#folder);
+    this.#files.syncDirectory(this.#directory);
   }
 }

@@ -60,17 +60,17 @@ export class Segment {
   /** Makes a segment whose header is durable under its final name. */
   static create(
     files: Files,
-    folder: string,
+    directory: string,
     made: { readonly header: SegmentHeader; readonly options: SegmentOptions },
   ): Segment {
     const { header, options } = made;
-    const path = `${folder}/${segmentName(header.sequence, header.firstIndex)}`;
+    const path = `${directory}/${segmentName(header.sequence, header.firstIndex)}`;
     const temporary = files.create(`${path}.tmp`);
     temporary.write([encodeSegmentHeader(header)], 0);
     temporary.sync();
     temporary.close();
     files.rename(`${path}.tmp`, path);
-    files.syncFolder(folder);
+    files.syncDirectory(directory);
     return new Segment(files.open(path), header, { end: SEGMENT_HEADER_BYTES, frames: 0, options });
   }
 

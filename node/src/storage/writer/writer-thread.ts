@@ -12,9 +12,9 @@ import {
 } from "node:worker_threads";
 import type { Engine } from "../../mvcc/index.ts";
 import { toErrorMessage } from "../../mvcc/index.ts";
-import { MEMBER_FOLDER } from "../data-dir/member-files.ts";
+import { MEMBER_DIRECTORY } from "../data-dir/member-files.ts";
 import { RocksEngine, type RocksOptions } from "../engine/rocksdb.ts";
-import { RocksFolders } from "../engine/rocksdb-folders.ts";
+import { RocksDirectories } from "../engine/rocksdb-directories.ts";
 import { realFiles } from "../files.ts";
 import { LogAndState } from "../log-and-state.ts";
 import type { StorageOptions } from "../options.ts";
@@ -97,7 +97,7 @@ const serve = (data: LogAndState): void => {
 };
 
 try {
-  const states = new RocksFolders(`${setup.root}/${MEMBER_FOLDER}`, setup.rocks, fail);
+  const states = new RocksDirectories(`${setup.root}/${MEMBER_DIRECTORY}`, setup.rocks, fail);
   const random = (): number => randomBytes(4).readUInt32BE() / 0x1_0000_0000;
   const onNotice = (text: string): void => respond({ type: "notice", text });
   LogAndState.open({ ...setup, files: realFiles, states, random, onNotice }, serve);

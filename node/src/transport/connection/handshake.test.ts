@@ -200,7 +200,7 @@ test("wrong secret, cluster, node and own id: rejected, counted and told", async
   ];
   for (const { reason, peer, member } of cases) {
     if (reason === "ownId") {
-      // A copy of node 1's data folder, told to talk to node 1.
+      // A copy of node 1's data directory, told to talk to node 1.
       const hello = new DialHandshake(options(1), target(1, "messages")).hello;
       await untilClosed(t, (await connectTls(a)).end(hello));
     } else {

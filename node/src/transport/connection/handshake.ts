@@ -43,7 +43,7 @@ export type RejectionReason =
   | "wrongNode"
   /** One of the two lost its data after the cluster had admitted it, and came back. */
   | "wrongIncarnation"
-  /** Claims to be this very node: a copy of its data folder, or a loop. */
+  /** Claims to be this very node: a copy of its data directory, or a loop. */
   | "ownId"
   | "wrongProof"
   /** The other side didn't begin with a TLS handshake. */

@@ -11,7 +11,7 @@ import { openAuth } from "../../../src/auth/index.ts";
 import { type Config, loadConfig } from "../../../src/config/index.ts";
 import { Service } from "../../../src/service/index.ts";
 import type { CertificateSource } from "../../../src/tls/index.ts";
-import { audience, issuer, makeFolder, signToken } from "../../auth/auth.ts";
+import { audience, issuer, makeDirectory, signToken } from "../../auth/auth.ts";
 import { noHistory } from "../../service/history.ts";
 import { MemoryNode } from "../../service/memory-node.ts";
 import { makeSealer } from "../../service/sealer.ts";
@@ -38,7 +38,7 @@ const testConfig = (secretFile: string, flags: readonly string[]): Config =>
   loadConfig({
     argv: [
       "--name=node-1",
-      "--dataFolder=/nowhere",
+      "--dataDir=/nowhere",
       "--keyRingFile=/nowhere",
       "--peers.secretFile=/nowhere",
       `--auth.keys=${JSON.stringify([
@@ -71,16 +71,16 @@ export async function makeApiWith(
   flags: readonly string[],
   certificate: CertificateSource | null,
 ): Promise<TestApi> {
-  const folder = makeFolder();
+  const directory = makeDirectory();
   const secret = Buffer.from(randomBytes(32).toString("hex"));
-  const config = testConfig(folder.write("secret", secret), flags);
+  const config = testConfig(directory.write("secret", secret), flags);
   const logged: string[] = [];
   const logger = makeLogger(logged);
   const node = new MemoryNode();
   const auth = await openAuth({
     config: config.auth,
     peers: {
-      secretFile: folder.write("peers", randomBytes(32).toString("hex")),
+      secretFile: directory.write("peers", randomBytes(32).toString("hex")),
       ownName: node.name,
     },
     log: logger,
@@ -129,7 +129,7 @@ export async function makeApiWith(
       await server.close();
       await audit?.close();
       auth.close();
-      folder[Symbol.dispose]();
+      directory[Symbol.dispose]();
     },
   };
 }

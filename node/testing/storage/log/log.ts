@@ -1,4 +1,4 @@
-/** Logs on simulated files for the tests of this folder. */
+/** Logs on simulated files for the tests of this directory. */
 
 import { seededRandom } from "../../../../tests/seeded-random.test-kit.ts";
 import {
@@ -14,7 +14,7 @@ import { type LogOptions, SegmentedLog } from "../../../src/storage/log/log.ts";
 import { SimulatedFiles } from "../simulated-files.ts";
 
 export const CLUSTER: ClusterId = toClusterId("0123456789abcdef0123456789abcdef");
-export const FOLDER = "/log";
+export const DIRECTORY = "/log";
 export const NO_VOTE: HardState = { currentTerm: toTerm(0), votedFor: null };
 
 export const entry = (index: number, term: number, bytes = 20): Entry => ({
@@ -41,8 +41,8 @@ export const newLog = (
 ): TestLog => {
   const random = seededRandom(seed);
   const files = new SimulatedFiles(random);
-  files.makeFolder(FOLDER);
-  files.syncFolder("/");
+  files.makeDirectory(DIRECTORY);
+  files.syncDirectory("/");
   const notices: string[] = [];
   const options = {
     segmentBytes: sizes.segmentBytes ?? 64 * 1024,
@@ -51,7 +51,7 @@ export const newLog = (
     random,
     onNotice: (text: string) => notices.push(text),
   };
-  const log = SegmentedLog.create(files, FOLDER, {
+  const log = SegmentedLog.create(files, DIRECTORY, {
     ...options,
     clusterId: CLUSTER,
     hardState: NO_VOTE,
@@ -60,7 +60,7 @@ export const newLog = (
 };
 
 export const openLog = (files: SimulatedFiles, options: LogOptions): SegmentedLog =>
-  SegmentedLog.open(files, FOLDER, { ...options, clusterId: CLUSTER });
+  SegmentedLog.open(files, DIRECTORY, { ...options, clusterId: CLUSTER });
 
 /** Opens the same files again, as after a clean stop. */
 export const reopen = (test: TestLog): SegmentedLog => {
@@ -80,4 +80,4 @@ export const readAll = (log: SegmentedLog): Entry[] =>
     .flatMap((block) => unpackEntries(block));
 
 export const lastSegment = (files: SimulatedFiles): string =>
-  `${FOLDER}/${files.list(FOLDER).at(-1) ?? ""}`;
+  `${DIRECTORY}/${files.list(DIRECTORY).at(-1) ?? ""}`;

@@ -141,7 +141,7 @@ interface VolumeJob {
 }
 
 /** A member's data directory, with its volume mounted as the source. */
-const sourceDirectory = paths.dataFolder.replace(paths.volume, paths.backup);
+const sourceDirectory = paths.dataDir.replace(paths.volume, paths.backup);
 
 // The mount is read-only, but not the claim: a file system may have to replay its journal.
 const readingVolume = ({ pod, claim, subject }: VolumeJob): Pick<ToolPod, VolumeJobField> => ({

@@ -111,7 +111,7 @@ export type StoreAction =
   /**
    * Add as learner through the leader, then give the blank node that identity. Stopped in between
    * it leaves a learner that nobody is; the next pass removes it and adds the node under a new id:
-   * an id is never given to a second data folder.
+   * an id is never given to a second data directory.
    */
   | { readonly type: "addMember"; readonly pod: string; readonly why: string }
   | {

@@ -9,13 +9,13 @@ import { after, test } from "node:test";
 import { mustRun, type Ran, run } from "../../harness/kube.test-kit.ts";
 import { stage, store } from "./fixture.ts";
 
-const folder = mkdtempSync(join(tmpdir(), "kvcluster-plugin-"));
-after(() => rmSync(folder, { recursive: true }));
+const directory = mkdtempSync(join(tmpdir(), "kvcluster-plugin-"));
+after(() => rmSync(directory, { recursive: true }));
 // In a clone, a link makes it a plugin.
-symlinkSync(join(import.meta.dirname, "../../../../client/bin/kv.js"), join(folder, "kubectl-kv"));
+symlinkSync(join(import.meta.dirname, "../../../../client/bin/kv.js"), join(directory, "kubectl-kv"));
 
 const withPlugin = (): { env: NodeJS.ProcessEnv } => ({
-  env: { ...process.env, PATH: `${folder}:${process.env["PATH"]}` },
+  env: { ...process.env, PATH: `${directory}:${process.env["PATH"]}` },
 });
 
 const tryKv = (...words: readonly string[]): Promise<Ran> =>
@@ -42,7 +42,7 @@ test("keys, members and a backup, without a port-forward and a secret", async ()
   for (const { name } of members)
     assert.match(status, new RegExp(`^https://${name}\\.\\S+ +${name} `, "m"));
   assert.match(await kubectlKv("check", "kv"), /No problems found/);
-  assert.match(await kubectlKv("backup", "kv", join(folder, "kv.kvsnap")), /bytes, revision \d+/);
+  assert.match(await kubectlKv("backup", "kv", join(directory, "kv.kvsnap")), /bytes, revision \d+/);
 });
 
 test("a service account has the rights of its policies", async () => {
@@ -73,7 +73,7 @@ test("a restart replaces every pod, and the store serves on", async () => {
 });
 
 test("a support bundle has none of the store's secrets", async () => {
-  const file = join(folder, "bundle.tar.gz");
+  const file = join(directory, "bundle.tar.gz");
   await kubectlKv("support-bundle", "kv", file);
   const options = { maxBuffer: 1_000_000_000 };
   const all = execFileSync("tar", ["-xzOf", file], options).toString();

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { AccessRules } from "@kvcluster/protocol";
 import { makeApi, problemOf, type TestApi } from "../../../../testing/api/http/api.ts";
-import { issuer, makeFolder } from "../../../../testing/auth/auth.ts";
+import { issuer, makeDirectory } from "../../../../testing/auth/auth.ts";
 
 const policies = [
   {
@@ -37,8 +37,8 @@ const namesOf = ({ policies: found }: AccessRules): readonly string[] =>
   found.map(({ name, grants }) => `${name} ${grants.map(({ prefix }) => prefix).join("|")}`);
 
 test("rules can be asked for by what they allow, and to whom", async () => {
-  using folder = makeFolder();
-  const file = folder.write("policies.yaml", JSON.stringify({ policies }));
+  using directory = makeDirectory();
+  const file = directory.write("policies.yaml", JSON.stringify({ policies }));
   await using api = await makeApi(`--auth.policiesFile=${file}`);
   const everything = await rulesOf(api, {});
   assert.deepEqual(namesOf(everything), ["shop shop/|config/", "operators "]);
@@ -79,20 +79,20 @@ test("a question that is half asked is rejected", async () => {
 });
 
 test("a subject without an issuer is rejected where it could be of several", async () => {
-  using folder = makeFolder();
+  using directory = makeDirectory();
   const [shop] = policies;
   const other = { ...shop, name: "other", match: { iss: "https://other.test" } };
-  const file = folder.write("policies.yaml", JSON.stringify({ policies: [shop, other] }));
+  const file = directory.write("policies.yaml", JSON.stringify({ policies: [shop, other] }));
   await using api = await makeApi(`--auth.policiesFile=${file}`);
   const response = await api.send({ url: query({ as: '{"sub":"anna"}' }) });
   assert.match(problemOf(response).detail ?? "", /need iss, as policies name/);
 });
 
 test("tokens of an issuer without a key may do nothing, whatever policies say", async () => {
-  using folder = makeFolder();
+  using directory = makeDirectory();
   const gone = "https://gone.test";
   const both = { ...policies[0], match: { iss: [issuer, gone] } };
-  const file = folder.write("policies.yaml", JSON.stringify({ policies: [both] }));
+  const file = directory.write("policies.yaml", JSON.stringify({ policies: [both] }));
   await using api = await makeApi(`--auth.policiesFile=${file}`);
   const warningFor = async (iss: string): Promise<string | undefined> =>
     (await rulesOf(api, { as: JSON.stringify({ iss }) })).policies[0]?.warning;
@@ -101,7 +101,7 @@ test("tokens of an issuer without a key may do nothing, whatever policies say", 
 });
 
 test("a policy that matches nobody is named in the log and in the response", async () => {
-  using folder = makeFolder();
+  using directory = makeDirectory();
   const stray = { ...policies[0], match: { iss: "https://elsewhere.test" } };
   const unproven = { ...stray, name: "unproven", match: { iss: "client-certificate" } };
   const certified = { iss: "client-certificate", groups: "ops" };
@@ -110,7 +110,7 @@ test("a policy that matches nobody is named in the log and in the response", asy
     name: "nobody",
     match: { iss: "i", sub: "system:serviceaccount:web" },
   };
-  const file = folder.write(
+  const file = directory.write(
     "policies.yaml",
     JSON.stringify({
       policies: [stray, unproven, { ...stray, name: "certified", match: certified }, nobody],

@@ -12,7 +12,7 @@ import { consolePath } from "../request/target.ts";
 import { type Response, type Call, jsonResponse, type Route } from "../route.ts";
 
 /** `scripts/console-bundle.ts` writes it: beside the bundles of a node, or beside its sources. */
-const folder = join(
+const directory = join(
   import.meta.dirname,
   import.meta.dirname.endsWith("routes") ? "../../../../.." : "../..",
   "console/dist/files",
@@ -64,13 +64,13 @@ const decompress = promisify(gunzip);
 
 /** Both forms, once: strangers may ask for files as often as they like. */
 async function readStored(name: string): Promise<StoredFile> {
-  const compressed = await readFile(join(folder, name));
+  const compressed = await readFile(join(directory, name));
   return { compressed, plain: await decompress(compressed) };
 }
 
 async function readFiles(): Promise<Files> {
   try {
-    const names = await readdir(folder);
+    const names = await readdir(directory);
     const read = async (name: string) => [name, await readStored(name)] as const;
     return new Map(await Promise.all(names.map(read)));
   } catch (cause) {

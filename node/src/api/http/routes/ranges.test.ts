@@ -86,8 +86,8 @@ test("with a delimiter, keys that have it further on are one prefix", async () =
   const root = await list(api, "prefix=&delimiter=/");
   const binary = Buffer.from([0xff, 0x2f]).toString("base64");
   assert.deepEqual([names(root), prefixesOf(root)], [["a"], ["/", "a/", "b/", binary]]);
-  const folder = await list(api, "prefix=a/&delimiter=/");
-  assert.deepEqual([names(folder), prefixesOf(folder)], [["a/1"], ["a//", "a/2/"]]);
+  const directory = await list(api, "prefix=a/&delimiter=/");
+  assert.deepEqual([names(directory), prefixesOf(directory)], [["a/1"], ["a//", "a/2/"]]);
   const begun = await list(api, "prefix=a/2&delimiter=/&keysOnly=true");
   assert.deepEqual([names(begun), prefixesOf(begun)], [[], ["a/2/"]]);
   assert.deepEqual(prefixesOf(await list(api, "prefix=&delimiter=/&revision=3")), ["a/"]);

@@ -36,7 +36,7 @@ function load(spec: object, others: Others = {}): Config {
 test("the node accepts the configuration that it is given", () => {
   const config = load({});
   assert.equal(config.name, "store-0");
-  assert.equal(config.dataFolder, "/var/lib/kvcluster/data");
+  assert.equal(config.dataDir, "/var/lib/kvcluster/data");
   assert.deepEqual(config.listen, {
     http: "[::]:5000",
     peer: "[::]:5100",

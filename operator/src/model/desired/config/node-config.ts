@@ -94,7 +94,7 @@ export function nodeConfig(cluster: KVCluster, issuer: IssuerView): JsonObject {
     ...(storage === undefined ? {} : { storage }),
     ...(compaction === undefined ? {} : { compaction }),
     ...(audit === undefined ? {} : { audit }),
-    dataFolder: paths.dataFolder,
+    dataDir: paths.dataDir,
     logLevel,
     keyRingFile: paths.keyRing,
     ...(encryption.keyServiceSocket === undefined

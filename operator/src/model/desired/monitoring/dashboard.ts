@@ -81,7 +81,7 @@ export const buildDashboard = (cluster: KVCluster): KubeObject => {
     metadata: childMetadata(cluster, childNames(name).dashboard, {
       labels: { ...cluster.spec.monitoring.dashboard.labels, ...sidecarLabel },
     }),
-    // The sidecar puts the files of all namespaces into one folder.
+    // The sidecar puts the files of all namespaces into one directory.
     data: { [`kvcluster-${namespace}-${name}.json`]: JSON.stringify(grafanaDashboard(cluster)) },
   };
 };

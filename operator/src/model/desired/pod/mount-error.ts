@@ -1,12 +1,12 @@
 /**
  * Mounts of the user's that would hide what the operator mounts. With another volume over the data
- * folder, a node would be taken for one that lost its data, and replaced; then the next one would
+ * directory, a node would be taken for one that lost its data, and replaced; then the next one would
  * be rolled. Such a mount is left out and told.
  */
 import type { KVCluster, NamedPiece } from "../../api/types.ts";
 import { paths } from "../../names.ts";
 
-const ownFolders: readonly string[] = [paths.volume, "/etc/kvcluster"];
+const ownDirectories: readonly string[] = [paths.volume, "/etc/kvcluster"];
 
 /** The absolute path without empty parts, `.` and `..`. */
 function normalize(path: string): string {
@@ -20,7 +20,7 @@ function normalize(path: string): string {
 
 export function hidesOwn({ mountPath }: NamedPiece): boolean {
   const path = normalize(String(mountPath));
-  return ownFolders.some((folder) => path === folder || path.startsWith(`${folder}/`));
+  return ownDirectories.some((directory) => path === directory || path.startsWith(`${directory}/`));
 }
 
 /** The mounts that are left out, in words that say what to do. */
@@ -30,5 +30,5 @@ export const mountFaults = ({ spec }: KVCluster): readonly string[] =>
     .map(
       ({ name, mountPath }) =>
         `spec.podTemplate.volumeMounts: ${name} at ${mountPath} would hide files of the node and ` +
-        `is left out: mount it outside of ${ownFolders.join(" and ")}`,
+        `is left out: mount it outside of ${ownDirectories.join(" and ")}`,
     );

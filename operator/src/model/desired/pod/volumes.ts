@@ -18,7 +18,7 @@ import { hidesOwn } from "./mount-error.ts";
 const secretMode = 0o400;
 const plainMode = 0o644;
 
-const folderOf = (path: string): string => path.slice(0, path.lastIndexOf("/"));
+const directoryOf = (path: string): string => path.slice(0, path.lastIndexOf("/"));
 const fileOf = (path: string): string => path.slice(path.lastIndexOf("/") + 1);
 
 const configMap = (name: string, configMapName: string): JsonObject => ({
@@ -111,7 +111,7 @@ export function withCurrentVolume(cluster: KVCluster, container: JsonObject): Js
   return { ...container, volumeMounts };
 }
 
-/** Whole folders but for one key, no `subPath`: only so do changes reach a running pod. */
+/** Whole directories but for one key, no `subPath`: only so do changes reach a running pod. */
 export function volumeMounts({ cluster }: DesiredInputs): readonly JsonObject[] {
   const readOnly = (name: string, mountPath: string): JsonObject => ({
     name,
@@ -120,11 +120,11 @@ export function volumeMounts({ cluster }: DesiredInputs): readonly JsonObject[] 
   });
   return [
     { name: dataVolumeName(cluster), mountPath: paths.volume },
-    readOnly("config", folderOf(paths.config)),
-    readOnly("access", folderOf(paths.policies)),
-    readOnly("auth", folderOf(paths.authSecret)),
-    readOnly("keyring", folderOf(paths.keyRing)),
-    readOnly("peer", folderOf(paths.peerSecret)),
+    readOnly("config", directoryOf(paths.config)),
+    readOnly("access", directoryOf(paths.policies)),
+    readOnly("auth", directoryOf(paths.authSecret)),
+    readOnly("keyring", directoryOf(paths.keyRing)),
+    readOnly("peer", directoryOf(paths.peerSecret)),
     ...(hasTls(cluster) ? [readOnly(tlsVolume, paths.tls)] : []),
     readOnly(peerTlsName, paths.peerTls),
     peerKeyMount,

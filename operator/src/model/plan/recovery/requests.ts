@@ -121,7 +121,7 @@ function risksOfStopping(facts: Facts, { spec }: KVRestore): readonly string[] {
     .map(
       ({ name, claim }) =>
         `volume claim ${claim?.name} was deleted, so stopping ${name} would destroy its data: ` +
-        `copy ${paths.dataFolder} from the pod for "kv snapshot salvage", or add ${name} to ` +
+        `copy ${paths.dataDir} from the pod for "kv snapshot salvage", or add ${name} to ` +
         "spec.salvage.skipMembers to give the data up",
     );
   return [...doomed, ...facts.startFaults];

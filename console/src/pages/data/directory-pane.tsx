@@ -1,4 +1,4 @@
-/** What can be done with a whole folder: look at its past, take its keys away, bring some. */
+/** What can be done with a whole directory: look at its past, take its keys away, bring some. */
 import type { BatchOperation } from "@kvcluster/protocol";
 import { useSignal } from "@preact/signals";
 import type { JSX } from "preact";
@@ -143,7 +143,7 @@ function Past({ place }: { place: Place }): JSX.Element {
   );
 }
 
-export function FolderPane({ place }: { place: Place }): JSX.Element {
+export function DirectoryPane({ place }: { place: Place }): JSX.Element {
   const { prefix, at } = place;
   const isExporting = useSignal(false);
   const isImporting = useSignal(false);

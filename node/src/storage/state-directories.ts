@@ -4,7 +4,7 @@
  */
 import type { Engine } from "../mvcc/index.ts";
 
-export interface StateFolders {
+export interface StateDirectories {
   /** Opens a state for writing, made when missing. Errors go to the owner's fatal handler. */
   open(name: string, done: (engine: Engine) => void): void;
   /** Closes an engine; `done` when its files may be removed. */

@@ -1,14 +1,14 @@
-/** The states of a member as RocksDB folders. Belongs to the writer thread. */
+/** The states of a member as RocksDB directories. Belongs to the writer thread. */
 import { statfsSync } from "node:fs";
 import type { Engine } from "../../mvcc/index.ts";
 import { ioError } from "../../mvcc/index.ts";
 import { stateNumber } from "../data-dir/member-files.ts";
 import { realFiles } from "../files.ts";
-import type { StateFolders } from "../state-folders.ts";
+import type { StateDirectories } from "../state-directories.ts";
 import { RocksEngine, type RocksOptions } from "./rocksdb.ts";
 import { removeUnprovenLog } from "./rocksdb-wal.ts";
 
-export class RocksFolders implements StateFolders {
+export class RocksDirectories implements StateDirectories {
   readonly #member: string;
   readonly #options: RocksOptions;
   readonly #onError: (error: unknown) => void;
@@ -22,9 +22,9 @@ export class RocksFolders implements StateFolders {
 
   open(name: string, done: (engine: Engine) => void): void {
     const path = `${this.#member}/${name}`;
-    // Without a sync, a power cut could lose the folder together with everything synced in it.
-    realFiles.makeFolder(path);
-    realFiles.syncFolder(this.#member);
+    // Without a sync, a power cut could lose the directory together with everything synced in it.
+    realFiles.makeDirectory(path);
+    realFiles.syncDirectory(this.#member);
     removeUnprovenLog(realFiles, path);
     RocksEngine.open(path, this.#options).then(done).catch(this.#onError);
   }

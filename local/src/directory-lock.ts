@@ -1,5 +1,5 @@
 /**
- * Keeps a second local cluster off the same data folder. SQLite's exclusive lock on an empty file
+ * Keeps a second local cluster off the same data directory. SQLite's exclusive lock on an empty file
  * is the lock: the kernel gives it up however the process ends, so nothing stale is ever left.
  */
 import { closeSync, existsSync, openSync, readFileSync, writeFileSync } from "node:fs";
@@ -12,13 +12,13 @@ export const LOCK_FILE = "LOCK";
 export const LOCK_OWNER_FILE = "LOCK.owner";
 const SQLITE_BUSY = 5;
 
-export interface FolderLock {
+export interface DirectoryLock {
   release(): void;
 }
 
 /** @throws LaunchError when another process holds the lock, naming it */
-export function lockFolder(folder: string): FolderLock {
-  const path = join(folder, LOCK_FILE);
+export function lockDirectory(directory: string): DirectoryLock {
+  const path = join(directory, LOCK_FILE);
   let database: DatabaseSync;
   try {
     closeSync(openSync(path, "a", 0o600));
@@ -31,24 +31,24 @@ export function lockFolder(folder: string): FolderLock {
     database.exec("PRAGMA journal_mode = MEMORY; PRAGMA locking_mode = EXCLUSIVE; BEGIN EXCLUSIVE");
   } catch (cause) {
     database.close();
-    throw lockError(folder, cause);
+    throw lockError(directory, cause);
   }
   const since = new Date().toISOString();
   const owner = `process ${process.pid}, since ${since}`;
-  writeFileSync(join(folder, LOCK_OWNER_FILE), `${owner}\n`, { mode: 0o600 });
+  writeFileSync(join(directory, LOCK_OWNER_FILE), `${owner}\n`, { mode: 0o600 });
   return { release: () => database.close() };
 }
 
-function lockError(folder: string, cause: unknown): LaunchError {
+function lockError(directory: string, cause: unknown): LaunchError {
   const isBusy = cause instanceof Error && "errcode" in cause && cause.errcode === SQLITE_BUSY;
   if (!isBusy) {
-    return new LaunchError(`${folder} cannot be locked: ${messageOf(cause)}`, { cause });
+    return new LaunchError(`${directory} cannot be locked: ${messageOf(cause)}`, { cause });
   }
-  const ownerFile = join(folder, LOCK_OWNER_FILE);
+  const ownerFile = join(directory, LOCK_OWNER_FILE);
   const owner = existsSync(ownerFile) ? readFileSync(ownerFile, "utf8").trim() : "another process";
   return new LaunchError(
-    `a local cluster already runs on ${folder} (${owner}).\n` +
-      "Stop it, or start this one with another folder and ports (KV_DATA, HTTP_PORT_BASE, …).",
+    `a local cluster already runs on ${directory} (${owner}).\n` +
+      "Stop it, or start this one with another directory and ports (KV_DATA, HTTP_PORT_BASE, …).",
     { cause },
   );
 }

@@ -1,15 +1,15 @@
 /**
- * The data folder of a local cluster: made once, locked while it is used, never mixed with
+ * The data directory of a local cluster: made once, locked while it is used, never mixed with
  * another's.
  *
- *   cluster.json     the record; written last when the folder is made, so it means "whole"
- *   LOCK LOCK.owner  see folder-lock.ts
+ *   cluster.json     the record; written last when the directory is made, so it means "whole"
+ *   LOCK LOCK.owner  see directory-lock.ts
  *   secrets/         HS256 secret of the tokens, secret and certificates of the peers, key ring of
  *                    the values
  *   token            a ready-made token
  *   ca.pem           whom clients must trust; only while the cluster uses TLS
  *   node-N/          config.yaml, log, pid and data/ of each node
- *   removed/         folders of nodes that are no members any more
+ *   removed/         directories of nodes that are no members any more
  *   recovering/ recovered/  only during a recovery, see recovery.ts
  */
 import { randomBytes } from "node:crypto";
@@ -21,19 +21,19 @@ import {
   isDevelopmentRecord,
   RECORD_FORMAT,
 } from "./decode-cluster-record.ts";
-import { type FolderLock, LOCK_FILE, LOCK_OWNER_FILE, lockFolder } from "./folder-lock.ts";
+import { type DirectoryLock, LOCK_FILE, LOCK_OWNER_FILE, lockDirectory } from "./directory-lock.ts";
 import { LaunchError, messageOf } from "./launch-error.ts";
 import type { LaunchSettings, LocalNode } from "./launch-settings.ts";
 import { writePrivateFile } from "./private-files.ts";
 
 const RECORD_FILE = "cluster.json";
-const SECRETS_FOLDER = "secrets";
-const NODE_FOLDER = /^node-\d+$/;
+const SECRETS_DIRECTORY = "secrets";
+const NODE_DIRECTORY = /^node-\d+$/;
 /** What an interrupted first start may leave. */
 const EARLY_NAMES: readonly string[] = [
   LOCK_FILE,
   LOCK_OWNER_FILE,
-  SECRETS_FOLDER,
+  SECRETS_DIRECTORY,
   `${RECORD_FILE}.partial`,
 ];
 const NAMES_SHOWN_MAX = 5;
@@ -45,7 +45,7 @@ export interface SecretFiles {
   readonly keyRing: string;
   /** Made by the first start, as is the next one. */
   readonly peerAuthority: string;
-  /** The folder that has a certificate for each node. */
+  /** The directory that has a certificate for each node. */
   readonly peerCertificates: string;
   /** Made by the first start with TLS, as are the next two. */
   readonly authority: string;
@@ -55,19 +55,19 @@ export interface SecretFiles {
   readonly ca: string;
 }
 
-export class ClusterFolder {
+export class ClusterDirectory {
   readonly path: string;
   readonly secrets: SecretFiles;
   readonly tokenFile: string;
   readonly caFile: string;
   /** What was found and mended, for people. */
   readonly notices: readonly string[];
-  readonly #lock: FolderLock;
+  readonly #lock: DirectoryLock;
   #record: ClusterRecord;
 
   constructor(
     path: string,
-    opened: { lock: FolderLock; record: ClusterRecord; notices: string[] },
+    opened: { lock: DirectoryLock; record: ClusterRecord; notices: string[] },
   ) {
     this.path = path;
     this.secrets = secretFilesOf(path);
@@ -87,20 +87,20 @@ export class ClusterFolder {
     writeRecord(this.path, this.#record);
   }
 
-  /** Ids of the nodes that have a folder here, in order. */
+  /** Ids of the nodes that have a directory here, in order. */
   nodeIds(): readonly number[] {
     return readdirSync(this.path)
-      .filter((name) => NODE_FOLDER.test(name))
+      .filter((name) => NODE_DIRECTORY.test(name))
       .map((name) => Number(name.slice("node-".length)))
       .sort((a, b) => a - b);
   }
 
-  /** Puts the folder of a former member out of the way; nothing is deleted. @returns where it is */
+  /** Puts the directory of a former member out of the way; nothing is deleted. @returns where it is */
   setAside(node: LocalNode): string {
     const removed = join(this.path, "removed");
     mkdirSync(removed, { recursive: true, mode: 0o700 });
     const place = join(removed, `${node.name}-${new Date().toISOString().replaceAll(":", "-")}`);
-    renameSync(node.folder, place);
+    renameSync(node.directory, place);
     return place;
   }
 
@@ -110,14 +110,14 @@ export class ClusterFolder {
 }
 
 const secretFilesOf = (path: string): SecretFiles => ({
-  tokenSecret: join(path, SECRETS_FOLDER, "jwt-secret"),
-  peerSecret: join(path, SECRETS_FOLDER, "peer-secret"),
-  keyRing: join(path, SECRETS_FOLDER, "key-ring.json"),
-  peerAuthority: join(path, SECRETS_FOLDER, "peer-authority.pem"),
-  peerCertificates: join(path, SECRETS_FOLDER, "peers"),
-  authority: join(path, SECRETS_FOLDER, "tls-authority.pem"),
-  certificate: join(path, SECRETS_FOLDER, "tls-certificate.pem"),
-  certificateKey: join(path, SECRETS_FOLDER, "tls-key.pem"),
+  tokenSecret: join(path, SECRETS_DIRECTORY, "jwt-secret"),
+  peerSecret: join(path, SECRETS_DIRECTORY, "peer-secret"),
+  keyRing: join(path, SECRETS_DIRECTORY, "key-ring.json"),
+  peerAuthority: join(path, SECRETS_DIRECTORY, "peer-authority.pem"),
+  peerCertificates: join(path, SECRETS_DIRECTORY, "peers"),
+  authority: join(path, SECRETS_DIRECTORY, "tls-authority.pem"),
+  certificate: join(path, SECRETS_DIRECTORY, "tls-certificate.pem"),
+  certificateKey: join(path, SECRETS_DIRECTORY, "tls-key.pem"),
   ca: join(path, "ca.pem"),
 });
 
@@ -126,40 +126,40 @@ function writeRecord(path: string, record: ClusterRecord): void {
 }
 
 /**
- * Opens the folder, or makes it. Nothing is written into a folder that is not ours.
+ * Opens the directory, or makes it. Nothing is written into a directory that is not ours.
  * @throws LaunchError: foreign, of another format, damaged, in use, or not accessible
  */
-export function openClusterFolder(settings: LaunchSettings, nodesDefault: number): ClusterFolder {
-  const path = settings.dataFolder;
-  const names = listFolder(path);
+export function openClusterDirectory(settings: LaunchSettings, nodesDefault: number): ClusterDirectory {
+  const path = settings.dataDir;
+  const names = listDirectory(path);
   const isWhole = names.includes(RECORD_FILE);
   if (isWhole) assertSupported(path);
   else assertEmptyOrBegun(path, names);
-  const lock = lockFolder(path);
+  const lock = lockDirectory(path);
   try {
     const notices: string[] = [];
-    if (!isWhole && names.includes(SECRETS_FOLDER)) {
+    if (!isWhole && names.includes(SECRETS_DIRECTORY)) {
       notices.push(`${path} was begun by an earlier start that did not end; finishing it`);
     }
     const record = isWhole ? readRecord(path) : makeRecord(settings, nodesDefault);
     if (isWhole) assertSecrets(path);
     else makeSecrets(path);
     if (!isWhole) writeRecord(path, record);
-    return new ClusterFolder(path, { lock, record, notices });
+    return new ClusterDirectory(path, { lock, record, notices });
   } catch (error) {
     lock.release();
     throw error;
   }
 }
 
-function listFolder(path: string): string[] {
+function listDirectory(path: string): string[] {
   try {
     mkdirSync(path, { recursive: true, mode: 0o700 });
     const names = readdirSync(path);
     if (names.length === 0) chmodSync(path, 0o700);
     return names;
   } catch (cause) {
-    throw new LaunchError(`the data folder ${path} cannot be used: ${messageOf(cause)}`, { cause });
+    throw new LaunchError(`the data directory ${path} cannot be used: ${messageOf(cause)}`, { cause });
   }
 }
 
@@ -175,11 +175,11 @@ function assertSupported(path: string): void {
 }
 
 function assertEmptyOrBegun(path: string, names: readonly string[]): void {
-  const nodes = names.filter((name) => NODE_FOLDER.test(name));
+  const nodes = names.filter((name) => NODE_DIRECTORY.test(name));
   if (nodes.length > 0) {
     throw new LaunchError(
       `${path} holds ${nodes.join(", ")} but no ${RECORD_FILE}: it is half-written or damaged.\n` +
-        `Bring ${RECORD_FILE} back, or move the folder away to begin anew.`,
+        `Bring ${RECORD_FILE} back, or move the directory away to begin anew.`,
     );
   }
   const foreign = names.filter((name) => !EARLY_NAMES.includes(name));
@@ -188,8 +188,8 @@ function assertEmptyOrBegun(path: string, names: readonly string[]): void {
   const more =
     foreign.length > NAMES_SHOWN_MAX ? ` and ${foreign.length - NAMES_SHOWN_MAX} more` : "";
   throw new LaunchError(
-    `${path} is not the data folder of a local cluster: it holds ${shown}${more}.\n` +
-      "Set KV_DATA to an empty folder or one that does not exist; nothing was changed.",
+    `${path} is not the data directory of a local cluster: it holds ${shown}${more}.\n` +
+      "Set KV_DATA to an empty directory or one that does not exist; nothing was changed.",
   );
 }
 
@@ -199,7 +199,7 @@ function readRecord(path: string): ClusterRecord {
   if (!("fault" in decoded)) return decoded;
   throw new LaunchError(
     `${file} cannot be read: ${decoded.fault}.\n` +
-      "Bring it back from a copy, or move the folder away to begin anew.",
+      "Bring it back from a copy, or move the directory away to begin anew.",
   );
 }
 
@@ -215,9 +215,9 @@ const makeRecord = (settings: LaunchSettings, nodesDefault: number): ClusterReco
 /** Each is written whole or not at all, so what an interrupted start left is kept. */
 function makeSecrets(path: string): void {
   const { tokenSecret, peerSecret, keyRing } = secretFilesOf(path);
-  const folder = join(path, SECRETS_FOLDER);
-  mkdirSync(folder, { recursive: true });
-  chmodSync(folder, 0o700);
+  const directory = join(path, SECRETS_DIRECTORY);
+  mkdirSync(directory, { recursive: true });
+  chmodSync(directory, 0o700);
   const newSecret = (): string => `${randomBytes(32).toString("base64url")}\n`;
   if (!existsSync(tokenSecret)) writePrivateFile(tokenSecret, newSecret());
   if (!existsSync(peerSecret)) writePrivateFile(peerSecret, newSecret());
