@@ -74,8 +74,8 @@ spec:
                   message: "clients outside of Kubernetes would send their tokens over plain HTTP: set tls.mode to
                     Operator or Secret, put an Ingress or Gateway with TLS in front of a ClusterIP
                     Service, or set service.allowPlainHttp to true"
-                - rule: "!has(self.etcd.clientAuthorities) || !has(self.tls.mode) || self.tls.mode != 'Disabled'"
-                  message: "etcd.clientAuthorities needs TLS: set another tls.mode"
+                - rule: "!has(self.etcd.clientCaCerts) || !has(self.tls.mode) || self.tls.mode != 'Disabled'"
+                  message: "etcd.clientCaCerts needs TLS: set another tls.mode"
               properties:
                 operatorClass:
                   type: string
@@ -553,7 +553,7 @@ spec:
                               issuer:
                                 type: string
                                 description: "Issuer of one of `auth.issuers`, or `client-certificate` (see
-                                  `etcd.clientAuthorities`). Left out: the API server, for service
+                                  `etcd.clientCaCerts`). Left out: the API server, for service
                                   accounts."
                                 minLength: 1
                                 maxLength: 512
@@ -767,7 +767,7 @@ spec:
                     secretName:
                       type: string
                       description: "For the mode `Secret`: a Secret of yours with `tls.crt`, `tls.key` and `ca.crt`, the
-                        authorities that clients are to trust. Nodes load a new certificate within
+                        CAs that clients are to trust. Nodes load a new certificate within
                         minutes."
                       minLength: 1
                       maxLength: 253
@@ -822,7 +822,7 @@ spec:
                     certificateLifetime:
                       type: string
                       description: "For the modes `Operator` and `CertManager`: certificates are renewed after two thirds
-                        of this time. The operator's authority has 40 times as long."
+                        of this time. The operator's CA has 40 times as long."
                       minLength: 1
                       maxLength: 16
                       default: 2160h
@@ -957,9 +957,9 @@ spec:
                       type: boolean
                       description: Answer them on port 2379 of the client Service.
                       default: false
-                    clientAuthorities:
+                    clientCaCerts:
                       type: string
-                      description: Authorities of certificates that they can show instead of a token, PEM. To a policy's
+                      description: CAs of certificates that they can show instead of a token, PEM. To a policy's
                         `claims`, the issuer is `client-certificate` and `sub` the common name.
                       minLength: 1
                       maxLength: 65536
@@ -1742,9 +1742,9 @@ spec:
                       description: When the nodes' certificate expires.
                       format: date-time
                       maxLength: 64
-                    authorityNotAfter:
+                    caNotAfter:
                       type: string
-                      description: When the authority that has signed it expires.
+                      description: When the CA that has signed it expires.
                       format: date-time
                       maxLength: 64
                   required:

@@ -3,7 +3,7 @@ import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import { closeSync, existsSync, mkdirSync, openSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { agreed, responses, PORT_OFFSET, type RunningSystem, waitFor } from "./running-system.ts";
-import { createTlsFiles, type TlsFiles, trustAuthority } from "./tls-files.ts";
+import { createTlsFiles, type TlsFiles, trustCa } from "./tls-files.ts";
 
 const CLIENT_PORT_BASE = 25_200 + PORT_OFFSET;
 const PEER_PORT_BASE = 25_300 + PORT_OFFSET;
@@ -112,7 +112,7 @@ export const startEtcd = async (
 ): Promise<RunningSystem> => {
   mkdirSync(directory, { recursive: true, mode: 0o700 });
   const tls = isSecure ? await createTlsFiles(directory) : null;
-  if (tls !== null) trustAuthority(tls.caFile);
+  if (tls !== null) trustCa(tls.caFile);
   const installation: Installation = { binary, directory, tls };
   const urls = urlsOf(installation).client;
   const members = MEMBERS.map((_, member) => spawnMember(installation, member));

@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { agreed, responses, PORT_OFFSET, type RunningSystem, waitFor } from "./running-system.ts";
-import { trustAuthority } from "./tls-files.ts";
+import { trustCa } from "./tls-files.ts";
 
 const CHECKOUT = fileURLToPath(new URL("../..", import.meta.url));
 /** Built by `make bench`, as for `make run`. */
@@ -92,7 +92,7 @@ export const startKvCluster = async (
   };
   try {
     await waitFor("KVCluster to start", START_MS, isUp);
-    if (isSecure) trustAuthority(caFile);
+    if (isSecure) trustCa(caFile);
     await waitFor("KVCluster to be ready", START_MS, async () => {
       const ready = await Promise.all(NODES.map((_, at) => responses(readyUrl(at))));
       return ready.every(Boolean);

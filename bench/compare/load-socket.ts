@@ -13,18 +13,18 @@ export interface LoadSocket {
 export interface SocketOptions {
   /** `host:port`. */
   readonly endpoint: string;
-  /** File with the authority of the server's certificate; empty: no TLS. */
+  /** File with the CA of the server's certificate; empty: no TLS. */
   readonly caFile: string;
   /** What is spoken, by its name in TLS. */
   readonly protocol: "http/1.1" | "h2";
 }
 
-const authorities = new Map<string, Buffer>();
+const caCerts = new Map<string, Buffer>();
 
 /** One file for hundreds of connections. */
-const readAuthority = (path: string): Buffer => {
-  const ca = authorities.get(path) ?? readFileSync(path);
-  authorities.set(path, ca);
+const readCa = (path: string): Buffer => {
+  const ca = caCerts.get(path) ?? readFileSync(path);
+  caCerts.set(path, ca);
   return ca;
 };
 
@@ -32,7 +32,7 @@ export const openSocket = ({ endpoint, caFile, protocol }: SocketOptions): LoadS
   const address = splitEndpoint(endpoint);
   const isSecure = caFile !== "";
   const socket = isSecure
-    ? connectTls({ ...address, ca: readAuthority(caFile), ALPNProtocols: [protocol] })
+    ? connectTls({ ...address, ca: readCa(caFile), ALPNProtocols: [protocol] })
     : connect(address);
   socket.setNoDelay(true);
   const ready = new Promise<void>((resolve, reject) => {

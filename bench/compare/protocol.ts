@@ -64,7 +64,7 @@ export interface Target {
   readonly endpoints: readonly string[];
   /** Only for KVCluster. */
   readonly token: string;
-  /** File with the authority of the nodes' certificates; without it, no TLS. */
+  /** File with the CA of the nodes' certificates; without it, no TLS. */
   readonly caFile?: string;
 }
 

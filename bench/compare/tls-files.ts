@@ -2,10 +2,10 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { getCACertificates, setDefaultCACertificates } from "node:tls";
-import { createAuthority, issueCertificate, validForDays } from "@kvcluster/certificates";
+import { createCa, issueCertificate, validForDays } from "@kvcluster/certificates";
 
 /** This process trusts it from now on. */
-export const trustAuthority = (path: string): void => {
+export const trustCa = (path: string): void => {
   setDefaultCACertificates([...getCACertificates("default"), readFileSync(path, "utf8")]);
 };
 
@@ -18,15 +18,15 @@ export interface TlsFiles {
 /** One certificate for all members, which are on this machine. */
 export const createTlsFiles = async (directory: string): Promise<TlsFiles> => {
   const validity = validForDays(1);
-  const authority = await createAuthority("Benchmark", validity);
-  const { cert, key } = await issueCertificate(authority, ["127.0.0.1"], validity);
+  const ca = await createCa("Benchmark", validity);
+  const { cert, key } = await issueCertificate(ca, ["127.0.0.1"], validity);
   const write = (name: string, text: string): string => {
     const path = join(directory, name);
     writeFileSync(path, text, { mode: 0o600 });
     return path;
   };
   return {
-    caFile: write("ca.pem", authority.cert),
+    caFile: write("ca.pem", ca.cert),
     certFile: write("member.pem", cert),
     keyFile: write("member-key.pem", key),
   };

@@ -1,15 +1,15 @@
 import assert from "node:assert/strict";
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import { test } from "node:test";
-import { createAuthority, issueCertificate, validForDays } from "./certificates.ts";
+import { createCa, issueCertificate, validForDays } from "./certificates.ts";
 
 const validity = validForDays(1);
-const ca = await createAuthority("test CA", validity);
+const ca = await createCa("test CA", validity);
 
 test("a certificate names its hosts, is signed by its CA only, and can't sign others", async () => {
   const hosts = ["a.example", "192.0.2.1", "spiffe://example/a"];
   const certificate = new X509Certificate((await issueCertificate(ca, hosts, validity)).cert);
-  const other = await createAuthority("test CA", validity);
+  const other = await createCa("test CA", validity);
   assert.equal(
     certificate.subjectAltName,
     "DNS:a.example, IP Address:192.0.2.1, URI:spiffe://example/a",

@@ -62,7 +62,7 @@ const toPair = (certificate: X509Certificate, key: webcrypto.CryptoKey): Certifi
   key: String(KeyObject.from(key).export({ type: "pkcs8", format: "pem" })),
 });
 
-export async function createAuthority(name: string, validity: Validity): Promise<CertificatePair> {
+export async function createCa(name: string, validity: Validity): Promise<CertificatePair> {
   const keys = await newKeys();
   const certificate = await X509CertificateGenerator.createSelfSigned({
     ...validity,
@@ -85,18 +85,18 @@ function typeOf(host: string): "url" | "dns" | "ip" {
 
 /** For servers and clients alike. @param hosts names, addresses and URIs */
 export async function issueCertificate(
-  authority: CertificatePair,
+  ca: CertificatePair,
   hosts: readonly string[],
   { key, ...validity }: Issue,
 ): Promise<CertificatePair> {
-  const issuer = new X509Certificate(authority.cert);
+  const issuer = new X509Certificate(ca.cert);
   const keys = key === undefined ? await newKeys() : await keysOf(key);
   const certificate = await X509CertificateGenerator.create({
     ...validity,
     subject: `CN=${hosts[0]}`,
     issuer: issuer.subject,
     publicKey: keys.publicKey,
-    signingKey: (await keysOf(authority.key)).privateKey,
+    signingKey: (await keysOf(ca.key)).privateKey,
     signingAlgorithm,
     extensions: [
       new BasicConstraintsExtension(false, undefined, true),

@@ -1,7 +1,7 @@
 /** Exports of what makes certificates. */
 export {
   type CertificatePair,
-  createAuthority,
+  createCa,
   issueCertificate,
   type Validity,
   validForDays,

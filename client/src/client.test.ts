@@ -261,7 +261,7 @@ test("with TLS settings, no token is ever sent in plain text", () => {
   assert.equal(endpoint?.url, "https://h:1");
 });
 
-test("a file without authorities doesn't mean the public ones", () => {
+test("a file without CAs doesn't mean the public ones", () => {
   assert.throws(() => open(["h:1"], { tls: { ca: "" } }), /tls\.ca\) have no certificate/);
 });
 

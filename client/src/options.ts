@@ -69,7 +69,7 @@ export interface KVStoreClientOptions {
 }
 
 /**
- * @param tls given: whoever names an authority to trust doesn't want to send a token in plain text
+ * @param tls given: whoever names a CA to trust doesn't want to send a token in plain text
  * @throws KVClientError INVALID_ARGUMENT naming the endpoint
  */
 export function parseEndpoints(
@@ -90,7 +90,7 @@ export function parseEndpoints(
 }
 
 /**
- * Without any authority, Node would trust the public ones.
+ * Without any CA, Node would trust the public ones.
  * @throws KVClientError INVALID_ARGUMENT
  */
 export function checkTls(tls: TlsSettings = {}): TlsSettings {

@@ -44,14 +44,14 @@ export interface SecretFiles {
   readonly peerSecret: string;
   readonly keyRing: string;
   /** Made by the first start, as is the next one. */
-  readonly peerAuthority: string;
+  readonly peerCa: string;
   /** The directory that has a certificate for each node. */
   readonly peerCertificates: string;
   /** Made by the first start with TLS, as are the next two. */
-  readonly authority: string;
+  readonly ca: string;
   readonly certificate: string;
   readonly certificateKey: string;
-  /** The authority's certificate alone, for everybody. */
+  /** The CA's certificate alone, for everybody. */
   readonly ca: string;
 }
 
@@ -113,9 +113,9 @@ const secretFilesOf = (path: string): SecretFiles => ({
   tokenSecret: join(path, SECRETS_DIRECTORY, "jwt-secret"),
   peerSecret: join(path, SECRETS_DIRECTORY, "peer-secret"),
   keyRing: join(path, SECRETS_DIRECTORY, "key-ring.json"),
-  peerAuthority: join(path, SECRETS_DIRECTORY, "peer-authority.pem"),
+  peerCa: join(path, SECRETS_DIRECTORY, "peer-ca.pem"),
   peerCertificates: join(path, SECRETS_DIRECTORY, "peers"),
-  authority: join(path, SECRETS_DIRECTORY, "tls-authority.pem"),
+  ca: join(path, SECRETS_DIRECTORY, "tls-ca.pem"),
   certificate: join(path, SECRETS_DIRECTORY, "tls-certificate.pem"),
   certificateKey: join(path, SECRETS_DIRECTORY, "tls-key.pem"),
   ca: join(path, "ca.pem"),

@@ -63,7 +63,7 @@ const decidedHere = [
   "KVCLUSTER_AUTH_KEYS",
   "KVCLUSTER_LISTEN_",
   "KVCLUSTER_ADVERTISE_",
-  // All of TLS but the authorities of identities, which the API server of Kubernetes needs.
+  // All of TLS but the CAs of identities, which the API server of Kubernetes needs.
   "KVCLUSTER_TLS_MODE",
   "KVCLUSTER_TLS_CERTIFICATE_FILE",
   "KVCLUSTER_TLS_KEY_FILE",

@@ -13,7 +13,7 @@ test("certificates are kept, unless the clock was ahead when they were made", as
   const directory = mkdtempSync(join(tmpdir(), "kvcluster-peers-"));
   t.after(() => rmSync(directory, { recursive: true }));
   const secrets = {
-    peerAuthority: join(directory, "authority.pem"),
+    peerCa: join(directory, "ca.pem"),
     peerCertificates: join(directory, "peers"),
   };
   const files = peerCertificateFiles(secrets, "node-1");

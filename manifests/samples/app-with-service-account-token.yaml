@@ -1,7 +1,7 @@
 # An application of the KVCluster `store` (kvcluster.yaml), without any secret: Kubernetes mounts a
 # token of its service account, made for the audience NAMESPACE/NAME of that KVCluster, and renews it.
 # In another namespace than `default` change the audience below. Beside the token is the certificate
-# authority that the store's certificates are from (ConfigMap NAME-ca). Node reads it at its start.
+# CA that the store's certificates are from (ConfigMap NAME-ca). Node reads it at its start.
 apiVersion: v1
 kind: ServiceAccount
 metadata:

@@ -71,8 +71,8 @@ spec:
               x-kubernetes-validations:
                 - rule: self.service.type == 'ClusterIP' || self.service.allowPlainHttp || (has(self.tls.mode) && self.tls.mode != 'Disabled' && !self.tls.acceptPlainHttp)
                   message: "clients outside of Kubernetes would send their tokens over plain HTTP: set tls.mode to Operator or Secret, put an Ingress or Gateway with TLS in front of a ClusterIP Service, or set service.allowPlainHttp to true"
-                - rule: "!has(self.etcd.clientAuthorities) || !has(self.tls.mode) || self.tls.mode != 'Disabled'"
-                  message: "etcd.clientAuthorities needs TLS: set another tls.mode"
+                - rule: "!has(self.etcd.clientCaCerts) || !has(self.tls.mode) || self.tls.mode != 'Disabled'"
+                  message: "etcd.clientCaCerts needs TLS: set another tls.mode"
               properties:
                 operatorClass:
                   type: string
@@ -519,7 +519,7 @@ spec:
                             properties:
                               issuer:
                                 type: string
-                                description: "Issuer of one of `auth.issuers`, or `client-certificate` (see `etcd.clientAuthorities`). Left out: the API server, for service accounts."
+                                description: "Issuer of one of `auth.issuers`, or `client-certificate` (see `etcd.clientCaCerts`). Left out: the API server, for service accounts."
                                 minLength: 1
                                 maxLength: 512
                               match:
@@ -714,7 +714,7 @@ spec:
                       default: false
                     secretName:
                       type: string
-                      description: "For the mode `Secret`: a Secret of yours with `tls.crt`, `tls.key` and `ca.crt`, the authorities that clients are to trust. Nodes load a new certificate within minutes."
+                      description: "For the mode `Secret`: a Secret of yours with `tls.crt`, `tls.key` and `ca.crt`, the CAs that clients are to trust. Nodes load a new certificate within minutes."
                       minLength: 1
                       maxLength: 253
                       x-kubernetes-validations:
@@ -762,7 +762,7 @@ spec:
                             message: must be a host name in lower case, such as store.example.com, or an address
                     certificateLifetime:
                       type: string
-                      description: "For the modes `Operator` and `CertManager`: certificates are renewed after two thirds of this time. The operator's authority has 40 times as long."
+                      description: "For the modes `Operator` and `CertManager`: certificates are renewed after two thirds of this time. The operator's CA has 40 times as long."
                       minLength: 1
                       maxLength: 16
                       default: 2160h
@@ -887,9 +887,9 @@ spec:
                       type: boolean
                       description: Answer them on port 2379 of the client Service.
                       default: false
-                    clientAuthorities:
+                    clientCaCerts:
                       type: string
-                      description: Authorities of certificates that they can show instead of a token, PEM. To a policy's `claims`, the issuer is `client-certificate` and `sub` the common name.
+                      description: CAs of certificates that they can show instead of a token, PEM. To a policy's `claims`, the issuer is `client-certificate` and `sub` the common name.
                       minLength: 1
                       maxLength: 65536
                       x-kubernetes-validations:
@@ -1635,9 +1635,9 @@ spec:
                       description: When the nodes' certificate expires.
                       format: date-time
                       maxLength: 64
-                    authorityNotAfter:
+                    caNotAfter:
                       type: string
-                      description: When the authority that has signed it expires.
+                      description: When the CA that has signed it expires.
                       format: date-time
                       maxLength: 64
                   required:

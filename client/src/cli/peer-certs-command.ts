@@ -85,8 +85,8 @@ async function replaceCertificate({ certificateFile }: Files, cert: string): Pro
 }
 
 async function createCa({ dir, cluster = DEFAULT_CLUSTER }: Flags): Promise<Ca> {
-  const { createAuthority, validForDays } = await import("@kvcluster/certificates");
-  const pair = await createAuthority(CA_NAME_PREFIX + cluster, validForDays(CA_DAYS));
+  const { createCa: createCa2, validForDays } = await import("@kvcluster/certificates");
+  const pair = await createCa2(CA_NAME_PREFIX + cluster, validForDays(CA_DAYS));
   await mkdir(dir, { recursive: true, mode: 0o700 });
   await createFiles(filesOf(dir, "ca"), pair);
   return { ...pair, cluster };

@@ -191,7 +191,7 @@ const untrusted: ReadonlySet<unknown> = new Set([
 
 function adviceFor({ code, endpoint, cause }: KVClientError): readonly string[] {
   if (untrusted.has(Object(cause).code)) {
-    return ["Name the authority that its certificate is from with --ca-file."];
+    return ["Name the CA that its certificate is from with --ca-file."];
   }
   if (Object(cause).code === "UND_ERR_SOCKET" && endpoint?.startsWith("http:") === true) {
     return ["If it uses TLS, its address begins with https://."];

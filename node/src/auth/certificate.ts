@@ -1,5 +1,5 @@
 /**
- * A certificate with its key, and the authorities of the other side's certificates: one for the
+ * A certificate with its key, and the CAs of the other side's certificates: one for the
  * client port, one for connections between nodes. Only a complete, matching set is used, so the
  * files may be replaced one after the other.
  */
@@ -18,9 +18,9 @@ interface CertificateFiles {
   readonly key: Buffer;
   /** Set if clients need certificates. */
   readonly ca?: string;
-  /** Authorities of certificates that stand for a token. */
+  /** CAs of certificates that stand for a token. */
   readonly identityCa?: string;
-  /** Authorities of the other members. */
+  /** CAs of the other members. */
   readonly memberCa?: string;
 }
 
@@ -61,11 +61,11 @@ async function readFiles(config: CertificatePaths): Promise<CertificateFiles> {
   };
 }
 
-/** OpenSSL skips what it can't read, and without any authority Node would trust the public ones. */
-function assertAuthorities(text: string): void {
+/** OpenSSL skips what it can't read, and without any CA Node would trust the public ones. */
+function assertCaCerts(text: string): void {
   const parts = text.split(/^(?=-----BEGIN )/m);
   const certificates = parts.filter((part) => part.startsWith("-----BEGIN "));
-  if (certificates.length === 0) throw new Error("the file of authorities has no certificate");
+  if (certificates.length === 0) throw new Error("the file of CAs has no certificate");
   for (const one of certificates) new X509Certificate(one);
 }
 
@@ -77,8 +77,8 @@ function parseFiles<T extends ServerCertificate>(
 ): T {
   try {
     const { validFromDate, validToDate } = new X509Certificate(files.cert);
-    const authorities = [files.ca, files.identityCa, files.memberCa];
-    for (const one of authorities) if (one !== undefined) assertAuthorities(one);
+    const caCerts = [files.ca, files.identityCa, files.memberCa];
+    for (const one of caCerts) if (one !== undefined) assertCaCerts(one);
     // The context checks the chain, and that the key is the certificate's. No key is fine for it.
     createPrivateKey(files.key);
     createSecureContext(files);
@@ -86,8 +86,8 @@ function parseFiles<T extends ServerCertificate>(
   } catch (cause) {
     const why = cause instanceof Error ? cause.message : String(cause);
     const { certificateFile, keyFile, ...others } = config;
-    const authorities = [others.clientCaFile, others.identityCaFile, others.memberCaFile];
-    const names = [certificateFile, keyFile, ...authorities].filter((name) => name !== "");
+    const caCerts = [others.clientCaFile, others.identityCaFile, others.memberCaFile];
+    const names = [certificateFile, keyFile, ...caCerts].filter((name) => name !== "");
     const message = `TLS can't use ${names.join(", ")}: ${why}`;
     throw new AuthConfigurationError(message, { cause });
   }
@@ -96,17 +96,17 @@ function parseFiles<T extends ServerCertificate>(
 const digestOf = ({ key, ...texts }: CertificateFiles): string =>
   createHash("sha256").update(JSON.stringify(texts)).update(key).digest("hex");
 
-let firstAuthorities: string[] | null = null;
+let firstCaCerts: string[] | null = null;
 
-/** Those that Node trusts by itself. The members' authorities must not vouch for anybody else. */
-export function publicAuthorities(): string[] {
-  firstAuthorities ??= getCACertificates("default");
-  return firstAuthorities;
+/** Those that Node trusts by itself. The members' CAs must not vouch for anybody else. */
+export function publicCaCerts(): string[] {
+  firstCaCerts ??= getCACertificates("default");
+  return firstCaCerts;
 }
 
-/** Members are asked with `fetch`, which takes no authorities. */
-function trustMembers(authorities: string): void {
-  setDefaultCACertificates([...publicAuthorities(), authorities]);
+/** Members are asked with `fetch`, which takes no CAs. */
+function trustMembers(caCerts: string): void {
+  setDefaultCACertificates([...publicCaCerts(), caCerts]);
 }
 
 interface SourceOptions<T> {
@@ -171,8 +171,8 @@ export function peerCertificateSource(
   };
   const complete = (certificate: ServerCertificate): PeerCertificate => {
     const { cert, ca } = certificate;
-    // Node would trust public authorities.
-    if (ca === undefined) throw new Error("the authorities of other nodes are missing");
+    // Node would trust public CAs.
+    if (ca === undefined) throw new Error("the CAs of other nodes are missing");
     const { subjectAltName } = new X509Certificate(cert);
     const name = readPeerName(subjectAltName);
     if (name?.member === ownName) return { ...certificate, ca, name };

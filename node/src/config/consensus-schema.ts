@@ -172,7 +172,7 @@ const peerTlsSchema = section({
     default: "",
     reloads: true,
   }),
-  caFile: text("Authorities that sign the certificates of this cluster's nodes, PEM.", {
+  caFile: text("CAs that sign the certificates of this cluster's nodes, PEM.", {
     default: "",
     reloads: true,
   }),

@@ -48,7 +48,7 @@ const tlsSchema = section({
     { values: tlsModes, default: "required" },
   ),
   certificateFile: text(
-    "Certificate of the HTTP API, PEM, followed by its intermediate authorities. Empty: " +
+    "Certificate of the HTTP API, PEM, followed by its intermediate CAs. Empty: " +
       "plain HTTP, which needs `advertise.clientAddress` unless it stays on this machine.",
     { default: "", reloads: true },
   ),
@@ -57,17 +57,17 @@ const tlsSchema = section({
     reloads: true,
   }),
   clientCaFile: text(
-    "Authorities that must have signed the certificates of clients, PEM. Empty: clients need " +
+    "CAs that must have signed the certificates of clients, PEM. Empty: clients need " +
       "no certificate. These certificates don't replace tokens.",
     { default: "", reloads: true },
   ),
   identityCaFile: text(
-    "Authorities of certificates that clients can show instead of a token, PEM. " +
+    "CAs of certificates that clients can show instead of a token, PEM. " +
       "Policies see the common name as `sub`, and `client-certificate` as `iss`.",
     { default: "", reloads: true },
   ),
   memberCaFile: text(
-    "Authorities of the other members' certificates, PEM, besides those that Node trusts. " +
+    "CAs of the other members' certificates, PEM, besides those that Node trusts. " +
       "Members ask each other for what the console shows, and to drain.",
     { default: "", reloads: true },
   ),

@@ -53,7 +53,7 @@ export interface Access {
   readonly grants: readonly Grant[];
 }
 
-/** Of a client, issued by one of the authorities in `tls.identityCaFile`. */
+/** Of a client, issued by one of the CAs in `tls.identityCaFile`. */
 export interface ClientCertificate {
   /** The subject's common name. */
   readonly commonName: string;

@@ -5,16 +5,16 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { type SecureContextOptions, type Server, TLSSocket } from "node:tls";
 import { withRules } from "./rules.ts";
 
-interface Authorities {
+interface CaCerts {
   /** Every client needs a certificate, of theirs or of `identityCa`. */
   readonly ca?: string;
   /** Clients can show a certificate of theirs instead of a token. */
   readonly identityCa?: string;
 }
 
-/** Certificate and key of a port for clients, and the authorities of their certificates. */
+/** Certificate and key of a port for clients, and the CAs of their certificates. */
 export interface CertificateSource {
-  current(): Authorities & { readonly cert: string; readonly key: string | Buffer };
+  current(): CaCerts & { readonly cert: string; readonly key: string | Buffer };
   /** Calls back after each change. */
   start(onChange: () => void): void;
 }
@@ -27,40 +27,40 @@ interface ClientCertificate {
 
 export function contextOf(certificate: CertificateSource): SecureContextOptions {
   const { cert, key, ca, identityCa } = certificate.current();
-  const authorities = [ca, identityCa].flatMap((one) => one ?? []);
-  return withRules({ cert, key, ...(authorities.length === 0 ? {} : { ca: authorities }) });
+  const caCerts = [ca, identityCa].flatMap((one) => one ?? []);
+  return withRules({ cert, key, ...(caCerts.length === 0 ? {} : { ca: caCerts }) });
 }
 
 /** To look at one takes longer than many calls, and a connection keeps its own. */
 const known = new WeakMap<Socket, ClientCertificate | null>();
 
-const readAuthorities = (text = ""): readonly X509Certificate[] =>
+const readCaCerts = (text = ""): readonly X509Certificate[] =>
   text
     .split(/^(?=-----BEGIN )/m)
     .filter((part) => part.startsWith("-----BEGIN "))
     .map((part) => new X509Certificate(part));
 
-/** Where other authorities let clients connect, too, theirs must not stand for a token. */
-function isIdentity(socket: TLSSocket, { ca, identityCa }: Authorities): boolean {
+/** Where other CAs let clients connect, too, theirs must not stand for a token. */
+function isIdentity(socket: TLSSocket, { ca, identityCa }: CaCerts): boolean {
   if (!socket.authorized || identityCa === undefined) return false;
-  return ca === undefined || isSignedBy(socket, readAuthorities(identityCa));
+  return ca === undefined || isSignedBy(socket, readCaCerts(identityCa));
 }
 
-function isSignedBy(socket: TLSSocket, authorities: readonly X509Certificate[]): boolean {
+function isSignedBy(socket: TLSSocket, caCerts: readonly X509Certificate[]): boolean {
   const certificate = socket.getPeerX509Certificate();
-  return authorities.some(
+  return caCerts.some(
     (one) => certificate?.checkIssued(one) === true && certificate.verify(one.publicKey),
   );
 }
 
-const removedAuthorities = (before: Authorities, after: Authorities): readonly X509Certificate[] =>
+const removedCaCerts = (before: CaCerts, after: CaCerts): readonly X509Certificate[] =>
   (["ca", "identityCa"] as const).flatMap((file) => {
-    const kept = new Set(readAuthorities(after[file]).map((one) => one.fingerprint256));
-    return readAuthorities(before[file]).filter((one) => !kept.has(one.fingerprint256));
+    const kept = new Set(readCaCerts(after[file]).map((one) => one.fingerprint256));
+    return readCaCerts(before[file]).filter((one) => !kept.has(one.fingerprint256));
   });
 
 /**
- * Gives new connections the newest certificate. When an authority is removed, it also cuts the
+ * Gives new connections the newest certificate. When a CA is removed, it also cuts the
  * connections that may depend on it, once the handshakes that began before have ended.
  */
 export function followCertificate(
@@ -76,7 +76,7 @@ export function followCertificate(
   });
   let inUse = source.current();
   const cut = async (removed: readonly X509Certificate[]): Promise<void> => {
-    const left = [...readAuthorities(inUse.ca), ...readAuthorities(inUse.identityCa)];
+    const left = [...readCaCerts(inUse.ca), ...readCaCerts(inUse.identityCa)];
     for (const socket of [...certified]) {
       // There can be thousands of signatures to check.
       await nextTurn();
@@ -85,15 +85,15 @@ export function followCertificate(
     }
   };
   source.start(() => {
-    const removed = removedAuthorities(inUse, source.current());
+    const removed = removedCaCerts(inUse, source.current());
     inUse = source.current();
     server.setSecureContext(contextOf(source));
     if (removed.length > 0) setTimeout(cut, handshakeMs, removed).unref();
   });
 }
 
-function readCertificate(socket: unknown, authorities: Authorities): ClientCertificate | null {
-  if (!(socket instanceof TLSSocket && isIdentity(socket, authorities))) return null;
+function readCertificate(socket: unknown, caCerts: CaCerts): ClientCertificate | null {
+  if (!(socket instanceof TLSSocket && isIdentity(socket, caCerts))) return null;
   const { subject, valid_from: from, valid_to: to } = socket.getPeerCertificate();
   // Node's types leave out that a client may have shown none.
   const name: unknown = Reflect.get(subject ?? {}, "CN");

@@ -2,7 +2,7 @@
 import { constants } from "node:crypto";
 import type { SecureContextOptions } from "node:tls";
 
-/** Certificate, key and, if the other side needs a certificate, the authorities that sign those. */
+/** Certificate, key and, if the other side needs a certificate, the CAs that sign those. */
 export type Certificate = Pick<SecureContextOptions, "cert" | "key" | "ca">;
 
 /** TLS 1.2 only with forward secrecy and authenticated encryption; TLS 1.3 always has both. */

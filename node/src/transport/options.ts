@@ -106,7 +106,7 @@ export interface HostPort {
   readonly port: number;
 }
 
-/** Whom this node's certificate names, and the authorities of the other nodes' certificates. */
+/** Whom this node's certificate names, and the CAs of the other nodes' certificates. */
 export interface PeerCertificate {
   readonly cert: string;
   readonly key: Buffer;

@@ -5,7 +5,7 @@
 import type { TestContext } from "node:test";
 import {
   type CertificatePair,
-  createAuthority,
+  createCa,
   issueCertificate,
   type Validity,
   validForDays,
@@ -34,7 +34,7 @@ import { TcpTransport } from "../../src/transport/tcp-transport.ts";
 export const CLUSTER: ClusterId = toClusterId("00112233445566778899aabbccddeeff");
 export const SECRET: Uint8Array = new Uint8Array(32).fill(7);
 
-export const CA: CertificatePair = await createAuthority("Peers", validForDays(1));
+export const CA: CertificatePair = await createCa("Peers", validForDays(1));
 
 interface Issued {
   readonly validity?: Validity;

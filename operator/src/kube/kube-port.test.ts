@@ -353,7 +353,7 @@ test("a fresh look reads StatefulSet, pods and claims anew, and lists no Secret"
   const view = await looking;
   assert.deepEqual(paths.filter((path) => path.includes("/secrets")).sort(), [
     `/api/v1/${SHOP}/secrets/store-auth`,
-    `/api/v1/${SHOP}/secrets/store-authority`,
+    `/api/v1/${SHOP}/secrets/store-ca`,
     `/api/v1/${SHOP}/secrets/store-certificate`,
     `/api/v1/${SHOP}/secrets/store-keyring`,
     `/api/v1/${SHOP}/secrets/store-peer`,

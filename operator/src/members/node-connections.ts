@@ -70,7 +70,7 @@ const securely = (
       };
 
 interface Connections {
-  readonly authorities: string;
+  readonly caCerts: string;
   readonly secret: Uint8Array;
   /** By address and, for TLS, name. */
   readonly clients: Map<string, KVStoreClient>;
@@ -112,8 +112,8 @@ export class NodeConnections {
     return opened;
   }
 
-  #reach(cluster: KVCluster, pod: ObservedPod, { authorities }: NodeAccess): Reached | null {
-    if (pod.scheme === "https") return securely(cluster, pod, authorities);
+  #reach(cluster: KVCluster, pod: ObservedPod, { caCerts }: NodeAccess): Reached | null {
+    if (pod.scheme === "https") return securely(cluster, pod, caCerts);
     const endpoints = this.#endpointOf(pod);
     return endpoints === null ? null : { endpoints };
   }
@@ -134,12 +134,12 @@ export class NodeConnections {
     await Promise.all(this.#closing);
   }
 
-  #connectionsOf({ metadata }: KVCluster, { secret, authorities }: NodeAccess): Connections {
+  #connectionsOf({ metadata }: KVCluster, { secret, caCerts }: NodeAccess): Connections {
     const known = this.#clusters.get(nameOf(metadata));
-    const isSame = known?.authorities === authorities && isSameSecret(known.secret, secret);
+    const isSame = known?.caCerts === caCerts && isSameSecret(known.secret, secret);
     if (known !== undefined && isSame) return known;
     this.forget(metadata);
-    const made: Connections = { secret, authorities, clients: new Map() };
+    const made: Connections = { secret, caCerts, clients: new Map() };
     this.#clusters.set(nameOf(metadata), made);
     return made;
   }

@@ -24,7 +24,7 @@ export type {
 } from "./api/types.ts";
 export { controllerRef, retainedMetadata } from "./desired/child-metadata.ts";
 export { childKey, desiredChildren, isNeededByPods } from "./desired/children.ts";
-export { trustedAuthorities } from "./desired/config/authority-config-map.ts";
+export { trustedCaCerts } from "./desired/config/ca-config-map.ts";
 export { differencesFrom, differsFrom } from "./desired/difference.ts";
 export type { DesiredInputs } from "./desired/inputs.ts";
 export { keptMetadata, observeSavedStatus, patchedMetadata } from "./desired/kept-metadata.ts";
@@ -82,7 +82,7 @@ export type {
   NodePhase,
   NodeView,
   Observed,
-  ObservedAuthority,
+  ObservedCa,
   ObservedCertificate,
   ObservedCertificates,
   ObservedClaim,

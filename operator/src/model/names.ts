@@ -65,7 +65,7 @@ export const paths = {
   policies: "/etc/kvcluster/access/policies.yaml",
   jwks: "/etc/kvcluster/access/jwks.json",
   /** Of certificates that stand for tokens. */
-  clientAuthorities: "/etc/kvcluster/access/client-authorities.crt",
+  clientCaCerts: "/etc/kvcluster/access/client-ca-certs.crt",
   /** Public keys and key sets of foreign issuers, one file each. */
   issuers: "/etc/kvcluster/issuers",
   authSecret: "/etc/kvcluster/secrets/auth/jwt-secret",
@@ -105,14 +105,14 @@ export interface ChildNames {
   readonly keyRingSecret: string;
   /** key `peer-secret` */
   readonly peerSecret: string;
-  /** The cluster's own authority, with its key. Only the operator reads it. */
-  readonly authoritySecret: string;
+  /** The cluster's own CA, with its key. Only the operator reads it. */
+  readonly caSecret: string;
   /** keys `tls.crt`, `tls.key`, `ca.crt` */
   readonly certificateSecret: string;
   /** keys `POD.crt` and `POD.key` of each node, and `ca.crt` */
   readonly peerCertificatesSecret: string;
   /** key `ca.crt`: what applications trust. */
-  readonly authorityConfigMap: string;
+  readonly caConfigMap: string;
   readonly serviceAccount: string;
   readonly podDisruptionBudget: string;
   readonly networkPolicy: string;
@@ -130,10 +130,10 @@ export const childNames = (name: string): ChildNames => ({
   authSecret: `${name}-auth`,
   keyRingSecret: `${name}-keyring`,
   peerSecret: `${name}-peer`,
-  authoritySecret: `${name}-authority`,
+  caSecret: `${name}-CA`,
   certificateSecret: `${name}-certificate`,
   peerCertificatesSecret: `${name}-peer-certificates`,
-  authorityConfigMap: `${name}-ca`,
+  caConfigMap: `${name}-ca`,
   serviceAccount: name,
   podDisruptionBudget: name,
   networkPolicy: name,

@@ -290,7 +290,7 @@ export interface ObservedSecret {
 export type ObservedOwnership = Pick<ObservedSecret, "name" | "isOwned" | "isDoomed" | "lacks">;
 
 /** A certificate authority that clients of a cluster trust. */
-export interface ObservedAuthority {
+export interface ObservedCa {
   /** Fingerprint. */
   readonly id: string;
   /** ms since the epoch, as `notAfter`. */
@@ -310,7 +310,7 @@ export interface ObservedCertificate {
   /** ms since the epoch, as `notAfter`. */
   readonly notBefore: number;
   readonly notAfter: number;
-  /** `id` of the authority that has signed it; null: none of those that are known. */
+  /** `id` of the CA that has signed it; null: none of those that are known. */
   readonly issuer: string | null;
   /** Hosts or the member that it should name and doesn't. */
   readonly lacks: readonly string[];
@@ -318,15 +318,15 @@ export interface ObservedCertificate {
 
 export interface ObservedCertificates {
   /** The operator's own, also those whose key is lost. */
-  readonly authorities: readonly ObservedAuthority[];
+  readonly caCerts: readonly ObservedCa[];
   /** What clients should trust, PEM. Empty: nothing is known. */
-  readonly authoritiesText: string;
+  readonly caCertsText: string;
   readonly certificates: readonly ObservedCertificate[];
   /** The Secrets in which the operator stores them. */
   readonly secrets?: readonly ObservedOwnership[];
   /**
    * Pods that were made in this time have keys of a Secret that was deleted since, so their members
-   * get no other certificates. They trust the authority of the new ones. ms since the epoch.
+   * get no other certificates. They trust the CA of the new ones. ms since the epoch.
    */
   readonly formerKeys?: { readonly from: number; readonly until: number };
 }

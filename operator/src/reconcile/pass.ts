@@ -7,7 +7,7 @@
  * taken back, and everything that is asked of the store, is planned on a fresh read. At most one
  * action changes the store in a pass. The status is written whatever failed.
  */
-import { conditionOf, type KVCluster, type NodeView, trustedAuthorities } from "../model/index.ts";
+import { conditionOf, type KVCluster, type NodeView, trustedCaCerts } from "../model/index.ts";
 import { isRepair } from "./action-kinds.ts";
 import { ActionRunner } from "./action-runner.ts";
 import { Attempts, ClusterLost } from "./attempts.ts";
@@ -82,7 +82,7 @@ export class Pass {
   async #askNodes(view: KubeView): Promise<StoreAccess | null> {
     const { kube, members } = this.#parts;
     const { cluster } = this.#decision;
-    const known = { pods: view.pods, authorities: trustedAuthorities(view) };
+    const known = { pods: view.pods, caCerts: trustedCaCerts(view) };
     let access: StoreAccess = { ...known, nodes: [], secret: new Uint8Array() };
     const failure = await this.#attempts.make("ask the nodes", async () => {
       const secret = await kube.adminSecret(cluster);

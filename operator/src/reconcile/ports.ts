@@ -86,7 +86,7 @@ export interface NodeAccess {
   /** For tokens of the operator's. */
   readonly secret: Uint8Array;
   /** That have signed the nodes' certificates, PEM. Empty: none is known. */
-  readonly authorities: string;
+  readonly caCerts: string;
 }
 
 export interface StoreAccess extends NodeAccess {

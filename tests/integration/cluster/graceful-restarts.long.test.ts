@@ -38,7 +38,7 @@ test(
 );
 
 const files = await CertificateDirectory.make();
-const ca = files.authority.cert;
+const ca = files.ca.cert;
 setDefaultCACertificates([...getCACertificates("default"), ca]);
 
 test(

@@ -61,7 +61,7 @@ class Operator implements AsyncDisposable {
   }
 
   async access(): Promise<StoreAccess> {
-    const access = { pods: this.pods, secret: this.secret, authorities: "" };
+    const access = { pods: this.pods, secret: this.secret, caCerts: "" };
     return { ...access, nodes: await this.members.survey(this.resource, access) };
   }
 
@@ -235,7 +235,7 @@ test("silent, foreign and untrusting nodes are told apart", DEADLINE, async () =
   const misplaced = { ...podOf(first, 0), name: "node-9" };
   const lost = new StoreMembers({ endpointOf: () => first.clientAddress });
   const [view] = await lost.survey(operator.resource, {
-    ...{ pods: [misplaced], secret: operator.secret, authorities: "" },
+    ...{ pods: [misplaced], secret: operator.secret, caCerts: "" },
   });
   assert.deepEqual(view, {
     pod: "node-9",

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
 import { kv } from "../../../client/testing/cli/cli.ts";
-import { createAuthority, issueCertificate, validForDays } from "../../../local/src/index.ts";
+import { createCa, issueCertificate, validForDays } from "../../../local/src/index.ts";
 import { DEADLINE, onCluster } from "../harness/cluster.test-kit.ts";
 import { startLoad, verify } from "../harness/load.test-kit.ts";
 import { metric } from "../harness/metric.test-kit.ts";
@@ -50,12 +50,12 @@ test(
 const reloads = 'kvcluster_auth_reloads_total{source="peerCertificate"}';
 
 test(
-  "an authority is replaced while nodes run, and they still find each other",
+  "a CA is replaced while nodes run, and they still find each other",
   DEADLINE,
   onCluster(async (cluster, t) => {
     const load = await startLoad(cluster, { timeoutMs: 60_000 });
     const { peers, nodes } = cluster;
-    const [last, next] = [await peers.authority(), await createAuthority("Next", validForDays(1))];
+    const [last, next] = [await peers.ca(), await createCa("Next", validForDays(1))];
     const both = last.cert + next.cert;
     const steps = [
       { by: last, ca: both },

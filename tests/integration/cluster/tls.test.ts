@@ -15,7 +15,7 @@ import { OrdinaryClient, viaAgent } from "../ordinary-clients/ordinary-client.te
 import { CertificateDirectory } from "../security/certificates.test-kit.ts";
 
 const files = await CertificateDirectory.make();
-const ca = files.authority.cert;
+const ca = files.ca.cert;
 const memberCaFile = files.add("ca.pem", ca);
 const options = { settings: { tls: { ...files.settings["tls"], memberCaFile } }, ca };
 
@@ -41,7 +41,7 @@ async function post(url: string, token: string): Promise<number | undefined> {
 }
 
 test(
-  "members with certificates of a private authority drain each other",
+  "members with certificates of a private CA drain each other",
   DEADLINE,
   onCluster(async (cluster) => {
     const secret = await readSecret(cluster.secrets.tokenSecret);

@@ -1,9 +1,9 @@
-/** The authority of a test's cluster, and the certificates by which its nodes know each other. */
+/** The CA of a test's cluster, and the certificates by which its nodes know each other. */
 import { mkdirSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import {
   type CertificatePair,
-  createAuthority,
+  createCa,
   issueCertificate,
   type Validity,
   validForDays,
@@ -17,23 +17,23 @@ export const peerUri = (member: string, cluster = "tests"): string =>
 
 export class PeerCertificates {
   readonly #directory: string;
-  #authority: Promise<CertificatePair> | null = null;
+  #ca: Promise<CertificatePair> | null = null;
 
   constructor(directory: string) {
     this.#directory = directory;
   }
 
   /** Made when it's first needed. */
-  authority(): Promise<CertificatePair> {
-    this.#authority ??= createAuthority("Peers", validForDays(1));
-    return this.#authority;
+  ca(): Promise<CertificatePair> {
+    this.#ca ??= createCa("Peers", validForDays(1));
+    return this.#ca;
   }
 
   /** Writes a certificate for a node, in place of the one before. */
   async issue(member: string, validity: Validity = validForDays(1)): Promise<PeerTlsFiles> {
-    const authority = await this.authority();
-    const pair = await issueCertificate(authority, [member, peerUri(member)], validity);
-    return this.write(member, { ...pair, ca: authority.cert });
+    const ca = await this.ca();
+    const pair = await issueCertificate(ca, [member, peerUri(member)], validity);
+    return this.write(member, { ...pair, ca: ca.cert });
   }
 
   write(member: string, { cert, key, ca }: CertificatePair & { ca: string }): PeerTlsFiles {

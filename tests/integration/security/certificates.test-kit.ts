@@ -1,10 +1,10 @@
-/** An authority and certificates in files, for nodes that speak TLS. */
+/** A CA and certificates in files, for nodes that speak TLS. */
 import { mkdtempSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import {
   type CertificatePair,
-  createAuthority,
+  createCa,
   issueCertificate,
   type Validity,
   validForDays,
@@ -23,17 +23,17 @@ export const notYetValid: Validity = {
 };
 
 export class CertificateDirectory {
-  readonly authority: CertificatePair;
+  readonly ca: CertificatePair;
   readonly #directory = mkdtempSync(join(tmpdir(), "kvcluster-tls-"));
 
-  constructor(authority: CertificatePair) {
-    this.authority = authority;
+  constructor(ca: CertificatePair) {
+    this.ca = ca;
     process.once("exit", () => rmSync(this.#directory, { recursive: true, force: true }));
   }
 
   /** With a certificate for this machine. */
   static async make(validity: Validity = validForDays(1)): Promise<CertificateDirectory> {
-    const directory = new CertificateDirectory(await createAuthority("Tests", validForDays(1)));
+    const directory = new CertificateDirectory(await createCa("Tests", validForDays(1)));
     directory.write(await directory.issue(validity));
     return directory;
   }
@@ -44,7 +44,7 @@ export class CertificateDirectory {
   }
 
   issue(validity: Validity = validForDays(1)): Promise<CertificatePair> {
-    return issueCertificate(this.authority, hostsHere, validity);
+    return issueCertificate(this.ca, hostsHere, validity);
   }
 
   /** One file after the other, each in one step. */

@@ -22,8 +22,8 @@ test(
     const [files, clients] = [await CertificateDirectory.make(), await CertificateDirectory.make()];
     const match = { iss: "client-certificate", sub: "127.0.0.1" };
     const policies = [{ name: "p", match, grants: [{ prefix: "app/", verbs: ["read", "write"] }] }];
-    const ca = files.authority.cert;
-    const identityCaFile = files.add("clients.pem", clients.authority.cert);
+    const ca = files.ca.cert;
+    const identityCaFile = files.add("clients.pem", clients.ca.cert);
     const settings = {
       timeouts: { headersMs: 2000 },
       tls: { ...files.settings["tls"], identityCaFile },
@@ -48,7 +48,7 @@ test(
     const foreign = await files.issue();
     const attacks = {
       "no certificate": {},
-      "another authority": foreign,
+      "another CA": foreign,
       expired: await clients.issue(expired),
       "a form on another site": { ...right, headers: { origin: "https://evil.example" } },
       "a script on another site": { ...right, headers: { "sec-fetch-site": "cross-site" } },
@@ -72,12 +72,12 @@ test(
   },
 );
 
-test("the members' authority can't vouch for an issuer of tokens", DEADLINE, async (t) => {
+test("the members' CA can't vouch for an issuer of tokens", DEADLINE, async (t) => {
   const files = await CertificateDirectory.make();
   const issuer = createServer(await files.issue()).listen(0, "127.0.0.1");
   t.after(() => issuer.close().closeAllConnections());
   await once(issuer, "listening");
-  const memberCaFile = files.add("ca.pem", files.authority.cert);
+  const memberCaFile = files.add("ca.pem", files.ca.cert);
   const tls = { ...files.settings["tls"], memberCaFile, clientCaFile: "", identityCaFile: "" };
   const ports = { nowMs: Date.now, log: makeRecordingLog(), failures: { counts: () => new Map() } };
   (await certificateSource(tls as TlsConfig, ports).read()).make();

@@ -247,7 +247,7 @@ export class PeerPort {
   }
 
   async #certify(id: NodeId, name: string): Promise<void> {
-    const ca = await this.#target.cluster.peers.authority();
+    const ca = await this.#target.cluster.peers.ca();
     const pair = await issueCertificate(ca, [name, peerUri(name)], validForDays(1));
     this.#certificates.set(id, { ...pair, ca: ca.cert });
   }

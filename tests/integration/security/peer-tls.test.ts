@@ -8,7 +8,7 @@ import { before, type TestContext, test } from "node:test";
 import { connect, createServer as createTlsServer } from "node:tls";
 import {
   type CertificatePair,
-  createAuthority,
+  createCa,
   issueCertificate,
   type Validity,
   validForDays,
@@ -33,18 +33,18 @@ const MEMBER = "node-2";
 let target: Target;
 let port: PeerPort;
 let member: NodeId;
-let authority: CertificatePair;
+let ca: CertificatePair;
 
 before(async () => {
   target = await startTarget({});
   port = await PeerPort.of(target);
   member = await port.admit(MEMBER);
-  authority = await target.cluster.peers.authority();
+  ca = await target.cluster.peers.ca();
 });
 
 const issue = (
   name: string,
-  { by = authority, validity = validForDays(1), cluster = "tests" }: Partial<Issued> = {},
+  { by = ca, validity = validForDays(1), cluster = "tests" }: Partial<Issued> = {},
 ): Promise<CertificatePair> => issueCertificate(by, [name, peerUri(name, cluster)], validity);
 
 interface Issued {
@@ -69,7 +69,7 @@ function attack(t: TestContext, { shows, at, ...caller }: Attack): Promise<Hands
   const certificate = {
     cert: shows.cert,
     key: Buffer.from(shows.key),
-    ca: authority.cert,
+    ca: ca.cert,
     notAfter: new Date(),
     name: { cluster: "tests", member: MEMBER },
   };
@@ -115,11 +115,11 @@ test("a certificate alone is no proof", DEADLINE, async (t) => {
 });
 
 test("certificates that prove nothing are rejected, and the log says why", DEADLINE, async (t) => {
-  const strangers = await createAuthority("Peers", validForDays(1));
+  const strangers = await createCa("Peers", validForDays(1));
   const attempts: readonly (readonly [CertificatePair, RegExp])[] = [
     [await issue(MEMBER, { by: strangers }), /"badCertificate".*(SIGNATURE|ISSUER|VERIFY)/],
     [await issue(MEMBER, { cluster: "other" }), /must name kvcluster:\/\/tests\/node-2/],
-    [await issueCertificate(authority, [MEMBER], validForDays(1)), /must name kvcluster:/],
+    [await issueCertificate(ca, [MEMBER], validForDays(1)), /must name kvcluster:/],
     [await issue(MEMBER, { validity: expired }), /CERT_HAS_EXPIRED by this node's clock, 20/],
     [await issue(MEMBER, { validity: notYetValid }), /CERT_NOT_YET_VALID by this node's clock, 20/],
   ];
@@ -140,7 +140,7 @@ test("TLS can't be left out, weakened or used without a certificate", DEADLINE, 
   for (const [options, reason] of attempts) {
     const before = target.node.log().length;
     await eventually(`the log has ${reason}`, async () => {
-      const socket = connect({ ...address, ...options, ca: authority.cert, checkServerIdentity });
+      const socket = connect({ ...address, ...options, ca: ca.cert, checkServerIdentity });
       socket.on("error", () => undefined).resume();
       await new Promise((resolve) => socket.once("close", resolve));
       return reason.test(target.node.log().slice(before));
@@ -154,9 +154,9 @@ const checkServerIdentity = (): undefined => undefined;
 async function startRelay(t: TestContext): Promise<HostPort> {
   const [front, back] = [await issue(NODE), await issue(MEMBER)];
   const sockets: Socket[] = [];
-  const server = createTlsServer({ ...front, ca: authority.cert, requestCert: true }, (near) => {
+  const server = createTlsServer({ ...front, ca: ca.cert, requestCert: true }, (near) => {
     const address = addressOf(target.node.peerAddress);
-    const far = connect({ ...address, ...back, ca: authority.cert, checkServerIdentity });
+    const far = connect({ ...address, ...back, ca: ca.cert, checkServerIdentity });
     for (const [one, other] of [
       [near, far],
       [far, near],
@@ -179,7 +179,7 @@ test("a relay with everybody's certificates can't pass on a proof", DEADLINE, as
 });
 
 test("a node tells its secret to nobody who has another member's certificate", async (t) => {
-  const server = createTlsServer({ ...(await issue("node-3")), ca: authority.cert });
+  const server = createTlsServer({ ...(await issue("node-3")), ca: ca.cert });
   let received = 0;
   server.on("secureConnection", (socket) => {
     socket

@@ -20,7 +20,7 @@ before(async () => {
   files = await CertificateDirectory.make();
   strangers = await CertificateDirectory.make();
   const settings = { ...quick, ...files.settings };
-  cluster = new TestCluster({ nodes: 1, settings, ca: files.authority.cert });
+  cluster = new TestCluster({ nodes: 1, settings, ca: files.ca.cert });
   node = await cluster.addProcess();
   await cluster.responses(node);
 });
@@ -41,7 +41,7 @@ async function shakeHands(options: ConnectionOptions): Promise<string | null> {
 
 function open(options: ConnectionOptions): TLSSocket {
   const { hostname: host, port } = new URL(node.clientAddress);
-  return connect({ host, port: Number(port), ca: files.authority.cert, ...options });
+  return connect({ host, port: Number(port), ca: files.ca.cert, ...options });
 }
 
 const only = (version: "TLSv1.1" | "TLSv1.2" | "TLSv1.3"): ConnectionOptions => ({
@@ -83,7 +83,7 @@ const connectWith = (tls: TlsSettings): Promise<unknown> =>
     .set("a", "value");
 
 test("a client rejects a node that it has no reason to trust", async () => {
-  assert.match(await statusesOver({ ca: strangers.authority.cert }), /^UNREACHABLE .*certificate/);
+  assert.match(await statusesOver({ ca: strangers.ca.cert }), /^UNREACHABLE .*certificate/);
   assert.match(await statusesOver({}), /^UNREACHABLE .*certificate/);
   process.env["NODE_TLS_REJECT_UNAUTHORIZED"] = "0";
   try {
@@ -123,19 +123,19 @@ test("a node with a certificate that isn't valid now starts and names the clock"
   const clock = /this machine's clock/;
   await eventually("the node says so", () => /expired at .* clock is wrong/.test(node.log()));
   await eventually("the client says so", async () =>
-    clock.test(await statusesOver({ ca: files.authority.cert })),
+    clock.test(await statusesOver({ ca: files.ca.cert })),
   );
   files.write(await files.issue(notYetValid));
   await eventually("the client says that it isn't valid yet", async () =>
-    /not yet valid.*clock/.test(await statusesOver({ ca: files.authority.cert })),
+    /not yet valid.*clock/.test(await statusesOver({ ca: files.ca.cert })),
   );
   files.write(await files.issue());
   await cluster.responses(node);
 });
 
-test("with an authority for clients, only its certificates get in", async () => {
-  const ca = files.authority.cert;
-  const clientCaFile = files.add("clients.pem", strangers.authority.cert);
+test("with a CA for clients, only its certificates get in", async () => {
+  const ca = files.ca.cert;
+  const clientCaFile = files.add("clients.pem", strangers.ca.cert);
   await node.terminate();
   node.start({ tls: { clientCaFile } });
   const right = { ca, ...(await strangers.issue()) };

@@ -29,7 +29,7 @@ const status = {
   tls: {
     mode: "Operator",
     notAfter: "2026-12-01T00:00:00Z",
-    authorityNotAfter: "2036-12-01T00:00:00Z",
+    caNotAfter: "2036-12-01T00:00:00Z",
   },
   encryption: {
     activeKey: "key-2",

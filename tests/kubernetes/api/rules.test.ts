@@ -164,10 +164,10 @@ const cases: readonly Case[] = [
   [["tls", "certificateLifetime"], "4m", "must be a number of minutes or hours such as 2160h"],
   [["tls", "certificateLifetime"], "90d", "must be a number of minutes or hours such as 2160h"],
   [["tls", "certificateLifetime"], "8761h", "must be a number of minutes or hours such as 2160h"],
-  [["tls"], { mode: "Disabled" }, "etcd.clientAuthorities needs TLS", []],
-  [["etcd", "clientAuthorities"], "ca.crt", "must be certificates in PEM"],
+  [["tls"], { mode: "Disabled" }, "etcd.clientCaCerts needs TLS", []],
+  [["etcd", "clientCaCerts"], "ca.crt", "must be certificates in PEM"],
   [
-    ["etcd", "clientAuthorities"],
+    ["etcd", "clientCaCerts"],
     "-----BEGIN CERTIFICATE-----\n…\n-----END CERTIFICATE-----\n",
     "must be certificates in PEM",
   ],
@@ -249,7 +249,7 @@ test("values that look odd and are legal are taken", async () => {
     const response = await server().tryCreate(put(fullSpec, path, value));
     assert.equal(response.type, "accepted", `${shownPath(path)} ${JSON.stringify(response)}`);
   }
-  const withTokens = put(fullSpec, ["etcd", "clientAuthorities"], undefined);
+  const withTokens = put(fullSpec, ["etcd", "clientCaCerts"], undefined);
   const plainHttp = put(withTokens, ["tls"], { mode: "Disabled" });
   const response = await server().tryCreate(plainHttp);
   assert.equal(response.type, "accepted", JSON.stringify(response));

@@ -102,7 +102,7 @@ export const fullSpec: JsonObject = {
   },
   etcd: {
     enabled: true,
-    clientAuthorities: "-----BEGIN CERTIFICATE-----\nMIIB\n-----END CERTIFICATE-----\n",
+    clientCaCerts: "-----BEGIN CERTIFICATE-----\nMIIB\n-----END CERTIFICATE-----\n",
   },
   networkPolicy: {
     enabled: true,

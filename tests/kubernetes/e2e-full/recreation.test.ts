@@ -21,7 +21,7 @@ const kubectl = (...args: readonly string[]): Promise<string> =>
 /** Versions of the CA and the certificates. They change with any write. */
 const certificateVersions = (): Promise<string> =>
   kubectl(
-    ...["get", "configmap/kv-ca", "secret/kv-authority", "secret/kv-certificate"],
+    ...["get", "configmap/kv-ca", "secret/kv-ca", "secret/kv-certificate"],
     ...["secret/kv-peer-certificates", "-o", "jsonpath={.items[*].metadata.resourceVersion}"],
   );
 

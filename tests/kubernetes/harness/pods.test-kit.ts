@@ -5,8 +5,8 @@ import { becomes, NotYet } from "./waiting.test-kit.ts";
 const TOKEN_DIRECTORY = "/var/run/secrets/kvcluster";
 export const tokenPath: string = `${TOKEN_DIRECTORY}/token`;
 
-const authorities = `${TOKEN_DIRECTORY}/ca.crt`;
-const trust = { NODE_EXTRA_CA_CERTS: authorities, CURL_CA_BUNDLE: authorities };
+const caCerts = `${TOKEN_DIRECTORY}/ca.crt`;
+const trust = { NODE_EXTRA_CA_CERTS: caCerts, CURL_CA_BUNDLE: caCerts };
 
 export interface ClientContainer {
   readonly image: string;
@@ -41,7 +41,7 @@ export function clientContainer({
 }
 
 /**
- * The pod's token, whose audience says for which KVCluster it is, and the authorities of that
+ * The pod's token, whose audience says for which KVCluster it is, and the CAs of that
  * KVCluster if it has TLS.
  */
 export const tokenVolume = (audience: string): object => ({
@@ -115,8 +115,8 @@ export class Shell {
   async curl(options: string, path: string): Promise<Curled> {
     const header = `-H "Authorization: Bearer $(cat ${tokenPath})"`;
     const url = `${this.#place.url}${path}`;
-    // A stranger to the store has no authorities to trust, and is still to be rejected.
-    const unverified = `$(test -e ${authorities} || echo --insecure)`;
+    // A stranger to the store has no CAs to trust, and is still to be rejected.
+    const unverified = `$(test -e ${caCerts} || echo --insecure)`;
     const flags = `-sS --max-time 15 -w '\\n%{http_code}' ${unverified}`;
     const line = `curl ${flags} ${header} ${options} '${url}'`;
     const { stdout, stderr } = await this.type(line);

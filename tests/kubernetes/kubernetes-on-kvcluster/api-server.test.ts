@@ -12,7 +12,7 @@ const perPage = 500;
 const creatorsMax = 16;
 
 const files = await CertificateDirectory.make();
-const ca = files.authority.cert;
+const ca = files.ca.cert;
 const caFile = files.add("ca.pem", ca);
 const tls = { ...files.settings["tls"], identityCaFile: caFile };
 const settings = {

@@ -27,7 +27,7 @@ const KILLS_AT: readonly number[] = [1_500, 3_500];
 const path = "/api/v1/namespaces/default/configmaps";
 
 const files = await CertificateDirectory.make();
-const caFile = files.add("ca.pem", files.authority.cert);
+const caFile = files.add("ca.pem", files.ca.cert);
 // The API server shows a certificate of this machine. Its common name is 127.0.0.1.
 const policies = {
   policies: [
@@ -43,7 +43,7 @@ const tls = { ...files.settings["tls"], identityCaFile: caFile } as Readonly<
 >;
 const store = new TestCluster({
   servesEtcd: true,
-  ca: files.authority.cert,
+  ca: files.ca.cert,
   settings: {
     tls,
     auth: { policiesFile: files.add("policies.json", JSON.stringify(policies)) },

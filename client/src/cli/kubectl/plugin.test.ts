@@ -3,7 +3,7 @@ import { createServer } from "node:https";
 import { test } from "node:test";
 import type { Command } from "commander";
 import {
-  createAuthority,
+  createCa,
   issueCertificate,
   validForDays,
 } from "../../../../certificates/src/index.ts";
@@ -123,22 +123,22 @@ test("the token of a service account is replaced before it expires", async (t) =
   }
 });
 
-test("kubectl kv trusts the authority of a store with TLS, and no other", async (t) => {
-  const authority = await createAuthority("store", validForDays(1));
+test("kubectl kv trusts the CA of a store with TLS, and no other", async (t) => {
+  const issuer = await createCa("store", validForDays(1));
   const hosts = ["store-0", "store-1"].map((pod) => `${pod}.store-peers.shop.svc`);
-  const pair = await issueCertificate(authority, hosts, validForDays(1));
+  const pair = await issueCertificate(issuer, hosts, validForDays(1));
   const server = createServer(pair, (_request, response) => {
     response.writeHead(200, { etag: '"1"', "x-kv-create-revision": "1", "x-kv-version": "1" });
     response.end("hello");
   });
   const port = await listenOn(server);
   t.after(() => server.close());
-  const other = await createAuthority("store", validForDays(1));
+  const other = await createCa("store", validForDays(1));
   for (const [ca, acceptPlainHttp, expected] of [
-    [authority.cert, false, "hello"],
+    [issuer.cert, false, "hello"],
     [other.cert, false, ""],
     // Until its pods have restarted, they understand only TLS.
-    [authority.cert, true, "hello"],
+    [issuer.cert, true, "hello"],
   ] as const) {
     const spec = { tls: { mode: "Secret", acceptPlainHttp } };
     const { plugin } = fakeKubectl({

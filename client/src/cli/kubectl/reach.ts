@@ -188,7 +188,7 @@ const explain = (advice: string) => (error: unknown) => {
   throw new KVClientError("FORBIDDEN", { message: `${error.message}\n${advice}`, cause: error });
 };
 
-/** The authority that the nodes' certificates are from; nothing for plain HTTP. */
+/** The CA that the nodes' certificates are from; nothing for plain HTTP. */
 export async function findTls(kubectl: Kubectl, { name, hasTls }: KVCluster): Promise<TlsSettings> {
   if (!hasTls) return {};
   const configMap = `${name}-ca`;

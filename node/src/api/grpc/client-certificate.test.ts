@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { StatusRequest, StatusResponse } from "@kvcluster/protocol/etcd";
 import {
   type CertificatePair,
-  createAuthority,
+  createCa,
   issueCertificate,
   validForDays,
 } from "../../../../local/src/index.ts";
@@ -16,23 +16,23 @@ import { statusCodes } from "../etcd/status.ts";
 import { createEtcdServer } from "./index.ts";
 
 const day = validForDays(1);
-const servers = await createAuthority("Servers", day);
-const clients = await createAuthority("Clients", day);
-const identities = await createAuthority("Identities", day);
+const servers = await createCa("Servers", day);
+const clients = await createCa("Clients", day);
+const identities = await createCa("Identities", day);
 const issue = (from: CertificatePair): Promise<CertificatePair> =>
   issueCertificate(from, ["127.0.0.1"], day);
 
-interface Authorities {
+interface CaCerts {
   readonly ca?: string;
   readonly identityCa?: string;
 }
 
 /** Calls with a certificate and without a token. @returns whether it's served */
-async function isServed(client: CertificatePair, authorities: Authorities): Promise<boolean> {
+async function isServed(client: CertificatePair, caCerts: CaCerts): Promise<boolean> {
   await using api = await makeApi();
   const { service, limits, timeouts, tlsMode, logger: log, metrics } = api.setup;
   const { cert, key } = await issue(servers);
-  const own = { cert, key: Buffer.from(key), ...authorities };
+  const own = { cert, key: Buffer.from(key), ...caCerts };
   const certificate = { current: () => own, start: () => undefined };
   const shared = { service, limits, timeouts, tlsMode, metrics, log };
   const server = createEtcdServer({ ...shared, certificate, portDistance: 0 });
@@ -52,7 +52,7 @@ async function isServed(client: CertificatePair, authorities: Authorities): Prom
   return status === statusCodes.ok;
 }
 
-test("only certificates of the identity authorities stand for a token", async () => {
+test("only certificates of the identity CAs stand for a token", async () => {
   const [visitor, known] = [await issue(clients), await issue(identities)];
   const both = { ca: clients.cert, identityCa: `${servers.cert}\n${identities.cert}` };
   assert.equal(await isServed(known, { identityCa: identities.cert }), true);

@@ -4,14 +4,14 @@ import { once } from "node:events";
 import { connect } from "node:http2";
 import { connect as connectPlain } from "node:net";
 import { test } from "node:test";
-import { createAuthority, issueCertificate, validForDays } from "../../../../local/src/index.ts";
+import { createCa, issueCertificate, validForDays } from "../../../../local/src/index.ts";
 import { makeApi } from "../../../testing/api/http/api.ts";
 import { ApiError } from "../../service/index.ts";
 import { createEtcdServer } from "./index.ts";
 
 const day = validForDays(1);
-const authority = await createAuthority("Everybody", day);
-const certificate = await issueCertificate(authority, ["127.0.0.1"], day);
+const ca = await createCa("Everybody", day);
+const certificate = await issueCertificate(ca, ["127.0.0.1"], day);
 
 /** A server that takes certificates for tokens. */
 async function listen(...flags: readonly string[]) {
@@ -19,7 +19,7 @@ async function listen(...flags: readonly string[]) {
   const current = () => ({
     cert: certificate.cert,
     key: Buffer.from(certificate.key),
-    identityCa: authority.cert,
+    identityCa: ca.cert,
   });
   const { service, limits, timeouts, tlsMode, logger: log, metrics } = api.setup;
   const source = { current, start: () => undefined };
@@ -40,7 +40,7 @@ test("while clients switch to TLS, plain ones are served on the same port", asyn
   const files = ["--tls.certificateFile=x", "--tls.keyFile=x"];
   await using server = await listen("--tls.mode=accepted", ...files);
   for (const scheme of ["http", "https"]) {
-    const session = connect(`${scheme}://127.0.0.1:${server.port}`, { ca: authority.cert });
+    const session = connect(`${scheme}://127.0.0.1:${server.port}`, { ca: ca.cert });
     const headers = { ":method": "POST", "content-type": "text/plain" };
     const [response] = await once(session.request(headers).end().resume(), "response");
     assert.equal(response[":status"], 415);
@@ -50,7 +50,7 @@ test("while clients switch to TLS, plain ones are served on the same port", asyn
 
 test("a client whose certificate has expired connects again and shows its new one", async (t) => {
   await using server = await listen();
-  const options = { ca: authority.cert, ...certificate };
+  const options = { ca: ca.cert, ...certificate };
   const session = connect(`https://127.0.0.1:${server.port}`, options);
   const ask = async () => {
     const path = "/etcdserverpb.Auth/AuthStatus";

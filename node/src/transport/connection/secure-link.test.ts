@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { connect, createServer, type Socket } from "node:net";
 import { type TestContext, test } from "node:test";
 import { connect as connectTls } from "node:tls";
-import { createAuthority, validForDays } from "../../../../certificates/src/index.ts";
+import { createCa, validForDays } from "../../../../certificates/src/index.ts";
 import { dialAs } from "../../../testing/transport/rogue-peer.ts";
 import {
   append,
@@ -82,7 +82,7 @@ test("a new certificate is in use before the old one expires; no message is lost
 test("a connection outlives new files that are wrong, and the log says so once", async (t) => {
   const [a, b] = [await startPeer(t, 1), await startPeer(t, 2)];
   await connectAll(a, b);
-  const by = await createAuthority("Others", validForDays(1));
+  const by = await createCa("Others", validForDays(1));
   b.replaceCertificate(await certificateOf(2, { by }));
   const warnings = (): number => a.logs.filter((line) => /can't be replaced/.test(line)).length;
   a.runtime.wallAheadMs = DAY_MS * 0.51;

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 import { connect as connectSecurely } from "node:tls";
-import { createAuthority, issueCertificate, validForDays } from "../../../../local/src/index.ts";
+import { createCa, issueCertificate, validForDays } from "../../../../local/src/index.ts";
 import { makeApi, makeApiWith, type TestApi, until } from "./api.ts";
 
 export const host = "Host: x";
@@ -76,10 +76,10 @@ export async function listen(...flags: readonly string[]): Promise<Listening> {
 
 /** The same with TLS. */
 export async function listenSecurely(...flags: readonly string[]): Promise<Listening> {
-  const authority = await createAuthority("Tests", validForDays(1));
-  const certificate = await issueCertificate(authority, ["127.0.0.1"], validForDays(1));
+  const ca = await createCa("Tests", validForDays(1));
+  const certificate = await issueCertificate(ca, ["127.0.0.1"], validForDays(1));
   const source = { current: () => certificate, start: () => undefined };
-  return await listenWith(await makeApiWith(flags, source), authority.cert);
+  return await listenWith(await makeApiWith(flags, source), ca.cert);
 }
 
 async function listenWith(api: TestApi, ca: string | null): Promise<Listening> {

@@ -5,7 +5,7 @@ import { once } from "node:events";
 import type { AddressInfo } from "node:net";
 import { type TestContext, test } from "node:test";
 import { connect, createServer as createTlsServer } from "node:tls";
-import { createAuthority, issueCertificate, validForDays } from "@kvcluster/certificates";
+import { createCa, issueCertificate, validForDays } from "@kvcluster/certificates";
 import { base64, clusterWith, live } from "../../../testing/kube/kube-fixtures.ts";
 import { ManualClock, ScriptedApiServer } from "../../../testing/kube/scripted-api-server.ts";
 import { type ObservedCertificates, serviceHosts } from "../../model/index.ts";
@@ -67,29 +67,29 @@ async function shakeHands(secrets: Secrets, ca: string, host: string): Promise<s
 test("every client of a store trusts its certificate, and that of no other store", async (t) => {
   const secrets = await Secrets.start(t);
   await renewCertificates(secrets.connection, cluster, Date.now());
-  const { authoritiesText } = await secrets.observe();
+  const { caCertsText } = await secrets.observe();
   const names = ["store", "store.shop.svc", "store-2.store-peers.shop.svc", "store.example.com"];
   for (const host of names) {
-    assert.equal(await shakeHands(secrets, authoritiesText, host), "trusted", host);
+    assert.equal(await shakeHands(secrets, caCertsText, host), "trusted", host);
   }
-  const foreign = await shakeHands(secrets, authoritiesText, "other.shop.svc");
+  const foreign = await shakeHands(secrets, caCertsText, "other.shop.svc");
   assert.equal(foreign, "ERR_TLS_CERT_ALTNAME_INVALID");
-  const other = await createAuthority("KVCluster shop/store", validForDays(1));
+  const other = await createCa("KVCluster shop/store", validForDays(1));
   assert.notEqual(await shakeHands(secrets, other.cert, "store"), "trusted");
   const { "tls.key": key, ...rest } = secrets.all.get("store-certificate")?.data ?? {};
   assert.deepEqual(Object.keys(rest).sort(), ["ca.crt", "tls.crt"]);
-  assert.ok(key !== undefined && !secrets.text("store-authority", "ca.key").includes(key));
+  assert.ok(key !== undefined && !secrets.text("store-ca", "ca.key").includes(key));
   assert.deepEqual(
     [...secrets.all.keys()],
-    ["store-authority", "store-certificate", "store-peer-certificates"],
+    ["store-ca", "store-certificate", "store-peer-certificates"],
   );
 });
 
 test("each member has a certificate of its own, which names it and its cluster", async (t) => {
   const secrets = await Secrets.start(t);
   await renewCertificates(secrets.connection, cluster, Date.now());
-  const authority = secrets.text("store-authority", "ca.crt");
-  assert.equal(secrets.text("store-peer-certificates", "ca.crt"), authority);
+  const issuer = secrets.text("store-ca", "ca.crt");
+  assert.equal(secrets.text("store-peer-certificates", "ca.crt"), issuer);
   const ca = new X509Certificate(secrets.text("store-peer-certificates", "ca.crt"));
   const names = Array.from({ length: 9 }, (_, ordinal) => `store-${ordinal}`);
   for (const name of names) {
@@ -113,7 +113,7 @@ test("a member keeps its key when its certificate is renewed, unless it is lost"
   const users = clusterWith({ tls: { mode: "Disabled" } });
   const read = (file: string): string => secrets.text("store-peer-certificates", file);
   await renewCertificates(secrets.connection, users, Date.now());
-  assert.deepEqual([...secrets.all.keys()], ["store-authority", "store-peer-certificates"]);
+  assert.deepEqual([...secrets.all.keys()], ["store-ca", "store-peer-certificates"]);
   const [cert, key] = [read("store-0.crt"), read("store-0.key")];
   const { data } = secrets.all.get("store-peer-certificates") ?? assert.fail("there is one");
   data["store-1.key"] = "bm9uZQ==";
@@ -133,7 +133,7 @@ test("nodes that started before their keys were deleted are known", async (t) =>
     const { metadata } = secrets.all.get(name) ?? assert.fail(name);
     metadata["creationTimestamp"] = new Date(seconds * 1_000).toISOString();
   };
-  madeAt("store-authority", 100);
+  madeAt("store-ca", 100);
   madeAt("store-peer-certificates", 200);
   const { certificates } = await readCertificates(secrets.connection, cluster);
   assert.deepEqual(certificates.formerKeys, { from: 90_000, until: 190_000 });
@@ -149,45 +149,45 @@ test("nothing is renewed before it is due, and then only that", async (t) => {
   assert.deepEqual(await secrets.observe(), first);
   await renew(61);
   const second = await secrets.observe();
-  assert.deepEqual(second.authorities, first.authorities);
+  assert.deepEqual(second.caCerts, first.caCerts);
   const [before, after] = [first.certificates[0], second.certificates[0]];
   assert.ok((after?.notAfter ?? 0) > (before?.notAfter ?? 0));
-  assert.equal(after?.issuer, first.authorities[0]?.id);
+  assert.equal(after?.issuer, first.caCerts[0]?.id);
 });
 
-test("a lost authority is followed by another, and clients keep their trust", async (t) => {
+test("a lost CA is followed by another, and clients keep their trust", async (t) => {
   const secrets = await Secrets.start(t);
   await renewCertificates(secrets.connection, cluster, Date.now());
-  const { authoritiesText, certificates } = await secrets.observe();
+  const { caCertsText, certificates } = await secrets.observe();
   for (const spoil of [
-    () => secrets.all.delete("store-authority"),
-    () => Object.assign(secrets.all.get("store-authority")?.data ?? {}, { "ca.key": "bm9uZQ==" }),
+    () => secrets.all.delete("store-ca"),
+    () => Object.assign(secrets.all.get("store-ca")?.data ?? {}, { "ca.key": "bm9uZQ==" }),
   ]) {
     spoil();
     await renewCertificates(secrets.connection, cluster, Date.now() + 1_000);
     const now = await secrets.observe();
     assert.deepEqual(now.certificates, certificates);
-    assert.ok(now.authoritiesText.includes(authoritiesText));
-    assert.ok(now.authorities.some(({ hasKey }) => hasKey));
+    assert.ok(now.caCertsText.includes(caCertsText));
+    assert.ok(now.caCerts.some(({ hasKey }) => hasKey));
   }
   // A certificate without its key is none.
   Object.assign(secrets.all.get("store-certificate")?.data ?? {}, { "tls.key": "bm9uZQ==" });
   await renewCertificates(secrets.connection, cluster, Date.now() + 2_000);
-  const { authoritiesText: newest } = await secrets.observe();
+  const { caCertsText: newest } = await secrets.observe();
   assert.equal(await shakeHands(secrets, newest, "store"), "trusted");
 });
 
-test("authorities that would keep a node from starting are written again", async (t) => {
+test("CAs that would keep a node from starting are written again", async (t) => {
   const secrets = await Secrets.start(t);
   await renewCertificates(secrets.connection, cluster, Date.now());
-  const { authoritiesText } = await secrets.observe();
+  const { caCertsText } = await secrets.observe();
   const { data } = secrets.all.get("store-certificate") ?? assert.fail("there is one");
   const junk = "-----BEGIN CERTIFICATE-----\neA==\n-----END CERTIFICATE-----\n";
-  for (const text of ["", authoritiesText + junk]) {
+  for (const text of ["", caCertsText + junk]) {
     data["ca.crt"] = base64(text);
     await renewCertificates(secrets.connection, cluster, Date.now());
-    assert.equal(secrets.text("store-certificate", "ca.crt"), authoritiesText);
-    assert.equal((await secrets.observe()).authoritiesText, authoritiesText);
+    assert.equal(secrets.text("store-certificate", "ca.crt"), caCertsText);
+    assert.equal((await secrets.observe()).caCertsText, caCertsText);
   }
 });
 
@@ -206,7 +206,7 @@ test("the CA and the certificates have an owner only if whenDeleted is Delete", 
     const expected = { isOwned: whenDeleted === "Delete", isDoomed: false, lacks: [] };
     assert.deepEqual(
       certificates.secrets,
-      ["authority", "peer-certificates", "certificate"].map((suffix) => ({
+      ["ca", "peer-certificates", "certificate"].map((suffix) => ({
         name: `store-${suffix}`,
         ...expected,
       })),
@@ -231,7 +231,7 @@ test("while nodes change to the user's certificate, the operator's is renewed", 
   const secrets = await Secrets.start(t);
   await renewCertificates(secrets.connection, cluster, Date.now());
   const before = secrets.text("store-certificate", "tls.crt");
-  const { cert } = await createAuthority("mine", validForDays(1));
+  const { cert } = await createCa("mine", validForDays(1));
   const metadata = { name: "mine", namespace: "shop", uid: "1", resourceVersion: "1" };
   secrets.all.set("mine", { metadata, data: { "ca.crt": base64(cert) } });
   const users = clusterWith({ tls: { mode: "Secret", secretName: "mine" } });
@@ -239,18 +239,18 @@ test("while nodes change to the user's certificate, the operator's is renewed", 
   await renewCertificates(secrets.connection, changing, Date.now() + 61 * DAY);
   assert.notEqual(secrets.text("store-certificate", "tls.crt"), before);
   const { certificates } = await readCertificates(secrets.connection, changing);
-  const authority = secrets.text("store-authority", "ca.crt");
-  assert.equal(certificates.authoritiesText, String(new X509Certificate(cert)) + authority);
+  const ca = secrets.text("store-ca", "ca.crt");
+  assert.equal(certificates.caCertsText, String(new X509Certificate(cert)) + ca);
 });
 
-test("a private key beside the user's authorities isn't published", async (t) => {
+test("a private key beside the user's CAs isn't published", async (t) => {
   const secrets = await Secrets.start(t);
-  const { cert, key } = await createAuthority("mine", validForDays(1));
+  const { cert, key } = await createCa("mine", validForDays(1));
   const metadata = { name: "mine", namespace: "shop", uid: "1", resourceVersion: "1" };
   secrets.all.set("mine", { metadata, data: { "ca.crt": base64(`${key}${cert}`) } });
   const users = clusterWith({ tls: { mode: "Secret", secretName: "mine" } });
   const { certificates } = await readCertificates(secrets.connection, users);
-  assert.equal(certificates.authoritiesText, String(new X509Certificate(cert)));
+  assert.equal(certificates.caCertsText, String(new X509Certificate(cert)));
 });
 
 test("a Secret of others stays as it is", async (t) => {
@@ -267,12 +267,12 @@ test("a Secret of others stays as it is", async (t) => {
 });
 
 test("a certificate of the user's own is checked before nodes get it", async () => {
-  const authority = await createAuthority("mine", validForDays(1));
-  const other = await createAuthority("mine", validForDays(1));
-  const pair = await issueCertificate(authority, serviceHosts(cluster), validForDays(1));
-  const narrow = await issueCertificate(authority, ["store.shop.svc"], validForDays(1));
+  const ca = await createCa("mine", validForDays(1));
+  const other = await createCa("mine", validForDays(1));
+  const pair = await issueCertificate(ca, serviceHosts(cluster), validForDays(1));
+  const narrow = await issueCertificate(ca, ["store.shop.svc"], validForDays(1));
   const faultOf = (changes: Readonly<Record<string, string>>): string | null => {
-    const data = { "tls.crt": pair.cert, "tls.key": pair.key, "ca.crt": authority.cert };
+    const data = { "tls.crt": pair.cert, "tls.key": pair.key, "ca.crt": ca.cert };
     const encoded = Object.entries({ ...data, ...changes }).map(([k, text]) => [k, base64(text)]);
     const secret = live(resources.secret, "mine", { data: Object.fromEntries(encoded) });
     return findCertificateFault(secret, cluster);
@@ -280,10 +280,10 @@ test("a certificate of the user's own is checked before nodes get it", async () 
   assert.equal(faultOf({}), null);
   assert.equal(faultOf({ "ca.crt": "" }), "it has no key ca.crt");
   const onlyCertificates = "ca.crt must have certificates in PEM and nothing else";
-  assert.equal(faultOf({ "ca.crt": authority.cert + authority.key }), onlyCertificates);
-  const unsigned = "tls.crt isn't signed by an authority in ca.crt";
+  assert.equal(faultOf({ "ca.crt": ca.cert + ca.key }), onlyCertificates);
+  const unsigned = "tls.crt isn't signed by a CA in ca.crt";
   assert.equal(faultOf({ "ca.crt": other.cert }), unsigned);
-  assert.equal(faultOf({ "ca.crt": other.cert + authority.cert }), null);
+  assert.equal(faultOf({ "ca.crt": other.cert + ca.cert }), null);
   assert.equal(faultOf({ "tls.crt": "none" }), "tls.crt is no certificate in PEM");
   assert.equal(faultOf({ "tls.key": narrow.key }), "tls.key isn't the key of tls.crt");
   assert.equal(

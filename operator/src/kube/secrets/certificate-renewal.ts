@@ -1,8 +1,8 @@
-/** Issues a cluster's authority and certificates into Secrets. Keys appear in no error or log. */
+/** Issues a cluster's CA and certificates into Secrets. Keys appear in no error or log. */
 import { X509Certificate } from "node:crypto";
 import {
   type CertificatePair,
-  createAuthority,
+  createCa,
   issueCertificate,
   type Validity,
 } from "@kvcluster/certificates";
@@ -25,7 +25,7 @@ import { KubeError } from "../client/kube-error.ts";
 import { createObject, patchObject } from "../client/objects.ts";
 import { resources } from "../client/resources.ts";
 import {
-  authoritiesIn,
+  caCertsIn,
   factsOf,
   memberKey,
   type OwnSecrets,
@@ -52,23 +52,23 @@ export async function renewCertificates(
   if (stranger !== undefined) throw new KubeError("invalid", `${stranger} is somebody else's`);
   const renewal = planRenewal(factsOf(cluster, secrets), renewalWants(cluster, now));
   if (renewal === null) return;
-  const known = authoritiesIn(secrets);
+  const known = caCertsIn(secrets);
   const kept = renewal.kept.flatMap(({ id }) => known.find((one) => one.id === id) ?? []);
-  const made = await makeAuthority(cluster, renewal);
-  const authorities: readonly Signer[] = [...made, ...kept];
+  const made = await makeCa(cluster, renewal);
+  const caCerts: readonly Signer[] = [...made, ...kept];
   const names = childNames(cluster.metadata.name);
-  const published = { "ca.crt": authorities.map(({ cert }) => cert).join("") };
+  const published = { "ca.crt": caCerts.map(({ cert }) => cert).join("") };
   // Before anything that it signs: a key that is lost can't sign the next certificate.
   if (made.length > 0) {
-    const keys = { "ca.key": authorities.map(({ key }) => key).join("") };
+    const keys = { "ca.key": caCerts.map(({ key }) => key).join("") };
     const next = {
-      name: names.authoritySecret,
-      live: secrets.authority,
+      name: names.caSecret,
+      live: secrets.ca,
       data: { ...published, ...keys },
     };
     await write(connection, cluster, next);
   }
-  const { clients, members } = await issue(cluster, { renewal, authorities, secrets });
+  const { clients, members } = await issue(cluster, { renewal, caCerts, secrets });
   if (needsClientsCertificate(cluster)) {
     await write(connection, cluster, {
       name: names.certificateSecret,
@@ -88,14 +88,14 @@ const toValidity = ({ notBefore, notAfter }: Lifetime): Validity => ({
   notAfter: new Date(notAfter),
 });
 
-async function makeAuthority(
+async function makeCa(
   { metadata: { namespace, name } }: KVCluster,
-  { authority }: Renewal,
+  { ca }: Renewal,
 ): Promise<readonly Signer[]> {
-  if (authority === null) return [];
-  // X.509 allows no longer common name. Clients tell authorities apart by their keys.
+  if (ca === null) return [];
+  // X.509 allows no longer common name. Clients tell CAs apart by their keys.
   const commonName = `KVCluster ${namespace}/${name}`.slice(0, 64);
-  const pair = await createAuthority(commonName, toValidity(authority));
+  const pair = await createCa(commonName, toValidity(ca));
   return [{ ...pair, id: new X509Certificate(pair.cert).fingerprint256 }];
 }
 
@@ -103,20 +103,20 @@ type Files = Readonly<Record<string, string>>;
 
 interface Issuing {
   readonly renewal: Renewal;
-  readonly authorities: readonly Signer[];
+  readonly caCerts: readonly Signer[];
   readonly secrets: OwnSecrets;
 }
 
 /** Nothing for a certificate that stays. Members keep their keys: a pod that runs sees no other. */
 async function issue(
   cluster: KVCluster,
-  { renewal: { names, signer, lifetime }, authorities, secrets }: Issuing,
+  { renewal: { names, signer, lifetime }, caCerts, secrets }: Issuing,
 ): Promise<{ readonly clients: Files; readonly members: Files }> {
-  const authority = authorities.find(({ id }) => signer === null || id === signer.id);
-  if (authority === undefined) throw new Error("no authority can sign the certificates");
+  const ca = caCerts.find(({ id }) => signer === null || id === signer.id);
+  if (ca === undefined) throw new Error("no CA can sign the certificates");
   const make = async (file: string, hosts: readonly string[], kept: object): Promise<Files> => {
     const wanted = { ...toValidity(lifetime), ...kept };
-    const { cert, key } = await issueCertificate(authority, hosts, wanted);
+    const { cert, key } = await issueCertificate(ca, hosts, wanted);
     return { [`${file}.crt`]: cert, [`${file}.key`]: key };
   };
   const members = names.filter((name) => name !== clientsCertificate);

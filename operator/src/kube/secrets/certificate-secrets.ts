@@ -1,5 +1,5 @@
 /**
- * What is in the Secrets with a cluster's authority and certificates. The authority's key is in a
+ * What is in the Secrets with a cluster's CA and certificates. The CA's key is in a
  * Secret that no pod mounts.
  */
 import { createPrivateKey, X509Certificate } from "node:crypto";
@@ -17,7 +17,7 @@ import {
   memberHosts,
   memberNames,
   needsClientsCertificate,
-  type ObservedAuthority,
+  type ObservedCa,
   type ObservedCertificate,
   type ObservedCertificates,
   serviceHosts,
@@ -30,14 +30,14 @@ import { observeOwnership } from "../observe/ownership.ts";
 
 /** The operator's Secrets; null: there is none, or the cluster doesn't use it. */
 export interface OwnSecrets {
-  readonly authority: LiveObject | null;
+  readonly ca: LiveObject | null;
   readonly certificate: LiveObject | null;
   /** Certificates of the members. */
   readonly peers: LiveObject | null;
 }
 
-const foundOf = ({ authority, certificate, peers }: OwnSecrets): readonly LiveObject[] =>
-  [authority, certificate, peers].filter((secret) => secret !== null);
+const foundOf = ({ ca, certificate, peers }: OwnSecrets): readonly LiveObject[] =>
+  [ca, certificate, peers].filter((secret) => secret !== null);
 
 const textIn = (secret: LiveObject | null, key: string): string =>
   Buffer.from(textOf(at(secret, "data", key)) ?? "", "base64").toString("utf8");
@@ -59,8 +59,8 @@ function parse(pem: string): X509Certificate | null {
 const certificatesIn = (pem: string): readonly X509Certificate[] =>
   blocksIn(pem).flatMap((one) => parse(one) ?? []);
 
-/** Whether nodes take a text for authorities. They reject all of it for one part that is none. */
-function areAuthorities(pem: string): boolean {
+/** Whether nodes take a text for CAs. They reject all of it for one part that is none. */
+function areCaCerts(pem: string): boolean {
   const parts = pem.split(/^(?=-----BEGIN )/m).filter((part) => part.startsWith("-----BEGIN "));
   return parts.length > 0 && parts.every((part) => parse(part) !== null);
 }
@@ -89,8 +89,8 @@ const lifetimeOf = ({ validFromDate, validToDate }: X509Certificate): Lifetime =
   notAfter: validToDate.getTime(),
 });
 
-/** An authority with what it takes to publish it and to sign with it. */
-export interface Authority extends ObservedAuthority {
+/** A CA with what it takes to publish it and to sign with it. */
+export interface Ca extends ObservedCa {
   readonly parsed: X509Certificate;
   readonly cert: string;
   /** Empty: lost. */
@@ -98,14 +98,14 @@ export interface Authority extends ObservedAuthority {
 }
 
 /** Also those that clients still trust though their key is lost. */
-export function authoritiesIn(secrets: OwnSecrets): readonly Authority[] {
-  const keys = blocksIn(textIn(secrets.authority, "ca.key"));
+export function caCertsIn(secrets: OwnSecrets): readonly Ca[] {
+  const keys = blocksIn(textIn(secrets.ca, "ca.key"));
   const certificates = foundOf(secrets).flatMap((secret) =>
     certificatesIn(textIn(secret, "ca.crt")),
   );
   const found = certificates
     .filter(({ ca }) => ca)
-    .map((parsed): Authority => {
+    .map((parsed): Ca => {
       const key = keys.find((one) => isKeyOf(parsed, one)) ?? "";
       const id = parsed.fingerprint256;
       const hasKey = key !== "";
@@ -136,16 +136,16 @@ interface Place {
   readonly hosts: readonly string[];
 }
 
-/** None without a key that fits, and without authorities that let a node start. */
+/** None without a key that fits, and without CAs that let a node start. */
 function observe(
   secret: LiveObject | null,
   { name, file, hosts }: Place,
-  authorities: readonly Authority[],
+  caCerts: readonly Ca[],
 ): readonly ObservedCertificate[] {
   const parsed = parse(textIn(secret, `${file}.crt`));
   if (parsed === null || !isKeyOf(parsed, textIn(secret, `${file}.key`))) return [];
-  if (!areAuthorities(textIn(secret, "ca.crt"))) return [];
-  const issuer = authorities.find((one) => isSignedBy(parsed, one.parsed))?.id ?? null;
+  if (!areCaCerts(textIn(secret, "ca.crt"))) return [];
+  const issuer = caCerts.find((one) => isSignedBy(parsed, one.parsed))?.id ?? null;
   return [{ name, ...lifetimeOf(parsed), issuer, lacks: lackedBy(parsed, hosts) }];
 }
 
@@ -153,26 +153,26 @@ function observe(
 const skewMsMax = 10_000;
 
 /** When pods were made whose keys the Secret doesn't have any more. */
-function formerKeysOf({ authority, peers }: OwnSecrets): Pick<ObservedCertificates, "formerKeys"> {
-  const [from, until] = [authority, peers].map((one) => timeOf(one?.metadata.creationTimestamp));
+function formerKeysOf({ ca, peers }: OwnSecrets): Pick<ObservedCertificates, "formerKeys"> {
+  const [from, until] = [ca, peers].map((one) => timeOf(one?.metadata.creationTimestamp));
   if (from == null || until == null) return {};
   return { formerKeys: { from: from - skewMsMax, until: until - skewMsMax } };
 }
 
 /** Of the operator's own. */
 export function factsOf(cluster: KVCluster, secrets: OwnSecrets): ObservedCertificates {
-  const authorities = authoritiesIn(secrets);
+  const caCerts = caCertsIn(secrets);
   const clients = { name: clientsCertificate, file: "tls", hosts: certificateHosts(cluster) };
   return {
-    authorities: authorities.map(({ id, notBefore, notAfter, hasKey }) => ({
+    caCerts: caCerts.map(({ id, notBefore, notAfter, hasKey }) => ({
       ...{ id, notBefore, notAfter, hasKey },
     })),
-    authoritiesText: authorities.map(({ cert }) => cert).join(""),
+    caCertsText: caCerts.map(({ cert }) => cert).join(""),
     certificates: [
-      ...observe(secrets.certificate, clients, authorities),
+      ...observe(secrets.certificate, clients, caCerts),
       ...memberNames(cluster).flatMap((name) => {
         const place = { name, file: name, hosts: memberHosts(cluster, name) };
-        return observe(secrets.peers, place, authorities);
+        return observe(secrets.peers, place, caCerts);
       }),
     ],
     ...formerKeysOf(secrets),
@@ -202,11 +202,11 @@ export async function readCertificates(
   };
   if (!hasForeignCertificate(cluster)) return { certificates: own, strangers };
   const secret = await readSecret(connection, cluster, certificateSecretName(cluster));
-  const authorities = certificatesIn(textIn(secret, "ca.crt")).map(String).join("");
-  const authoritiesText = authorities + (isOperators ? own.authoritiesText : "");
+  const caCerts = certificatesIn(textIn(secret, "ca.crt")).map(String).join("");
+  const caCertsText = caCerts + (isOperators ? own.caCertsText : "");
   const foreign = observe(secret, { name: foreignCertificate, file: "tls", hosts: [] }, []);
   const certificates = [...foreign, ...own.certificates];
-  return { certificates: { ...own, authoritiesText, certificates }, strangers };
+  return { certificates: { ...own, caCertsText, certificates }, strangers };
 }
 
 /** The operator's certificate stays when `tls.mode` changes, and retention still applies to it. */
@@ -241,12 +241,12 @@ export async function readOwnSecrets(
 ): Promise<OwnSecrets> {
   const names = childNames(cluster.metadata.name);
   const read = (name: string): Promise<LiveObject | null> => readSecret(connection, cluster, name);
-  const [authority, certificate, peers] = await Promise.all([
-    read(names.authoritySecret),
+  const [ca, certificate, peers] = await Promise.all([
+    read(names.caSecret),
     needsClientsCertificate(cluster) ? read(names.certificateSecret) : null,
     read(names.peerCertificatesSecret),
   ]);
-  return { authority, certificate, peers };
+  return { ca, certificate, peers };
 }
 
 /** `KIND/NAME` */
@@ -255,19 +255,19 @@ export const strangersAmong = ({ metadata }: KVCluster, secrets: OwnSecrets): re
     .filter((secret) => labelOf(secret, clusterLabel) !== metadata.name)
     .map((secret) => `${secret.kind}/${secret.metadata.name}`);
 
-/** Whether clients that trust the authorities trust a certificate, with those sent along. */
+/** Whether clients that trust the CAs trust a certificate, with those sent along. */
 function isTrusted(
   certificate: X509Certificate,
   sent: readonly X509Certificate[],
-  authorities: readonly X509Certificate[],
+  caCerts: readonly X509Certificate[],
 ): boolean {
   const isAnchor = (one: X509Certificate): boolean =>
     one.fingerprint256 === certificate.fingerprint256 || isSignedBy(certificate, one);
-  if (authorities.some(isAnchor)) return true;
+  if (caCerts.some(isAnchor)) return true;
   const next = sent.find((one) => isSignedBy(certificate, one));
   if (next === undefined) return false;
   const others = sent.filter((one) => one !== next);
-  return isTrusted(next, others, authorities);
+  return isTrusted(next, others, caCerts);
 }
 
 /** Why nodes or clients could not use a certificate of the user's own; null when they can. */
@@ -277,10 +277,10 @@ export function findCertificateFault(secret: LiveObject, cluster: KVCluster): st
   const [certificate, ...sent] = certificatesIn(textIn(secret, "tls.crt"));
   if (certificate === undefined) return "tls.crt is no certificate in PEM";
   if (!isKeyOf(certificate, textIn(secret, "tls.key"))) return "tls.key isn't the key of tls.crt";
-  const authorities = textIn(secret, "ca.crt");
-  if (!areAuthorities(authorities)) return "ca.crt must have certificates in PEM and nothing else";
-  if (!isTrusted(certificate, sent, certificatesIn(authorities))) {
-    return "tls.crt isn't signed by an authority in ca.crt";
+  const caCerts = textIn(secret, "ca.crt");
+  if (!areCaCerts(caCerts)) return "ca.crt must have certificates in PEM and nothing else";
+  if (!isTrusted(certificate, sent, certificatesIn(caCerts))) {
+    return "tls.crt isn't signed by a CA in ca.crt";
   }
   const [lacked] = lackedBy(certificate, serviceHosts(cluster));
   return lacked === undefined ? null : `tls.crt doesn't name the host ${lacked}`;

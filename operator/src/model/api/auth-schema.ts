@@ -130,7 +130,7 @@ const claims = Type.Object(
     issuer: Type.Optional(
       text(
         "Issuer of one of `auth.issuers`, or `client-certificate` (see " +
-          "`etcd.clientAuthorities`). Left out: the API server, for service accounts.",
+          "`etcd.clientCaCerts`). Left out: the API server, for service accounts.",
         { max: 512 },
       ),
     ),

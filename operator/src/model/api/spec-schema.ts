@@ -248,9 +248,9 @@ export const specSchema = Type.Object(
     etcd: Type.Object(
       {
         enabled: flag("Answer them on port 2379 of the client Service.", false),
-        clientAuthorities: Type.Optional(
+        clientCaCerts: Type.Optional(
           text(
-            "Authorities of certificates that they can show instead of a token, PEM. To a " +
+            "CAs of certificates that they can show instead of a token, PEM. To a " +
               "policy's `claims`, the issuer is `client-certificate` and `sub` the common name.",
             {
               max: 65_536,
@@ -303,9 +303,9 @@ export const specSchema = Type.Object(
       },
       {
         rule:
-          "!has(self.etcd.clientAuthorities) || !has(self.tls.mode) || " +
+          "!has(self.etcd.clientCaCerts) || !has(self.tls.mode) || " +
           "self.tls.mode != 'Disabled'",
-        message: "etcd.clientAuthorities needs TLS: set another tls.mode",
+        message: "etcd.clientCaCerts needs TLS: set another tls.mode",
       },
     ]),
   },

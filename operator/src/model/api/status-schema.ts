@@ -74,7 +74,7 @@ const tls = Type.Object(
   {
     mode: oneOf("Who issues the certificate that nodes show to clients.", { values: tlsModes }),
     notAfter: Type.Optional(time("When the nodes' certificate expires.")),
-    authorityNotAfter: Type.Optional(time("When the authority that has signed it expires.")),
+    caNotAfter: Type.Optional(time("When the CA that has signed it expires.")),
   },
   { description: "Encryption between clients and nodes." },
 );

@@ -23,7 +23,7 @@ export const tlsSchema = Type.Object(
     secretName: Type.Optional(
       objectName(
         "For the mode `Secret`: a Secret of yours with `tls.crt`, `tls.key` and `ca.crt`, the " +
-          "authorities that clients are to trust. Nodes load a new certificate within minutes.",
+          "CAs that clients are to trust. Nodes load a new certificate within minutes.",
       ),
     ),
     issuerRef: Type.Optional(
@@ -60,7 +60,7 @@ export const tlsSchema = Type.Object(
     ),
     certificateLifetime: text(
       "For the modes `Operator` and `CertManager`: certificates are renewed after two thirds " +
-        "of this time. The operator's authority has 40 times as long.",
+        "of this time. The operator's CA has 40 times as long.",
       {
         max: 16,
         default: "2160h",

@@ -4,7 +4,7 @@ import type { KubeObject } from "../observed.ts";
 import { certificates } from "./certificate.ts";
 import { buildClientService } from "./client-service.ts";
 import { buildAccessConfigMap } from "./config/access-config-map.ts";
-import { authorityConfigMaps } from "./config/authority-config-map.ts";
+import { caConfigMaps } from "./config/ca-config-map.ts";
 import { buildConfigMap } from "./config/config-map.ts";
 import { buildHeadlessService } from "./headless-service.ts";
 import type { DesiredInputs } from "./inputs.ts";
@@ -23,7 +23,7 @@ export function desiredChildren(inputs: DesiredInputs): readonly KubeObject[] {
     buildServiceAccount(inputs),
     buildConfigMap(inputs),
     buildAccessConfigMap(inputs),
-    ...authorityConfigMaps(inputs),
+    ...caConfigMaps(inputs),
     ...certificates(inputs),
     buildHeadlessService(inputs),
     buildClientService(inputs),

@@ -13,7 +13,7 @@ export interface DesiredInputs {
   /** As `knownIssuer` gives it: a failed look-up must not take the keys away from the nodes. */
   readonly issuer: IssuerView;
   /** That have signed the nodes' certificates, PEM. Left out or empty: not known. */
-  readonly authorities?: string;
+  readonly caCerts?: string;
   /** The annotation of `kubectl rollout restart`. Without it, the pods would restart again. */
   readonly restartedAt?: string | undefined;
   readonly defaults: OperatorDefaults;

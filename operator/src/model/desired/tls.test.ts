@@ -16,13 +16,13 @@ import {
   renewalWants,
   tlsStatusOf,
 } from "../plan/secrets/certificates.ts";
-import { authoritiesToPublish, trustedAuthorities } from "./config/authority-config-map.ts";
+import { caCertsToPublish, trustedCaCerts } from "./config/ca-config-map.ts";
 import type { DesiredInputs } from "./inputs.ts";
 import { valueAt } from "./json.ts";
 import { memberNames, tlsModeOf } from "./tls.ts";
 
-const authorities = "-----BEGIN CERTIFICATE-----\n";
-const withTls = (tls: object): DesiredInputs => inputsWith({ tls }, { authorities });
+const caCerts = "-----BEGIN CERTIFICATE-----\n";
+const withTls = (tls: object): DesiredInputs => inputsWith({ tls }, { caCerts });
 
 function environment(inputs: DesiredInputs): Readonly<Record<string, string>> {
   const env = container(inputs)["env"] as { name: string; value: string }[];
@@ -57,13 +57,13 @@ test("nodes with TLS have its files, its settings and an https address", () => {
   assert.match(JSON.stringify(templateField(own, "spec", "volumes")), /"secretName":"mine"/);
 });
 
-test("authorities of clients' certificates reach the node, with the policies", () => {
-  const etcd = { enabled: true, clientAuthorities: authorities };
+test("CAs of clients' certificates reach the node, with the policies", () => {
+  const etcd = { enabled: true, clientCaCerts: caCerts };
   const inputs = inputsWith({ tls: { mode: "Operator" }, etcd });
   const file = environment(inputs)["KVCLUSTER_TLS_IDENTITY_CA_FILE"];
-  assert.equal(file, "/etc/kvcluster/access/client-authorities.crt");
+  assert.equal(file, "/etc/kvcluster/access/client-ca-certs.crt");
   const map = childOf(inputs, "ConfigMap/store-access");
-  assert.equal(valueAt(map, "data", "client-authorities.crt"), authorities);
+  assert.equal(valueAt(map, "data", "client-ca-certs.crt"), caCerts);
   assert.equal(
     environment(withTls({ mode: "Operator" }))["KVCLUSTER_TLS_IDENTITY_CA_FILE"],
     undefined,
@@ -116,8 +116,8 @@ test("no node is restarted for a certificate that isn't valid now", () => {
   const foreign = { name: "foreign", ...lifetime, issuer: null, lacks: [] };
   const members = memberNames(cluster).map((name) => ({ ...foreign, name }));
   const certificates = {
-    authorities: [],
-    authoritiesText: "",
+    caCerts: [],
+    caCertsText: "",
     certificates: [foreign, ...members],
   };
   const seen = settled({ ...inputsWith(), cluster }, { certificates });
@@ -149,24 +149,24 @@ test("a node sees the certificates of all members, and no key but its own", () =
   assert.doesNotMatch(JSON.stringify(whole), /store-\d[.]key/);
 });
 
-test("applications find the authorities in a ConfigMap", () => {
+test("applications find the CAs in a ConfigMap", () => {
   const map = childOf(withTls({ mode: "Operator" }), "ConfigMap/store-ca");
-  assert.deepEqual(map["data"], { "ca.crt": authorities });
-  const certificates = { authorities: [], authoritiesText: authorities, certificates: [] };
+  assert.deepEqual(map["data"], { "ca.crt": caCerts });
+  const certificates = { caCerts: [], caCertsText: caCerts, certificates: [] };
   assert.equal(
-    authoritiesToPublish(settled(inputsWith({ tls: { mode: "Disabled" } }), { certificates })),
+    caCertsToPublish(settled(inputsWith({ tls: { mode: "Disabled" } }), { certificates })),
     "",
   );
   assert.throws(() => childOf(inputsWith({ tls: { mode: "Operator" } }), "ConfigMap/store-ca"));
 });
 
-test("between two Secrets, the authorities of both are trusted until all nodes changed", () => {
+test("between two Secrets, the CAs of both are trusted until all nodes changed", () => {
   const pem = (text: string): string =>
     `-----BEGIN CERTIFICATE-----\n${text}\n-----END CERTIFICATE-----\n`;
   const [former, next] = [pem("former"), pem("next")];
-  const before = inputsWith({ tls: { mode: "Operator" } }, { authorities: former });
+  const before = inputsWith({ tls: { mode: "Operator" } }, { caCerts: former });
   const { cluster } = withTls({ mode: "Secret", secretName: "mine" });
-  const certificates = { authorities: [], authoritiesText: next, certificates: [] };
+  const certificates = { caCerts: [], caCertsText: next, certificates: [] };
   const podsWith = (...secrets: readonly string[]): Observed["pods"] =>
     observe({ pods: secrets.length }).pods.map((pod, i) => {
       const certificateSecret = secrets[i] ?? "";
@@ -174,18 +174,18 @@ test("between two Secrets, the authorities of both are trusted until all nodes c
     });
   const seen = { ...settled(before), cluster, certificates };
   const during = { ...seen, pods: podsWith("mine", "store-certificate") };
-  assert.equal(authoritiesToPublish(during), next + former);
-  assert.equal(trustedAuthorities(during), next + former);
-  assert.equal(authoritiesToPublish({ ...seen, pods: podsWith("mine", "mine") }), next);
+  assert.equal(caCertsToPublish(during), next + former);
+  assert.equal(trustedCaCerts(during), next + former);
+  assert.equal(caCertsToPublish({ ...seen, pods: podsWith("mine", "mine") }), next);
 });
 
 test("certificates are renewed when they are due, and the status says when they expire", () => {
   const inputs = withTls({ mode: "Operator" });
   const lifetime = { notBefore: 0, notAfter: 2_160 * 3_600_000 };
-  const authority = { id: "a", notBefore: 0, notAfter: 40 * lifetime.notAfter, hasKey: true };
+  const ca = { id: "a", notBefore: 0, notAfter: 40 * lifetime.notAfter, hasKey: true };
   const certificates = {
-    authorities: [authority],
-    authoritiesText: authorities,
+    caCerts: [ca],
+    caCertsText: caCerts,
     certificates: ["clients", ...memberNames(inputs.cluster)].map((name) => ({
       ...{ name, ...lifetime, issuer: "a", lacks: [] },
     })),
@@ -195,7 +195,7 @@ test("certificates are renewed when they are due, and the status says when they 
   assert.deepEqual(tlsStatusOf(observed), {
     mode: "Operator",
     notAfter: "1970-04-01T00:00:00Z",
-    authorityNotAfter: "1979-11-10T00:00:00Z",
+    caNotAfter: "1979-11-10T00:00:00Z",
   });
   const due = { ...observed, now: lifetime.notAfter * 0.7 };
   const [action] = planCertificates(due);
@@ -207,7 +207,7 @@ test("certificates are renewed when they are due, and the status says when they 
     "Secret store-peer-certificates is being made",
   ]);
   assert.deepEqual(
-    planCertificates({ ...due, strangers: new Set(["Secret/store-authority"]) }),
+    planCertificates({ ...due, strangers: new Set(["Secret/store-ca"]) }),
     [],
   );
 });

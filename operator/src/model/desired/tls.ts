@@ -25,7 +25,7 @@ export const hasForeignCertificate = (cluster: KVCluster): boolean =>
 /**
  * The Secret that nodes mount: of the user, of cert-manager or of the operator. Each issuer of
  * cert-manager has its own, and a Certificate of that name. Nodes would load the certificate of
- * another issuer from the same Secret at once, before clients trust its authority.
+ * another issuer from the same Secret at once, before clients trust its CA.
  */
 export function certificateSecretName(cluster: KVCluster): string {
   const { name } = cluster.metadata;
@@ -120,9 +120,9 @@ function clientEnvironment(cluster: KVCluster): readonly JsonObject[] {
     { name: "KVCLUSTER_TLS_CERTIFICATE_FILE", value: `${paths.tls}/tls.crt` },
     { name: "KVCLUSTER_TLS_KEY_FILE", value: `${paths.tls}/tls.key` },
     { name: "KVCLUSTER_TLS_MEMBER_CA_FILE", value: `${paths.tls}/ca.crt` },
-    ...(etcd.clientAuthorities === undefined
+    ...(etcd.clientCaCerts === undefined
       ? []
-      : [{ name: "KVCLUSTER_TLS_IDENTITY_CA_FILE", value: paths.clientAuthorities }]),
+      : [{ name: "KVCLUSTER_TLS_IDENTITY_CA_FILE", value: paths.clientCaCerts }]),
     ...(tls.acceptPlainHttp ? [{ name: "KVCLUSTER_TLS_MODE", value: "accepted" }] : []),
   ];
 }

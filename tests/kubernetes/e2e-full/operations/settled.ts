@@ -103,7 +103,7 @@ test("deleted under Retain and made again, it serves its data", { timeout: 360_0
   assert.deepEqual(await store().claimNames(), ["data-kv-0", "data-kv-1", "data-kv-2"]);
   assert.deepEqual(await secretsLeft(), [
     "kv-auth",
-    "kv-authority",
+    "kv-ca",
     "kv-certificate",
     "kv-keyring",
     "kv-peer",

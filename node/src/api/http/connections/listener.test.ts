@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { type ConnectionOptions, connect, type TLSSocket } from "node:tls";
 import {
   type CertificatePair,
-  createAuthority,
+  createCa,
   issueCertificate,
   validForDays,
 } from "../../../../../local/src/index.ts";
@@ -13,8 +13,8 @@ import { makeApiWith, until } from "../../../../testing/api/http/api.ts";
 import { createListener, readyEvent } from "./listener.ts";
 
 const day = validForDays(1);
-const authority = await createAuthority("Servers", day);
-const clients = await createAuthority("Clients", day);
+const ca = await createCa("Servers", day);
+const clients = await createCa("Clients", day);
 const issue = (from: CertificatePair): Promise<CertificatePair> =>
   issueCertificate(from, ["127.0.0.1"], day);
 
@@ -25,7 +25,7 @@ interface Listening extends AsyncDisposable {
 
 /** A server that asks clients for certificates. */
 async function listen(...flags: readonly string[]): Promise<Listening> {
-  const certificate = { ...(await issue(authority)), ca: clients.cert };
+  const certificate = { ...(await issue(ca)), ca: clients.cert };
   const source = { current: () => certificate, start: () => undefined };
   const api = await makeApiWith(flags, source);
   const port = Number((await api.server.listen("127.0.0.1:0")).split(":")[1]);
@@ -36,7 +36,7 @@ async function listen(...flags: readonly string[]): Promise<Listening> {
       return socket;
     },
     connect: async (options) => {
-      const socket = connect({ host: "127.0.0.1", port, ca: authority.cert, ...options });
+      const socket = connect({ host: "127.0.0.1", port, ca: ca.cert, ...options });
       await once(socket, "secureConnect");
       return socket;
     },
@@ -101,7 +101,7 @@ test("a connection without a first byte is cut, a broken one harms nobody", BOUN
 });
 
 test("a large request behind an undrained response doesn't reset TLS", BOUNDED, async (t) => {
-  const certificate = await issue(authority);
+  const certificate = await issue(ca);
   await using api = await makeApiWith([], { current: () => certificate, start: () => undefined });
   const upload = "x".repeat(300_000);
   const server = createListener(api.server.setup, (request, response) => {
@@ -117,7 +117,7 @@ test("a large request behind an undrained response doesn't reset TLS", BOUNDED, 
   await once(server.listen(0, "127.0.0.1"), "listening");
   t.after(() => server.close());
   const { port } = server.address() as AddressInfo;
-  const socket = connect({ host: "127.0.0.1", port, ca: authority.cert });
+  const socket = connect({ host: "127.0.0.1", port, ca: ca.cert });
   socket.write("GET / HTTP/1.1\r\nHost: x\r\n\r\n");
   await once(server, "request");
   const head = `PUT / HTTP/1.1\r\nHost: x\r\nConnection: close\r\nContent-Length: ${upload.length}`;
@@ -142,14 +142,14 @@ const livez = "GET /livez HTTP/1.1\r\nHost: x\r\n\r\n";
 
 /** A connection that node:http takes over with the next request, because its output is stuck. */
 async function connectUndrained(scheme: "http" | "https"): Promise<Undrained> {
-  const certificate = await issue(authority);
+  const certificate = await issue(ca);
   const source = { current: () => certificate, start: () => undefined };
   const api = await makeApiWith([], scheme === "https" ? source : null);
   const port = Number((await api.server.listen("127.0.0.1:0")).split(":")[1]);
   const { server } = api.server.app;
   const open = (): Socket =>
     scheme === "https"
-      ? connect({ host: "127.0.0.1", port, ca: authority.cert })
+      ? connect({ host: "127.0.0.1", port, ca: ca.cert })
       : connectPlain(port, "127.0.0.1");
   const client = open().on("error", () => undefined);
   const [socket] = (await once(server, readyEvent(server))) as [Socket];

@@ -1,5 +1,5 @@
 /**
- * ConfigMap NAME-access: policies, the API server's keys and the authorities of clients. Nodes read
+ * ConfigMap NAME-access: policies, the API server's keys and the CAs of clients. Nodes read
  * it again without a restart.
  * It also remembers the API server's issuer, for the time when it cannot be looked up.
  */
@@ -12,7 +12,7 @@ import { policyFile } from "./policies.ts";
 
 export const buildAccessConfigMap = (inputs: DesiredInputs): KubeObject => {
   const { cluster, issuer } = inputs;
-  const { clientAuthorities } = cluster.spec.etcd;
+  const { clientCaCerts } = cluster.spec.etcd;
   const isShared = cluster.spec.auth.serviceAccountTokens && issuer.type === "known";
   return {
     apiVersion: "v1",
@@ -23,7 +23,7 @@ export const buildAccessConfigMap = (inputs: DesiredInputs): KubeObject => {
     data: {
       "policies.yaml": `${JSON.stringify(policyFile(inputs), null, 2)}\n`,
       ...(isShared ? { "jwks.json": issuer.jwks } : {}),
-      ...(clientAuthorities === undefined ? {} : { "client-authorities.crt": clientAuthorities }),
+      ...(clientCaCerts === undefined ? {} : { "client-ca-certs.crt": clientCaCerts }),
     },
   };
 };

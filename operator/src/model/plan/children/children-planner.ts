@@ -2,7 +2,7 @@
 
 import { desiredChildren } from "../../desired/children.ts";
 import { issuerFaults, knownIssuer } from "../../desired/config/access-config-map.ts";
-import { authoritiesToPublish } from "../../desired/config/authority-config-map.ts";
+import { caCertsToPublish } from "../../desired/config/ca-config-map.ts";
 import { policyFaults } from "../../desired/config/policy-error.ts";
 import { mountFaults } from "../../desired/pod/mount-error.ts";
 import type { KubeObject, Observed, OperatorDefaults } from "../../observed.ts";
@@ -64,8 +64,8 @@ export const planOwnChildren: ChildrenPlanner = (observed, defaults, wants) => {
   // StatefulSet is made anew, gets it all the same: without one, no pod comes back.
   const live = observed.statefulSet?.replicas ?? rememberedNodes(observed);
   const replicas = conflicts.length > 0 ? Math.min(wants.replicas, live) : wants.replicas;
-  const authorities = authoritiesToPublish(observed);
-  const known = { cluster, capabilities, issuer: knownIssuer(observed), authorities, defaults };
+  const caCerts = caCertsToPublish(observed);
+  const known = { cluster, capabilities, issuer: knownIssuer(observed), caCerts, defaults };
   const inputs = { ...known, ...wants, replicas, restartedAt: restartedAtOf(observed) };
   // The nodes start when the first one has the backup's data.
   const isHeldBack = wants.restore !== null || (replicas === 0 && wants.replicas > 0);

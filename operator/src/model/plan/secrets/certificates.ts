@@ -31,7 +31,7 @@ export function planCertificates(observed: Observed): readonly KubeAction[] {
   const wants = renewalWants(cluster, now);
   if (certificates === undefined) return [];
   const own = childNames(cluster.metadata.name);
-  const names = [own.authoritySecret, own.certificateSecret, own.peerCertificatesSecret];
+  const names = [own.caSecret, own.certificateSecret, own.peerCertificatesSecret];
   if (names.some((name) => strangers.has(`Secret/${name}`))) return [];
   const renewal = planRenewal(certificates, wants);
   return renewal === null ? [] : [{ type: "renewCertificates", why: renewal.why }];
@@ -84,10 +84,10 @@ export function tlsStatusOf({ cluster, certificates, pods }: Observed): TlsStatu
   const wanted = mode === "Operator" ? clientsCertificate : foreignCertificate;
   const shown = certificates?.certificates.find(({ name }) => name === wanted);
   if (mode === "Disabled" || shown === undefined) return { mode };
-  const signer = certificates?.authorities.find(({ id }) => id === shown.issuer);
+  const signer = certificates?.caCerts.find(({ id }) => id === shown.issuer);
   return {
     mode,
     notAfter: formatTime(shown.notAfter),
-    ...(signer === undefined ? {} : { authorityNotAfter: formatTime(signer.notAfter) }),
+    ...(signer === undefined ? {} : { caNotAfter: formatTime(signer.notAfter) }),
   };
 }

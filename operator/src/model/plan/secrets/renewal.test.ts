@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { ObservedAuthority, ObservedCertificates } from "../../observed.ts";
+import type { ObservedCa, ObservedCertificates } from "../../observed.ts";
 import { durationMs, planRenewal, type RenewalWants } from "./renewal.ts";
 
 const DAY = 86_400_000;
@@ -8,7 +8,7 @@ const lifetimeMs = durationMs("2160h");
 const START = Date.UTC(2026, 0, 1);
 
 const names = ["clients"];
-const nothing: ObservedCertificates = { authorities: [], authoritiesText: "", certificates: [] };
+const nothing: ObservedCertificates = { caCerts: [], caCertsText: "", certificates: [] };
 
 const wanted = (now: number, ms = lifetimeMs): RenewalWants => ({ now, lifetimeMs: ms, names });
 
@@ -20,18 +20,18 @@ function renew(
 ): ObservedCertificates {
   const renewal = planRenewal(state, wants);
   if (renewal === null) return state;
-  const { authority, kept, signer, lifetime } = renewal;
-  const added: readonly ObservedAuthority[] =
-    authority === null ? [] : [{ id: made(), hasKey: true, ...authority }];
-  const authorities = [...added, ...kept];
+  const { ca, kept, signer, lifetime } = renewal;
+  const added: readonly ObservedCa[] =
+    ca === null ? [] : [{ id: made(), hasKey: true, ...ca }];
+  const caCerts = [...added, ...kept];
   const issuer = signer?.id ?? added[0]?.id ?? assert.fail("nobody signs");
   const issued = renewal.names.map((name) => ({ name, ...lifetime, issuer, lacks: [] }));
-  return { ...state, authorities, certificates: issued.length > 0 ? issued : state.certificates };
+  return { ...state, caCerts, certificates: issued.length > 0 ? issued : state.certificates };
 }
 
 test("over forty years, clients that are a year late always trust a valid certificate", () => {
   let count = 0;
-  const made = (): string => `authority ${++count}`;
+  const made = (): string => `CA ${++count}`;
   let state = nothing;
   const told: { readonly at: number; readonly trusted: ReadonlySet<string> }[] = [];
   let renewals = 0;
@@ -39,26 +39,26 @@ test("over forty years, clients that are a year late always trust a valid certif
     const next = renew(state, wanted(now), made);
     if (next.certificates !== state.certificates) renewals += 1;
     state = next;
-    told.push({ at: now, trusted: new Set(state.authorities.map(({ id }) => id)) });
-    const { certificates, authorities } = state;
+    told.push({ at: now, trusted: new Set(state.caCerts.map(({ id }) => id)) });
+    const { certificates, caCerts } = state;
     const [certificate] = certificates;
     assert.ok(certificate !== undefined && certificate.notBefore <= now);
     // A third is left, but for the days between two looks.
     assert.ok(certificate.notAfter - now > lifetimeMs / 3 - 6 * DAY, new Date(now).toISOString());
     const late = told.findLast(({ at }) => at <= now - 365 * DAY) ?? told[0];
     assert.ok(late?.trusted.has(certificate.issuer ?? ""), new Date(now).toISOString());
-    const signer = authorities.find(({ id }) => id === certificate.issuer);
-    assert.ok((signer?.notAfter ?? 0) >= certificate.notAfter, "it outlives its authority");
-    assert.ok(authorities.length <= 2, "old authorities go");
+    const signer = caCerts.find(({ id }) => id === certificate.issuer);
+    assert.ok((signer?.notAfter ?? 0) >= certificate.notAfter, "it outlives its CA");
+    assert.ok(caCerts.length <= 2, "old CAs go");
   }
-  assert.ok(count >= 5 && count <= 7, `${count} authorities`);
+  assert.ok(count >= 5 && count <= 7, `${count} CAs`);
   assert.ok(renewals >= 240 && renewals <= 260, `${renewals} certificates`);
 });
 
 for (const trial of ["24h", "5m"]) {
   test(`a longer lifetime than ${trial} leaves no client without a valid certificate`, () => {
     let count = 0;
-    const made = (): string => `authority ${++count}`;
+    const made = (): string => `CA ${++count}`;
     const trialMs = durationMs(trial);
     const told = [renew(nothing, wanted(START, trialMs), made)];
     const stepsPerTrial = 10;
@@ -70,13 +70,13 @@ for (const trial of ["24h", "5m"]) {
       const [certificate] = state.certificates;
       assert.ok((certificate?.notAfter ?? 0) - now > trialMs / 5, `expires at step ${step}`);
       // As late as a certificate of the trial was valid.
-      const known = told[Math.max(0, step - stepsPerTrial)]?.authorities ?? [];
+      const known = told[Math.max(0, step - stepsPerTrial)]?.caCerts ?? [];
       assert.ok(
         known.some(({ id }) => id === certificate?.issuer),
         `not trusted at step ${step}`,
       );
     }
-    assert.equal(count, 2, "the first authority and its successor");
+    assert.equal(count, 2, "the first CA and its successor");
   });
 }
 
@@ -100,23 +100,23 @@ test("a certificate is renewed when it's due, and for no other reason", () => {
   assert.match(shorter?.why ?? "", /shortened/);
 });
 
-test("if the authority's key is lost, its certificate stays until clients know the new one", () => {
-  const [first] = settled.authorities;
+test("if the CA's key is lost, its certificate stays until clients know the new one", () => {
+  const [first] = settled.caCerts;
   assert.ok(first !== undefined);
-  const lost = { ...settled, authorities: [{ ...first, hasKey: false }] };
+  const lost = { ...settled, caCerts: [{ ...first, hasKey: false }] };
   const renewal = planRenewal(lost, { now: START + DAY, lifetimeMs, names });
-  assert.ok(renewal !== null && renewal.authority !== null);
+  assert.ok(renewal !== null && renewal.ca !== null);
   assert.deepEqual(renewal.names, []);
-  assert.deepEqual(renewal.kept, lost.authorities);
+  assert.deepEqual(renewal.kept, lost.caCerts);
 });
 
 test("what a clock that was ahead has made is replaced", () => {
   for (const days of [90, 40 * 365]) {
     const ahead = renew(settled, wanted(START + days * DAY), () => "of the future");
-    const { authorities, certificates } = renew(ahead, wanted(START + DAY), () => "right");
+    const { caCerts, certificates } = renew(ahead, wanted(START + DAY), () => "right");
     const [certificate] = certificates;
     assert.ok(certificate !== undefined && certificate.notBefore <= START + DAY);
-    const signer = authorities.find(({ id }) => id === certificate.issuer);
+    const signer = caCerts.find(({ id }) => id === certificate.issuer);
     assert.equal(signer?.id, days === 90 ? "first" : "right");
   }
 });

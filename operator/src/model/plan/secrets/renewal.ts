@@ -1,11 +1,11 @@
 /**
- * When a cluster's authority and certificates are issued anew. An authority gets a successor after
+ * When a cluster's CA and certificates are issued anew. A CA gets a successor after
  * two thirds of its lifetime. The successor is published at once, and signs only when the old one
  * has a sixth left, so that every client trusts it by then. The old one stays published until it
  * expires.
  */
 import type {
-  ObservedAuthority,
+  ObservedCa,
   ObservedCertificate,
   ObservedCertificates,
 } from "../../observed.ts";
@@ -16,8 +16,8 @@ export interface Lifetime {
   readonly notAfter: number;
 }
 
-/** An authority lives as long as so many certificates. */
-const certificatesPerAuthority = 40;
+/** A CA lives as long as so many certificates. */
+const certificatesPerCa = 40;
 const renewedAfter = 2 / 3;
 const signsFor = 5 / 6;
 /** Until every node uses a new certificate: kubelets update pods every 60 to 90 s. */
@@ -39,7 +39,7 @@ const lifetimeFrom = (now: number, ms: number): Lifetime => ({
 
 /** Their order is that of their beginnings, so it begins after the one before. */
 function successorOf(newest: Lifetime | undefined, { now, lifetimeMs }: RenewalWants): Lifetime {
-  const { notBefore, notAfter } = lifetimeFrom(now, lifetimeMs * certificatesPerAuthority);
+  const { notBefore, notAfter } = lifetimeFrom(now, lifetimeMs * certificatesPerCa);
   return { notBefore: Math.max(notBefore, (newest?.notBefore ?? 0) + 1_000), notAfter };
 }
 
@@ -51,11 +51,11 @@ const isDue = (lifetime: Lifetime, now: number): boolean =>
 
 export interface Renewal {
   /** Those that stay published, newest first. */
-  readonly kept: readonly ObservedAuthority[];
-  /** An authority to make. */
-  readonly authority: Lifetime | null;
-  /** Who signs the certificates; null: the new authority. */
-  readonly signer: ObservedAuthority | null;
+  readonly kept: readonly ObservedCa[];
+  /** A CA to make. */
+  readonly ca: Lifetime | null;
+  /** Who signs the certificates; null: the new CA. */
+  readonly signer: ObservedCa | null;
   /** Certificates to issue. */
   readonly names: readonly string[];
   readonly lifetime: Lifetime;
@@ -72,45 +72,45 @@ export interface RenewalWants {
 
 /** Null: nothing has to be renewed. */
 export function planRenewal(
-  { authorities, certificates }: ObservedCertificates,
+  { caCerts, certificates }: ObservedCertificates,
   wants: RenewalWants,
 ): Renewal | null {
   const { now, lifetimeMs } = wants;
-  const kept = authorities
+  const kept = caCerts
     .filter(({ notAfter }) => notAfter > now)
     .toSorted((a, b) => b.notBefore - a.notBefore);
   // One of the future was made by a clock that was wrong.
   const signers = kept.filter(({ hasKey, notBefore }) => hasKey && notBefore <= now);
   const [newest] = signers;
   const isLast = newest === undefined || isDue(newest, now);
-  const authority = isLast ? successorOf(newest, wants) : null;
+  const ca = isLast ? successorOf(newest, wants) : null;
   const faults = wants.names.flatMap((name) => {
     const certificate = certificates.find((one) => one.name === name);
     const why = certificate === undefined ? "it is new" : findFault(certificate, kept, wants);
     return why === null ? [] : [{ name, why }];
   });
   const [first] = faults;
-  if (first === undefined && authority === null) return null;
+  if (first === undefined && ca === null) return null;
   const signer = signers.findLast((one) => !isPast(one, signsFor, now)) ?? newest ?? null;
   const leftMs = (signer?.notAfter ?? Number.POSITIVE_INFINITY) - now;
   return {
     kept,
-    authority,
+    ca,
     signer,
     names: faults.map(({ name }) => name),
     lifetime: lifetimeFrom(now, Math.min(lifetimeMs, leftMs)),
-    why: first?.why ?? "the authority gets a successor",
+    why: first?.why ?? "the CA gets a successor",
   };
 }
 
 /** Why a certificate has to be issued anew, or null. */
 function findFault(
   certificate: ObservedCertificate,
-  trusted: readonly ObservedAuthority[],
+  trusted: readonly ObservedCa[],
   { now, lifetimeMs }: RenewalWants,
 ): string | null {
   const { notBefore, notAfter, issuer, lacks } = certificate;
-  if (trusted.every(({ id }) => id !== issuer)) return "its authority isn't trusted any more";
+  if (trusted.every(({ id }) => id !== issuer)) return "its CA isn't trusted any more";
   if (lacks.length > 0) return `it lacks ${lacks.join(", ")}`;
   if (notBefore > now) return "it isn't valid yet";
   if (isDue(certificate, now)) return "it is due";

@@ -31,7 +31,7 @@ test("a node whose key was deleted is restarted, or its certificate would run ou
   const formerKeys = { from: 1_000, until: 2_000 };
   const valid = { notBefore: 0, notAfter: Number.MAX_SAFE_INTEGER, issuer: null, lacks: [] };
   const members = Array.from({ length: 9 }, (_, n) => ({ name: `demo-${n}`, ...valid }));
-  const certificates = { authorities: [], authoritiesText: "", certificates: members, formerKeys };
+  const certificates = { caCerts: [], caCertsText: "", certificates: members, formerKeys };
   const restarts = (pod: Partial<ObservedPod>): unknown =>
     rollingUpdate(factsOf({ ...observe({ podChanges: { 1: pod } }), certificates }));
   const step = restarts({ createdAt: 1_000 });

@@ -1,5 +1,5 @@
 /**
- * ConfigMap NAME-ca: the authorities that applications trust, so that they need no Secret. It stays
+ * ConfigMap NAME-ca: the CAs that applications trust, so that they need no Secret. It stays
  * when TLS is switched off, because applications that mount it couldn't start without it. For the
  * same reason it is retained with the data when the KVCluster is deleted.
  */
@@ -12,18 +12,18 @@ import { certificateSecretName, hasTls } from "../tls.ts";
 
 const key = "ca.crt";
 
-/** None before the first authority is known. */
-export function authorityConfigMaps({
+/** None before the first CA is known. */
+export function caConfigMaps({
   cluster,
-  authorities = "",
+  caCerts = "",
 }: DesiredInputs): readonly KubeObject[] {
-  if (authorities === "") return [];
+  if (caCerts === "") return [];
   return [
     {
       apiVersion: "v1",
       kind: "ConfigMap",
-      metadata: retainedMetadata(cluster, childNames(cluster.metadata.name).authorityConfigMap),
-      data: { [key]: authorities },
+      metadata: retainedMetadata(cluster, childNames(cluster.metadata.name).caConfigMap),
+      data: { [key]: caCerts },
     },
   ];
 }
@@ -31,9 +31,9 @@ export function authorityConfigMaps({
 type Present = Pick<Observed, "cluster" | "children" | "certificates">;
 
 /** PEM. Empty: nothing is published yet. */
-function publishedAuthorities({ cluster, children }: Present): string {
-  const { authorityConfigMap } = childNames(cluster.metadata.name);
-  const text = valueAt(children.get(`ConfigMap/${authorityConfigMap}`), "data", key);
+function publishedCaCerts({ cluster, children }: Present): string {
+  const { caConfigMap } = childNames(cluster.metadata.name);
+  const text = valueAt(children.get(`ConfigMap/${caConfigMap}`), "data", key);
   return typeof text === "string" ? text : "";
 }
 
@@ -42,17 +42,17 @@ const certificatesIn = (pem: string): readonly string[] =>
 
 /**
  * PEM. When a cluster changes between the operator's certificates and the user's, the former
- * authorities stay until all nodes have restarted: until then, some show the former certificate.
+ * CAs stay until all nodes have restarted: until then, some show the former certificate.
  * With nothing new to publish, the ConfigMap keeps its contents, and only its metadata is updated.
  */
-export function authoritiesToPublish(observed: Observed): string {
+export function caCertsToPublish(observed: Observed): string {
   const { cluster, pods, certificates } = observed;
-  const next = hasTls(cluster) ? (certificates?.authoritiesText ?? "") : "";
-  if (next === "") return publishedAuthorities(observed);
+  const next = hasTls(cluster) ? (certificates?.caCertsText ?? "") : "";
+  if (next === "") return publishedCaCerts(observed);
   const name = certificateSecretName(cluster);
   const isSwitching = pods.some(({ certificateSecret = name }) => certificateSecret !== name);
   if (!isSwitching) return next;
-  const former = certificatesIn(publishedAuthorities(observed));
+  const former = certificatesIn(publishedCaCerts(observed));
   return [next, ...former.filter((one) => !next.includes(one))].join("");
 }
 
@@ -60,8 +60,8 @@ export function authoritiesToPublish(observed: Observed): string {
  * What the operator trusts when it connects to nodes, PEM: also without the ConfigMap, which
  * somebody may have edited or deleted.
  */
-export function trustedAuthorities(present: Present): string {
-  const issued = present.certificates?.authoritiesText ?? "";
-  const published = publishedAuthorities(present);
+export function trustedCaCerts(present: Present): string {
+  const issued = present.certificates?.caCertsText ?? "";
+  const published = publishedCaCerts(present);
   return issued === published ? issued : `${issued}${published}`;
 }
