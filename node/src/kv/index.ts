@@ -56,7 +56,7 @@ export {
   decodeHistoryKey,
   EVENT_KEY_BYTES,
   type EventPlace,
-  eraRange,
+  historySegmentRange,
   eventKey,
   firstRecordAt,
   type HistoryPlace,

@@ -10,7 +10,7 @@ import {
   currentRange,
   decodeEventKey,
   decodeHistoryKey,
-  eraRange,
+  historySegmentRange,
   eventKey,
   historyEnd,
   historyKey,
@@ -20,46 +20,46 @@ import {
 import { toRevision } from "./types.ts";
 
 const REVISIONS = [0, 1, 2, 2 ** 32 - 1, 2 ** 32, 2 ** 53 - 1].map(toRevision);
-const ERAS = REVISIONS.slice(1);
-const era = toRevision(7);
+const HISTORY_SEGMENTS = REVISIONS.slice(1);
+const segment = toRevision(7);
 const { compare } = Buffer;
 
-test("history keys sort by newest era, key, newest version, and decode to what they were", () => {
-  const places = ERAS.toReversed().flatMap((era) =>
+test("history keys sort by newest history segment, key, newest version, and decode to what they were", () => {
+  const places = HISTORY_SEGMENTS.toReversed().flatMap((segment) =>
     HARD_KEYS.toSorted(compare).flatMap((key) =>
-      REVISIONS.toReversed().map((revision) => ({ era, key, revision })),
+      REVISIONS.toReversed().map((revision) => ({ segment, key, revision })),
     ),
   );
   const stored = places.map(historyKey);
   assert.deepEqual(stored.toSorted(compare), stored);
   for (const [at, bytes] of stored.entries()) {
-    const { era, key, revision } = decodeHistoryKey(bytes);
-    assert.equal(era, places[at]?.era);
+    const { segment, key, revision } = decodeHistoryKey(bytes);
+    assert.equal(segment, places[at]?.segment);
     assert.deepEqual(Buffer.from(key), Buffer.from(places[at]?.key ?? []));
     assert.equal(revision, places[at]?.revision);
   }
 });
 
-test("an era's range holds the versions of that era only", () => {
-  const all = ERAS.flatMap((era) =>
-    HARD_KEYS.flatMap((key) => REVISIONS.map((revision) => historyKey({ era, key, revision }))),
+test("a history segment's range holds the versions of that history segment only", () => {
+  const all = HISTORY_SEGMENTS.flatMap((segment) =>
+    HARD_KEYS.flatMap((key) => REVISIONS.map((revision) => historyKey({ segment, key, revision }))),
   );
-  for (const era of ERAS) {
-    const { start, end } = eraRange(era);
+  for (const segment of HISTORY_SEGMENTS) {
+    const { start, end } = historySegmentRange(segment);
     const found = all.filter((at) => compare(at, start) >= 0 && compare(at, end) < 0);
     assert.equal(found.length, HARD_KEYS.length * REVISIONS.length);
-    assert.ok(found.every((at) => decodeHistoryKey(at).era === era));
+    assert.ok(found.every((at) => decodeHistoryKey(at).segment === segment));
   }
 });
 
 test("a seek for a revision finds versions of that key only, from that revision down", () => {
   const all = HARD_KEYS.flatMap((key) =>
-    REVISIONS.map((revision) => historyKey({ era, key, revision })),
+    REVISIONS.map((revision) => historyKey({ segment, key, revision })),
   );
   for (const key of HARD_KEYS) {
     for (const revision of REVISIONS) {
-      const start = historyKey({ era, key, revision });
-      const end = historyEnd({ era, key });
+      const start = historyKey({ segment, key, revision });
+      const end = historyEnd({ segment, key });
       const found = all.filter((at) => compare(at, start) >= 0 && compare(at, end) < 0);
       const expected = REVISIONS.filter((other) => other <= revision);
       assert.equal(found.length, expected.length);
@@ -73,14 +73,14 @@ test("ranges over current records and over history hold the same keys", () => {
   for (const start of [new Uint8Array(0), ...HARD_KEYS]) {
     for (const end of [new Uint8Array(0), ...HARD_KEYS]) {
       const current = currentRange(start, end);
-      const history = historyRange(era, start, end);
+      const history = historyRange(segment, start, end);
       for (const key of HARD_KEYS) {
         const isExpected = compare(key, start) >= 0 && (end.length === 0 || compare(key, end) < 0);
         const at = currentKey(key);
         const isCurrent = compare(at, current.start) >= 0 && compare(at, current.end) < 0;
         assert.equal(isCurrent, isExpected);
         for (const revision of REVISIONS) {
-          const old = historyKey({ era, key, revision });
+          const old = historyKey({ segment, key, revision });
           const isOld = compare(old, history.start) >= 0 && compare(old, history.end) < 0;
           assert.equal(isOld, isExpected);
         }

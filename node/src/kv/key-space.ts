@@ -5,11 +5,11 @@
  *
  *   0x01 name                              meta data
  *   0x02 key                               current record; raw order is the user's order
- *   0x03 ~era u64, escaped key, ~revision u64
+ *   0x03 ~history segment u64, escaped key, ~revision u64
  *                                          superseded record or tombstone, newest first
  *   0x04 revision u64, sub u32             events up to this one (event-codec.ts)
  *   0x05 revision u64, key                 value that is too large for its record (record-codec.ts)
- *   0x06 ~era u64, revision u64, key       such a value that was superseded in the era
+ *   0x06 ~history segment u64, revision u64, key       such a value that was superseded in the history segment
  *   0x07 lease u64                         lease (lease-codec.ts)
  *   0x08 lease u64, key                    that the key has the lease
  *   0x09 number u64                        idempotency records from this one on, in order
@@ -40,8 +40,8 @@ const ESCAPE = 0x00;
 const ESCAPED_ZERO = 0xff;
 const TERMINATOR = 0x01;
 const REVISION_BYTES = 8;
-/** The tag and the era of a history key. */
-const ERA_END = 1 + REVISION_BYTES;
+/** The tag and the history segment of a history key. */
+const HISTORY_SEGMENT_END = 1 + REVISION_BYTES;
 /** The tag and the lease. */
 const LEASE_END = 9;
 const NO_KEY = new Uint8Array(0);
@@ -96,12 +96,12 @@ export const currentRange = (start: Uint8Array, end: Uint8Array): KeyRange => ({
 });
 
 /**
- * The history is kept in eras, newest first, so that old ones go as a whole. An era is named by its
+ * The history is kept in history segments, newest first, so that old ones go as a whole. A history segment is named by its
  * first revision and holds what was superseded from then on until the next one's first.
  */
-export const eraRange = (era: Revision): KeyRange => ({
-  start: eraPrefix(era),
-  end: eraPrefix(toRevision(era - 1)),
+export const historySegmentRange = (segment: Revision): KeyRange => ({
+  start: historySegmentPrefix(segment),
+  end: historySegmentPrefix(toRevision(segment - 1)),
 });
 
 /** Where the value is that `revision` gave to `key`, when it is not in the record. */
@@ -116,49 +116,49 @@ export const valueKey = (key: Uint8Array, revision: Revision): Uint8Array => {
 /** The key that the value at `stored`, a `valueKey`, was given to. */
 export const valueOwner = (stored: Uint8Array): Uint8Array => stored.subarray(1 + REVISION_BYTES);
 
-/** Notes that the value at `stored`, a `valueKey`, was superseded in `era` and goes with it. */
-export const supersededValueKey = (era: Revision, stored: Uint8Array): Uint8Array => {
-  const bytes = new Uint8Array(ERA_END + stored.length - 1);
+/** Notes that the value at `stored`, a `valueKey`, was superseded in `segment` and goes with it. */
+export const supersededValueKey = (segment: Revision, stored: Uint8Array): Uint8Array => {
+  const bytes = new Uint8Array(HISTORY_SEGMENT_END + stored.length - 1);
   bytes[0] = TAG_SUPERSEDED_VALUE;
-  writeInverted(new DataView(bytes.buffer), 1, era);
-  bytes.set(stored.subarray(1), ERA_END);
+  writeInverted(new DataView(bytes.buffer), 1, segment);
+  bytes.set(stored.subarray(1), HISTORY_SEGMENT_END);
   return bytes;
 };
 
 /** The `valueKey` that a `supersededValueKey` was made of. */
 export const supersededValue = (note: Uint8Array): Uint8Array => {
   // Not `slice`: that of a Buffer is a view, and the note itself would change.
-  const stored = Uint8Array.from(note.subarray(ERA_END - 1));
+  const stored = Uint8Array.from(note.subarray(HISTORY_SEGMENT_END - 1));
   stored[0] = TAG_VALUE;
   return stored;
 };
 
-/** The superseded values of `eras`, a range of whole eras of the history. */
-export const supersededValueRange = (eras: KeyRange): KeyRange => {
-  const start = Uint8Array.from(eras.start);
-  const end = Uint8Array.from(eras.end);
+/** The superseded values of `segments`, a range of whole segments of the history. */
+export const supersededValueRange = (segments: KeyRange): KeyRange => {
+  const start = Uint8Array.from(segments.start);
+  const end = Uint8Array.from(segments.end);
   start[0] = TAG_SUPERSEDED_VALUE;
   end[0] = TAG_SUPERSEDED_VALUE;
   return { start, end };
 };
 
-/** History of user keys in [start, end) in one era; an empty end: to the last key. */
-export const historyRange = (era: Revision, start: Uint8Array, end: Uint8Array): KeyRange => ({
-  start: historyPrefix({ era, key: start }, TERMINATOR),
-  end: end.length === 0 ? eraRange(era).end : historyPrefix({ era, key: end }, TERMINATOR),
+/** History of user keys in [start, end) in one history segment; an empty end: to the last key. */
+export const historyRange = (segment: Revision, start: Uint8Array, end: Uint8Array): KeyRange => ({
+  start: historyPrefix({ segment, key: start }, TERMINATOR),
+  end: end.length === 0 ? historySegmentRange(segment).end : historyPrefix({ segment, key: end }, TERMINATOR),
 });
 
 /** Where a version is once it is superseded, or the tombstone of a deletion. */
 export interface HistoryPlace {
   /** In which it was superseded; of a tombstone: in which the key was deleted. */
-  readonly era: Revision;
+  readonly segment: Revision;
   readonly key: Uint8Array;
   /** Which made the version; of a tombstone: which deleted the key. */
   readonly revision: Revision;
 }
 
-/** The end of all versions of `key` in an era. */
-export const historyEnd = (place: Pick<HistoryPlace, "era" | "key">): Uint8Array =>
+/** The end of all versions of `key` in a history segment. */
+export const historyEnd = (place: Pick<HistoryPlace, "segment" | "key">): Uint8Array =>
   historyPrefix(place, TERMINATOR + 1);
 
 export const historyKey = (place: HistoryPlace): Uint8Array => {
@@ -168,19 +168,19 @@ export const historyKey = (place: HistoryPlace): Uint8Array => {
 };
 
 export const historyKeyBytes = (key: Uint8Array): number => {
-  return ERA_END + escapedBytes(key) + 2 + REVISION_BYTES;
+  return HISTORY_SEGMENT_END + escapedBytes(key) + 2 + REVISION_BYTES;
 };
 
 /**
  * Encodes a history key at `at`. A zero byte becomes 00 FF and the key ends with 00 01: order is
- * kept, and no key's versions lie among another's (`a` and `a\0`). Eras and revisions are inverted,
+ * kept, and no key's versions lie among another's (`a` and `a\0`). History segments and revisions are inverted,
  * so that the newest comes first. @returns the offset behind it
  */
 export const writeHistoryKey = (scratch: Scratch, at: number, place: HistoryPlace): number => {
   const { bytes, view } = scratch;
   bytes[at] = TAG_HISTORY;
-  writeInverted(view, at + 1, place.era);
-  const next = writeEscaped(bytes, at + ERA_END, place.key);
+  writeInverted(view, at + 1, place.segment);
+  const next = writeEscaped(bytes, at + HISTORY_SEGMENT_END, place.key);
   bytes[next] = ESCAPE;
   bytes[next + 1] = TERMINATOR;
   writeInverted(view, next + 2, place.revision);
@@ -200,10 +200,10 @@ const readInverted = (view: DataView, at: number): Revision => {
   return toRevision(revision);
 };
 
-const eraPrefix = (era: Revision): Uint8Array => {
-  const bytes = new Uint8Array(ERA_END);
+const historySegmentPrefix = (segment: Revision): Uint8Array => {
+  const bytes = new Uint8Array(HISTORY_SEGMENT_END);
   bytes[0] = TAG_HISTORY;
-  writeInverted(new DataView(bytes.buffer), 1, era);
+  writeInverted(new DataView(bytes.buffer), 1, segment);
   return bytes;
 };
 
@@ -231,12 +231,12 @@ const writeEscaped = (bytes: Uint8Array, at: number, key: Uint8Array): number =>
 };
 
 const historyPrefix = (
-  place: Pick<HistoryPlace, "era" | "key">,
+  place: Pick<HistoryPlace, "segment" | "key">,
   terminator: number,
 ): Uint8Array => {
   const bytes = new Uint8Array(historyKeyBytes(place.key) - REVISION_BYTES);
-  bytes.set(eraPrefix(place.era));
-  const next = writeEscaped(bytes, ERA_END, place.key);
+  bytes.set(historySegmentPrefix(place.segment));
+  const next = writeEscaped(bytes, HISTORY_SEGMENT_END, place.key);
   bytes[next] = ESCAPE;
   bytes[next + 1] = terminator;
   return bytes;
@@ -245,14 +245,14 @@ const historyPrefix = (
 /** @throws DecodeError when the bytes are no history key */
 export const decodeHistoryKey = (stored: Uint8Array): HistoryPlace => {
   const keyEnd = stored.length - REVISION_BYTES - 2;
-  if (keyEnd < ERA_END || stored[0] !== TAG_HISTORY || stored[keyEnd] !== ESCAPE) {
+  if (keyEnd < HISTORY_SEGMENT_END || stored[0] !== TAG_HISTORY || stored[keyEnd] !== ESCAPE) {
     throw new DecodeError(`${stored.length} bytes are no history key`);
   }
   if (stored[keyEnd + 1] !== TERMINATOR) throw new DecodeError("a history key without terminator");
   const view = new DataView(stored.buffer, stored.byteOffset, stored.length);
   return {
-    era: readInverted(view, 1),
-    key: unescapeKey(stored.subarray(ERA_END, keyEnd)),
+    segment: readInverted(view, 1),
+    key: unescapeKey(stored.subarray(HISTORY_SEGMENT_END, keyEnd)),
     revision: readInverted(view, keyEnd + 2),
   };
 };

@@ -70,8 +70,8 @@ export interface KvNodeSetup {
   onFatal(error: StorageError): void;
 }
 
-/** The history is compacted by eras: it needs several to stay within its bytes. */
-const ERAS_MIN = 4;
+/** The history is compacted by history segments: it needs several to stay within its bytes. */
+const HISTORY_SEGMENTS_MIN = 4;
 
 /** What runs once the node has an identity. */
 interface Running {
@@ -373,7 +373,7 @@ export class KvNode implements NodeService {
       options: {
         ...STORAGE_DEFAULTS,
         ...shares,
-        eraBytes: Math.min(STORAGE_DEFAULTS.eraBytes, shares.historyBytesMax / ERAS_MIN),
+        historySegmentBytes: Math.min(STORAGE_DEFAULTS.historySegmentBytes, shares.historyBytesMax / HISTORY_SEGMENTS_MIN),
         // More than what rations writers, or deletes wouldn't end the rationing.
         freeBytesLow: Math.max(3 * reserve, volumeBytes / 4),
         freeBytesMin: lastReserveBytes(config.storage.freeBytesMin, volumeBytes),

@@ -23,7 +23,7 @@ export {
   unknownFormat,
   withAdvice,
 } from "./errors.ts";
-export { ERA_DEFAULTS, type EraLimits } from "./history/segments.ts";
+export { HISTORY_SEGMENT_DEFAULTS, type HistorySegmentLimits } from "./history/segments.ts";
 export { USAGE_FIGURES } from "./read/prefix-usage.ts";
 export { READER_DEFAULTS, type ReaderOptions } from "./read/range-scanner.ts";
 export { EngineReader } from "./read/state-reader.ts";

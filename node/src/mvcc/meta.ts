@@ -7,7 +7,7 @@
  *              revision, removed revision, keys, batches, lease clock (u64 each), hash u32
  *   "n"        batches, counted by the engine: 64 bits, little-endian
  *   "c"        version (1), configuration index u64, configuration as in its log entry
- *   "e"        sizes of the eras of the history (history-sizes.ts)
+ *   "e"        sizes of the segments of the history (history-sizes.ts)
  *   "f"        cluster settings, see kv/cluster-settings.ts; absent before their first change. Then
  *              the re-encryption (kv/reencryption.ts), if one has begun
  *   "t"        version (1), replicated clock in ms since 1970, numbers of the oldest idempotency

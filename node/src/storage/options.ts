@@ -2,9 +2,9 @@
  * Limits and sizes of the storage layer, with their defaults; the configuration may change
  * them.
  */
-import { ERA_DEFAULTS, type EraLimits, type HashSecret } from "../mvcc/index.ts";
+import { HISTORY_SEGMENT_DEFAULTS, type HistorySegmentLimits, type HashSecret } from "../mvcc/index.ts";
 
-export interface StorageOptions extends EraLimits {
+export interface StorageOptions extends HistorySegmentLimits {
   /** A log segment is closed at this size and the next one begun. */
   readonly segmentBytes: number;
   /** The log is trimmed when its files have more. */
@@ -48,5 +48,5 @@ export const STORAGE_DEFAULTS: StorageOptions = {
   tailBytesMax: 32 * MIB,
   writeBackBytes: MIB,
   recordCacheBytes: 40 * MIB,
-  ...ERA_DEFAULTS,
+  ...HISTORY_SEGMENT_DEFAULTS,
 };

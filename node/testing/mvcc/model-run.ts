@@ -318,7 +318,7 @@ class ModelRun {
   }
 
   /**
-   * Removes what was compacted. Some old events may be left, and two old eras: the one in which the
+   * Removes what was compacted. Some old events may be left, and two old history segments: the one in which the
    * compact revision lies, and the one before it, if nothing was in the later one by then.
    */
   #checkRows({ disk: { engine }, state }: ModelReplica): void {
@@ -332,12 +332,12 @@ class ModelRun {
     this.#checkLeases(engine);
     this.#checkRecords(engine);
     this.#checkEncryption(engine);
-    const eras = new Set(rowsOf(engine, TAG_HISTORY).map(({ key }) => decodeHistoryKey(key).era));
-    const old = [...eras].filter((era) => era <= compactRevision);
+    const segments = new Set(rowsOf(engine, TAG_HISTORY).map(({ key }) => decodeHistoryKey(key).segment));
+    const old = [...segments].filter((segment) => segment <= compactRevision);
     const oldMax = revision === compactRevision ? 0 : 2;
     assert.ok(
       old.length <= oldMax,
-      `eras ${old} are left after a compaction at ${compactRevision}`,
+      `history segments ${old} are left after a compaction at ${compactRevision}`,
     );
     for (const key of HARD_KEYS) {
       const expected = this.#model.getAt(key, compactRevision);

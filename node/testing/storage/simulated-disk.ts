@@ -39,8 +39,8 @@ export const SIMULATED_STORAGE: StorageOptions = {
   writeBackBytes: 8 * 1024,
   recordCacheBytes: 64 * 1024,
   hashSecret: [1, 2],
-  eraRevisions: 16,
-  eraBytes: 4 * 1024,
+  historySegmentRevisions: 16,
+  historySegmentBytes: 4 * 1024,
 };
 
 /** The states of a simulated disk: engines in memory by name. */

@@ -43,8 +43,8 @@ export const stateBugs: readonly Mutant[] = [
     edits: [
       {
         file: "mvcc/history/segments.ts",
-        find: "eras.findIndex((era) => era <= compactRevision + 1);",
-        replace: "eras.findIndex((era) => era <= revision + 1);",
+        find: "segments.findIndex((segment) => segment <= compactRevision + 1);",
+        replace: "segments.findIndex((segment) => segment <= revision + 1);",
       },
     ],
     caughtBy: {
@@ -80,33 +80,33 @@ export const stateBugs: readonly Mutant[] = [
     caughtBy: {
       suite: "storage",
       files: ["node/src/mvcc/history/compaction.test.ts"],
-      test: "a compaction takes the eras that hold nothing it leaves to be read",
+      test: "a compaction takes the segments that hold nothing it leaves to be read",
     },
   },
   {
-    bug: "what one revision superseded lies in two eras, of which one goes before the other",
+    bug: "what one revision superseded lies in two history segments, of which one goes before the other",
     seenIn: "this repository's design",
     edits: [
       {
         file: "mvcc/apply/pending-effects.ts",
         find: "      this.#sub += 1;\n",
-        replace: "      this.#sub += 1;\n      this.#era.advance(this.figures);\n",
+        replace: "      this.#sub += 1;\n      this.#segment.advance(this.figures);\n",
       },
     ],
     caughtBy: {
       suite: "storage",
       files: ["node/src/mvcc/history/compaction.test.ts"],
-      test: "an era ends by its bytes, goes on after a restart, and holds revisions whole",
+      test: "an segment ends by its bytes, goes on after a restart, and holds revisions whole",
     },
   },
   {
-    bug: "a read of the past looks into the newest era only",
+    bug: "a read of the past looks into the newest history segment only",
     seenIn: "this repository's design",
     edits: [
       {
         file: "mvcc/history/segments.ts",
-        find: "    if (era <= revision + 1) return;\n",
-        replace: "    if (era > 0) return;\n",
+        find: "    if (segment <= revision + 1) return;\n",
+        replace: "    if (segment > 0) return;\n",
       },
     ],
     caughtBy: {

@@ -52,7 +52,7 @@ const drawValid = (draw: Draw): Uint8Array => {
   const revision = toRevision(1 + draw(1000));
   switch (draw(7)) {
     case 0:
-      return historyKey({ era: revision, key: drawKey(draw), revision });
+      return historyKey({ segment: revision, key: drawKey(draw), revision });
     case 1:
       return eventKey({ revision, sub: draw(5) });
     case 2:

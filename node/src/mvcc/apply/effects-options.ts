@@ -1,5 +1,5 @@
 /** The limits of a batch of effects, and the marks of what goes into the state's hash. */
-import type { EraLimits } from "../history/segments.ts";
+import type { HistorySegmentLimits } from "../history/segments.ts";
 import type { HashSecret } from "./keyed-hash.ts";
 import type { IdempotencyLimits } from "./pending-idempotency.ts";
 
@@ -14,7 +14,7 @@ export const hashMarks = {
   reencrypted: 0x52,
 } as const;
 
-export interface EffectsOptions extends EraLimits {
+export interface EffectsOptions extends HistorySegmentLimits {
   /** Records kept in memory for those that overwrite them. */
   readonly recordCacheBytes: number;
   /** Keeps clients from choosing keys that are slow to look up. */

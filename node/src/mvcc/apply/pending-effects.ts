@@ -51,7 +51,7 @@ import { decodeRow } from "../decoding.ts";
 import type { Engine, EngineBatch } from "../engine.ts";
 import { corrupt } from "../errors.ts";
 import { BatchRow } from "../history/batch-row.ts";
-import { CurrentEra, type EraWindow } from "../history/segments.ts";
+import { CurrentSegment, type HistorySegmentWindow } from "../history/segments.ts";
 import { SupersededRecords } from "../history/superseded-records.ts";
 import {
   BATCHES_KEY,
@@ -95,7 +95,7 @@ export class PendingEffects implements StateView, EffectSink {
   readonly #scratch = new ScratchBuffer();
   /** Records that were read or changed since `forget`, as the last command left them. */
   readonly #overlay: RecordOverlay;
-  readonly #era: CurrentEra;
+  readonly #segment: CurrentSegment;
   readonly #events: BatchRow;
   readonly #rangeRowsMax: number;
   readonly #leases: PendingLeases;
@@ -106,12 +106,12 @@ export class PendingEffects implements StateView, EffectSink {
   constructor(engine: Engine, figures: StateFigures, options: EffectsOptions) {
     this.#engine = engine;
     this.#overlay = new RecordOverlay(options.recordCacheBytes, options.hashSecret);
-    this.#era = new CurrentEra(engine, options, figures);
+    this.#segment = new CurrentSegment(engine, options, figures);
     this.#events = new BatchRow(eventKey, options.eventBlockBytes);
     this.#rangeRowsMax = options.rangeRowsMax;
     const batch = engine.createBatch();
     this.#batch = batch;
-    const to = { batch, scratch: this.#scratch, era: this.#era };
+    const to = { batch, scratch: this.#scratch, segment: this.#segment };
     this.#superseded = new SupersededRecords(to, options);
     this.#leases = new PendingLeases(engine, this.#batch);
     this.#idempotency = new PendingIdempotency(engine, this.#batch, options.idempotency);
@@ -125,7 +125,7 @@ export class PendingEffects implements StateView, EffectSink {
   /** The state that was found has these settings. */
   follow(settings: ClusterSettings): void {
     this.#settings = settings;
-    this.#era.follow(settings);
+    this.#segment.follow(settings);
   }
 
   changeSettings(settings: ClusterSettings): void {
@@ -237,8 +237,8 @@ export class PendingEffects implements StateView, EffectSink {
     const keyEnd = eventEnd + 1 + key.length;
     this.#batch.delete(bytes.subarray(eventEnd, keyEnd));
     this.#superseded.add(keyEnd, key, previous);
-    const era = this.#era.first;
-    const tombstoneEnd = writeHistoryKey(scratch, keyEnd, { era, key, revision });
+    const segment = this.#segment.first;
+    const tombstoneEnd = writeHistoryKey(scratch, keyEnd, { segment, key, revision });
     this.#batch.put(bytes.subarray(keyEnd, tombstoneEnd), TOMBSTONE);
     this.figures.keys -= 1;
     this.#leases.move(key, previous.lease, NO_LEASE);
@@ -327,23 +327,23 @@ export class PendingEffects implements StateView, EffectSink {
     this.#batch.put(key, value);
   }
 
-  /** The eras that a compaction may remove; null when there is none. */
-  deadEras(): KeyRange | null {
-    return this.#era.dead(this.#engine, this.#retained);
+  /** The history segments that a compaction may remove; null when there is none. */
+  deadSegments(): KeyRange | null {
+    return this.#segment.dead(this.#engine, this.#retained);
   }
 
   /** They are removed. */
   forgetCompacted(): void {
-    this.#era.forgetCompacted(this.#retained);
+    this.#segment.forgetCompacted(this.#retained);
   }
 
-  get #retained(): EraWindow {
+  get #retained(): HistorySegmentWindow {
     return { revision: this.revision, compactRevision: this.figures.retainedRevision };
   }
 
   /** See `HistorySizes`. */
   historyBeyond(bytesMax: number): number {
-    return this.#era.sizes.revisionBeyond(bytesMax, this.figures.revision);
+    return this.#segment.sizes.revisionBeyond(bytesMax, this.figures.revision);
   }
 
   /** Writes everything pending together with the figures, atomically. */
@@ -352,7 +352,7 @@ export class PendingEffects implements StateView, EffectSink {
     this.#superseded.close();
     this.#leases.write();
     this.#idempotency.write();
-    const sizes = this.#era.sizes.takeRow();
+    const sizes = this.#segment.sizes.takeRow();
     if (sizes !== null) this.#batch.put(HISTORY_SIZES_KEY, sizes);
     this.figures.batches += 1;
     this.#batch.increment(BATCHES_KEY);
@@ -403,7 +403,7 @@ export class PendingEffects implements StateView, EffectSink {
     }
     this.#sub = 0;
     this.figures.revision = revision;
-    this.#era.advance(this.figures);
+    this.#segment.advance(this.figures);
   }
 
   /** Puts a large value into a row of its own, where it stays. @returns the record to store */

@@ -29,7 +29,7 @@ import { decodeRow } from "../decoding.ts";
 import type { Engine } from "../engine.ts";
 import { corrupt } from "../errors.ts";
 import { isCompactionPending, removeCompacted } from "../history/compaction.ts";
-import { ERA_DEFAULTS } from "../history/segments.ts";
+import { HISTORY_SEGMENT_DEFAULTS } from "../history/segments.ts";
 import {
   BATCHES_KEY,
   blankFigures,
@@ -85,7 +85,7 @@ export const STATE_MACHINE_DEFAULTS: StateMachineOptions = {
   valuesPerStep: 1024,
   snapshotPayloadBytes: PAYLOAD_BYTES_MAX,
   idempotency: IDEMPOTENCY_LIMITS,
-  ...ERA_DEFAULTS,
+  ...HISTORY_SEGMENT_DEFAULTS,
 };
 
 /** What `open` found. */

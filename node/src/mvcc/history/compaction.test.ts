@@ -31,7 +31,7 @@ import {
 import type { Entry } from "../../raft/index.ts";
 import { STATE_MACHINE_DEFAULTS, StateMachine } from "../apply/state-machine.ts";
 import type { EngineRange, EngineRow } from "../engine.ts";
-import { erasAfter } from "./segments.ts";
+import { historySegmentsAfter } from "./segments.ts";
 
 /** Numbers from `first` to `last`. */
 const numbers = (first: number, last: number): readonly number[] =>
@@ -94,13 +94,13 @@ test("a compaction is done, or done again, after a crash at any point of it", ()
   assert.deepEqual([...outcomes].toSorted(), ["false 6", "true 20", "true 6"]);
 });
 
-/** Every superseded record has a row of its own, whose key shows its era. */
+/** Every superseded record has a row of its own, whose key shows its segment. */
 const UNPACKED = { ...STATE_MACHINE_DEFAULTS, packedChangesMax: 0 };
-const ERAS = { ...UNPACKED, eraRevisions: 5 };
+const HISTORY_SEGMENTS = { ...UNPACKED, historySegmentRevisions: 5 };
 
-test("a compaction takes the eras that hold nothing it leaves to be read", () => {
+test("a compaction takes the segments that hold nothing it leaves to be read", () => {
   const engine = new MemoryEngine();
-  const state = StateMachine.open(engine, ERAS);
+  const state = StateMachine.open(engine, HISTORY_SEGMENTS);
   applyIn(state, 4, putsOf("a", 1, 20));
   const removed: { readonly start: Uint8Array; readonly end: Uint8Array }[] = [];
   const deleteRange = engine.deleteRange.bind(engine);
@@ -108,9 +108,9 @@ test("a compaction takes the eras that hold nothing it leaves to be read", () =>
     removed.push({ start, end });
     deleteRange(start, end);
   };
-  const erasLeft = (): readonly number[] => [...new Set(historyKeys(engine).map(({ era }) => era))];
-  assert.deepEqual(erasLeft(), [16, 11, 6, 1]);
-  for (const [compactRevision, eras] of [
+  const historySegmentsLeft = (): readonly number[] => [...new Set(historyKeys(engine).map(({ segment }) => segment))];
+  assert.deepEqual(historySegmentsLeft(), [16, 11, 6, 1]);
+  for (const [compactRevision, segments] of [
     [4, [16, 11, 6, 1]],
     [5, [16, 11, 6]],
     [14, [16, 11]],
@@ -119,7 +119,7 @@ test("a compaction takes the eras that hold nothing it leaves to be read", () =>
   ] as const) {
     applyAll(state, { type: "compact", revision: toRevision(compactRevision) });
     state.removeCompacted();
-    assert.deepEqual(erasLeft(), eras, `compacted at ${compactRevision}`);
+    assert.deepEqual(historySegmentsLeft(), segments, `compacted at ${compactRevision}`);
     const firstOfBlock = compactRevision - ((compactRevision - 1) % 4);
     assert.deepEqual(eventRevisions(engine), numbers(firstOfBlock, 20));
     const reader = readerOf(engine);
@@ -128,8 +128,8 @@ test("a compaction takes the eras that hold nothing it leaves to be read", () =>
       assert.equal(found.type === "found" && found.record.modRevision, revision);
     }
   }
-  assert.equal(StateMachine.open(engine, ERAS).summary.revision, 20);
-  const what = "events and packed records each time, and eras where one ended";
+  assert.equal(StateMachine.open(engine, HISTORY_SEGMENTS).summary.revision, 20);
+  const what = "events and packed records each time, and segments where one ended";
   assert.equal(removed.length, 14, what);
   removed.sort((one, other) => Buffer.compare(one.start, other.start));
   for (const [at, { start }] of removed.entries()) {
@@ -137,18 +137,18 @@ test("a compaction takes the eras that hold nothing it leaves to be read", () =>
     assert.ok(Buffer.compare(before, start) <= 0, "ranges do not overlap");
   }
   state.apply(putsOf("a", state.summary.appliedIndex + 1, state.summary.appliedIndex + 1), ORIGIN);
-  assert.deepEqual(erasLeft(), [21], "the next history begins an era");
+  assert.deepEqual(historySegmentsLeft(), [21], "the next history begins a segment");
 });
 
-test("an era that a compaction had to leave goes with the next one", () => {
+test("a segment that a compaction had to leave goes with the next one", () => {
   const engine = new MemoryEngine();
-  const state = StateMachine.open(engine, ERAS);
+  const state = StateMachine.open(engine, HISTORY_SEGMENTS);
   const next = (command: Command): void => {
     applyAll(state, command);
     while (state.isCompactionPending) state.removeCompacted();
   };
   for (let n = 0; n < 5; n += 1) next(put("a", `${n}`));
-  next(put("begins an era and supersedes nothing", ""));
+  next(put("begins a segment and supersedes nothing", ""));
   next({ type: "compact", revision: toRevision(5) });
   next(remove("a"));
   next({ type: "compact", revision: toRevision(7) });
@@ -193,19 +193,19 @@ test("events of a batch lie in one row, in order, and many of them in several", 
   );
 });
 
-test("an era ends by its bytes, goes on after a restart, and holds revisions whole", () => {
+test("a segment ends by its bytes, goes on after a restart, and holds revisions whole", () => {
   const engine = new MemoryEngine();
-  const options = { ...UNPACKED, eraBytes: 1_000 };
+  const options = { ...UNPACKED, historySegmentBytes: 1_000 };
   const state = StateMachine.open(engine, options);
   const value = "x".repeat(300);
   const overwrite = (on: StateMachine, key: string): void => {
     applyAll(on, put(key, value));
   };
   for (let n = 0; n < 8; n += 1) overwrite(state, "a");
-  assert.deepEqual([...new Set(historyKeys(engine).map(({ era }) => era))], [8, 5, 1]);
+  assert.deepEqual([...new Set(historyKeys(engine).map(({ segment }) => segment))], [8, 5, 1]);
   const reopened = StateMachine.open(engine, options);
   overwrite(reopened, "a");
-  assert.equal(historyKeys(engine)[0]?.era, 8);
+  assert.equal(historyKeys(engine)[0]?.segment, 8);
   for (const key of ["b", "c", "d", "e", "f", "g"]) overwrite(reopened, key);
   const everything = new Uint8Array(0);
   reopened.apply(
@@ -215,22 +215,22 @@ test("an era ends by its bytes, goes on after a restart, and holds revisions who
   const { revision } = reopened.summary;
   const newest = historyKeys(engine).filter((place) => place.revision === revision);
   assert.equal(newest.length, 7, "a tombstone of each key");
-  assert.equal(new Set(newest.map(({ era }) => era)).size, 1);
+  assert.equal(new Set(newest.map(({ segment }) => segment)).size, 1);
   overwrite(reopened, "a");
   overwrite(reopened, "a");
-  assert.equal(historyKeys(engine)[0]?.era, revision + 1, "which had filled its era");
+  assert.equal(historyKeys(engine)[0]?.segment, revision + 1, "which had filled its segment");
 });
 
-test("a history that is never compacted has few eras", () => {
+test("a history that is never compacted has few segments", () => {
   const engine = new MemoryEngine();
-  const state = StateMachine.open(engine, ERAS);
+  const state = StateMachine.open(engine, HISTORY_SEGMENTS);
   for (let from = 1; from <= 20_000; from += 1000) {
     state.apply(putsOf("a", from, from + 999), ORIGIN);
   }
   const rows = engine.iterate(tagRange(TAG_HISTORY));
-  const eras = [...erasAfter("memory", rows, toRevision(0))];
+  const segments = [...historySegmentsAfter("memory", rows, toRevision(0))];
   rows.close();
-  assert.ok(eras.length > 20 && eras.length < 50, `${eras.length} eras`);
+  assert.ok(segments.length > 20 && segments.length < 50, `${segments.length} segments`);
 });
 
 /** Rows of anything but meta data and leases. */
@@ -240,7 +240,7 @@ const countRows = (engine: MemoryEngine): number =>
 test("compaction removes everything that no read can reach", async () => {
   const draw = drawFrom(seededRandom(300));
   const engine = new MemoryEngine();
-  const state = StateMachine.open(engine, ERAS);
+  const state = StateMachine.open(engine, HISTORY_SEGMENTS);
   const model = new ReferenceState();
   const apply = (command: Command): void => {
     model.apply(command, commandEntry(state.summary.appliedIndex + 1, command));

@@ -29,7 +29,7 @@ const removableUpTo = (figures: StateFigures, keepFrom: number): Revision =>
   toRevision(Math.max(figures.retainedRevision, Math.min(figures.compactRevision, keepFrom)));
 
 /**
- * One step of removing the events before the compact revision or `keepFrom`, and the eras of the
+ * One step of removing the events before the compact revision or `keepFrom`, and the segments of the
  * history in which everything was superseded by then; when that is the latest revision, all of the
  * history. Call it with nothing pending, until `isCompactionPending` is false.
  */
@@ -46,10 +46,10 @@ export const removeCompacted = (
     figures.retainedRevision = target;
     effects.write({ sync: false });
   }
-  const eras = effects.deadEras();
-  if (eras !== null) {
-    if (!removeValues(engine, eras, valuesPerStep)) return;
-    engine.deleteRange(eras.start, eras.end);
+  const segments = effects.deadSegments();
+  if (segments !== null) {
+    if (!removeValues(engine, segments, valuesPerStep)) return;
+    engine.deleteRange(segments.start, segments.end);
   }
   effects.forgetCompacted();
   for (const keyOf of [eventKey, packedHistoryKey]) {
@@ -63,9 +63,9 @@ export const removeCompacted = (
   effects.write({ sync: false });
 };
 
-/** Deletes the next values that were superseded in `eras`. @returns true when none is left */
-const removeValues = (engine: Engine, eras: KeyRange, valuesPerStep: number): boolean => {
-  const notes = engine.iterate({ ...supersededValueRange(eras), values: false });
+/** Deletes the next values that were superseded in `segments`. @returns true when none is left */
+const removeValues = (engine: Engine, segments: KeyRange, valuesPerStep: number): boolean => {
+  const notes = engine.iterate({ ...supersededValueRange(segments), values: false });
   try {
     const batch = engine.createBatch();
     let count = 0;

@@ -1,5 +1,5 @@
 /**
- * Walks the superseded versions of a range of keys in one era that have rows of their own. For each
+ * Walks the superseded versions of a range of keys in one segment that have rows of their own. For each
  * key that had a record at a revision, it gives the newest of these rows that is no newer, or one
  * that is: then `PastVersions` goes back from there. A key with a long history costs one seek, not
  * a walk over its versions.
@@ -22,7 +22,7 @@ const NO_KEY = new Uint8Array(0);
 
 export class HistoryCursor implements RowSource {
   readonly #path: string;
-  readonly #era: Revision;
+  readonly #segment: Revision;
   readonly #rows: EngineIterator;
   readonly #past: PastVersions;
   readonly #revision: Revision;
@@ -34,12 +34,12 @@ export class HistoryCursor implements RowSource {
   /** The key whose version was already found or found missing: its older versions are skipped. */
   #doneKey: Uint8Array | null = null;
 
-  /** @param rows over keys of `era`, not yet read; the caller closes it */
+  /** @param rows over keys of `segment`, not yet read; the caller closes it */
   constructor(
     path: string,
     rows: EngineIterator,
     bounds: {
-      readonly era: Revision;
+      readonly segment: Revision;
       readonly past: PastVersions;
       readonly revision: Revision;
       readonly rowsMax: number;
@@ -47,15 +47,15 @@ export class HistoryCursor implements RowSource {
   ) {
     this.#path = path;
     this.#rows = rows;
-    this.#era = bounds.era;
+    this.#segment = bounds.segment;
     this.#past = bounds.past;
     this.#revision = bounds.revision;
     this.#rowsMax = bounds.rowsMax;
   }
 
   /**
-   * The next key that had a record at the revision and lost or changed it in the era, or before a
-   * version of a newer era.
+   * The next key that had a record at the revision and lost or changed it in the segment, or before a
+   * version of a newer segment.
    */
   next(): Step {
     if (this.#at >= this.#batch.length && !this.#fill()) return null;
@@ -69,7 +69,7 @@ export class HistoryCursor implements RowSource {
   }
 
   skipTo(key: Uint8Array): boolean {
-    this.#rows.seek(historyRange(this.#era, key, NO_KEY).start);
+    this.#rows.seek(historyRange(this.#segment, key, NO_KEY).start);
     this.#batch = [];
     this.#at = 0;
     return true;

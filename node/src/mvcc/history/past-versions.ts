@@ -27,7 +27,7 @@ import { decodeRow } from "../decoding.ts";
 import type { Engine, EngineIterator } from "../engine.ts";
 import { corrupt } from "../errors.ts";
 import type { StoredRow } from "../read/detached-values.ts";
-import { erasAfter } from "./segments.ts";
+import { historySegmentsAfter } from "./segments.ts";
 
 /**
  * Most readers in the past are watchers, a change or two behind: then going back takes less than
@@ -103,9 +103,9 @@ export class PastVersions {
     throw corrupt(this.#path, `the record that revision ${revision} superseded is missing`);
   }
 
-  /** The oldest version in the era that is newer than the revision and has a row of its own. */
-  firstAfter({ era, key }: Pick<HistoryPlace, "era" | "key">): Revision | null {
-    return this.#rowAfter(era, key)?.revision ?? null;
+  /** The oldest version in the segment that is newer than the revision and has a row of its own. */
+  firstAfter({ segment, key }: Pick<HistoryPlace, "segment" | "key">): Revision | null {
+    return this.#rowAfter(segment, key)?.revision ?? null;
   }
 
   /** The record of a key that was deleted since the revision, if it existed then. */
@@ -128,34 +128,34 @@ export class PastVersions {
   }
 
   /** Newest first. */
-  get #eras(): readonly Revision[] {
+  get #segments(): readonly Revision[] {
     if (this.#listed !== null) return this.#listed;
     this.#rows.seek(tagRange(TAG_HISTORY).start);
-    this.#listed = [...erasAfter(this.#path, this.#rows, this.#revision)];
+    this.#listed = [...historySegmentsAfter(this.#path, this.#rows, this.#revision)];
     return this.#listed;
   }
 
-  /** As `firstAfter`, in all eras; null: the key was deleted then. */
+  /** As `firstAfter`, in all segments; null: the key was deleted then. */
   #nearest(key: Uint8Array): StoredRecord | null | undefined {
-    for (const era of this.#eras.toReversed()) {
-      const row = this.#rowAfter(era, key);
+    for (const segment of this.#segments.toReversed()) {
+      const row = this.#rowAfter(segment, key);
       if (row !== undefined) return row.record;
     }
     return undefined;
   }
 
   #rowAfter(
-    era: Revision,
+    segment: Revision,
     key: Uint8Array,
   ): { readonly revision: Revision; readonly record: StoredRecord | null } | undefined {
     const reversed = { ...tagRange(TAG_HISTORY), cached: true, reverse: true };
     this.#reversed ??= this.#engine.iterate(reversed);
-    this.#reversed.seek(historyKey({ era, key, revision: toRevision(this.#revision + 1) }));
+    this.#reversed.seek(historyKey({ segment, key, revision: toRevision(this.#revision + 1) }));
     const [row] = this.#reversed.next(1);
     if (row === undefined) return undefined;
     const place = { path: this.#path, key: row.key };
     const found = decodeRow(place, row.key, decodeHistoryKey);
-    if (found.era !== era || Buffer.compare(found.key, key) !== 0) return undefined;
+    if (found.segment !== segment || Buffer.compare(found.key, key) !== 0) return undefined;
     return { revision: found.revision, record: decodeRow(place, row.value, decodeVersion) };
   }
 
@@ -184,11 +184,11 @@ export class PastVersions {
 
   /** The newest version up to `revision` that has a row of its own; null: deleted, or none. */
   #sorted(key: Uint8Array, revision: Revision): StoredRecord | null {
-    for (const era of this.#eras) {
-      this.#rows.seek(historyKey({ era, key, revision }));
+    for (const segment of this.#segments) {
+      this.#rows.seek(historyKey({ segment, key, revision }));
       const [row] = this.#rows.next(1);
       if (row === undefined) return null;
-      if (Buffer.compare(row.key, historyEnd({ era, key })) >= 0) continue;
+      if (Buffer.compare(row.key, historyEnd({ segment, key })) >= 0) continue;
       return decodeRow({ path: this.#path, key: row.key }, row.value, decodeVersion);
     }
     return null;

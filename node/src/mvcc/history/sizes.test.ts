@@ -6,7 +6,7 @@ import { toRevision } from "../../kv/index.ts";
 import { STATE_MACHINE_DEFAULTS, StateMachine } from "../apply/state-machine.ts";
 
 const MIB = 1_048_576;
-const OPTIONS = { ...STATE_MACHINE_DEFAULTS, eraBytes: 4 * MIB };
+const OPTIONS = { ...STATE_MACHINE_DEFAULTS, historySegmentBytes: 4 * MIB };
 
 test("the history's bytes say where to compact, also after a restart", () => {
   const engine = new MemoryEngine();
@@ -30,7 +30,7 @@ test("the history's bytes say where to compact, also after a restart", () => {
   while (state.isCompactionPending) state.removeCompacted();
   assert.equal(state.historyBeyond(0), 0, "nothing is left");
   overwrite(1);
-  assert.equal(state.historyBeyond(2 * MIB), 0, "the newest era stays");
+  assert.equal(state.historyBeyond(2 * MIB), 0, "the newest segment stays");
 });
 
 test("a range delete that exceeds the history's bytes by itself is compacted at once", () => {

@@ -17,7 +17,7 @@ import type { EffectsOptions } from "../apply/effects-options.ts";
 import type { ScratchBuffer } from "../apply/scratch-buffer.ts";
 import type { EngineBatch } from "../engine.ts";
 import { BatchRow } from "./batch-row.ts";
-import type { CurrentEra } from "./segments.ts";
+import type { CurrentSegment } from "./segments.ts";
 
 /** All that is to be said of a superseded value is in its key. */
 const SUPERSEDED = Uint8Array.of(1);
@@ -34,7 +34,7 @@ const VERSIONS_PER_ROW = 8;
 export class SupersededRecords {
   readonly #batch: EngineBatch;
   readonly #scratch: ScratchBuffer;
-  readonly #era: CurrentEra;
+  readonly #segment: CurrentSegment;
   readonly #packed: BatchRow;
   readonly #packedChangesMax: number;
 
@@ -42,13 +42,13 @@ export class SupersededRecords {
     to: {
       readonly batch: EngineBatch;
       readonly scratch: ScratchBuffer;
-      readonly era: CurrentEra;
+      readonly segment: CurrentSegment;
     },
     options: Pick<EffectsOptions, "packedHistoryBytes" | "packedChangesMax">,
   ) {
     this.#batch = to.batch;
     this.#scratch = to.scratch;
-    this.#era = to.era;
+    this.#segment = to.segment;
     this.#packed = new BatchRow(packedHistoryKey, options.packedHistoryBytes);
     this.#packedChangesMax = options.packedChangesMax;
   }
@@ -65,7 +65,7 @@ export class SupersededRecords {
    */
   replace(at: number, old: PackedRecord, sub: number): void {
     const { key, record } = old;
-    // A detached value goes with the era of its record's own row.
+    // A detached value goes with the segment of its record's own row.
     const isPacked = sub < this.#packedChangesMax && record.value !== null;
     if (isPacked) this.#pack(at, old, sub);
     if (!isPacked || record.version % VERSIONS_PER_ROW === 0) this.add(at, key, record);
@@ -73,18 +73,18 @@ export class SupersededRecords {
 
   /** Gives a record a row of its own. @param at as for `replace` */
   add(at: number, key: Uint8Array, previous: StoredRecord): void {
-    const place = { era: this.#era.first, key, revision: previous.modRevision };
+    const place = { segment: this.#segment.first, key, revision: previous.modRevision };
     const keyEnd = writeHistoryKey(this.#scratch, at, place);
     const recordEnd = writeRecord(this.#scratch, keyEnd, previous);
     this.#batch.put(
       this.#scratch.slice(SLICES.historyKey, at, keyEnd),
       this.#scratch.slice(SLICES.history, keyEnd, recordEnd),
     );
-    this.#era.add(recordEnd - at);
+    this.#segment.add(recordEnd - at);
     if (previous.value !== null) return;
     const stored = valueKey(key, previous.modRevision);
-    this.#batch.put(supersededValueKey(this.#era.first, stored), SUPERSEDED);
-    this.#era.add(previous.valueBytes);
+    this.#batch.put(supersededValueKey(this.#segment.first, stored), SUPERSEDED);
+    this.#segment.add(previous.valueBytes);
   }
 
   /** Puts what waits into the batch. */
@@ -96,6 +96,6 @@ export class SupersededRecords {
     const end = writePackedRecord(this.#scratch, at, old);
     const place = { revision: old.supersededBy, sub };
     if (this.#packed.add(place, this.#scratch.slice(SLICES.packed, at, end))) this.close();
-    this.#era.add(end - at);
+    this.#segment.add(end - at);
   }
 }

@@ -16,7 +16,7 @@ import {
 } from "../../kv/index.ts";
 import type { KeyValue, ScanRequest, ScanResult } from "../../replica/index.ts";
 import { HistoryCursor } from "../history/cursor.ts";
-import { erasAfter } from "../history/segments.ts";
+import { historySegmentsAfter } from "../history/segments.ts";
 import { attachValues, countWithin, type StoredRow } from "./detached-values.ts";
 import { readPage } from "./page-builder.ts";
 import { findRecentDeletes, RecentDeletes } from "./recent-deletes.ts";
@@ -28,9 +28,9 @@ export interface ReaderOptions {
   readonly rowsPerTurn: number;
   /** Bytes that a scan reads before it lets other work run. */
   readonly bytesPerTurn: number;
-  /** Rows that the eras of a scan together read at a time. */
+  /** Rows that the history segments of a scan together read at a time. */
   readonly historyRows: number;
-  /** Up to so many bytes of events since its revision, a scan reads those instead of the eras. */
+  /** Up to so many bytes of events since its revision, a scan reads those instead of the history segments. */
   readonly recentEventBytes: number;
   /** Lets other work run. */
   readonly defer: () => Promise<void>;
@@ -44,7 +44,7 @@ export const READER_DEFAULTS: ReaderOptions = {
   defer: () => setImmediate(),
 };
 
-/** Rows that an era reads at a time at least. */
+/** Rows that a history segment reads at a time at least. */
 const HISTORY_ROWS_MIN = 4;
 /** A row of the past can take so many steps to find (see `PastVersions`). */
 const STEPS_PER_PAST_ROW = 8;
@@ -132,22 +132,22 @@ export class RangeScanner {
   }
 
   /**
-   * One cursor for each era with something that was superseded after `revision`, newest first, and
+   * One cursor for each history segment with something that was superseded after `revision`, newest first, and
    * what finds the versions that have no rows of their own.
    */
   #openHistory(request: ScanRequest, revision: Revision, opened: Opened): Past {
     const { path } = this.#views.engine;
     const whole = this.#views.open(tagRange(TAG_HISTORY), opened);
-    const views = [...erasAfter(path, whole.rows, revision)].map((era) => {
-      const range = historyRange(era, request.start, request.end);
-      return { era, rows: this.#views.open(range, opened).rows };
+    const views = [...historySegmentsAfter(path, whole.rows, revision)].map((segment) => {
+      const range = historyRange(segment, request.start, request.end);
+      return { segment, rows: this.#views.open(range, opened).rows };
     });
     const past = this.#views.openPast(revision, opened);
     const rowsMax = Math.max(HISTORY_ROWS_MIN, Math.ceil(this.#options.historyRows / views.length));
     const bounds = { past: past.versions, revision, rowsMax };
     return {
       ...past,
-      cursors: views.map(({ era, rows }) => new HistoryCursor(path, rows, { era, ...bounds })),
+      cursors: views.map(({ segment, rows }) => new HistoryCursor(path, rows, { segment, ...bounds })),
     };
   }
 
