@@ -1,7 +1,7 @@
 /**
  * Where the CPU of one request goes: three nodes under one load, CPU per request by kind of thread
  * and, from V8's sampling profiles of all threads that run JavaScript, by source directory and by
- * function. CPU seconds are counted, so the figures bear other work on the machine better than a
+ * function. CPU seconds are counted, so the numbers bear other work on the machine better than a
  * rate does. `node bench/cpu-shares.ts --mix put --connections 256 --seconds 8 [--profile]`
  * With `--go http` or `--go grpc`, puts or gets come from that client of bench/go-client.
  */

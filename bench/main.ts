@@ -36,7 +36,7 @@ const { values: flags } = parseArgs({
     quick: { type: "boolean", default: false },
     write: { type: "boolean", default: false },
     directory: { type: "string", default: tmpdir() },
-    /** Without etcd: our own figures only. */
+    /** Without etcd: our own numbers only. */
     alone: { type: "boolean", default: false },
     mixes: { type: "string", default: "put,get,9:1" },
     connections: { type: "string", default: "" },
@@ -119,7 +119,7 @@ const report = async (part: Part, context: BenchContext): Promise<PartReport> =>
   return made;
 };
 
-if (flags.quick && flags.write) throw new RangeError("the figures of --quick are not for --write");
+if (flags.quick && flags.write) throw new RangeError("the numbers of --quick are not for --write");
 const commit = commitMeasured();
 const when = new Date().toISOString().slice(0, 10);
 const directory = mkdtempSync(join(flags.directory, "kvcluster-bench-"));

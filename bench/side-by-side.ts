@@ -92,9 +92,9 @@ const compare = (first: readonly Round[], other: readonly Round[]): void => {
     const a = first.map(({ micros }) => micros.get(name) ?? 0);
     const b = other.map(({ micros }) => micros.get(name) ?? 0);
     const ratios = b.map((value, at) => value / (a[at] ?? Number.NaN));
-    const figures = [median(a).toFixed(1), median(b).toFixed(1), median(ratios).toFixed(2)];
+    const stats = [median(a).toFixed(1), median(b).toFixed(1), median(ratios).toFixed(2)];
     say(
-      `${name.padEnd(16)} ${figures.join("  ")}   (${ratios.map((r) => r.toFixed(2)).join(" ")})`,
+      `${name.padEnd(16)} ${stats.join("  ")}   (${ratios.map((r) => r.toFixed(2)).join(" ")})`,
     );
   }
 };

@@ -44,7 +44,7 @@ test("a leader that ends is replaced within twice the timeout and some round tri
   assert.equal(needless, 0);
 });
 
-test("the same seed gives the same figures", async () => {
+test("the same seed gives the same numbers", async () => {
   const load = { ...far, ...lone, entrance: "any" } as const;
   assert.deepEqual(await measureLoad(load), await measureLoad(load));
 });

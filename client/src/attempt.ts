@@ -1,5 +1,5 @@
 /**
- * What one attempt means: for repeating it, for the endpoint's figures, and for the caller's error.
+ * What one attempt means: for repeating it, for the endpoint's stats, and for the caller's error.
  * Pure. The rule for writes: only a response that says so, or not a byte sent, proves "no effect".
  */
 import { concernsNode, errorInfo, isErrorCode, type Problem } from "@kvcluster/protocol";

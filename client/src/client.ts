@@ -363,7 +363,7 @@ export class KVStoreClient implements AsyncDisposable {
     return await openSnapshot(this.#agent, request);
   }
 
-  /** Endpoints with their figures, for status displays. */
+  /** Endpoints with their stats, for status displays. */
   endpoints(): readonly EndpointView[] {
     return this.#picker.view();
   }

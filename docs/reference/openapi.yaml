@@ -1200,7 +1200,7 @@ paths:
   /v1/cluster/history:
     get:
       operationId: getV1ClusterHistory
-      summary: The members' own figures of the last hour, day or two weeks
+      summary: The members' own stats of the last hour, day or two weeks
       description: Needs the verb `admin`.
       parameters:
         - name: every
@@ -1955,7 +1955,7 @@ components:
                 required:
                   - everyMs
                   - at
-                  - figures
+                  - stats
                 properties:
                   everyMs:
                     type: integer
@@ -1965,7 +1965,7 @@ components:
                     items:
                       type: number
                     description: Ends of the spans, ms since 1970
-                  figures:
+                  stats:
                     type: object
                     required:
                       - reads

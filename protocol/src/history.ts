@@ -1,9 +1,9 @@
-/** The recent past of the members, from their own figures: what the console draws. */
+/** The recent past of the members, from their own stats: what the console draws. */
 import Type from "typebox";
 import { type JsonSchema, schemaOf } from "./schema.ts";
 
-/** What is kept of each moment. A figure of a whole span, such as a percentile, is of that span. */
-export const figureNames = [
+/** What is kept of each moment. A metric of a whole span, such as a percentile, is of that span. */
+export const metricNames = [
   /** Requests per second, by what they ask for. */
   "reads",
   "writes",
@@ -17,18 +17,18 @@ export const figureNames = [
   /** Of the log and the state. */
   "diskBytes",
 ] as const;
-export type FigureName = (typeof figureNames)[number];
+export type MetricName = (typeof metricNames)[number];
 
 /** Lengths of the spans that nodes keep: for an hour, for a day and for two weeks. */
 export const spanLengthsMs = [5_000, 120_000, 1_800_000] as const;
 
 /** Spans of one length, the oldest first. */
-export interface FigureSeries {
+export interface MetricSeries {
   readonly everyMs: number;
   /** End of each span, in milliseconds since 1970. */
   readonly at: readonly number[];
   /** null: nothing happened that could be measured. */
-  readonly figures: Readonly<Record<FigureName, readonly (number | null)[]>>;
+  readonly stats: Readonly<Record<MetricName, readonly (number | null)[]>>;
 }
 
 /** Who led from a moment on, as a member saw it. */
@@ -49,7 +49,7 @@ export interface MemberHistory {
   readonly appliedIndex: number;
   /** Of the volume; null while it isn't known. */
   readonly volume: { readonly freeBytes: number; readonly sizeBytes: number } | null;
-  readonly series: FigureSeries;
+  readonly series: MetricSeries;
   readonly leaders: readonly LeaderChange[];
 }
 
@@ -61,7 +61,7 @@ export interface ClusterHistory {
 }
 
 const numbers = Type.Array(Type.Union([Type.Number(), Type.Null()]));
-const figuresField = Type.Object({
+const statsField = Type.Object({
   reads: numbers,
   writes: numbers,
   transactions: numbers,
@@ -89,7 +89,7 @@ export const clusterHistorySchema: JsonSchema<ClusterHistory> = schemaOf<Cluster
           series: Type.Object({
             everyMs: Type.Integer({ description: "Length of each span" }),
             at: Type.Array(Type.Number(), { description: "Ends of the spans, ms since 1970" }),
-            figures: figuresField,
+            stats: statsField,
           }),
           leaders: Type.Array(
             Type.Object({

@@ -86,9 +86,9 @@ export { formatEtag, headers, lacksLength, parseEtag, requestIdPattern } from ".
 export {
   type ClusterHistory,
   clusterHistorySchema,
-  type FigureName,
-  type FigureSeries,
-  figureNames,
+  type MetricName,
+  type MetricSeries,
+  metricNames,
   type LeaderChange,
   type MemberHistory,
   spanLengthsMs,

@@ -236,7 +236,7 @@ export const stateHashSchema: JsonSchema<StateHash> = schemaOf<StateHash>()(
 export interface HealthCheck {
   readonly name: string;
   readonly ok: boolean;
-  /** Why not, or a figure; may be empty. */
+  /** Why not, or a metric; may be empty. */
   readonly detail: string;
 }
 const healthChecksField = Type.Array(

@@ -79,7 +79,7 @@ export const dataErrors = {
     retryable: false,
     meaning:
       "The write would store more under a prefix than its quota allows; `detail` has the " +
-      "figures. Nothing was written. Deletes, and writes that need no more room, still work.",
+      "stats. Nothing was written. Deletes, and writes that need no more room, still work.",
     action: "Delete keys, or raise the quota in the policies.",
   },
   REVISION_IN_FUTURE: {

@@ -30,7 +30,7 @@ const page = (): string => `${origin}
 # Metrics
 
 Each node serves them in the Prometheus text format under \`/metrics\` on its metrics port
-(\`listen.metrics\`), without a token. A figure that a node cannot know now
+(\`listen.metrics\`), without a token. A metric that a node cannot know now
 (a blank node has no keys) is absent, not zero. No label takes values from clients: \`route\` is a
 route of the API, \`code\` a code of [the error table](errors.md), \`peer\` a member's name.
 

@@ -68,7 +68,7 @@ const mask = (output: string): string =>
     .replace(/\b[0-9a-f]{8,16}\b/g, "ID")
     .replace(/127\.0\.0\.1:\d+/g, "ADDRESS")
     .replace(/(took|remaining)\W+[\d.]+\S?s/g, "$1")
-    // The table of `endpoint status`: the member's own figures, and the widths that they cause.
+    // The table of `endpoint status`: the member's own stats, and the widths that they cause.
     .replace(/^[|│] +ADDRESS.*/gm, (row) => row.replace(/[^|│]/g, ""))
     .replace(/^[+|│┌├└].*/gm, (row) => row.replace(/[- ─]/g, ""));
 

@@ -119,7 +119,7 @@ export class CommittedLog {
     });
   }
 
-  /** A node's figures after it applied up to `summary.appliedIndex`. */
+  /** A node's stats after it applied up to `summary.appliedIndex`. */
   applied(summary: StateSummary, who: string): void {
     const { appliedIndex: index } = summary;
     const milestone = this.#milestones[index];

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { VirtualCluster } from "../../bench/scale/virtual-cluster.ts";
-import { decodeFigures, encodeFigures, FIGURES_KEY } from "../../node/src/mvcc/meta.ts";
+import { decodeStats, encodeStats, STATS_KEY } from "../../node/src/mvcc/meta.ts";
 import { toNodeId } from "../../node/src/raft/index.ts";
 import { startTrio, WITHIN_US } from "./calm-trio.test-kit.ts";
 
@@ -15,11 +15,11 @@ const corruptOnes = (trio: VirtualCluster): readonly number[] =>
 /** The process ends, and one bit of its state's hash is another when it starts again. */
 const flipHash = (trio: VirtualCluster, at: number): void => {
   trio.kill(at, true).states.open("state-1", (engine) => {
-    const [row] = engine.getMany([FIGURES_KEY]);
+    const [row] = engine.getMany([STATS_KEY]);
     assert.ok(row !== undefined, "nothing was applied");
-    const figures = decodeFigures(row);
+    const stats = decodeStats(row);
     const batch = engine.createBatch();
-    batch.put(FIGURES_KEY, encodeFigures({ ...figures, hash: (figures.hash ^ 1) >>> 0 }));
+    batch.put(STATS_KEY, encodeStats({ ...stats, hash: (stats.hash ^ 1) >>> 0 }));
     engine.write(batch, { sync: true });
   });
   trio.restart(at);

@@ -4,7 +4,7 @@
  */
 import { parseArgs } from "node:util";
 import {
-  type ModelFigures,
+  type ModelStats,
   type ModelOptions,
   runModel,
 } from "../../node/testing/mvcc/model-run.ts";
@@ -24,16 +24,16 @@ const optionsOf = (seed: number): ModelOptions => {
   return { seed, engine: "memory", entries: 10_000 };
 };
 
-const total: ModelFigures = { commands: 0, responses: 0, restarts: 0, snapshots: 0, rotations: 0 };
+const total: ModelStats = { commands: 0, responses: 0, restarts: 0, snapshots: 0, rotations: 0 };
 const { commands, seed: first } = readArguments();
 let seed = first;
 for (; total.commands < commands; seed += 1) {
-  const figures = await runModel(optionsOf(seed));
-  total.commands += figures.commands;
-  total.responses += figures.responses;
-  total.restarts += figures.restarts;
-  total.snapshots += figures.snapshots;
-  total.rotations += figures.rotations;
+  const stats = await runModel(optionsOf(seed));
+  total.commands += stats.commands;
+  total.responses += stats.responses;
+  total.restarts += stats.restarts;
+  total.snapshots += stats.snapshots;
+  total.rotations += stats.rotations;
   if (seed % 20 === 0) console.log(`seed ${seed}: ${total.commands} commands so far`);
 }
 const seconds = Math.round(process.cpuUsage().user / 1e6);

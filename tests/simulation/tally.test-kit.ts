@@ -6,7 +6,7 @@ const YEAR_US = 365 * 86_400 * 1e6;
 
 export const inYears = (us: number): number => us / YEAR_US;
 
-export interface Figures {
+export interface Stats {
   readonly seeds: number;
   readonly steps: number;
   readonly faults: number;
@@ -42,7 +42,7 @@ export class Tally {
     return (performance.now() - this.#startedMs) / 1000;
   }
 
-  figures(): Figures {
+  stats(): Stats {
     const { user, system } = process.cpuUsage(this.#processor);
     return {
       seeds: this.#seeds,
@@ -57,7 +57,7 @@ export class Tally {
   }
 
   report(): string {
-    const all = this.figures();
+    const all = this.stats();
     const { seeds, steps, faults, playedS, leaptDays, years, realS, processorS } = all;
     const simulatedS = playedS + leaptDays * 86_400;
     const busy = ((playedS / simulatedS) * 100).toFixed(4);

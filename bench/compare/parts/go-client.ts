@@ -33,9 +33,9 @@ export interface Load {
   readonly seconds?: number;
 }
 
-type Figure = "operations" | "perSecond" | "p50" | "p99" | "cpuMicros" | "generatorCpuSeconds";
+type Metric = "operations" | "perSecond" | "p50" | "p99" | "cpuMicros" | "generatorCpuSeconds";
 /** Only contests count `failed` and `entries`, and they have no latencies. */
-export type Result = Readonly<Record<Figure | "failed" | "entries", number>>;
+export type Result = Readonly<Record<Metric | "failed" | "entries", number>>;
 type Place = Pick<BenchContext, "directory">;
 
 const API_SERVER_PORTS = { kvcluster: 25_401, etcd: 25_402 };
@@ -90,8 +90,8 @@ async function compare(
       measure: (on) => runLoad(context, on, order),
     });
     const ratios = [ratioOf(results, by), ratioOf(results, ({ p99 }) => p99)].map(showRatio);
-    const figures = [...cells(results.kvcluster), ...cells(results.etcd), ...ratios];
-    lines.push([title, String(fill.valueBytes), String(inFlight), ...figures]);
+    const stats = [...cells(results.kvcluster), ...cells(results.etcd), ...ratios];
+    lines.push([title, String(fill.valueBytes), String(inFlight), ...stats]);
     context.say(`  ${lines.at(-1)?.join(" | ")}`);
   }
   return lines;
@@ -168,8 +168,8 @@ async function run(context: BenchContext): Promise<PartReport> {
   await buildGoClient(context);
   const rows = [...(await measureClients(context)), ...(await measureApiServers(context))];
   const head = ["/s", "p50 ms", "p99 ms", "CPU µs"];
-  const figures = [...head, ...head.map((name) => `etcd ${name}`), "ratio /s", "ratio p99"];
-  const text = `${about}\n\n${table(["load", "bytes", "in flight", ...figures], rows)}`;
+  const stats = [...head, ...head.map((name) => `etcd ${name}`), "ratio /s", "ratio p99"];
+  const text = `${about}\n\n${table(["load", "bytes", "in flight", ...stats], rows)}`;
   return { text, measurements: [] };
 }
 

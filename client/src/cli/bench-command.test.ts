@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { kv } from "../../testing/cli/cli.ts";
 import { type Backend, reject, startBackend } from "../../testing/http/backend.ts";
-import { figuresOf } from "./bench-command.ts";
+import { statsOf } from "./bench-command.ts";
 
 async function startStore(): Promise<{ node: Backend; env: NodeJS.ProcessEnv }> {
   const node = await startBackend("a");
@@ -20,9 +20,9 @@ async function startStore(): Promise<{ node: Backend; env: NodeJS.ProcessEnv }> 
 
 test("percentiles are latencies that occurred", () => {
   const latencies = Array.from({ length: 100 }, (_, i) => 100 - i);
-  const figures = { requests: 100, perSecond: 50, p50Ms: 50, p99Ms: 99, maxMs: 100 };
-  assert.deepEqual(figuresOf(latencies, 2_000), figures);
-  assert.equal(figuresOf([], 0).p99Ms, 0);
+  const stats = { requests: 100, perSecond: 50, p50Ms: 50, p99Ms: 99, maxMs: 100 };
+  assert.deepEqual(statsOf(latencies, 2_000), stats);
+  assert.equal(statsOf([], 0).p99Ms, 0);
 });
 
 test("kv bench measures within its limits and leaves nothing", async () => {

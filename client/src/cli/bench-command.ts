@@ -20,7 +20,7 @@ const CLIENTS_MAX = 1_000;
 /** Each has a latency in memory. */
 const COUNT_MAX = 10_000_000;
 
-export interface Figures {
+export interface Stats {
   readonly requests: number;
   readonly perSecond: number;
   readonly p50Ms: number;
@@ -31,7 +31,7 @@ export interface Figures {
 const round = (value: number): number => Math.round(value * 100) / 100;
 
 /** Pure. */
-export function figuresOf(latenciesMs: readonly number[], elapsedMs: number): Figures {
+export function statsOf(latenciesMs: readonly number[], elapsedMs: number): Stats {
   const sorted = Float64Array.from(latenciesMs).sort();
   const rank = (share: number): number =>
     round(sorted[Math.max(0, Math.ceil(sorted.length * share) - 1)] ?? 0);
@@ -51,7 +51,7 @@ interface Limits {
 async function measure(
   { timeMs, count, clients, signal }: Limits,
   request: (i: number) => Promise<unknown>,
-): Promise<Figures> {
+): Promise<Stats> {
   const latencies: number[] = [];
   const startedMs = performance.now();
   let next = 0;
@@ -76,7 +76,7 @@ async function measure(
     ),
   );
   for (const one of ended) if (one.status === "rejected") throw one.reason;
-  return figuresOf(latencies, performance.now() - startedMs);
+  return statsOf(latencies, performance.now() - startedMs);
 }
 
 interface BenchFlags {
@@ -119,7 +119,7 @@ async function measureAll(
   client: KVStoreClient,
   plan: Plan,
   signal: AbortSignal,
-): Promise<Readonly<Record<string, Figures>>> {
+): Promise<Readonly<Record<string, Stats>>> {
   const prefix = `kv-bench/${randomBytes(8).toString("hex")}/`;
   // What compresses well would flatter the disks.
   const value = randomBytes(plan.size);
@@ -155,10 +155,10 @@ async function bench(
     if (session.wantsDocuments) {
       return await session.printDocument({ clients, valueBytes: size, ...measured });
     }
-    const rows = Object.entries(measured).map(([name, figures]) => [
+    const rows = Object.entries(measured).map(([name, stats]) => [
       name,
-      ...[figures.requests, figures.perSecond].map(String),
-      ...[figures.p50Ms, figures.p99Ms, figures.maxMs].map((ms) => `${ms} ms`),
+      ...[stats.requests, stats.perSecond].map(String),
+      ...[stats.p50Ms, stats.p99Ms, stats.maxMs].map((ms) => `${ms} ms`),
     ]);
     await session.printTable([["", "REQUESTS", "PER SECOND", "P50", "P99", "MAX"], ...rows]);
   });

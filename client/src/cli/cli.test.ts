@@ -317,7 +317,7 @@ const memberOf = (id: number): object => ({
 const balancer =
   (leader: object | null): Behaviour =>
   (request, response, body) => {
-    const figures = {
+    const stats = {
       term: 4,
       appliedIndex: 9,
       lastTerm: 1,
@@ -325,7 +325,7 @@ const balancer =
       commitIndex: 9,
       revision: 11,
     };
-    const node = { id: 1, name: "node-1", role: "leader", ...figures };
+    const node = { id: 1, name: "node-1", role: "leader", ...stats };
     const members = [memberOf(1), memberOf(2)];
     const cluster = { clusterId: "c".repeat(32), node, leader, members };
     const versions = { featureVersion: 1, featureVersionSupported: 1, version: "0.1.0" };

@@ -79,7 +79,7 @@ async function status(
   } else {
     const rows = outcomes.map(({ endpoint, result }) =>
       result.status === "fulfilled"
-        ? [endpoint, ...figuresOf(result.value)]
+        ? [endpoint, ...statsOf(result.value)]
         : [endpoint, "-", messageOf(result.reason)],
     );
     await session.printTable([statusHead, ...rows]);
@@ -126,7 +126,7 @@ async function printPending(session: Session, pending: PendingChange): Promise<v
 const statusHead = "ENDPOINT NODE ROLE REVISION KEYS BYTES VERSION".split(" ");
 
 /** Behind a balancer, the two responses may come from different nodes: the row is about one. */
-function figuresOf({ cluster, node }: EndpointStatus): string[] {
+function statsOf({ cluster, node }: EndpointStatus): string[] {
   const { name, revision, keys, stateBytes, version } = node;
   const member = cluster.members.find((one) => one.name === name);
   const role = name === cluster.leader?.name ? "leader" : (member?.role ?? "-");

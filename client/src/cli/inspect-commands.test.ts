@@ -172,9 +172,9 @@ test("a diff has the changed lines and a few around them", () => {
 });
 
 test("kv hash says that one endpoint isn't a comparison", async () => {
-  const figures = { appliedIndex: 1, appliedTerm: 1, revision: 1, compactRevision: 0, keys: 0 };
+  const stats = { appliedIndex: 1, appliedTerm: 1, revision: 1, compactRevision: 0, keys: 0 };
   const env = await environmentOf((_request, response) => {
-    response.end(JSON.stringify({ ...figures, hash: "3e27cd16" }));
+    response.end(JSON.stringify({ ...stats, hash: "3e27cd16" }));
   });
   assert.match((await kv(["hash"], { env })).err, /only one node.*--endpoints/);
 });

@@ -43,7 +43,7 @@ Examples:
   kv elect scheduler -- ./serve.sh   one leads, others wait to replace it
   kv batch put a 1 put b 2 delete c  all or nothing, one revision
   kv export --prefix users/ > users.jsonl
-  kv status                          nodes, leader, figures
+  kv status                          nodes, leader, stats
   kv context use prod                talk to another cluster
   kv can-i write app/x --for system:serviceaccount:shop:web
   kv token --secret-file .data/secrets/jwt-secret --verbs read --ttl 1h`;

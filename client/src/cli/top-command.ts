@@ -44,8 +44,8 @@ async function print(session: Session, before: Sample | null, now: Sample): Prom
   if (session.wantsDocuments) {
     const members = cluster.members.map(({ name, role, healthy }) => ({ name, role, healthy }));
     const writesPerSecond = writes === "-" ? null : Number(writes);
-    const figures = { leader, term, revision, keys, stateBytes, writesPerSecond, members };
-    return await session.printDocument(figures);
+    const stats = { leader, term, revision, keys, stateBytes, writesPerSecond, members };
+    return await session.printDocument(stats);
   }
   if (session.isTerminal) await session.printText(CLEAR);
   await session.printFields([

@@ -34,7 +34,7 @@ export interface PickRequest {
   readonly avoid?: ReadonlySet<string>;
 }
 
-/** How an attempt ended, for the endpoint's figures. */
+/** How an attempt ended, for the endpoint's stats. */
 export type AttemptOutcome =
   | { readonly type: "responded"; readonly latencyMs: number }
   | { readonly type: "failed"; readonly reason: string }

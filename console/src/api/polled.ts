@@ -1,6 +1,6 @@
 /**
  * A document that is asked for again and again while its page is shown. What was known stays when
- * a response fails: old figures with their age are better than none.
+ * a response fails: old metrics with their age are better than none.
  */
 import { KVClientError } from "@kvcluster/client/browser";
 import { useEffect, useState } from "preact/hooks";

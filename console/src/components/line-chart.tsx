@@ -1,5 +1,5 @@
 /**
- * Lines over time. All charts of a page share one crosshair, and the legend shows the figures under
+ * Lines over time. All charts of a page share one crosshair, and the legend shows the metrics under
  * it. Lines differ in color and in form, so they can be told apart without colors.
  */
 import type { JSX } from "preact";

@@ -7,7 +7,7 @@ export type Tone = "ok" | "warn" | "bad";
 export interface StatusSentenceProps {
   readonly tone: Tone;
   readonly sentence: string;
-  /** A few figures beside it: `<span>Revision <b>42</b></span>`. */
+  /** A few metrics beside it: `<span>Revision <b>42</b></span>`. */
   readonly children?: ComponentChildren;
 }
 

@@ -231,7 +231,7 @@ export class Balancer {
     }).start();
   }
 
-  /** The balancer's own routes: its life, whether it has a node to offer, and its figures. */
+  /** The balancer's own routes: its life, whether it has a node to offer, and its stats. */
   #respondToOwn(request: IncomingMessage, response: ServerResponse): boolean {
     const { signIn } = this.#options;
     if (signIn !== undefined && request.method === "POST" && request.url === signInPath) {

@@ -18,7 +18,7 @@ import { upstreamHeaders } from "./headers.ts";
 import { sendProblem } from "./responses.ts";
 import type { BalancerLimits } from "./settings.ts";
 
-/** Figures since start. */
+/** Stats since start. */
 export interface ProxyCounters {
   requests: number;
   retried: number;

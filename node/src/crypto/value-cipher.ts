@@ -33,7 +33,7 @@ const TWO_POW_32 = 2 ** 32;
 const SUBKEYS_CACHED_MAX = 4096;
 const TAG_LENGTH = { authTagLength: TAG_BYTES };
 
-/** Figures for metrics, since start. */
+/** Stats for metrics, since start. */
 export interface CipherStats {
   /** Id of the key that seals new values. */
   readonly sealingKey: string;

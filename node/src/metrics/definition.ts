@@ -28,7 +28,7 @@ export interface Sample {
   readonly value: number;
 }
 
-/** Everything there is to tell, looked at once for each scrape so that figures fit together. */
+/** Everything there is to tell, looked at once for each scrape so that metrics fit together. */
 export interface Snapshot {
   readonly version: string;
   readonly phase: NodePhase;
@@ -57,7 +57,7 @@ export interface PulledMetric extends MetricDoc {
 
 const noLabels: Readonly<Record<string, string>> = {};
 
-/** One sample without labels; nothing when the figure is not known now. */
+/** One sample without labels; nothing when the metric is not known now. */
 export const single = (value: number | null | undefined): readonly Sample[] =>
   value === null || value === undefined ? [] : [{ labels: noLabels, value }];
 

@@ -39,7 +39,7 @@ test("labels are those of the documents, and their values are few", async () => 
   }
 });
 
-test("figures are those of the node's parts, in the units that the names say", async () => {
+test("metrics are those of the node's parts, in the units that the names say", async () => {
   const page = parseExposition(await createMetrics(makeSources(() => leaderStatus)).render());
   const value = (name: string, labels = ""): number | undefined =>
     page.get(name)?.samples.get(name + labels);
@@ -84,7 +84,7 @@ test("figures are those of the node's parts, in the units that the names say", a
     ["kvcluster_phase", '{phase="serving"}', 1],
     ["kvcluster_build_info", `{version="1.2.3",node_version="${process.version}"}`, 1],
   ];
-  for (const [name, labels, figure] of expected) assert.equal(value(name, labels), figure, name);
+  for (const [name, labels, metric] of expected) assert.equal(value(name, labels), metric, name);
   assert.equal(value("kvcluster_peer_round_trip_seconds", '{peer="id-9"}'), undefined);
 });
 
@@ -166,6 +166,6 @@ test("the history goes on while the process has no free descriptor", (t) => {
     throw new Error("EMFILE: too many open files, uv_resident_set_memory");
   });
   metrics.keepHistory(5_000);
-  const { figures } = metrics.history(0, 0).series;
-  assert.deepEqual([figures.memoryBytes, figures.reads], [[null], [0]]);
+  const { stats } = metrics.history(0, 0).series;
+  assert.deepEqual([stats.memoryBytes, stats.reads], [[null], [0]]);
 });

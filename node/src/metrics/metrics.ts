@@ -18,7 +18,7 @@ import {
   renderHistograms,
   storageBuckets,
 } from "./duration-histogram.ts";
-import { FigureHistory } from "./figure-ring.ts";
+import { MetricHistory } from "./metric-ring.ts";
 import { LeaderLog } from "./leader-log.ts";
 import { leaseMetrics } from "./lease-metrics.ts";
 import type { MetricsPage } from "./metrics-server.ts";
@@ -32,7 +32,7 @@ import {
 } from "./request-recorder.ts";
 import { watchMetrics } from "./watch-metrics.ts";
 
-/** Where the figures come from; each is asked once for each scrape. */
+/** Where the metrics come from; each is asked once for each scrape. */
 export interface MetricsSources {
   readonly node: NodeService;
   readonly version: string;
@@ -131,7 +131,7 @@ function register(registry: Registry, doc: MetricDoc, read: () => readonly Sampl
       ...shared,
       collect: () => {
         counter.reset();
-        // Without labels `reset` leaves a zero, which would pass for a figure.
+        // Without labels `reset` leaves a zero, which would pass for a metric.
         if (doc.labels.length === 0) counter.remove();
         for (const { labels, value } of read()) counter.inc({ ...labels }, value);
       },
@@ -161,7 +161,7 @@ function makeRegistry(requests: RequestRecorder, snapshot: () => Snapshot): Regi
 const makeStorageHistogram = ({ name }: MetricDoc): DurationHistogram =>
   createDurationHistogram({ name, labels: {}, buckets: storageBuckets });
 
-/** The system tells it in a file: without a free descriptor, there is no figure. */
+/** The system tells it in a file: without a free descriptor, there is no metric. */
 const memoryBytesNow = (): number | null => {
   try {
     return process.memoryUsage.rss();
@@ -202,7 +202,7 @@ export function createMetrics(sources: MetricsSources): Metrics {
     return snapshot;
   });
   let underway: Promise<string> | null = null;
-  const figures = new FigureHistory();
+  const stats = new MetricHistory();
   const leaders = new LeaderLog();
 
   async function renderOnce(): Promise<string> {
@@ -233,7 +233,7 @@ export function createMetrics(sources: MetricsSources): Metrics {
     observeLogSync: logSync.observe,
     observeApply: apply.observe,
     keepHistory: (nowMs) => {
-      figures.tick(nowMs, () => ({
+      stats.tick(nowMs, () => ({
         ...requests.readTotals(),
         syncDurations: logSync.read(),
         memoryBytes: memoryBytesNow(),
@@ -246,7 +246,7 @@ export function createMetrics(sources: MetricsSources): Metrics {
     },
     history: (everyMs, sinceMs) => ({
       ...describeNode(sources),
-      series: figures.read(everyMs, sinceMs),
+      series: stats.read(everyMs, sinceMs),
       leaders: leaders.changes(),
     }),
   };

@@ -14,7 +14,7 @@ function namePeers({ replica }: Snapshot): (id: number) => string {
   return (id) => names.get(id) ?? `id-${id}`;
 }
 
-/** One sample for each peer of the transport for which the figure is known. */
+/** One sample for each peer of the transport for which the metric is known. */
 const pullPeers =
   (read: (peer: PeerStats) => number | null): PulledMetric["read"] =>
   (snapshot) => {

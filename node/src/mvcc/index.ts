@@ -24,7 +24,7 @@ export {
   withAdvice,
 } from "./errors.ts";
 export { HISTORY_SEGMENT_DEFAULTS, type HistorySegmentLimits } from "./history/segments.ts";
-export { USAGE_FIGURES } from "./read/prefix-usage.ts";
+export { USAGE_STATS } from "./read/prefix-usage.ts";
 export { READER_DEFAULTS, type ReaderOptions } from "./read/range-scanner.ts";
 export { EngineReader } from "./read/state-reader.ts";
 export { checkState } from "./snapshot/check-state.ts";

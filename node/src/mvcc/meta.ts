@@ -1,5 +1,5 @@
 /**
- * The meta data of the state: figures, configuration and hash checkpoints, each a row of its own
+ * The meta data of the state: stats, configuration and hash checkpoints, each a row of its own
  * that is written in the same batch as the data it describes. Never a source of defaults: a row
  * that cannot be read is corruption.
  *
@@ -48,8 +48,8 @@ export type HashCheckpoint = NonNullable<StateSummary["checkpoint"]>;
 const name = (text: string): Uint8Array =>
   Uint8Array.of(TAG_META, ...new TextEncoder().encode(text));
 
-export const FIGURES_KEY: Uint8Array = name("s");
-/** Each batch adds one to it. Less than the figures say means that a batch was lost. */
+export const STATS_KEY: Uint8Array = name("s");
+/** Each batch adds one to it. Less than the stats say means that a batch was lost. */
 export const BATCHES_KEY: Uint8Array = name("n");
 export const HISTORY_SIZES_KEY: Uint8Array = name("e");
 export const CONFIGURATION_KEY: Uint8Array = name("c");
@@ -67,8 +67,8 @@ export const CHECKPOINT_RANGE: { readonly start: Uint8Array; readonly end: Uint8
 export const checkpointKey = (index: LogIndex): Uint8Array =>
   Uint8Array.of(...CHECKPOINT_PREFIX, (index / HASH_CHECKPOINT_ENTRIES) % HASH_CHECKPOINTS_MAX);
 
-/** The figures that every batch carries. */
-export interface StateFigures {
+/** The stats that every batch carries. */
+export interface StateStats {
   appliedIndex: LogIndex;
   appliedTerm: Term;
   revision: Revision;
@@ -85,7 +85,7 @@ export interface StateFigures {
   hash: number;
 }
 
-export const blankFigures = (): StateFigures => ({
+export const blankStats = (): StateStats => ({
   appliedIndex: toLogIndex(0),
   appliedTerm: toTerm(0),
   revision: toRevision(0),
@@ -98,25 +98,25 @@ export const blankFigures = (): StateFigures => ({
   hash: 0,
 });
 
-export const encodeFigures = (figures: StateFigures): Uint8Array =>
+export const encodeStats = (stats: StateStats): Uint8Array =>
   new ByteWriter(88)
     .u8(FORMAT_VERSION)
-    .u64(figures.appliedIndex)
-    .u64(figures.appliedTerm)
-    .u64(figures.revision)
-    .u64(figures.compactRevision)
-    .u64(figures.retainedRevision)
-    .u64(figures.removedRevision)
-    .u64(figures.keys)
-    .u64(figures.batches)
-    .u64(figures.leaseClockMs)
-    .u32(figures.hash)
+    .u64(stats.appliedIndex)
+    .u64(stats.appliedTerm)
+    .u64(stats.revision)
+    .u64(stats.compactRevision)
+    .u64(stats.retainedRevision)
+    .u64(stats.removedRevision)
+    .u64(stats.keys)
+    .u64(stats.batches)
+    .u64(stats.leaseClockMs)
+    .u32(stats.hash)
     .finish();
 
-/** @throws DecodeError when the bytes are no figures, or figures that cannot be */
-export const decodeFigures = (bytes: Uint8Array): StateFigures => {
+/** @throws DecodeError when the bytes are no stats, or stats that cannot be */
+export const decodeStats = (bytes: Uint8Array): StateStats => {
   const reader = openRow(bytes);
-  const figures = {
+  const stats = {
     appliedIndex: toLogIndex(reader.u64()),
     appliedTerm: toTerm(reader.u64()),
     revision: toRevision(reader.u64()),
@@ -134,12 +134,12 @@ export const decodeFigures = (bytes: Uint8Array): StateFigures => {
     retainedRevision: retained,
     compactRevision,
     revision,
-  } = figures;
+  } = stats;
   if (removed > retained || retained > compactRevision || compactRevision > revision) {
     const revisions = `removed ${removed}, retained ${retained}, compacted ${compactRevision}`;
     throw new DecodeError(`${revisions}, revision ${revision}: not in order`);
   }
-  return figures;
+  return stats;
 };
 
 /** @throws DecodeError */
@@ -188,7 +188,7 @@ export const decodeSettings = (bytes: Uint8Array): ClusterSettings => {
 };
 
 /** The time that all replicas have, and which idempotency records there are. */
-export interface IdempotencyFigures {
+export interface IdempotencyStats {
   /** The latest time of a leader at which a record was made. Never goes backwards. */
   clockMs: number;
   /** Records are numbered in order. */
@@ -196,17 +196,17 @@ export interface IdempotencyFigures {
   next: number;
 }
 
-export const encodeIdempotencyFigures = (figures: IdempotencyFigures): Uint8Array => {
-  const { clockMs, first, next } = figures;
+export const encodeIdempotencyStats = (stats: IdempotencyStats): Uint8Array => {
+  const { clockMs, first, next } = stats;
   return new ByteWriter(25).u8(FORMAT_VERSION).u64(clockMs).u64(first).u64(next).finish();
 };
 
 /** @throws DecodeError */
-export const decodeIdempotencyFigures = (bytes: Uint8Array): IdempotencyFigures => {
+export const decodeIdempotencyStats = (bytes: Uint8Array): IdempotencyStats => {
   const reader = openRow(bytes);
-  const figures = { clockMs: reader.u64(), first: reader.u64(), next: reader.u64() };
+  const stats = { clockMs: reader.u64(), first: reader.u64(), next: reader.u64() };
   reader.end();
-  return figures;
+  return stats;
 };
 
 export const encodeCheckpoint = (checkpoint: HashCheckpoint): Uint8Array =>

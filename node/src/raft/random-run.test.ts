@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
-  addFigures,
-  noFigures,
-  type RunFigures,
+  addStats,
+  noStats,
+  type RunStats,
   runRandomly,
 } from "../../testing/raft/random-run.ts";
 
@@ -11,8 +11,8 @@ import {
 const SEEDS = 350;
 
 test("random runs keep every safety property, and every healthy majority makes progress", () => {
-  let total = noFigures;
-  for (let seed = 1; seed <= SEEDS; seed += 1) total = addFigures(total, run(seed));
+  let total = noStats;
+  for (let seed = 1; seed <= SEEDS; seed += 1) total = addStats(total, run(seed));
   // A run in which little happens proves little.
   assert.ok(total.steps > 2_000 * SEEDS, `${total.steps} steps`);
   assert.ok(total.commands > 5 * SEEDS, `${total.commands} commands`);
@@ -34,7 +34,7 @@ test("the same seed gives the same run", () => {
   assert.notDeepEqual(trace(3), trace(4));
 });
 
-function run(seed: number): RunFigures {
+function run(seed: number): RunStats {
   try {
     return runRandomly(seed);
   } catch (cause) {

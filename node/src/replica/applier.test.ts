@@ -32,7 +32,7 @@ test("only what is new is asked for, a bounded number of times at once", () => {
   assert.deepEqual(asked, [11, 12, 13, 14, 16]);
 });
 
-test("the figures follow the completed applies", () => {
+test("the stats follow the completed applies", () => {
   const { applier, applied, complete } = createApplier();
   applier.request(at(12));
   assert.equal(applier.summary.appliedIndex, 10);

@@ -33,7 +33,7 @@ export class Applier {
     this.#wanted = summary.appliedIndex;
   }
 
-  /** Figures of the state as of the last completed apply. */
+  /** Stats of the state as of the last completed apply. */
   get summary(): StateSummary {
     return this.#summary;
   }

@@ -44,7 +44,7 @@ export interface Identity {
   readonly name: string;
 }
 
-/** Figures of the state machine after a batch of applies. */
+/** Stats of the state machine after a batch of applies. */
 export interface StateSummary {
   readonly appliedIndex: LogIndex;
   readonly appliedTerm: Term;
@@ -177,7 +177,7 @@ export interface Storage {
   /** @param purpose a backup omits the history; the default is a transfer to another member */
   openSnapshot(done: (source: SnapshotSource) => void, purpose?: SnapshotPurpose): void;
   beginInstall(metadata: SnapshotMetadata, done: (sink: SnapshotSink) => void): void;
-  /** Figures for metrics; cheap. */
+  /** Stats for metrics; cheap. */
   stats(): StorageStats;
   /** What must go for log and history to be within their bytes, as of about a second ago. */
   excess(): StorageExcess;

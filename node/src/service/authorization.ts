@@ -25,7 +25,7 @@ export interface Identity {
   readonly limits?: ClientLimits;
 }
 
-/** What members ask of each other: their own figures, or to hand over and fail readiness. */
+/** What members ask of each other: their own stats, or to hand over and fail readiness. */
 export type MemberQuestion = "history" | "watches" | "security" | "drain";
 
 /** With the cluster's id: members of another one may have the same names and the same secret. */

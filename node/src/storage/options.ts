@@ -17,7 +17,7 @@ export interface StorageOptions extends HistorySegmentLimits {
   readonly freeBytesMin: number;
   /**
    * A segment grows by so many zeros at a time (docs/adr/0001-segmented-log.md has the
-   * figures).
+   * stats).
    */
   readonly zeroFillBytes: number;
   /** Entry bytes in one group commit; waiting appends beyond it go into the next one. */

@@ -1,5 +1,5 @@
 /**
- * Figures of the transport, counted where things happen and pulled by the metrics. Counters only
+ * Stats of the transport, counted where things happen and pulled by the metrics. Counters only
  * grow while their peer is known.
  */
 import type { NodeId } from "../raft/index.ts";

@@ -1,5 +1,5 @@
 /**
- * Figures of a node as its parts would give them, and a parser of the Prometheus text format that
+ * Metrics of a node as its parts would give them, and a parser of the Prometheus text format that
  * is strict enough to find what a scraper would reject.
  */
 
@@ -269,11 +269,11 @@ export function parseExposition(text: string): Map<string, ParsedMetric> {
     if (owner !== current.name) throw new Error(`${name} stands under ${current.name}`);
     const id = labels === "" ? name : `${name}{${labels}}`;
     if (current.metric.samples.has(id)) throw new Error(`${id} appears twice`);
-    const figure = value === "+Inf" ? Number.POSITIVE_INFINITY : Number(value);
+    const metric = value === "+Inf" ? Number.POSITIVE_INFINITY : Number(value);
     // prom-client writes "Nan", which Go's ParseFloat and so Prometheus take in any case.
-    if (Number.isNaN(figure) && value.toLowerCase() !== "nan")
+    if (Number.isNaN(metric) && value.toLowerCase() !== "nan")
       throw new Error(`no number: ${line}`);
-    current.metric.samples.set(id, figure);
+    current.metric.samples.set(id, metric);
   }
   return metrics;
 }

@@ -47,7 +47,7 @@ import {
   readerOf,
 } from "./state.ts";
 
-export interface ModelFigures {
+export interface ModelStats {
   commands: number;
   /** Results, reads and summaries that were compared with the model. */
   responses: number;
@@ -64,7 +64,7 @@ export interface ModelOptions {
 }
 
 /** @throws Error with the seed for the first difference */
-export const runModel = async (options: ModelOptions): Promise<ModelFigures> => {
+export const runModel = async (options: ModelOptions): Promise<ModelStats> => {
   const { seed, entries, engine } = options;
   const draw = drawFrom(seededRandom(seed));
   const createDisk = (): Promise<ModelDisk> =>
@@ -78,11 +78,11 @@ export const runModel = async (options: ModelOptions): Promise<ModelFigures> => 
   } finally {
     await run.close();
   }
-  return run.figures;
+  return run.stats;
 };
 
 class ModelRun {
-  readonly figures: ModelFigures = {
+  readonly stats: ModelStats = {
     commands: 0,
     responses: 0,
     restarts: 0,
@@ -141,7 +141,7 @@ class ModelRun {
 
   #compare(actual: unknown, expected: unknown, what: string): void {
     assertSame(actual, expected, what);
-    this.figures.responses += 1;
+    this.stats.responses += 1;
   }
 
   /** The leader applies new entries. */
@@ -167,7 +167,7 @@ class ModelRun {
       const { header, command } = decodeCommand(entry.data);
       const result = this.#model.apply(command, entry, header.timestampMs);
       if (header.origin === ORIGIN) results.push({ sequence: header.sequence, result });
-      this.figures.commands += 1;
+      this.stats.commands += 1;
     }
     const { settled, summary, divergence } = this.#leader.state.apply(entries, ORIGIN);
     this.#compare({ settled, divergence }, { settled: results, divergence: null }, "results");
@@ -296,7 +296,7 @@ class ModelRun {
     if (isPowerCut) this.#catchUp(replica, summary.appliedIndex);
     this.#compare(replica.state.summary, summary, "state after a restart");
     this.#compare(replica.state.configuration, configuration, "members after a restart");
-    this.figures.restarts += 1;
+    this.stats.restarts += 1;
   }
 
   /** The follower's state is replaced by the leader's, which goes on meanwhile. */
@@ -314,7 +314,7 @@ class ModelRun {
     this.#compare(target.finish(), summary, "snapshot");
     await this.#follower.disk.remove();
     this.#follower = this.#open(disk);
-    this.figures.snapshots += 1;
+    this.stats.snapshots += 1;
   }
 
   /**
@@ -357,7 +357,7 @@ class ModelRun {
       values.every((value) => isSealedWith(sealingKey, value)),
       "an older key is needed",
     );
-    this.figures.rotations += 1;
+    this.stats.rotations += 1;
   }
 
   /** The latest ones. Older ones in their blocks are forgotten. */

@@ -25,7 +25,7 @@ const NODES_MAX = 7;
 const PACKETS_MAX = 200;
 
 /** What runs did. */
-export interface RunFigures {
+export interface RunStats {
   /** Steps of the cores. */
   readonly steps: number;
   readonly commands: number;
@@ -42,7 +42,7 @@ export interface RunFigures {
   readonly slowestTicks: number;
 }
 
-export const noFigures: RunFigures = {
+export const noStats: RunStats = {
   steps: 0,
   commands: 0,
   leaders: 0,
@@ -54,7 +54,7 @@ export const noFigures: RunFigures = {
   slowestTicks: 0,
 };
 
-export const addFigures = (a: RunFigures, b: RunFigures): RunFigures => ({
+export const addStats = (a: RunStats, b: RunStats): RunStats => ({
   steps: a.steps + b.steps,
   commands: a.commands + b.commands,
   leaders: a.leaders + b.leaders,
@@ -167,7 +167,7 @@ class RandomRun {
     if (cluster !== this.#cluster) this.#stepsAfterPowerCuts += cluster.steps - steps;
   }
 
-  figures(): RunFigures {
+  stats(): RunStats {
     const { sent, outcomes, nodes, steps } = this.#cluster;
     const applied = [...nodes.values()].map(({ disk }) => disk.applied);
     return {
@@ -358,9 +358,9 @@ class RandomRun {
 }
 
 /** One whole run. @throws on any breach of safety or lack of progress. */
-export function runRandomly(seed: number, trace: (line: string) => void = () => {}): RunFigures {
+export function runRandomly(seed: number, trace: (line: string) => void = () => {}): RunStats {
   const run = new RandomRun(seed, trace);
   run.disturb(ACTIONS);
   run.recover();
-  return run.figures();
+  return run.stats();
 }

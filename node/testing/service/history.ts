@@ -1,5 +1,5 @@
 import type { MemberHistory } from "@kvcluster/protocol";
-import { FigureHistory } from "../../src/metrics/figure-ring.ts";
+import { MetricHistory } from "../../src/metrics/metric-ring.ts";
 
 /** Of a node that has just begun. */
 export const noHistory = (everyMs: number, sinceMs: number): MemberHistory => ({
@@ -9,6 +9,6 @@ export const noHistory = (everyMs: number, sinceMs: number): MemberHistory => ({
   keys: 0,
   appliedIndex: 0,
   volume: null,
-  series: new FigureHistory().read(everyMs, sinceMs),
+  series: new MetricHistory().read(everyMs, sinceMs),
   leaders: [],
 });

@@ -23,7 +23,7 @@ export class MembersError extends Error {
   }
 }
 
-/** What the client threw, with the leader's reason, and without figures that change each time. */
+/** What the client threw, with the leader's reason, and without stats that change each time. */
 export function toMembersError(attempted: string, error: unknown): MembersError {
   if (error instanceof MembersError) return error;
   if (!(error instanceof KVClientError)) {

@@ -37,7 +37,7 @@ const rejections: ReadonlySet<string> = new Set([rejectedEvictionCode, "LEADER_U
 /** It passes by itself, but not within milliseconds; if it lasts, somebody has to look. */
 export const isRejection = ({ code }: Failure): boolean => rejections.has(code);
 
-/** Says what an action is, in few words and without figures that change from pass to pass. */
+/** Says what an action is, in few words and without stats that change from pass to pass. */
 export function describeAction(action: Action): string {
   switch (action.type) {
     case "apply":

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
-import { decodeFigures, encodeFigures, FIGURES_KEY } from "../../../node/src/mvcc/meta.ts";
+import { decodeStats, encodeStats, STATS_KEY } from "../../../node/src/mvcc/meta.ts";
 import { ROCKS_DEFAULTS, RocksEngine } from "../../../node/src/storage/engine/rocksdb.ts";
 import { DEADLINE, onCluster, type TestCluster } from "../harness/cluster.test-kit.ts";
 import { startLoad, verify } from "../harness/load.test-kit.ts";
@@ -15,11 +15,11 @@ const WRITES_PER_CHECK = 1100;
 /** Changes one bit of the hash of a stopped node's state. */
 async function flipHash({ dataDir }: TestNode): Promise<void> {
   const engine = await RocksEngine.open(join(dataDir, "member/state-1"), ROCKS_DEFAULTS);
-  const [row] = engine.getMany([FIGURES_KEY]);
+  const [row] = engine.getMany([STATS_KEY]);
   assert.ok(row !== undefined);
-  const figures = decodeFigures(row);
+  const stats = decodeStats(row);
   const batch = engine.createBatch();
-  batch.put(FIGURES_KEY, encodeFigures({ ...figures, hash: (figures.hash ^ 1) >>> 0 }));
+  batch.put(STATS_KEY, encodeStats({ ...stats, hash: (stats.hash ^ 1) >>> 0 }));
   engine.write(batch, { sync: true });
   await engine.close();
 }

@@ -27,8 +27,8 @@ test(
     assert.ok(client !== undefined);
     for (let n = 0; n < KEYS; n += 1) await clients[n % clients.length]?.set(`q/${n}`, "v");
     await client.set("elsewhere", "v");
-    const figures = /"q\/" has 50 of 50 keys, and this write adds 1/;
-    await assert.rejects(client.set("q/new", "v"), { ...full, message: figures });
+    const stats = /"q\/" has 50 of 50 keys, and this write adds 1/;
+    await assert.rejects(client.set("q/new", "v"), { ...full, message: stats });
     await client.set("q/0", "an existing key can change");
     await client.delete("q/0");
     await client.set("q/new", "v");

@@ -43,7 +43,7 @@ const possible = noPowerLoss === null ? { ...plainFaults, ...diskFaults } : plai
 const chosen = Object.entries(possible).filter(([name]) => name.startsWith(values.only));
 const faults = Object.fromEntries(chosen);
 const startedMs = performance.now();
-const figures = await runRobustness({
+const stats = await runRobustness({
   seed,
   faults,
   site: { hasPowerLoss: noPowerLoss === null },
@@ -57,11 +57,11 @@ const figures = await runRobustness({
   },
   log: console.log,
 });
-for (const line of figures.lines()) console.log(line);
-const tooFew = values.cuts !== undefined && figures.powerCuts < cuts;
+for (const line of stats.lines()) console.log(line);
+const tooFew = values.cuts !== undefined && stats.powerCuts < cuts;
 const shortcomings = [
-  ...figures.shortcomings(),
-  ...(tooFew ? [`${figures.powerCuts} power cuts, wanted ${cuts}`] : []),
+  ...stats.shortcomings(),
+  ...(tooFew ? [`${stats.powerCuts} power cuts, wanted ${cuts}`] : []),
 ];
 for (const line of shortcomings) console.log(`✖ ${line}`);
 if (shortcomings.length === 0 && values.report !== undefined) {
@@ -69,7 +69,7 @@ if (shortcomings.length === 0 && values.report !== undefined) {
     values.cuts === undefined
       ? `make test-long SUITE=robustness WRITE=1 MINUTES=${minutes}`
       : `make test-long SUITE=power-cuts WRITE=1 CUTS=${cuts}`;
-  writeFileSync(values.report, writeReport({ figures, seed, command, noPowerLoss }));
+  writeFileSync(values.report, writeReport({ stats, seed, command, noPowerLoss }));
   console.log(`${values.report} is written`);
 }
 if (noPowerLoss !== null) console.log(`POWER LOSS WAS NOT PLAYED HERE: ${noPowerLoss}`);

@@ -1,10 +1,10 @@
 /** The page of a long run: docs/reports/robustness.md or docs/reports/power-cuts.md. */
 import { execFileSync } from "node:child_process";
 import { cpus, release } from "node:os";
-import { type Figures, OPERATIONS_PER_FAULT_MIN } from "./robustness-figures.test-kit.ts";
+import { type Stats, OPERATIONS_PER_FAULT_MIN } from "./robustness-stats.test-kit.ts";
 
 export interface Reported {
-  readonly figures: Figures;
+  readonly stats: Stats;
   readonly seed: number;
   /** What makes the report, without the seed. */
   readonly command: string;
@@ -23,13 +23,13 @@ function commitOf(): string {
 const number = (value: number): string => Math.round(value).toLocaleString("en-US");
 
 export function writeReport(reported: Reported): string {
-  const { figures, seed, command, noPowerLoss } = reported;
-  const { rounds, revisions, resolved, loadMs, checkerMs, longestWritePauseMs } = figures;
+  const { stats, seed, command, noPowerLoss } = reported;
+  const { rounds, revisions, resolved, loadMs, checkerMs, longestWritePauseMs } = stats;
   const seconds = loadMs / 1_000;
-  const perSecond = number(figures.total("ok") / seconds);
-  const effective = `${number(resolved)} of ${number(figures.total("unknown"))}`;
+  const perSecond = number(stats.total("ok") / seconds);
+  const effective = `${number(resolved)} of ${number(stats.total("unknown"))}`;
   const target = command.split(" ", 4).join(" ");
-  const powerLoss = noPowerLoss === null ? `${figures.powerCuts}` : `NOT PLAYED: ${noPowerLoss}`;
+  const powerLoss = noPowerLoss === null ? `${stats.powerCuts}` : `NOT PLAYED: ${noPowerLoss}`;
   return `# Robustness report
 
 Made by \`${target}\`; do not edit. How it works: [correctness of real
@@ -42,10 +42,10 @@ processes](../../tests/integration/linearizability/README.md). The same faults i
 | Seed | ${seed} |
 | Machine | ${cpus().length} processors, Linux ${release()} |
 | Under load and faults | ${number(seconds)} s in ${rounds} rounds |
-| Operations answered | ${number(figures.total("ok"))}, ${perSecond} a second |
+| Operations answered | ${number(stats.total("ok"))}, ${perSecond} a second |
 | Revisions, each read back, and told by two watches | ${number(revisions)} |
-| Locks taken | ${number(figures.locksTaken)} |
-| Faults | ${number(figures.faultsPlayed)} |
+| Locks taken | ${number(stats.locksTaken)} |
+| Faults | ${number(stats.faultsPlayed)} |
 | Violations | 0 |
 | Acknowledged writes lost | 0 |
 | Writes of unknown outcome that took effect | ${effective} |
@@ -61,7 +61,7 @@ The longest pause includes power loss and kill -9 of all three nodes at once.
 
 | Kind | Answered | Rejected | Unknown |
 | --- | ---: | ---: | ---: |
-${operationRows(figures)}
+${operationRows(stats)}
 
 A read that failed counts as rejected.
 
@@ -69,11 +69,11 @@ A read that failed counts as rejected.
 
 | Kind | Times |
 | --- | ---: |
-${faultRows(figures)}
+${faultRows(stats)}
 `;
 }
 
-const operationRows = ({ operations }: Figures): string =>
+const operationRows = ({ operations }: Stats): string =>
   Object.entries(operations)
     .sort(([a], [b]) => (a < b ? -1 : 1))
     .map(([kind, { ok, failed, unknown }]) =>
@@ -81,7 +81,7 @@ const operationRows = ({ operations }: Figures): string =>
     )
     .join("\n");
 
-const faultRows = ({ faults }: Figures): string =>
+const faultRows = ({ faults }: Stats): string =>
   Object.entries(faults)
     .map(([name, count]) => `| ${name} | ${count} |`)
     .join("\n");

@@ -14,7 +14,7 @@ import { LOCK, LockContest } from "./lock-contest.test-kit.ts";
 import type { History, Operation, Violation } from "./operation.test-kit.ts";
 import type { PlainClient } from "./plain-client.test-kit.ts";
 import { checkWorkload } from "./read-back.test-kit.ts";
-import { Figures } from "./robustness-figures.test-kit.ts";
+import { Stats } from "./robustness-stats.test-kit.ts";
 import { Site, type SiteOptions } from "./site.test-kit.ts";
 import { Watcher } from "./watcher.test-kit.ts";
 import {
@@ -34,7 +34,7 @@ export interface RunOptions {
   /** Of each client between two operations; the nodes that start need the processors, too. */
   readonly pauseMs?: number;
   /** Another round begins while this says so. */
-  readonly goesOn: (figures: Figures) => boolean;
+  readonly goesOn: (stats: Stats) => boolean;
   readonly log: (line: string) => void;
 }
 
@@ -56,7 +56,7 @@ export class ViolationError extends Error {
 }
 
 /** @throws ViolationError, or whatever kept the run from its end */
-export async function runRobustness(options: RunOptions): Promise<Figures> {
+export async function runRobustness(options: RunOptions): Promise<Stats> {
   const run = new RobustnessRun(options);
   try {
     return await run.play();
@@ -69,7 +69,7 @@ class RobustnessRun {
   readonly #options: RunOptions;
   readonly #site: Site;
   readonly #random: Random;
-  readonly #figures: Figures;
+  readonly #stats: Stats;
   /** Fault kinds still to be played before any is played again. */
   #deck: string[] = [];
   #round = 0;
@@ -81,7 +81,7 @@ class RobustnessRun {
   constructor(options: RunOptions) {
     this.#options = options;
     this.#random = new Random(options.seed);
-    this.#figures = new Figures(Object.keys(options.faults));
+    this.#stats = new Stats(Object.keys(options.faults));
     this.#site = new Site(options.site);
   }
 
@@ -90,7 +90,7 @@ class RobustnessRun {
     await this.#site.destroy();
   }
 
-  async play(): Promise<Figures> {
+  async play(): Promise<Stats> {
     const { log, goesOn, seed } = this.#options;
     log(`seed ${seed}`);
     let operations: readonly Operation[] = [];
@@ -103,9 +103,9 @@ class RobustnessRun {
         operations = workload.operations;
         await this.#playFaults(workload);
         await this.#verify(workload);
-      } while (goesOn(this.#figures));
+      } while (goesOn(this.#stats));
       this.#site.cluster.assertNoUnexpectedEnd();
-      return this.#figures;
+      return this.#stats;
     } catch (error) {
       this.#keep(`${error instanceof Error ? error.stack : error}\n`, operations);
       throw error;
@@ -144,8 +144,8 @@ class RobustnessRun {
       await Promise.all([workload.stop(), contest.stop()]);
     }
     workload.throwIfFailed();
-    this.#figures.locksTaken += contest.taken;
-    this.#figures.addLoad(workload.operations, startedMs, performance.now());
+    this.#stats.locksTaken += contest.taken;
+    this.#stats.addLoad(workload.operations, startedMs, performance.now());
   }
 
   async #playRound(workload: Workload, startedMs: number): Promise<void> {
@@ -162,8 +162,8 @@ class RobustnessRun {
         baseRevision: workload.base.revision,
       };
       await fault(scene);
-      this.#figures.addFault(name);
-      this.#figures.powerCuts = this.#site.powerCuts;
+      this.#stats.addFault(name);
+      this.#stats.powerCuts = this.#site.powerCuts;
       const tookMs = performance.now() - startedMs - atMs;
       log(`  ${(atMs / 1_000).toFixed(1)} s: ${name}, ${(tookMs / 1_000).toFixed(1)} s`);
       if (random.chance(0.5)) await this.#site.cluster.isComplete();
@@ -178,7 +178,7 @@ class RobustnessRun {
   /** Every kind once before any again. */
   #drawFault(): string {
     if (this.#deck.length === 0) {
-      const random = this.#random.fork(`deck ${this.#figures.faultsPlayed}`);
+      const random = this.#random.fork(`deck ${this.#stats.faultsPlayed}`);
       this.#deck = random.shuffle(Object.keys(this.#options.faults));
     }
     return this.#deck.pop() ?? assert.fail("no faults");
@@ -200,11 +200,11 @@ class RobustnessRun {
     const { operations, revisions } = history;
     const told = await Promise.all(this.#watchers.map((watcher) => watcher.compare(revisions)));
     const violations = [...found, ...told.flat()];
-    this.#figures.addCheck(history, resolved.size, checkerMs);
+    this.#stats.addCheck(history, resolved.size, checkerMs);
     this.#unresolved = operations.filter(
       (operation) => operation.outcome.type === "unknown" && !resolved.has(operation),
     );
-    this.#options.log(`  round ${this.#round}: ${this.#figures.describeLastRound()}`);
+    this.#options.log(`  round ${this.#round}: ${this.#stats.describeLastRound()}`);
     if (violations.length === 0) return;
     const where = this.#keep(JSON.stringify(violations, null, 1), operations, history);
     throw new ViolationError(violations, where);

@@ -12,7 +12,7 @@ import { runRobustness } from "./robustness-run.test-kit.ts";
 const LIMIT = { timeout: 600_000 } as const;
 
 test("every kind of fault leaves a linearizable history and a whole cluster", LIMIT, async (t) => {
-  const figures = await runRobustness({
+  const stats = await runRobustness({
     seed,
     faults: plainFaults,
     site: { hasPowerLoss: false },
@@ -21,6 +21,6 @@ test("every kind of fault leaves a linearizable history and a whole cluster", LI
     goesOn: () => false,
     log: (line) => t.diagnostic(line),
   });
-  for (const line of figures.lines()) t.diagnostic(line);
-  assert.deepEqual(figures.shortcomings(), []);
+  for (const line of stats.lines()) t.diagnostic(line);
+  assert.deepEqual(stats.shortcomings(), []);
 });

@@ -12,7 +12,7 @@ import { runRobustness } from "../linearizability/robustness-run.test-kit.ts";
 const LIMIT = { timeout: 600_000 } as const;
 
 test("no acknowledged write is lost when disks fail", LIMIT, async (t) => {
-  const figures = await runRobustness({
+  const stats = await runRobustness({
     seed,
     faults: diskFaults,
     site: { hasPowerLoss: true },
@@ -21,6 +21,6 @@ test("no acknowledged write is lost when disks fail", LIMIT, async (t) => {
     goesOn: () => false,
     log: (line) => t.diagnostic(line),
   });
-  for (const line of figures.lines()) t.diagnostic(line);
-  assert.deepEqual(figures.shortcomings(), []);
+  for (const line of stats.lines()) t.diagnostic(line);
+  assert.deepEqual(stats.shortcomings(), []);
 });

@@ -129,7 +129,7 @@ test("a flood of scrapes renders one page a second", DEADLINE, async () => {
     (await fetchOnce(`${target.node.metricsAddress}/metrics`)).text();
   const pages = await Promise.all(Array.from({ length: 50 }, scrape));
   const seconds = (performance.now() - begin) / 1000;
-  // Each rendering has other figures of the process.
+  // Each rendering has other stats of the process.
   const rendered = new Set(pages).size;
   assert.ok(rendered <= seconds + 2, `${rendered} pages in ${seconds} s`);
 });

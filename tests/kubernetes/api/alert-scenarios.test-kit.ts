@@ -145,7 +145,7 @@ export const rolling: SeriesMap = {
 const everyPod = (metric: string, values: string): Record<string, string> =>
   Object.fromEntries(pods.map((pod) => [of(metric, pod), values]));
 
-const withoutFigures = Object.fromEntries(
+const withoutStats = Object.fromEntries(
   Object.keys(healthy)
     .filter((series) => !series.startsWith("up{"))
     .map((series) => [series, null]),
@@ -154,13 +154,13 @@ const withoutFigures = Object.fromEntries(
 export const scenarios: readonly Scenario[] = [
   {
     alert: "KVClusterAbsent",
-    ill: { ...withoutFigures, ...everyPod("up", steady(0)) },
+    ill: { ...withoutStats, ...everyPod("up", steady(0)) },
     quietAt: 4,
     firesAt: 6,
   },
   {
     alert: "KVClusterAbsent",
-    ill: { ...withoutFigures, ...Object.fromEntries(pods.map((pod) => [of("up", pod), null])) },
+    ill: { ...withoutStats, ...Object.fromEntries(pods.map((pod) => [of("up", pod), null])) },
     quietAt: 4,
     firesAt: 6,
   },

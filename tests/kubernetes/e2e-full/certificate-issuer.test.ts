@@ -39,11 +39,11 @@ test("cert-manager issues and replaces the certificate without a failed request"
   await store.create({ tls });
   assert.equal((await store.settles()).tls?.mode, "CertManager");
   const pods = await store.uids();
-  const { failed, figures } = await underLoad(stage(), store, {
+  const { failed, stats } = await underLoad(stage(), store, {
     isPlanned: true,
     act: () => areRenewed(store, () => store.change({ tls: { certificateLifetime: "2h" } })),
   });
-  stage().measure(t, figures);
+  stage().measure(t, stats);
   assert.equal(failed, 0);
   assert.deepEqual(await store.uids(), pods, "no pod has restarted");
   await store.delete();

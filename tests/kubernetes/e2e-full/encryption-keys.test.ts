@@ -121,7 +121,7 @@ test("a million values get another key under load, and the former one is deleted
   await store.settles();
   const program = await startManyKeys(store);
   const ring = new RingOf(store);
-  const { failed, figures } = await underLoad(stage(), store, {
+  const { failed, stats } = await underLoad(stage(), store, {
     isPlanned: true,
     act: async () => {
       const { seconds } = await timed(async () => {
@@ -140,7 +140,7 @@ test("a million values get another key under load, and the former one is deleted
       }));
     },
   });
-  stage().measure(t, figures);
+  stage().measure(t, stats);
   assert.equal(failed, 0);
   // Only what starts anew has read nothing but the new key.
   await store.roll();

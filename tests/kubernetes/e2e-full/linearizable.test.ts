@@ -64,11 +64,11 @@ test("one history while scaled, rolled, drained, and with nodes lost: 0 violatio
     ["node without power s", () => lose("kill", second, load)],
     ["node cut off s", () => lose("cut", first, load)],
   ];
-  const figures: Record<string, number> = {};
-  for (const [what, act] of steps) figures[what] = (await timed(act)).seconds;
+  const stats: Record<string, number> = {};
+  for (const [what, act] of steps) stats[what] = (await timed(act)).seconds;
   await load.progresses();
   const { violationCount, violations, ordinary, acknowledged, ...counts } = await load.verify();
-  stage().measure(t, { ...figures, ...counts, violations: violationCount });
+  stage().measure(t, { ...stats, ...counts, violations: violationCount });
   assert.ok(counts.writes >= WRITES_MIN, `${counts.writes} writes`);
   assert.ok(counts.responded - counts.writes >= READS_MIN, `${counts.responded} answers`);
 });

@@ -60,7 +60,7 @@ test("the leader's node is cut off and plugged in again", { timeout: 480_000 }, 
     },
   });
   const times = { "told after s": told, "time to ready after its return s": seconds };
-  stage().measure(t, { ...outcome.figures, ...times });
+  stage().measure(t, { ...outcome.stats, ...times });
   assertShortLoss(outcome);
   const ids = (await store.status()).members?.map(({ nodeId }) => nodeId);
   assert.deepEqual(
@@ -76,7 +76,7 @@ test("a node that never returns: its member is replaced", { timeout: 600_000 }, 
   const { members = [] } = await store.status();
   const lost = members.find(({ name }) => name === leader.pod)?.nodeId ?? assert.fail();
   let seconds = 0;
-  const { figures } = await underLoad(stage(), store, {
+  const { stats } = await underLoad(stage(), store, {
     awayFrom: [leader.node],
     act: async () => {
       await inflict("kill", leader.node);
@@ -98,7 +98,7 @@ test("a node that never returns: its member is replaced", { timeout: 600_000 }, 
       await store.settles();
     },
   });
-  stage().measure(t, { ...figures, "replaced after s": seconds });
+  stage().measure(t, { ...stats, "replaced after s": seconds });
   assert.ok(seconds >= REPLACE_SECONDS, "not before its time");
   const pod = await store.pod(leader.pod);
   assert.notEqual(pod.spec.nodeName, leader.node);

@@ -204,8 +204,8 @@ test("so it does if the operator is killed at each step", { timeout: 1_200_000 }
     };
     await becomes("the recovery ends", killAtNewStep, { withinMs: 600_000, everyMs: 50 });
   };
-  const figures = await loseAndRecover({ prefix: "load/second/", survivor: "store-1", disturb });
-  stage().measure(t, { ...figures, "operator killed while": killedAt.join(", ") });
+  const stats = await loseAndRecover({ prefix: "load/second/", survivor: "store-1", disturb });
+  stage().measure(t, { ...stats, "operator killed while": killedAt.join(", ") });
   // Committing can be too short to see. The simulated world kills the operator at every write.
   const steps = killedAt.filter((step) => step !== "Committing");
   assert.deepEqual(steps, ["Stopping", "Inspecting", "Salvaging", "Starting"]);

@@ -28,14 +28,14 @@ async function renewAndRestart(t: TestContext): Promise<void> {
   await store.create({ tls: { certificateLifetime: "5m" } });
   await store.settles();
   assert.deepEqual(await directoriesWithKeys(store), ["peer-key", "tls"], "one file each");
-  const { figures } = await underLoad(stage(), store, {
+  const { stats } = await underLoad(stage(), store, {
     isPlanned: true,
     act: async () => {
       for (let renewal = 0; renewal < RENEWALS; renewal += 1) await areRenewed(store);
       await store.roll();
     },
   });
-  stage().measure(t, { renewals: RENEWALS, ...figures });
+  stage().measure(t, { renewals: RENEWALS, ...stats });
   const { tls } = await store.status();
   assert.equal(tls?.mode, "Operator");
   await store.delete();
@@ -47,7 +47,7 @@ async function switchOnAndOff(t: TestContext): Promise<void> {
   await store.settles();
   const change = async (scheme: Store["scheme"], tls: object): Promise<void> => {
     store.scheme = scheme;
-    const { elections, figures } = await underLoad(stage(), store, {
+    const { elections, stats } = await underLoad(stage(), store, {
       isPlanned: true,
       act: async () => {
         const pods = await store.uids();
@@ -56,7 +56,7 @@ async function switchOnAndOff(t: TestContext): Promise<void> {
         await store.settles();
       },
     });
-    stage().measure(t, { "clients use": scheme, ...figures });
+    stage().measure(t, { "clients use": scheme, ...stats });
     assert.ok(elections <= 1, `${elections} elections`);
   };
   await change("http", { mode: "Operator", acceptPlainHttp: true });

@@ -29,7 +29,7 @@ async function diskMiB(pod: string): Promise<number> {
 
 test("volumes grow while they are written to", { timeout: 420_000 }, async (t) => {
   const uids = await store.uids();
-  const { elections, figures } = await underLoad(stage(), store, {
+  const { elections, stats } = await underLoad(stage(), store, {
     act: async () => {
       await store.change({ storage: { size: "768Mi" } });
       await becomes(
@@ -43,7 +43,7 @@ test("volumes grow while they are written to", { timeout: 420_000 }, async (t) =
       await store.settles();
     },
   });
-  stage().measure(t, figures);
+  stage().measure(t, stats);
   assert.equal(elections, 0);
   assert.deepEqual(await store.uids(), uids, "no pod was restarted");
   const claims = (await store.claims()) as readonly Claim[];
@@ -72,7 +72,7 @@ test("a member whose volume was lost is replaced", { timeout: 480_000 }, async (
   const { members = [] } = await store.status();
   const victim = members.find(({ role }) => role === "voter") ?? assert.fail("no follower");
   let seconds = 0;
-  const { figures } = await underLoad(stage(), store, {
+  const { stats } = await underLoad(stage(), store, {
     act: async () => {
       const { namespace } = store;
       const claim = `data-${victim.name}`;
@@ -95,7 +95,7 @@ test("a member whose volume was lost is replaced", { timeout: 480_000 }, async (
       await store.settles();
     },
   });
-  stage().measure(t, { ...figures, "replaced after s": seconds });
+  stage().measure(t, { ...stats, "replaced after s": seconds });
 });
 
 async function classes(): Promise<readonly (string | undefined)[]> {
@@ -129,13 +129,13 @@ test("members move to another storage class under load", { timeout: 900_000 }, a
   const original = await kube.get<object>(`/apis/storage.k8s.io/v1/storageclasses/${former}`);
   await kube.apply({ ...original, metadata: { name } });
   t.after(() => kube.kubectl(["delete", "storageclass", name]));
-  const { elections, figures } = await underLoad(stage(), store, {
+  const { elections, stats } = await underLoad(stage(), store, {
     act: async () => {
       await store.change({ storage: { storageClassName: name } });
       await store.settles(720_000);
     },
   });
-  stage().measure(t, figures);
+  stage().measure(t, stats);
   assert.deepEqual(await classes(), [name, name, name]);
   assert.equal(elections, 1);
 });

@@ -58,7 +58,7 @@ function step(name: string, run: (t: TestContext) => Promise<void>): void {
 
 async function observe(t: TestContext, change: () => Promise<void>): Promise<UnderLoad> {
   const observed = await observeChange(store, load, change);
-  stage().measure(t, observed.figures);
+  stage().measure(t, observed.stats);
   return observed;
 }
 

@@ -1,5 +1,5 @@
 /**
- * What a run measured and what it leaves for whoever looks into a failure: figures as lines of JSON
+ * What a run measured and what it leaves for whoever looks into a failure: stats as lines of JSON
  * and logs as files, under `.e2e/` in the repository (or E2E_DIRECTORY).
  */
 import { appendFileSync, mkdirSync, writeFileSync } from "node:fs";
@@ -13,8 +13,8 @@ export const measuresFile: string = join(reportDirectory, "measures.jsonl");
 export interface Measure {
   readonly area: string;
   readonly scenario: string;
-  /** Figures by what they are, unit last: `write unavailability ms`. */
-  readonly figures: Readonly<Record<string, number | string>>;
+  /** Stats by what they are, unit last: `write unavailability ms`. */
+  readonly stats: Readonly<Record<string, number | string>>;
 }
 
 /** Anything that can print below a test: node:test's context. */
@@ -23,11 +23,11 @@ export interface Teller {
   diagnostic(message: string): void;
 }
 
-export function measure(teller: Teller, area: string, figures: Measure["figures"]): void {
-  const told = Object.entries(figures).map(([what, value]) => `${what} ${value}`);
+export function measure(teller: Teller, area: string, stats: Measure["stats"]): void {
+  const told = Object.entries(stats).map(([what, value]) => `${what} ${value}`);
   teller.diagnostic(told.join(", "));
   mkdirSync(reportDirectory, { recursive: true });
-  const line: Measure = { area, scenario: teller.name, figures };
+  const line: Measure = { area, scenario: teller.name, stats };
   appendFileSync(measuresFile, `${JSON.stringify(line)}\n`);
 }
 

@@ -73,8 +73,8 @@ export class Stage {
     return await Shell.start(this.kube, place);
   }
 
-  measure(teller: Teller, figures: Measure["figures"]): void {
-    measure(teller, this.area, figures);
+  measure(teller: Teller, stats: Measure["stats"]): void {
+    measure(teller, this.area, stats);
   }
 
   async keepLogs(): Promise<string> {

@@ -10,7 +10,7 @@ export interface UnderLoad {
   readonly failed: number;
   /** By how much the term grew. */
   readonly elections: number;
-  readonly figures: Readonly<Record<string, number | string>>;
+  readonly stats: Readonly<Record<string, number | string>>;
 }
 
 export interface Scenario {
@@ -45,7 +45,7 @@ export async function observeChange(
   return {
     failed: window.rejected + window.unknown,
     elections,
-    figures: {
+    stats: {
       "took s": seconds,
       "unknown outcomes": window.unknown,
       "rejected writes": window.rejected,
@@ -65,11 +65,11 @@ export async function underLoad(
   const load = await Load.start(store, { image: stage.images.client, awayFrom, isPlanned });
   const observed = await observeChange(store, load, () => act(load));
   const { acknowledged, ordinary } = await load.verify();
-  const figures = {
-    ...observed.figures,
+  const stats = {
+    ...observed.stats,
     "writes acknowledged and verified": acknowledged,
     "lost writes": 0,
     ...(isPlanned ? { "requests without retries": ordinary.requests } : {}),
   };
-  return { ...observed, figures };
+  return { ...observed, stats };
 }

@@ -7,9 +7,9 @@
  */
 import { parseArgs } from "node:util";
 import {
-  addFigures,
-  noFigures,
-  type RunFigures,
+  addStats,
+  noStats,
+  type RunStats,
   runRandomly,
 } from "../../../node/testing/raft/random-run.ts";
 
@@ -24,17 +24,17 @@ const { values } = parseArgs({
   },
 });
 
-const describe = (runs: number, figures: RunFigures): string => {
+const describe = (runs: number, stats: RunStats): string => {
   const processorS = process.cpuUsage().user / 1e6;
-  const speed = Math.round(figures.steps / processorS);
-  return `${runs} runs, ${speed} steps a second of processor: ${JSON.stringify(figures)}`;
+  const speed = Math.round(stats.steps / processorS);
+  return `${runs} runs, ${speed} steps a second of processor: ${JSON.stringify(stats)}`;
 };
 
 const replay = (seed: number): void => {
   const lines: string[] = [];
   try {
-    const figures = runRandomly(seed, (line) => lines.push(line));
-    console.log(`seed ${seed} passes: ${JSON.stringify(figures)}`);
+    const stats = runRandomly(seed, (line) => lines.push(line));
+    console.log(`seed ${seed} passes: ${JSON.stringify(stats)}`);
   } catch (error) {
     console.log(lines.slice(-Number(values.lines)).join("\n"));
     throw error;
@@ -42,12 +42,12 @@ const replay = (seed: number): void => {
 };
 
 const runMany = (first: number, steps: number): void => {
-  let total = noFigures;
+  let total = noStats;
   let reportAtMs = performance.now() + REPORT_EVERY_S * 1000;
   let seed = first;
   for (; total.steps < steps; seed += 1) {
     try {
-      total = addFigures(total, runRandomly(seed));
+      total = addStats(total, runRandomly(seed));
     } catch (cause) {
       console.log(describe(seed - first, total));
       throw new Error(`to replay: node tests/simulation/consensus/main.ts --seed ${seed}`, {

@@ -36,7 +36,7 @@ const simulate = async (): Promise<string> => {
   const tally = new Tally();
   for (let seed = 1; seed <= SEEDS; seed += 1) tally.add(await new Simulation(system, seed).run());
   if (tally.failed.length > 0) throw new Error(`seeds ${tally.failed.join(", ")} failed`);
-  const all = tally.figures();
+  const all = tally.stats();
   const count = (what: string): string => `${tally.coverage.get(what)}`;
   const admitted = count("admin addLearner done");
   const rows: readonly (readonly [string, string])[] = [
@@ -54,7 +54,7 @@ const simulate = async (): Promise<string> => {
     ["snapshots installed", count("snapshots installed")],
     ["answers to clients that were checked", `${tally.coverage.sum("answered ")}`],
   ];
-  return printTable([[`Seeds 1 to ${SEEDS}, ${availableParallelism()} cores`, "Figure"], ...rows]);
+  return printTable([[`Seeds 1 to ${SEEDS}, ${availableParallelism()} cores`, "Metric"], ...rows]);
 };
 
 const sections: Readonly<Record<SectionName, () => Promise<string>>> = {

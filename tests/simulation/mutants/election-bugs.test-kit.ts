@@ -66,7 +66,7 @@ export const electionBugs: readonly Mutant[] = [
   },
   {
     bug: "the longer log wins an election, whatever its last term",
-    seenIn: "Raft §5.4.1, Figure 8",
+    seenIn: "Raft §5.4.1, Metric 8",
     edits: [
       {
         file: "raft/election/candidacy.ts",
@@ -76,7 +76,7 @@ export const electionBugs: readonly Mutant[] = [
         replace: "",
       },
     ],
-    caughtBy: byGolden("figure 7 divergent logs are repaired"),
+    caughtBy: byGolden("metric 7 divergent logs are repaired"),
   },
   {
     bug: "messages of an earlier term are handled",

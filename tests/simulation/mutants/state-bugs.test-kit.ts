@@ -22,11 +22,11 @@ export const stateBugs: readonly Mutant[] = [
       {
         file: "mvcc/apply/pending-effects.ts",
         find:
-          "    this.#batch.put(FIGURES_KEY, encodeFigures(this.figures));\n" +
+          "    this.#batch.put(STATS_KEY, encodeStats(this.stats));\n" +
           "    this.#engine.write(this.#batch, options);",
         replace:
           "    this.#engine.write(this.#batch, options);\n" +
-          "    this.#batch.put(FIGURES_KEY, encodeFigures(this.figures));\n" +
+          "    this.#batch.put(STATS_KEY, encodeStats(this.stats));\n" +
           "    this.#engine.write(this.#batch, options);",
       },
     ],
@@ -71,10 +71,10 @@ export const stateBugs: readonly Mutant[] = [
       REMOVES_EVENT_OF_COMPACT_REVISION,
       {
         file: "mvcc/apply/state-machine.ts",
-        find: "    if (revision === figures.revision) return;\n",
+        find: "    if (revision === stats.revision) return;\n",
         replace:
-          "    figures.revision = revision as typeof figures.revision;\n" +
-          "    if (revision === figures.revision) return;\n",
+          "    stats.revision = revision as typeof stats.revision;\n" +
+          "    if (revision === stats.revision) return;\n",
       },
     ],
     caughtBy: {
@@ -90,7 +90,7 @@ export const stateBugs: readonly Mutant[] = [
       {
         file: "mvcc/apply/pending-effects.ts",
         find: "      this.#sub += 1;\n",
-        replace: "      this.#sub += 1;\n      this.#segment.advance(this.figures);\n",
+        replace: "      this.#sub += 1;\n      this.#segment.advance(this.stats);\n",
       },
     ],
     caughtBy: {
@@ -139,11 +139,11 @@ export const stateBugs: readonly Mutant[] = [
     edits: [
       {
         file: "mvcc/apply/state-machine.ts",
-        find: "    assertLastEvent(engine, figures);\n    const configuration",
+        find: "    assertLastEvent(engine, stats);\n    const configuration",
         replace:
-          "    if (figures.appliedIndex > 1) {\n" +
-          "      figures.appliedIndex = toLogIndex(figures.appliedIndex - 1);\n    }\n" +
-          "    assertLastEvent(engine, figures);\n    const configuration",
+          "    if (stats.appliedIndex > 1) {\n" +
+          "      stats.appliedIndex = toLogIndex(stats.appliedIndex - 1);\n    }\n" +
+          "    assertLastEvent(engine, stats);\n    const configuration",
       },
     ],
     caughtBy: {

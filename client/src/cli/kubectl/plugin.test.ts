@@ -248,7 +248,7 @@ test("kubectl kv restart waits until all pods are new", async () => {
     spec: { replicas: 3 },
     status: { observedGeneration: generation, updatedReplicas, readyReplicas: 3 },
   });
-  assert.equal(rollOf(statefulSet(1, 3)).isDone, false, "the figures are of the old pods");
+  assert.equal(rollOf(statefulSet(1, 3)).isDone, false, "the stats are of the old pods");
   assert.equal(rollOf(statefulSet(2, 2)).isDone, false);
   const owned = { "get statefulset store --output=jsonpath": { out: "KVCluster" } };
   const { plugin, calls } = fakeKubectl({

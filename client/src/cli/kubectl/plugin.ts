@@ -18,7 +18,7 @@ import { addSupportBundleCommand } from "./support-bundle-command.ts";
 
 const examples = `
 Examples:
-  kubectl kv status store               members, leader and figures of "store"
+  kubectl kv status store               members, leader and stats of "store"
   kubectl kv put store greeting hello   write a value
   kubectl kv get store greeting -n shop
   kubectl kv list store --prefix users/

@@ -20,7 +20,7 @@ export interface Roll {
 export function rollOf(statefulSet: unknown): Roll {
   const { metadata, spec, status = {} } = Object(statefulSet);
   const pods = Number(spec?.replicas ?? 1);
-  // Until the change was seen, the figures are of the pods as they were.
+  // Until the change was seen, the stats are of the pods as they were.
   const isSeen = Number(status.observedGeneration ?? 0) >= Number(metadata?.generation ?? 0);
   const restarted = isSeen ? Number(status.updatedReplicas ?? 0) : 0;
   const ready = Number(status.readyReplicas ?? 0);

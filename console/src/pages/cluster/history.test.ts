@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { FigureSeries, LeaderChange, MemberHistory } from "@kvcluster/protocol";
+import type { MetricSeries, LeaderChange, MemberHistory } from "@kvcluster/protocol";
 import { addResponse, alignLines, foldLines, reignsOf } from "./history.ts";
 import {
   canDrain,
@@ -13,10 +13,10 @@ import {
 
 const none = { writes: [], transactions: [], writeMedianMs: [], writeP99Ms: [], memoryBytes: [] };
 
-const series = (at: readonly number[], reads: readonly (number | null)[]): FigureSeries => ({
+const series = (at: readonly number[], reads: readonly (number | null)[]): MetricSeries => ({
   everyMs: 5_000,
   at,
-  figures: { ...none, reads, syncP99Ms: reads, diskBytes: [] },
+  stats: { ...none, reads, syncP99Ms: reads, diskBytes: [] },
 });
 
 const member = (name: string, given: Partial<MemberHistory> = {}): MemberHistory => ({
@@ -41,14 +41,14 @@ test("a response continues what is known, and the oldest spans are forgotten", (
   const joined = addResponse(known, next, 5_000);
   assert.deepEqual([...joined.keys()], ["a", "b"]);
   assert.deepEqual(joined.get("b")?.series.at, [10_000, 15_000]);
-  assert.deepEqual(joined.get("b")?.series.figures.reads, [2, 3]);
+  assert.deepEqual(joined.get("b")?.series.stats.reads, [2, 3]);
   const again = {
     members: [member("b", { series: series([10_000, 15_000], [2, 3]) })],
     silent: [],
   };
-  const { at, figures } = addResponse(joined, again, 5_000).get("b")?.series ?? series([], []);
+  const { at, stats } = addResponse(joined, again, 5_000).get("b")?.series ?? series([], []);
   assert.deepEqual(
-    [at, figures.reads],
+    [at, stats.reads],
     [
       [10_000, 15_000],
       [2, 3],

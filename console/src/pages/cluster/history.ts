@@ -1,8 +1,8 @@
-/** Puts the members' figures together as charts need them. Pure. */
+/** Puts the members' metrics together as charts need them. Pure. */
 import type {
   ClusterHistory,
-  FigureName,
-  FigureSeries,
+  MetricName,
+  MetricSeries,
   LeaderChange,
   MemberHistory,
 } from "@kvcluster/protocol";
@@ -12,22 +12,22 @@ export type Histories = ReadonlyMap<string, MemberHistory>;
 
 type Values = readonly (number | null)[];
 
-function joinSeries(before: FigureSeries, next: FigureSeries, fromMs: number): FigureSeries {
+function joinSeries(before: MetricSeries, next: MetricSeries, fromMs: number): MetricSeries {
   // Spans are sent again while another member has no newer one.
   const sent = new Set(next.at);
   const kept = [...before.at.entries()].filter(([, at]) => at > fromMs && !sent.has(at));
-  const names = Object.keys(next.figures).filter(
-    (name): name is FigureName => name in next.figures,
+  const names = Object.keys(next.stats).filter(
+    (name): name is MetricName => name in next.stats,
   );
-  const join = (name: FigureName): Values => [
-    ...kept.map(([i]) => before.figures[name][i] ?? null),
-    ...next.figures[name],
+  const join = (name: MetricName): Values => [
+    ...kept.map(([i]) => before.stats[name][i] ?? null),
+    ...next.stats[name],
   ];
   const joined = Object.fromEntries(names.map((name) => [name, join(name)]));
   return {
     everyMs: next.everyMs,
     at: [...kept.map(([, at]) => at), ...next.at],
-    figures: { ...next.figures, ...joined },
+    stats: { ...next.stats, ...joined },
   };
 }
 
@@ -58,11 +58,11 @@ export interface Lines {
   readonly lines: readonly Values[];
 }
 
-export function alignLines(series: readonly FigureSeries[], figure: FigureName): Lines {
+export function alignLines(series: readonly MetricSeries[], metric: MetricName): Lines {
   const everyMs = series[0]?.everyMs ?? 1;
   const columns = series.map((one) => {
     const places = one.at.map((at) => Math.floor(at / everyMs));
-    return new Map(places.map((place, i) => [place, one.figures[figure][i] ?? null]));
+    return new Map(places.map((place, i) => [place, one.stats[metric][i] ?? null]));
   });
   const places = [...new Set(columns.flatMap((column) => [...column.keys()]))].sort(
     (a, b) => a - b,

@@ -56,16 +56,16 @@ export function judgeMembers({ status, histories, silent }: Facts): readonly Mem
   const rows = status.members.map((member): MemberRow => {
     const history = histories.get(member.name);
     const isSilent = !(member.healthy ?? isResponding(silent.get(member.name)));
-    const { figures } = history?.series ?? {};
+    const { stats } = history?.series ?? {};
     const isLeader = member.id === status.leader?.id;
     const volume = history?.volume ?? null;
     const row = {
       name: member.name,
       role: isLeader ? "Leader" : member.role === "voter" ? "Follower" : "Learner",
       lag: isLeader || isSilent || !history ? null : Math.max(0, latest - history.appliedIndex),
-      syncMs: isSilent ? null : latelyOf(figures?.syncP99Ms),
-      memoryBytes: isSilent ? null : lastOf(figures?.memoryBytes),
-      diskBytes: lastOf(figures?.diskBytes),
+      syncMs: isSilent ? null : latelyOf(stats?.syncP99Ms),
+      memoryBytes: isSilent ? null : lastOf(stats?.memoryBytes),
+      diskBytes: lastOf(stats?.diskBytes),
       full: volume === null ? null : 1 - volume.freeBytes / volume.sizeBytes,
       version: history?.version ?? null,
     } as const;

@@ -1,5 +1,5 @@
-/** What the cluster has to do, from the members' own figures. */
-import type { FigureName } from "@kvcluster/protocol";
+/** What the cluster has to do, from the members' own metrics. */
+import type { MetricName } from "@kvcluster/protocol";
 import type { JSX } from "preact";
 import { clock } from "../../components/countdown.tsx";
 import { byteUnitOf, formatCount, formatMs, formatTime } from "../../components/formats.ts";
@@ -43,18 +43,18 @@ function sizeChart(title: string, { at, lines }: Pick<Chart, "at" | "lines">): C
 function chartsOf(histories: Histories): readonly Chart[] {
   const names = [...histories.keys()];
   const series = Array.from(histories.values(), (one) => one.series);
-  const folded = (figure: FigureName, fold: typeof sum): Lines =>
-    foldLines(alignLines(series, figure), fold);
+  const folded = (metric: MetricName, fold: typeof sum): Lines =>
+    foldLines(alignLines(series, metric), fold);
   const together = (
-    figures: readonly (readonly [string, FigureName])[],
+    stats: readonly (readonly [string, MetricName])[],
     fold: typeof sum,
   ): Pick<Chart, "at" | "lines"> => {
-    const made = figures.map(([name, figure]) => [name, folded(figure, fold)] as const);
+    const made = stats.map(([name, metric]) => [name, folded(metric, fold)] as const);
     const lines = made.map(([name, one]) => ({ name, values: one.lines[0] ?? [] }));
     return { at: made[0]?.[1].at ?? [], lines };
   };
-  const each = (figure: FigureName, warnAbove: number): Pick<Chart, "at" | "lines"> => {
-    const { at, lines } = alignLines(series, figure);
+  const each = (metric: MetricName, warnAbove: number): Pick<Chart, "at" | "lines"> => {
+    const { at, lines } = alignLines(series, metric);
     const named = lines.map((values, i) => ({
       name: names[i] ?? "",
       values,

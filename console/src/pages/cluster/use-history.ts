@@ -1,4 +1,4 @@
-/** The members' figures, asked for again as new spans end. Only what is new is sent. */
+/** The members' metrics, asked for again as new spans end. Only what is new is sent. */
 import { KVClientError } from "@kvcluster/client/browser";
 import type { ClusterHistory } from "@kvcluster/protocol";
 import { useEffect, useState } from "preact/hooks";

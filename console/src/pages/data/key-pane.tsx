@@ -66,17 +66,17 @@ function useKey(key: ByteString, at: number | null, level: Level): KeyState {
   return { read, existedAt, refresh };
 }
 
-const Figures = ({ stored }: { stored: StoredValue }): JSX.Element => (
+const Stats = ({ stored }: { stored: StoredValue }): JSX.Element => (
   <dl class="meta">
     {Object.entries({
       Revision: formatCount(stored.modRevision),
       Version: formatCount(stored.version),
       "Created at": formatCount(stored.createRevision),
       Size: formatBytes(stored.value.length),
-    }).map(([name, figure]) => (
+    }).map(([name, metric]) => (
       <div key={name}>
         <dt>{name}</dt>
-        <dd>{figure}</dd>
+        <dd>{metric}</dd>
       </div>
     ))}
   </dl>
@@ -278,7 +278,7 @@ function Stored({ place, stored, onEdit, onChanged }: StoredProps): JSX.Element 
           onDelete={isOpen ? () => setToDelete(stored) : null}
         />
       </Head>
-      <Figures stored={stored} />
+      <Stats stored={stored} />
       <ValueView value={stored.value} />
       <TimeTravel place={place} name={key} latest={stored} onChanged={onChanged} />
       {toDelete === null ? null : (

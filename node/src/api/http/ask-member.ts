@@ -7,7 +7,7 @@ import type { JsonSchema } from "@kvcluster/protocol";
 import { Compile } from "typebox/compile";
 import type { MemberAddress } from "../../service/index.ts";
 
-/** Members that are slower count as silent: the others' figures shouldn't wait. */
+/** Members that are slower count as silent: the others' stats shouldn't wait. */
 const silenceMs = 2_000;
 /** Several times the longest history. */
 export const responseBytesMax: number = 1024 * 1024;

@@ -55,12 +55,12 @@ import { CurrentSegment, type HistorySegmentWindow } from "../history/segments.t
 import { SupersededRecords } from "../history/superseded-records.ts";
 import {
   BATCHES_KEY,
-  encodeFigures,
+  encodeStats,
   encodeSettings,
-  FIGURES_KEY,
+  STATS_KEY,
   HISTORY_SIZES_KEY,
   SETTINGS_KEY,
-  type StateFigures,
+  type StateStats,
 } from "../meta.ts";
 import { currentRecords } from "../read/current-records.ts";
 import type { StoredRow } from "../read/detached-values.ts";
@@ -83,7 +83,7 @@ const SLICES = {
 
 export class PendingEffects implements StateView, EffectSink {
   /** Changed as effects come in; written with every batch. */
-  readonly figures: StateFigures;
+  readonly stats: StateStats;
   /** Of the entry whose effects come in, and when its leader proposed it. */
   term = 0;
   index = 0;
@@ -103,10 +103,10 @@ export class PendingEffects implements StateView, EffectSink {
   /** Changes so far at the latest revision. */
   #sub = 0;
 
-  constructor(engine: Engine, figures: StateFigures, options: EffectsOptions) {
+  constructor(engine: Engine, stats: StateStats, options: EffectsOptions) {
     this.#engine = engine;
     this.#overlay = new RecordOverlay(options.recordCacheBytes, options.hashSecret);
-    this.#segment = new CurrentSegment(engine, options, figures);
+    this.#segment = new CurrentSegment(engine, options, stats);
     this.#events = new BatchRow(eventKey, options.eventBlockBytes);
     this.#rangeRowsMax = options.rangeRowsMax;
     const batch = engine.createBatch();
@@ -115,7 +115,7 @@ export class PendingEffects implements StateView, EffectSink {
     this.#superseded = new SupersededRecords(to, options);
     this.#leases = new PendingLeases(engine, this.#batch);
     this.#idempotency = new PendingIdempotency(engine, this.#batch, options.idempotency);
-    this.figures = figures;
+    this.stats = stats;
   }
 
   get settings(): ClusterSettings {
@@ -136,11 +136,11 @@ export class PendingEffects implements StateView, EffectSink {
   }
 
   get revision(): Revision {
-    return this.figures.revision;
+    return this.stats.revision;
   }
 
   get compactRevision(): Revision {
-    return this.figures.compactRevision;
+    return this.stats.compactRevision;
   }
 
   /** Rows that wait to be written. */
@@ -215,7 +215,7 @@ export class PendingEffects implements StateView, EffectSink {
       scratch.slice(SLICES.key, recordEnd, keyEnd),
       scratch.slice(SLICES.record, eventEnd, recordEnd),
     );
-    if (previous === undefined) this.figures.keys += 1;
+    if (previous === undefined) this.stats.keys += 1;
     else {
       const old = { supersededBy: record.modRevision, key, record: previous };
       this.#superseded.replace(keyEnd, old, this.#sub);
@@ -240,7 +240,7 @@ export class PendingEffects implements StateView, EffectSink {
     const segment = this.#segment.first;
     const tombstoneEnd = writeHistoryKey(scratch, keyEnd, { segment, key, revision });
     this.#batch.put(bytes.subarray(keyEnd, tombstoneEnd), TOMBSTONE);
-    this.figures.keys -= 1;
+    this.stats.keys -= 1;
     this.#leases.move(key, previous.lease, NO_LEASE);
     this.#overlay.delete(key);
   }
@@ -266,8 +266,8 @@ export class PendingEffects implements StateView, EffectSink {
   }
 
   advanceLeaseClock(clockMs: number): void {
-    this.figures.leaseClockMs = Math.max(this.figures.leaseClockMs, clockMs);
-    this.#hashNumber(hashMarks.leaseClock, this.figures.leaseClockMs);
+    this.stats.leaseClockMs = Math.max(this.stats.leaseClockMs, clockMs);
+    this.#hashNumber(hashMarks.leaseClock, this.stats.leaseClockMs);
   }
 
   endLease(id: bigint, why: LeaseEnd): void {
@@ -288,7 +288,7 @@ export class PendingEffects implements StateView, EffectSink {
   }
 
   compact(compactRevision: Revision): void {
-    this.figures.compactRevision = compactRevision;
+    this.stats.compactRevision = compactRevision;
     this.#hashNumber(hashMarks.compaction, compactRevision);
   }
 
@@ -338,15 +338,15 @@ export class PendingEffects implements StateView, EffectSink {
   }
 
   get #retained(): HistorySegmentWindow {
-    return { revision: this.revision, compactRevision: this.figures.retainedRevision };
+    return { revision: this.revision, compactRevision: this.stats.retainedRevision };
   }
 
   /** See `HistorySizes`. */
   historyBeyond(bytesMax: number): number {
-    return this.#segment.sizes.revisionBeyond(bytesMax, this.figures.revision);
+    return this.#segment.sizes.revisionBeyond(bytesMax, this.stats.revision);
   }
 
-  /** Writes everything pending together with the figures, atomically. */
+  /** Writes everything pending together with the stats, atomically. */
   write(options: { readonly sync: boolean }): void {
     this.#events.close(this.#batch);
     this.#superseded.close();
@@ -354,9 +354,9 @@ export class PendingEffects implements StateView, EffectSink {
     this.#idempotency.write();
     const sizes = this.#segment.sizes.takeRow();
     if (sizes !== null) this.#batch.put(HISTORY_SIZES_KEY, sizes);
-    this.figures.batches += 1;
+    this.stats.batches += 1;
     this.#batch.increment(BATCHES_KEY);
-    this.#batch.put(FIGURES_KEY, encodeFigures(this.figures));
+    this.#batch.put(STATS_KEY, encodeStats(this.stats));
     this.#engine.write(this.#batch, options);
   }
 
@@ -397,13 +397,13 @@ export class PendingEffects implements StateView, EffectSink {
   }
 
   #advance(revision: Revision): void {
-    if (revision === this.figures.revision) {
+    if (revision === this.stats.revision) {
       this.#sub += 1;
       return;
     }
     this.#sub = 0;
-    this.figures.revision = revision;
-    this.#segment.advance(this.figures);
+    this.stats.revision = revision;
+    this.#segment.advance(this.stats);
   }
 
   /** Puts a large value into a row of its own, where it stays. @returns the record to store */
@@ -414,6 +414,6 @@ export class PendingEffects implements StateView, EffectSink {
   }
 
   #hash(bytes: Uint8Array): void {
-    this.figures.hash = crc32(bytes, this.figures.hash);
+    this.stats.hash = crc32(bytes, this.stats.hash);
   }
 }

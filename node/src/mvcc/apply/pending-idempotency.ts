@@ -18,10 +18,10 @@ import { decodeRow } from "../decoding.ts";
 import type { Engine, EngineBatch } from "../engine.ts";
 import { corrupt } from "../errors.ts";
 import {
-  decodeIdempotencyFigures,
-  encodeIdempotencyFigures,
+  decodeIdempotencyStats,
+  encodeIdempotencyStats,
   IDEMPOTENCY_KEY,
-  type IdempotencyFigures,
+  type IdempotencyStats,
 } from "../meta.ts";
 import { IdempotencyIndex } from "./idempotency-index.ts";
 
@@ -48,7 +48,7 @@ export const FORGOTTEN_AT_ONCE = 16;
 /** Blocks that are read at a time. */
 const BLOCKS_READ = 256;
 
-const NO_RECORDS: IdempotencyFigures = { clockMs: 0, first: 0, next: 0 };
+const NO_RECORDS: IdempotencyStats = { clockMs: 0, first: 0, next: 0 };
 
 export class PendingIdempotency {
   readonly #batch: EngineBatch;
@@ -65,10 +65,10 @@ export class PendingIdempotency {
     this.#limits = limits;
     const [row] = engine.getMany([IDEMPOTENCY_KEY]);
     const place = { path: engine.path, key: IDEMPOTENCY_KEY };
-    const figures =
-      row === undefined ? NO_RECORDS : decodeRow(place, row, decodeIdempotencyFigures);
-    this.#clockMs = figures.clockMs;
-    const { index, block } = load(engine, figures, limits);
+    const stats =
+      row === undefined ? NO_RECORDS : decodeRow(place, row, decodeIdempotencyStats);
+    this.#clockMs = stats.clockMs;
+    const { index, block } = load(engine, stats, limits);
     this.#index = index;
     this.#block = block;
   }
@@ -93,7 +93,7 @@ export class PendingIdempotency {
     return record;
   }
 
-  /** Adds the latest records, and the figures, to the batch. */
+  /** Adds the latest records, and the stats, to the batch. */
   write(): void {
     if (!this.#hasNews) return;
     this.#hasNews = false;
@@ -101,7 +101,7 @@ export class PendingIdempotency {
     if (this.#block.length > 0) this.#putBlock();
     this.#batch.put(
       IDEMPOTENCY_KEY,
-      encodeIdempotencyFigures({ clockMs: this.#clockMs, first, next }),
+      encodeIdempotencyStats({ clockMs: this.#clockMs, first, next }),
     );
   }
 
@@ -126,7 +126,7 @@ export class PendingIdempotency {
 /** @throws StorageError CORRUPT when a record is missing */
 function load(
   engine: Engine,
-  { first, next }: IdempotencyFigures,
+  { first, next }: IdempotencyStats,
   { recordsMax }: IdempotencyLimits,
 ): { readonly index: IdempotencyIndex; readonly block: Uint8Array[] } {
   const { path } = engine;

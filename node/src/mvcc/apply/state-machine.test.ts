@@ -15,9 +15,9 @@ import { type Command, toRevision } from "../../kv/index.ts";
 import { type Entry, toLogIndex } from "../../raft/index.ts";
 import { StorageError } from "../errors.ts";
 import {
-  blankFigures,
-  encodeFigures,
-  FIGURES_KEY,
+  blankStats,
+  encodeStats,
+  STATS_KEY,
   HASH_CHECKPOINT_ENTRIES,
   HASH_CHECKPOINTS_MAX,
 } from "../meta.ts";
@@ -156,28 +156,28 @@ test("every replica notes its hash at the same entries, and the last ones are ke
 });
 
 test("meta data that does not fit the data is corruption, told when the state is opened", () => {
-  const figures = {
-    ...blankFigures(),
+  const stats = {
+    ...blankStats(),
     revision: toRevision(1),
     appliedIndex: toLogIndex(9),
     batches: 1,
   };
   const spoilt: readonly [RegExp, (engine: MemoryEngine) => void][] = [
-    [/does not decode/, (engine) => engine.overwrite(FIGURES_KEY, Uint8Array.of(1, 2))],
-    [/format 9/, (engine) => engine.overwrite(FIGURES_KEY, Uint8Array.of(9))],
+    [/does not decode/, (engine) => engine.overwrite(STATS_KEY, Uint8Array.of(1, 2))],
+    [/format 9/, (engine) => engine.overwrite(STATS_KEY, Uint8Array.of(9))],
     [
       /the last event has revision 2/,
-      (engine) => engine.overwrite(FIGURES_KEY, encodeFigures(figures)),
+      (engine) => engine.overwrite(STATS_KEY, encodeStats(stats)),
     ],
     [
       /a part of the state is missing: 1 of the 2 batches up to entry 9/,
-      (engine) => engine.overwrite(FIGURES_KEY, encodeFigures({ ...figures, batches: 2 })),
+      (engine) => engine.overwrite(STATS_KEY, encodeStats({ ...stats, batches: 2 })),
     ],
     [
       /not in order/,
       (engine) => {
         const removedRevision = toRevision(1);
-        engine.overwrite(FIGURES_KEY, encodeFigures({ ...figures, removedRevision }));
+        engine.overwrite(STATS_KEY, encodeStats({ ...stats, removedRevision }));
       },
     ],
   ];

@@ -32,18 +32,18 @@ import { isCompactionPending, removeCompacted } from "../history/compaction.ts";
 import { HISTORY_SEGMENT_DEFAULTS } from "../history/segments.ts";
 import {
   BATCHES_KEY,
-  blankFigures,
+  blankStats,
   CONFIGURATION_KEY,
   type ConfigurationState,
   decodeBatches,
   decodeConfigurationRow,
-  decodeFigures,
+  decodeStats,
   decodeSettings,
   encodeConfigurationRow,
-  FIGURES_KEY,
+  STATS_KEY,
   NO_CONFIGURATION,
   SETTINGS_KEY,
-  type StateFigures,
+  type StateStats,
 } from "../meta.ts";
 import { PrefixUsage } from "../read/prefix-usage.ts";
 import { SnapshotExport } from "../snapshot/export.ts";
@@ -90,7 +90,7 @@ export const STATE_MACHINE_DEFAULTS: StateMachineOptions = {
 
 /** What `open` found. */
 interface Found {
-  readonly figures: StateFigures;
+  readonly stats: StateStats;
   readonly configuration: ConfigurationState;
   readonly settings: ClusterSettings;
 }
@@ -112,37 +112,37 @@ export class StateMachine {
   private constructor(engine: Engine, options: StateMachineOptions, found: Found) {
     this.#engine = engine;
     this.#options = options;
-    this.#effects = new PendingEffects(engine, found.figures, options);
+    this.#effects = new PendingEffects(engine, found.stats, options);
     this.#sink = this.#effects;
     this.#configuration = found.configuration;
     this.#effects.follow(found.settings);
     this.#checkpoints = HashCheckpoints.load(engine);
-    this.#checkpoints.assertNotAfter(found.figures.appliedIndex, engine.path);
+    this.#checkpoints.assertNotAfter(found.stats.appliedIndex, engine.path);
   }
 
   /**
-   * Reads the figures and counts the leases, which are limited: its cost does not depend on the
+   * Reads the stats and counts the leases, which are limited: its cost does not depend on the
    * number of keys.
    * @throws StorageError CORRUPT, NEWER_VERSION
    */
   static open(engine: Engine, options: StateMachineOptions = STATE_MACHINE_DEFAULTS): StateMachine {
     const settings = readMeta(engine, SETTINGS_KEY, decodeSettings) ?? FIRST_SETTINGS;
-    const figures = readMeta(engine, FIGURES_KEY, decodeFigures);
-    if (figures === null) {
+    const stats = readMeta(engine, STATS_KEY, decodeStats);
+    if (stats === null) {
       assertBlank(engine);
-      const found = { figures: blankFigures(), configuration: NO_CONFIGURATION, settings };
+      const found = { stats: blankStats(), configuration: NO_CONFIGURATION, settings };
       return new StateMachine(engine, options, found);
     }
-    assertNoGap(engine, figures, engine.getMany([BATCHES_KEY])[0]);
-    assertLastEvent(engine, figures);
+    assertNoGap(engine, stats, engine.getMany([BATCHES_KEY])[0]);
+    assertLastEvent(engine, stats);
     const configuration =
       readMeta(engine, CONFIGURATION_KEY, decodeConfigurationRow) ?? NO_CONFIGURATION;
-    return new StateMachine(engine, options, { figures, configuration, settings });
+    return new StateMachine(engine, options, { stats, configuration, settings });
   }
 
   get summary(): StateSummary {
     const { appliedIndex, appliedTerm, revision, compactRevision, keys, hash, leaseClockMs } =
-      this.#effects.figures;
+      this.#effects.stats;
     const checkpoint = this.#checkpoints.latest;
     const { leases, settings } = this.#effects;
     const state = { appliedIndex, appliedTerm, revision, compactRevision, keys, leases, hash };
@@ -245,7 +245,7 @@ export class StateMachine {
 
   /** No value from before this revision is left that can't be read any more. */
   get removedRevision(): number {
-    return this.#effects.figures.removedRevision;
+    return this.#effects.stats.removedRevision;
   }
 
   /** Removes what compactions left behind for later. */
@@ -264,7 +264,7 @@ export class StateMachine {
   }
 
   /** See `PrefixUsage`; null: nothing is counted. */
-  get usage(): Pick<PrefixUsage, "isReading" | "figures"> | null {
+  get usage(): Pick<PrefixUsage, "isReading" | "stats"> | null {
     return this.#usage;
   }
 
@@ -291,7 +291,7 @@ export class StateMachine {
   }
 
   #assertNext(entry: Entry): void {
-    const { appliedIndex, appliedTerm } = this.#effects.figures;
+    const { appliedIndex, appliedTerm } = this.#effects.stats;
     if (entry.index === appliedIndex + 1 && entry.term >= appliedTerm) return;
     throw new Error(
       `entry ${entry.index} of term ${entry.term} cannot follow applied entry ${appliedIndex} of ` +
@@ -316,10 +316,10 @@ export class StateMachine {
   }
 
   #advance(entry: Entry): void {
-    const { figures } = this.#effects;
-    figures.appliedIndex = entry.index;
-    figures.appliedTerm = entry.term;
-    const row = this.#checkpoints.maybeNote(entry.index, figures.hash);
+    const { stats } = this.#effects;
+    stats.appliedIndex = entry.index;
+    stats.appliedTerm = entry.term;
+    const row = this.#checkpoints.maybeNote(entry.index, stats.hash);
     if (row !== null) this.#effects.putMeta(row.key, row.value);
     if (this.#effects.bytes >= this.#options.batchBytesMax) this.#write();
   }
@@ -344,7 +344,7 @@ const readMeta = <T>(engine: Engine, key: Uint8Array, decode: (row: Uint8Array) 
   return row === undefined ? null : decodeRow({ path: engine.path, key }, row, decode);
 };
 
-/** Data without figures: an import that never ended, or a row that was lost. */
+/** Data without stats: an import that never ended, or a row that was lost. */
 const assertBlank = (engine: Engine): void => {
   const rows = engine.iterate({ start: Uint8Array.of(0), end: Uint8Array.of(0xff), values: false });
   try {
@@ -356,13 +356,13 @@ const assertBlank = (engine: Engine): void => {
 };
 
 /**
- * Proves that the state has every batch up to the applied index. The figures are copied from batch
+ * Proves that the state has every batch up to the applied index. The stats are copied from batch
  * to batch, so they can't show that an earlier one is missing; the row that each batch adds one to
  * can.
  */
 const assertNoGap = (
   engine: Engine,
-  { batches, appliedIndex }: StateFigures,
+  { batches, appliedIndex }: StateStats,
   row: Uint8Array | undefined,
 ): void => {
   const place = { path: engine.path, key: BATCHES_KEY };
@@ -373,16 +373,16 @@ const assertNoGap = (
 };
 
 /** The latest event always has the latest revision: one seek that finds mixed or lost files. */
-const assertLastEvent = (engine: Engine, figures: StateFigures): void => {
+const assertLastEvent = (engine: Engine, stats: StateStats): void => {
   const rows = engine.iterate({ ...tagRange(TAG_EVENT), reverse: true, values: false });
   try {
     const [last] = rows.next(1);
-    const place = { path: engine.path, key: last?.key ?? FIGURES_KEY };
+    const place = { path: engine.path, key: last?.key ?? STATS_KEY };
     const revision = last === undefined ? 0 : decodeRow(place, last.key, decodeEventKey).revision;
-    if (revision === figures.revision) return;
+    if (revision === stats.revision) return;
     throw corrupt(
       engine.path,
-      `the last event has revision ${revision}, the figures say ${figures.revision}`,
+      `the last event has revision ${revision}, the stats say ${stats.revision}`,
     );
   } finally {
     rows.close();

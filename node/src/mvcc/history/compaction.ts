@@ -16,17 +16,17 @@ import {
 } from "../../kv/index.ts";
 import type { PendingEffects } from "../apply/pending-effects.ts";
 import type { Engine } from "../engine.ts";
-import type { StateFigures } from "../meta.ts";
+import type { StateStats } from "../meta.ts";
 
 /**
  * Whether a compaction has something left to remove.
  * @param keepFrom the history from this revision on stays for now
  */
-export const isCompactionPending = ({ figures }: PendingEffects, keepFrom: number): boolean =>
-  figures.removedRevision < removableUpTo(figures, keepFrom);
+export const isCompactionPending = ({ stats }: PendingEffects, keepFrom: number): boolean =>
+  stats.removedRevision < removableUpTo(stats, keepFrom);
 
-const removableUpTo = (figures: StateFigures, keepFrom: number): Revision =>
-  toRevision(Math.max(figures.retainedRevision, Math.min(figures.compactRevision, keepFrom)));
+const removableUpTo = (stats: StateStats, keepFrom: number): Revision =>
+  toRevision(Math.max(stats.retainedRevision, Math.min(stats.compactRevision, keepFrom)));
 
 /**
  * One step of removing the events before the compact revision or `keepFrom`, and the segments of the
@@ -38,12 +38,12 @@ export const removeCompacted = (
   effects: PendingEffects,
   { valuesPerStep, keepFrom }: { readonly valuesPerStep: number; readonly keepFrom: number },
 ): void => {
-  const { figures } = effects;
-  const { removedRevision } = figures;
-  const target = removableUpTo(figures, keepFrom);
-  if (target > figures.retainedRevision) {
+  const { stats } = effects;
+  const { removedRevision } = stats;
+  const target = removableUpTo(stats, keepFrom);
+  if (target > stats.retainedRevision) {
     // First, so that a reader that misses a row can tell why.
-    figures.retainedRevision = target;
+    stats.retainedRevision = target;
     effects.write({ sync: false });
   }
   const segments = effects.deadSegments();
@@ -58,8 +58,8 @@ export const removeCompacted = (
       keyOf({ revision: target, sub: 0 }),
     );
   }
-  // Last, for a crash: what these figures say is removed is.
-  figures.removedRevision = target;
+  // Last, for a crash: what these stats say is removed is.
+  stats.removedRevision = target;
   effects.write({ sync: false });
 };
 

@@ -26,7 +26,7 @@ async function countAll(engine: MemoryEngine, prefix: Uint8Array): Promise<reado
   return [own.length, sizes.reduce((sum, size) => sum + size, 0)];
 }
 
-test("the figures are exact, whatever changes while the keys are read", async () => {
+test("the stats are exact, whatever changes while the keys are read", async () => {
   const prefixes = ["", "a", "a\0", "\xff", "none"].map(bytes);
   for (let seed = 1; seed <= 40; seed += 1) {
     const draw = drawFrom(seededRandom(seed));
@@ -46,7 +46,7 @@ test("the figures are exact, whatever changes while the keys are read", async ()
     }
     apply(20);
     const expected = await Promise.all(prefixes.map((prefix) => countAll(engine, prefix)));
-    assert.deepEqual([...(state.usage?.figures ?? [])], expected.flat(), `seed ${seed}`);
+    assert.deepEqual([...(state.usage?.stats ?? [])], expected.flat(), `seed ${seed}`);
   }
 });
 
@@ -55,9 +55,9 @@ test("large values count with all of their bytes", () => {
   state.countUsage([bytes("a")]);
   state.readUsage();
   applyAll(state, put("a", "v".repeat(5000)), put("ab", "v"), put("b", "v"));
-  assert.deepEqual([...(state.usage?.figures ?? [])], [2, 5004]);
+  assert.deepEqual([...(state.usage?.stats ?? [])], [2, 5004]);
   applyAll(state, put("a", "short"));
-  assert.deepEqual([...(state.usage?.figures ?? [])], [2, 9]);
+  assert.deepEqual([...(state.usage?.stats ?? [])], [2, 9]);
   state.countUsage([]);
   assert.equal(state.usage, null);
 });
@@ -68,8 +68,8 @@ test("a prefix that was counted isn't read again when others change", () => {
   state.countUsage([bytes("a")]);
   state.readUsage();
   state.countUsage([bytes("b"), bytes("a")]);
-  assert.deepEqual([...(state.usage?.figures ?? [])], [0, 0, 1, 2]);
+  assert.deepEqual([...(state.usage?.stats ?? [])], [0, 0, 1, 2]);
   applyAll(state, put("a", "longer"));
   state.readUsage();
-  assert.deepEqual([...(state.usage?.figures ?? [])], [1, 2, 1, 7]);
+  assert.deepEqual([...(state.usage?.stats ?? [])], [1, 2, 1, 7]);
 });

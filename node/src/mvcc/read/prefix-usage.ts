@@ -1,7 +1,7 @@
 /**
  * Counts the keys under some prefixes, and their bytes, while they change. Each prefix is read once
  * from its beginning to its end, some rows at a time. A change of a key that was read is added at
- * once; others are found when it's their turn. So the figures are exact, whatever happens
+ * once; others are found when it's their turn. So the stats are exact, whatever happens
  * meanwhile. They are this node's own: nothing that is replicated may depend on them.
  */
 import {
@@ -15,8 +15,8 @@ import {
 import type { Engine } from "../engine.ts";
 import { currentRecords } from "./current-records.ts";
 
-/** Figures of each prefix: keys and bytes. */
-export const USAGE_FIGURES = 2;
+/** Stats of each prefix: keys and bytes. */
+export const USAGE_STATS = 2;
 
 interface Counted {
   readonly prefix: Uint8Array;
@@ -57,8 +57,8 @@ export class PrefixUsage {
     return this.#counted.some(({ next }) => next !== null);
   }
 
-  /** See USAGE_FIGURES. */
-  get figures(): Float64Array {
+  /** See USAGE_STATS. */
+  get stats(): Float64Array {
     return Float64Array.from(this.#counted.flatMap(({ keys, bytes }) => [keys, bytes]));
   }
 

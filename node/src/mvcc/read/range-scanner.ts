@@ -79,7 +79,7 @@ export class RangeScanner {
       if (page.type === "failed") return page;
       const rows = await this.#complete(page.rows);
       if (rows !== null) return { ...page, rows };
-      const { revision, compactRevision } = this.#views.readFigures();
+      const { revision, compactRevision } = this.#views.readStats();
       if (compactRevision <= page.revision) throw this.#views.lostValue(page.revision);
       if (request.revision !== null)
         return { type: "failed", code: "REVISION_COMPACTED", revision };
@@ -91,20 +91,20 @@ export class RangeScanner {
     const opened: Opened = [];
     try {
       const view = this.#views.open(currentRange(request.start, request.end), opened);
-      const revision = request.revision ?? view.figures.revision;
-      const code = windowFailure(view.figures, revision);
-      if (code !== null) return { type: "failed", code, revision: view.figures.revision };
+      const revision = request.revision ?? view.stats.revision;
+      const code = windowFailure(view.stats, revision);
+      if (code !== null) return { type: "failed", code, revision: view.stats.revision };
       const rowsMax = Math.max(1, Math.min(request.limit + 1, this.#options.rowsPerTurn));
       const current = new CurrentCursor(this.#views.engine.path, view.rows, { revision, rowsMax });
       const { rowsPerTurn } = this.#options;
-      const isLatest = revision === view.figures.revision;
+      const isLatest = revision === view.stats.revision;
       if (isLatest) return await this.#page(request, current, { revision, rowsPerTurn });
-      const sinceBytes = (view.figures.revision - revision) * EVENT_BYTES;
+      const sinceBytes = (view.stats.revision - revision) * EVENT_BYTES;
       const isRecent = sinceBytes <= this.#options.recentEventBytes;
       const recent = isRecent ? this.#openRecent(request, revision, opened) : null;
       const past = recent ?? this.#openHistory(request, revision, opened);
-      if (past.figures.compactRevision > revision) {
-        return { type: "failed", code: "REVISION_COMPACTED", revision: past.figures.revision };
+      if (past.stats.compactRevision > revision) {
+        return { type: "failed", code: "REVISION_COMPACTED", revision: past.stats.revision };
       }
       const merged = new MergedRows([current, ...past.cursors]);
       const next = (): Step => {

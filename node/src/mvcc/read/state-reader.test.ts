@@ -169,7 +169,7 @@ test("a long history of one key costs seeks, not a walk over its versions", asyn
   assert.ok(counting.rowsRead < 300, `${counting.rowsRead} rows read`);
   const before = counting.rowsRead;
   assert.equal(reader.getAt(bytes("b"), middle).type, "found");
-  const what = "the figures, the history segment, two steps back, the nearest newer version, and the version";
+  const what = "the stats, the history segment, two steps back, the nearest newer version, and the version";
   assert.equal(counting.rowsRead - before, 6, what);
 });
 

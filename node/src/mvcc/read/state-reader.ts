@@ -39,7 +39,7 @@ import { decodeRow } from "../decoding.ts";
 import type { Engine, EngineRow } from "../engine.ts";
 import { StorageError } from "../errors.ts";
 import { firstRows } from "../first-rows.ts";
-import { FIGURES_KEY } from "../meta.ts";
+import { STATS_KEY } from "../meta.ts";
 import { attachValues, countWithin, READ_MS_MAX, type StoredRow } from "./detached-values.ts";
 import { readEvents } from "./event-reader.ts";
 import { RangeScanner, READER_DEFAULTS, type ReaderOptions } from "./range-scanner.ts";
@@ -78,27 +78,27 @@ export class EngineReader implements StateReader {
     this.#assertOpen();
     const views = this.#views[window];
     const place = currentKey(key);
-    const [row, value] = this.#engine.getMany([FIGURES_KEY, place]);
-    const figures = views.figuresOf(row);
-    const revision = asked ?? figures.revision;
-    const code = windowFailure(figures, revision);
-    if (code !== null) return { type: "failed", code, revision: figures.revision };
+    const [row, value] = this.#engine.getMany([STATS_KEY, place]);
+    const stats = views.statsOf(row);
+    const revision = asked ?? stats.revision;
+    const code = windowFailure(stats, revision);
+    if (code !== null) return { type: "failed", code, revision: stats.revision };
     const current = this.#decode(place, value);
     // Nothing was deleted or replaced after the latest revision.
-    const isLatest = revision === figures.revision;
+    const isLatest = revision === stats.revision;
     if (current === undefined && isLatest) return { type: "absent", revision };
     const isCurrent = current !== undefined && current.modRevision <= revision;
     const stored = isCurrent ? current : historic(views, { key, revision, current });
     const [record] =
       stored === null ? [null] : attachValues(this.#engine, [{ key, record: stored }]);
-    if (isCurrent && record) return { type: "found", record, revision: figures.revision };
-    const after = views.readFigures();
+    if (isCurrent && record) return { type: "found", record, revision: stats.revision };
+    const after = views.readStats();
     if (after.compactRevision > revision) {
       return { type: "failed", code: "REVISION_COMPACTED", revision: after.revision };
     }
     if (record === undefined) throw views.lostValue(revision);
-    if (record === null) return { type: "absent", revision: figures.revision };
-    return { type: "found", record, revision: figures.revision };
+    if (record === null) return { type: "absent", revision: stats.revision };
+    return { type: "found", record, revision: stats.revision };
   }
 
   events(from: Revision, bytesMax: number, window: HistoryWindow = "visible"): EventsResult {
@@ -107,11 +107,11 @@ export class EngineReader implements StateReader {
     const opened: Opened = [];
     try {
       const { end } = tagRange(TAG_EVENT);
-      const { rows, figures } = views.open(
+      const { rows, stats } = views.open(
         { start: eventKey({ revision: from, sub: 0 }), end },
         opened,
       );
-      const { revision, compactRevision } = figures;
+      const { revision, compactRevision } = stats;
       if (from < compactRevision) return { type: "compacted", revision: compactRevision };
       return readEvents({ path: this.#engine.path, rows, latest: revision }, from, bytesMax);
     } finally {
@@ -198,7 +198,7 @@ export class EngineReader implements StateReader {
       next += 1;
       if (found !== undefined) return found;
       const views = this.#views.visible;
-      const { compactRevision } = views.readFigures();
+      const { compactRevision } = views.readStats();
       if (compactRevision <= record.modRevision) throw views.lostValue(record.modRevision);
       return this.getMany([keys[at] ?? EMPTY])[0];
     });
@@ -228,8 +228,8 @@ interface PastKey {
 function historic(views: StateViews, { key, revision, current }: PastKey): StoredRecord | null {
   const opened: Opened = [];
   try {
-    const { versions, figures } = views.openPast(revision, opened);
-    return figures.compactRevision > revision ? null : versions.find(key, current);
+    const { versions, stats } = views.openPast(revision, opened);
+    return stats.compactRevision > revision ? null : versions.find(key, current);
   } finally {
     for (const rows of opened) rows.close();
   }

@@ -1,6 +1,6 @@
 /**
  * Consistent views of the applied state, for readers over an engine that another thread writes:
- * rows, and the figures of the same moment that say which revisions can be read.
+ * rows, and the stats of the same moment that say which revisions can be read.
  */
 import type { KeyRange, Revision } from "../../kv/index.ts";
 import type { HistoryWindow, ReadFailure } from "../../replica/index.ts";
@@ -8,15 +8,15 @@ import { decodeRow } from "../decoding.ts";
 import type { Engine, EngineIterator } from "../engine.ts";
 import { corrupt, type StorageError } from "../errors.ts";
 import { PAST_RANGE, PastVersions } from "../history/past-versions.ts";
-import { blankFigures, decodeFigures, FIGURES_KEY, type StateFigures } from "../meta.ts";
+import { blankStats, decodeStats, STATS_KEY, type StateStats } from "../meta.ts";
 
 /** What a reader has opened and must close. */
 export type Opened = Pick<EngineIterator, "close">[];
 
-/** The past, and figures that are no older than any row of it. */
+/** The past, and stats that are no older than any row of it. */
 export interface OpenedPast {
   readonly versions: PastVersions;
-  readonly figures: StateFigures;
+  readonly stats: StateStats;
 }
 
 export class StateViews {
@@ -31,34 +31,34 @@ export class StateViews {
     this.#batchBytesMax = batchBytesMax;
   }
 
-  /** One iterator: the figures first, then placed at the range, both of the same moment. */
+  /** One iterator: the stats first, then placed at the range, both of the same moment. */
   open(
     range: KeyRange,
     opened: Opened,
-  ): { readonly rows: EngineIterator; readonly figures: StateFigures } {
+  ): { readonly rows: EngineIterator; readonly stats: StateStats } {
     const rows = this.engine.iterate({
-      start: FIGURES_KEY,
+      start: STATS_KEY,
       end: range.end,
       cached: true,
       batchBytesMax: this.#batchBytesMax,
     });
     opened.push(rows);
     const [first] = rows.next(1);
-    const isFigures = first !== undefined && Buffer.compare(first.key, FIGURES_KEY) === 0;
+    const isStats = first !== undefined && Buffer.compare(first.key, STATS_KEY) === 0;
     rows.seek(range.start);
-    return { rows, figures: this.figuresOf(isFigures ? first.value : undefined) };
+    return { rows, stats: this.statsOf(isStats ? first.value : undefined) };
   }
 
   /** To be called after the records were read that it starts from (see `PastVersions`). */
   openPast(revision: Revision, opened: Opened): OpenedPast {
-    const { rows, figures } = this.open(PAST_RANGE, opened);
+    const { rows, stats } = this.open(PAST_RANGE, opened);
     const versions = new PastVersions(this.engine, rows, revision);
     opened.push(versions);
-    return { versions, figures };
+    return { versions, stats };
   }
 
-  readFigures(): StateFigures {
-    return this.figuresOf(this.engine.getMany([FIGURES_KEY])[0]);
+  readStats(): StateStats {
+    return this.statsOf(this.engine.getMany([STATS_KEY])[0]);
   }
 
   lostValue(revision: Revision): StorageError {
@@ -66,16 +66,16 @@ export class StateViews {
   }
 
   /** Their compact revision is where the window of these views begins. */
-  figuresOf(row: Uint8Array | undefined): StateFigures {
-    if (row === undefined) return blankFigures();
-    const figures = decodeRow({ path: this.engine.path, key: FIGURES_KEY }, row, decodeFigures);
-    if (this.#window === "retained") figures.compactRevision = figures.retainedRevision;
-    return figures;
+  statsOf(row: Uint8Array | undefined): StateStats {
+    if (row === undefined) return blankStats();
+    const stats = decodeRow({ path: this.engine.path, key: STATS_KEY }, row, decodeStats);
+    if (this.#window === "retained") stats.compactRevision = stats.retainedRevision;
+    return stats;
   }
 }
 
 /** Why a revision can't be read; null if it can. */
-export const windowFailure = (figures: StateFigures, revision: Revision): ReadFailure | null => {
-  if (revision > figures.revision) return "REVISION_IN_FUTURE";
-  return revision < figures.compactRevision ? "REVISION_COMPACTED" : null;
+export const windowFailure = (stats: StateStats, revision: Revision): ReadFailure | null => {
+  if (revision > stats.revision) return "REVISION_IN_FUTURE";
+  return revision < stats.compactRevision ? "REVISION_COMPACTED" : null;
 };

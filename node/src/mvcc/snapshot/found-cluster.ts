@@ -8,10 +8,10 @@ import type { Engine } from "../engine.ts";
 import { corrupt } from "../errors.ts";
 import {
   CONFIGURATION_KEY,
-  decodeFigures,
+  decodeStats,
   encodeConfigurationRow,
-  encodeFigures,
-  FIGURES_KEY,
+  encodeStats,
+  STATS_KEY,
 } from "../meta.ts";
 
 export interface NewCluster {
@@ -28,14 +28,14 @@ export const foundCluster = (
   engine: Engine,
   { configuration, revision }: NewCluster,
 ): StateSummary => {
-  const [row] = engine.getMany([FIGURES_KEY]);
+  const [row] = engine.getMany([STATS_KEY]);
   if (row === undefined) throw corrupt(engine.path, "there is no state");
-  const figures = decodeRow({ path: engine.path, key: FIGURES_KEY }, row, decodeFigures);
+  const stats = decodeRow({ path: engine.path, key: STATS_KEY }, row, decodeStats);
   const members = encodeConfiguration(configuration);
   const batch = engine.createBatch();
   const window = { revision, compactRevision: revision, retainedRevision: revision };
-  batch.put(FIGURES_KEY, encodeFigures({ ...figures, ...window }));
-  batch.put(CONFIGURATION_KEY, encodeConfigurationRow(figures.appliedIndex, members));
+  batch.put(STATS_KEY, encodeStats({ ...stats, ...window }));
+  batch.put(CONFIGURATION_KEY, encodeConfigurationRow(stats.appliedIndex, members));
   // A block without events: the latest block always has the latest revision.
   batch.put(eventKey({ revision, sub: 0 }), Uint8Array.of(EVENT_BLOCK_FORMAT));
   engine.write(batch, { sync: true });

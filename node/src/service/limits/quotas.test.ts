@@ -33,11 +33,11 @@ function quotasOver(values: Readonly<Record<string, string>>, usage: PrefixUsage
 const exceeded = (detail: RegExp) => (error: unknown) =>
   error instanceof ApiError && error.code === "QUOTA_EXCEEDED" && detail.test(error.message);
 
-test("a write that needs more room than there is gets the figures", async () => {
+test("a write that needs more room than there is gets the stats", async () => {
   const { quotas, hold } = quotasOver({ "a/1": "12" }, [{ keys: 1, bytes: 5 }]);
   quotas.follow([{ prefix: "a/", keys: 2, bytes: 12 }]);
-  const figures = /^the prefix "a\/" has 5 of 12 bytes, and this write adds 8$/;
-  await assert.rejects(hold(lone("a/2", "12345")), exceeded(figures));
+  const stats = /^the prefix "a\/" has 5 of 12 bytes, and this write adds 8$/;
+  await assert.rejects(hold(lone("a/2", "12345")), exceeded(stats));
   await hold(lone("b/2", "12345678901234567890"));
   const batch = {
     type: "batch",

@@ -186,6 +186,6 @@ function exceeded(quota: Quota, used: Amount, growth: Amount): ApiError {
   });
   const name = quota.prefix === "" ? "the store" : `the prefix ${JSON.stringify(quota.prefix)}`;
   // Others may be writing the rest at this moment.
-  const figures = described.length === 0 ? "no room beside writes in flight" : described.join("; ");
-  return new ApiError("QUOTA_EXCEEDED", `${name} has ${figures}`);
+  const stats = described.length === 0 ? "no room beside writes in flight" : described.join("; ");
+  return new ApiError("QUOTA_EXCEEDED", `${name} has ${stats}`);
 }

@@ -4,7 +4,7 @@
  * data but what is on its way.
  */
 
-import { fromErrorMessage, type StorageError, USAGE_FIGURES } from "../../mvcc/index.ts";
+import { fromErrorMessage, type StorageError, USAGE_STATS } from "../../mvcc/index.ts";
 import type { LogIndex, LogWrite, SnapshotMetadata } from "../../raft/index.ts";
 import type {
   Applied,
@@ -77,7 +77,7 @@ export class WriterClient implements Storage, UsageMeter {
     usage: null,
   };
   #usage: readonly PrefixUsage[] = NO_USAGE;
-  /** Changes of what is counted that the writer thread hasn't heard of: its figures are others. */
+  /** Changes of what is counted that the writer thread hasn't heard of: its stats are others. */
   #usageChanges = 0;
   #snapshots = 0;
   #installations = 0;
@@ -265,8 +265,8 @@ export class WriterClient implements Storage, UsageMeter {
     }
   }
 
-  #noteUsage(figures: StorageGauges["usage"]): void {
-    if (figures !== null && this.#usageChanges === 0) this.#usage = unpackUsage(figures);
+  #noteUsage(stats: StorageGauges["usage"]): void {
+    if (stats !== null && this.#usageChanges === 0) this.#usage = unpackUsage(stats);
   }
 
   #writeChunk(chunk: Uint8Array, written: (ok: boolean) => void): void {
@@ -327,10 +327,10 @@ export class WriterClient implements Storage, UsageMeter {
 
 const NO_USAGE: readonly PrefixUsage[] = [];
 
-const unpackUsage = (figures: Float64Array): readonly PrefixUsage[] =>
-  Array.from({ length: figures.length / USAGE_FIGURES }, (_, at) => ({
-    keys: figures[at * USAGE_FIGURES] ?? 0,
-    bytes: figures[at * USAGE_FIGURES + 1] ?? 0,
+const unpackUsage = (stats: Float64Array): readonly PrefixUsage[] =>
+  Array.from({ length: stats.length / USAGE_STATS }, (_, at) => ({
+    keys: stats[at * USAGE_STATS] ?? 0,
+    bytes: stats[at * USAGE_STATS + 1] ?? 0,
   }));
 
 const isResponse = <T extends WriterResponse["type"]>(

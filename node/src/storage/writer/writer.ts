@@ -316,7 +316,7 @@ export class Writer {
   }
 
   get #usage(): Float64Array | null {
-    return this.#data.state.usage?.figures ?? null;
+    return this.#data.state.usage?.stats ?? null;
   }
 
   #respondToGauges(nowMs: number): void {

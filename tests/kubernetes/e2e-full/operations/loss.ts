@@ -9,7 +9,7 @@ import { stage, store } from "./fixture.ts";
 
 test("kubectl drain of the leader's node", { timeout: 300_000 }, async (t) => {
   const leader = await store().leader();
-  const { elections, figures } = await underLoad(stage(), store(), {
+  const { elections, stats } = await underLoad(stage(), store(), {
     awayFrom: [leader.node],
     isPlanned: true,
     act: async () => {
@@ -21,7 +21,7 @@ test("kubectl drain of the leader's node", { timeout: 300_000 }, async (t) => {
       await store().settles();
     },
   });
-  stage().measure(t, figures);
+  stage().measure(t, stats);
   assert.ok(elections <= 1, `${elections} elections`);
 });
 
@@ -48,7 +48,7 @@ test("the leader's node loses power and comes back", { timeout: 420_000 }, async
       seconds = (await timed(() => store().settles(240_000))).seconds;
     },
   });
-  stage().measure(t, { ...outcome.figures, "time to ready after its return s": seconds });
+  stage().measure(t, { ...outcome.stats, "time to ready after its return s": seconds });
   assertShortLoss(outcome);
   const now = await store().status();
   assert.equal(now.clusterId, clusterId);

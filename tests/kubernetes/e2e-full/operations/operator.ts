@@ -10,7 +10,7 @@ test("the operator is killed again and again while it scales to 5", {
   timeout: 480_000,
 }, async (t) => {
   let kills = 0;
-  const { figures } = await underLoad(stage(), store(), {
+  const { stats } = await underLoad(stage(), store(), {
     act: async () => {
       await store().scale(5);
       for (const wanted of [3, 4]) {
@@ -31,7 +31,7 @@ test("the operator is killed again and again while it scales to 5", {
       await store().settles(300_000);
     },
   });
-  stage().measure(t, { ...figures, kills });
+  stage().measure(t, { ...stats, kills });
   await store().resize(3);
 });
 
@@ -40,7 +40,7 @@ test("without any operator the store serves, loses a pod and heals", {
 }, async (t) => {
   const { operator } = stage();
   const leader = await store().leader();
-  const { figures } = await underLoad(stage(), store(), {
+  const { stats } = await underLoad(stage(), store(), {
     awayFrom: [leader.node],
     act: async (load) => {
       await operator.scale(0);
@@ -68,7 +68,7 @@ test("without any operator the store serves, loses a pod and heals", {
       await store().settles();
     },
   });
-  stage().measure(t, figures);
+  stage().measure(t, stats);
   assert.equal((await store().status()).members?.length, 5);
   await store().resize(3);
 });
@@ -77,7 +77,7 @@ test("an upgrade of the operator restarts no pod of the store", { timeout: 240_0
   const pods = await store().uids();
   const { operator } = stage();
   const before = (await operator.pods()).map(({ metadata }) => metadata.uid);
-  const { elections, failed, figures } = await underLoad(stage(), store(), {
+  const { elections, failed, stats } = await underLoad(stage(), store(), {
     act: async () => {
       // Another default image is what a new version brings.
       await operator.upgrade(["--set", "nodeImage.tag=next", "--set-string", "podLabels.e2e=next"]);
@@ -92,7 +92,7 @@ test("an upgrade of the operator restarts no pod of the store", { timeout: 240_0
       await store().settles();
     },
   });
-  stage().measure(t, figures);
+  stage().measure(t, stats);
   assert.deepEqual(await store().uids(), pods);
   assert.deepEqual({ elections, failed }, { elections: 0, failed: 0 });
   // Later scenarios create stores, which need a default image that exists.

@@ -80,7 +80,7 @@ test("hand-edited children are put right", { timeout: 300_000 }, async (t) => {
 test("deleted children are made again while clients write", { timeout: 300_000 }, async (t) => {
   const uids = await store().uids();
   const seconds: number[] = [];
-  const { elections, figures } = await underLoad(stage(), store(), {
+  const { elections, stats } = await underLoad(stage(), store(), {
     act: async () => {
       for (const { path } of children()) {
         // Whoever deletes the client Service cuts the clients off, by his own hand.
@@ -93,7 +93,7 @@ test("deleted children are made again while clients write", { timeout: 300_000 }
       await store().settles();
     },
   });
-  stage().measure(t, { ...figures, "slowest repair s": Math.max(...seconds) });
+  stage().measure(t, { ...stats, "slowest repair s": Math.max(...seconds) });
   assert.equal(elections, 0);
   assert.deepEqual(await store().uids(), uids, "no pod was restarted");
 });
@@ -102,7 +102,7 @@ test("the StatefulSet deleted without its pods is adopted again", {
   timeout: 180_000,
 }, async (t) => {
   const uids = await store().uids();
-  const { elections, failed, figures } = await underLoad(stage(), store(), {
+  const { elections, failed, stats } = await underLoad(stage(), store(), {
     act: async () => {
       const orphan = ["delete", "statefulset", store().name, "--cascade=orphan"];
       await stage().kube.kubectl(["-n", store().namespace, ...orphan]);
@@ -123,7 +123,7 @@ test("the StatefulSet deleted without its pods is adopted again", {
       await store().settles();
     },
   });
-  stage().measure(t, figures);
+  stage().measure(t, stats);
   assert.deepEqual(await store().uids(), uids, "no pod was restarted");
   assert.deepEqual({ elections, failed }, { elections: 0, failed: 0 });
 });

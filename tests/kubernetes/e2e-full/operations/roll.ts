@@ -42,7 +42,7 @@ test("a roll to an image that cannot start stops at the first pod and says why",
   timeout: 300_000,
 }, async (t) => {
   const pods = await store().uids();
-  const { figures } = await underLoad(stage(), store(), {
+  const { stats } = await underLoad(stage(), store(), {
     act: async () => {
       await store().change({ image: "localhost/kvcluster/node:no-such-tag" });
       await becomes(
@@ -60,5 +60,5 @@ test("a roll to an image that cannot start stops at the first pod and says why",
       await store().settles();
     },
   });
-  stage().measure(t, figures);
+  stage().measure(t, stats);
 });

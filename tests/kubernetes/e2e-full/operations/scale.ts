@@ -11,7 +11,7 @@ test("3 → 1 → 3 members under load: nothing is lost, and no request fails", 
 }, async (t) => {
   const { clusterId } = await store().status();
   const seconds: Record<string, number> = {};
-  const { elections, figures } = await underLoad(stage(), store(), {
+  const { elections, stats } = await underLoad(stage(), store(), {
     isPlanned: true,
     act: async () => {
       for (const replicas of [1, 3]) {
@@ -20,7 +20,7 @@ test("3 → 1 → 3 members under load: nothing is lost, and no request fails", 
       }
     },
   });
-  stage().measure(t, { ...figures, ...seconds });
+  stage().measure(t, { ...stats, ...seconds });
   assert.ok(elections <= 1, `${elections} elections`);
   assert.equal((await store().status()).clusterId, clusterId);
   assert.deepEqual(await store().claimNames(), ["data-kv-0", "data-kv-1", "data-kv-2"]);
@@ -31,7 +31,7 @@ test("kubectl scale of the StatefulSet by a stranger is put back", {
 }, async (t) => {
   const before = await store().uids();
   const path = `/apis/apps/v1/namespaces/${store().namespace}/statefulsets/${store().name}`;
-  const { figures, elections } = await underLoad(stage(), store(), {
+  const { stats, elections } = await underLoad(stage(), store(), {
     act: async () => {
       for (const replicas of ["4", "2"]) {
         const flags = ["scale", "statefulset", store().name, `--replicas=${replicas}`];
@@ -48,7 +48,7 @@ test("kubectl scale of the StatefulSet by a stranger is put back", {
       await store().settles();
     },
   });
-  stage().measure(t, figures);
+  stage().measure(t, stats);
   assert.ok(elections <= 1, `${elections} elections`);
   const after = await store().uids();
   for (const pod of ["kv-0", "kv-1"]) assert.equal(after.get(pod), before.get(pod), pod);

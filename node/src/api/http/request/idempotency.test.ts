@@ -120,7 +120,7 @@ test("nobody can foresee the lease of a request, and take its ID first", async (
   }
 });
 
-test("a transaction that a quota rejects gets the figures", async () => {
+test("a transaction that a quota rejects gets the stats", async () => {
   await using api = await makeApi();
   api.setup.service.quotas.follow([{ prefix: "", keys: 0 }]);
   const payload = { success: [{ type: "put", key: "a", value: "Mg==" }] };

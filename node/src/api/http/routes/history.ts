@@ -96,7 +96,7 @@ export const historyRoutes: readonly Route[] = [
     query: ["every", "since", "own"],
     conditions: [],
     doc: {
-      summary: "The members' own figures of the last hour, day or two weeks",
+      summary: "The members' own stats of the last hour, day or two weeks",
       parameters: [
         {
           name: "every",

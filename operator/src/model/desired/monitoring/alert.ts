@@ -14,7 +14,7 @@ export interface Alert {
   readonly after: string;
   /** One line; templates of Prometheus are allowed. */
   readonly summary: string;
-  /** What it means and the figure that shows it. */
+  /** What it means and the metric that shows it. */
   readonly description: string;
 }
 

@@ -10,7 +10,7 @@ const servingVoters = (of: Series): string =>
 
 const voters = (of: Series): string => `max(${of("kvcluster_members", 'role="voter"')})`;
 
-/** Only for a cluster with a ServiceMonitor of ours: without figures, it would fire forever. */
+/** Only for a cluster with a ServiceMonitor of ours: without stats, it would fire forever. */
 export const absenceAlert = "KVClusterAbsent";
 
 function leaderAlerts(cluster: KVCluster): Alert[] {
@@ -22,7 +22,7 @@ function leaderAlerts(cluster: KVCluster): Alert[] {
       severity: "critical",
       expression: `absent(${of("up")} == 1)`,
       after: "5m",
-      summary: `Prometheus gets no figures from any node of ${title}.`,
+      summary: `Prometheus gets no stats from any node of ${title}.`,
       description:
         "All nodes are away, or they are not scraped. While this lasts no other alert of this " +
         "KVCluster can fire.",

@@ -175,7 +175,7 @@ test("a KVCluster that is to have no nodes has no alerts", () => {
 
 const rulesOf = (inputs: DesiredInputs): string => JSON.stringify(clusterRuleGroups(inputs));
 
-test("the absence of figures is an alert only where the operator has Prometheus scrape", () => {
+test("the absence of stats is an alert only where the operator has Prometheus scrape", () => {
   const isAlert = (inputs: DesiredInputs): boolean => rulesOf(inputs).includes('"KVClusterAbsent"');
   assert.equal(isAlert(inputsWith()), true);
   assert.equal(isAlert(inputsWith({ monitoring: { serviceMonitor: { enabled: false } } })), false);

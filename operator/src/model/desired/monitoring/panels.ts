@@ -9,7 +9,7 @@ export interface Query {
 
 export interface Panel {
   readonly title: string;
-  /** `stat`: a figure; `timeseries`: lines. */
+  /** `stat`: a metric; `timeseries`: lines. */
   readonly type: "stat" | "timeseries";
   /** A unit of Grafana. */
   readonly unit: "short" | "s" | "bytes" | "percentunit" | "reqps";
@@ -31,7 +31,7 @@ const panel =
     meaning,
     queries,
   });
-const figure = panel("stat", "short");
+const metric = panel("stat", "short");
 const count = panel("timeseries", "short");
 const seconds = panel("timeseries", "s");
 const bytes = panel("timeseries", "bytes");
@@ -48,16 +48,16 @@ const perPeer = (expression: string): Query => ({ expression, legend: "{{peer}}"
 const health = (of: Series): Row => ({
   title: "Health",
   panels: [
-    figure("Ready nodes", "Nodes that serve linearizable reads.", [
+    metric("Ready nodes", "Nodes that serve linearizable reads.", [
       { expression: `sum(${of("kvcluster_ready")})`, legend: "ready" },
     ]),
-    figure("Voters", "Voters in the configuration in force; a majority of them must be up.", [
+    metric("Voters", "Voters in the configuration in force; a majority of them must be up.", [
       { expression: `max(${of("kvcluster_members", 'role="voter"')})`, legend: "voters" },
     ]),
-    figure("Leader", "The node that leads, by name.", [
+    metric("Leader", "The node that leads, by name.", [
       perPod(`${of("kvcluster_is_leader")} == 1`),
     ]),
-    figure("Keys", "Keys that exist.", [
+    metric("Keys", "Keys that exist.", [
       { expression: `max(${of("kvcluster_keys")})`, legend: "keys" },
     ]),
   ],

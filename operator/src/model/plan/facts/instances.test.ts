@@ -16,7 +16,7 @@ function described(reason: string): string {
   return describePlace(place);
 }
 
-test("why a node is not ready reads the same at each look, whatever figures the node tells", () => {
+test("why a node is not ready reads the same at each look, whatever stats the node tells", () => {
   assert.equal(
     described("this learner is 4711 entries behind"),
     described("this learner is 12 entries behind"),

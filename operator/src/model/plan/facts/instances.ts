@@ -97,7 +97,7 @@ export function isStuck(pod: ObservedPod, now: number): boolean {
   return (pod.phase !== "Running" || !pod.isStarted) && waited > STUCK_AFTER_MS;
 }
 
-/** Why a node is not ready, for people: `c-1 cannot be scheduled: …`. No running figures. */
+/** Why a node is not ready, for people: `c-1 cannot be scheduled: …`. No running stats. */
 export function describePlace({ name, pod, node, standing }: Place): string {
   if (pod === null) return `pod ${name} does not exist yet`;
   if (pod.deletingUntil !== null) {

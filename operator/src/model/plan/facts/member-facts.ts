@@ -106,7 +106,7 @@ function lagOf(member: Member, leader: Member | undefined): number | null {
 }
 
 /**
- * For a condition's message, by powers of ten: an exact figure would be another at each look, and
+ * For a condition's message, by powers of ten: an exact metric would be another at each look, and
  * each would be a write of the status, whose echo is the next look.
  */
 export function describeLag(lag: number): string {

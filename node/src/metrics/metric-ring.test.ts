@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { spanLengthsMs } from "@kvcluster/protocol";
 import type { Durations } from "./duration-histogram.ts";
-import { FigureHistory, quantileMs, spansMax, type Totals } from "./figure-ring.ts";
+import { MetricHistory, quantileMs, spansMax, type Totals } from "./metric-ring.ts";
 import { LeaderLog, leaderChangesMax } from "./leader-log.ts";
 
 const bounds = [0.001, 0.01, 0.1];
@@ -27,22 +27,22 @@ test("a quantile is that of the span, not of everything since the start", () => 
 });
 
 test("a span has the rate of its time, and an hour of them is kept", () => {
-  const history = new FigureHistory();
+  const history = new MetricHistory();
   for (let second = 0; second <= 5 * (spansMax + 10); second += 1) {
     history.tick(second * 1_000, () => totalsAt(second * 7));
   }
-  const { at, figures, everyMs } = history.read(0, 0);
+  const { at, stats, everyMs } = history.read(0, 0);
   assert.equal(everyMs, 5_000);
   assert.equal(at.length, spansMax);
   assert.equal(at.at(-1), 5_000 * (spansMax + 10));
-  assert.ok(figures.reads.every((rate) => rate === 7));
-  assert.deepEqual(figures.writeP99Ms.slice(-1), [null], "nothing was written");
+  assert.ok(stats.reads.every((rate) => rate === 7));
+  assert.deepEqual(stats.writeP99Ms.slice(-1), [null], "nothing was written");
   assert.equal(history.read(0, (at.at(-1) ?? 0) - 5_000).at.length, 1, "only what is new");
   assert.equal(history.read(60_000, 0).everyMs, spanLengthsMs[1]);
 });
 
 test("totals are read only when a span ends, and a clock that jumps back harms nothing", () => {
-  const history = new FigureHistory();
+  const history = new MetricHistory();
   let reads = 0;
   const read = (): Totals => {
     reads += 1;

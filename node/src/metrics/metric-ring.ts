@@ -3,9 +3,9 @@
  * day and of 30 min for two weeks. Pure: the clock is an input.
  */
 import {
-  type FigureName,
-  type FigureSeries,
-  figureNames,
+  type MetricName,
+  type MetricSeries,
+  metricNames,
   spanLengthsMs,
 } from "@kvcluster/protocol";
 import type { Durations } from "./duration-histogram.ts";
@@ -47,11 +47,11 @@ export function quantileMs(before: Durations, after: Durations, part: number): n
   return 1_000 * (bounds.at(-1) ?? 0);
 }
 
-function figuresOf(
+function statsOf(
   before: Totals,
   after: Totals,
   elapsedMs: number,
-): Readonly<Record<FigureName, number | null>> {
+): Readonly<Record<MetricName, number | null>> {
   const rate = (name: "reads" | "writes" | "transactions"): number =>
     ((after[name] - before[name]) * 1_000) / elapsedMs;
   return {
@@ -70,8 +70,8 @@ function figuresOf(
 class Ring {
   readonly everyMs: number;
   readonly #at = new Float64Array(spansMax);
-  /** The figures of a span lie side by side; NaN stands for null. */
-  readonly #figures = new Float32Array(spansMax * figureNames.length);
+  /** The metrics of a span lie side by side; NaN stands for null. */
+  readonly #stats = new Float32Array(spansMax * metricNames.length);
   #written = 0;
   #begin: { readonly atMs: number; readonly totals: Totals } | null = null;
 
@@ -90,17 +90,17 @@ class Ring {
     const begin = this.#begin;
     this.#begin = { atMs: nowMs, totals };
     if (begin === null || nowMs <= begin.atMs) return;
-    const figures = figuresOf(begin.totals, totals, nowMs - begin.atMs);
+    const stats = statsOf(begin.totals, totals, nowMs - begin.atMs);
     const place = this.#written % spansMax;
     this.#at[place] = nowMs;
-    for (const [at, name] of figureNames.entries()) {
-      this.#figures[place * figureNames.length + at] = figures[name] ?? Number.NaN;
+    for (const [at, name] of metricNames.entries()) {
+      this.#stats[place * metricNames.length + at] = stats[name] ?? Number.NaN;
     }
     this.#written += 1;
   }
 
   /** The spans that ended after a moment. */
-  read(sinceMs: number): FigureSeries {
+  read(sinceMs: number): MetricSeries {
     const count = Math.min(this.#written, spansMax);
     const places = Array.from(
       { length: count },
@@ -108,15 +108,15 @@ class Ring {
     ).filter((place) => (this.#at[place] ?? 0) > sinceMs);
     const column = (at: number): readonly (number | null)[] =>
       places.map((place) => {
-        const value = this.#figures[place * figureNames.length + at] ?? Number.NaN;
+        const value = this.#stats[place * metricNames.length + at] ?? Number.NaN;
         return Number.isNaN(value) ? null : Number(value.toPrecision(4));
       });
     const [reads, writes, transactions, writeMedianMs, writeP99Ms, syncP99Ms, memory, disk] =
-      figureNames.map((_, at) => column(at));
+      metricNames.map((_, at) => column(at));
     return {
       everyMs: this.everyMs,
       at: places.map((place) => this.#at[place] ?? 0),
-      figures: {
+      stats: {
         reads: reads ?? [],
         writes: writes ?? [],
         transactions: transactions ?? [],
@@ -130,7 +130,7 @@ class Ring {
   }
 }
 
-export class FigureHistory {
+export class MetricHistory {
   readonly #rings: readonly Ring[] = spanLengthsMs.map((everyMs) => new Ring(everyMs));
 
   /** @param read asked only when a span ends */
@@ -142,7 +142,7 @@ export class FigureHistory {
   }
 
   /** The spans of the length that is next above the wanted one. */
-  read(everyMs: number, sinceMs: number): FigureSeries {
+  read(everyMs: number, sinceMs: number): MetricSeries {
     const ring = this.#rings.find((one) => one.everyMs >= everyMs) ?? this.#rings.at(-1);
     if (ring === undefined) throw new Error("there is no ring");
     return ring.read(sinceMs);

@@ -1,4 +1,4 @@
-/** What a run did, in figures; and whether it did enough to say anything. */
+/** What a run did, in stats; and whether it did enough to say anything. */
 import type { History, Operation } from "./operation.test-kit.ts";
 
 /** Successful operations per fault, below which a run proves too little. */
@@ -6,7 +6,7 @@ export const OPERATIONS_PER_FAULT_MIN = 50;
 
 export type Counts = Record<string, { ok: number; failed: number; unknown: number }>;
 
-export class Figures {
+export class Stats {
   readonly operations: Counts = {};
   readonly faults: Record<string, number> = {};
   /** File systems that lost their power, each time. */
