@@ -34,7 +34,7 @@ const localRegistry = "localhost/kvcluster";
 const checksumFile = "SHA256SUMS";
 
 export interface ReleaseOptions {
-  /** Made anew. */
+  /** Made again. */
   readonly target: string;
   /** null: images are only on the machine that built them. */
   readonly registry: string | null;

@@ -1,4 +1,4 @@
-/** The second door of @kvcluster/client: the parts that run in a browser, too. */
+/** The second entry point of @kvcluster/client: the parts that run in a browser, too. */
 export { describeRotation, describeUse, type KeyUse, keyUses } from "./encryption-keys.ts";
 export { KVClientError, UnknownOutcomeError } from "./errors.ts";
 export { readServerEvents, type ServerEvent } from "./http/server-events.ts";

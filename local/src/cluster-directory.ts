@@ -179,7 +179,7 @@ function assertEmptyOrBegun(path: string, names: readonly string[]): void {
   if (nodes.length > 0) {
     throw new LaunchError(
       `${path} holds ${nodes.join(", ")} but no ${RECORD_FILE}: it is half-written or damaged.\n` +
-        `Bring ${RECORD_FILE} back, or move the directory away to begin anew.`,
+        `Bring ${RECORD_FILE} back, or move the directory away to begin again.`,
     );
   }
   const foreign = names.filter((name) => !EARLY_NAMES.includes(name));
@@ -199,7 +199,7 @@ function readRecord(path: string): ClusterRecord {
   if (!("fault" in decoded)) return decoded;
   throw new LaunchError(
     `${file} cannot be read: ${decoded.fault}.\n` +
-      "Bring it back from a copy, or move the directory away to begin anew.",
+      "Bring it back from a copy, or move the directory away to begin again.",
   );
 }
 
@@ -240,6 +240,6 @@ function assertSecrets(path: string): void {
   if (missing.length === 0) return;
   const lines = missing.map(([file, why]) => `${file} is missing: without it ${why}.`);
   throw new LaunchError(
-    `${lines.join("\n")}\nBring it back from a copy, or move ${path} away to begin anew.`,
+    `${lines.join("\n")}\nBring it back from a copy, or move ${path} away to begin again.`,
   );
 }

@@ -196,7 +196,7 @@ export class Formation {
     if (this.#clusterId !== null) {
       throw new LaunchError(
         `the data of every node is gone, although cluster ${this.#clusterId} was made here.\n` +
-          "Bring the node directories back, or move the whole data directory away to begin anew.",
+          "Bring the node directories back, or move the whole data directory away to begin again.",
       );
     }
     const { node } = first.process;

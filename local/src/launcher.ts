@@ -247,7 +247,7 @@ export class Launcher {
     }
   }
 
-  /** A node that died may come back blank: whether it must be admitted anew is for looking. */
+  /** A node that died may come back blank: whether it must be admitted again is for looking. */
   #formAgain({ id, name }: LocalNode): void {
     const diedAtMs = this.#processes.get(id)?.diedAtMs ?? performance.now();
     this.#forming = this.#forming.then(async () => {

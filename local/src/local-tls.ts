@@ -1,6 +1,6 @@
 /**
  * The certificates of `TLS=1 make run`: a CA that stays with the data directory, and one
- * certificate for the nodes and the balancer, which each start makes anew.
+ * certificate for the nodes and the balancer, which each start makes again.
  */
 import { rmSync } from "node:fs";
 import { getCACertificates, setDefaultCACertificates } from "node:tls";

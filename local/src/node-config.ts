@@ -1,4 +1,4 @@
-/** The configuration file of a node of the local cluster. Written anew at every start. */
+/** The configuration file of a node of the local cluster. Written again at every start. */
 import { existsSync, mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { SecretFiles } from "./cluster-directory.ts";

@@ -207,6 +207,6 @@ function asOnDisk(path: string, hash: string): GeneratedFile {
   }
   throw new Error(
     `${path} was rendered from another state of ${chart}, and there is no helm on the PATH to ` +
-      "render it anew: install Helm 3 or 4 (the lab has one) and run `make generate`",
+      "render it again: install Helm 3 or 4 (the lab has one) and run `make generate`",
   );
 }

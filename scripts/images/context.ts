@@ -28,7 +28,7 @@ export interface ContextOptions {
   /** The repository. */
   readonly root: string;
   readonly image: ImageName;
-  /** Made anew. */
+  /** Made again. */
   readonly directory: string;
   /** As `process.arch` names it. */
   readonly arch: string;

@@ -95,13 +95,13 @@ export class Nemesis {
     const up = machines.filter(({ state }) => state === "up");
     if (up.length === 0) return;
     const machine = random.pick(up);
-    if (!this.#carryOut(fault, machine, up)) return;
+    if (!this.#execute(fault, machine, up)) return;
     trace.record({ atUs: queue.nowUs, who: "nemesis", what: fault, details: [machine.name] });
     this.#setup.coverage.count(`fault ${fault}`);
   }
 
   /** @returns whether it did anything */
-  #carryOut(fault: FaultName, machine: Machine, up: readonly Machine[]): boolean {
+  #execute(fault: FaultName, machine: Machine, up: readonly Machine[]): boolean {
     switch (fault) {
       case "crash":
         machine.crash();

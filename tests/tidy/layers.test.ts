@@ -1,6 +1,6 @@
 /**
  * Arrows point down (the design's §3; style.md habits 8, 9): what each layer may import, through
- * whose door, and that the compiler's project references say the same.
+ * whose entry point, and that the compiler's project references say the same.
  */
 
 import assert from "node:assert/strict";
@@ -136,7 +136,7 @@ function judgeImport(from: string, path: string, specifier: string): string | un
     return `${from} reaches into another workspace: ${specifier}`;
   }
   const isDoor = target.endsWith("/index.ts");
-  return judgeArrow(from, to, specifier) ?? (isDoor ? undefined : `not a door: ${specifier}`);
+  return judgeArrow(from, to, specifier) ?? (isDoor ? undefined : `not an entry point: ${specifier}`);
 }
 
 function judgeArrow(from: string, to: string, specifier: string): string | undefined {
@@ -189,7 +189,7 @@ function referencesOf(layer: string): string[] {
 
 const repository = parseRepository();
 
-test("imports point down, through doors", () => {
+test("imports point down, through entry points", () => {
   assertNone(repository.flatMap(arrowsPointDown));
   assertNone(repository.flatMap(productNeedsNoTests));
   assertNone(repository.flatMap(packagesHaveHomes));
@@ -201,7 +201,7 @@ test("the compiler's projects see exactly the layers listed here", () => {
   }
 });
 
-test("each layer has one door", () => {
+test("each layer has one entry point", () => {
   for (const layer of Object.keys(layers)) {
     const top = layer === "node" ? "node/src/server" : `${layer}/src`;
     const directory = layer.includes("/") ? directoryOf(layer) : top;

@@ -15,7 +15,7 @@ export interface AuditChainOptions {
   /** Where the log was durable at the latest; null: that isn't known. */
   readonly head: AuditPosition | null;
   /**
-   * Each start of the node begins anew, as on standard output. The first lines may be missing:
+   * Each start of the node begins again, as on standard output. The first lines may be missing:
    * whoever keeps the output deletes the oldest ones.
    */
   readonly beginsAnew: boolean;

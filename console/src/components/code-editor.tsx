@@ -21,7 +21,7 @@ import type { Language } from "./highlight.ts";
 
 export interface CodeEditorProps {
   readonly label: string;
-  /** What is there at first. Another `key` begins anew. */
+  /** What is there at first. Another `key` begins again. */
   readonly text: string;
   readonly language: Language;
   readonly onChange: (text: string) => void;

@@ -1,7 +1,7 @@
 /** Light, dark, or as the system has it until somebody chooses. */
 import { type Signal, signal } from "@preact/signals";
 
-/** Changes when colors do: what is drawn by scripts has to be drawn anew. */
+/** Changes when colors do: what is drawn by scripts has to be drawn again. */
 export const themeChanges: Signal<number> = signal(0);
 
 const themeName = "kvcluster.theme";

@@ -145,7 +145,7 @@ test("times have codes of their own", async () => {
   );
 });
 
-test("policies and keys are taken anew without a restart, for tokens in use too", async () => {
+test("policies and keys are taken again without a restart, for tokens in use too", async () => {
   using directory = makeDirectory();
   using opened = await open(directory);
   const read: Need[] = [{ verb: "read", ranges: [{ start: bytes("new/a"), end: null }] }];

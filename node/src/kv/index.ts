@@ -1,4 +1,4 @@
-/** The state machine's door. */
+/** The state machine's entry point. */
 export { applyCommand, type EffectSink, isTriedAgain, type StateView } from "./apply.ts";
 export {
   checkFeatureVersion,

@@ -20,7 +20,7 @@ export const DELETION_BYTES_MAX: number = 16 * 1024 * 1024;
 export const KEY_COPIES = 4;
 
 /**
- * What deleting `key` takes at most, whatever its record is then. So a lease is only counted anew
+ * What deleting `key` takes at most, whatever its record is then. So a lease is only counted again
  * when it gets or loses a key, and not at each change of one. Keys of 50 bytes: 13,000 fit.
  */
 export const leasedKeyBytes = (key: Uint8Array): number =>

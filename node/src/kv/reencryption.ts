@@ -109,7 +109,7 @@ const isNext = (
   reencryption.next.length === from.length &&
   reencryption.next.every((byte, at) => byte === from[at]);
 
-/** The record with its value encrypted anew. Nothing else about it changes. */
+/** The record with its value encrypted again. Nothing else about it changes. */
 export const withValue = (record: StoredRecord, value: Uint8Array): KvRecord => {
   const { modRevision, createRevision, version, lease } = record;
   return { modRevision, createRevision, version, lease, value };

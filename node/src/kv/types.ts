@@ -174,7 +174,7 @@ export interface ClusterSettings {
   readonly featureVersion: number;
   /** Every node seals new values with it; null before the first leader has chosen one. */
   readonly sealingKey: SealingKey | null;
-  /** Absent: values may be encrypted with any key. It begins anew with each new sealing key. */
+  /** Absent: values may be encrypted with any key. It begins again with each new sealing key. */
   readonly reencryption?: Reencryption;
 }
 
@@ -192,7 +192,7 @@ export interface Reencryption {
   readonly endedAtMs: number;
 }
 
-/** A current value, encrypted anew. */
+/** A current value, encrypted again. */
 export interface ReencryptedValue {
   readonly key: Uint8Array;
   /** Of the value that it replaces. If the key was changed since, nothing happens to it. */

@@ -17,7 +17,7 @@ import {
   type StateReader,
   type StorageStats,
 } from "../replica/index.ts";
-import { rationOf } from "./disk-rations.ts";
+import { allowanceOf } from "./disk-allowances.ts";
 
 /** Clients can write a good part of the reserve within a second. */
 const CHECK_MS = 250;
@@ -118,11 +118,11 @@ export class DiskGuard {
   }
 
   /** What one writer may still store, in bytes a period, as the disk fills up; null: no limit. */
-  rationBytes(): number | null {
+  allowanceBytes(): number | null {
     if (this.#space === null) return null;
     const { freeBytes, sizeBytes } = this.#space;
     const reserve = reserveBytes(this.#options.freeBytesMin, sizeBytes);
-    return freeBytes < RATIONED_RESERVES * reserve ? rationOf(reserve) : null;
+    return freeBytes < RATIONED_RESERVES * reserve ? allowanceOf(reserve) : null;
   }
 
   /** null until the file system has responded for the first time. */

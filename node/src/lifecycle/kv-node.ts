@@ -49,7 +49,7 @@ import {
   lastReserveBytes,
   reserveBytes,
 } from "./disk-guard.ts";
-import { DiskRations } from "./disk-rations.ts";
+import { DiskAllowances } from "./disk-allowances.ts";
 import { diskShares, writeBufferWithin } from "./disk-shares.ts";
 import { GuardedTransport } from "./guarded-transport.ts";
 import { type HaltedPhase, haltedPhaseOf } from "./halted-node.ts";
@@ -100,7 +100,7 @@ export class KvNode implements NodeService {
   readonly name: string;
   readonly applied: AppliedListeners = new Set();
   readonly #setup: KvNodeSetup;
-  readonly #rations: DiskRations;
+  readonly #allowances: DiskAllowances;
   #running: Running | null = null;
   #isStarting = false;
   /** Monotonic ms. */
@@ -111,7 +111,7 @@ export class KvNode implements NodeService {
 
   constructor(setup: KvNodeSetup) {
     this.#setup = setup;
-    this.#rations = new DiskRations(setup.runtime);
+    this.#allowances = new DiskAllowances(setup.runtime);
     this.name = setup.config.name;
   }
 
@@ -149,10 +149,10 @@ export class KvNode implements NodeService {
   replica(writer: ClientIdentity | null = null): ReplicaService | null {
     if (this.#running === null) return null;
     const { guarded, guard } = this.#running;
-    const rationBytes = writer === null ? null : guard.rationBytes();
-    if (writer === null || rationBytes === null) return guarded;
+    const allowanceBytes = writer === null ? null : guard.allowanceBytes();
+    if (writer === null || allowanceBytes === null) return guarded;
     const rejection = (command: Command): ReplicaError | null =>
-      this.#rations.rejection(writer, command, rationBytes);
+      this.#allowances.rejection(writer, command, allowanceBytes);
     return new GuardedReplica(guarded, { rejection });
   }
 
@@ -165,7 +165,7 @@ export class KvNode implements NodeService {
     const { guard, failures } = this.#running;
     return alarmsOf({
       isDiskFull: guard.isLow,
-      isLimitingWriters: guard.rationBytes() !== null && this.#rations.isRejecting,
+      isLimitingWriters: guard.allowanceBytes() !== null && this.#allowances.isRejecting,
       areWritesFailing: failures.isFailing,
     });
   }
@@ -374,7 +374,7 @@ export class KvNode implements NodeService {
         ...STORAGE_DEFAULTS,
         ...shares,
         historySegmentBytes: Math.min(STORAGE_DEFAULTS.historySegmentBytes, shares.historyBytesMax / HISTORY_SEGMENTS_MIN),
-        // More than what rations writers, or deletes wouldn't end the rationing.
+        // More than what allowances writers, or deletes wouldn't end the rationing.
         freeBytesLow: Math.max(3 * reserve, volumeBytes / 4),
         freeBytesMin: lastReserveBytes(config.storage.freeBytesMin, volumeBytes),
         segmentBytes: config.log.segmentBytes,

@@ -1,6 +1,6 @@
 /**
  * A histogram whose recording is a few additions to numbers in an array. prom-client's costs an
- * order of magnitude more, because it hashes the labels anew at every observation; three nodes on
+ * order of magnitude more, because it hashes the labels again at every observation; three nodes on
  * two cores pay that for each request. What it prints equals what prom-client prints.
  */
 

@@ -98,7 +98,7 @@ test("a blank node has a page: what it cannot know is absent, not zero", async (
   assert.equal(page.get("kvcluster_ready")?.samples.get("kvcluster_ready"), 0);
 });
 
-test("a scrape looks at the node once, and each scrape anew", async () => {
+test("a scrape looks at the node once, and each scrape again", async () => {
   let looks = 0;
   const metrics = createMetrics(
     makeSources(() => {

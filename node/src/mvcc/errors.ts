@@ -40,7 +40,7 @@ export class StorageError extends Error {
   }
 }
 
-const ADVICE = "this replica must not serve: remove it from the cluster and let it join anew";
+const ADVICE = "this replica must not serve: remove it from the cluster and let it join again";
 
 /** A CORRUPT error, worded the same everywhere. @param where file, and offset where one is known */
 export const corrupt = (where: string, what: string, cause?: unknown): StorageError =>

@@ -1,4 +1,4 @@
-/** The consensus core's door. */
+/** The consensus core's entry point. */
 
 export { whyImpossible } from "./admission.ts";
 export { InvariantViolation } from "./assertion.ts";

@@ -145,7 +145,7 @@ test("§5.2: a candidate follows the leader of its own term", () => {
   assert.deepEqual([raft.status().role, raft.status().leader], ["follower", 2]);
 });
 
-test("§5.2: election timeouts are drawn from [T, 2T), anew at each campaign", () => {
+test("§5.2: election timeouts are drawn from [T, 2T), again at each campaign", () => {
   const cluster = new TestCluster();
   cluster.addNodes(3);
   for (const random of [0, 0.35, 0.999]) {

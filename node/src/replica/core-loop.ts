@@ -122,14 +122,14 @@ export class CoreLoop {
     if (this.#stopped || this.#hooks.paused()) return;
     this.#hooks.beforeStep();
     const inputs = this.#inbox.drain();
-    if (inputs.length > 0) this.#carryOut(this.#setup.raft.step(inputs));
+    if (inputs.length > 0) this.#execute(this.#setup.raft.step(inputs));
   }
 
   stop(): void {
     this.#stopped = true;
   }
 
-  #carryOut(effects: Effects): void {
+  #execute(effects: Effects): void {
     const before = this.#status;
     this.#status = this.#setup.raft.status();
     const { write, commitIndex } = effects;

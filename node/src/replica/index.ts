@@ -1,4 +1,4 @@
-/** The driver's door. */
+/** The driver's entry point. */
 export type { HashComparison } from "./checks/hash-comparison.ts";
 export type { ReplicaOptions } from "./options.ts";
 export type {

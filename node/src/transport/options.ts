@@ -45,7 +45,7 @@ export interface TransportLimits {
   /** A connection without a byte received or taken for so long is dead. */
   readonly silenceMsMax: number;
   /**
-   * When a peer dials anew, it may have restarted elsewhere: the connection to it must respond
+   * When a peer dials again, it may have restarted elsewhere: the connection to it must respond
    * within this time.
    */
   readonly probeMsMax: number;
@@ -136,7 +136,7 @@ export interface TransportOptions {
   readonly log: TransportLog;
   /** Proves to peers which member this node is. */
   readonly certificate: CertificateSource;
-  /** Resolves the names of peers, anew at each connect: pod addresses change. */
+  /** Resolves the names of peers, again at each connect: pod addresses change. */
   readonly lookup?: LookupFunction;
 }
 

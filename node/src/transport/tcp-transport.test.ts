@@ -112,7 +112,7 @@ test("pauses between attempts double up to their limit", async (t) => {
   }
 });
 
-test("a connection that lasted starts the pauses anew, a short one does not", async (t) => {
+test("a connection that lasted starts the pauses again, a short one does not", async (t) => {
   const limits = { reconnectMsMin: 100, reconnectMsMax: 10_000, silenceMsMax: 60_000 };
   const a = await startPeer(t, 1, { limits });
   let b = await startPeer(t, 2);
@@ -149,7 +149,7 @@ test("a peer that connects to us is dialled at once, not after the back-off", as
   await until(() => isConnected(a, 2), "no timer of a was advanced");
 });
 
-test("a connection to a peer's former life is found dead once the peer dials anew", async (t) => {
+test("a connection to a peer's former life is found dead once the peer dials again", async (t) => {
   const a = await startPeer(t, 1);
   // It proves itself and then never says a word: a host that vanished without a farewell.
   a.transport.setPeers([await rogueReceiver(t, a.id, () => undefined)]);
@@ -164,7 +164,7 @@ test("a connection to a peer's former life is found dead once the peer dials ane
   await until(() => a.unreachable.length === 1, "found dead");
 });
 
-test("a peer that dials anew and answers on the old connection keeps it", async (t) => {
+test("a peer that dials again and answers on the old connection keeps it", async (t) => {
   const a = await startPeer(t, 1);
   const b = await startPeer(t, 2);
   a.transport.setPeers([b.member()]);

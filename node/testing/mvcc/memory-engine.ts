@@ -77,7 +77,7 @@ export class MemoryEngine implements Engine {
 
   /**
    * Bit rot as RocksDB sees it: the row's checksum is wrong, so reading it fails until it is
-   * written anew. @param place which row, from 0 to 1. @returns its key; null without rows
+   * written again. @param place which row, from 0 to 1. @returns its key; null without rows
    */
   rot(place: number): Uint8Array | null {
     const key = this.#tree.keysArray()[Math.floor(place * this.#tree.size)];
@@ -107,7 +107,7 @@ export class MemoryEngine implements Engine {
   write(batch: EngineBatch, options: WriteOptions): void {
     this.#assertOpen();
     if (!(batch instanceof MemoryBatch)) throw new TypeError("a batch of another engine");
-    for (const operation of batch.take()) this.#carryOut(operation);
+    for (const operation of batch.take()) this.#execute(operation);
     if (options.sync) {
       this.#durable = this.#tree.clone();
       this.#unsynced = [];
@@ -150,7 +150,7 @@ export class MemoryEngine implements Engine {
     return Promise.resolve();
   }
 
-  #carryOut(operation: Operation): void {
+  #execute(operation: Operation): void {
     const { key } = operation;
     if (operation.type === "increment") {
       this.#tree.set(key, plusOne(this.#tree.get(key)));

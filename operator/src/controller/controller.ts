@@ -1,6 +1,6 @@
 /**
  * The loop: keys from the watches, workers that reconcile them, and when each comes back. Every
- * cluster is looked at anew after `resyncMs`, because its nodes announce no change.
+ * cluster is looked at again after `resyncMs`, because its nodes announce no change.
  */
 import type { KubeClock } from "../kube/index.ts";
 import type { ClusterKey, Failure, ReconcileResult } from "../reconcile/index.ts";

@@ -108,7 +108,7 @@ export class WorkQueue {
     return ms;
   }
 
-  /** The work succeeded: its backoff starts anew. */
+  /** The work succeeded: its backoff starts again. */
   forget(key: string): void {
     this.#failures.delete(key);
   }

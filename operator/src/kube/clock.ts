@@ -59,7 +59,7 @@ export class Deadline {
     return this.#isExpired;
   }
 
-  /** Starts the time anew: a sign of life was seen. */
+  /** Starts the time again: a sign of life was seen. */
   extend(ms: number): void {
     this.#cancel();
     this.#cancel = this.#clock.after(ms, () => {

@@ -52,7 +52,7 @@ export interface Applied {
 }
 
 /** @returns null unless something was applied. @throws KubeError */
-export async function carryOut(
+export async function execute(
   connection: KubeConnection,
   cluster: KVCluster,
   action: OwnAction,

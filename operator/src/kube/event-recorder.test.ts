@@ -103,7 +103,7 @@ test("what an earlier process told is counted, not told again", async (t) => {
   await done;
 });
 
-test("an event that the API server let go is made anew the next time", async (t) => {
+test("an event that the API server let go is made again the next time", async (t) => {
   const bench = await start(t);
   await created(bench, "a");
   bench.clock.advance(300_000);

@@ -317,7 +317,7 @@ function restore(name: string, clusterName: string): object {
   return { metadata, spec: { cluster: clusterName, salvage: { clusterId: "c", skipMembers: [] } } };
 }
 
-test("a fresh look reads StatefulSet, pods and claims anew, and lists no Secret", async (t) => {
+test("a fresh look reads StatefulSet, pods and claims again, and lists no Secret", async (t) => {
   const bench = await start(t);
   const looking = bench.port.look(cluster, "fresh");
   const paths: string[] = [];

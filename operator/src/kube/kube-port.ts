@@ -20,7 +20,7 @@ import { KubeError } from "./client/kube-error.ts";
 import { applyObject, readObject } from "./client/objects.ts";
 import { resources } from "./client/resources.ts";
 import type { KubeClock } from "./clock.ts";
-import { carryOut } from "./cluster-actions.ts";
+import { execute } from "./cluster-actions.ts";
 import type { EventRecorder } from "./event-recorder.ts";
 import { type LookParts, lookAt } from "./observe/cluster.ts";
 import { renewCertificates } from "./secrets/certificate-renewal.ts";
@@ -89,7 +89,7 @@ class ApiServerPort implements KubePort {
     if (action.type === "rotateKey" || action.type === "deleteKeys") {
       return await changeKeyRing(this.#connection, cluster, action);
     }
-    const applied = await carryOut(this.#connection, cluster, action);
+    const applied = await execute(this.#connection, cluster, action);
     if (applied === null) return;
     this.#mutations.note(cluster.metadata, applied.intent, applied.response);
   }

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { clusterWith } from "../../testing/kube/kube-fixtures.ts";
 import { ManualClock, ScriptedApiServer } from "../../testing/kube/scripted-api-server.ts";
-import { carryOut } from "./cluster-actions.ts";
+import { execute } from "./cluster-actions.ts";
 
 const path = "/apis/apps/v1/namespaces/shop/statefulsets";
 
@@ -16,7 +16,7 @@ test("a StatefulSet is deleted only if the API server would accept the next one"
     spec: {},
   };
   const action = { type: "orphanStatefulSet", uid: "u1", object, why: "" } as const;
-  const rejected = assert.rejects(carryOut(connection, clusterWith(), action), { code: "invalid" });
+  const rejected = assert.rejects(execute(connection, clusterWith(), action), { code: "invalid" });
   const check = await server.next();
   assert.deepEqual([check.method, check.path], ["POST", path]);
   assert.equal(check.query("dryRun"), "All");
@@ -24,7 +24,7 @@ test("a StatefulSet is deleted only if the API server would accept the next one"
   check.reject(422, "Invalid");
   await rejected;
   assert.equal(server.count, 1, "nothing was deleted");
-  const done = carryOut(connection, clusterWith(), action);
+  const done = execute(connection, clusterWith(), action);
   // It is valid: only the present one is in its way.
   (await server.next()).reject(409, "AlreadyExists");
   const deletion = await server.next();

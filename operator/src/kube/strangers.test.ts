@@ -6,7 +6,7 @@ import {
   ScriptedApiServer,
   wireObject,
 } from "../../testing/kube/scripted-api-server.ts";
-import { carryOut } from "./cluster-actions.ts";
+import { execute } from "./cluster-actions.ts";
 
 const object = {
   apiVersion: "v1",
@@ -23,7 +23,7 @@ test("an object of a stranger that has a child's name is not taken over", async 
     { ownerReferences: [{ apiVersion: "v1", kind: "Pod", name: "p", uid: "u9" }] },
   ]) {
     const server = await ScriptedApiServer.start(t);
-    const done = carryOut(server.connect(new ManualClock()), clusterWith(), action);
+    const done = execute(server.connect(new ManualClock()), clusterWith(), action);
     const message = "Service shop/store exists and is not this KVCluster's: rename or delete one";
     const rejected = assert.rejects(done, { code: "invalid", message: new RegExp(message) });
     const list = await server.next();
@@ -45,7 +45,7 @@ test("a child that lost our labels, was orphaned or is not there is applied", as
     null,
   ]) {
     const server = await ScriptedApiServer.start(t);
-    const done = carryOut(server.connect(new ManualClock()), clusterWith(), action);
+    const done = execute(server.connect(new ManualClock()), clusterWith(), action);
     const live = { ...wireObject("store", "1") };
     const item = { ...live, metadata: { ...Object(live)["metadata"], ...metadata } };
     const items = metadata === null ? [] : [item];

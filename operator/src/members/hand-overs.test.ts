@@ -68,7 +68,7 @@ test("a leader that rejects is asked again as after any failure", async () => {
   assert.equal(await bench.handOver(), "done");
 });
 
-test("another leader, a later roll and another life of the cluster begin anew", async () => {
+test("another leader, a later roll and another life of the cluster begin again", async () => {
   const bench = new Bench();
   assert.equal(await bench.handOver(), "done");
   bench.leader = "demo-1";

@@ -1,6 +1,6 @@
 /**
  * Which leaders were asked to hand over and lead all the same. A transfer that the leader agrees to
- * may come to nothing: the target does not win. Asked anew each second, the leader would hold its
+ * may come to nothing: the target does not win. Asked again each second, the leader would hold its
  * writes back each time. Lost with the process, which costs one request.
  */
 import type { ClusterKey } from "../reconcile/index.ts";

@@ -5,14 +5,14 @@ import type { Attempts } from "./attempts.ts";
 import type { Decision } from "./decision.ts";
 import { describeAction, type Failure } from "./failure.ts";
 import type { KubePort, MembersPort, StoreAccess } from "./ports.ts";
-import type { StatusTeller } from "./status-writer.ts";
+import type { StatusWriter } from "./status-writer.ts";
 
 export interface ActionRunnerParts {
   readonly kube: KubePort;
   readonly members: MembersPort;
   readonly decision: Decision;
   readonly attempts: Attempts;
-  readonly teller: StatusTeller;
+  readonly writer: StatusWriter;
 }
 
 export class ActionRunner {
@@ -54,7 +54,7 @@ export class ActionRunner {
   }
 
   /** In order, until one fails that the others need. */
-  async carryOut(actions: readonly Action[], access: StoreAccess | null): Promise<void> {
+  async execute(actions: readonly Action[], access: StoreAccess | null): Promise<void> {
     for (const action of actions) {
       if (this.open([action]).length === 0) continue;
       this.#tried.add(actionKey(action));
@@ -65,7 +65,7 @@ export class ActionRunner {
         continue;
       }
       this.#done.push(what);
-      // Until the next pass has made it anew, no pod comes back.
+      // Until the next pass has made it again, no pod comes back.
       if (action.type === "orphanStatefulSet") return;
     }
   }
@@ -84,14 +84,14 @@ export class ActionRunner {
   }
 
   async #askStore(action: StoreAction, access: StoreAccess): Promise<void> {
-    const { members, decision, teller } = this.#parts;
+    const { members, decision, writer } = this.#parts;
     // Written before it is done: killed in between, one replacement too many is counted, and none
     // is forgotten. It ends the pass if the resource is lost: its members are not ours then.
-    if (action.type === "removeMember" && action.isReplacement) await teller.tell();
+    if (action.type === "removeMember" && action.isReplacement) await writer.tell();
     this.#hasChangedMuch = true;
     const result = await members.execute(decision.cluster, action, access);
     // It was the last action, so the status with the new id is written next.
-    if (result.type === "bootstrapped") teller.noteNewStore(result.clusterId);
+    if (result.type === "bootstrapped") writer.noteNewStore(result.clusterId);
   }
 
   /** @throws when the member is one, or when the store cannot prove that it is none */

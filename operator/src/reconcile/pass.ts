@@ -15,7 +15,7 @@ import { Decision } from "./decision.ts";
 import { type Failure, isRejection } from "./failure.ts";
 import type { KubeView, StoreAccess } from "./ports.ts";
 import type { ReconcileParts, ReconcileResult } from "./reconcile.ts";
-import { StatusTeller } from "./status-writer.ts";
+import { StatusWriter } from "./status-writer.ts";
 
 /** After something that cannot be taken back, its outcome is looked at soon. */
 const REQUEUE_AFTER_CHANGE_MS = 1_000;
@@ -27,7 +27,7 @@ export class Pass {
   readonly #parts: ReconcileParts;
   readonly #attempts = new Attempts();
   readonly #decision: Decision;
-  readonly #teller: StatusTeller;
+  readonly #writer: StatusWriter;
   readonly #runner: ActionRunner;
 
   constructor(parts: ReconcileParts, cluster: KVCluster) {
@@ -36,17 +36,17 @@ export class Pass {
     const decision = new Decision(parts, cluster);
     this.#parts = parts;
     this.#decision = decision;
-    this.#teller = new StatusTeller({ kube, clock, operatorClass, decision, attempts });
-    this.#runner = new ActionRunner({ kube, members, decision, attempts, teller: this.#teller });
+    this.#writer = new StatusWriter({ kube, clock, operatorClass, decision, attempts });
+    this.#runner = new ActionRunner({ kube, members, decision, attempts, writer: this.#writer });
   }
 
   async run(): Promise<ReconcileResult> {
     const attempts = this.#attempts;
-    const teller = this.#teller;
+    const writer = this.#writer;
     try {
-      const failure = await attempts.make("record the operator's class", () => teller.claim());
+      const failure = await attempts.make("record the operator's class", () => writer.claim());
       if (failure === null) await attempts.make("look at the cluster", () => this.#work());
-      await attempts.make("write the status", () => teller.tell());
+      await attempts.make("write the status", () => writer.tell());
     } catch (error) {
       if (error instanceof ClusterLost) return { type: "gone" };
       throw error;
@@ -59,11 +59,11 @@ export class Pass {
     const runner = this.#runner;
     const seen = await this.#parts.kube.look(decision.cluster);
     const repairs = decision.make(seen, []).actions.filter(isRepair);
-    await runner.carryOut(repairs, null);
+    await runner.execute(repairs, null);
     const access = await this.#askNodes(seen);
     if (access === null) return decision.drop();
     const { actions } = decision.make(seen, access.nodes);
-    if (runner.open(actions).every(isRepair)) await runner.carryOut(actions, access);
+    if (runner.open(actions).every(isRepair)) await runner.execute(actions, access);
     else await this.#workOnFreshRead(seen, access);
   }
 
@@ -72,7 +72,7 @@ export class Pass {
     const now = await this.#parts.kube.look(cluster, "fresh");
     const nodes = access.nodes.filter((node) => isSamePod(node, seen, now));
     const { actions } = this.#decision.make(now, nodes);
-    await this.#runner.carryOut(actions, { ...access, pods: now.pods, nodes });
+    await this.#runner.execute(actions, { ...access, pods: now.pods, nodes });
   }
 
   /**
@@ -102,7 +102,7 @@ export class Pass {
     return {
       type: "reconciled",
       cluster,
-      status: this.#teller.status(),
+      status: this.#writer.status(),
       done,
       failures,
       ...(isHeldBack ? { retryAfterMs: RETRY_REJECTION_MS } : {}),

@@ -49,7 +49,7 @@ export interface KubePort {
   cluster(key: ClusterKey, mode?: ReadMode): Promise<KVCluster | null>;
   /**
    * Everything but the nodes, Secrets by name. `fresh` reads at least the StatefulSet, pods and
-   * claims anew; `cluster` is then the one of a fresh read, too.
+   * claims again; `cluster` is then the one of a fresh read, too.
    */
   look(cluster: KVCluster, mode?: ReadMode): Promise<KubeView>;
   execute(cluster: KVCluster, action: KubeAction): Promise<void>;

@@ -281,7 +281,7 @@ test("a replacement is in the status before it is made", async () => {
   assert.ok(!rejected.calls.includes("store removeMember"));
 });
 
-test("a status that was worked out from an old resource is worked out anew", async () => {
+test("a status that was worked out from an old resource is worked out again", async () => {
   const ports = new Ports();
   ports.fresh = clusterWith({ clusterId: "c9" });
   await run(ports, ({ cluster }) => ({
@@ -332,7 +332,7 @@ test("a plan may ask the store for one thing only, and last", async () => {
   }
 });
 
-test("a resource that is gone, going or made anew meanwhile is left alone", async () => {
+test("a resource that is gone, going or made again meanwhile is left alone", async () => {
   const parts = (ports: Ports, ...actions: readonly Action[]) => ({
     kube: ports,
     members: ports,
@@ -353,7 +353,7 @@ test("a resource that is gone, going or made anew meanwhile is left alone", asyn
   assert.ok(!successor.calls.some((call) => call.startsWith("store") || call === "status"));
 });
 
-test("a member of a cluster that was made anew just before is not removed", async () => {
+test("a member of a cluster that was made again just before is not removed", async () => {
   const ports = new Ports();
   const reads = [ports.cached, null];
   Object.defineProperty(ports, "fresh", { get: () => reads[0] ?? null });

@@ -1,4 +1,4 @@
-/** The door to a pass: which clusters get one, and what comes of it. */
+/** The entry point to a pass: which clusters get one, and what comes of it. */
 import type {
   KVCluster,
   KVClusterStatus,

@@ -6,14 +6,14 @@ import { codeOf, conflictCode } from "./failure.ts";
 import type { ReconcileParts } from "./reconcile.ts";
 import { tellFailures, withRejections } from "./report-failures.ts";
 
-export interface StatusTellerParts extends Pick<ReconcileParts, "kube" | "clock"> {
+export interface StatusWriterParts extends Pick<ReconcileParts, "kube" | "clock"> {
   readonly operatorClass: string;
   readonly decision: Decision;
   readonly attempts: Attempts;
 }
 
-export class StatusTeller {
-  readonly #parts: StatusTellerParts;
+export class StatusWriter {
+  readonly #parts: StatusWriterParts;
   /** Of the store that this pass has made. */
   #newClusterId: string | undefined;
   /** What this pass has written last, and for which version of the resource. */
@@ -21,7 +21,7 @@ export class StatusTeller {
   /** Events of this pass: the status may be told more than once. */
   readonly #recorded = new Set<string>();
 
-  constructor(parts: StatusTellerParts) {
+  constructor(parts: StatusWriterParts) {
     this.#parts = parts;
   }
 

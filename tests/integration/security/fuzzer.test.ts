@@ -78,7 +78,7 @@ async function attackAsPeer(
 }
 
 /** Everything at once, until the time is over. */
-async function carryOut(attack: Attack, member: NodeId): Promise<void> {
+async function execute(attack: Attack, member: NodeId): Promise<void> {
   const random = new Random(seed);
   const clients = Array.from({ length: CLIENTS }, (_, n) =>
     attackAsClient(attack, random.fork(`client ${n}`)),
@@ -114,7 +114,7 @@ test("no damaged request or frame ends, blocks or fills a node", {
   const startMs = Date.now();
   const attack: Attack = { t, target, untilMs: startMs + seconds * 1_000, sent: [] };
   t.diagnostic(`seed ${seed}`);
-  await carryOut(attack, member);
+  await execute(attack, member);
   const hasFrames = attack.sent.some(({ what }) => what.startsWith(`node ${member},`));
   assert.ok(hasFrames, "the attacking member never connected");
   const peak = Math.round(peakMiB(target.node));

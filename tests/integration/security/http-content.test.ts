@@ -34,7 +34,7 @@ async function keysOf(response: Response): Promise<readonly string[]> {
 
 const json = { "content-type": "application/json" };
 
-test("every spelling of a path is another key or none, through both doors", DEADLINE, async (t) => {
+test("every spelling of a path is another key or none, through both entry points", DEADLINE, async (t) => {
   const keys: readonly (readonly [path: string, key: string | null])[] = [
     ["..", ".."],
     [".", "."],

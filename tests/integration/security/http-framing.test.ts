@@ -15,7 +15,7 @@ const put = "PUT /v1/kv/a HTTP/1.1\r\n";
 const close = "Connection: close\r\n";
 const chunked = "Transfer-Encoding: chunked\r\n";
 
-/** Framing that has two readings: rejected by both doors, and the connection is closed. */
+/** Framing that has two readings: rejected by both entry points, and the connection is closed. */
 const rejected: Readonly<Record<string, Attack>> = {
   "length and chunks": (head, hidden) =>
     `${put}${head}Content-Length: 5\r\n${chunked}\r\n0\r\n\r\n${hidden}`,

@@ -90,7 +90,7 @@ for (const helm of helms) {
     await isAsBefore("uninstall");
     assert.equal(await exists(["clusterrole", clusterRole]), false, "the roles are gone");
     await helmDo(helm, "install");
-    await isAsBefore("install anew");
+    await isAsBefore("install again");
     await helmDo(helm, "uninstall");
     await kubectl(["delete", ...store]);
   });

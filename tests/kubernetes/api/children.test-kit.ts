@@ -3,7 +3,7 @@
  * and repaired by the operator's own plan and executor.
  */
 import assert from "node:assert/strict";
-import { carryOut } from "../../../operator/src/kube/cluster-actions.ts";
+import { execute } from "../../../operator/src/kube/cluster-actions.ts";
 import { KubeConnection, loadKubeConfig, systemClock } from "../../../operator/src/kube/index.ts";
 import { decodeKVCluster } from "../../../operator/src/model/api/decode.ts";
 import { valueAt } from "../../../operator/src/model/desired/json.ts";
@@ -150,11 +150,11 @@ export class ChildrenStage {
     return planChildren(observed, children).filter(({ type }) => type !== "createSecret");
   }
 
-  async carryOut({ inputs }: Family, actions: readonly KubeAction[]): Promise<void> {
+  async execute({ inputs }: Family, actions: readonly KubeAction[]): Promise<void> {
     for (const action of actions) {
       assert.ok(action.type !== "renewCertificates");
       assert.ok(action.type !== "rotateKey" && action.type !== "deleteKeys");
-      await carryOut(this.#connection, inputs.cluster, action);
+      await execute(this.#connection, inputs.cluster, action);
     }
   }
 }

@@ -105,7 +105,7 @@ test("a hand edit is found, named, and put right by the operator's plan", async 
     const actions = await stage().plan(family("plain"));
     const edited = `${key} ${JSON.stringify(edit)}`;
     assert.equal(actions.length, 1, `not found: ${edited}`);
-    await stage().carryOut(family("plain"), actions);
+    await stage().execute(family("plain"), actions);
     assert.deepEqual(await stage().plan(family("plain")), [], `not put right: ${edited}`);
   }
 });
@@ -116,7 +116,7 @@ test("what is taken out of the intent goes from the live object too", async () =
   const annotations = { ...metadata.annotations, "kvcluster.io/intent": "changed" };
   const less = { ...service, metadata: { ...metadata, labels, annotations } } as KubeObject;
   assert.notEqual(differsFrom(less, await stage().read(less)), null);
-  await stage().carryOut(family("full"), [{ type: "apply", object: less, why: "test" }]);
+  await stage().execute(family("full"), [{ type: "apply", object: less, why: "test" }]);
   const live = await stage().read(less);
   assert.equal(differsFrom(less, live), null);
   assert.equal(live.metadata.labels?.["team"], undefined);
@@ -128,13 +128,13 @@ const settle = (members: Family): Promise<boolean> =>
     "no more actions",
     async () => {
       const actions = await stage().plan(members);
-      await stage().carryOut(members, actions);
+      await stage().execute(members, actions);
       return actions.length === 0 ? true : new NotYet(JSON.stringify(actions));
     },
     { withinMs: 60_000 },
   );
 
-test("fields that nobody may change are put right by making the object anew", async () => {
+test("fields that nobody may change are put right by making the object again", async () => {
   const plain = family("plain");
   const before = await stage().read(childIn(plain, "StatefulSet/plain"));
   const larger = grown(plain, "30Gi");
@@ -166,7 +166,7 @@ test("the pods are let in where pod security is restricted", async () => {
     const pod = { apiVersion: "v1", kind: "Pod", metadata: { name: `try-${name}` }, spec: mounted };
     const response = await create(pod);
     assert.equal(response.status, 201, response.body);
-    // The door is shut indeed: the same pod without its security context is rejected.
+    // The entry point is shut indeed: the same pod without its security context is rejected.
     const open = await create({ ...pod, spec: { ...mounted, securityContext: {} } });
     assert.equal(open.status, 403, open.body);
     assert.match(open.body, /violates PodSecurity/);

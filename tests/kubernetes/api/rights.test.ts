@@ -246,7 +246,7 @@ test("why a quota rejects a pod is read from the Events", { timeout: 400_000 }, 
     return rejected?.name === "store-0" && rejected.why?.includes("exceeded quota") === true;
   });
   await kubectl(removeQuota);
-  await holds("it is made anew", () => exists(["pod", "store-0", "-n", namespace]));
+  await holds("it is made again", () => exists(["pod", "store-0", "-n", namespace]));
 });
 
 test("so do the actions that only a store gives cause for", { timeout: 120_000 }, async () => {
@@ -256,7 +256,7 @@ test("so do the actions that only a store gives cause for", { timeout: 120_000 }
   const why = "test";
   const evicted = await uidOf("pod/store-0");
   await act({ type: "evictPod", pod: "store-0", uid: evicted, why });
-  await holds("it is made anew", async () => (await uidOf("pod/store-0")) !== evicted);
+  await holds("it is made again", async () => (await uidOf("pod/store-0")) !== evicted);
   const cluster = await port.cluster(key, "fresh");
   assert.ok(cluster !== null);
   const { children } = await port.look(cluster, "fresh");
@@ -269,7 +269,7 @@ test("so do the actions that only a store gives cause for", { timeout: 120_000 }
     { type: "setOwned", kind: "Secret", name: "store-auth", isOwned: true },
     { type: "orphanStatefulSet", uid: await uidOf("statefulset/store"), object, why },
   );
-  // One that is being made anew has another uid a moment later.
+  // One that is being made again has another uid a moment later.
   await holds("the pod is deleted", async () => {
     await act({
       type: "deletePod",

@@ -133,7 +133,7 @@ test("a million values get another key under load, and the former one is deleted
         }));
         await areEncryptedAnew(store);
       });
-      stage().measure(t, { keys: KEYS, "encrypted anew within s": seconds });
+      stage().measure(t, { keys: KEYS, "encrypted again within s": seconds });
       await ring.change(({ keys, ...rest }) => ({
         ...rest,
         keys: { "key-new": keys["key-new"] ?? assert.fail("the new key is gone") },
@@ -142,7 +142,7 @@ test("a million values get another key under load, and the former one is deleted
   });
   stage().measure(t, stats);
   assert.equal(failed, 0);
-  // Only what starts anew has read nothing but the new key.
+  // Only what starts again has read nothing but the new key.
   await store.roll();
   const { hashes } = await areReadable(program);
   assert.equal(new Set(hashes).size, 1, hashes.join("\n"));

@@ -18,16 +18,16 @@ export interface Measure {
 }
 
 /** Anything that can print below a test: node:test's context. */
-export interface Teller {
+export interface Writer {
   readonly name: string;
   diagnostic(message: string): void;
 }
 
-export function measure(teller: Teller, area: string, stats: Measure["stats"]): void {
+export function measure(writer: Writer, area: string, stats: Measure["stats"]): void {
   const told = Object.entries(stats).map(([what, value]) => `${what} ${value}`);
-  teller.diagnostic(told.join(", "));
+  writer.diagnostic(told.join(", "));
   mkdirSync(reportDirectory, { recursive: true });
-  const line: Measure = { area, scenario: teller.name, stats };
+  const line: Measure = { area, scenario: writer.name, stats };
   appendFileSync(measuresFile, `${JSON.stringify(line)}\n`);
 }
 

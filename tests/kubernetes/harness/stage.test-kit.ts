@@ -10,7 +10,7 @@ import { undoAll } from "./lab.test-kit.ts";
 import { Operator } from "./operator.test-kit.ts";
 import { Shell, type ShellPlace } from "./pods.test-kit.ts";
 import { reachKubernetes } from "./provider.test-kit.ts";
-import { keepLogs, type Measure, measure, type Teller } from "./report.test-kit.ts";
+import { keepLogs, type Measure, measure, type Writer } from "./report.test-kit.ts";
 import { API, METRICS_PORT, Store } from "./store.test-kit.ts";
 import { becomes, NotYet } from "./waiting.test-kit.ts";
 
@@ -73,8 +73,8 @@ export class Stage {
     return await Shell.start(this.kube, place);
   }
 
-  measure(teller: Teller, stats: Measure["stats"]): void {
-    measure(teller, this.area, stats);
+  measure(writer: Writer, stats: Measure["stats"]): void {
+    measure(writer, this.area, stats);
   }
 
   async keepLogs(): Promise<string> {

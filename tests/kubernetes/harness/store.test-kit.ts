@@ -20,7 +20,7 @@ export const API = "/apis/kvcluster.io/v1alpha1";
 export const METRICS_PORT = 8_000;
 /** Three pods start, form a cluster and catch up, on a small machine that is busy. */
 export const SETTLE_MS = 180_000;
-/** Pods that are made anew, at most, until all stand on machines of their own. */
+/** Pods that are made again, at most, until all stand on machines of their own. */
 const SPREAD_TRIES_MAX = 3;
 
 /** What the tests' stores have in common. */
@@ -170,7 +170,7 @@ export class Store {
   /** As `isMadeAnew`, of every pod. @param before what `uids` gave */
   async areMadeAnew(before: ReadonlyMap<string, string>): Promise<void> {
     await becomes(
-      "every pod was made anew",
+      "every pod was made again",
       async () => {
         const now = await this.uids();
         const old = [...before].filter(([name, uid]) => now.get(name) === uid || !now.has(name));

@@ -141,11 +141,11 @@ async function play(stage: Stage): Promise<void> {
   await watched.close();
   const again = (await count(stage, CACHES_FILLED)) - caches;
   const fromCache = await count(stage, READ_FROM_CACHE);
-  assert.equal(again, 0, `the API server had to list ${again} kinds anew`);
+  assert.equal(again, 0, `the API server had to list ${again} kinds again`);
   assert.ok(fromCache > 0, "no consistent list came from the watch cache");
   console.log(`${OBJECTS} objects in ${seconds} s, with ${KILLS_AT.length} deaths of leaders`);
   console.log(
-    `${fromCache} consistent lists came from the watch cache, and no kind was listed anew`,
+    `${fromCache} consistent lists came from the watch cache, and no kind was listed again`,
   );
 }
 

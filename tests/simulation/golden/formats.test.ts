@@ -1,7 +1,7 @@
 /**
  * Every format on disk and between nodes, byte by byte. A difference means that nodes of two
  * releases can't share a cluster or a data directory, unless the change waits for a feature version
- * (docs/adr/0006-formats.md). `UPDATE=1` records anew.
+ * (docs/adr/0006-formats.md). `UPDATE=1` records again.
  */
 import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";

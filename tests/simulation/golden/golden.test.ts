@@ -1,6 +1,6 @@
 /**
  * Runs every script of this directory and compares all that happened with what is recorded there.
- * `UPDATE=1` records anew; assertions must hold even then.
+ * `UPDATE=1` records again; assertions must hold even then.
  */
 import assert from "node:assert/strict";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";

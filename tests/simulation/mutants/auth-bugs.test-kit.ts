@@ -97,7 +97,7 @@ export const authBugs: readonly Mutant[] = [
     caughtBy: byForgery("a public key is never taken for an HMAC secret"),
   },
   {
-    bug: "the right to a prefix reaches the key next door",
+    bug: "the right to a prefix reaches the key next entry point",
     seenIn: "GHSA-xg4h-6gfc-h4m8 and its kind",
     edits: [
       {

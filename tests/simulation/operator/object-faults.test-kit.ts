@@ -54,7 +54,7 @@ export const disturb = (world: World, random: Random): void => random.pick(fault
 export function repairObjects(world: World, random: Random): void {
   allow(world, random);
   removeWebhook(world, random);
-  // Without a volume, the operator makes them anew.
+  // Without a volume, the operator makes them again.
   if (world.kubernetes.claims.length === 0) return;
   for (const { name, key } of generated) {
     if (world.secrets.has(name)) continue;

@@ -26,7 +26,7 @@ const restoreBackup: Step = (world) => {
   const persistentVolumeClaim = { claimName: "backups", path: "a" };
   world.create({ bootstrap: { restore: { persistentVolumeClaim, timeoutSeconds: 600 } } });
 };
-/** As a policy engine does that knows a registry's mirror and pulls every image anew. */
+/** As a policy engine does that knows a registry's mirror and pulls every image again. */
 export const mutate: Step = (world) => {
   world.webhook = (object) => {
     if (object.kind !== "StatefulSet") return object;

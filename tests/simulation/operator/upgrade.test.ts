@@ -24,7 +24,7 @@ async function passes(stage: Stage, count: number): Promise<void> {
 const replacements = ({ writes }: Stage): number =>
   writes.filter((write) => write.startsWith("orphanStatefulSet")).length;
 
-test("an upgrade of the operator makes no StatefulSet anew, and restarts no pod", async () => {
+test("an upgrade of the operator makes no StatefulSet again, and restarts no pod", async () => {
   const stage = await installed();
   const { world } = stage;
   makeOlder(world);
@@ -36,7 +36,7 @@ test("an upgrade of the operator makes no StatefulSet anew, and restarts no pod"
 });
 
 for (const unlabelled of ["Secret/demo-auth", "PersistentVolumeClaim/data-demo-1"]) {
-  test(`a StatefulSet is made anew though ${unlabelled} lacks our label`, async () => {
+  test(`a StatefulSet is made again though ${unlabelled} lacks our label`, async () => {
     const stage = await installed();
     const { world } = stage;
     const { kubernetes } = world;
@@ -52,7 +52,7 @@ for (const unlabelled of ["Secret/demo-auth", "PersistentVolumeClaim/data-demo-1
   });
 }
 
-test("a StatefulSet that may not be made anew is still scaled and rolled", async () => {
+test("a StatefulSet that may not be made again is still scaled and rolled", async () => {
   const stage = await installed();
   const { world } = stage;
   world.replacementFault = "exceeded quota: count/statefulsets.apps=1";

@@ -48,7 +48,7 @@ test("a watch that can't be is rejected, and the others go on", async () => {
   assert.equal((await call.send(watchOf("a", "")).next())?.watchId, 0n);
 });
 
-// Clients put the parts together, and begin anew when they hear of another watch.
+// Clients put the parts together, and begin again when they hear of another watch.
 test("no other watch begins between the parts of a revision", async () => {
   await using etcd = await makeEtcd("--timeouts.shutdownGraceMs=0");
   for (const key of ["a1", "a2", "a3"]) await put(etcd, key, "1".repeat(700_000));

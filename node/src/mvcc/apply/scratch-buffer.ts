@@ -36,7 +36,7 @@ export class ScratchBuffer implements Scratch {
 
   /**
    * The bytes from `start` to `end`, for the moment. `use` numbers what they are for: records of
-   * one kind are often equally long, and then the last one's slice is given again, not made anew.
+   * one kind are often equally long, and then the last one's slice is given again, not made again.
    */
   slice(use: number, start: number, end: number): Uint8Array {
     const last = this.#slices[use];

@@ -1,7 +1,7 @@
 /**
  * Linearizable reads taken by a follower: it asks the leader for a read index, one batch at a time,
  * and serves the reads itself. A batch that is lost is asked for again; all reads are dropped when
- * the leader changes, and the driver may ask anew.
+ * the leader changes, and the driver may ask again.
  */
 
 import type { ReadIndexRequest, ReadIndexResponse } from "../messages.ts";

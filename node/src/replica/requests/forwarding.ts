@@ -94,7 +94,7 @@ function checkForwarded(
 
 /**
  * What only a leader proposes, from what it knows itself: with a wrong hash, another node could
- * have all replicas declared corrupt. A leader that was just deposed forwards one, and plans anew
+ * have all replicas declared corrupt. A leader that was just deposed forwards one, and plans again
  * if it leads again.
  */
 const isInternal = (type: Command["type"]): boolean =>

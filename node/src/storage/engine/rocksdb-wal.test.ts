@@ -144,7 +144,7 @@ test("what was synced or written back survives the end of the process", (context
     assert.equal(await appliedIn(kill(member)), writtenBack + 10);
   }));
 
-test("a state that was never synced begins anew", (context) =>
+test("a state that was never synced begins again", (context) =>
   withWriter(context, async (writer, member) => {
     writer.apply(10);
     assert.equal(await appliedIn(kill(member)), 0);

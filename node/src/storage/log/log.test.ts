@@ -139,7 +139,7 @@ describe("segmented log: trimming and resetting", () => {
     }
   });
 
-  it("starts anew after a snapshot", () => {
+  it("starts again after a snapshot", () => {
     const test = newLog(1, { segmentBytes: 2048 });
     for (let index = 1; index <= 20; index += 1) put(test.log, [entry(index, 1, 300)], 1);
     test.log.append({ currentTerm: toTerm(6), votedFor: toNodeId(2) }, []);

@@ -14,7 +14,7 @@ function responding(responses: readonly (string | null)[], asked: string[]): Loo
   };
 }
 
-test("a peer's name is resolved anew at each connect, until it means the peer", async (t) => {
+test("a peer's name is resolved again at each connect, until it means the peer", async (t) => {
   const asked: string[] = [];
   const b = await startPeer(t, 2);
   // Not in DNS yet; then what a pod left behind, where nobody listens; then the pod of today.

@@ -195,7 +195,7 @@ test("a connection reset in the middle of a watch loses nothing", async (t) => {
   assert.deepEqual(namesIn(bench.store), ["marker-6", "marker-8"]);
 });
 
-test("an event shows that the server is well again: delays begin anew", async (t) => {
+test("an event shows that the server is well again: delays begin again", async (t) => {
   const bench = await start(t);
   for (const delay of [800, 1600]) {
     (await bench.server.next()).reject(500, "InternalError");
@@ -210,7 +210,7 @@ test("an event shows that the server is well again: delays begin anew", async (t
   await bench.clock.timer(800);
 });
 
-test("410 within a watch lists anew, and what went meanwhile is noticed", async (t) => {
+test("410 within a watch lists again, and what went meanwhile is noticed", async (t) => {
   const bench = await startWatching(t);
   bench.watch.send("ERROR", { kind: "Status", code: 410, reason: "Expired", message: "too old" });
   await bench.watch.closed();
@@ -310,7 +310,7 @@ test("everything is listed again every ten minutes, only differences are changes
   assert.deepEqual(bench.changes.slice(count).sort(), [...markers, "two"].sort());
 });
 
-test("what makes no sense is a failure like others, and everything is listed anew", async (t) => {
+test("what makes no sense is a failure like others, and everything is listed again", async (t) => {
   const bench = await startWatching(t);
   bench.watch.send("ADDED", { metadata: { name: "nameless" } });
   await bench.clock.timer(800);

@@ -191,7 +191,7 @@ test("giving up ends a request and the delay before a repetition", async (t) => 
   assert.equal(server.count, 2);
 });
 
-test("after a 401 a request is sent once more, with proof read anew", async (t) => {
+test("after a 401 a request is sent once more, with proof read again", async (t) => {
   const server = await ScriptedApiServer.start(t);
   const config = new KubeConfig();
   const user = { name: "tester", token: "old" };
@@ -229,7 +229,7 @@ test("requests one after the other share connections", async (t) => {
   stop.abort();
 });
 
-test("after a minute our proof is read anew: tokens are rotated", async (t) => {
+test("after a minute our proof is read again: tokens are rotated", async (t) => {
   const server = await ScriptedApiServer.start(t);
   const config = new KubeConfig();
   const user = { name: "tester", token: "old" };

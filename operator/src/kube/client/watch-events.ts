@@ -32,7 +32,7 @@ function parse(line: string): WatchEvent {
     const event: unknown = JSON.parse(line);
     return { type: textOf(at(event, "type")) ?? "", object: at(event, "object") };
   } catch {
-    // The line itself may be huge; what matters is that the watch must be opened anew.
+    // The line itself may be huge; what matters is that the watch must be opened again.
     throw new KubeError("malformed", `a watch sent ${line.length} characters that are no JSON`);
   }
 }

@@ -1,4 +1,4 @@
-/** Everything of Kubernetes around one KVCluster, from the caches or read anew. */
+/** Everything of Kubernetes around one KVCluster, from the caches or read again. */
 import {
   childNames,
   claimName,
@@ -42,7 +42,7 @@ export interface LookParts {
   readonly absences: AbsenceMemory;
 }
 
-/** What can be taken from the caches, or must be read anew before what cannot be undone. */
+/** What can be taken from the caches, or must be read again before what cannot be undone. */
 interface Raw {
   readonly statefulSet: LiveObject | null;
   readonly pods: readonly LiveObject[];

@@ -46,7 +46,7 @@ const textIn = (secret: LiveObject | null, key: string): string =>
 const blocksIn = (pem: string): readonly string[] =>
   pem.match(/-----BEGIN ([A-Z ]+)-----[^-]+-----END \1-----\n?/g) ?? [];
 
-/** Null for anything that is none, as after an edit by hand: it is issued anew. */
+/** Null for anything that is none, as after an edit by hand: it is issued again. */
 function parse(pem: string): X509Certificate | null {
   try {
     return new X509Certificate(pem);

@@ -31,7 +31,7 @@ const isOneOf = (values: readonly string[], value: unknown): boolean =>
 
 /**
  * A newer operator may have written values that this one doesn't know, before a downgrade. They
- * must not keep it from the cluster: it writes the status anew.
+ * must not keep it from the cluster: it writes the status again.
  */
 function withKnownValues(status: JsonObject): JsonObject {
   const { conditions, members } = status;

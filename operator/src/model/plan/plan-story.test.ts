@@ -187,7 +187,7 @@ test("a node that never returns is replaced, and the status remembers when", () 
   assert.equal(condition(life, "Degraded"), "False AsExpected");
 });
 
-test("a store whose nodes are all blank again is not made anew: its data are lost", () => {
+test("a store whose nodes are all blank again is not made again: its data are lost", () => {
   const life = begin();
   told(life);
   life.world.loseData();

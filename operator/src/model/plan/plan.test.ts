@@ -8,7 +8,7 @@ import type { Action } from "./action.ts";
 import { plan } from "./plan.ts";
 
 /** What is seen after Kubernetes' part of a plan was carried out to the letter. */
-function carryOut(observed: Observed, actions: readonly Action[]): Observed {
+function execute(observed: Observed, actions: readonly Action[]): Observed {
   const children = new Map<string, KubeObject>(observed.children);
   const secrets = new Map<string, ObservedSecret>(observed.secrets);
   for (const action of actions) {
@@ -27,7 +27,7 @@ const kinds = (actions: readonly Action[]): readonly string[] =>
     action.type === "apply" ? `${action.type} ${action.object.kind}` : action.type,
   );
 
-/** The key ring was made before the store was: it is the one Secret that is not made anew. */
+/** The key ring was made before the store was: it is the one Secret that is not made again. */
 function withKeyRing(observed: Observed): Observed {
   const name = `${observed.cluster.metadata.name}-keyring`;
   const keyRing = { name, uid: "uid-ring", keys: ["key-ring.json"], isOwned: false, fault: null };
@@ -36,7 +36,7 @@ function withKeyRing(observed: Observed): Observed {
 
 function settled(scene: Scene = {}): Observed {
   const observed = withKeyRing(observe(scene));
-  return carryOut(observed, plan(observed, defaults).actions);
+  return execute(observed, plan(observed, defaults).actions);
 }
 
 test("a new KVCluster gets its Secrets first and its StatefulSet last", () => {

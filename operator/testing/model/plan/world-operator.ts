@@ -62,7 +62,7 @@ export class SimOperator {
     const { lateBy = 0, mute = 0, neverFresh = false } = this.#options;
     const cached = world.lookLate(lateBy);
     const first = this.#decide(cached, []);
-    const ok = this.#carryOut(first.actions.filter(isRepair));
+    const ok = this.#execute(first.actions.filter(isRepair));
     const nodes = world.nodes.survey(cached.pods, mute);
     let view = cached;
     let last = this.#decide(view, nodes);
@@ -71,11 +71,11 @@ export class SimOperator {
       const fresh = nodes.filter((node) => isSamePod(node, cached, view));
       last = this.#decide(view, fresh);
       const plan = last;
-      this.#carryOut(plan.actions, () => this.#tell(view, fresh, plan));
+      this.#execute(plan.actions, () => this.#tell(view, fresh, plan));
       this.#tell(view, fresh, last);
       return;
     }
-    if (ok) this.#carryOut(last.actions, () => this.#tell(view, nodes, last));
+    if (ok) this.#execute(last.actions, () => this.#tell(view, nodes, last));
     this.#tell(view, nodes, last);
   }
 
@@ -103,7 +103,7 @@ export class SimOperator {
   }
 
   /** @param tell writes the status: a replacement is known to come before it is made */
-  #carryOut(actions: readonly Action[], tell: () => void = () => {}): boolean {
+  #execute(actions: readonly Action[], tell: () => void = () => {}): boolean {
     for (const action of actions) {
       const key = JSON.stringify(action);
       if (this.#done.has(key)) continue;

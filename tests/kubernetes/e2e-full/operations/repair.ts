@@ -41,7 +41,7 @@ function essence(item: KubeItem): string {
   return JSON.stringify({ labels, annotations, ownerReferences, ...withoutAddresses(body) });
 }
 
-/** A Service that is made anew has another address. */
+/** A Service that is made again has another address. */
 function withoutAddresses(body: object): object {
   return JSON.parse(
     JSON.stringify(body, (key, value) =>

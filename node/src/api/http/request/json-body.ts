@@ -57,7 +57,7 @@ const depthMax = 16;
 /**
  * Counts before parsing: a document of a few megabytes can have millions of parts, which take
  * seconds to parse, to check and to describe. So can a few thousand, each inside of the last: what
- * is wrong with one is described anew at each level above it.
+ * is wrong with one is described again at each level above it.
  * @throws ApiError BODY_TOO_LARGE, or that of the limit
  */
 function checkParts(body: Buffer, { partsMax, tooMany }: PartsLimit): void {

@@ -121,7 +121,7 @@ test("If-Match writes only over the revision that was read; 412 tells the one no
   assert.equal(fresh.statusCode, 200);
 });
 
-test("an ETag doesn't match the same revision of a cluster that was made anew", async () => {
+test("an ETag doesn't match the same revision of a cluster that was made again", async () => {
   await using api = await makeApi();
   await api.send({ method: "PUT", url: "/v1/kv/a", payload: "theirs" });
   const etag = String((await api.send({ url: "/v1/kv/a" })).headers["etag"]);

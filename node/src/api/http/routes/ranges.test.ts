@@ -166,7 +166,7 @@ test("a changed, foreign or cut continue token is rejected by name", async () =>
   }
 });
 
-test("a list doesn't continue in a cluster that was made anew", async () => {
+test("a list doesn't continue in a cluster that was made again", async () => {
   await using api = await makeApi();
   await fill(api, ["a", "b", "c"]);
   const { continue: token } = await list(api, "prefix=&limit=1");

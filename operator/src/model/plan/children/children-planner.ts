@@ -61,7 +61,7 @@ export const planOwnChildren: ChildrenPlanner = (observed, defaults, wants) => {
   const cluster = withVolumeSize(observed);
   const conflicts = nameConflicts(observed);
   // No new node starts on what others have made. A store that lost its StatefulSet, or whose
-  // StatefulSet is made anew, gets it all the same: without one, no pod comes back.
+  // StatefulSet is made again, gets it all the same: without one, no pod comes back.
   const live = observed.statefulSet?.replicas ?? rememberedNodes(observed);
   const replicas = conflicts.length > 0 ? Math.min(wants.replicas, live) : wants.replicas;
   const caCerts = caCertsToPublish(observed);

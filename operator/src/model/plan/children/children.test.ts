@@ -121,7 +121,7 @@ test("a restart asked for with kubectl is not undone", () => {
   assert.deepEqual(plan(plain, restarted), []);
 });
 
-test("a StatefulSet whose immutable fields differ is made anew around its pods", () => {
+test("a StatefulSet whose immutable fields differ is made again around its pods", () => {
   const grown = inputsWith({ storage: { size: "20Gi" } });
   const actions = told(plan(grown, settled(plain, { cluster: grown.cluster, claims: [claim()] })));
   assert.deepEqual(actions, [
@@ -142,7 +142,7 @@ test("a StatefulSet that is on its way out is waited for, whatever else differs"
   assert.deepEqual(told(plan(plain, gone)), ["apply StatefulSet/store: created"]);
 });
 
-test("a headless Service that got an address is deleted, to be made anew", () => {
+test("a headless Service that got an address is deleted, to be made again", () => {
   const wrong = withChild(settled(plain), "Service/store-peers", (live) => ({
     ...live,
     spec: { ...(live["spec"] as object), clusterIP: "10.0.0.1" },
@@ -250,7 +250,7 @@ test("a Secret of the user's own is neither made nor owned; its absence is a fau
   assert.deepEqual(secretFaults({ ...there, secrets: broken }), ["Secret mine: no active key"]);
 });
 
-test("a key ring under which values are stored is never made anew: its loss is told", () => {
+test("a key ring under which values are stored is never made again: its loss is told", () => {
   const secrets = new Map(settled(plain).secrets);
   secrets.delete("store-keyring");
   secrets.delete("store-peer");
@@ -268,7 +268,7 @@ test("a key ring under which values are stored is never made anew: its loss is t
   assert.deepEqual(secretFaults(begun), []);
 });
 
-test("a peer secret that nodes may hold is never made anew: its loss is told", () => {
+test("a peer secret that nodes may hold is never made again: its loss is told", () => {
   const secrets = new Map(settled(plain).secrets);
   secrets.delete("store-peer");
   const known = { ...plain.cluster, status: { clusterId: "c1" } };

@@ -79,7 +79,7 @@ const isDeleting = ({ metadata }: KubeObject): boolean => metadata.deletionTimes
 function planChild(observed: Observed, object: KubeObject): readonly KubeAction[] {
   const live = observed.children.get(childKey(object));
   if (live === undefined) return [{ type: "apply", object, isNew: true, why: "created" }];
-  // What is going must be gone before it can be made anew: the next pass does it.
+  // What is going must be gone before it can be made again: the next pass does it.
   if (isForeign(observed, live) || isDeleting(live)) return [];
   const differences = differencesFrom(object, live);
   const [first] = differences;

@@ -23,7 +23,7 @@ test("hibernation takes all pods, and the remembered members come back", () => {
   assert.equal(replicas({ spec: { replicas: 3 }, pods: 0, claims: 5, status }), 5);
 });
 
-test("a cluster made anew over claims starts every node that may hold its data", () => {
+test("a cluster made again over claims starts every node that may hold its data", () => {
   const status = {};
   assert.equal(replicas({ spec: { replicas: 3 }, pods: 0, claims: 5, status, leader: null }), 5);
 });

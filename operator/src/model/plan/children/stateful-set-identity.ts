@@ -1,6 +1,6 @@
 /**
  * Fields of a StatefulSet that the API server lets nobody change. When one must, the StatefulSet is
- * deleted without its pods and made anew; it adopts them, and as the template is the same, none
+ * deleted without its pods and made again; it adopts them, and as the template is the same, none
  * restarts.
  */
 import { childKey } from "../../desired/children.ts";
@@ -16,7 +16,7 @@ export function immutableDifference(intent: KubeObject, live: KubeObject): strin
 }
 
 /**
- * Labels and annotations of the claim templates are no reason to make a StatefulSet anew, as after
+ * Labels and annotations of the claim templates are no reason to make a StatefulSet again, as after
  * each upgrade that changes them: a claim gets them as soon as it exists (ownership.ts).
  * The exception is `classAnnotation`, which reveals that a storage class was removed from the spec.
  */

@@ -1,5 +1,5 @@
 /**
- * When a cluster's CA and certificates are issued anew. A CA gets a successor after
+ * When a cluster's CA and certificates are issued again. A CA gets a successor after
  * two thirds of its lifetime. The successor is published at once, and signs only when the old one
  * has a sixth left, so that every client trusts it by then. The old one stays published until it
  * expires.
@@ -103,7 +103,7 @@ export function planRenewal(
   };
 }
 
-/** Why a certificate has to be issued anew, or null. */
+/** Why a certificate has to be issued again, or null. */
 function findFault(
   certificate: ObservedCertificate,
   trusted: readonly ObservedCa[],

@@ -59,14 +59,14 @@ function downloadSecrets({ spec, status }: KVCluster): readonly NeededSecret[] {
 
 /**
  * Nodes may have begun to store values. The cluster's ID says so later, and a cache later still: a
- * Secret that is deleted right after the start must not be made anew.
+ * Secret that is deleted right after the start must not be made again.
  */
 const holdsData = ({ cluster, claims }: Observed): boolean =>
   cluster.status?.clusterId !== undefined ||
   claims.some((claim) => claim.phase === "Bound" && !isGoing(claim) && claim.isEmpty !== true);
 
 /**
- * Whether a Secret of ours must not be made anew because the one that is gone is still in use. A
+ * Whether a Secret of ours must not be made again because the one that is gone is still in use. A
  * node that started with another peer secret could not reach the others. A new key ring would look
  * as if all were well until the nodes restart, and the way back, a restore of the Secret, would be
  * taken; a backup needs the one that it was made with.

@@ -132,7 +132,7 @@ function toMemberStatus({ cluster }: Facts, member: MemberFact): MemberStatus {
   };
 }
 
-/** A quorum that was lost and is back has nodes that are still starting: the count begins anew. */
+/** A quorum that was lost and is back has nodes that are still starting: the count begins again. */
 function toMissing(
   facts: Facts,
   member: MemberFact,

@@ -142,7 +142,7 @@ test("a missing Secret for the download is named", () => {
   assert.equal(conditionOf(status, "Degraded")?.message, message);
 });
 
-test("the key ring of a backup is never made anew", () => {
+test("the key ring of a backup is never made again", () => {
   const scene = { ...first, secretChanges: { "demo-keyring": null } };
   assert.deepEqual(actionsFor(scene), []);
   assert.ok(planFor(scene).actions.every(({ type }) => type !== "createSecret"));

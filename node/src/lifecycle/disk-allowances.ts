@@ -11,13 +11,13 @@ import { type ClientIdentity, ReplicaError, type Runtime } from "../replica/inde
 /** Through all of three nodes, with what history and RocksDB add, a writer takes a quarter. */
 const RESERVE_DIVISOR = 32;
 const PERIOD_MS = 30 * 60_000;
-/** Those who come later share one ration. */
+/** Those who come later share one allowance. */
 const WRITERS_MAX = 10_000;
 /** A row has more than its key and value, in the log, the state and the history. */
 const ROW_BYTES = 128;
 
 /** What one writer may store in a period on a node with this reserve. */
-export const rationOf = (reserveBytes: number): number => reserveBytes / RESERVE_DIVISOR;
+export const allowanceOf = (reserveBytes: number): number => reserveBytes / RESERVE_DIVISOR;
 
 const bytesOfOne = (operation: PutOperation | DeleteOperation): number =>
   operation.type === "put" ? ROW_BYTES + operation.key.length + operation.value.length : 0;
@@ -40,7 +40,7 @@ export function bytesStoredBy(command: Command): number {
   }
 }
 
-export class DiskRations {
+export class DiskAllowances {
   readonly #runtime: Pick<Runtime, "monotonicMs">;
   readonly #storedBytes = new Map<string, number>();
   #periodEndsMs = 0;
@@ -56,7 +56,7 @@ export class DiskRations {
   }
 
   /** Counts what `command` stores. Returns why it may not be proposed now; null when it may. */
-  rejection(writer: ClientIdentity, command: Command, rationBytes: number): ReplicaError | null {
+  rejection(writer: ClientIdentity, command: Command, allowanceBytes: number): ReplicaError | null {
     const bytes = bytesStoredBy(command);
     if (bytes === 0) return null;
     const nowMs = this.#runtime.monotonicMs();
@@ -68,7 +68,7 @@ export class DiskRations {
     const isCounted = this.#storedBytes.has(name) || this.#storedBytes.size < WRITERS_MAX;
     const account = isCounted ? name : "";
     const stored = this.#storedBytes.get(account) ?? 0;
-    if (stored < rationBytes) {
+    if (stored < allowanceBytes) {
       this.#storedBytes.set(account, stored + bytes);
       return null;
     }
@@ -77,7 +77,7 @@ export class DiskRations {
     return new ReplicaError(
       "OVERLOADED",
       `the disk fills up, and ${writer.subject} has stored ${stored} bytes of late, above the ` +
-        `limit of ${rationBytes}; free space, grow the volume, or write again in ${minutes} min`,
+        `limit of ${allowanceBytes}; free space, grow the volume, or write again in ${minutes} min`,
     );
   }
 }

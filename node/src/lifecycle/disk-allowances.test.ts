@@ -1,0 +1,53 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { Command } from "../kv/index.ts";
+import { DiskAllowances } from "./disk-allowances.ts";
+
+const key = Uint8Array.of(1);
+const condition = { type: "none" } as const;
+const put: Command = { type: "put", key, value: new Uint8Array(600), condition };
+const ALLOWANCE_BYTES = 1_000;
+
+const someone = (subject: string): { readonly issuer: string; readonly subject: string } => ({
+  issuer: "i",
+  subject,
+});
+
+/** Whether each of the commands is taken from this writer. */
+const take = (allowances: DiskAllowances, subject: string, ...commands: readonly Command[]): boolean[] =>
+  commands.map((command) => allowances.rejection(someone(subject), command, ALLOWANCE_BYTES) === null);
+
+test("who has stored their allowance can still delete, and others can write", () => {
+  const allowances = new DiskAllowances({ monotonicMs: () => 0 });
+  assert.deepEqual(take(allowances, "greedy", put, put, put), [true, true, false]);
+  const batch: Command = {
+    type: "batch",
+    operations: [{ type: "put", key, value: key }],
+  };
+  const lease: Command = { type: "grantLease", lease: 1n, ttlMs: 1, owner: "o", leasesMax: 9 };
+  assert.deepEqual(take(allowances, "greedy", batch, lease), [false, false]);
+  const remove: Command = { type: "delete", key, condition };
+  const clear: Command = { type: "batch", operations: [{ type: "delete", key }] };
+  const mark = { id: new Uint8Array(16), fingerprint: new Uint8Array(16) };
+  const repeatable: Command = { type: "once", mark, command: { type: "delete", key, condition } };
+  assert.deepEqual(take(allowances, "greedy", remove, clear, repeatable), [true, true, true]);
+  assert.deepEqual(take(allowances, "modest", put, batch), [true, true]);
+});
+
+test("an allowance is new after half an hour", () => {
+  const clock = { nowMs: 5 };
+  const allowances = new DiskAllowances({ monotonicMs: () => clock.nowMs });
+  assert.deepEqual(take(allowances, "greedy", put, put, put), [true, true, false]);
+  clock.nowMs += 30 * 60_000 - 1;
+  assert.deepEqual(take(allowances, "greedy", put), [false]);
+  clock.nowMs += 1;
+  assert.deepEqual(take(allowances, "greedy", put), [true]);
+});
+
+test("more writers than can be counted share an allowance", () => {
+  const allowances = new DiskAllowances({ monotonicMs: () => 0 });
+  for (let i = 0; i < 10_000; i += 1) assert.deepEqual(take(allowances, `${i}`, put), [true]);
+  assert.deepEqual(take(allowances, "late", put, put), [true, true]);
+  assert.deepEqual(take(allowances, "later", put), [false]);
+  assert.deepEqual(take(allowances, "0", put), [true]);
+});
