@@ -48,7 +48,7 @@ export interface SecretFiles {
   /** The directory that has a certificate for each node. */
   readonly peerCertificates: string;
   /** Made by the first start with TLS, as are the next two. */
-  readonly ca: string;
+  readonly caWithKey: string;
   readonly certificate: string;
   readonly certificateKey: string;
   /** The CA's certificate alone, for everybody. */
@@ -115,7 +115,7 @@ const secretFilesOf = (path: string): SecretFiles => ({
   keyRing: join(path, SECRETS_DIRECTORY, "key-ring.json"),
   peerCa: join(path, SECRETS_DIRECTORY, "peer-ca.pem"),
   peerCertificates: join(path, SECRETS_DIRECTORY, "peers"),
-  ca: join(path, SECRETS_DIRECTORY, "tls-ca.pem"),
+  caWithKey: join(path, SECRETS_DIRECTORY, "tls-ca.pem"),
   certificate: join(path, SECRETS_DIRECTORY, "tls-certificate.pem"),
   certificateKey: join(path, SECRETS_DIRECTORY, "tls-key.pem"),
   ca: join(path, "ca.pem"),

@@ -18,7 +18,7 @@ const CERTIFICATE_DAYS = 365;
  * @returns the certificate for the balancer
  */
 export async function startTls({ caFile, secrets }: ClusterDirectory): Promise<CertificatePair> {
-  const ca = await openCa(secrets.ca);
+  const ca = await openCa(secrets.caWithKey);
   const { issueCertificate, validForDays } = await import("@kvcluster/certificates");
   const hosts = [LOCAL_HOST, "localhost"];
   const issued = await issueCertificate(ca, hosts, validForDays(CERTIFICATE_DAYS));

@@ -75,7 +75,7 @@ export class PeerIntake {
         }
         return;
       case "forwardRejected":
-        forwarding.rejected(from, message);
+        forwarding.rejectedByLeader(from, message);
         return;
       case "leaderClock":
         forwarding.heardClock(message);

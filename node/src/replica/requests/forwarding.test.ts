@@ -182,7 +182,7 @@ test("a late rejection of an earlier routing does not route a proposal twice", a
   bench.table.revive(toTerm(4));
   bench.route(LEADER, toTerm(4));
   const rejection = { type: "forwardRejected", origin: ORIGIN, sequences: [0] } as const;
-  bench.forwarding.rejected(LEADER, { ...rejection, term: toTerm(3), reason: "notLeader" });
+  bench.forwarding.rejectedByLeader(LEADER, { ...rejection, term: toTerm(3), reason: "notLeader" });
   bench.tick();
   bench.route(LEADER, toTerm(4));
   assert.equal(bench.forwards().length, 2);
@@ -322,7 +322,7 @@ test("what expired too early in the leader's clock is routed again", async () =>
   const result = bench.propose();
   bench.route(LEADER, toTerm(3));
   const rejection = { origin: ORIGIN, term: toTerm(3), sequences: [0], reason: "expired" } as const;
-  bench.forwarding.rejected(LEADER, { type: "forwardRejected", ...rejection });
+  bench.forwarding.rejectedByLeader(LEADER, { type: "forwardRejected", ...rejection });
   bench.tick();
   bench.route(LEADER, toTerm(3));
   assert.deepEqual(bench.forwards(), [[0], [0]]);

@@ -225,7 +225,7 @@ export class Forwarding implements PendingRequests {
   }
 
   /** The leader of another node did not append these local proposals. */
-  rejected(from: NodeId, message: Extract<PeerMessage, { type: "forwardRejected" }>): void {
+  rejectedByLeader(from: NodeId, message: Extract<PeerMessage, { type: "forwardRejected" }>): void {
     const { origin, term, reason } = message;
     if (origin !== this.#ports.origin) return;
     for (const sequence of message.sequences) {

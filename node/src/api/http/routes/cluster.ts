@@ -100,11 +100,11 @@ interface Definition {
   readonly body: Route["body"];
   readonly query?: readonly string[];
   readonly doc: RouteDoc;
-  readonly response: Route["response"];
+  readonly respond: Route["respond"];
 }
 
 const adminRoute = (definition: Definition): Route => {
-  const { access = "admin", method, path, body, query = [], doc, response } = definition;
+  const { access = "admin", method, path, body, query = [], doc, respond } = definition;
   const own = path.includes("{id}") ? [memberParameter] : [];
   return {
     method,
@@ -115,7 +115,7 @@ const adminRoute = (definition: Definition): Route => {
     query,
     conditions: [],
     doc: { ...doc, parameters: [...own, ...(doc.parameters ?? []), ...timeoutParameters] },
-    response,
+    respond,
   };
 };
 
@@ -177,21 +177,21 @@ export const clusterRoutes: readonly Route[] = [
     path: "/v1/cluster/members/{id}/promote",
     body: "none",
     doc: { summary: "Make a caught-up learner a voter", responses: { 200: changeResponseSchema } },
-    response: respondToChange("promote"),
+    respond: respondToChange("promote"),
   }),
   adminRoute({
     method: "POST",
     path: "/v1/cluster/members/{id}/demote",
     body: "none",
     doc: { summary: "Make a voter a learner", responses: { 200: changeResponseSchema } },
-    response: respondToChange("demote"),
+    respond: respondToChange("demote"),
   }),
   adminRoute({
     method: "DELETE",
     path: "/v1/cluster/members/{id}",
     body: "none",
     doc: { summary: "Remove a member permanently", responses: { 200: changeResponseSchema } },
-    response: respondToChange("remove"),
+    respond: respondToChange("remove"),
   }),
   adminRoute({
     method: "PATCH",
@@ -202,7 +202,7 @@ export const clusterRoutes: readonly Route[] = [
       requestBody: memberAddressesBodySchema,
       responses: { 200: changeResponseSchema },
     },
-    response: respondToAddresses,
+    respond: respondToAddresses,
   }),
   adminRoute({
     method: "POST",
@@ -213,7 +213,7 @@ export const clusterRoutes: readonly Route[] = [
       requestBody: transferBodySchema,
       responses: { 200: leaderResponseSchema },
     },
-    response: respondToTransfer,
+    respond: respondToTransfer,
   }),
   adminRoute({
     method: "POST",
@@ -226,7 +226,7 @@ export const clusterRoutes: readonly Route[] = [
       parameters: [drainParameter],
       responses: { 200: leaderResponseSchema },
     },
-    response: respondToDrain,
+    respond: respondToDrain,
   }),
   adminRoute({
     method: "POST",
@@ -238,6 +238,6 @@ export const clusterRoutes: readonly Route[] = [
       parameters: [drainParameter],
       responses: { 200: leaderResponseSchema },
     },
-    response: respondToDrainMember,
+    respond: respondToDrainMember,
   }),
 ];

@@ -69,7 +69,7 @@ export const commandRoutes: readonly Route[] = [
       requestBody: batchRequestSchema,
       responses: { 200: batchResponseSchema },
     },
-    response: respondToBatch,
+    respond: respondToBatch,
   },
   {
     method: "POST",
@@ -85,6 +85,6 @@ export const commandRoutes: readonly Route[] = [
       requestBody: compactRequestSchema,
       responses: { 200: compactResponseSchema },
     },
-    response: respondToCompact,
+    respond: respondToCompact,
   },
 ];

@@ -136,6 +136,6 @@ export const consoleRoutes: readonly Route[] = [
       summary: "The web console: this and every path below it",
       responses: { 200: "text" },
     },
-    response: respondToFile,
+    respond: respondToFile,
   },
 ];

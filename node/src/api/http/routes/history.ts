@@ -70,7 +70,7 @@ export const historyRoutes: readonly Route[] = [
       parameters: [ownParameter, ...timeoutParameters],
       responses: { 200: clusterWatchesSchema },
     },
-    response: respondToWatches,
+    respond: respondToWatches,
   },
   {
     method: "GET",
@@ -85,7 +85,7 @@ export const historyRoutes: readonly Route[] = [
       parameters: [ownParameter, ...timeoutParameters],
       responses: { 200: clusterSecuritySchema },
     },
-    response: respondToSecurity,
+    respond: respondToSecurity,
   },
   {
     method: "GET",
@@ -115,6 +115,6 @@ export const historyRoutes: readonly Route[] = [
       ],
       responses: { 200: clusterHistorySchema },
     },
-    response: respondToHistory,
+    respond: respondToHistory,
   },
 ];

@@ -169,7 +169,7 @@ const get: Route = {
     parameters: [keyParameter, ...consistencyParameters, ...timeoutParameters],
     responses: { 200: "bytes", 304: "none" },
   },
-  response: respondToGet,
+  respond: respondToGet,
 };
 
 /** The routes of `/v1/kv/{key}`. */
@@ -194,7 +194,7 @@ export const kvRoutes: readonly Route[] = [
       requestBody: "bytes",
       responses: { 200: putResponseSchema, 201: putResponseSchema },
     },
-    response: respondToPut,
+    respond: respondToPut,
   },
   {
     method: "DELETE",
@@ -209,6 +209,6 @@ export const kvRoutes: readonly Route[] = [
       parameters: [keyParameter, ...timeoutParameters],
       responses: { 200: deleteResponseSchema },
     },
-    response: respondToDelete,
+    respond: respondToDelete,
   },
 ];

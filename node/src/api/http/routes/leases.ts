@@ -82,7 +82,7 @@ export const leaseRoutes: readonly Route[] = [
       requestBody: leaseRequestSchema,
       responses: { 201: leaseSummarySchema },
     },
-    response: respondToGrant,
+    respond: respondToGrant,
   },
   {
     ...common,
@@ -99,7 +99,7 @@ export const leaseRoutes: readonly Route[] = [
       ],
       responses: { 200: leaseListSchema },
     },
-    response: respondToList,
+    respond: respondToList,
   },
   {
     ...common,
@@ -111,7 +111,7 @@ export const leaseRoutes: readonly Route[] = [
       parameters,
       responses: { 200: leaseDetailsSchema },
     },
-    response: respondToGet,
+    respond: respondToGet,
   },
   {
     ...common,

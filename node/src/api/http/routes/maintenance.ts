@@ -96,6 +96,6 @@ export const operationRoutes: readonly Route[] = [
       parameters: [...stalenessParameters, ...timeoutParameters],
       responses: { 200: "bytes" },
     },
-    response: respondToSnapshot,
+    respond: respondToSnapshot,
   },
 ];

@@ -220,7 +220,7 @@ export const rangeRoutes: readonly Route[] = [
       ],
       responses: { 200: listPageSchema },
     },
-    response: respondToList,
+    respond: respondToList,
   },
   {
     method: "DELETE",
@@ -241,6 +241,6 @@ export const rangeRoutes: readonly Route[] = [
       ],
       responses: { 200: deleteResponseSchema },
     },
-    response: respondToDeleteRange,
+    respond: respondToDeleteRange,
   },
 ];

@@ -181,6 +181,6 @@ export const transactionRoutes: readonly Route[] = [
       requestBody: transactionRequestSchema,
       responses: { 200: transactionResponseSchema },
     },
-    response: respondToTransaction,
+    respond: respondToTransaction,
   },
 ];

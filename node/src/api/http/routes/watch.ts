@@ -293,6 +293,6 @@ export const watchRoutes: readonly Route[] = [
       ],
       responses: { 200: watchedRevisionSchema },
     },
-    response: respondToWatch,
+    respond: respondToWatch,
   },
 ];
