@@ -31,19 +31,21 @@ const { values: flags } = parseArgs({
   },
 });
 
-const say = (text: string): void => {
+function say(text: string): void {
   process.stdout.write(`${text}\n`);
-};
+}
 
-const monotonicMicros = (): number => Number(process.hrtime.bigint() / 1000n);
+function monotonicMicros(): number {
+  return Number(process.hrtime.bigint() / 1000n);
+}
 
-const sumOf = (times: readonly ThreadTimes[]): Map<string, number> => {
+function sumOf(times: readonly ThreadTimes[]): Map<string, number> {
   const sum = new Map<string, number>();
   for (const one of times) {
     for (const [name, seconds] of one) sum.set(name, (sum.get(name) ?? 0) + seconds);
   }
   return sum;
-};
+}
 
 const directory = mkdtempSync(join(tmpdir(), "kvcluster-shares-"));
 const profiles = join(directory, "profiles");
@@ -67,7 +69,10 @@ try {
   const play = async (seconds: number) => {
     if (flags.go !== undefined) {
       const load = `${flags.go} ${order.mix}`;
-      return { ...(await runLoad({ directory }, running, { ...goOrder, load, seconds })), errors: 0 };
+      return {
+        ...(await runLoad({ directory }, running, { ...goOrder, load, seconds })),
+        errors: 0,
+      };
     }
     const result = await measure(running, { ...order, seconds });
     return { ...result, operations: result.perSecond * result.seconds };

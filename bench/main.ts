@@ -50,9 +50,9 @@ const { values: flags } = parseArgs({
   },
 });
 
-const say = (text: string): void => {
+function say(text: string): void {
   process.stdout.write(`${text}\n`);
-};
+}
 
 const parts: readonly Part[] = [
   throughputPart(flags.mixes.split(",").map(toMix)),
@@ -71,7 +71,7 @@ const parts: readonly Part[] = [
 ];
 
 /** @throws RangeError on a part that there is not */
-const chosenParts = (): readonly Part[] => {
+function chosenParts(): readonly Part[] {
   if (flags.only === "") return parts;
   return flags.only.split(",").map((name) => {
     const part = parts.find((one) => one.name === name);
@@ -79,9 +79,9 @@ const chosenParts = (): readonly Part[] => {
     if (part === undefined) throw new RangeError(`--only takes ${names}; not ${name}`);
     return part;
   });
-};
+}
 
-const chosenSizes = (): Sizes => {
+function chosenSizes(): Sizes {
   const sizes = flags.quick ? QUICK : FULL;
   const number = (text: string, otherwise: number): number =>
     text === "" ? otherwise : Number(text);
@@ -96,9 +96,9 @@ const chosenSizes = (): Sizes => {
     connections:
       flags.connections === "" ? sizes.connections : flags.connections.split(",").map(Number),
   };
-};
+}
 
-const settings = (etcd: string | null): string => {
+function settings(etcd: string | null): string {
   const cores = cpus();
   return [
     `- ${cores.length} × ${cores[0]?.model ?? "unknown CPU"}, ` +
@@ -108,16 +108,16 @@ const settings = (etcd: string | null): string => {
     "- KVCluster as `make run` starts it: every request carries a JWT, every value is encrypted; " +
       "etcd with its defaults: no TLS, no auth",
   ].join("\n");
-};
+}
 
-const report = async (part: Part, context: BenchContext): Promise<PartReport> => {
+async function report(part: Part, context: BenchContext): Promise<PartReport> {
   say(`\n${part.title} (${part.name})`);
   const startedAt = performance.now();
   const made = await part.run(context);
   const seconds = Math.round((performance.now() - startedAt) / 1000);
   say(`\n${made.text}\n\n(${part.name} took ${seconds} s)`);
   return made;
-};
+}
 
 if (flags.quick && flags.write) throw new RangeError("the numbers of --quick are not for --write");
 const commit = commitMeasured();

@@ -41,19 +41,20 @@ interface Round {
   readonly micros: ReadonlyMap<string, number>;
 }
 
-const say = (text: string): void => {
+function say(text: string): void {
   process.stdout.write(`${text}\n`);
-};
+}
 
-const median = (numbers: readonly number[]): number => {
+function median(numbers: readonly number[]): number {
   const sorted = [...numbers].sort((a, b) => a - b);
   return sorted[(sorted.length - 1) >> 1] ?? Number.NaN;
-};
+}
 
-const threadsOf = (running: RunningSystem): readonly ThreadTimes[] =>
-  running.pids().map(threadSeconds);
+function threadsOf(running: RunningSystem): readonly ThreadTimes[] {
+  return running.pids().map(threadSeconds);
+}
 
-const used = (before: readonly ThreadTimes[], after: readonly ThreadTimes[]): ThreadTimes => {
+function used(before: readonly ThreadTimes[], after: readonly ThreadTimes[]): ThreadTimes {
   const sum = new Map<string, number>();
   for (const [at, times] of after.entries()) {
     for (const [name, seconds] of times) {
@@ -62,9 +63,9 @@ const used = (before: readonly ThreadTimes[], after: readonly ThreadTimes[]): Th
     }
   }
   return sum;
-};
+}
 
-const playRound = async (running: RunningSystem, seconds: number): Promise<Round> => {
+async function playRound(running: RunningSystem, seconds: number): Promise<Round> {
   const before = threadsOf(running);
   const load = await measure(running, {
     mix: toMix(flags.mix),
@@ -76,16 +77,16 @@ const playRound = async (running: RunningSystem, seconds: number): Promise<Round
   const requests = load.perSecond * load.seconds;
   const grown = used(before, threadsOf(running));
   return { load, micros: new Map([...grown].map(([name, s]) => [name, (s / requests) * 1e6])) };
-};
+}
 
-const tell = (name: string, rounds: readonly Round[], running: RunningSystem): void => {
+function tell(name: string, rounds: readonly Round[], running: RunningSystem): void {
   const perSecond = median(rounds.map(({ load }) => load.perSecond));
   const p50 = median(rounds.map(({ load }) => load.p50));
   const memory = residentBytes(running.pids()).map((bytes) => (bytes / MIB).toFixed(0));
   say(`${name}: ${perSecond.toFixed(0)}/s, p50 ${p50.toFixed(2)} ms, ${memory.join(", ")} MiB`);
-};
+}
 
-const compare = (first: readonly Round[], other: readonly Round[]): void => {
+function compare(first: readonly Round[], other: readonly Round[]): void {
   say("\nCPU of three nodes a request, µs: first, other, ratio (of each round)");
   const names = ["all", "main", "kv-writer", "node-V8Worker"];
   for (const name of names) {
@@ -93,11 +94,9 @@ const compare = (first: readonly Round[], other: readonly Round[]): void => {
     const b = other.map(({ micros }) => micros.get(name) ?? 0);
     const ratios = b.map((value, at) => value / (a[at] ?? Number.NaN));
     const stats = [median(a).toFixed(1), median(b).toFixed(1), median(ratios).toFixed(2)];
-    say(
-      `${name.padEnd(16)} ${stats.join("  ")}   (${ratios.map((r) => r.toFixed(2)).join(" ")})`,
-    );
+    say(`${name.padEnd(16)} ${stats.join("  ")}   (${ratios.map((r) => r.toFixed(2)).join(" ")})`);
   }
-};
+}
 
 const env = Object.fromEntries(
   flags.setting.map((text) => [text.split("=")[0] ?? "", text.slice(text.indexOf("=") + 1)]),

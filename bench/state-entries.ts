@@ -9,12 +9,13 @@ const SCATTER = 2_654_435_761;
 const value = new Uint8Array(VALUE_BYTES).map((_, at) => (at * 97 + 13) % 256);
 
 /** The key with this number. */
-export const keyOf = (n: number): Uint8Array =>
-  Buffer.from(`bench/${((n * SCATTER) % 2 ** 32).toString(16).padStart(8, "0")}`);
+export function keyOf(n: number): Uint8Array {
+  return Buffer.from(`bench/${((n * SCATTER) % 2 ** 32).toString(16).padStart(8, "0")}`);
+}
 
 /** A put for each key, from the log index `index` on. */
-export const putEntries = (index: number, keys: readonly Uint8Array[]): Entry[] =>
-  keys.map((key, at) => ({
+export function putEntries(index: number, keys: readonly Uint8Array[]): Entry[] {
+  return keys.map((key, at) => ({
     index: toLogIndex(index + at),
     term: toTerm(1),
     type: "command",
@@ -23,10 +24,13 @@ export const putEntries = (index: number, keys: readonly Uint8Array[]): Entry[] 
       { type: "put", key, value, condition: { type: "none" } },
     ),
   }));
+}
 
-export const compactEntry = (index: number, revision: Revision): Entry => ({
-  index: toLogIndex(index),
-  term: toTerm(1),
-  type: "command",
-  data: encodeCommand({ origin: 1, sequence: 0, timestampMs: 1 }, { type: "compact", revision }),
-});
+export function compactEntry(index: number, revision: Revision): Entry {
+  return {
+    index: toLogIndex(index),
+    term: toTerm(1),
+    type: "command",
+    data: encodeCommand({ origin: 1, sequence: 0, timestampMs: 1 }, { type: "compact", revision }),
+  };
+}

@@ -18,11 +18,12 @@ const READS = 100_000;
 const SCAN_ROWS = 100;
 const MIB = 1024 * 1024;
 
-const entriesFrom = (index: number, firstKey: number): Entry[] =>
-  putEntries(
+function entriesFrom(index: number, firstKey: number): Entry[] {
+  return putEntries(
     index,
     Array.from({ length: ENTRIES_PER_APPLY }, (_, at) => keyOf(firstKey + at)),
   );
+}
 
 interface Measured {
   readonly wallUs: number;
@@ -30,30 +31,30 @@ interface Measured {
 }
 
 /** Per operation; CPU includes RocksDB's background threads. */
-const measure = async (operations: number, run: () => unknown): Promise<Measured> => {
+async function measure(operations: number, run: () => unknown): Promise<Measured> {
   const cpu = process.cpuUsage();
   const start = process.hrtime.bigint();
   await run();
   const wallUs = Number(process.hrtime.bigint() - start) / 1e3;
   const { user, system } = process.cpuUsage(cpu);
   return { wallUs: wallUs / operations, cpuUs: (user + system) / operations };
-};
+}
 
-const show = (what: string, { wallUs, cpuUs }: Measured): void => {
+function show(what: string, { wallUs, cpuUs }: Measured): void {
   const rate = Math.round(1e6 / wallUs).toLocaleString("en");
   console.log(
     `${what.padEnd(45)} ${wallUs.toFixed(2).padStart(9)} µs` +
       `  cpu ${cpuUs.toFixed(2).padStart(6)} µs  ${rate.padStart(10)}/s`,
   );
-};
+}
 
-const showMemory = (what: string): void => {
+function showMemory(what: string): void {
   globalThis.gc?.();
   console.log(`${what.padEnd(45)} ${(process.memoryUsage().rss / MIB).toFixed(0).padStart(8)} MiB`);
-};
+}
 
 /** Entries are made outside of what is measured; the state's own share is wall time in apply. */
-const putAll = async (state: StateMachine, what: string, keys: number): Promise<void> => {
+async function putAll(state: StateMachine, what: string, keys: number): Promise<void> {
   let inApply = 0n;
   const total = await measure(keys, () => {
     for (let done = 0; done < keys; done += ENTRIES_PER_APPLY) {
@@ -65,9 +66,9 @@ const putAll = async (state: StateMachine, what: string, keys: number): Promise<
   });
   show(`${what} (with making entries)`, total);
   show(`${what}, in apply`, { wallUs: Number(inApply) / 1e3 / keys, cpuUs: total.cpuUs });
-};
+}
 
-const fill = async (path: string, keys: number): Promise<void> => {
+async function fill(path: string, keys: number): Promise<void> {
   const engine = await RocksEngine.open(path, ROCKS_DEFAULTS);
   const state = StateMachine.open(engine);
   await putAll(state, `put, ${keys} fresh keys`, keys);
@@ -75,9 +76,9 @@ const fill = async (path: string, keys: number): Promise<void> => {
   state.sync();
   showMemory("memory after the writes");
   await engine.close();
-};
+}
 
-const read = async (path: string, keys: number): Promise<void> => {
+async function read(path: string, keys: number): Promise<void> {
   showMemory("memory before opening");
   const opening = await measure(1, async () => {
     const opened = await RocksEngine.open(path, ROCKS_DEFAULTS);
@@ -110,16 +111,16 @@ const read = async (path: string, keys: number): Promise<void> => {
   show("get at a revision", await measure(pages, old));
   showMemory("memory after the reads");
   await engine.close();
-};
+}
 
-const compact = async (path: string): Promise<void> => {
+async function compact(path: string): Promise<void> {
   const engine = await RocksEngine.open(path, ROCKS_DEFAULTS);
   const state = StateMachine.open(engine);
   const { appliedIndex, revision } = state.summary;
   state.apply([compactEntry(appliedIndex + 1, revision)], 1);
   show("compaction", await measure(1, () => state.removeCompacted()));
   await engine.close();
-};
+}
 
 const phases: Readonly<Record<string, (path: string, keys: number) => Promise<void>>> = {
   fill,

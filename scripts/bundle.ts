@@ -29,7 +29,9 @@ const entries = {
 
 export type Workspace = keyof typeof entries;
 
-export const isWorkspace = (name: string): name is Workspace => Object.hasOwn(entries, name);
+export function isWorkspace(name: string): name is Workspace {
+  return Object.hasOwn(entries, name);
+}
 
 /** Packages written for `require` ask for Node's own modules with it. */
 const provideRequire =

@@ -44,8 +44,9 @@ function firstLoadOf({ outputs }: Metafile): FirstLoad {
 }
 
 /** Its address says what is in it, as those that esbuild gives. */
-const iconName = (icon: Uint8Array): string =>
-  `icon-${createHash("sha256").update(icon).digest("hex").slice(0, 8)}.svg`;
+function iconName(icon: Uint8Array): string {
+  return `icon-${createHash("sha256").update(icon).digest("hex").slice(0, 8)}.svg`;
+}
 
 function renderPage({ script, style, preloads }: FirstLoad, icon: string): string {
   const early = preloads.map((name) => `<link rel="modulepreload" href="${place}/${name}">`);

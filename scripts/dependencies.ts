@@ -46,10 +46,13 @@ export const allowedLicences: ReadonlySet<string> = new Set([
 /** Code of theirs that runs at installation; `ignore-scripts` is set, and what it would build. */
 const allowedInstallScripts: ReadonlySet<string> = new Set(["rocksdb"]);
 
-const readJson = (path: string): unknown => JSON.parse(readFileSync(join(root, path), "utf8"));
+function readJson(path: string): unknown {
+  return JSON.parse(readFileSync(join(root, path), "utf8"));
+}
 
-const isRecord = (value: unknown): value is Readonly<Record<string, unknown>> =>
-  typeof value === "object" && value !== null;
+function isRecord(value: unknown): value is Readonly<Record<string, unknown>> {
+  return typeof value === "object" && value !== null;
+}
 
 /** The packages of a lock file of version 3. */
 function lockEntries(lock: unknown): readonly (readonly [string, LockEntry])[] {

@@ -18,7 +18,9 @@ async function loadGenerators(): Promise<Generator[]> {
   const paths = globSync("*.ts", { cwd: directory, exclude: ["*.test.ts"] }).sort();
   const generators: Generator[] = [];
   for (const path of paths) {
-    const module: { generator?: Generator } = await import(pathToFileURL(join(directory, path)).href);
+    const module: { generator?: Generator } = await import(
+      pathToFileURL(join(directory, path)).href
+    );
     if (module.generator === undefined) {
       throw new Error(`scripts/generators/${path} must export a constant named "generator"`);
     }

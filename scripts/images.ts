@@ -29,8 +29,9 @@ function fail(why: string): never {
 }
 
 /** A program that is there may still have no daemon to talk to. */
-const works = (tool: string): boolean =>
-  spawnSync(tool, ["info"], { stdio: "ignore", timeout: 30_000 }).status === 0;
+function works(tool: string): boolean {
+  return spawnSync(tool, ["info"], { stdio: "ignore", timeout: 30_000 }).status === 0;
+}
 
 function findTool(): string {
   if (env["TOOL"] !== undefined && env["TOOL"] !== "") return env["TOOL"];
@@ -79,9 +80,13 @@ function lastCommit(format: "%H" | "%ct"): string {
   return status === 0 ? String(stdout).trim() : "";
 }
 
-const isImage = (name: string): name is ImageName => name === "node" || name === "operator";
+function isImage(name: string): name is ImageName {
+  return name === "node" || name === "operator";
+}
 
-const wordsOf = (text: string): readonly string[] => text.split(" ").filter((word) => word !== "");
+function wordsOf(text: string): readonly string[] {
+  return text.split(" ").filter((word) => word !== "");
+}
 
 /** One name for the images of all processors. Docker can only make it in the registry. */
 function joinPlatforms(tool: string, tag: string, images: readonly string[]): void {

@@ -42,7 +42,7 @@ const caveats = `On a Mac, sign the program before its first start:
   codesign --sign - "$(readlink "$(command -v ${program})")"
 `;
 
-const platformOf = ({ platform, path }: PluginArchive, url: string | null): object => {
+function platformOf({ platform, path }: PluginArchive, url: string | null): object {
   const [os, arch] = platform.split("-");
   const name = basename(path);
   return {
@@ -51,7 +51,7 @@ const platformOf = ({ platform, path }: PluginArchive, url: string | null): obje
     sha256: createHash("sha256").update(readFileSync(path)).digest("hex"),
     bin: program,
   };
-};
+}
 
 /** @param url where the files of the release are; null: on this machine only */
 export function krewManifest(

@@ -32,8 +32,9 @@ interface Manifest {
   readonly license: string;
 }
 
-const readManifest = (path: string): Manifest =>
-  JSON.parse(readFileSync(join(root, path, "package.json"), "utf8"));
+function readManifest(path: string): Manifest {
+  return JSON.parse(readFileSync(join(root, path, "package.json"), "utf8"));
+}
 
 /**
  * Packages that our declarations name, though no application needs their types: those of schemas
@@ -47,12 +48,14 @@ declare namespace Type {
   interface TString extends TSchema {}
   interface TOptional<S> extends TSchema { readonly optional?: S }
 }
+
 export default Type;
 `,
   undici: `export interface Dispatcher { dispatch(options: object, handler: object): boolean }
 export declare namespace Dispatcher {
   type HttpMethod = string;
 }
+
 export interface Agent extends Dispatcher { close(): Promise<void>; destroy(): Promise<void> }
 `,
 };
@@ -107,17 +110,19 @@ export async function packClient(target: string): Promise<string> {
 }
 
 /** An executable has no files beside it to look into. */
-const alone = (version: string): Plugin => ({
-  name: "alone",
-  setup: ({ onLoad }) => {
-    onLoad({ filter: /client\/src\/installed\.ts$/ }, () => ({
-      contents: `export const version = () => ${JSON.stringify(version)};
+function alone(version: string): Plugin {
+  return {
+    name: "alone",
+    setup: ({ onLoad }) => {
+      onLoad({ filter: /client\/src\/installed\.ts$/ }, () => ({
+        contents: `export const version = () => ${JSON.stringify(version)};
         export const snapshotToolCommand = () => {
           throw new Error("this needs the program of a node: run it with the kv of its image");
         };`,
-    }));
-  },
-});
+      }));
+    },
+  };
+}
 
 /** Node 24 has no `--build-sea`, and conda-forge's binary only loads a shared library. */
 function canEmbedRunningNode(): boolean {

@@ -47,13 +47,17 @@ export interface ReleaseOptions {
   readonly privateKey: string | null;
 }
 
-const run = (program: string, ...given: readonly string[]): string =>
-  execFileSync(program, given, {
+function run(program: string, ...given: readonly string[]): string {
+  return execFileSync(program, given, {
     cwd: root,
     encoding: "utf8",
     stdio: ["ignore", "pipe", "inherit"],
   });
-const read = (path: string): string => readFileSync(join(root, path), "utf8");
+}
+
+function read(path: string): string {
+  return readFileSync(join(root, path), "utf8");
+}
 
 /** Names the registry where the files in the repository name none, or this machine. */
 function withRegistry(text: string, registry: string | null): string {

@@ -24,9 +24,12 @@ function compile(schema: unknown): string {
   return `${code}\nSetExternal({ variables: [${variables.join()}] });`;
 }
 
-const isPlain = (value: unknown): boolean =>
-  typeof value !== "function" &&
-  isDeepStrictEqual(JSON.parse(JSON.stringify(value) ?? "null"), value);
+function isPlain(value: unknown): boolean {
+  return (
+    typeof value !== "function" &&
+    isDeepStrictEqual(JSON.parse(JSON.stringify(value) ?? "null"), value)
+  );
+}
 
 /** Functions come from the sources. What stands beside schemas is written out. */
 function protocolSource(): string {

@@ -18,7 +18,10 @@ test("a directory that is in no tier is an error, so that no test is forgotten",
 test("a file runs in its own tier and in the long one", () => {
   const tiersOf = (path: string): string[] => TIERS.filter((tier) => isInTier(path, tier));
   assert.deepEqual(tiersOf("node/src/kv/a.test.ts"), ["test", "test-long"]);
-  assert.deepEqual(tiersOf("tests/integration/cluster/a.test.ts"), ["test-integration", "test-long"]);
+  assert.deepEqual(tiersOf("tests/integration/cluster/a.test.ts"), [
+    "test-integration",
+    "test-long",
+  ]);
   assert.deepEqual(tiersOf("tests/integration/cluster/a.long.test.ts"), ["test-long"]);
   assert.deepEqual(tiersOf("tests/integration/arm64/a.test.ts"), ["test-long"]);
   assert.deepEqual(tiersOf("tests/tidy/a.test.ts"), ["check"]);

@@ -39,7 +39,9 @@ interface Sink {
   write(text: string): unknown;
 }
 
-const emptyTotals = (): Totals => ({ tests: 0, pass: 0, fail: 0, skipped: 0 });
+function emptyTotals(): Totals {
+  return { tests: 0, pass: 0, fail: 0, skipped: 0 };
+}
 
 export function sumTotals(parts: Iterable<Totals>): Totals {
   const sum = emptyTotals();

@@ -27,8 +27,9 @@ const places = [
 ];
 const pattern = new RegExp(`(?<=${places.map(({ source }) => source).join("|")})[\\w.-]+`, "gm");
 
-export const withVersion = (text: string, version: string): string =>
-  text.replace(pattern, version);
+export function withVersion(text: string, version: string): string {
+  return text.replace(pattern, version);
+}
 
 if (import.meta.main) {
   const { version } = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));

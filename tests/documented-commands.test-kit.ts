@@ -20,7 +20,11 @@ export function readExamples(path: string): readonly Example[] {
     command,
     expected,
   }));
-  assert.equal(examples.length, page.match(/^```sh$/gm)?.length, "every command shows its response");
+  assert.equal(
+    examples.length,
+    page.match(/^```sh$/gm)?.length,
+    "every command shows its response",
+  );
   return examples;
 }
 

@@ -10,7 +10,7 @@ const counted: ReadonlyMap<string, string> = new Map([
 ]);
 
 /** Name to count since start, over all nodes. */
-export const batchCounts = async (): Promise<ReadonlyMap<string, number>> => {
+export async function batchCounts(): Promise<ReadonlyMap<string, number>> {
   const counts = new Map<string, number>();
   for (const id of NODES) {
     const response = await fetch(`http://127.0.0.1:${METRICS_PORT_BASE + id}/metrics`);
@@ -21,4 +21,4 @@ export const batchCounts = async (): Promise<ReadonlyMap<string, number>> => {
     }
   }
   return counts;
-};
+}

@@ -47,22 +47,35 @@ export interface Both<T> {
 export const VALUE_BYTES = 256;
 export const KEYS = 100_000;
 
-export const mebibytes = (bytes: number): string => String(Math.round(bytes / 1024 ** 2));
-export const milliseconds = (ms: number): string => ms.toFixed(ms < 10 ? 2 : ms < 100 ? 1 : 0);
-export const rate = (perSecond: number): string => Math.round(perSecond).toLocaleString("en-US");
-export const count = (number: number): string => number.toLocaleString("en-US");
+export function mebibytes(bytes: number): string {
+  return String(Math.round(bytes / 1024 ** 2));
+}
 
-export const elapsed = (seconds: number): Promise<void> =>
-  new Promise((resolve) => {
+export function milliseconds(ms: number): string {
+  return ms.toFixed(ms < 10 ? 2 : ms < 100 ? 1 : 0);
+}
+
+export function rate(perSecond: number): string {
+  return Math.round(perSecond).toLocaleString("en-US");
+}
+
+export function count(number: number): string {
+  return number.toLocaleString("en-US");
+}
+
+export function elapsed(seconds: number): Promise<void> {
+  return new Promise((resolve) => {
     setTimeout(resolve, seconds * 1000);
   });
+}
 
 /** The middle one; of an even number the lower. NaN of none. */
-export const median = (values: readonly number[]): number =>
-  [...values].sort((a, b) => a - b)[(values.length - 1) >> 1] ?? Number.NaN;
+export function median(values: readonly number[]): number {
+  return [...values].sort((a, b) => a - b)[(values.length - 1) >> 1] ?? Number.NaN;
+}
 
 /** Rejects at Ctrl-C, so that the benchmark ends the processes that it has started. */
-const toldToStop = async (signal: AbortSignal): Promise<never> => {
+async function toldToStop(signal: AbortSignal): Promise<never> {
   const names = ["SIGINT", "SIGTERM"] as const;
   const name = await Promise.race(
     names.map(async (one) => {
@@ -71,14 +84,14 @@ const toldToStop = async (signal: AbortSignal): Promise<never> => {
     }),
   );
   throw new Error(`ended by ${name}`);
-};
+}
 
 /** Starts a system on an empty directory, uses it, stops it and removes what it wrote. */
-export const withSystem = async <T>(
+export async function withSystem<T>(
   context: BenchContext,
   system: System,
   use: (running: RunningSystem) => Promise<T>,
-): Promise<T> => {
+): Promise<T> {
   const directory = join(context.directory, system);
   const { etcd, isSecure = false, env = {} } = context;
   try {
@@ -95,47 +108,53 @@ export const withSystem = async <T>(
   } finally {
     rmSync(directory, { recursive: true, force: true });
   }
-};
+}
 
 /** The same with both systems, one after the other. */
-export const onBoth = async <T>(
+export async function onBoth<T>(
   context: BenchContext,
   use: (running: RunningSystem) => Promise<T>,
-): Promise<Both<T>> => {
+): Promise<Both<T>> {
   const kvcluster = await withSystem(context, "kvcluster", use);
   return { kvcluster, etcd: context.etcd === null ? null : await withSystem(context, "etcd", use) };
-};
+}
 
 /**
  * Both at once, for loads that take turns: a machine that grows slower or faster for a while, or a
  * disk that is still busy, then meets both.
  */
-export const withBoth = <T>(
+export function withBoth<T>(
   context: BenchContext,
   use: (both: Both<RunningSystem>) => Promise<T>,
-): Promise<T> =>
-  withSystem(context, "kvcluster", (kvcluster) =>
+): Promise<T> {
+  return withSystem(context, "kvcluster", (kvcluster) =>
     context.etcd === null
       ? use({ kvcluster, etcd: null })
       : withSystem(context, "etcd", (etcd) => use({ kvcluster, etcd })),
   );
+}
 
 /** A mixed load on each before the first measured one: servers run for long. */
-export const warmUpBoth = async (
+export async function warmUpBoth(
   { kvcluster, etcd }: Both<RunningSystem>,
   { sizes }: BenchContext,
-): Promise<void> => {
+): Promise<void> {
   await warmUp(kvcluster, sizes.firstSeconds);
   if (etcd !== null) await warmUp(etcd, sizes.firstSeconds);
-};
+}
 
 /** Ours divided by etcd's; null without etcd. */
-export const ratioOf = <T>({ kvcluster, etcd }: Both<T>, of: (one: T) => number): number | null =>
-  etcd === null ? null : of(kvcluster) / of(etcd);
+export function ratioOf<T>({ kvcluster, etcd }: Both<T>, of: (one: T) => number): number | null {
+  return etcd === null ? null : of(kvcluster) / of(etcd);
+}
 
-export const showRatio = (ratio: number | null): string =>
-  ratio === null || !Number.isFinite(ratio) ? "–" : ratio.toFixed(2);
+export function showRatio(ratio: number | null): string {
+  return ratio === null || !Number.isFinite(ratio) ? "–" : ratio.toFixed(2);
+}
 
 /** A table in Markdown. */
-export const table = (header: readonly string[], rows: readonly (readonly string[])[]): string =>
-  [header, header.map(() => "---"), ...rows].map((row) => `| ${row.join(" | ")} |`).join("\n");
+export function table(header: readonly string[], rows: readonly (readonly string[])[]): string {
+  return [header, header.map(() => "---"), ...rows]
+    .map((row) => `| ${row.join(" | ")} |`)
+    .join("\n");
+}

@@ -4,7 +4,9 @@ import { test } from "node:test";
 import { grpcMessage, readRangePage } from "./etcd-messages.ts";
 import { SendWindow } from "./send-window.ts";
 
-const bytes = (hex: string): Buffer => Buffer.from(hex.replaceAll(" ", ""), "hex");
+function bytes(hex: string): Buffer {
+  return Buffer.from(hex.replaceAll(" ", ""), "hex");
+}
 
 test("a put has key and value", () => {
   const message = grpcMessage({ kind: "put", key: "ab", value: Buffer.from("c") });

@@ -13,7 +13,7 @@ import {
 const LENGTH_DELIMITED = 2;
 const GRPC_HEAD_BYTES = 5;
 
-const varint = (value: number): number[] => {
+function varint(value: number): number[] {
   const bytes: number[] = [];
   let rest = value;
   while (rest >= 0x80) {
@@ -22,47 +22,56 @@ const varint = (value: number): number[] => {
   }
   bytes.push(rest);
   return bytes;
-};
+}
 
-const bytesField = (field: number, bytes: Buffer): Buffer =>
-  Buffer.concat([Buffer.from([(field << 3) | LENGTH_DELIMITED, ...varint(bytes.length)]), bytes]);
+function bytesField(field: number, bytes: Buffer): Buffer {
+  return Buffer.concat([
+    Buffer.from([(field << 3) | LENGTH_DELIMITED, ...varint(bytes.length)]),
+    bytes,
+  ]);
+}
 
-const numberField = (field: number, value: number): Buffer =>
-  Buffer.from([field << 3, ...varint(value)]);
+function numberField(field: number, value: number): Buffer {
+  return Buffer.from([field << 3, ...varint(value)]);
+}
 
 /** PutRequest: 1 key, 2 value. */
-const putRequest = ({ key, value }: Put): Buffer =>
-  Buffer.concat([bytesField(1, Buffer.from(key)), bytesField(2, value)]);
+function putRequest({ key, value }: Put): Buffer {
+  return Buffer.concat([bytesField(1, Buffer.from(key)), bytesField(2, value)]);
+}
 
 /** TxnRequest: 2 what to do when all conditions hold; RequestOp: 2 a put. */
-const txnRequest = (puts: readonly Put[]): Buffer =>
-  Buffer.concat(puts.map((put) => bytesField(2, bytesField(2, putRequest(put)))));
+function txnRequest(puts: readonly Put[]): Buffer {
+  return Buffer.concat(puts.map((put) => bytesField(2, bytesField(2, putRequest(put)))));
+}
 
 /** TxnRequest: 1 a condition. Compare: 1 "less" is 2, 2 what (by default the version), 3 key, 4. */
-const conditionOn = ({ key }: Put): Buffer =>
-  bytesField(
+function conditionOn({ key }: Put): Buffer {
+  return bytesField(
     1,
     Buffer.concat([numberField(1, 2), bytesField(3, Buffer.from(key)), numberField(4, 2 ** 40)]),
   );
+}
 
 /** WatchRequest: 1 creates a watch. WatchCreateRequest: 1 key, 2 range end. */
-export const watchRequest = (prefix: string): Buffer =>
-  framed(
+export function watchRequest(prefix: string): Buffer {
+  return framed(
     bytesField(
       1,
       Buffer.concat([bytesField(1, Buffer.from(prefix)), bytesField(2, endOf(prefix))]),
     ),
   );
+}
 
 /** The first key after all that start with the prefix, which is ASCII. */
-const endOf = (prefix: string): Buffer => {
+function endOf(prefix: string): Buffer {
   const end = Buffer.from(prefix);
   end[end.length - 1] = (end[end.length - 1] ?? 0) + 1;
   return end;
-};
+}
 
 /** RangeRequest: 1 key, 2 range end, 3 limit, 4 revision. `after` is `revision:last key`. */
-const rangeRequest = ({ prefix, limit, after }: PageRequest): Buffer => {
+function rangeRequest({ prefix, limit, after }: PageRequest): Buffer {
   const colon = after?.indexOf(":") ?? -1;
   const start =
     after === null
@@ -71,9 +80,9 @@ const rangeRequest = ({ prefix, limit, after }: PageRequest): Buffer => {
   const range = [bytesField(1, start), bytesField(2, endOf(prefix)), numberField(3, limit)];
   if (after !== null) range.push(numberField(4, Number(after.slice(0, colon))));
   return Buffer.concat(range);
-};
+}
 
-const requestOf = (operation: Operation): Buffer => {
+function requestOf(operation: Operation): Buffer {
   switch (operation.kind) {
     case "put":
       return putRequest(operation);
@@ -99,18 +108,20 @@ const requestOf = (operation: Operation): Buffer => {
     case "page":
       return rangeRequest(operation);
   }
-};
+}
 
 /** A request as gRPC frames it: not compressed, length, message. */
-export const grpcMessage = (operation: Operation): Buffer => framed(requestOf(operation));
+export function grpcMessage(operation: Operation): Buffer {
+  return framed(requestOf(operation));
+}
 
-const framed = (message: Buffer): Buffer => {
+function framed(message: Buffer): Buffer {
   const bytes = Buffer.allocUnsafe(GRPC_HEAD_BYTES + message.length);
   bytes[0] = 0;
   bytes.writeUInt32BE(message.length, 1);
   message.copy(bytes, GRPC_HEAD_BYTES);
   return bytes;
-};
+}
 
 /** Reads fields of one message, front to back. */
 class FieldReader {
@@ -143,10 +154,10 @@ class FieldReader {
 }
 
 /** Calls with each field's number and either its bytes or its value. */
-const eachField = (
+function eachField(
   message: Buffer,
   use: (field: number, content: { readonly bytes: Buffer | null; readonly value: number }) => void,
-): void => {
+): void {
   const reader = new FieldReader(message);
   while (!reader.isAtEnd) {
     const tag = reader.varint();
@@ -156,20 +167,20 @@ const eachField = (
       isBytes ? { bytes: reader.bytes(), value: 0 } : { bytes: null, value: reader.varint() },
     );
   }
-};
+}
 
 /** Field 1 of KeyValue. */
-const keyOf = (keyValue: Buffer): string => {
+function keyOf(keyValue: Buffer): string {
   const reader = new FieldReader(keyValue);
   reader.varint();
   return reader.bytes().toString("latin1");
-};
+}
 
 /**
  * RangeResponse: 1 header (whose 3 is the revision), 2 each key, 3 more. A page that follows is
  * read at the first one's revision, which its own header does not tell: it names the present one.
  */
-export const readRangePage = ({ after }: PageRequest, body: Buffer): Page => {
+export function readRangePage({ after }: PageRequest, body: Buffer): Page {
   let keys = 0;
   let revision = 0;
   let more = false;
@@ -188,13 +199,13 @@ export const readRangePage = ({ after }: PageRequest, body: Buffer): Page => {
   });
   if (after !== null) revision = Number(after.slice(0, after.indexOf(":")));
   return { revision, keys, next: more && last !== null ? `${revision}:${keyOf(last)}` : null };
-};
+}
 
 /** LockResponse: 2 key. */
-export const lockKeyOf = (body: Buffer): Buffer => {
+export function lockKeyOf(body: Buffer): Buffer {
   let key = Buffer.alloc(0);
   eachField(body.subarray(GRPC_HEAD_BYTES), (field, { bytes }) => {
     if (field === 2 && bytes !== null) key = Buffer.from(bytes);
   });
   return key;
-};
+}

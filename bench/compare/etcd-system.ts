@@ -2,28 +2,33 @@
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import { closeSync, existsSync, mkdirSync, openSync } from "node:fs";
 import { delimiter, join } from "node:path";
-import { agreed, responses, PORT_OFFSET, type RunningSystem, waitFor } from "./running-system.ts";
+import { agreed, PORT_OFFSET, type RunningSystem, responses, waitFor } from "./running-system.ts";
 import { createTlsFiles, type TlsFiles, trustCa } from "./tls-files.ts";
 
 const CLIENT_PORT_BASE = 25_200 + PORT_OFFSET;
 const PEER_PORT_BASE = 25_300 + PORT_OFFSET;
 const MEMBERS: readonly number[] = [1, 2, 3];
-const nameOf = (member: number): string => `m${MEMBERS[member]}`;
+
+function nameOf(member: number): string {
+  return `m${MEMBERS[member]}`;
+}
+
 const START_MS = 60_000;
 const STOP_MS = 20_000;
 
 /** From `ETCD`, the PATH, or the lab's binaries; null when there is none. */
-export const findEtcd = (): string | null => {
+export function findEtcd(): string | null {
   const lab = process.env["LAB_HOME"] ?? "/var/lib/kvlab";
   const directories = [...(process.env["PATH"] ?? "").split(delimiter), join(lab, "bin")];
   const named = process.env["ETCD"];
   const candidates = named === undefined ? directories.map((dir) => join(dir, "etcd")) : [named];
   return candidates.find((path) => existsSync(path)) ?? null;
-};
+}
 
 /** For example `etcd Version: 3.7.0`. */
-export const etcdVersion = (binary: string): string =>
-  execFileSync(binary, ["--version"], { encoding: "utf8" }).split("\n")[0] ?? "";
+export function etcdVersion(binary: string): string {
+  return execFileSync(binary, ["--version"], { encoding: "utf8" }).split("\n")[0] ?? "";
+}
 
 /** How the members are started. */
 interface Installation {
@@ -33,20 +38,22 @@ interface Installation {
   readonly tls: TlsFiles | null;
 }
 
-const urlsOf = ({ tls }: Installation): { client: string[]; peer: string[] } => {
+function urlsOf({ tls }: Installation): { client: string[]; peer: string[] } {
   const scheme = tls === null ? "http" : "https";
   const urls = (base: number): string[] =>
     MEMBERS.map((id) => `${scheme}://127.0.0.1:${base + id}`);
   return { client: urls(CLIENT_PORT_BASE), peer: urls(PEER_PORT_BASE) };
-};
+}
 
-const tlsArguments = ({ caFile, certFile, keyFile }: TlsFiles): string[] => [
-  ...["--cert-file", certFile, "--key-file", keyFile],
-  ...["--peer-cert-file", certFile, "--peer-key-file", keyFile],
-  ...["--peer-trusted-ca-file", caFile, "--peer-client-cert-auth"],
-];
+function tlsArguments({ caFile, certFile, keyFile }: TlsFiles): string[] {
+  return [
+    ...["--cert-file", certFile, "--key-file", keyFile],
+    ...["--peer-cert-file", certFile, "--peer-key-file", keyFile],
+    ...["--peer-trusted-ca-file", caFile, "--peer-client-cert-auth"],
+  ];
+}
 
-const memberArguments = (installation: Installation, member: number): string[] => {
+function memberArguments(installation: Installation, member: number): string[] {
   const { client, peer } = urlsOf(installation);
   const { directory, tls } = installation;
   const name = nameOf(member);
@@ -62,27 +69,27 @@ const memberArguments = (installation: Installation, member: number): string[] =
     ...["--quota-backend-bytes", String(8 * 1024 ** 3)],
     ...(tls === null ? [] : tlsArguments(tls)),
   ];
-};
+}
 
-const end = async (member: ChildProcess): Promise<void> => {
+async function end(member: ChildProcess): Promise<void> {
   if (member.exitCode !== null || member.signalCode !== null) return;
   const ended = new Promise<void>((resolve) => member.once("exit", () => resolve()));
   member.kill("SIGTERM");
   const killer = setTimeout(() => member.kill("SIGKILL"), STOP_MS);
   await ended;
   clearTimeout(killer);
-};
+}
 
-const spawnMember = (installation: Installation, member: number): ChildProcess => {
+function spawnMember(installation: Installation, member: number): ChildProcess {
   const log = openSync(join(installation.directory, `${nameOf(member)}.log`), "a", 0o600);
   const options = memberArguments(installation, member);
   const started = spawn(installation.binary, options, { stdio: ["ignore", log, log] });
   closeSync(log);
   return started;
-};
+}
 
 /** What a member says of itself and of the leader: ids. */
-const statusOf = async (url: string): Promise<{ self: string; leader: string } | null> => {
+async function statusOf(url: string): Promise<{ self: string; leader: string } | null> {
   try {
     const response = await fetch(`${url}/v3/maintenance/status`, {
       method: "POST",
@@ -96,20 +103,20 @@ const statusOf = async (url: string): Promise<{ self: string; leader: string } |
   } catch {
     return null;
   }
-};
+}
 
-const findLeader = async (urls: readonly string[]): Promise<number | null> => {
+async function findLeader(urls: readonly string[]): Promise<number | null> {
   const said = await Promise.all(urls.map(statusOf));
   const leader = agreed(said.map((status) => status?.leader ?? null));
   const at = said.findIndex((status) => status?.self === leader);
   return leader === null || at === -1 ? null : at;
-};
+}
 
-export const startEtcd = async (
+export async function startEtcd(
   binary: string,
   directory: string,
   isSecure: boolean,
-): Promise<RunningSystem> => {
+): Promise<RunningSystem> {
   mkdirSync(directory, { recursive: true, mode: 0o700 });
   const tls = isSecure ? await createTlsFiles(directory) : null;
   if (tls !== null) trustCa(tls.caFile);
@@ -140,4 +147,4 @@ export const startEtcd = async (
     readyUrl: (member) => `${urls[member]}/health`,
     stop,
   };
-};
+}

@@ -21,7 +21,7 @@ export interface Filled {
   readonly seconds: number;
 }
 
-export const fill = async (target: Target, order: FillOrder): Promise<Filled> => {
+export async function fill(target: Target, order: FillOrder): Promise<Filled> {
   const operations = new Operations({ mix: "put", keys: order.to, valueBytes: order.valueBytes });
   const connections = await openConnections(target, CONNECTIONS);
   const batch = Math.max(1, Math.min(BATCH_PUTS, Math.floor((1 << 20) / order.valueBytes)));
@@ -38,4 +38,4 @@ export const fill = async (target: Target, order: FillOrder): Promise<Filled> =>
   await Promise.all(connections.map(work));
   for (const connection of connections) connection.close();
   return { to: next, seconds: (performance.now() - startedAt) / 1000 };
-};
+}

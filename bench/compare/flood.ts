@@ -17,9 +17,9 @@ const token = process.env[TOKEN_VARIABLE] ?? "";
 const target: Target = { system: "kvcluster", endpoints, token };
 const value = Buffer.alloc(256, 0x61);
 
-const flood = (connection: LoadConnection, key: string): void => {
+function flood(connection: LoadConnection, key: string): void {
   connection.send({ kind: "put", key, value }, () => flood(connection, key));
-};
+}
 
 for (const [at, connection] of (await openConnections(target, connections)).entries()) {
   flood(connection, `flood-${at}`);

@@ -3,22 +3,25 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { goalTable, type Measurement } from "./goals.ts";
 
-const measured = (goal: Measurement["goal"], ratio: number | null): Measurement => ({
-  goal,
-  kvcluster: "1",
-  etcd: "2",
-  ratio,
-});
+function measured(goal: Measurement["goal"], ratio: number | null): Measurement {
+  return {
+    goal,
+    kvcluster: "1",
+    etcd: "2",
+    ratio,
+  };
+}
 
-const rowOf = (printed: string, text: string): string =>
-  printed.split("\n").find((line) => line.includes(text)) ?? "";
+function rowOf(printed: string, text: string): string {
+  return printed.split("\n").find((line) => line.includes(text)) ?? "";
+}
 
-const judged = (goal: Measurement["goal"], ratio: number | null): string => {
+function judged(goal: Measurement["goal"], ratio: number | null): string {
   const row = goalTable([measured(goal, ratio)], "abc", "")
     .split("\n")
     .find((line) => line.includes("| abc |"));
   return row?.split(" | ").at(-2) ?? "";
-};
+}
 
 test("a ratio that shall be large is judged by target and floor", () => {
   assert.equal(judged("puts256", 3), "yes");

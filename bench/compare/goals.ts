@@ -23,18 +23,23 @@ interface Goal {
   readonly floor: number | null;
 }
 
-const atLeast = (text: string, target: number, floor: number | null = null): Goal => ({
-  text,
-  isAtLeast: true,
-  target,
-  floor,
-});
-const atMost = (text: string, target: number, floor: number | null = null): Goal => ({
-  text,
-  isAtLeast: false,
-  target,
-  floor,
-});
+function atLeast(text: string, target: number, floor: number | null = null): Goal {
+  return {
+    text,
+    isAtLeast: true,
+    target,
+    floor,
+  };
+}
+
+function atMost(text: string, target: number, floor: number | null = null): Goal {
+  return {
+    text,
+    isAtLeast: false,
+    target,
+    floor,
+  };
+}
 
 /** In the order of the table. */
 const goals: Readonly<Record<GoalName, Goal>> = {
@@ -64,42 +69,48 @@ export interface Measurement {
   readonly ratio: number | null;
 }
 
-const isGoal = (name: string): name is GoalName => name in goals;
+function isGoal(name: string): name is GoalName {
+  return name in goals;
+}
 
-const judge = ({ isAtLeast, target, floor }: Goal, ratio: number | null): string => {
+function judge({ isAtLeast, target, floor }: Goal, ratio: number | null): string {
   if (target === null) return "–";
   if (ratio === null) return "not compared";
   const meets = (bound: number): boolean => (isAtLeast ? ratio >= bound : ratio <= bound);
   if (meets(target)) return "yes";
   return floor !== null && meets(floor) ? "the floor" : "**no**";
-};
+}
 
-const bound = ({ isAtLeast }: Goal, value: number | null): string =>
-  value === null ? "–" : `${isAtLeast ? "≥" : "≤"} ${value} ×`;
+function bound({ isAtLeast }: Goal, value: number | null): string {
+  return value === null ? "–" : `${isAtLeast ? "≥" : "≤"} ${value} ×`;
+}
 
 const HEADER = ["", "target", "floor", "KVCluster", "etcd", "ratio", "holds?", "measured at"];
 
-const textOf = (name: GoalName): string => goals[name].text;
+function textOf(name: GoalName): string {
+  return goals[name].text;
+}
 
 /** By the text of the goal: rows of a table that was printed before. */
-const rowsOf = (printed: string): ReadonlyMap<string, readonly string[]> =>
-  new Map(
+function rowsOf(printed: string): ReadonlyMap<string, readonly string[]> {
+  return new Map(
     printed.split("\n").flatMap((line) => {
       const cells = line.split("|").map((cell) => cell.trim());
       const row = cells.slice(1, -1);
       return row.length === HEADER.length ? [[row[0] ?? "", row] as const] : [];
     }),
   );
+}
 
 /**
  * @param commit of the measurements
  * @param before the table as it was printed before: rows not measured now stay as they are
  */
-export const goalTable = (
+export function goalTable(
   measurements: readonly Measurement[],
   commit: string,
   before: string,
-): string => {
+): string {
   const known = rowsOf(before);
   const rows = Object.keys(goals)
     .filter(isGoal)
@@ -115,4 +126,4 @@ export const goalTable = (
       return [...bounds, kvcluster, etcd, shown, judge(goal, ratio), commit];
     });
   return table(HEADER, rows);
-};
+}

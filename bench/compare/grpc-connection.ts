@@ -34,7 +34,7 @@ interface FrameHead {
   readonly stream?: number;
 }
 
-const frame = ({ type, flags = 0, stream = 0 }: FrameHead, payload: Buffer): Buffer => {
+function frame({ type, flags = 0, stream = 0 }: FrameHead, payload: Buffer): Buffer {
   const bytes = Buffer.allocUnsafe(FRAME_HEAD_BYTES + payload.length);
   bytes.writeUIntBE(payload.length, 0, 3);
   bytes[3] = type;
@@ -42,18 +42,19 @@ const frame = ({ type, flags = 0, stream = 0 }: FrameHead, payload: Buffer): Buf
   bytes.writeUInt32BE(stream, 5);
   payload.copy(bytes, FRAME_HEAD_BYTES);
   return bytes;
-};
+}
 
-const literal = (name: string, value: string): Buffer =>
-  Buffer.concat([
+function literal(name: string, value: string): Buffer {
+  return Buffer.concat([
     Buffer.from([0, name.length]),
     Buffer.from(name),
     Buffer.from([value.length]),
     Buffer.from(value),
   ]);
+}
 
-const headerBlock = (method: string, authority: string): Buffer =>
-  Buffer.concat([
+function headerBlock(method: string, authority: string): Buffer {
+  return Buffer.concat([
     literal(":method", "POST"),
     literal(":scheme", "http"),
     literal(":path", `/${method}`),
@@ -61,13 +62,14 @@ const headerBlock = (method: string, authority: string): Buffer =>
     literal("content-type", "application/grpc"),
     literal("te", "trailers"),
   ]);
+}
 
-const ourSettings = (): Buffer => {
+function ourSettings(): Buffer {
   const payload = Buffer.alloc(6);
   payload.writeUInt16BE(SETTING_INITIAL_WINDOW, 0);
   payload.writeUInt32BE(STREAM_WINDOW, 2);
   return frame({ type: FRAME_SETTINGS }, payload);
-};
+}
 
 export class GrpcConnection implements LoadConnection {
   readonly ready: Promise<void>;

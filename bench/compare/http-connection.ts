@@ -140,25 +140,25 @@ export class HttpConnection implements LoadConnection {
   }
 }
 
-const txnBody = (puts: readonly Put[]): string => {
+function txnBody(puts: readonly Put[]): string {
   const condition = { key: puts[0]?.key, target: "version", operator: "<", operand: 2 ** 40 };
   return `{"compare":[${JSON.stringify(condition)}],"success":${putsOf(puts)}}`;
-};
+}
 
-const putsOf = (puts: readonly Put[]): string => {
+function putsOf(puts: readonly Put[]): string {
   const operations = puts.map(
     ({ key, value }) => `{"type":"put","key":"${key}","value":"${value.toString("base64")}"}`,
   );
   return `[${operations.join(",")}]`;
-};
+}
 
-const pageTarget = ({ prefix, limit, after }: PageRequest): string => {
+function pageTarget({ prefix, limit, after }: PageRequest): string {
   const range = `/v1/kv?prefix=${prefix}&limit=${limit}`;
   return after === null ? range : `${range}&continue=${after}`;
-};
+}
 
 /** The node writes its headers in lower case; another server's would be found in either. */
-const contentLength = (bytes: Buffer, headEnd: number): number => {
+function contentLength(bytes: Buffer, headEnd: number): number {
   let at = bytes.indexOf(LENGTH);
   if (at === -1 || at > headEnd) at = bytes.indexOf("Content-Length: ");
   if (at === -1 || at > headEnd) return 0;
@@ -167,4 +167,4 @@ const contentLength = (bytes: Buffer, headEnd: number): number => {
     length = length * 10 + ((bytes[i] ?? 0) - 0x30);
   }
   return length;
-};
+}

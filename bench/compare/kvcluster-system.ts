@@ -3,7 +3,7 @@ import { spawn } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { agreed, responses, PORT_OFFSET, type RunningSystem, waitFor } from "./running-system.ts";
+import { agreed, PORT_OFFSET, type RunningSystem, responses, waitFor } from "./running-system.ts";
 import { trustCa } from "./tls-files.ts";
 
 const CHECKOUT = fileURLToPath(new URL("../..", import.meta.url));
@@ -28,19 +28,22 @@ export interface KvClusterChoice {
 const HTTP_PORT_BASE = 25_000;
 const ETCD_PORT_BASE = 29_000;
 
-const portsAt = (offset: number): Readonly<Record<string, string>> => ({
-  HTTP_PORT_BASE: String(HTTP_PORT_BASE + offset),
-  PEER_PORT_BASE: String(25_100 + offset),
-  METRICS_PORT_BASE: String(28_000 + offset),
-  ETCD_PORT_BASE: String(ETCD_PORT_BASE + offset),
-  BALANCER_PORT: String(26_000 + offset),
-});
+function portsAt(offset: number): Readonly<Record<string, string>> {
+  return {
+    HTTP_PORT_BASE: String(HTTP_PORT_BASE + offset),
+    PEER_PORT_BASE: String(25_100 + offset),
+    METRICS_PORT_BASE: String(28_000 + offset),
+    ETCD_PORT_BASE: String(ETCD_PORT_BASE + offset),
+    BALANCER_PORT: String(26_000 + offset),
+  };
+}
 
-export const nodePid = (directory: string, id: number): number =>
-  Number(readFileSync(join(directory, `node-${id}`, "pid"), "latin1").split(/\s/)[0]);
+export function nodePid(directory: string, id: number): number {
+  return Number(readFileSync(join(directory, `node-${id}`, "pid"), "latin1").split(/\s/)[0]);
+}
 
 /** The position of the node that a node takes for the leader; null when it knows none. */
-const leaderAccordingTo = async (url: string, token: string): Promise<number | null> => {
+async function leaderAccordingTo(url: string, token: string): Promise<number | null> {
   try {
     const response = await fetch(`${url}/v1/cluster`, {
       headers: { authorization: `Bearer ${token}` },
@@ -52,13 +55,13 @@ const leaderAccordingTo = async (url: string, token: string): Promise<number | n
   } catch {
     return null;
   }
-};
+}
 
 /** @param directory where data and secrets go; data that is there is found again */
-export const startKvCluster = async (
+export async function startKvCluster(
   directory: string,
   choice: KvClusterChoice = {},
-): Promise<RunningSystem> => {
+): Promise<RunningSystem> {
   const { checkout = CHECKOUT, portOffset = PORT_OFFSET, env = {}, isSecure = false } = choice;
   const program = join(checkout, LAUNCHER);
   const settings = {
@@ -117,4 +120,4 @@ export const startKvCluster = async (
     readyUrl,
     stop,
   };
-};
+}

@@ -43,22 +43,24 @@ export interface LoadResult {
 /** The token goes through the environment: arguments are readable by everybody. */
 export const TOKEN_VARIABLE = "BENCH_TOKEN";
 
-export const orderArguments = (order: LoadOrder): string[] => [
-  ...["--system", order.target.system, "--endpoints", order.target.endpoints.join(",")],
-  ...["--mix", order.mix, "--connections", String(order.connections)],
-  ...["--seconds", String(order.seconds), "--warmup", String(order.warmUpSeconds)],
-  ...["--keys", String(order.keys), "--value", String(order.valueBytes)],
-  ...["--rate", String(order.rate ?? 0), "--ca", order.target.caFile ?? ""],
-];
+export function orderArguments(order: LoadOrder): string[] {
+  return [
+    ...["--system", order.target.system, "--endpoints", order.target.endpoints.join(",")],
+    ...["--mix", order.mix, "--connections", String(order.connections)],
+    ...["--seconds", String(order.seconds), "--warmup", String(order.warmUpSeconds)],
+    ...["--keys", String(order.keys), "--value", String(order.valueBytes)],
+    ...["--rate", String(order.rate ?? 0), "--ca", order.target.caFile ?? ""],
+  ];
+}
 
 /** @throws RangeError on a mix that there is not */
-export const toMix = (text: string): Mix => {
+export function toMix(text: string): Mix {
   const mix = MIXES.find((one) => one === text);
   if (mix === undefined) throw new RangeError(`a mix is one of ${MIXES.join(", ")}, not ${text}`);
   return mix;
-};
+}
 
-export const parseOrder = (argv: readonly string[]): LoadOrder & { readonly rate: number } => {
+export function parseOrder(argv: readonly string[]): LoadOrder & { readonly rate: number } {
   const { values } = parseArgs({
     args: [...argv],
     options: {
@@ -89,4 +91,4 @@ export const parseOrder = (argv: readonly string[]): LoadOrder & { readonly rate
     valueBytes: Number(values.value),
     rate: Number(values.rate),
   };
-};
+}

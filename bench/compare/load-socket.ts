@@ -22,13 +22,13 @@ export interface SocketOptions {
 const caCerts = new Map<string, Buffer>();
 
 /** One file for hundreds of connections. */
-const readCa = (path: string): Buffer => {
+function readCa(path: string): Buffer {
   const ca = caCerts.get(path) ?? readFileSync(path);
   caCerts.set(path, ca);
   return ca;
-};
+}
 
-export const openSocket = ({ endpoint, caFile, protocol }: SocketOptions): LoadSocket => {
+export function openSocket({ endpoint, caFile, protocol }: SocketOptions): LoadSocket {
   const address = splitEndpoint(endpoint);
   const isSecure = caFile !== "";
   const socket = isSecure
@@ -40,4 +40,4 @@ export const openSocket = ({ endpoint, caFile, protocol }: SocketOptions): LoadS
     socket.once("error", reject);
   });
   return { socket, ready };
-};
+}

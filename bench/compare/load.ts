@@ -23,21 +23,22 @@ const failures = { count: 0, first: "" };
 /** CPU of this process when the measured time began. */
 let cpuBefore = process.cpuUsage();
 
-const elapsed = (seconds: number): Promise<void> =>
-  new Promise((resolve) => {
+function elapsed(seconds: number): Promise<void> {
+  return new Promise((resolve) => {
     setTimeout(resolve, seconds * 1000);
   });
+}
 
-const fail = (error: string): void => {
+function fail(error: string): void {
   failures.count += 1;
   if (failures.first === "") failures.first = error;
   if (failures.count > ERRORS_MAX) {
     throw new Error(`${failures.count} errors, the first: ${failures.first}`);
   }
-};
+}
 
 /** @returns seconds measured */
-const closedLoop = async (connections: readonly LoadConnection[]): Promise<number> => {
+async function closedLoop(connections: readonly LoadConnection[]): Promise<number> {
   const state = { isMeasuring: false, isOver: false };
   const next = (connection: LoadConnection): void => {
     const startedAt = performance.now();
@@ -58,10 +59,10 @@ const closedLoop = async (connections: readonly LoadConnection[]): Promise<numbe
   const took = (performance.now() - startedAt) / 1000;
   state.isOver = true;
   return took;
-};
+}
 
 /** All requests that were meant to begin in the measured time count, however late they end. */
-const openLoop = async (connections: readonly LoadConnection[]): Promise<number> => {
+async function openLoop(connections: readonly LoadConnection[]): Promise<number> {
   const load = new PacedLoad({ connections, operations, rate: order.rate, fail });
   load.start(performance.now());
   await elapsed(order.warmUpSeconds);
@@ -74,7 +75,7 @@ const openLoop = async (connections: readonly LoadConnection[]): Promise<number>
   while (load.waiting > 0 && performance.now() < deadline) await elapsed(0.01);
   load.giveUp(performance.now());
   return (load.lastEndMs - from) / 1000;
-};
+}
 
 const connections = await openConnections(order.target, order.connections);
 const seconds = await (order.rate > 0 ? openLoop(connections) : closedLoop(connections));

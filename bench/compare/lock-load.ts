@@ -28,7 +28,7 @@ const order: LockOrder = JSON.parse(process.argv[2] ?? "");
 const token = process.env[TOKEN_VARIABLE] ?? "";
 
 /** By etcd's own lock service. */
-const etcdLocker = async (index: number): Promise<() => Promise<Release>> => {
+async function etcdLocker(index: number): Promise<() => Promise<Release>> {
   const connection = openConnection({ ...order, token }, index);
   await connection.ready;
   const lease = 1_000_000 + index;
@@ -37,29 +37,29 @@ const etcdLocker = async (index: number): Promise<() => Promise<Release>> => {
     const key = lockKeyOf(await ask(connection, { kind: "lock", lease }));
     return () => ask(connection, { kind: "unlock", key });
   };
-};
+}
 
-const kvClusterLocker = async (index: number): Promise<() => Promise<Release>> => {
+async function kvClusterLocker(index: number): Promise<() => Promise<Release>> {
   const endpoint = `http://${order.endpoints[index % order.endpoints.length]}`;
   const client = new KVStoreClient({ endpoints: [endpoint], auth: { token } });
   return async () => {
     const lock = await client.lock("bench", { ttlMs: 60_000 });
     return () => lock.release();
   };
-};
+}
 
 const latencies = new Latencies();
 const endsAt = performance.now() + order.seconds * 1000;
 let freeSince = performance.now();
 
-const compete = async (take: () => Promise<Release>): Promise<void> => {
+async function compete(take: () => Promise<Release>): Promise<void> {
   while (performance.now() < endsAt) {
     const release = await take();
     latencies.add(performance.now() - freeSince);
     freeSince = performance.now();
     await release();
   }
-};
+}
 
 const open = order.system === "etcd" ? etcdLocker : kvClusterLocker;
 const lockers = await Promise.all(Array.from({ length: order.clients }, (_, at) => open(at)));

@@ -8,7 +8,9 @@ import { timedKey } from "./timed-keys.ts";
 const VALUES = 64;
 const VALUES_BYTES_MAX = 16 * 1024 * 1024;
 
-export const keyOf = (number: number): string => `bench-${String(number).padStart(8, "0")}`;
+export function keyOf(number: number): string {
+  return `bench-${String(number).padStart(8, "0")}`;
+}
 
 export interface OperationOrder {
   readonly mix: Mix;

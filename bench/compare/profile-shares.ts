@@ -21,14 +21,16 @@ interface Profile {
 const IDLE: ReadonlySet<string> = new Set(["(idle)", "(root)"]);
 
 /** `node/src/raft/log/log.ts` → `node/raft`; packages and Node's own modules by name. */
-const directoryOf = (url: string): string => {
+function directoryOf(url: string): string {
   const ours = /\/(node|client|protocol)\/(?:dist|src)\/(?:([\w-]+)\/)?/.exec(url);
   if (ours !== null) return `${ours[1]}/${ours[2] ?? ""}`;
   const [, name] = /\/node_modules\/((?:@[^/]+\/)?[^/]+)/.exec(url) ?? [];
   return name ?? (url.startsWith("node:") ? url : url === "" ? "(native)" : url);
-};
+}
 
-const fileOf = (url: string): string => url.replace(/^.*\/(?=[^/]+\/[^/]+$)/, "");
+function fileOf(url: string): string {
+  return url.replace(/^.*\/(?=[^/]+\/[^/]+$)/, "");
+}
 
 /** From when to when, microseconds of the monotonic clock (`process.hrtime`). */
 export interface Window {
@@ -44,11 +46,11 @@ interface Shares {
 }
 
 /** Lines of text: for each kind of thread two tables, in microseconds a request. */
-export const profileShares = (
+export function profileShares(
   texts: readonly string[],
   window: Window,
   { requests, top }: { readonly requests: number; readonly top: number },
-): string[] => {
+): string[] {
   const kinds = new Map<string, Shares>();
   for (const text of texts) {
     const profile: Profile = JSON.parse(text);
@@ -62,12 +64,13 @@ export const profileShares = (
     ...table("by directory or native function", directories, { requests, top }),
     ...table("by function", functions, { requests, top }),
   ]);
-};
+}
 
-const isOfStore = ({ callFrame }: ProfileNode): boolean =>
-  callFrame.url.endsWith("/writer-thread.js");
+function isOfStore({ callFrame }: ProfileNode): boolean {
+  return callFrame.url.endsWith("/writer-thread.js");
+}
 
-const addProfile = (shares: Shares, profile: Profile, { from, to }: Window): void => {
+function addProfile(shares: Shares, profile: Profile, { from, to }: Window): void {
   const lines = new BundleLines();
   const nodes = new Map(
     profile.nodes.map(({ id, callFrame: { functionName, url, lineNumber } }) => [
@@ -86,20 +89,22 @@ const addProfile = (shares: Shares, profile: Profile, { from, to }: Window): voi
     add(shares.functions, `${frame.functionName || "(anonymous)"} ${fileOf(frame.url)}`, micros);
     shares.busy += micros;
   }
-};
+}
 
-const add = (sums: Map<string, number>, name: string, micros: number): void => {
+function add(sums: Map<string, number>, name: string, micros: number): void {
   sums.set(name, (sums.get(name) ?? 0) + micros);
-};
+}
 
-const table = (
+function table(
   title: string,
   shares: ReadonlyMap<string, number>,
   { requests, top }: { readonly requests: number; readonly top: number },
-): string[] => [
-  `  ${title}`,
-  ...[...shares]
-    .sort(([, a], [, b]) => b - a)
-    .slice(0, top)
-    .map(([name, micros]) => `${(micros / requests).toFixed(1).padStart(8)}  ${name}`),
-];
+): string[] {
+  return [
+    `  ${title}`,
+    ...[...shares]
+      .sort(([, a], [, b]) => b - a)
+      .slice(0, top)
+      .map(([name, micros]) => `${(micros / requests).toFixed(1).padStart(8)}  ${name}`),
+  ];
+}

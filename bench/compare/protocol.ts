@@ -68,16 +68,17 @@ export interface Target {
   readonly caFile?: string;
 }
 
-export const splitEndpoint = (endpoint: string): { host: string; port: number } => {
+export function splitEndpoint(endpoint: string): { host: string; port: number } {
   const at = endpoint.lastIndexOf(":");
   return { host: endpoint.slice(0, at), port: Number(endpoint.slice(at + 1)) };
-};
+}
 
 /** Sends one operation and waits for its response. @throws Error with what the server said */
-export const ask = (connection: LoadConnection, operation: Operation): Promise<Buffer> =>
-  new Promise((resolve, reject) => {
+export function ask(connection: LoadConnection, operation: Operation): Promise<Buffer> {
+  return new Promise((resolve, reject) => {
     connection.send(operation, (error, body) => {
       if (error === null) resolve(body);
       else reject(new Error(`${operation.kind}: ${error}`));
     });
   });
+}

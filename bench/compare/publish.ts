@@ -6,21 +6,28 @@ import { fileURLToPath } from "node:url";
 const DOCUMENT = fileURLToPath(new URL("../../docs/reports/benchmarks.md", import.meta.url));
 
 /** The part that is simulated has a command of its own. */
-const commandOf = (name: string): string =>
-  name === "cost" ? "node bench/scale/main.ts" : "make bench";
-const begin = (name: string): string => `<!-- begin ${name}: written by ${commandOf(name)} -->`;
-const end = (name: string): string => `<!-- end ${name} -->`;
+function commandOf(name: string): string {
+  return name === "cost" ? "node bench/scale/main.ts" : "make bench";
+}
+
+function begin(name: string): string {
+  return `<!-- begin ${name}: written by ${commandOf(name)} -->`;
+}
+
+function end(name: string): string {
+  return `<!-- end ${name} -->`;
+}
 
 /** What stands between the marks of a part; empty when the document has none. */
-export const publishedText = (name: string): string => {
+export function publishedText(name: string): string {
   const document = readFileSync(DOCUMENT, "utf8");
   const from = document.indexOf(begin(name));
   const to = document.indexOf(end(name));
   return from === -1 || to < from ? "" : document.slice(from + begin(name).length, to).trim();
-};
+}
 
 /** @throws Error when the document has no marks for the part */
-export const publish = (name: string, text: string): void => {
+export function publish(name: string, text: string): void {
   const document = readFileSync(DOCUMENT, "utf8");
   const from = document.indexOf(begin(name));
   const to = document.indexOf(end(name));
@@ -29,13 +36,14 @@ export const publish = (name: string, text: string): void => {
   }
   const head = document.slice(0, from + begin(name).length);
   writeFileSync(DOCUMENT, `${head}\n\n${text.trim()}\n\n${document.slice(to)}`);
-};
+}
 
-const git = (...command: readonly string[]): string =>
-  execFileSync("git", command, { encoding: "utf8", cwd: import.meta.dirname }).trim();
+function git(...command: readonly string[]): string {
+  return execFileSync("git", command, { encoding: "utf8", cwd: import.meta.dirname }).trim();
+}
 
 /** The commit that is measured, with a plus when product or benchmark differ from it. */
-export const commitMeasured = (): string => {
+export function commitMeasured(): string {
   try {
     const paths = ["node", "client", "local", "protocol", "bench", "package-lock.json"];
     const top = git("rev-parse", "--show-toplevel");
@@ -44,4 +52,4 @@ export const commitMeasured = (): string => {
   } catch {
     return "unknown";
   }
-};
+}

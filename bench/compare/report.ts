@@ -12,8 +12,14 @@ export interface Row {
 
 const mebibyte = 1024 * 1024;
 
-const rate = (perSecond: number): string => Math.round(perSecond).toLocaleString("en-US");
-const milliseconds = (ms: number): string => ms.toFixed(ms < 10 ? 2 : 1);
+function rate(perSecond: number): string {
+  return Math.round(perSecond).toLocaleString("en-US");
+}
+
+function milliseconds(ms: number): string {
+  return ms.toFixed(ms < 10 ? 2 : 1);
+}
+
 const names: Readonly<Record<Mix, string>> = {
   put: "puts",
   get: "linearizable gets",
@@ -26,8 +32,8 @@ const names: Readonly<Record<Mix, string>> = {
   renew: "leases renewed",
 };
 
-const cells = (result: Measured | null): string[] =>
-  result === null
+function cells(result: Measured | null): string[] {
+  return result === null
     ? ["–", "–", "–", "–", "–"]
     : [
         rate(result.perSecond),
@@ -36,10 +42,13 @@ const cells = (result: Measured | null): string[] =>
         String(Math.round(result.memberCpuMicros)),
         String(Math.round(result.residentBytes / mebibyte)),
       ];
+}
 
-const line = (row: readonly string[]): string => `| ${row.join(" | ")} |`;
+function line(row: readonly string[]): string {
+  return `| ${row.join(" | ")} |`;
+}
 
-export const comparisonTable = (rows: readonly Row[]): string => {
+export function comparisonTable(rows: readonly Row[]): string {
   const head = ["/s", "p50 ms", "p99 ms", "CPU µs/req", "MiB"];
   const header = ["load", "conns", ...head, ...head.map((name) => `etcd ${name}`), "ratio /s"];
   return [
@@ -56,4 +65,4 @@ export const comparisonTable = (rows: readonly Row[]): string => {
       ]),
     ),
   ].join("\n");
-};
+}

@@ -16,10 +16,10 @@ export interface Measured extends LoadResult {
 }
 
 /** @throws Error when more requests failed than a run can bear, with the first failure */
-export const measure = async (
+export async function measure(
   running: RunningSystem,
   order: Omit<LoadOrder, "target">,
-): Promise<Measured> => {
+): Promise<Measured> {
   const cpuBefore = cpuSeconds(running.pids());
   const { stdout } = await run(
     process.execPath,
@@ -34,10 +34,10 @@ export const measure = async (
     memberCpuMicros: (cpu / requests) * 1e6,
     residentBytes: Math.max(...residentBytes(running.pids())),
   };
-};
+}
 
 /** A mixed load before the first measured one: servers run for long. */
-export const warmUp = async (running: RunningSystem, seconds: number): Promise<void> => {
+export async function warmUp(running: RunningSystem, seconds: number): Promise<void> {
   await measure(running, {
     mix: "9:1",
     connections: 64,
@@ -46,4 +46,4 @@ export const warmUp = async (running: RunningSystem, seconds: number): Promise<v
     keys: 100_000,
     valueBytes: 256,
   });
-};
+}

@@ -26,7 +26,7 @@ export interface RunningSystem {
 const TICKS_PER_SECOND = 100;
 
 /** CPU seconds (user and system) that the processes have used since they began. */
-export const cpuSeconds = (pids: readonly number[]): number => {
+export function cpuSeconds(pids: readonly number[]): number {
   let ticks = 0;
   for (const pid of pids) {
     const stat = readFileSync(`/proc/${pid}/stat`, "latin1");
@@ -34,35 +34,37 @@ export const cpuSeconds = (pids: readonly number[]): number => {
     ticks += Number(fields[11]) + Number(fields[12]);
   }
   return ticks / TICKS_PER_SECOND;
-};
+}
 
-const statusBytes = (pid: number, field: "VmRSS" | "RssAnon"): number => {
+function statusBytes(pid: number, field: "VmRSS" | "RssAnon"): number {
   const status = readFileSync(`/proc/${pid}/status`, "latin1");
   return Number(new RegExp(`^${field}:\\s+(\\d+) kB`, "m").exec(status)?.[1] ?? 0) * 1024;
-};
+}
 
 /** Resident memory of each process, bytes. */
-export const residentBytes = (pids: readonly number[]): readonly number[] =>
-  pids.map((pid) => statusBytes(pid, "VmRSS"));
+export function residentBytes(pids: readonly number[]): readonly number[] {
+  return pids.map((pid) => statusBytes(pid, "VmRSS"));
+}
 
 /** The part of it that is no page of a file, which the kernel cannot take back: bytes. */
-export const anonymousBytes = (pids: readonly number[]): readonly number[] =>
-  pids.map((pid) => statusBytes(pid, "RssAnon"));
+export function anonymousBytes(pids: readonly number[]): readonly number[] {
+  return pids.map((pid) => statusBytes(pid, "RssAnon"));
+}
 
 /** Milliseconds since a process began, to a hundredth of a second. */
-export const processAgeMs = (pid: number): number => {
+export function processAgeMs(pid: number): number {
   const stat = readFileSync(`/proc/${pid}/stat`, "latin1");
   const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
   const [uptime = "0"] = readFileSync("/proc/uptime", "latin1").split(" ");
   return Number(uptime) * 1000 - (Number(fields[19]) / TICKS_PER_SECOND) * 1000;
-};
+}
 
 /** Asks `probe` until it responds with true. @throws Error naming `what` after the deadline. */
-export const waitFor = async (
+export async function waitFor(
   what: string,
   deadlineMs: number,
   probe: () => Promise<boolean>,
-): Promise<number> => {
+): Promise<number> {
   const startedAt = performance.now();
   for (;;) {
     if (await probe()) return performance.now() - startedAt;
@@ -71,10 +73,10 @@ export const waitFor = async (
     }
     await new Promise((resolve) => setTimeout(resolve, 10));
   }
-};
+}
 
 /** True when the address answers `GET` with a success. */
-export const responses = async (url: string): Promise<boolean> => {
+export async function responses(url: string): Promise<boolean> {
   try {
     const response = await fetch(url, { signal: AbortSignal.timeout(1000) });
     await response.arrayBuffer();
@@ -82,13 +84,10 @@ export const responses = async (url: string): Promise<boolean> => {
   } catch {
     return false;
   }
-};
+}
 
 /** Waits until every member is ready and all name one leader. @returns its position */
-export const waitForLeader = async (
-  running: RunningSystem,
-  deadlineMs: number,
-): Promise<number> => {
+export async function waitForLeader(running: RunningSystem, deadlineMs: number): Promise<number> {
   let leader: number | null = null;
   await waitFor("one leader and all members ready", deadlineMs, async () => {
     const members = running.target.endpoints.map((_, at) => responses(running.readyUrl(at)));
@@ -97,10 +96,10 @@ export const waitForLeader = async (
   });
   if (leader === null) throw new Error("no member leads");
   return leader;
-};
+}
 
 /** What all say, when they say the same. */
-export const agreed = <T>(said: readonly (T | null)[]): T | null => {
+export function agreed<T>(said: readonly (T | null)[]): T | null {
   const [first = null] = said;
   return first !== null && said.every((one) => one === first) ? first : null;
-};
+}

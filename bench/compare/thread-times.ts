@@ -7,7 +7,7 @@ export type ThreadTimes = ReadonlyMap<string, number>;
 const TICKS_PER_SECOND = 100;
 
 /** Threads that ended meanwhile are left out. */
-export const threadSeconds = (pid: number): ThreadTimes => {
+export function threadSeconds(pid: number): ThreadTimes {
   const times = new Map<string, number>();
   for (const thread of readdirSync(`/proc/${pid}/task`)) {
     const stat = statOf(pid, thread);
@@ -17,9 +17,9 @@ export const threadSeconds = (pid: number): ThreadTimes => {
     times.set(name, (times.get(name) ?? 0) + stat.seconds);
   }
   return times;
-};
+}
 
-const statOf = (pid: number, thread: string): { name: string; seconds: number } | null => {
+function statOf(pid: number, thread: string): { name: string; seconds: number } | null {
   let stat: string;
   try {
     stat = readFileSync(`/proc/${pid}/task/${thread}/stat`, "latin1");
@@ -31,4 +31,4 @@ const statOf = (pid: number, thread: string): { name: string; seconds: number } 
   const fields = stat.slice(end + 2).split(" ");
   const ticks = Number(fields[11]) + Number(fields[12]);
   return { name: stat.slice(stat.indexOf("(") + 1, end), seconds: ticks / TICKS_PER_SECOND };
-};
+}

@@ -8,12 +8,18 @@ const MICROS_DIGITS = 16;
 const MARK_BYTE = MARK.charCodeAt(0);
 const ZERO = "0".charCodeAt(0);
 
-const nowMicros = (): number => Math.round((performance.timeOrigin + performance.now()) * 1000);
+function nowMicros(): number {
+  return Math.round((performance.timeOrigin + performance.now()) * 1000);
+}
 
 /** What all keys of one group begin with. */
-export const groupPrefix = (group: number): string => `watched/${String(group).padStart(5, "0")}/`;
+export function groupPrefix(group: number): string {
+  return `watched/${String(group).padStart(5, "0")}/`;
+}
 
-export const timedKey = (group: number): string => `${groupPrefix(group)}${MARK}${nowMicros()}`;
+export function timedKey(group: number): string {
+  return `${groupPrefix(group)}${MARK}${nowMicros()}`;
+}
 
 /** Finds timed keys in what one connection receives, in chunks that may end anywhere. */
 export class TimedKeyReader {

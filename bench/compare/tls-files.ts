@@ -5,9 +5,9 @@ import { getCACertificates, setDefaultCACertificates } from "node:tls";
 import { createCa, issueCertificate, validForDays } from "@kvcluster/certificates";
 
 /** This process trusts it from now on. */
-export const trustCa = (path: string): void => {
+export function trustCa(path: string): void {
   setDefaultCACertificates([...getCACertificates("default"), readFileSync(path, "utf8")]);
-};
+}
 
 export interface TlsFiles {
   readonly caFile: string;
@@ -16,7 +16,7 @@ export interface TlsFiles {
 }
 
 /** One certificate for all members, which are on this machine. */
-export const createTlsFiles = async (directory: string): Promise<TlsFiles> => {
+export async function createTlsFiles(directory: string): Promise<TlsFiles> {
   const validity = validForDays(1);
   const ca = await createCa("Benchmark", validity);
   const { cert, key } = await issueCertificate(ca, ["127.0.0.1"], validity);
@@ -30,4 +30,4 @@ export const createTlsFiles = async (directory: string): Promise<TlsFiles> => {
     certFile: write("member.pem", cert),
     keyFile: write("member-key.pem", key),
   };
-};
+}

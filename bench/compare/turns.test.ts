@@ -4,22 +4,29 @@ import type { Measured } from "./run-load.ts";
 import type { RunningSystem } from "./running-system.ts";
 import { inTurns, medianTurn } from "./turns.ts";
 
-const measured = (perSecond: number): Measured => ({
-  ...{ perSecond, seconds: 1, p50: 1, p99: 1, max: 1, errors: 0, firstError: "" },
-  ...{ generatorCpuSeconds: 0, memberCpuMicros: 0, residentBytes: 0 },
-});
-const byRate = ({ perSecond }: Measured): number => perSecond;
+function measured(perSecond: number): Measured {
+  return {
+    ...{ perSecond, seconds: 1, p50: 1, p99: 1, max: 1, errors: 0, firstError: "" },
+    ...{ generatorCpuSeconds: 0, memberCpuMicros: 0, residentBytes: 0 },
+  };
+}
 
-const system = (name: "kvcluster" | "etcd"): RunningSystem => ({
-  target: { system: name, endpoints: ["a", "b", "c"], token: "" },
-  etcdEndpoints: [],
-  pids: () => [],
-  leader: () => Promise.resolve(null),
-  kill: () => undefined,
-  revive: () => undefined,
-  readyUrl: () => "",
-  stop: () => Promise.resolve(),
-});
+function byRate({ perSecond }: Measured): number {
+  return perSecond;
+}
+
+function system(name: "kvcluster" | "etcd"): RunningSystem {
+  return {
+    target: { system: name, endpoints: ["a", "b", "c"], token: "" },
+    etcdEndpoints: [],
+    pids: () => [],
+    leader: () => Promise.resolve(null),
+    kill: () => undefined,
+    revive: () => undefined,
+    readyUrl: () => "",
+    stop: () => Promise.resolve(),
+  };
+}
 
 test("the median turn is the middle one by what is asked for", () => {
   assert.equal(medianTurn([measured(3), measured(9), measured(5)], byRate).perSecond, 5);

@@ -14,26 +14,26 @@ export interface TurnsOrder<T> {
  * The same system with its members counted from another one on. One connection goes to the first
  * member, and whether that one leads must not decide: over the turns it is each of them.
  */
-const startingAt = (running: RunningSystem, turn: number): RunningSystem => {
+function startingAt(running: RunningSystem, turn: number): RunningSystem {
   const { endpoints } = running.target;
   const first = turn % endpoints.length;
   const rotated = [...endpoints.slice(first), ...endpoints.slice(0, first)];
   return { ...running, target: { ...running.target, endpoints: rotated } };
-};
+}
 
 /** The turn in the middle; of an even number the lower. @throws Error of none */
-export const medianTurn = <T>(turns: readonly T[], by: (one: T) => number): T => {
+export function medianTurn<T>(turns: readonly T[], by: (one: T) => number): T {
   const sorted = [...turns].sort((a, b) => by(a) - by(b));
   const middle = sorted[(sorted.length - 1) >> 1];
   if (middle === undefined) throw new Error("no turn was measured");
   return middle;
-};
+}
 
 /** Ours, etcd's, etcd's, ours, …: each follows itself as often as the other. */
-export const inTurns = async <T>(
+export async function inTurns<T>(
   { kvcluster, etcd }: Both<RunningSystem>,
   { turns, by, measure }: TurnsOrder<T>,
-): Promise<Both<T>> => {
+): Promise<Both<T>> {
   const ours: T[] = [];
   const theirs: T[] = [];
   for (let turn = 0; turn < turns; turn += 1) {
@@ -47,4 +47,4 @@ export const inTurns = async <T>(
     kvcluster: medianTurn(ours, by),
     etcd: etcd === null ? null : medianTurn(theirs, by),
   };
-};
+}

@@ -6,8 +6,9 @@ export interface ScheduledEvent {
   run: (() => void) | null;
 }
 
-const isBefore = (a: ScheduledEvent, b: ScheduledEvent): boolean =>
-  a.atUs < b.atUs || (a.atUs === b.atUs && a.order < b.order);
+function isBefore(a: ScheduledEvent, b: ScheduledEvent): boolean {
+  return a.atUs < b.atUs || (a.atUs === b.atUs && a.order < b.order);
+}
 
 /** The driver's promises chain so deep at most between two events. */
 const MICROTASK_TURNS = 8;

@@ -22,7 +22,9 @@ const { values: flags } = parseArgs({
   },
 });
 
-const numbers = (text: string): readonly number[] => text.split(",").map(Number);
+function numbers(text: string): readonly number[] {
+  return text.split(",").map(Number);
+}
 
 const nodes = numbers(flags.nodes);
 const roundTripsMs = numbers(flags.roundTrips);
@@ -32,17 +34,26 @@ const electionNodes = [...new Set([nodes[0] ?? 3, nodes.at(-1) ?? 3])];
 const LONE_PUTS = 300;
 const WARM_UP_PUTS = 50;
 
-const modelOf = (nodeCount: number, roundTripMs: number): Model => ({
-  nodes: nodeCount,
-  roundTripUs: roundTripMs * 1000,
-  options: optionsWith(DEFAULT_TIMEOUTS),
-  seed: Number(flags.seed),
-});
+function modelOf(nodeCount: number, roundTripMs: number): Model {
+  return {
+    nodes: nodeCount,
+    roundTripUs: roundTripMs * 1000,
+    options: optionsWith(DEFAULT_TIMEOUTS),
+    seed: Number(flags.seed),
+  };
+}
 
-const lone = (model: Model, entrance: Entrance): Promise<LoadMeasure> =>
-  measureLoad({ ...model, entrance, inFlight: 1, puts: LONE_PUTS, warmUpPuts: WARM_UP_PUTS });
+function lone(model: Model, entrance: Entrance): Promise<LoadMeasure> {
+  return measureLoad({
+    ...model,
+    entrance,
+    inFlight: 1,
+    puts: LONE_PUTS,
+    warmUpPuts: WARM_UP_PUTS,
+  });
+}
 
-const loneTable = async (): Promise<string> => {
+async function loneTable(): Promise<string> {
   const rows: string[][] = [];
   for (const nodeCount of nodes) {
     const near = modelOf(nodeCount, 0);
@@ -72,9 +83,9 @@ const loneTable = async (): Promise<string> => {
     ],
     rows,
   );
-};
+}
 
-const pipelineTable = async (): Promise<string> => {
+async function pipelineTable(): Promise<string> {
   const rows: string[][] = [];
   for (const nodeCount of nodes) {
     for (const roundTripMs of roundTripsMs) {
@@ -102,9 +113,9 @@ const pipelineTable = async (): Promise<string> => {
     ],
     rows,
   );
-};
+}
 
-const electionTable = async (): Promise<string> => {
+async function electionTable(): Promise<string> {
   const rows: string[][] = [];
   for (const timeouts of TIMEOUTS) {
     for (const nodeCount of electionNodes) {
@@ -128,7 +139,7 @@ const electionTable = async (): Promise<string> => {
     ],
     rows,
   );
-};
+}
 
 const startedAt = performance.now();
 const report = [

@@ -9,7 +9,9 @@ const PATIENCE_US = 600_000_000;
 
 const value = new Uint8Array(VALUE_BYTES).fill(7);
 
-const keyOf = (number: number): string => `scale-${String(number).padStart(8, "0")}`;
+function keyOf(number: number): string {
+  return `scale-${String(number).padStart(8, "0")}`;
+}
 
 export interface Spread {
   readonly p50: number;
@@ -17,12 +19,12 @@ export interface Spread {
 }
 
 /** @param values at least one */
-export const spreadOf = (values: readonly number[]): Spread => {
+export function spreadOf(values: readonly number[]): Spread {
   const sorted = [...values].sort((a, b) => a - b);
   const at = (share: number): number =>
     sorted[Math.min(sorted.length - 1, Math.floor(share * sorted.length))] ?? Number.NaN;
   return { p50: at(0.5), p99: at(0.99) };
-};
+}
 
 /** Where a put comes in. */
 export type Entrance = "leader" | "follower" | "any";
@@ -56,14 +58,16 @@ interface Counters {
   readonly syncs: number;
 }
 
-const countersOf = ({ time, network, syncs }: VirtualCluster): Counters => ({
-  us: time.nowUs,
-  ...network.traffic,
-  syncs,
-});
+function countersOf({ time, network, syncs }: VirtualCluster): Counters {
+  return {
+    us: time.nowUs,
+    ...network.traffic,
+    syncs,
+  };
+}
 
 /** A closed loop of puts of 256 bytes. */
-export const measureLoad = async (model: LoadModel): Promise<LoadMeasure> => {
+export async function measureLoad(model: LoadModel): Promise<LoadMeasure> {
   const { entrance, inFlight, puts, warmUpPuts, nodes } = model;
   const cluster = new VirtualCluster(model);
   const leader = await cluster.elect();
@@ -99,13 +103,13 @@ export const measureLoad = async (model: LoadModel): Promise<LoadMeasure> => {
     syncsPerPut: (after.syncs - from.syncs) / puts,
     steps: cluster.time.steps,
   };
-};
+}
 
 const PROBE_EVERY_US = 10_000;
 const UNDISTURBED_US = 60_000_000;
 
 /** @returns ms from the end of the leader to the next put that a living node acknowledges */
-const killLeader = async (model: Model, isNoticed: boolean): Promise<number> => {
+async function killLeader(model: Model, isNoticed: boolean): Promise<number> {
   const cluster = new VirtualCluster(model);
   const leader = await cluster.elect();
   // At any point of the leader's heartbeats.
@@ -130,7 +134,7 @@ const killLeader = async (model: Model, isNoticed: boolean): Promise<number> => 
   probe();
   await cluster.time.runUntil(() => state.acknowledgedUs > 0, PATIENCE_US);
   return (state.acknowledgedUs - killedUs) / 1000;
-};
+}
 
 export interface ElectionMeasure {
   /** Process ended, connections broke: ms until a put succeeds again. */
@@ -142,7 +146,7 @@ export interface ElectionMeasure {
 }
 
 /** @param runs leaders ended, each way */
-export const measureElections = async (model: Model, runs: number): Promise<ElectionMeasure> => {
+export async function measureElections(model: Model, runs: number): Promise<ElectionMeasure> {
   const draw = seeded(model.seed);
   const times = async (isNoticed: boolean): Promise<Spread> => {
     const all: number[] = [];
@@ -159,4 +163,4 @@ export const measureElections = async (model: Model, runs: number): Promise<Elec
   const term = calm.term();
   await calm.time.pass(UNDISTURBED_US);
   return { ended, silent, needless: calm.term() - term };
-};
+}

@@ -38,7 +38,7 @@ export const STORAGE: StorageOptions = {
 };
 
 /** A small generator of the splitmix family: one seed, one run. */
-export const seeded = (seed: number): (() => number) => {
+export function seeded(seed: number): () => number {
   let state = seed >>> 0;
   return () => {
     state = (state + 0x9e3779b9) >>> 0;
@@ -46,4 +46,4 @@ export const seeded = (seed: number): (() => number) => {
     mixed = Math.imul(mixed ^ (mixed >>> 15), 0x735a2d97);
     return ((mixed ^ (mixed >>> 15)) >>> 0) / 2 ** 32;
   };
-};
+}

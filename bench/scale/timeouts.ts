@@ -22,14 +22,15 @@ const REQUIRED: readonly string[] = [
   ]),
 ];
 
-const configWith = (flags: readonly string[]): ReturnType<typeof loadConfig> =>
-  loadConfig({
+function configWith(flags: readonly string[]): ReturnType<typeof loadConfig> {
+  return loadConfig({
     argv: [...REQUIRED, ...flags],
     env: {},
     readFile: (path) => {
       throw new Error(`nothing is read here, not ${path} either`);
     },
   });
+}
 
 export const DEFAULT_TIMEOUTS: Timeouts = configWith([]).raft;
 
@@ -40,13 +41,13 @@ const FIT_FOR_1_MS: Timeouts = { tickMs: 10, electionTimeoutMs: 100, heartbeatIn
 
 export const TIMEOUTS: readonly Timeouts[] = [DEFAULT_TIMEOUTS, FIT_FOR_30_MS, FIT_FOR_1_MS];
 
-export const describe = (timeouts: Timeouts): string => {
+export function describe(timeouts: Timeouts): string {
   const { electionTimeoutMs, heartbeatIntervalMs, tickMs } = timeouts;
   const times = `${electionTimeoutMs} / ${heartbeatIntervalMs} / ${tickMs}`;
   return timeouts === DEFAULT_TIMEOUTS ? `${times} (default)` : times;
-};
+}
 
-export const optionsWith = (timeouts: Timeouts): Model["options"] => {
+export function optionsWith(timeouts: Timeouts): Model["options"] {
   const { tickMs, electionTimeoutMs, heartbeatIntervalMs } = timeouts;
   const { origin: _, ...options } = replicaOptions(
     configWith([
@@ -56,4 +57,4 @@ export const optionsWith = (timeouts: Timeouts): Model["options"] => {
     ]),
   );
   return options;
-};
+}

@@ -317,15 +317,21 @@ export class VirtualCluster {
   }
 }
 
-const nameOf = (id: NodeId): string => `node-${id}`;
+function nameOf(id: NodeId): string {
+  return `node-${id}`;
+}
 
-const incarnationOf = (id: NodeId): Incarnation => toIncarnation(id.toString(16).padStart(32, "0"));
+function incarnationOf(id: NodeId): Incarnation {
+  return toIncarnation(id.toString(16).padStart(32, "0"));
+}
 
-const memberOf = (id: NodeId): Member => ({
-  id,
-  incarnation: incarnationOf(id),
-  name: nameOf(id),
-  peerAddress: `${nameOf(id)}:5100`,
-  clientAddress: `http://${nameOf(id)}:5000`,
-  role: "voter",
-});
+function memberOf(id: NodeId): Member {
+  return {
+    id,
+    incarnation: incarnationOf(id),
+    name: nameOf(id),
+    peerAddress: `${nameOf(id)}:5100`,
+    clientAddress: `http://${nameOf(id)}:5000`,
+    role: "voter",
+  };
+}

@@ -42,9 +42,12 @@ interface Station {
 }
 
 /** Heartbeats go at their own pace, whatever is written: they are not counted. */
-const isBackground = (message: PeerMessage): boolean =>
-  message.type === "raft" &&
-  (message.message.type === "heartbeat" || message.message.type === "heartbeatResponse");
+function isBackground(message: PeerMessage): boolean {
+  return (
+    message.type === "raft" &&
+    (message.message.type === "heartbeat" || message.message.type === "heartbeatResponse")
+  );
+}
 
 export class VirtualNetwork {
   /** Everything but heartbeats, by all nodes. */
@@ -143,10 +146,11 @@ export class VirtualNetwork {
 }
 
 /** Bytes that a sender may still stamp are not shared with the receiver. */
-const copied = (message: PeerMessage): PeerMessage =>
-  message.type === "forward"
+function copied(message: PeerMessage): PeerMessage {
+  return message.type === "forward"
     ? {
         ...message,
         proposals: message.proposals.map((one) => ({ ...one, data: one.data.slice() })),
       }
     : message;
+}

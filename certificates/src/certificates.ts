@@ -38,13 +38,16 @@ const signingAlgorithm = { name: "ECDSA", hash: "SHA-256" };
 const dayMs = 86_400_000;
 
 /** From a day ago, for clocks that are behind. */
-export const validForDays = (days: number): Validity => ({
-  notBefore: new Date(Date.now() - dayMs),
-  notAfter: new Date(Date.now() + days * dayMs),
-});
+export function validForDays(days: number): Validity {
+  return {
+    notBefore: new Date(Date.now() - dayMs),
+    notAfter: new Date(Date.now() + days * dayMs),
+  };
+}
 
-const newKeys = (): Promise<webcrypto.CryptoKeyPair> =>
-  webcrypto.subtle.generateKey(keyAlgorithm, true, ["sign", "verify"]);
+function newKeys(): Promise<webcrypto.CryptoKeyPair> {
+  return webcrypto.subtle.generateKey(keyAlgorithm, true, ["sign", "verify"]);
+}
 
 /** The pair of a private key. Avoids `toCryptoKey`, which Node 20 lacks: `kv` runs there. */
 async function keysOf(pem: string): Promise<webcrypto.CryptoKeyPair> {
@@ -57,10 +60,12 @@ async function keysOf(pem: string): Promise<webcrypto.CryptoKeyPair> {
   };
 }
 
-const toPair = (certificate: X509Certificate, key: webcrypto.CryptoKey): CertificatePair => ({
-  cert: `${certificate.toString("pem")}\n`,
-  key: String(KeyObject.from(key).export({ type: "pkcs8", format: "pem" })),
-});
+function toPair(certificate: X509Certificate, key: webcrypto.CryptoKey): CertificatePair {
+  return {
+    cert: `${certificate.toString("pem")}\n`,
+    key: String(KeyObject.from(key).export({ type: "pkcs8", format: "pem" })),
+  };
+}
 
 export async function createCa(name: string, validity: Validity): Promise<CertificatePair> {
   const keys = await newKeys();

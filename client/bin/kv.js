@@ -42,7 +42,8 @@ function compiledDirectory() {
 
 const sources = ["../src", "../../certificates/src", "../../protocol/src"].map(pathOf);
 const builtMs = changedMs(built);
-const isBuilt = !isClone || (builtMs > 0 && !sources.some((directory) => isNewer(directory, builtMs)));
+const isBuilt =
+  !isClone || (builtMs > 0 && !sources.some((directory) => isNewer(directory, builtMs)));
 const main = isBuilt ? built : source;
 const major = Number(process.versions.node.split(".")[0]);
 

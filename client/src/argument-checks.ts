@@ -14,8 +14,9 @@ export type Check = (value: unknown) => string | null;
 
 export type Checks<T> = { readonly [name in Exclude<keyof T, keyof CallOptions>]-?: Check };
 
-export const invalidArgument = (message: string): KVClientError =>
-  new KVClientError("INVALID_ARGUMENT", { message });
+export function invalidArgument(message: string): KVClientError {
+  return new KVClientError("INVALID_ARGUMENT", { message });
+}
 
 /** Says what was passed without repeating keys, values or tokens. */
 function describe(value: unknown): string {
@@ -30,10 +31,9 @@ export function check(name: string, value: unknown, rule: Check): void {
   throw invalidArgument(`${name} must be ${expected}, got ${describe(value)}`);
 }
 
-const ruleOf =
-  (expected: string, isValid: (value: unknown) => boolean): Check =>
-  (value) =>
-    isValid(value) ? null : expected;
+function ruleOf(expected: string, isValid: (value: unknown) => boolean): Check {
+  return (value) => (isValid(value) ? null : expected);
+}
 
 /** Half of a character, as `slice` leaves it, has no UTF-8: different keys would become one. */
 export const bytesRule: Check = ruleOf(
@@ -41,8 +41,9 @@ export const bytesRule: Check = ruleOf(
   (value) => (typeof value === "string" ? value.isWellFormed() : isUint8Array(value)),
 );
 
-const isWhole = (value: unknown, min: number): boolean =>
-  Number.isSafeInteger(value) && Number(value) >= min;
+function isWhole(value: unknown, min: number): boolean {
+  return Number.isSafeInteger(value) && Number(value) >= min;
+}
 
 export const revisionRule: Check = ruleOf("a revision, a whole number of at least 1", (value) =>
   isWhole(value, 1),

@@ -39,7 +39,10 @@ const unusable = {
 } as const;
 
 type Kind = keyof typeof unusable;
-const slot = (kind: Kind, usable: unknown): Slot<Kind> => new Slot(kind, usable);
+
+function slot(kind: Kind, usable: unknown): Slot<Kind> {
+  return new Slot(kind, usable);
+}
 
 const key = slot("key", "k");
 const value = slot("bytes", "v");

@@ -4,9 +4,9 @@
  */
 import { concernsNode, errorInfo, isErrorCode, type Problem } from "@kvcluster/protocol";
 import { KVClientError, UnknownOutcomeError } from "./errors.ts";
-import { ResponseTooLargeError } from "./http/response-too-large.ts";
 import { decodeProblem } from "./http/decode-response.ts";
 import { type ExchangeOutcome, type HttpResponse, QueuedTooLongError } from "./http/exchange.ts";
+import { ResponseTooLargeError } from "./http/response-too-large.ts";
 import type { AttemptOutcome } from "./picking/picker.ts";
 import type { AttemptFailure, RequestKind, RetryVerdict } from "./picking/retry-policy.ts";
 
@@ -50,7 +50,9 @@ function classifyProblem(problem: Problem, response: HttpResponse): AttemptFailu
 }
 
 /** Codes of the 5xx range, not retryable, of which the table says that nothing was written. */
-const isWithoutEffect = (problem: Problem): boolean => problem.code === "VALUE_UNREADABLE";
+function isWithoutEffect(problem: Problem): boolean {
+  return problem.code === "VALUE_UNREADABLE";
+}
 
 /** A response without a problem document: some proxy's. Of its 5xx nothing certain is known. */
 function classifyStranger(response: HttpResponse): AttemptFailure {
@@ -116,7 +118,8 @@ export function toError(failed: FailedCall): KVClientError {
       ...context(view),
     });
   }
-  if (view.outcome.type === "response") return respondToError(attempted, view, view.outcome.response);
+  if (view.outcome.type === "response")
+    return respondToError(attempted, view, view.outcome.response);
   return connectionError(attempted, failed, view.outcome.error);
 }
 
@@ -142,7 +145,11 @@ function describe(view: AttemptView): string {
     : `${problem.code}: ${problem.detail}`;
 }
 
-function respondToError(attempted: string, view: AttemptView, response: HttpResponse): KVClientError {
+function respondToError(
+  attempted: string,
+  view: AttemptView,
+  response: HttpResponse,
+): KVClientError {
   const problem = decodeProblem(response);
   const message = `${attempted}: ${describe(view)}`;
   if (problem === null) return new KVClientError("BAD_RESPONSE", { message, ...context(view) });
@@ -156,7 +163,8 @@ function connectionError(attempted: string, failed: FailedCall, error: Error): K
   const details = { message: `${attempted}: ${describeError(error)}`, ...context(view) };
   if (signals.isClosed) return new KVClientError("CLOSED", details);
   if (signals.isCaller) return new KVClientError("ABORTED", details);
-  if (error instanceof ResponseTooLargeError) return new KVClientError("RESPONSE_TOO_LARGE", details);
+  if (error instanceof ResponseTooLargeError)
+    return new KVClientError("RESPONSE_TOO_LARGE", details);
   if (signals.isDeadline) {
     // This attempt may only have had a millisecond.
     const message = details.message + (earlier === null ? "" : `; before that: ${earlier.message}`);

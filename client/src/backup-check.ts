@@ -3,10 +3,10 @@ import { crc32 } from "node:zlib";
 import { backupEndBytes, isBackupEnd } from "@kvcluster/protocol";
 import { KVClientError } from "./errors.ts";
 
-const incomplete = (why: string, cause?: unknown): KVClientError => {
+function incomplete(why: string, cause?: unknown): KVClientError {
   const message = `the backup is incomplete or damaged and can't be used: ${why}`;
   return new KVClientError("CONNECTION_BROKEN", { message, retryable: true, cause });
-};
+}
 
 /** @throws KVClientError CONNECTION_BROKEN, possibly only after the last byte */
 export async function* checkBackup(

@@ -6,8 +6,8 @@
 import type {
   AccessResponse,
   AccessRules,
-  AddMemberResponse,
   AddMemberBody,
+  AddMemberResponse,
   ChangeResponse,
   Claims,
   JoinBody,
@@ -63,8 +63,11 @@ export interface AccessQuestion {
   readonly as?: Claims;
 }
 
-const isClaim = (value: unknown): boolean =>
-  Array.isArray(value) ? value.length > 0 && value.every(isClaim) : typeof value === "string";
+function isClaim(value: unknown): boolean {
+  return Array.isArray(value)
+    ? value.length > 0 && value.every(isClaim)
+    : typeof value === "string";
+}
 
 const questionChecks: Checks<AccessQuestion> = {
   verb: (verb) => (verbs.some((one) => one === verb) ? null : verbs.join(" or ")),
@@ -124,7 +127,10 @@ export class ClusterAdmin {
   }
 
   /** Hands leadership to a voter; null: to the best one. */
-  async transferLeader(target: MemberRef | null, options: CallOptions = {}): Promise<LeaderResponse> {
+  async transferLeader(
+    target: MemberRef | null,
+    options: CallOptions = {},
+  ): Promise<LeaderResponse> {
     if (target !== null) check("the target", target, memberRule);
     const body = target === null ? {} : { target };
     return decodeLeader(await this.#post("/v1/cluster/leader", body, options));
@@ -134,7 +140,9 @@ export class ClusterAdmin {
    * Makes the responding node hand leadership over and fail its readiness. It still serves requests.
    * With `durationMs`, it may be ready again after that time.
    */
-  async drain(options: CallOptions & { readonly durationMs?: number } = {}): Promise<LeaderResponse> {
+  async drain(
+    options: CallOptions & { readonly durationMs?: number } = {},
+  ): Promise<LeaderResponse> {
     const call = callOptionsOf(options, { durationMs: durationRule });
     const { durationMs } = options;
     const query = durationMs === undefined ? "" : `?duration=${durationMs}`;

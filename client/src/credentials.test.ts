@@ -15,8 +15,9 @@ function makeDirectory(): string {
   return directory;
 }
 
-const isCredentials = (error: unknown): boolean =>
-  error instanceof KVClientError && error.code === "CREDENTIALS";
+function isCredentials(error: unknown): boolean {
+  return error instanceof KVClientError && error.code === "CREDENTIALS";
+}
 
 test("a token file is read again when Kubernetes swaps the link behind it", async () => {
   const directory = makeDirectory();

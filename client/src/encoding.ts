@@ -12,7 +12,10 @@ export function textOf(bytes: Uint8Array): string | null {
   }
 }
 
-export const toBase64 = (bytes: Uint8Array): string =>
-  Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString("base64");
+export function toBase64(bytes: Uint8Array): string {
+  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString("base64");
+}
 
-export const fromBase64 = (text: string): Uint8Array => Buffer.from(text, "base64");
+export function fromBase64(text: string): Uint8Array {
+  return Buffer.from(text, "base64");
+}

@@ -3,8 +3,9 @@ import { test } from "node:test";
 import type { ValueEncryption } from "@kvcluster/protocol";
 import { describeRotation, describeUse, keyUses } from "./encryption-keys.ts";
 
-const describeKeys = (status: ValueEncryption): readonly string[][] =>
-  keyUses(status).map((key) => [key.id, describeUse(key)]);
+function describeKeys(status: ValueEncryption): readonly string[][] {
+  return keyUses(status).map((key) => [key.id, describeUse(key)]);
+}
 
 const keys = [
   { id: "k0", neededBy: [] },

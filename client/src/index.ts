@@ -20,8 +20,8 @@ export {
   createAgent,
   type TlsSettings,
 } from "./http/connections.ts";
-export { decodeProblem } from "./http/decode-response.ts";
 export type { EntryPage, LeaseDetails } from "./http/decode-documents.ts";
+export { decodeProblem } from "./http/decode-response.ts";
 export { normalizeEndpoint, type ProbeOutcome, probeReadiness } from "./http/probe.ts";
 export { leaderAmong, type ProbedEndpoint } from "./leader-tracker.ts";
 export { Lease, type LeaseOptions } from "./lease.ts";

@@ -2,10 +2,10 @@
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 
-export const version = (): string => {
+export function version(): string {
   const file = join(import.meta.dirname, "../package.json");
   return String(Object(JSON.parse(readFileSync(file, "utf8"))).version);
-};
+}
 
 /** The node's program for backup files, source or built as this file is. */
 export function snapshotToolCommand(): readonly string[] {

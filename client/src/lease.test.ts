@@ -10,28 +10,28 @@ const TTL_MS = 1000;
 /** A process that is held up for so long doesn't lose its lease. */
 const LONG_TTL_MS = 6000;
 
-const grants =
-  (ttlMs: number): Behaviour =>
-  (request, response) => {
+function grants(ttlMs: number): Behaviour {
+  return (request, response) => {
     const isRenewal = request.url?.endsWith("/renew") === true;
     response.statusCode = isRenewal ? 200 : 201;
     response.end(JSON.stringify(isRenewal ? { remainingMs: ttlMs } : { id: "7", ttlMs }));
   };
+}
 
-const open = async (
+async function open(
   ttlMs = TTL_MS,
-): Promise<{ node: Backend; client: KVStoreClient; lease: Lease }> => {
+): Promise<{ node: Backend; client: KVStoreClient; lease: Lease }> {
   const node = await startBackend("a");
   node.behaviour = grants(ttlMs);
   const client = new KVStoreClient({ endpoints: [node.url] });
   return { node, client, lease: await client.lease({ ttlMs }) };
-};
+}
 
-const lost = async ({ signal }: Lease): Promise<string> => {
+async function lost({ signal }: Lease): Promise<string> {
   if (!signal.aborted) await once(signal, "abort");
   assert.equal(signal.reason.code, "LEASE_LOST");
   return String(signal.reason);
-};
+}
 
 test("a lease is renewed until it's revoked", async () => {
   const { node, client, lease } = await open(LONG_TTL_MS);

@@ -18,10 +18,10 @@ import type { Requester } from "./requester.ts";
 const idRule: Check = (id) =>
   typeof id === "string" && /^\d{1,20}$/.test(id) ? null : "the ID of a lease, as text";
 
-const pathOf = (id: string): string => {
+function pathOf(id: string): string {
   check("the lease", id, idRule);
   return `/v1/leases/${id}`;
-};
+}
 
 export class Leases {
   readonly #requester: Requester;

@@ -216,7 +216,10 @@ export class Requester {
     const attempt = new AbortController();
     const timer =
       attemptMs < remainingMs
-        ? setTimeout(() => attempt.abort(new Error(`no response within ${attemptMs} ms`)), attemptMs)
+        ? setTimeout(
+            () => attempt.abort(new Error(`no response within ${attemptMs} ms`)),
+            attemptMs,
+          )
         : undefined;
     const slow = setInterval(() => {
       leader.suspect();
@@ -280,8 +283,9 @@ export class Requester {
 }
 
 /** A node that is about to stop says so. A write on a new connection there could be lost. */
-const endsConnection = ({ outcome }: AttemptView): boolean =>
-  outcome.type === "response" && outcome.response.headers.connection === "close";
+function endsConnection({ outcome }: AttemptView): boolean {
+  return outcome.type === "response" && outcome.response.headers.connection === "close";
+}
 
 function responded(view: AttemptView): Step {
   if (view.outcome.type !== "response") throw new Error("a failed exchange has no response");
@@ -289,12 +293,14 @@ function responded(view: AttemptView): Step {
 }
 
 /** A write that's cut off in its last moment may have taken effect: better not to begin it. */
-const isTooLate = ({ call, deadlineMs, isUncertain }: CallState): boolean =>
-  call.kind !== "read" && !isUncertain && deadlineMs - performance.now() < LAST_WRITE_MS;
+function isTooLate({ call, deadlineMs, isUncertain }: CallState): boolean {
+  return call.kind !== "read" && !isUncertain && deadlineMs - performance.now() < LAST_WRITE_MS;
+}
 
 /** What idempotent writes are to a cluster that doesn't support keys yet. */
-const kindOf = ({ call, idempotencyKey }: CallState): RequestKind =>
-  call.kind === "idempotentWrite" && idempotencyKey === null ? "write" : call.kind;
+function kindOf({ call, idempotencyKey }: CallState): RequestKind {
+  return call.kind === "idempotentWrite" && idempotencyKey === null ? "write" : call.kind;
+}
 
 /** Answers to a copy of a write that took effect. */
 const copyCodes: ReadonlySet<string> = new Set<ErrorCode>([
@@ -307,11 +313,11 @@ const copyCodes: ReadonlySet<string> = new Set<ErrorCode>([
  * Whether a rejection is what the write came to, whichever attempt the cluster saw first: those for
  * reasons in the data are remembered with the key.
  */
-const isSettled = ({ outcome }: AttemptView): boolean => {
+function isSettled({ outcome }: AttemptView): boolean {
   if (outcome.type !== "response") return false;
   const code = decodeProblem(outcome.response)?.code ?? "";
   return concernsData(code) && !copyCodes.has(code);
-};
+}
 
 /** The node gives up a little earlier than this client, so that its precise error arrives. */
 export function nodeTimeoutMs(attemptMs: number): number {
@@ -332,5 +338,6 @@ function requestHeaders(
   };
 }
 
-const closedError = (): KVClientError =>
-  new KVClientError("CLOSED", { message: "the client is closed" });
+function closedError(): KVClientError {
+  return new KVClientError("CLOSED", { message: "the client is closed" });
+}

@@ -141,7 +141,9 @@ export function jsonBody(document: object): Uint8Array {
   return toBytes(text);
 }
 
-export const keyPath = (key: Bytes): string => `/v1/kv/${encodeKeyPath(toKey(key))}`;
+export function keyPath(key: Bytes): string {
+  return `/v1/kv/${encodeKeyPath(toKey(key))}`;
+}
 
 /**
  * @param clusterId of the cluster that `ifRevision` is from, null when it isn't known
@@ -162,12 +164,12 @@ export function conditionHeaders(
 }
 
 /** Of a write. */
-export const leaseQuery = ({ lease, ttlMs }: SetOptions): string => {
+export function leaseQuery({ lease, ttlMs }: SetOptions): string {
   if (lease !== undefined && ttlMs !== undefined) {
     throw invalidArgument("lease and ttlMs exclude each other");
   }
   return queryOf({ lease: lease ?? null, ttl: ttlMs === undefined ? null : String(ttlMs) });
-};
+}
 
 /** `?…` or nothing. Values are already encoded. */
 function queryOf(parameters: Readonly<Record<string, string | null>>): string {
@@ -186,7 +188,9 @@ function readParameters(options: ReadOptions): Record<string, string | null> {
   };
 }
 
-export const readQuery = (options: ReadOptions): string => queryOf(readParameters(options));
+export function readQuery(options: ReadOptions): string {
+  return queryOf(readParameters(options));
+}
 
 /** @throws KVClientError INVALID_ARGUMENT when a prefix and a range are given */
 function rangeParameters(range: KeyRange): Record<string, string | null> {
@@ -220,7 +224,9 @@ export function deletePath(range: RangeToDelete): string {
   return `/v1/kv${queryOf(rangeParameters(range))}`;
 }
 
-const allRule = (value: unknown): string | null => (value === true ? null : "true");
+function allRule(value: unknown): string | null {
+  return value === true ? null : "true";
+}
 
 /** One page. `next` continues the page before; `remaining` is what the caller still wants. */
 export function listPath(options: ListOptions, next: string | null, remaining: number): string {

@@ -16,10 +16,10 @@ import {
   until,
 } from "../testing/http/backend.ts";
 
-const backupOf = (text: string): Buffer => {
+function backupOf(text: string): Buffer {
   const body = Buffer.from(text);
   return Buffer.concat([body, encodeBackupEnd({ bytes: body.length, crc: crc32(body) })]);
-};
+}
 
 async function nodeThat(name: string, behaviour: Behaviour): Promise<Backend> {
   return Object.assign(await startBackend(name), { behaviour });

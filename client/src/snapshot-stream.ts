@@ -104,8 +104,9 @@ async function rankByLog(agent: Agent, request: SnapshotRequest): Promise<readon
     .map(({ origin }) => origin);
 }
 
-const authorizationOf = (token: string | null): Record<string, string> =>
-  token === null ? {} : { authorization: `Bearer ${token}` };
+function authorizationOf(token: string | null): Record<string, string> {
+  return token === null ? {} : { authorization: `Bearer ${token}` };
+}
 
 async function openAt(
   agent: Agent,

@@ -7,8 +7,11 @@ import { type MintOptions, mintToken } from "./token.ts";
 
 const secret = randomBytes(32);
 const options: MintOptions = { secret, subject: "alice", ttlSeconds: 60 };
-const rejected = (message: RegExp) => (error: unknown) =>
-  error instanceof KVClientError && error.code === "CREDENTIALS" && message.test(error.message);
+
+function rejected(message: RegExp) {
+  return (error: unknown) =>
+    error instanceof KVClientError && error.code === "CREDENTIALS" && message.test(error.message);
+}
 
 test("a token says who, for whom, until when and what it grants", () => {
   const grants = [{ prefix: "app/", verbs: ["read", "write"] as const }];

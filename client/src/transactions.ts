@@ -100,20 +100,21 @@ function toRange(what: string, fields: object): JsonRange {
 }
 
 /** Unlike a key, the edge of a range may be empty. */
-const toJsonBytes = (bytes: Bytes): ReturnType<typeof toJsonKey> =>
-  toBytes(bytes).byteLength === 0 ? { key: "" } : toJsonKey(bytes);
+function toJsonBytes(bytes: Bytes): ReturnType<typeof toJsonKey> {
+  return toBytes(bytes).byteLength === 0 ? { key: "" } : toJsonKey(bytes);
+}
 
 const operators: readonly unknown[] = ["=", "!=", "<", ">"] satisfies ComparisonOperator[];
 const numberRule: Check = (value) =>
   Number.isSafeInteger(value) && Number(value) >= 0 ? null : "a whole number";
 
-const expectedRule =
-  (rule: Check): Check =>
-  (value) => {
+function expectedRule(rule: Check): Check {
+  return (value) => {
     if (!Array.isArray(value)) return rule(value);
     if (value.length === 2 && operators.includes(value[0])) return rule(value[1]);
     return `a value or a list of one of ${operators.join(" ")} and a value`;
   };
+}
 
 const targetChecks = {
   exists: flagRule,
@@ -123,12 +124,17 @@ const targetChecks = {
   value: expectedRule(bytesRule),
 };
 
-const isPair = <T>(expected: Expected<T>): expected is readonly [ComparisonOperator, T] =>
-  Array.isArray(expected);
+function isPair<T>(expected: Expected<T>): expected is readonly [ComparisonOperator, T] {
+  return Array.isArray(expected);
+}
 
-const operatorOf = <T>(expected: Expected<T>): ComparisonOperator =>
-  isPair(expected) ? expected[0] : "=";
-const operandOf = <T>(expected: Expected<T>): T => (isPair(expected) ? expected[1] : expected);
+function operatorOf<T>(expected: Expected<T>): ComparisonOperator {
+  return isPair(expected) ? expected[0] : "=";
+}
+
+function operandOf<T>(expected: Expected<T>): T {
+  return isPair(expected) ? expected[1] : expected;
+}
 
 function toComparison(condition: TransactionCondition): TransactionComparison {
   checkFields("a condition", condition, { ...rangeChecks, ...targetChecks });

@@ -12,29 +12,34 @@ function open(node: Backend, limits: Partial<ClientLimits> = {}): KVStoreClient 
   return client;
 }
 
-const eventOf = (name: string, data: object): string =>
-  `id: 1\nevent: ${name}\ndata: ${JSON.stringify(data)}\n\n`;
-const progress = (revision: number): string => eventOf("progress", { revision, changes: [] });
-const put = (revision: number): string => {
+function eventOf(name: string, data: object): string {
+  return `id: 1\nevent: ${name}\ndata: ${JSON.stringify(data)}\n\n`;
+}
+
+function progress(revision: number): string {
+  return eventOf("progress", { revision, changes: [] });
+}
+
+function put(revision: number): string {
   const item = { key: "k", value: "", modRevision: revision, createRevision: 1, version: 1 };
   return eventOf("changes", { revision, changes: [{ type: "put", ...item }] });
-};
+}
 
 /** Answers the first request with the first behaviour, and so on; the last one stays. */
-const inTurn = (...behaviours: readonly Behaviour[]): Behaviour => {
+function inTurn(...behaviours: readonly Behaviour[]): Behaviour {
   let next = 0;
   return (...exchange) => {
     behaviours[Math.min(next, behaviours.length - 1)]?.(...exchange);
     next += 1;
   };
-};
+}
 
-const stream =
-  (text: string, isEnd = true): Behaviour =>
-  (_request, response) => {
+function stream(text: string, isEnd = true): Behaviour {
+  return (_request, response) => {
     response.writeHead(200, { "content-type": "text/event-stream" });
     response.write(text, () => isEnd && response.destroy());
   };
+}
 
 async function take(client: KVStoreClient, count: number): Promise<number[]> {
   const told: RevisionChanges[] = [];
@@ -78,6 +83,8 @@ test("a page instead of a stream, and an event that is too long, end a watch", a
   };
   await assert.rejects(take(open(node), 1), { code: "BAD_RESPONSE" });
   node.behaviour = stream(put(7), false);
-  await assert.rejects(take(open(node, { responseBytesMax: 50 }), 1), { code: "RESPONSE_TOO_LARGE" });
+  await assert.rejects(take(open(node, { responseBytesMax: 50 }), 1), {
+    code: "RESPONSE_TOO_LARGE",
+  });
   assert.equal(node.received.length, 2);
 });

@@ -26,9 +26,9 @@ import type { TokenSource } from "./credentials.ts";
 import { fromBase64 } from "./encoding.ts";
 import { type Bytes, type Entry, toBytes, toKey } from "./entries.ts";
 import { KVClientError } from "./errors.ts";
-import { ResponseTooLargeError } from "./http/response-too-large.ts";
 import { decodeWatchedRevision, type EntryPage, entryOf } from "./http/decode-documents.ts";
 import { rejectionOf } from "./http/rejection.ts";
+import { ResponseTooLargeError } from "./http/response-too-large.ts";
 import { readServerEvents, type ServerEvent } from "./http/server-events.ts";
 import type { ClientLimits } from "./options.ts";
 import { pause } from "./pause.ts";
@@ -67,13 +67,15 @@ const watchChecks: Checks<WatchOptions> = {
 };
 
 /** The options for a watch that continues where a list ends. */
-export const resumeAfter = ({
+export function resumeAfter({
   revision,
   clusterId,
-}: Pick<EntryPage, "revision" | "clusterId">): Pick<WatchOptions, "revision" | "clusterId"> => ({
-  revision: revision + 1,
-  ...(clusterId === null ? {} : { clusterId }),
-});
+}: Pick<EntryPage, "revision" | "clusterId">): Pick<WatchOptions, "revision" | "clusterId"> {
+  return {
+    revision: revision + 1,
+    ...(clusterId === null ? {} : { clusterId }),
+  };
+}
 
 export interface KeyChange {
   readonly type: "put" | "delete";
@@ -165,12 +167,12 @@ interface Position {
 }
 
 /** A token may have been replaced in its file. */
-const mayGoOn = (error: unknown, tokens: TokenSource): boolean => {
+function mayGoOn(error: unknown, tokens: TokenSource): boolean {
   if (!(error instanceof KVClientError)) return false;
   // A proxy's own page: it may reach a node again soon.
   if (error.problem === null && (error.status ?? 0) >= 500) return true;
   return error.retryable || (error.code.startsWith("TOKEN_") && tokens.renew());
-};
+}
 
 /** One connection, until it ends. @throws KVClientError */
 async function* follow(
@@ -234,7 +236,11 @@ async function connect(
     if (!isStream) throw await rejectionOf(url, "GET /v1/watch", response);
     settle({ type: "responded", latencyMs: performance.now() - startedMs });
     const clusterId = response.headers[headers.clusterId];
-    return { url, body: response.body, clusterId: typeof clusterId === "string" ? clusterId : null };
+    return {
+      url,
+      body: response.body,
+      clusterId: typeof clusterId === "string" ? clusterId : null,
+    };
   } catch (cause) {
     const error = toClientError(cause, url);
     const isOfNode = error.problem === null || concernsNode(error.problem.code);
@@ -249,7 +255,8 @@ function toClientError(cause: unknown, endpoint: string): KVClientError {
   const why = cause instanceof Error ? describeError(cause) : String(cause);
   const details = { message: `GET /v1/watch at ${endpoint}: ${why}`, endpoint, cause };
   // The same event would come again.
-  if (cause instanceof ResponseTooLargeError) return new KVClientError("RESPONSE_TOO_LARGE", details);
+  if (cause instanceof ResponseTooLargeError)
+    return new KVClientError("RESPONSE_TOO_LARGE", details);
   return new KVClientError("CONNECTION_BROKEN", { ...details, retryable: true });
 }
 

@@ -23,14 +23,14 @@ export function open(
   return client;
 }
 
-export const putResponse = (_request: IncomingMessage, response: ServerResponse): void => {
+export function putResponse(_request: IncomingMessage, response: ServerResponse): void {
   response.writeHead(200, { "content-type": "application/json" });
   response.end('{"revision":7,"created":false}');
-};
+}
 
-export const breakOff = (request: IncomingMessage): void => {
+export function breakOff(request: IncomingMessage): void {
   request.socket.destroy();
-};
+}
 
 export async function failure(task: Promise<unknown>): Promise<KVClientError> {
   const error = await task.then(

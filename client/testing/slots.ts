@@ -32,8 +32,9 @@ function slotsOf(part: unknown): Slot<string>[] {
   return typeof part === "object" && part !== null ? Object.values(part).flatMap(slotsOf) : [];
 }
 
-export const usableArguments = (args: readonly unknown[]): readonly unknown[] =>
-  args.map((arg) => fill(arg, ({ usable }) => usable));
+export function usableArguments(args: readonly unknown[]): readonly unknown[] {
+  return args.map((arg) => fill(arg, ({ usable }) => usable));
+}
 
 /** Each slot in turn gets each unusable value of its kind. The others keep their usable ones. */
 export function vary<Kind extends string>(

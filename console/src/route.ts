@@ -22,14 +22,16 @@ export function readRoute(url: string): Route {
   return { page, rest: rest.join("/"), query: searchParams };
 }
 
-const here = (): string => `${location.pathname}${location.search}`;
+function here(): string {
+  return `${location.pathname}${location.search}`;
+}
 
 /** Changes with the address bar. */
 export const route: Signal<Route> = signal(readRoute(here()));
 
-const follow = (): void => {
+function follow(): void {
   route.value = readRoute(here());
-};
+}
 
 export interface NavigateOptions {
   /** Instead of the entry in the browser's history that is shown now. */

@@ -31,7 +31,10 @@ const metadata = {
   authorization_endpoint: `${issuer.issuer}/authorize`,
   token_endpoint: `${issuer.issuer}/token`,
 };
-const respondWith = (body: unknown) => async (): Promise<Response> => Response.json(body);
+
+function respondWith(body: unknown) {
+  return async (): Promise<Response> => Response.json(body);
+}
 
 beforeEach(() => {
   location.href = "https://store.example/console";

@@ -109,17 +109,19 @@ export class ClusterDirectory {
   }
 }
 
-const secretFilesOf = (path: string): SecretFiles => ({
-  tokenSecret: join(path, SECRETS_DIRECTORY, "jwt-secret"),
-  peerSecret: join(path, SECRETS_DIRECTORY, "peer-secret"),
-  keyRing: join(path, SECRETS_DIRECTORY, "key-ring.json"),
-  peerCa: join(path, SECRETS_DIRECTORY, "peer-ca.pem"),
-  peerCertificates: join(path, SECRETS_DIRECTORY, "peers"),
-  caWithKey: join(path, SECRETS_DIRECTORY, "tls-ca.pem"),
-  certificate: join(path, SECRETS_DIRECTORY, "tls-certificate.pem"),
-  certificateKey: join(path, SECRETS_DIRECTORY, "tls-key.pem"),
-  ca: join(path, "ca.pem"),
-});
+function secretFilesOf(path: string): SecretFiles {
+  return {
+    tokenSecret: join(path, SECRETS_DIRECTORY, "jwt-secret"),
+    peerSecret: join(path, SECRETS_DIRECTORY, "peer-secret"),
+    keyRing: join(path, SECRETS_DIRECTORY, "key-ring.json"),
+    peerCa: join(path, SECRETS_DIRECTORY, "peer-ca.pem"),
+    peerCertificates: join(path, SECRETS_DIRECTORY, "peers"),
+    caWithKey: join(path, SECRETS_DIRECTORY, "tls-ca.pem"),
+    certificate: join(path, SECRETS_DIRECTORY, "tls-certificate.pem"),
+    certificateKey: join(path, SECRETS_DIRECTORY, "tls-key.pem"),
+    ca: join(path, "ca.pem"),
+  };
+}
 
 function writeRecord(path: string, record: ClusterRecord): void {
   writePrivateFile(join(path, RECORD_FILE), `${JSON.stringify(record, null, 2)}\n`);
@@ -129,7 +131,10 @@ function writeRecord(path: string, record: ClusterRecord): void {
  * Opens the directory, or makes it. Nothing is written into a directory that is not ours.
  * @throws LaunchError: foreign, of another format, damaged, in use, or not accessible
  */
-export function openClusterDirectory(settings: LaunchSettings, nodesDefault: number): ClusterDirectory {
+export function openClusterDirectory(
+  settings: LaunchSettings,
+  nodesDefault: number,
+): ClusterDirectory {
   const path = settings.dataDir;
   const names = listDirectory(path);
   const isWhole = names.includes(RECORD_FILE);
@@ -159,7 +164,9 @@ function listDirectory(path: string): string[] {
     if (names.length === 0) chmodSync(path, 0o700);
     return names;
   } catch (cause) {
-    throw new LaunchError(`the data directory ${path} cannot be used: ${messageOf(cause)}`, { cause });
+    throw new LaunchError(`the data directory ${path} cannot be used: ${messageOf(cause)}`, {
+      cause,
+    });
   }
 }
 
@@ -203,14 +210,16 @@ function readRecord(path: string): ClusterRecord {
   );
 }
 
-const makeRecord = (settings: LaunchSettings, nodesDefault: number): ClusterRecord => ({
-  format: RECORD_FORMAT,
-  version: 1,
-  createdAt: new Date().toISOString(),
-  clusterId: null,
-  nodes: settings.nodes ?? nodesDefault,
-  peerPortBase: settings.peerPortBase,
-});
+function makeRecord(settings: LaunchSettings, nodesDefault: number): ClusterRecord {
+  return {
+    format: RECORD_FORMAT,
+    version: 1,
+    createdAt: new Date().toISOString(),
+    clusterId: null,
+    nodes: settings.nodes ?? nodesDefault,
+    peerPortBase: settings.peerPortBase,
+  };
+}
 
 /** Each is written whole or not at all, so what an interrupted start left is kept. */
 function makeSecrets(path: string): void {

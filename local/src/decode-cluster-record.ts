@@ -15,11 +15,14 @@ export interface ClusterRecord {
   readonly peerPortBase: number;
 }
 
-const isCount = (value: unknown): boolean => Number.isSafeInteger(value) && Number(value) >= 1;
+function isCount(value: unknown): boolean {
+  return Number.isSafeInteger(value) && Number(value) >= 1;
+}
 
 /** Development builds wrote version 1, too. Only the name of the format distinguishes them. */
-export const isDevelopmentRecord = (text: string): boolean =>
-  /"format":\s*"kvcluster local cluster"/.test(text);
+export function isDevelopmentRecord(text: string): boolean {
+  return /"format":\s*"kvcluster local cluster"/.test(text);
+}
 
 /** The record, or what is wrong with it. */
 export function decodeClusterRecord(text: string): ClusterRecord | { readonly fault: string } {

@@ -67,7 +67,10 @@ type Step =
   | { readonly type: "wait"; readonly why: string }
   | { readonly type: "done" };
 
-const waitFor = (why: string): Step => ({ type: "wait", why });
+function waitFor(why: string): Step {
+  return { type: "wait", why };
+}
+
 const done: Step = { type: "done" };
 
 /** Rejections that pass by themselves: a change under way, an election, a lagging learner. */
@@ -318,25 +321,30 @@ export class Formation {
   }
 }
 
-const isFormed = ({ phase }: Seen): boolean => phase === "serving" || phase === "draining";
+function isFormed({ phase }: Seen): boolean {
+  return phase === "serving" || phase === "draining";
+}
 
-const isWithoutData = ({ phase }: Seen): boolean => phase === "blank" || phase === "corrupt";
+function isWithoutData({ phase }: Seen): boolean {
+  return phase === "blank" || phase === "corrupt";
+}
 
-const damagedError = (process: FormationNode): LaunchError =>
-  process.explainFailure(
+function damagedError(process: FormationNode): LaunchError {
+  return process.explainFailure(
     "found its data damaged and serves nothing. If the other nodes are whole, remove " +
       `${process.node.dataDir} and start again: it gets a copy from them`,
   );
+}
 
-const isWanted =
-  (wanted: ReadonlySet<number>) =>
-  ({ process }: Seen): boolean =>
-    wanted.has(process.node.id);
+function isWanted(wanted: ReadonlySet<number>) {
+  return ({ process }: Seen): boolean => wanted.has(process.node.id);
+}
 
-const reasonsOf = (seen: readonly Seen[]): string =>
-  seen
+function reasonsOf(seen: readonly Seen[]): string {
+  return seen
     .map(({ process, reasons }) => `${process.node.name}: ${reasons.join(", ") || "not ready"}`)
     .join("; ");
+}
 
 /** True when looking again may show that it is done, or that it can be done now. */
 function isPassing(error: unknown): boolean {

@@ -43,10 +43,11 @@ const variables = {
 export type LaunchVariable = keyof typeof variables;
 
 /** `NAME  meaning` lines. */
-export const variablesHelp = (): string =>
-  Object.entries(variables)
+export function variablesHelp(): string {
+  return Object.entries(variables)
     .map(([name, meaning]) => `  ${name.padEnd(18)} ${meaning}`)
     .join("\n");
+}
 
 type Environment = Readonly<Record<string, string | undefined>>;
 
@@ -106,7 +107,9 @@ export interface LocalNode {
 /** Everything listens here only: the local cluster is for this machine. */
 export const LOCAL_HOST = "127.0.0.1";
 
-export const nodeName = (id: number): string => `node-${id}`;
+export function nodeName(id: number): string {
+  return `node-${id}`;
+}
 
 export function describeNode(settings: LaunchSettings, id: number): LocalNode {
   const name = nodeName(id);

@@ -192,7 +192,9 @@ export class Launcher {
   async #recover(directory: ClusterDirectory): Promise<void> {
     const isNew = directory.record.clusterId === null;
     if (isNew || (await this.#formation({ deadIsFatal: true }).hasQuorum())) {
-      const reason = isNew ? `${directory.path} has no cluster` : "a majority of voters has its data";
+      const reason = isNew
+        ? `${directory.path} has no cluster`
+        : "a majority of voters has its data";
       throw new LaunchError(`there is nothing to recover: ${reason}.\nRun it without RECOVER.`);
     }
     await Promise.all([...this.#processes.values()].map((process) => process.stop()));

@@ -3,7 +3,9 @@ import type { WriteStream } from "node:tty";
 import { stripVTControlCharacters } from "node:util";
 
 /** Moves up, and clears from there. */
-const clearLast = (rows: number): string => (rows === 0 ? "" : `\x1b[${rows}A\r\x1b[J`);
+function clearLast(rows: number): string {
+  return rows === 0 ? "" : `\x1b[${rows}A\r\x1b[J`;
+}
 
 export class LiveScreen {
   readonly #terminal: Pick<WriteStream, "columns" | "write">;

@@ -18,10 +18,10 @@ export interface LiveStatusParts {
   readonly preparation: readonly string[];
 }
 
-const stateOf = ({ pid, isReady }: LiveNode): readonly ["green" | "yellow" | "red", string] => {
+function stateOf({ pid, isReady }: LiveNode): readonly ["green" | "yellow" | "red", string] {
   if (pid === null) return ["red", "down"];
   return isReady ? ["green", "ready"] : ["yellow", "not ready"];
-};
+}
 
 export function renderLiveStatus(parts: LiveStatusParts): string[] {
   const { nodes, consoleLink, dataDir, preparation } = parts;

@@ -30,4 +30,6 @@ export async function startTls({ caFile, secrets }: ClusterDirectory): Promise<C
 }
 
 /** `kv` uses TLS if the file is there. */
-export const stopTls = ({ caFile }: ClusterDirectory): void => rmSync(caFile, { force: true });
+export function stopTls({ caFile }: ClusterDirectory): void {
+  rmSync(caFile, { force: true });
+}

@@ -14,8 +14,9 @@ export interface LostQuorum {
 }
 
 /** Sorts the most up-to-date log first (Raft §5.4.1). */
-export const byLogEnd = (one: LogEnd, other: LogEnd): number =>
-  other.lastTerm - one.lastTerm || other.lastIndex - one.lastIndex;
+export function byLogEnd(one: LogEnd, other: LogEnd): number {
+  return other.lastTerm - one.lastTerm || other.lastIndex - one.lastIndex;
+}
 
 /**
  * Returns null if a majority of the voters has its data. The voters are those that the most
@@ -35,10 +36,13 @@ export function findLostQuorum(
   return lost.length > 0 && lost.length * 2 >= voters.length ? { voters, lost } : null;
 }
 
-export const describeLostQuorum = ({ voters, lost }: LostQuorum): string =>
-  `the data of ${lost.join(", ")} is gone or damaged ` +
-  `(${lost.length} of ${voters.length} voters), so no leader can be elected. ` +
-  "Waiting won't help.\n" +
-  "Put the data directories back, or start a new cluster from the most advanced survivor:\n\n" +
-  "  RECOVER=1 make run\n\n" +
-  "That keeps the old directories. Writes that reached only the lost nodes will be missing.";
+export function describeLostQuorum({ voters, lost }: LostQuorum): string {
+  return (
+    `the data of ${lost.join(", ")} is gone or damaged ` +
+    `(${lost.length} of ${voters.length} voters), so no leader can be elected. ` +
+    "Waiting won't help.\n" +
+    "Put the data directories back, or start a new cluster from the most advanced survivor:\n\n" +
+    "  RECOVER=1 make run\n\n" +
+    "That keeps the old directories. Writes that reached only the lost nodes will be missing."
+  );
+}

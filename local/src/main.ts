@@ -13,7 +13,10 @@ const LOOK_MS = 1_000;
 
 /** null: whoever reads this isn't a person at a terminal. */
 const screen = process.stdout.isTTY ? new LiveScreen(process.stdout) : null;
-const say = (line: string): void => (screen === null ? console.log(line) : screen.say(line));
+
+function say(line: string): void {
+  return screen === null ? console.log(line) : screen.say(line);
+}
 
 /** Why the cluster stops; `error` is null when somebody wanted it. */
 interface StopReason {
@@ -46,10 +49,10 @@ async function showSamples({ address, token }: Launcher): Promise<void> {
   if (unexpected > 0) say(`${unexpected} of the samples did not respond as expected`);
 }
 
-const partsOf = (launcher: Launcher, { dataDir }: LaunchSettings): Found => {
+function partsOf(launcher: Launcher, { dataDir }: LaunchSettings): Found {
   const { address: balancer, consoleLink, tokenFile, caFile } = launcher;
   return { balancer, consoleLink, tokenFile, caFile, dataDir, cwd: process.cwd() };
-};
+}
 
 async function startAndShow(launcher: Launcher, settings: LaunchSettings): Promise<void> {
   const startedMs = performance.now();

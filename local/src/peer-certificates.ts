@@ -20,14 +20,16 @@ export interface PeerCertificateFiles {
   readonly ca: string;
 }
 
-export const peerCertificateFiles = (
+export function peerCertificateFiles(
   { peerCertificates }: Pick<SecretFiles, "peerCertificates">,
   name: string,
-): PeerCertificateFiles => ({
-  certificate: join(peerCertificates, `${name}.crt`),
-  key: join(peerCertificates, `${name}.key`),
-  ca: join(peerCertificates, "ca.crt"),
-});
+): PeerCertificateFiles {
+  return {
+    certificate: join(peerCertificates, `${name}.crt`),
+    key: join(peerCertificates, `${name}.key`),
+    ca: join(peerCertificates, "ca.crt"),
+  };
+}
 
 function isFresh(path: string, ca: CertificatePair): boolean {
   if (!existsSync(path)) return false;

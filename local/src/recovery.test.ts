@@ -11,10 +11,10 @@ import { findLostQuorum } from "./lost-quorum.ts";
 import { finishRecovery, type RecoveryParts } from "./recovery.ts";
 
 /** @param names one letter for each member; upper case: a learner */
-const viewOf = (names: string, lastTerm = 1, lastIndex = 1): ClusterStatus => {
+function viewOf(names: string, lastTerm = 1, lastIndex = 1): ClusterStatus {
   const members = [...names].map((name) => ({ name, role: name < "a" ? "learner" : "voter" }));
   return { node: { lastTerm, lastIndex }, members } as unknown as ClusterStatus;
-};
+}
 
 test("the quorum is lost when half of the most advanced survivor's voters have no data", () => {
   const lostOf = (views: readonly ClusterStatus[], withData: string): string | undefined =>

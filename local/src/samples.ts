@@ -32,7 +32,10 @@ interface SampleResponse {
 const REQUEST_TIMEOUT_MS = 15_000;
 const BODY_SHOWN_CHARACTERS = 160;
 const jsonType = { "content-type": "application/json" };
-const base64 = (text: string): string => Buffer.from(text).toString("base64");
+
+function base64(text: string): string {
+  return Buffer.from(text).toString("base64");
+}
 
 class SampleRun {
   readonly #parts: SampleParts;

@@ -24,8 +24,9 @@ export function placeIn(cwd: string, path: string): string {
 export type Found = Omit<ScreenParts, "token" | "nodes">;
 
 /** `kv` finds a cluster with the default settings by itself. */
-const isFound = ({ balancer, tokenFile, cwd }: Found): boolean =>
-  balancer.endsWith("://127.0.0.1:6500") && placeIn(cwd, tokenFile) === ".data/token";
+function isFound({ balancer, tokenFile, cwd }: Found): boolean {
+  return balancer.endsWith("://127.0.0.1:6500") && placeIn(cwd, tokenFile) === ".data/token";
+}
 
 /** The line that lets `kv` find the cluster in a shell; none with the default settings. */
 export function exportLine(parts: Found): readonly string[] {

@@ -29,8 +29,9 @@ function readOwnSettings(): OperatorSettings {
 }
 
 /** Written synchronously: the last line before an end is the one that matters. */
-const createLog = ({ logLevel, podName }: OperatorSettings): Logger =>
-  pino({ level: logLevel, base: { pod: podName } }, destination({ dest: 1, sync: true }));
+function createLog({ logLevel, podName }: OperatorSettings): Logger {
+  return pino({ level: logLevel, base: { pod: podName } }, destination({ dest: 1, sync: true }));
+}
 
 /** One signal that reaches us twice (as a process and as one of its group) is not a second one. */
 const SAME_SIGNAL_MS = 1_000;

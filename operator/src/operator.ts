@@ -261,17 +261,19 @@ function createHealth({ view, metrics }: OperatorParts): HealthServer {
   });
 }
 
-const watchHooks = ({ metrics, log }: OperatorParts): ReflectorHooks => ({
-  onListed: (kind, reason, objects) => {
-    metrics.noteRelist(kind, reason);
-    log.debug({ kind, reason, objects }, "listed");
-  },
-  onWatch: (kind, isOpen) => metrics.noteWatch(kind, isOpen),
-  onFailure: (kind, error, retryMs) => {
-    metrics.noteWatchFailure(kind);
-    if (retryMs > 0) warn(log, error, `the watch of ${kind} begins again in ${retryMs} ms`);
-  },
-});
+function watchHooks({ metrics, log }: OperatorParts): ReflectorHooks {
+  return {
+    onListed: (kind, reason, objects) => {
+      metrics.noteRelist(kind, reason);
+      log.debug({ kind, reason, objects }, "listed");
+    },
+    onWatch: (kind, isOpen) => metrics.noteWatch(kind, isOpen),
+    onFailure: (kind, error, retryMs) => {
+      metrics.noteWatchFailure(kind);
+      if (retryMs > 0) warn(log, error, `the watch of ${kind} begins again in ${retryMs} ms`);
+    },
+  };
+}
 
 function warn(log: Logger, error: KubeError, message: string): void {
   log.warn({ code: error.code, reason: error.message }, message);

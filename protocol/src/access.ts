@@ -17,6 +17,7 @@ export interface Grant {
   readonly prefix: string;
   readonly verbs: readonly Verb[];
 }
+
 const grantFields = Type.Object(
   {
     prefix: Type.String({ description: "UTF-8; empty: every key" }),
@@ -46,8 +47,10 @@ export type ClientLimitName = (typeof clientLimitNames)[number];
 /** How much of each node one client may use. What is left out isn't limited. */
 export type ClientLimits = { readonly [Name in ClientLimitName]?: number };
 
-const limit = (description: string) =>
-  Type.Optional(Type.Integer({ description, minimum: 1, maximum: 1_000_000_000 }));
+function limit(description: string) {
+  return Type.Optional(Type.Integer({ description, minimum: 1, maximum: 1_000_000_000 }));
+}
+
 const limitFields = {
   requestsPerSecond: limit("Requests a second; as many may come at once"),
   bytesPerSecond: limit("Bytes a second, of request bodies and answers. Watches don't count"),
@@ -83,6 +86,7 @@ export interface Quota {
   /** Of keys and their encrypted values, which are about 60 bytes longer. History doesn't count. */
   readonly bytes?: number;
 }
+
 const quotaFields = {
   prefix: Type.String({ description: "UTF-8; empty: every key" }),
   keys: Type.Optional(Type.Integer({ description: "Keys that may exist", minimum: 0 })),
@@ -102,6 +106,7 @@ export interface PolicyFile {
   readonly policies: readonly Policy[];
   readonly quotas?: readonly Quota[];
 }
+
 export const policyFileSchema: JsonSchema<PolicyFile> = schemaOf<PolicyFile>()(
   Type.Object(
     {
@@ -137,6 +142,7 @@ export interface AccessResponse {
   /** Those of the policies that match it. */
   readonly limits?: ClientLimits;
 }
+
 export const accessResponseSchema: JsonSchema<AccessResponse> = schemaOf<AccessResponse>()(
   Type.Object(
     {
@@ -199,6 +205,7 @@ export interface AccessRules {
   /** All of them, whatever was asked. */
   readonly quotas: readonly QuotaInForce[];
 }
+
 export const accessRulesSchema: JsonSchema<AccessRules> = schemaOf<AccessRules>()(
   Type.Object(
     {

@@ -12,20 +12,23 @@
  */
 
 /** What a full file of the log `name` is called: `name.000001` is the first one. */
-export const auditFullName = (name: string, number: number): string =>
-  `${name}.${String(number).padStart(6, "0")}`;
+export function auditFullName(name: string, number: number): string {
+  return `${name}.${String(number).padStart(6, "0")}`;
+}
 
 const fullForm = /^\.\d{6,15}$/;
 
 /** The number of a full file of the log `name`. */
-export const auditFullNumber = (name: string, file: string): number =>
-  Number(file.slice(name.length + 1));
+export function auditFullNumber(name: string, file: string): number {
+  return Number(file.slice(name.length + 1));
+}
 
 /** Those of `files` that are full files of the log `name`, the oldest first. */
-export const auditFullNames = (name: string, files: readonly string[]): readonly string[] =>
-  files
+export function auditFullNames(name: string, files: readonly string[]): readonly string[] {
+  return files
     .filter((file) => file.startsWith(name) && fullForm.test(file.slice(name.length)))
     .sort((one, other) => auditFullNumber(name, one) - auditFullNumber(name, other));
+}
 
 /** Up to where a log is sealed. */
 export interface AuditPosition {
@@ -42,8 +45,9 @@ const typeForm = /^\{"audit":"(start|request|lost|cut|seal)"/;
 const positionForm = /"lines":(\d{1,15}),"hash":"([0-9a-f]{64}|)"\}$/;
 
 /** With its line break. The fields must not be empty. */
-export const auditLine = (type: AuditLineType, fields: object): string =>
-  `{"audit":"${type}",${JSON.stringify(fields).slice(1)}\n`;
+export function auditLine(type: AuditLineType, fields: object): string {
+  return `{"audit":"${type}",${JSON.stringify(fields).slice(1)}\n`;
+}
 
 /** null: the line is none of an audit log. */
 export function auditTypeOf(line: string): AuditLineType | null {

@@ -73,11 +73,14 @@ export const errorGroups: readonly {
 ];
 
 /** True for a code of the table: a response of a newer server may carry others. */
-export const isErrorCode = (code: unknown): code is ErrorCode =>
-  typeof code === "string" && Object.hasOwn(errorTable, code);
+export function isErrorCode(code: unknown): code is ErrorCode {
+  return typeof code === "string" && Object.hasOwn(errorTable, code);
+}
 
 /** Whether a request was rejected for what the store holds. */
-export const concernsData = (code: string): boolean => Object.hasOwn(dataErrors, code);
+export function concernsData(code: string): boolean {
+  return Object.hasOwn(dataErrors, code);
+}
 
 /** Codes by which a node says: not here, not now. Another node may well answer. */
 const nodeCodes: ReadonlySet<string> = new Set<ErrorCode>([
@@ -93,11 +96,16 @@ const nodeCodes: ReadonlySet<string> = new Set<ErrorCode>([
 ]);
 
 /** True when the code speaks of the node and not of the request: the next one belongs elsewhere. */
-export const concernsNode = (code: string): boolean => nodeCodes.has(code);
+export function concernsNode(code: string): boolean {
+  return nodeCodes.has(code);
+}
 
 /** The row of a code. */
-export const errorInfo = (code: ErrorCode): ErrorInfo => errorTable[code];
+export function errorInfo(code: ErrorCode): ErrorInfo {
+  return errorTable[code];
+}
 
 /** Where a problem document's `type` points: the code's row in the reference. */
-export const problemType = (code: ErrorCode): string =>
-  `https://kvcluster.io/docs/reference/errors#${code.toLowerCase().replaceAll("_", "-")}`;
+export function problemType(code: ErrorCode): string {
+  return `https://kvcluster.io/docs/reference/errors#${code.toLowerCase().replaceAll("_", "-")}`;
+}

@@ -31,17 +31,18 @@ export const headers = {
  * that replaces another one may have the same revision with another value.
  * @param clusterId null for a condition that means the revision of whichever cluster responds
  */
-export const formatEtag = (clusterId: string | null, modRevision: number): string =>
-  clusterId === null ? `"${modRevision}"` : `"${clusterId.slice(0, 8)}-${modRevision}"`;
+export function formatEtag(clusterId: string | null, modRevision: number): string {
+  return clusterId === null ? `"${modRevision}"` : `"${clusterId.slice(0, 8)}-${modRevision}"`;
+}
 
 /** What a strong ETag of ours says, null for anything else. */
-export const parseEtag = (
+export function parseEtag(
   etag: string,
-): { readonly clusterId: string | null; readonly modRevision: number } | null => {
+): { readonly clusterId: string | null; readonly modRevision: number } | null {
   const [, clusterId = null, digits] = /^"(?:([\da-f]{8})-)?(0|[1-9]\d{0,15})"$/.exec(etag) ?? [];
   const modRevision = Number(digits);
   return Number.isSafeInteger(modRevision) ? { clusterId, modRevision } : null;
-};
+}
 
 /** An inbound request id is taken over when it matches; else the node makes one. */
 export const requestIdPattern: RegExp = /^[A-Za-z0-9._:-]{1,64}$/;
@@ -52,11 +53,14 @@ const methodsWithBody: ReadonlySet<string | undefined> = new Set(["PUT", "POST",
  * True for a request whose end can't be known: before HTTP/1.1, only a length told it. Its body
  * would be taken for an empty one.
  */
-export const lacksLength = (request: {
+export function lacksLength(request: {
   readonly httpVersion: string;
   readonly method?: string | undefined;
   readonly headers: Readonly<Record<string, string | readonly string[] | undefined>>;
-}): boolean =>
-  request.httpVersion === "1.0" &&
-  methodsWithBody.has(request.method) &&
-  request.headers["content-length"] === undefined;
+}): boolean {
+  return (
+    request.httpVersion === "1.0" &&
+    methodsWithBody.has(request.method) &&
+    request.headers["content-length"] === undefined
+  );
+}

@@ -46,10 +46,10 @@ export {
   isBackupEnd,
 } from "./backup.ts";
 export {
-  type AddMemberResponse,
   type AddMemberBody,
-  addMemberResponseSchema,
+  type AddMemberResponse,
   addMemberBodySchema,
+  addMemberResponseSchema,
   type ChangeResponse,
   type ClusterMember,
   type ClusterStatus,
@@ -86,24 +86,24 @@ export { formatEtag, headers, lacksLength, parseEtag, requestIdPattern } from ".
 export {
   type ClusterHistory,
   clusterHistorySchema,
+  type LeaderChange,
+  type MemberHistory,
   type MetricName,
   type MetricSeries,
   metricNames,
-  type LeaderChange,
-  type MemberHistory,
   spanLengthsMs,
 } from "./history.ts";
 export { encodeKeyPath, encodeKeyQuery, type JsonKey, prefixEnd } from "./keys.ts";
 export {
-  type BatchResponse,
   type BatchOperation,
   type BatchRequest,
-  batchResponseSchema,
+  type BatchResponse,
   batchRequestSchema,
-  type CompactResponse,
+  batchResponseSchema,
   type CompactRequest,
-  compactResponseSchema,
+  type CompactResponse,
   compactRequestSchema,
+  compactResponseSchema,
   type DeleteResponse,
   deleteResponseSchema,
   type ListItem,
@@ -161,14 +161,14 @@ export {
 export {
   type ComparisonOperator,
   type JsonRange,
-  type TransactionResponse,
   type TransactionComparison,
   type TransactionOutcome,
   type TransactionRequest,
+  type TransactionResponse,
   type TransactionStep,
   type TransactionStepResult,
-  transactionResponseSchema,
   transactionRequestSchema,
+  transactionResponseSchema,
 } from "./transaction.ts";
 export { type WatchedChange, type WatchedRevision, watchedRevisionSchema } from "./watch.ts";
 export {

@@ -26,37 +26,41 @@ const encodings: readonly string[] = Array.from({ length: 256 }, (_, byte) => {
     : `%${hexDigits.charAt(byte >> 4)}${hexDigits.charAt(byte & 15)}`;
 });
 
-const encodeBytes = (key: Uint8Array, rawSlash: boolean): string => {
+function encodeBytes(key: Uint8Array, rawSlash: boolean): string {
   let text = "";
   for (const byte of key) text += rawSlash && byte === slash ? "/" : (encodings[byte] ?? "");
   return text;
-};
+}
 
 /** A segment that is `.` or `..`, which URL parsers remove even when its dots are encoded. */
-const hasDotSegment = (path: string): boolean => /(^|\/)\.\.?(\/|$)/.test(path);
+function hasDotSegment(path: string): boolean {
+  return /(^|\/)\.\.?(\/|$)/.test(path);
+}
 
 /**
  * The key as it stands in `/v1/kv/{key}`. Slashes stay raw for people to read, unless a URL parser
  * on the way would then take a part of the key for a `.` or `..` segment. (The keys `.` and `..`
  * themselves can only be sent by a client that does not normalise its URLs, as ours does not.)
  */
-export const encodeKeyPath = (key: Uint8Array): string => {
+export function encodeKeyPath(key: Uint8Array): string {
   const readable = encodeBytes(key, true);
   return hasDotSegment(readable) ? encodeBytes(key, false) : readable;
-};
+}
 
 /** The key, or an end of a range, as it stands in a query parameter. */
-export const encodeKeyQuery = (key: Uint8Array): string => encodeBytes(key, false);
+export function encodeKeyQuery(key: Uint8Array): string {
+  return encodeBytes(key, false);
+}
 
 /**
  * The smallest key after every key that starts with `prefix`: the exclusive end of the prefix's
  * range. Empty (to the last key) when there is none: an empty prefix, or one of 0xff only.
  */
-export const prefixEnd = (prefix: Uint8Array): Uint8Array => {
+export function prefixEnd(prefix: Uint8Array): Uint8Array {
   let length = prefix.length;
   while (length > 0 && prefix[length - 1] === 0xff) length -= 1;
   // Not `slice`: that of a Buffer is a view, and the prefix itself would change.
   const end = Uint8Array.from(prefix.subarray(0, length));
   if (length > 0) end[length - 1] = (prefix[length - 1] ?? 0) + 1;
   return end;
-};
+}

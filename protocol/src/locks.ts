@@ -4,5 +4,6 @@
  */
 
 /** What follows the lock's name in a contender's key: its lease, signed and in hexadecimal. */
-export const lockKeySuffix = (lease: bigint | string): string =>
-  `/${BigInt.asIntN(64, BigInt(lease)).toString(16)}`;
+export function lockKeySuffix(lease: bigint | string): string {
+  return `/${BigInt.asIntN(64, BigInt(lease)).toString(16)}`;
+}

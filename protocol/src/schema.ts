@@ -20,10 +20,9 @@ type Describes<T, S extends TSchema> =
     : { readonly "a document of the schema is not of the type": Static<S> };
 
 /** `schemaOf<T>()(schema)`: the schema, typed; does not compile when it does not describe `T`. */
-export const schemaOf =
-  <T>(): (<S extends TSchema>(schema: S & Describes<T, S>) => JsonSchema<T>) =>
-  (schema) =>
-    Type.Unsafe(schema);
+export function schemaOf<T>(): <S extends TSchema>(schema: S & Describes<T, S>) => JsonSchema<T> {
+  return (schema) => Type.Unsafe(schema);
+}
 
 type Fixed<T> = T extends object ? { readonly [K in keyof T]: Fixed<T[K]> } : T;
 

@@ -68,7 +68,9 @@ export interface ClusterSecurity {
   readonly silent: readonly { readonly name: string; readonly why: string }[];
 }
 
-const time = (description: string) => Type.String({ format: "date-time", description });
+function time(description: string) {
+  return Type.String({ format: "date-time", description });
+}
 
 const certificateField = Type.Object({
   port: Type.Union([Type.Literal("client"), Type.Literal("peer")]),

@@ -169,18 +169,21 @@ function render({ helm, directory }: Renderer, { values, choose }: Manifest): re
   return choose(objects);
 }
 
-const head = (path: string, hash: string): string =>
-  `# Rendered from ${chart} by \`make generate\`. Do not edit.
+function head(path: string, hash: string): string {
+  return `# Rendered from ${chart} by \`make generate\`. Do not edit.
 # kubectl apply -f ${path}
 # chart ${hash}
 `;
+}
 
-export const hashIn = (manifest: string): string | null =>
-  /^# chart ([0-9a-f]{32})$/m.exec(manifest)?.[1] ?? null;
+export function hashIn(manifest: string): string | null {
+  return /^# chart ([0-9a-f]{32})$/m.exec(manifest)?.[1] ?? null;
+}
 
 /** The hash of the chart on disk with what is being generated for it. */
-export const chartHash = (generated: readonly GeneratedFile[]): string =>
-  withChart(generated, hashOf);
+export function chartHash(generated: readonly GeneratedFile[]): string {
+  return withChart(generated, hashOf);
+}
 
 /** @throws Error without Helm when a manifest was rendered from another chart */
 export function chartManifests(generated: readonly GeneratedFile[]): readonly GeneratedFile[] {

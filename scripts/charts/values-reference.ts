@@ -34,10 +34,11 @@ export function readValues(): ValuesOfChart {
   };
 }
 
-const within = (values: unknown, name: string): unknown =>
-  typeof values === "object" && values !== null
+function within(values: unknown, name: string): unknown {
+  return typeof values === "object" && values !== null
     ? new Map(Object.entries(values)).get(name)
     : undefined;
+}
 
 /** The values that can be set, the innermost that have a name of their own. */
 export function* valuesOf(schema: ValueSchema, defaults: unknown, prefix = ""): Iterable<Value> {

@@ -26,20 +26,27 @@ function example(): KVCluster {
   return decoded.cluster;
 }
 
-const withoutTemplates = (text: string): string =>
-  text.replaceAll(/\{\{ \$labels\.(\w+) \}\}/g, "`$1`");
+function withoutTemplates(text: string): string {
+  return text.replaceAll(/\{\{ \$labels\.(\w+) \}\}/g, "`$1`");
+}
 
-const row = ({ name, severity, after, summary }: Alert): string =>
-  `| [${name}](../${runbookOf(name).replace(/^docs\//, "")}) | ${severity} | ${after} | ` +
-  `${withoutTemplates(summary)} |`;
+function row({ name, severity, after, summary }: Alert): string {
+  return (
+    `| [${name}](../${runbookOf(name).replace(/^docs\//, "")}) | ${severity} | ${after} | ` +
+    `${withoutTemplates(summary)} |`
+  );
+}
 
-const table = (alerts: readonly Alert[]): string => `| Alert and runbook | Severity | After | Says |
+function table(alerts: readonly Alert[]): string {
+  return `| Alert and runbook | Severity | After | Says |
 | --- | --- | --- | --- |
 ${alerts.map(row).join("\n")}
 `;
+}
 
-const expressions = (alerts: readonly Alert[]): string =>
-  alerts.map(({ name, expression }) => `# ${name}\n${expression}\n`).join("\n");
+function expressions(alerts: readonly Alert[]): string {
+  return alerts.map(({ name, expression }) => `# ${name}\n${expression}\n`).join("\n");
+}
 
 const origin =
   "<!-- Made by scripts/generators/alerts.ts from operator/src/model. Do not edit. -->";

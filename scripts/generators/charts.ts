@@ -12,9 +12,12 @@ import type { GeneratedFile, Generator } from "../generator.ts";
 import { crdText } from "./crd.ts";
 
 /** The groups of the operator's own PrometheusRule. */
-const alerts = (): string =>
-  "# Made by scripts/generators/charts.ts from the operator's alerts. Do not edit.\n" +
-  stringify({ groups: operatorRuleGroups }, { lineWidth: 100, aliasDuplicateObjects: false });
+function alerts(): string {
+  return (
+    "# Made by scripts/generators/charts.ts from the operator's alerts. Do not edit.\n" +
+    stringify({ groups: operatorRuleGroups }, { lineWidth: 100, aliasDuplicateObjects: false })
+  );
+}
 
 export const generator: Generator = {
   name: "charts",

@@ -5,8 +5,9 @@ import type { Generator } from "../generator.ts";
 
 const origin = "# Made by scripts/generators/crd.ts from operator/src/model/api. Do not edit.\n";
 
-export const crdText = (crd: JsonObject): string =>
-  origin + stringify(crd, { lineWidth: 100, aliasDuplicateObjects: false });
+export function crdText(crd: JsonObject): string {
+  return origin + stringify(crd, { lineWidth: 100, aliasDuplicateObjects: false });
+}
 
 export const generator: Generator = {
   name: "crd",

@@ -2,7 +2,7 @@
 import { errorGroups, errorInfo, isErrorCode } from "../../protocol/src/index.ts";
 import type { Generator } from "../generator.ts";
 
-const row = (code: string): string => {
+function row(code: string): string {
   if (!isErrorCode(code)) throw new Error(`${code} is in a group but not in the table`);
   const { status, title, retryable, meaning, action } = errorInfo(code);
   const anchor = code.toLowerCase().replaceAll("_", "-");
@@ -11,10 +11,10 @@ const row = (code: string): string => {
     `${status} · ${title} · ${retryable ? "retryable" : "not retryable"}\n\n` +
     `${meaning}\n\n${action}\n`
   );
-};
+}
 
-const page =
-  (): string => `<!-- Made by scripts/generators/errors.ts from protocol/src. Do not edit. -->
+function page(): string {
+  return `<!-- Made by scripts/generators/errors.ts from protocol/src. Do not edit. -->
 
 # Errors
 
@@ -38,6 +38,7 @@ succeed later or on another node; such responses of status 503 have a Retry-Afte
 "unknown"\` marks a write that may or may not have taken effect.
 
 ${errorGroups.map(({ title, codes }) => `## ${title}\n\n${codes.map(row).join("\n")}`).join("\n")}`;
+}
 
 export const generator: Generator = {
   name: "errors",

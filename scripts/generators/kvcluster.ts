@@ -17,14 +17,25 @@ interface Field {
   readonly isRequired: boolean;
 }
 
-const fieldOf = (holder: JsonObject, key: string): JsonObject => {
+function fieldOf(holder: JsonObject, key: string): JsonObject {
   const value = holder[key];
   return isJsonObject(value) ? value : {};
-};
-const listOf = (value: Json | undefined): readonly Json[] => (Array.isArray(value) ? value : []);
-const code = (value: Json): string => `\`${typeof value === "string" ? value : show(value)}\``;
-const show = (value: Json): string =>
-  JSON.stringify(value).replaceAll(/[{,:]/g, "$& ").replaceAll("}", " }").replaceAll('"', "");
+}
+
+function listOf(value: Json | undefined): readonly Json[] {
+  return Array.isArray(value) ? value : [];
+}
+
+function code(value: Json): string {
+  return `\`${typeof value === "string" ? value : show(value)}\``;
+}
+
+function show(value: Json): string {
+  return JSON.stringify(value)
+    .replaceAll(/[{,:]/g, "$& ")
+    .replaceAll("}", " }")
+    .replaceAll('"', "");
+}
 
 /** The field and everything below it, in the schema's order. */
 function* fieldsBelow(field: Field): Iterable<Field> {
@@ -80,8 +91,11 @@ function innerOf(schema: JsonObject): JsonObject {
   return "properties" in inner ? {} : inner;
 }
 
-const boundsOf = (schema: JsonObject): string =>
-  [...ownBounds(schema), ...ownBounds(innerOf(schema)).map((inner) => `each ${inner}`)].join(", ");
+function boundsOf(schema: JsonObject): string {
+  return [...ownBounds(schema), ...ownBounds(innerOf(schema)).map((inner) => `each ${inner}`)].join(
+    ", ",
+  );
+}
 
 function defaultOf({ schema, isRequired }: Field): string {
   if (isRequired) return "required";
@@ -92,14 +106,15 @@ function defaultOf({ schema, isRequired }: Field): string {
   return value === "" || ["[]", "{}"].includes(JSON.stringify(value)) ? "empty" : code(value);
 }
 
-const rulesOf = (schema: JsonObject): string =>
-  [
+function rulesOf(schema: JsonObject): string {
+  return [
     ...listOf(schema["x-kubernetes-validations"]),
     ...listOf(fieldOf(schema, "items")["x-kubernetes-validations"]),
   ]
     .map((rule) => (isJsonObject(rule) ? String(rule["message"]) : ""))
     .concat(uniqueness(schema))
     .join("; ");
+}
 
 function uniqueness(schema: JsonObject): string[] {
   if (schema["x-kubernetes-list-type"] === "set") return ["no value twice"];
@@ -122,7 +137,9 @@ function row(field: Field): string {
 const header =
   "| Field | Type | Default | Bounds | Meaning | Rules |\n| --- | --- | --- | --- | --- | --- |\n";
 
-const sectionOf = (field: Field): string => field.path.split(".")[0] ?? "";
+function sectionOf(field: Field): string {
+  return field.path.split(".")[0] ?? "";
+}
 
 function specSections(structure: JsonObject): string {
   const fields = [...fieldsIn(fieldOf(fieldOf(structure, "properties"), "spec"), "")];
@@ -155,7 +172,8 @@ ${rows.join("\n")}
 
 const origin = "<!-- Made by scripts/generators/kvcluster.ts from the schema. Do not edit. -->";
 
-const page = (): string => `${origin}
+function page(): string {
+  return `${origin}
 
 # KVCluster
 
@@ -171,8 +189,10 @@ with a letter, and does not end in \`-peers\`: pods and Services are named after
 
 ${specSections(rootStructure)}
 ${statusSection(rootStructure)}`;
+}
 
-const restorePage = (): string => `${origin}
+function restorePage(): string {
+  return `${origin}
 
 # KVRestore
 
@@ -181,6 +201,7 @@ const restorePage = (): string => `${origin}
 
 ${specSections(restoreStructure)}
 ${statusSection(restoreStructure)}`;
+}
 
 export const generator: Generator = {
   name: "kvcluster",

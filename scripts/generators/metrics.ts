@@ -11,21 +11,24 @@ const units: Readonly<Record<MetricDoc["unit"], string>> = {
   info: "1",
 };
 
-const row = ({ name, type, labels, unit, meaning }: MetricDoc): string => {
+function row({ name, type, labels, unit, meaning }: MetricDoc): string {
   const shown = labels.map((label) => `\`${label}\``).join(" ");
   return `| \`${name}\` | ${type} | ${shown} | ${units[unit]} | ${meaning} |`;
-};
+}
 
-const section = (group: (typeof metricGroups)[number]): string => `## ${group.title}
+function section(group: (typeof metricGroups)[number]): string {
+  return `## ${group.title}
 
 | Name | Type | Labels | Unit | Meaning |
 |---|---|---|---|---|
 ${group.metrics.map(row).join("\n")}
 `;
+}
 
 const origin = "<!-- Made by scripts/generators/metrics.ts from node/src/metrics. Do not edit. -->";
 
-const page = (): string => `${origin}
+function page(): string {
+  return `${origin}
 
 # Metrics
 
@@ -41,6 +44,7 @@ The standard metrics \`process_*\` and \`nodejs_*\` of prom-client are on the sa
 alert: \`nodejs_eventloop_lag_p99_seconds\` (the loop must turn many times in an election timeout),
 \`process_resident_memory_bytes\`, \`process_open_fds\` against \`process_max_fds\`.
 `;
+}
 
 export const generator: Generator = {
   name: "metrics",

@@ -18,7 +18,8 @@ function metricRow({ name, type, labels, meaning }: OperatorMetricDoc): string {
   return `| \`${name}\` | ${type} | ${named} | ${meaning} |`;
 }
 
-const page = (): string => `<!-- Made by scripts/generators/operator.ts. Do not edit. -->
+function page(): string {
+  return `<!-- Made by scripts/generators/operator.ts. Do not edit. -->
 
 # The operator's process
 
@@ -55,6 +56,7 @@ ${Object.values(metricTable).map(metricRow).join("\n")}
 
 The standard metrics \`process_*\` and \`nodejs_*\` of prom-client are on the same page.
 `;
+}
 
 export const generator: Generator = {
   name: "operator",

@@ -5,7 +5,10 @@ import type { Generator } from "../generator.ts";
 
 const directory = "docs/recipes";
 const root = join(import.meta.dirname, "../..");
-const read = (name: string): string => readFileSync(join(root, directory, name), "utf8");
+
+function read(name: string): string {
+  return readFileSync(join(root, directory, name), "utf8");
+}
 
 /** The first block of TypeScript of a page is the program with the page's name. */
 function pageOf(name: string): string {

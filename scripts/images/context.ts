@@ -97,11 +97,15 @@ interface Manifest {
   readonly type: string;
 }
 
-const readManifest = (directory: string): Manifest =>
-  JSON.parse(readFileSync(join(directory, "package.json"), "utf8"));
+function readManifest(directory: string): Manifest {
+  return JSON.parse(readFileSync(join(directory, "package.json"), "utf8"));
+}
 
 /** One of our packages: its bundles, which here are what its name means. */
-async function addWorkspace({ root, directory }: ContextOptions, workspace: Workspace): Promise<void> {
+async function addWorkspace(
+  { root, directory }: ContextOptions,
+  workspace: Workspace,
+): Promise<void> {
   const from = join(root, workspace);
   const app = join(directory, "app");
   await bundle(workspace, join(app, workspace, "dist"));

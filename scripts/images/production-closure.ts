@@ -27,7 +27,9 @@ export interface Closure {
 const buildOnly: ReadonlySet<string> = new Set(["prebuildify", "napi-macros"]);
 
 /** Some packages depend on types in production, which no running code reads. */
-const isForBuilding = (name: string): boolean => buildOnly.has(name) || name.startsWith("@types/");
+function isForBuilding(name: string): boolean {
+  return buildOnly.has(name) || name.startsWith("@types/");
+}
 
 /** Node's search: beside the package, then in each directory above it. */
 function locate(lock: Lock, from: string, name: string): string | undefined {

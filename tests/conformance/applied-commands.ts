@@ -32,7 +32,9 @@ function readLog({ dataDir }: TestNode): readonly Entry[] {
   return entries;
 }
 
-const nameOf = (key: Uint8Array): string => Buffer.from(key).toString("utf8");
+function nameOf(key: Uint8Array): string {
+  return Buffer.from(key).toString("utf8");
+}
 
 class Translator {
   readonly #cipher: ValueCipher;

@@ -61,16 +61,19 @@ const endless: readonly (readonly [RegExp, number])[] = [
 ];
 
 /** Removes what also differs between two clusters of etcd. */
-const mask = (output: string): string =>
-  output
-    .replace(/^\{"level".*\n/gm, "")
-    .replace(/("(cluster_?id|member_?id|raft_?term)" ?: ?)\d+/gi, "$1ID")
-    .replace(/\b[0-9a-f]{8,16}\b/g, "ID")
-    .replace(/127\.0\.0\.1:\d+/g, "ADDRESS")
-    .replace(/(took|remaining)\W+[\d.]+\S?s/g, "$1")
-    // The table of `endpoint status`: the member's own stats, and the widths that they cause.
-    .replace(/^[|│] +ADDRESS.*/gm, (row) => row.replace(/[^|│]/g, ""))
-    .replace(/^[+|│┌├└].*/gm, (row) => row.replace(/[- ─]/g, ""));
+function mask(output: string): string {
+  return (
+    output
+      .replace(/^\{"level".*\n/gm, "")
+      .replace(/("(cluster_?id|member_?id|raft_?term)" ?: ?)\d+/gi, "$1ID")
+      .replace(/\b[0-9a-f]{8,16}\b/g, "ID")
+      .replace(/127\.0\.0\.1:\d+/g, "ADDRESS")
+      .replace(/(took|remaining)\W+[\d.]+\S?s/g, "$1")
+      // The table of `endpoint status`: the member's own stats, and the widths that they cause.
+      .replace(/^[|│] +ADDRESS.*/gm, (row) => row.replace(/[^|│]/g, ""))
+      .replace(/^[+|│┌├└].*/gm, (row) => row.replace(/[- ─]/g, ""))
+  );
+}
 
 /** @returns the masked output and the exit status */
 async function run(command: string, env: NodeJS.ProcessEnv): Promise<string> {

@@ -13,12 +13,14 @@ export interface Result {
   readonly seconds: number;
 }
 
-export const go = (args: readonly string[], cwd: string): string =>
-  execFileSync("go", args, { cwd, encoding: "utf8", stdio: ["ignore", "pipe", "inherit"] });
+export function go(args: readonly string[], cwd: string): string {
+  return execFileSync("go", args, { cwd, encoding: "utf8", stdio: ["ignore", "pipe", "inherit"] });
+}
 
 /** Where a module of this version has its files. */
-export const fetchModule = (module: string, version: string): string =>
-  JSON.parse(go(["mod", "download", "-json", `${module}@${version}`], cache)).Dir;
+export function fetchModule(module: string, version: string): string {
+  return JSON.parse(go(["mod", "download", "-json", `${module}@${version}`], cache)).Dir;
+}
 
 /**
  * @param sources what the program depends on, beside its name
@@ -33,10 +35,11 @@ export function buildOnce(name: string, sources: string, make: (path: string) =>
   return program;
 }
 
-const readResults = (output: string): readonly Result[] =>
-  [...output.matchAll(/^ *--- (PASS|FAIL|SKIP): (\S+) \((.+)s\)$/gm)].map(
+function readResults(output: string): readonly Result[] {
+  return [...output.matchAll(/^ *--- (PASS|FAIL|SKIP): (\S+) \((.+)s\)$/gm)].map(
     ([, outcome = "", name = "", seconds]) => ({ name, outcome, seconds: Number(seconds) }),
   );
+}
 
 export interface Run {
   readonly cwd: string;

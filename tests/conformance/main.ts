@@ -68,13 +68,16 @@ table. The first commands are those of the README.`,
   },
 ];
 
-const passed = (results: readonly Result[]): string =>
-  `${results.filter(({ outcome }) => outcome === "PASS").length} of ${results.length} passed`;
+function passed(results: readonly Result[]): string {
+  return `${results.filter(({ outcome }) => outcome === "PASS").length} of ${results.length} passed`;
+}
 
-const toRow = ({ name, outcome, seconds }: Result): string =>
-  `| \`${name.replaceAll("|", "\\|")}\` | ${outcome} | ${seconds} |`;
+function toRow({ name, outcome, seconds }: Result): string {
+  return `| \`${name.replaceAll("|", "\\|")}\` | ${outcome} | ${seconds} |`;
+}
 
-const describe = ({ title, about }: Suite, results: readonly Result[]): string => `## ${title}
+function describe({ title, about }: Suite, results: readonly Result[]): string {
+  return `## ${title}
 
 ${about}
 
@@ -84,6 +87,7 @@ ${passed(results)}.
 | --- | --- | ---: |
 ${results.map(toRow).join("\n")}
 `;
+}
 
 const { values, positionals: chosen } = parseArgs({
   options: { only: { type: "string", default: "" }, write: { type: "boolean", default: false } },
@@ -95,12 +99,15 @@ if (chosen.some((name) => !names.includes(name)) || (values.only !== "" && chose
 }
 
 /** As the report has it; empty: it wasn't run whole yet. */
-const lastChapter = ({ title }: Suite): string =>
-  readFileSync(reportFile, "utf8")
-    .split(/^(?=## )/m)
-    .find((chapter) => chapter.startsWith(`## ${title}\n`))
-    ?.trimEnd()
-    .concat("\n") ?? "";
+function lastChapter({ title }: Suite): string {
+  return (
+    readFileSync(reportFile, "utf8")
+      .split(/^(?=## )/m)
+      .find((chapter) => chapter.startsWith(`## ${title}\n`))
+      ?.trimEnd()
+      .concat("\n") ?? ""
+  );
+}
 
 const chapters: string[] = [];
 for (const suite of suites) {
@@ -113,6 +120,7 @@ for (const suite of suites) {
   chapters.push(describe(suite, results));
   if (results.some(({ outcome }) => outcome === "FAIL")) process.exitCode = 1;
 }
+
 const introduction = `# Conformance
 
 Made by \`make test-long SUITE=conformance WRITE=1\`; do not edit.

@@ -21,12 +21,15 @@ func forUnitTestsRunInMockedContext(_, example func()) { example() }
 `;
 
 /** Puts all tests into one package, and gives their clients a token. */
-const adapt = (source: string): string =>
-  source
-    .replace(/^package \w+$/m, "package recipes_test")
-    .replaceAll("exampleEndpoints()", "shared().Endpoints, Token: shared().Token")
-    // It creates etcd's users and roles. No other test of its file uses the import "sync".
-    .replace(/^func TestElectionWithAuthEnabled\(.*?^}/ms, "var _ sync.Mutex");
+function adapt(source: string): string {
+  return (
+    source
+      .replace(/^package \w+$/m, "package recipes_test")
+      .replaceAll("exampleEndpoints()", "shared().Endpoints, Token: shared().Token")
+      // It creates etcd's users and roles. No other test of its file uses the import "sync".
+      .replace(/^func TestElectionWithAuthEnabled\(.*?^}/ms, "var _ sync.Mutex")
+  );
+}
 
 function build(): string {
   const cluster = readFileSync(join(import.meta.dirname, "recipes_cluster.go"), "utf8");
@@ -47,5 +50,6 @@ function build(): string {
 }
 
 /** @param only an expression for the names of tests */
-export const runRecipeTests = (only: string): Promise<readonly Result[]> =>
-  runOnNewStores(build(), { cwd: cache, only });
+export function runRecipeTests(only: string): Promise<readonly Result[]> {
+  return runOnNewStores(build(), { cwd: cache, only });
+}

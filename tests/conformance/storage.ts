@@ -30,5 +30,6 @@ function build(): string {
 }
 
 /** @param only an expression for the names of tests */
-export const runStorageTests = (only: string): Promise<readonly Result[]> =>
-  runOnNewStores(build(), { cwd: join(cache, "apiserver", tested), only });
+export function runStorageTests(only: string): Promise<readonly Result[]> {
+  return runOnNewStores(build(), { cwd: join(cache, "apiserver", tested), only });
+}

@@ -14,8 +14,9 @@ export async function formOne(): Promise<TestCluster> {
   return cluster;
 }
 
-export const endpointsOf = ({ nodes }: TestCluster): readonly string[] =>
-  nodes.map(({ etcdAddress }) => etcdAddress);
+export function endpointsOf({ nodes }: TestCluster): readonly string[] {
+  return nodes.map(({ etcdAddress }) => etcdAddress);
+}
 
 export async function tokenFor(cluster: TestCluster): Promise<string> {
   const secret = await readSecret(cluster.secrets.tokenSecret);

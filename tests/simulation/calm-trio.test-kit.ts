@@ -10,10 +10,10 @@ import { SIMULATED_STORAGE } from "../../node/testing/storage/simulated.ts";
 export const WITHIN_US = 30_000_000;
 
 /** @param keys of each node; by default, none encrypts anything */
-export const startTrio = async (
+export async function startTrio(
   options: Partial<ReplicaOptions> = {},
   keys?: (id: NodeId) => SealingKeys,
-): Promise<VirtualCluster> => {
+): Promise<VirtualCluster> {
   const shipped = optionsWith({ tickMs: 20, electionTimeoutMs: 200, heartbeatIntervalMs: 20 });
   const cluster = new VirtualCluster({
     nodes: 3,
@@ -25,4 +25,4 @@ export const startTrio = async (
   });
   await cluster.elect();
   return cluster;
-};
+}

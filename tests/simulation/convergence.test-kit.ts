@@ -26,7 +26,7 @@ export interface Convergence {
   compareStates(history: History): Promise<void>;
 }
 
-export const checkConvergence = (setup: ConvergenceSetup): Convergence => {
+export function checkConvergence(setup: ConvergenceSetup): Convergence {
   const { machines, operator, log } = setup;
   const acknowledged = new Set<Life>();
   const asked = new Set<Life>();
@@ -79,9 +79,9 @@ export const checkConvergence = (setup: ConvergenceSetup): Convergence => {
       for (const life of members()) await compareState(life, log, history);
     },
   };
-};
+}
 
-const compareState = async (life: Life, log: CommittedLog, history: History): Promise<void> => {
+async function compareState(life: Life, log: CommittedLog, history: History): Promise<void> {
   const { replica } = life;
   if (replica === null) return;
   promise(!replica.status().corrupt, "same state", () => `node ${life.nodeId} says it is corrupt`);
@@ -99,4 +99,4 @@ const compareState = async (life: Life, log: CommittedLog, history: History): Pr
   promise(result.type === "page" && result.count === log.model.keys, "same state", () => {
     return `node ${life.nodeId} counts ${JSON.stringify(result)}, not ${log.model.keys} keys`;
   });
-};
+}

@@ -9,11 +9,12 @@ import { startTrio, WITHIN_US } from "./calm-trio.test-kit.ts";
 /** More than lie between two checkpoints. */
 const ENTRIES = 1100;
 
-const corruptOnes = (trio: VirtualCluster): readonly number[] =>
-  trio.living.filter((at) => trio.replica(at).status().corrupt);
+function corruptOnes(trio: VirtualCluster): readonly number[] {
+  return trio.living.filter((at) => trio.replica(at).status().corrupt);
+}
 
 /** The process ends, and one bit of its state's hash is another when it starts again. */
-const flipHash = (trio: VirtualCluster, at: number): void => {
+function flipHash(trio: VirtualCluster, at: number): void {
   trio.kill(at, true).states.open("state-1", (engine) => {
     const [row] = engine.getMany([STATS_KEY]);
     assert.ok(row !== undefined, "nothing was applied");
@@ -23,15 +24,15 @@ const flipHash = (trio: VirtualCluster, at: number): void => {
     engine.write(batch, { sync: true });
   });
   trio.restart(at);
-};
+}
 
-const lead = async (trio: VirtualCluster, at: number): Promise<void> => {
+async function lead(trio: VirtualCluster, at: number): Promise<void> {
   const leader = await trio.elect();
   if (leader === at) return;
   const transfer = { type: "transferLeadership", target: toNodeId(at + 1) } as const;
   trio.replica(leader).admin(transfer, 5000).catch(assert.fail);
   await trio.time.runUntil(() => trio.leader() === at, WITHIN_US);
-};
+}
 
 test("a leader with a wrong hash is found, stops leading, and stays barred", async () => {
   const trio = await startTrio();

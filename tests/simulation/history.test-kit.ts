@@ -235,7 +235,7 @@ export class History {
   }
 }
 
-const isEffective = (result: CommandResult): boolean => {
+function isEffective(result: CommandResult): boolean {
   switch (result.type) {
     case "put":
       return true;
@@ -248,9 +248,9 @@ const isEffective = (result: CommandResult): boolean => {
     default:
       return false;
   }
-};
+}
 
-const valuesOf = (command: Command | undefined): string[] => {
+function valuesOf(command: Command | undefined): string[] {
   if (command?.type === "once") return valuesOf(command.command);
   if (command?.type === "put") return [keyText(command.value)];
   if (command?.type === "transaction") return allPuts(command).map(({ value }) => keyText(value));
@@ -258,16 +258,17 @@ const valuesOf = (command: Command | undefined): string[] => {
   return command.operations.flatMap((operation) =>
     operation.type === "put" ? [keyText(operation.value)] : [],
   );
-};
+}
 
-const describe = (what: Command | CommandResult | undefined): string =>
-  JSON.stringify(what ?? null, (_, value: unknown) => {
+function describe(what: Command | CommandResult | undefined): string {
+  return JSON.stringify(what ?? null, (_, value: unknown) => {
     if (typeof value === "bigint") return `${value}n`;
     return value instanceof Uint8Array ? keyText(value) : value;
   });
+}
 
 /** Their fields may be in another order. */
-const sameCommand = (a: Command | undefined, b: Command): boolean => {
+function sameCommand(a: Command | undefined, b: Command): boolean {
   const [one, other] = [describe(a), describe(b)];
   return one === other || isDeepStrictEqual(JSON.parse(one), JSON.parse(other));
-};
+}

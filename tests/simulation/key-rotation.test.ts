@@ -10,7 +10,9 @@ const KEYS = 4000;
 const KEY_WITHIN_MS = 200;
 const KEEP_MS = 1000;
 
-const keyOf = (id: string): SealingKey => ({ id, fingerprint: id });
+function keyOf(id: string): SealingKey {
+  return { id, fingerprint: id };
+}
 
 /** A key ring and the note of the keys in use: both outlive the process. Encrypts nothing. */
 class Ring implements SealingKeys {

@@ -30,7 +30,7 @@ interface Holder {
   readonly place: Place;
 }
 
-const etcdMutex = (key: Uint8Array, lease: bigint): Command => {
+function etcdMutex(key: Uint8Array, lease: bigint): Command {
   const queue = { start: Buffer.from("job/"), end: Buffer.from("job0") };
   const owner = { type: "range", range: queue, limit: null, keysOnly: false } as const;
   const range = { start: key, end: null };
@@ -40,7 +40,7 @@ const etcdMutex = (key: Uint8Array, lease: bigint): Command => {
     success: [{ type: "put", key, value: key, lease, returnsPrevious: false }, owner],
     failure: [owner],
   };
-};
+}
 
 class Contest {
   readonly #trio: VirtualCluster;

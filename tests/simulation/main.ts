@@ -22,7 +22,7 @@ interface Arguments {
   readonly verbose: boolean;
 }
 
-const readArguments = (): Arguments => {
+function readArguments(): Arguments {
   const { values } = parseArgs({
     options: {
       seconds: { type: "string", default: "60" },
@@ -44,13 +44,16 @@ const readArguments = (): Arguments => {
     keepGoing: values["keep-going"],
     verbose: values.verbose,
   };
-};
+}
 
-const describeRun = ({ seed, steps, simulatedUs, traceHash }: Outcome): string =>
-  `seed ${seed}: ${steps} steps, ${(simulatedUs / 1e6).toFixed(1)} s, ` +
-  `trace ${traceHash.toString(16)}`;
+function describeRun({ seed, steps, simulatedUs, traceHash }: Outcome): string {
+  return (
+    `seed ${seed}: ${steps} steps, ${(simulatedUs / 1e6).toFixed(1)} s, ` +
+    `trace ${traceHash.toString(16)}`
+  );
+}
 
-const playOne = async (system: System, seed: number, events: number): Promise<number> => {
+async function playOne(system: System, seed: number, events: number): Promise<number> {
   const tally = new Tally();
   const outcome = await new Simulation(system, seed).run();
   tally.add(outcome);
@@ -58,9 +61,9 @@ const playOne = async (system: System, seed: number, events: number): Promise<nu
   console.log(`trace hash ${outcome.traceHash.toString(16)}`);
   console.log(describeFailure(outcome, events));
   return outcome.violation === null ? 0 : 1;
-};
+}
 
-const playMany = async (system: System, wanted: Arguments): Promise<number> => {
+async function playMany(system: System, wanted: Arguments): Promise<number> {
   const tally = new Tally();
   for (let seed = wanted.from; seed < wanted.from + wanted.count; seed += 1) {
     if (tally.elapsedS >= wanted.seconds) break;
@@ -75,7 +78,7 @@ const playMany = async (system: System, wanted: Arguments): Promise<number> => {
   console.log(tally.report());
   for (const seed of tally.failed) console.log(`failed: ${replayCommand(seed)}`);
   return tally.failed.length === 0 ? 0 : 1;
-};
+}
 
 const wanted = readArguments();
 const system = await loadSystem(shippedSource);

@@ -94,11 +94,11 @@ export class Model {
 }
 
 /** Equal in every field. @param valuesToo false when a scan asked for keys only */
-export const sameRecord = (
+export function sameRecord(
   a: KvRecord | undefined,
   b: KvRecord | undefined,
   valuesToo = true,
-): boolean => {
+): boolean {
   if (a === undefined || b === undefined) return a === b;
   return (
     a.modRevision === b.modRevision &&
@@ -107,4 +107,4 @@ export const sameRecord = (
     a.lease === b.lease &&
     (!valuesToo || Buffer.compare(a.value, b.value) === 0)
   );
-};
+}

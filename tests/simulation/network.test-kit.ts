@@ -251,8 +251,8 @@ class SimulatedTransport implements Transport {
 }
 
 /** Bytes that arrive are never those that were sent: a sender may still stamp its own. */
-const encoded = ({ SegmentWriter }: PeerCodec, write: (out: SegmentWriter) => void): Uint8Array => {
+function encoded({ SegmentWriter }: PeerCodec, write: (out: SegmentWriter) => void): Uint8Array {
   const writer = new SegmentWriter();
   write(writer);
   return Uint8Array.from(Buffer.concat(writer.finish()));
-};
+}

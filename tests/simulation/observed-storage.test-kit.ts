@@ -11,7 +11,7 @@ export interface StorageObservers {
   readonly network: Pick<Network, "damagedChunks">;
 }
 
-export const observeStorage = (storage: Storage, observers: StorageObservers): Storage => {
+export function observeStorage(storage: Storage, observers: StorageObservers): Storage {
   const { watch, coverage } = observers;
   return {
     reader: storage.reader,
@@ -51,14 +51,14 @@ export const observeStorage = (storage: Storage, observers: StorageObservers): S
     stats: () => storage.stats(),
     excess: () => storage.excess(),
   };
-};
+}
 
 /** Checks that a snapshot is rejected only when its chunks were damaged on their way. */
-const observeSink = (
+function observeSink(
   sink: SnapshotSink,
   metadata: IncomingSnapshot["metadata"],
   { watch, coverage, network }: StorageObservers,
-): SnapshotSink => {
+): SnapshotSink {
   let mayReject = false;
   return {
     write: (chunk, done) => {
@@ -84,4 +84,4 @@ const observeSink = (
       sink.abort();
     },
   };
-};
+}

@@ -180,8 +180,8 @@ export class Operator {
   }
 }
 
-const reasonOf = (error: unknown): string => {
+function reasonOf(error: unknown): string {
   if (!(error instanceof Error) || !("code" in error)) throw error;
   const reason = "reason" in error && error.reason !== null ? ` ${String(error.reason)}` : "";
   return `${String(error.code)}${reason}`;
-};
+}

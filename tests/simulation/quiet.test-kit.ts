@@ -6,18 +6,19 @@ import type { Machine } from "./machine.test-kit.ts";
 import { promise } from "./violation.test-kit.ts";
 
 /** Who leads what, as each process sees it: changes only with an election. */
-export const describeLeaders = (machines: readonly Machine[]): string =>
-  machines
+export function describeLeaders(machines: readonly Machine[]): string {
+  return machines
     .map(({ name, life }) => {
       const status = life?.watch.status;
       return status == null ? `${name} down` : `${name} ${status.term} led by ${status.leader}`;
     })
     .join(", ");
+}
 
 /** @throws Violation when there was an election since `before` */
-export const checkCalm = (machines: readonly Machine[], before: string, when: string): void => {
+export function checkCalm(machines: readonly Machine[], before: string, when: string): void {
   const now = describeLeaders(machines);
   promise(now === before, "a quiet cluster keeps its leader", () => {
     return `${when}: ${before}, then ${now}`;
   });
-};
+}

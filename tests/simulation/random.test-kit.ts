@@ -3,7 +3,7 @@
  * Streams are forked by label, so that a new question put to one does not change the others.
  */
 
-const splitmix = (seed: number): (() => number) => {
+function splitmix(seed: number): () => number {
   let state = seed >>> 0;
   return () => {
     state = (state + 0x9e3779b9) >>> 0;
@@ -11,18 +11,20 @@ const splitmix = (seed: number): (() => number) => {
     mixed = Math.imul(mixed ^ (mixed >>> 15), 0x735a2d97);
     return (mixed ^ (mixed >>> 15)) >>> 0;
   };
-};
+}
 
-const rotateLeft = (value: number, by: number): number => (value << by) | (value >>> (32 - by));
+function rotateLeft(value: number, by: number): number {
+  return (value << by) | (value >>> (32 - by));
+}
 
 /** FNV-1a over the code units of a text. */
-export const hashText = (text: string): number => {
+export function hashText(text: string): number {
   let hash = 0x811c9dc5;
   for (let at = 0; at < text.length; at += 1) {
     hash = Math.imul(hash ^ text.charCodeAt(at), 0x01000193);
   }
   return hash >>> 0;
-};
+}
 
 export class Random {
   readonly #seed: number;

@@ -3,11 +3,12 @@ import type { Outcome } from "./simulation.test-kit.ts";
 
 const EVENTS_SHOWN = 120;
 
-export const replayCommand = (seed: number): string =>
-  `node tests/simulation/main.ts --seed ${seed}`;
+export function replayCommand(seed: number): string {
+  return `node tests/simulation/main.ts --seed ${seed}`;
+}
 
 /** Text for people; `events` of the trace at its end. */
-export const describeFailure = (outcome: Outcome, events: number = EVENTS_SHOWN): string => {
+export function describeFailure(outcome: Outcome, events: number = EVENTS_SHOWN): string {
   const { seed, violation, trace, steps, simulatedUs, scenario } = outcome;
   if (violation === null) return `seed ${seed} passed`;
   const lines = trace.last(events).map((line) => clip(line, 400));
@@ -21,7 +22,8 @@ export const describeFailure = (outcome: Outcome, events: number = EVENTS_SHOWN)
     `${violation.message.split("\n")[0]}`,
     `replay with: ${replayCommand(seed)}`,
   ].join("\n");
-};
+}
 
-const clip = (line: string, length: number): string =>
-  line.length > length ? `${line.slice(0, length)}…` : line;
+function clip(line: string, length: number): string {
+  return line.length > length ? `${line.slice(0, length)}…` : line;
+}

@@ -82,21 +82,23 @@ export interface Scenario {
   readonly rounds: number;
 }
 
-const drawRaft = (random: Random): RaftOptions => ({
-  electionTimeoutTicks: random.integer(6, 12),
-  heartbeatTicks: random.integer(1, 3),
-  appendBytesMax: random.pick([256, 1024, 64 * 1024]),
-  appendsAheadMax: random.pick([1, 2, 64]),
-  inflightMessagesMax: random.pick([1, 4, 64]),
-  inflightBytesMax: random.pick([1024, 1024 * 1024]),
-  uncommittedBytesMax: random.pick([4 * 1024, 1024 * 1024]),
-  cacheBytesMax: random.pick([0, 2048, 1024 * 1024]),
-  promotionGapMax: random.pick([5, 50]),
-  promotionTicks: random.integer(3, 20),
-  pendingReadsMax: random.pick([4, 1000]),
-});
+function drawRaft(random: Random): RaftOptions {
+  return {
+    electionTimeoutTicks: random.integer(6, 12),
+    heartbeatTicks: random.integer(1, 3),
+    appendBytesMax: random.pick([256, 1024, 64 * 1024]),
+    appendsAheadMax: random.pick([1, 2, 64]),
+    inflightMessagesMax: random.pick([1, 4, 64]),
+    inflightBytesMax: random.pick([1024, 1024 * 1024]),
+    uncommittedBytesMax: random.pick([4 * 1024, 1024 * 1024]),
+    cacheBytesMax: random.pick([0, 2048, 1024 * 1024]),
+    promotionGapMax: random.pick([5, 50]),
+    promotionTicks: random.integer(3, 20),
+    pendingReadsMax: random.pick([4, 1000]),
+  };
+}
 
-const drawOptions = (random: Random): Omit<ReplicaOptions, "origin"> => {
+function drawOptions(random: Random): Omit<ReplicaOptions, "origin"> {
   const logEntriesKept = random.pick([0, 5, 20, 100]);
   return {
     raft: drawRaft(random),
@@ -121,19 +123,21 @@ const drawOptions = (random: Random): Omit<ReplicaOptions, "origin"> => {
     requestMaxMs: 2000,
     olderKeysKeptMs: 1000,
   };
-};
+}
 
-const drawWeather = (random: Random): NetworkWeather => ({
-  loss: random.chance(0.3) ? 0 : random.between(0, 0.3),
-  duplication: random.chance(0.3) ? 0 : random.between(0, 0.2),
-  reorder: random.chance(0.3) ? 0 : random.between(0, 0.3),
-  detourUs: random.pick([5_000, 100_000, 1_000_000]),
-  latencyUs: random.pick([200, 1_000, 5_000]),
-  streamBreak: random.pick([0, 0.05, 0.3]),
-  chunkDamage: random.pick([0, 0.02]),
-});
+function drawWeather(random: Random): NetworkWeather {
+  return {
+    loss: random.chance(0.3) ? 0 : random.between(0, 0.3),
+    duplication: random.chance(0.3) ? 0 : random.between(0, 0.2),
+    reorder: random.chance(0.3) ? 0 : random.between(0, 0.3),
+    detourUs: random.pick([5_000, 100_000, 1_000_000]),
+    latencyUs: random.pick([200, 1_000, 5_000]),
+    streamBreak: random.pick([0, 0.05, 0.3]),
+    chunkDamage: random.pick([0, 0.02]),
+  };
+}
 
-export const drawScenario = (random: Random): Scenario => {
+export function drawScenario(random: Random): Scenario {
   const later = random.fork("later");
   const votersWanted = random.pick([1, 2, 3, 3, 3, 4, 5, 5]);
   const hasChurn = random.chance(0.6);
@@ -161,7 +165,7 @@ export const drawScenario = (random: Random): Scenario => {
     quietUs: later.integer(4, 12) * DAY_US,
     rounds: later.chance(0.2) ? 2 : 1,
   };
-};
+}
 
 /** Weather in which progress is required. */
 export const calmWeather: NetworkWeather = {

@@ -54,7 +54,9 @@ const DAMAGES = ["flipBit", "misdirect", "loseVolume", "rotState"] as const;
 const DAMAGES_MIN = 6;
 const YEARS_MIN = 0.5;
 
-const traceOf = ({ steps, traceHash }: Outcome): string => `${steps} steps, hash ${traceHash}`;
+function traceOf({ steps, traceHash }: Outcome): string {
+  return `${steps} steps, hash ${traceHash}`;
+}
 
 export class SeedRange {
   readonly #first: number;

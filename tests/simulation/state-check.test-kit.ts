@@ -5,8 +5,9 @@ import { keyText, type Model, sameRecord } from "./model.test-kit.ts";
 import type { Random } from "./random.test-kit.ts";
 import { promise } from "./violation.test-kit.ts";
 
-const toKey = (text: string): Uint8Array =>
-  Uint8Array.from(text, (character) => character.charCodeAt(0));
+function toKey(text: string): Uint8Array {
+  return Uint8Array.from(text, (character) => character.charCodeAt(0));
+}
 
 interface Found {
   readonly reader: StateReader;
@@ -15,7 +16,7 @@ interface Found {
 }
 
 /** Compares every key there ever was, now and at one revision of the past. */
-export const checkState = ({ reader, summary, who }: Found, model: Model, random: Random): void => {
+export function checkState({ reader, summary, who }: Found, model: Model, random: Random): void {
   const { revision, compactRevision } = summary;
   const keys = model.keysEver().map(toKey);
   const records = keys.length === 0 ? [] : reader.getMany(keys);
@@ -36,4 +37,4 @@ export const checkState = ({ reader, summary, who }: Found, model: Model, random
       return `${who} at ${past} of ${revision}: ${keyText(key)} is ${JSON.stringify(got)}`;
     });
   }
-};
+}

@@ -23,7 +23,7 @@ export interface System {
 export const shippedSource: string = join(import.meta.dirname, "../../node/src");
 
 /** @param source a directory like node/src */
-export const loadSystem = async (source: string): Promise<System> => {
+export async function loadSystem(source: string): Promise<System> {
   const load = async <T>(path: string): Promise<T> =>
     (await import(pathToFileURL(join(source, path)).href)) as T;
   return {
@@ -37,4 +37,4 @@ export const loadSystem = async (source: string): Promise<System> => {
       ...(await load<SnapshotFramesModule>("transport/snapshot/frames.ts")),
     },
   };
-};
+}

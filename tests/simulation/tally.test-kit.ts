@@ -4,7 +4,9 @@ import type { Outcome } from "./simulation.test-kit.ts";
 
 const YEAR_US = 365 * 86_400 * 1e6;
 
-export const inYears = (us: number): number => us / YEAR_US;
+export function inYears(us: number): number {
+  return us / YEAR_US;
+}
 
 export interface Stats {
   readonly seeds: number;

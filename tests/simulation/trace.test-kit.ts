@@ -61,12 +61,12 @@ export class Trace {
   }
 }
 
-const format = ({ atUs, who, what, details }: TracedEvent): string => {
+function format({ atUs, who, what, details }: TracedEvent): string {
   const at = (atUs / 1000).toFixed(3).padStart(11);
   return `${at} ms  ${who.padEnd(8)} ${what} ${details.map(describe).join(" ")}`.trimEnd();
-};
+}
 
-const describe = (detail: unknown): string => {
+function describe(detail: unknown): string {
   if (detail instanceof Uint8Array) return `${detail.length} bytes`;
   if (typeof detail !== "object" || detail === null) return String(detail);
   if (detail instanceof Error) return `${detail.name}: ${detail.message}`;
@@ -78,12 +78,15 @@ const describe = (detail: unknown): string => {
     }
     return value;
   });
-};
+}
 
-const describeEntry = (entry: unknown): string => {
+function describeEntry(entry: unknown): string {
   const { index, term, type } = entry as { index: number; term: number; type: string };
   return `${index}/${term}${type === "command" ? "" : `:${type}`}`;
-};
+}
 
-const describeMembers = (value: { members?: readonly { id: number; role: string }[] }): string =>
-  (value.members ?? []).map(({ id, role }) => `${id}${role === "learner" ? "L" : ""}`).join("+");
+function describeMembers(value: { members?: readonly { id: number; role: string }[] }): string {
+  return (value.members ?? [])
+    .map(({ id, role }) => `${id}${role === "learner" ? "L" : ""}`)
+    .join("+");
+}

@@ -55,18 +55,20 @@ type Batch = Extract<Command, { type: "batch" }>;
 const encoder = new TextEncoder();
 
 /** Keys whose versions must not interleave, with every border that escaping could get wrong. */
-const toKey = (number: number): Uint8Array => {
+function toKey(number: number): Uint8Array {
   const base = encoder.encode(`k${number >> 2}`);
   const tails: readonly (readonly number[])[] = [[], [0], [0, 255], [255]];
   return Uint8Array.from([...base, ...(tails[number & 3] ?? [])]);
-};
+}
 
-const codeOf = (error: unknown): string =>
-  error instanceof Error && "code" in error ? String(error.code) : "";
+function codeOf(error: unknown): string {
+  return error instanceof Error && "code" in error ? String(error.code) : "";
+}
 
 /** A read can continue after its simulated process has died. A real one would be gone with it. */
-const hasOutlived = (life: Life, error: unknown): boolean =>
-  !life.isAlive && codeOf(error) === "CLOSED";
+function hasOutlived(life: Life, error: unknown): boolean {
+  return !life.isAlive && codeOf(error) === "CLOSED";
+}
 
 export class Workload {
   readonly #setup: WorkloadSetup;

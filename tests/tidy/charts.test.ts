@@ -77,7 +77,11 @@ interface Rendered {
 
 const manifest = readText("manifests/install.yaml");
 const objects = parseAllDocuments(manifest).map((document): Rendered => document.toJS());
-const isForPeople = ({ metadata }: Rendered): boolean => /-(view|edit)$/.test(metadata.name);
+
+function isForPeople({ metadata }: Rendered): boolean {
+  return /-(view|edit)$/.test(metadata.name);
+}
+
 const rules = objects
   .filter((object) => !isForPeople(object))
   .flatMap((object) => object.rules ?? []);

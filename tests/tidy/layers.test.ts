@@ -136,7 +136,9 @@ function judgeImport(from: string, path: string, specifier: string): string | un
     return `${from} reaches into another workspace: ${specifier}`;
   }
   const isDoor = target.endsWith("/index.ts");
-  return judgeArrow(from, to, specifier) ?? (isDoor ? undefined : `not an entry point: ${specifier}`);
+  return (
+    judgeArrow(from, to, specifier) ?? (isDoor ? undefined : `not an entry point: ${specifier}`)
+  );
 }
 
 function judgeArrow(from: string, to: string, specifier: string): string | undefined {

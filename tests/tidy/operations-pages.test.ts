@@ -12,7 +12,9 @@ const pages = listFiles("docs/operations/*.md").map((path) => ({
 }));
 const actions = pages.flatMap(({ path, actions }) => actions.map((one) => ({ path, ...one })));
 
-const sh = (text: string): string => `\`\`\`sh\n${text}\n\`\`\`\n`;
+function sh(text: string): string {
+  return `\`\`\`sh\n${text}\n\`\`\`\n`;
+}
 
 test("every block of commands in docs/operations is run, or is skipped for a stated reason", () => {
   assert.ok(actions.some(({ path }) => path.includes("/runbooks/")));

@@ -6,12 +6,13 @@ import { assertNone, listFiles, readText } from "./source-files.test-kit.ts";
 
 const LINE_CHARACTERS_MAX = 100;
 
-const findLongLines = (path: string, text: string): string[] =>
-  text.split("\n").flatMap((line, at) => {
+function findLongLines(path: string, text: string): string[] {
+  return text.split("\n").flatMap((line, at) => {
     const characters = [...line].length;
     if (characters <= LINE_CHARACTERS_MAX) return [];
     return [`${path}:${at + 1} line of ${characters} characters (at most 100)`];
   });
+}
 
 test("no line is longer than 100 characters", () => {
   assertNone(listFiles("*.ts", "*.tsx").flatMap((path) => findLongLines(path, readText(path))));

@@ -19,10 +19,12 @@ import { inTurns } from "../turns.ts";
 
 const CONNECTIONS = 16;
 
-const keysPerSecond = ({ perSecond }: Measured): number => perSecond * BATCH_PUTS;
+function keysPerSecond({ perSecond }: Measured): number {
+  return perSecond * BATCH_PUTS;
+}
 
-const cells = (result: Measured | null): string[] =>
-  result === null
+function cells(result: Measured | null): string[] {
+  return result === null
     ? ["–", "–", "–", "–"]
     : [
         rate(keysPerSecond(result)),
@@ -30,8 +32,9 @@ const cells = (result: Measured | null): string[] =>
         milliseconds(result.p99),
         (result.memberCpuMicros / BATCH_PUTS).toFixed(1),
       ];
+}
 
-const run = async (context: BenchContext): Promise<PartReport> => {
+async function run(context: BenchContext): Promise<PartReport> {
   const { sizes, say } = context;
   const both = await withBoth(context, async (systems) => {
     await warmUpBoth(systems, context);
@@ -73,6 +76,6 @@ const run = async (context: BenchContext): Promise<PartReport> => {
       },
     ],
   };
-};
+}
 
 export const batchPart: Part = { name: "batch", title: "Batches", run };

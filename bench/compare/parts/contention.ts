@@ -16,17 +16,22 @@ import { buildGoClient, type Load, type Result, runLoad } from "./go-client.ts";
 
 const KEEP_ALIVE_SECONDS = 60;
 
-const contest = (name: string, more: Partial<Load>): Load => ({
-  ...{ load: `contend ${name}`, inFlight: 1, keys: 1, valueBytes: 1 },
-  ...more,
-});
+function contest(name: string, more: Partial<Load>): Load {
+  return {
+    ...{ load: `contend ${name}`, inFlight: 1, keys: 1, valueBytes: 1 },
+    ...more,
+  };
+}
 
-const cells = (one: Result | null): readonly string[] =>
-  one === null
+function cells(one: Result | null): readonly string[] {
+  return one === null
     ? ["–", "–", "–"]
     : [rate(one.perSecond), String(one.failed), (one.entries / one.operations).toFixed(2)];
+}
 
-const by = ({ perSecond }: Result): number => perSecond;
+function by({ perSecond }: Result): number {
+  return perSecond;
+}
 
 async function measure(context: BenchContext, both: Both<RunningSystem>): Promise<string[][]> {
   const { seconds, turns, firstSeconds } = context.sizes;

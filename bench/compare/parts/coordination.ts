@@ -38,11 +38,17 @@ const LOCK_CLIENTS = 10;
 const CONNECTIONS = 64;
 
 const run = promisify(execFile);
-const programAt = (name: string): string => fileURLToPath(new URL(name, import.meta.url));
-const environmentOf = ({ target }: RunningSystem): NodeJS.ProcessEnv => ({
-  ...process.env,
-  [TOKEN_VARIABLE]: target.token,
-});
+
+function programAt(name: string): string {
+  return fileURLToPath(new URL(name, import.meta.url));
+}
+
+function environmentOf({ target }: RunningSystem): NodeJS.ProcessEnv {
+  return {
+    ...process.env,
+    [TOKEN_VARIABLE]: target.token,
+  };
+}
 
 /** A row of the report, of what each system came to. */
 interface Row {
@@ -52,11 +58,11 @@ interface Row {
 
 type Cells = Row["both"]["kvcluster"];
 
-const transactions = async (
+async function transactions(
   both: Both<RunningSystem>,
   mix: Mix,
   { sizes }: BenchContext,
-): Promise<Row["both"]> => {
+): Promise<Row["both"]> {
   const { seconds, warmUpSeconds, turns } = sizes;
   const load = { mix, connections: CONNECTIONS, keys: KEYS, valueBytes: VALUE_BYTES };
   const result = await inTurns<Measured>(both, {
@@ -65,28 +71,27 @@ const transactions = async (
     measure: (running) => measure(running, { ...load, seconds, warmUpSeconds }),
   });
   return { kvcluster: cellsOf(result.kvcluster), etcd: result.etcd && cellsOf(result.etcd) };
-};
+}
 
-const cellsOf = ({ perSecond, p50, p99, memberCpuMicros }: Measured): Cells => [
-  perSecond,
-  p50,
-  p99,
-  memberCpuMicros,
-];
+function cellsOf({ perSecond, p50, p99, memberCpuMicros }: Measured): Cells {
+  return [perSecond, p50, p99, memberCpuMicros];
+}
 
-const eachOf = async <T>(
+async function eachOf<T>(
   { kvcluster, etcd }: Both<RunningSystem>,
   use: (running: RunningSystem) => Promise<T>,
-): Promise<Both<T>> => ({
-  kvcluster: await use(kvcluster),
-  etcd: etcd === null ? null : await use(etcd),
-});
+): Promise<Both<T>> {
+  return {
+    kvcluster: await use(kvcluster),
+    etcd: etcd === null ? null : await use(etcd),
+  };
+}
 
 /** Puts at a steady rate, and how long each took to reach its watchers. */
-const watch = async (
+async function watch(
   running: RunningSystem,
   { seconds, groups, puts }: { seconds: number; groups: number; puts: number },
-): Promise<Cells> => {
+): Promise<Cells> {
   const { system, endpoints } = running.target;
   const order: WatchOrder = { system, endpoints, watchers: WATCHERS, groups };
   const watchers = spawn(process.execPath, [programAt("../watch-load.ts"), JSON.stringify(order)], {
@@ -112,16 +117,16 @@ const watch = async (
   } finally {
     if (watchers.exitCode === null && watchers.kill("SIGKILL")) await once(watchers, "exit");
   }
-};
+}
 
-const renew = async (running: RunningSystem, seconds: number): Promise<Cells> => {
+async function renew(running: RunningSystem, seconds: number): Promise<Cells> {
   const leases = { connections: CONNECTIONS, keys: LEASES, valueBytes: 0, warmUpSeconds: 0 };
   // Granting is faster than this; each is granted once.
   await measure(running, { ...leases, mix: "grant", rate: LEASES / 10, seconds: 10 });
   return cellsOf(await measure(running, { ...leases, mix: "renew", rate: RENEWALS, seconds }));
-};
+}
 
-const lock = async (running: RunningSystem, seconds: number): Promise<Cells> => {
+async function lock(running: RunningSystem, seconds: number): Promise<Cells> {
   const { system, endpoints } = running.target;
   const order: LockOrder = { system, endpoints, clients: LOCK_CLIENTS, seconds };
   const cpuBefore = cpuSeconds(running.pids());
@@ -133,9 +138,9 @@ const lock = async (running: RunningSystem, seconds: number): Promise<Cells> => 
   const { perSecond, p50, p99 }: LockResult = JSON.parse(stdout);
   const cpu = cpuSeconds(running.pids()) - cpuBefore;
   return [perSecond, p50, p99, (cpu / (perSecond * seconds)) * 1e6];
-};
+}
 
-const measureAll = async (context: BenchContext): Promise<readonly Row[]> => {
+async function measureAll(context: BenchContext): Promise<readonly Row[]> {
   const { seconds } = context.sizes;
   return await withBoth(context, async (both) => {
     await warmUpBoth(both, context);
@@ -162,15 +167,15 @@ const measureAll = async (context: BenchContext): Promise<readonly Row[]> => {
       },
     ];
   });
-};
+}
 
-const show = (cells: Cells | null): readonly string[] => {
+function show(cells: Cells | null): readonly string[] {
   if (cells === null) return ["–", "–", "–", "–"];
   const [perSecond, p50, p99, cpuMicros] = cells;
   return [rate(perSecond), milliseconds(p50), milliseconds(p99), String(Math.round(cpuMicros))];
-};
+}
 
-const report = async (context: BenchContext): Promise<PartReport> => {
+async function report(context: BenchContext): Promise<PartReport> {
   const rows = await measureAll(context);
   const head = ["/s", "p50 ms", "p99 ms", "CPU µs"];
   const header = ["", ...head, ...head.map((name) => `etcd ${name}`), "ratio /s", "ratio p99"];
@@ -191,7 +196,7 @@ const report = async (context: BenchContext): Promise<PartReport> => {
     ),
   ].join("\n\n");
   return { text, measurements: [] };
-};
+}
 
 export const coordinationPart: Part = {
   name: "coordination",

@@ -14,7 +14,7 @@ import {
 import { openConnection } from "../connections.ts";
 import { Operations } from "../operations.ts";
 import { measure } from "../run-load.ts";
-import { responses, type RunningSystem, waitFor, waitForLeader } from "../running-system.ts";
+import { type RunningSystem, responses, waitFor, waitForLeader } from "../running-system.ts";
 
 const READY_MS_MAX = 60_000;
 /** A put begins so often, on a connection of its own, whatever became of those before. */
@@ -22,8 +22,8 @@ const PROBE_EVERY_MS = 20;
 const FAILOVER_MS_MAX = 30_000;
 
 /** @returns milliseconds from `sinceMs` until the first of the puts sent from now on succeeds */
-const nextPut = (running: RunningSystem, dead: number, sinceMs: number): Promise<number> =>
-  new Promise((resolve, reject) => {
+function nextPut(running: RunningSystem, dead: number, sinceMs: number): Promise<number> {
+  return new Promise((resolve, reject) => {
     const operations = new Operations({ mix: "put", keys: 1000, valueBytes: VALUE_BYTES });
     const alive = running.target.endpoints.filter((_, at) => at !== dead);
     const target = { ...running.target, endpoints: alive };
@@ -56,8 +56,9 @@ const nextPut = (running: RunningSystem, dead: number, sinceMs: number): Promise
     const timer = setInterval(probe, PROBE_EVERY_MS);
     probe();
   });
+}
 
-const failover = async (running: RunningSystem): Promise<number> => {
+async function failover(running: RunningSystem): Promise<number> {
   const leader = await waitForLeader(running, READY_MS_MAX);
   const killedAt = performance.now();
   running.kill(leader);
@@ -67,20 +68,22 @@ const failover = async (running: RunningSystem): Promise<number> => {
   });
   running.revive(leader);
   return ms;
-};
+}
 
-const explore = async (running: RunningSystem, { sizes, say }: BenchContext): Promise<number[]> => {
+async function explore(running: RunningSystem, { sizes, say }: BenchContext): Promise<number[]> {
   const load = { mix: "put", connections: 64, keys: 1000, valueBytes: VALUE_BYTES } as const;
   await measure(running, { ...load, seconds: sizes.seconds, warmUpSeconds: 0 });
   const times: number[] = [];
   for (let n = 0; n < sizes.failovers; n += 1) times.push(await failover(running));
   say(`  ${running.target.system}: ${times.map((ms) => Math.round(ms)).join(", ")} ms`);
   return times;
-};
+}
 
-const worst = (times: readonly number[]): number => Math.max(...times);
+function worst(times: readonly number[]): number {
+  return Math.max(...times);
+}
 
-const run = async (context: BenchContext): Promise<PartReport> => {
+async function run(context: BenchContext): Promise<PartReport> {
   const both = await onBoth(context, (running) => explore(running, context));
   const row = (name: string, times: readonly number[]): string[] => [
     name,
@@ -113,6 +116,6 @@ const run = async (context: BenchContext): Promise<PartReport> => {
       },
     ],
   };
-};
+}
 
 export const failoverPart: Part = { name: "failover", title: "The leader is killed", run };

@@ -29,7 +29,7 @@ const FLOOD_RATES = [100, 10] as const;
 const QUIET = { mix: "put", connections: 32, rate: 200 } as const;
 
 /** @param directory of the cluster */
-const startFlood = async (running: RunningSystem, directory: string): Promise<ChildProcess> => {
+async function startFlood(running: RunningSystem, directory: string): Promise<ChildProcess> {
   const { endpoints } = running.target;
   const order: FloodOrder = { endpoints, connections: FLOOD_CONNECTIONS };
   const secret = readFileSync(join(directory, "secrets", "jwt-secret"), "latin1").trimEnd();
@@ -45,23 +45,23 @@ const startFlood = async (running: RunningSystem, directory: string): Promise<Ch
   });
   await once(flood.stdout, "data");
   return flood;
-};
+}
 
-const writePolicies = (directory: string, requestsPerSecond: number): string => {
+function writePolicies(directory: string, requestsPerSecond: number): string {
   const limits = { requestsPerSecond, requestsInFlight: 16 };
   const match = { iss: "kvcluster", sub: "flood" };
   const policies = [{ name: "flood", match, limits, grants: [] }];
   const path = join(directory, "policies.json");
   writeFileSync(path, JSON.stringify({ policies }));
   return path;
-};
+}
 
 interface Latencies {
   readonly alone: readonly Measured[];
   readonly besideFlood: readonly Measured[];
 }
 
-const measureBoth = async (context: BenchContext, allowed: number): Promise<Latencies> => {
+async function measureBoth(context: BenchContext, allowed: number): Promise<Latencies> {
   const directory = join(context.directory, `flooded-${allowed}`);
   mkdirSync(directory, { recursive: true, mode: 0o700 });
   const { sizes, say } = context;
@@ -91,9 +91,9 @@ const measureBoth = async (context: BenchContext, allowed: number): Promise<Late
     await running.stop();
   }
   return { alone, besideFlood };
-};
+}
 
-const run = async (context: BenchContext): Promise<PartReport> => {
+async function run(context: BenchContext): Promise<PartReport> {
   const rows: string[][] = [];
   for (const allowed of FLOOD_RATES) {
     const { alone, besideFlood } = await measureBoth(context, allowed);
@@ -111,6 +111,6 @@ const run = async (context: BenchContext): Promise<PartReport> => {
     `Medians of ${context.sizes.putTurns} turns, alone and beside it.`;
   const head = ["limit, puts/s", "latency of the first", "alone, ms", "beside, ms", "ratio"];
   return { text: `${text}\n\n${table(head, rows)}`, measurements: [] };
-};
+}
 
 export const floodPart: Part = { name: "flood", title: "A client beside a flood", run };

@@ -40,9 +40,14 @@ type Place = Pick<BenchContext, "directory">;
 
 const API_SERVER_PORTS = { kvcluster: 25_401, etcd: 25_402 };
 const LOAD_MS_MAX = 120_000;
-const programOf = ({ directory }: Place): string => join(directory, "go-client");
-const systemsOf = ({ kvcluster, etcd }: Both<RunningSystem>): readonly RunningSystem[] =>
-  etcd === null ? [kvcluster] : [kvcluster, etcd];
+
+function programOf({ directory }: Place): string {
+  return join(directory, "go-client");
+}
+
+function systemsOf({ kvcluster, etcd }: Both<RunningSystem>): readonly RunningSystem[] {
+  return etcd === null ? [kvcluster] : [kvcluster, etcd];
+}
 
 export async function buildGoClient(place: Place): Promise<void> {
   const cwd = join(import.meta.dirname, "../../go-client");
@@ -60,10 +65,11 @@ export async function runLoad(place: Place, on: RunningSystem, asked: Load): Pro
   return { ...result, cpuMicros: ((cpuSeconds(on.pids()) - before) * 1e6) / result.operations };
 }
 
-const cells = (one: Result | null): string[] =>
-  one === null
+function cells(one: Result | null): string[] {
+  return one === null
     ? ["–", "–", "–", "–"]
     : [rate(one.perSecond), milliseconds(one.p50), milliseconds(one.p99), rate(one.cpuMicros)];
+}
 
 type Row = readonly [title: string, load: string, inFlight: number];
 
@@ -114,8 +120,8 @@ const apiServerRows: readonly Row[] = [
   ["API server: create seen by a watch", "kubernetes watch", 1],
 ];
 
-const measureClients = (context: BenchContext): Promise<string[][]> =>
-  withBoth(context, async (both) => {
+function measureClients(context: BenchContext): Promise<string[][]> {
+  return withBoth(context, async (both) => {
     const fill = { load: "grpc fill", inFlight: 256, keys: 10_000, valueBytes: 256 };
     const warmUp = { ...fill, load: "grpc put", seconds: context.sizes.firstSeconds / 2 };
     for (const running of systemsOf(both)) await runLoad(context, running, warmUp);
@@ -124,6 +130,7 @@ const measureClients = (context: BenchContext): Promise<string[][]> =>
       ...(await compare(context, both, { fill: { ...fill, valueBytes: 2048 }, rows: grpcRows })),
     ];
   });
+}
 
 async function measureApiServers(context: BenchContext): Promise<string[][]> {
   const tls = await createTlsFiles(context.directory);

@@ -29,8 +29,8 @@ interface Grown {
   readonly fillSeconds: number;
 }
 
-const puts = (running: RunningSystem, keys: number, { sizes }: BenchContext): Promise<Measured> =>
-  measure(running, {
+function puts(running: RunningSystem, keys: number, { sizes }: BenchContext): Promise<Measured> {
+  return measure(running, {
     mix: "put",
     connections: CONNECTIONS,
     seconds: sizes.seconds * 2,
@@ -38,8 +38,9 @@ const puts = (running: RunningSystem, keys: number, { sizes }: BenchContext): Pr
     keys,
     valueBytes: VALUE_BYTES,
   });
+}
 
-const explore = async (running: RunningSystem, context: BenchContext): Promise<Grown> => {
+async function explore(running: RunningSystem, context: BenchContext): Promise<Grown> {
   const { sizes, say } = context;
   const { target } = running;
   const common = { valueBytes: VALUE_BYTES };
@@ -53,20 +54,22 @@ const explore = async (running: RunningSystem, context: BenchContext): Promise<G
   const many = await puts(running, filled.to, context);
   say(`  ${target.system}, ${count(filled.to)} keys: ${rate(many.perSecond)} puts/s`);
   return { few, many, keys: filled.to, fillSeconds: filled.seconds };
-};
+}
 
-const row = (name: string, { few, many, keys, fillSeconds }: Grown): string[] => [
-  name,
-  count(keys),
-  fillSeconds.toFixed(0),
-  rate(few.perSecond),
-  rate(many.perSecond),
-  showRatio(many.perSecond / few.perSecond),
-  milliseconds(few.p99),
-  milliseconds(many.p99),
-];
+function row(name: string, { few, many, keys, fillSeconds }: Grown): string[] {
+  return [
+    name,
+    count(keys),
+    fillSeconds.toFixed(0),
+    rate(few.perSecond),
+    rate(many.perSecond),
+    showRatio(many.perSecond / few.perSecond),
+    milliseconds(few.p99),
+    milliseconds(many.p99),
+  ];
+}
 
-const run = async (context: BenchContext): Promise<PartReport> => {
+async function run(context: BenchContext): Promise<PartReport> {
   const both = await onBoth(context, (running) => explore(running, context));
   const show = ({ few, many, keys }: Grown): string =>
     `${rate(many.perSecond)} with ${count(keys)}, ${rate(few.perSecond)} with 10 k`;
@@ -94,6 +97,6 @@ const run = async (context: BenchContext): Promise<PartReport> => {
       },
     ],
   };
-};
+}
 
 export const growthPart: Part = { name: "growth", title: "Few keys and many", run };

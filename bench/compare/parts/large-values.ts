@@ -33,10 +33,12 @@ const loads: readonly Load[] = [
   { ...large, connections: 16 },
 ];
 
-const perSecond = (one: Measured): number => one.perSecond;
+function perSecond(one: Measured): number {
+  return one.perSecond;
+}
 
-const cells = (result: Measured | null, { valueBytes }: Load): string[] =>
-  result === null
+function cells(result: Measured | null, { valueBytes }: Load): string[] {
+  return result === null
     ? ["–", "–", "–", "–", "–"]
     : [
         result.perSecond.toFixed(result.perSecond < 100 ? 1 : 0),
@@ -45,8 +47,9 @@ const cells = (result: Measured | null, { valueBytes }: Load): string[] =>
         milliseconds(result.p99),
         mebibytes(result.residentBytes),
       ];
+}
 
-const run = async (context: BenchContext): Promise<PartReport> => {
+async function run(context: BenchContext): Promise<PartReport> {
   const { sizes, say } = context;
   const both = await onBoth(context, async (running) => {
     const results: Measured[] = [];
@@ -87,6 +90,6 @@ const run = async (context: BenchContext): Promise<PartReport> => {
     ].join("\n\n"),
     measurements: [],
   };
-};
+}
 
 export const largeValuesPart: Part = { name: "values", title: "Values of 4 KiB and 1 MiB", run };

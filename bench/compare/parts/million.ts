@@ -18,10 +18,10 @@ import { fill } from "../fill.ts";
 import { measure } from "../run-load.ts";
 import {
   anonymousBytes,
-  responses,
   processAgeMs,
   type RunningSystem,
   residentBytes,
+  responses,
   waitFor,
   waitForLeader,
 } from "../running-system.ts";
@@ -47,7 +47,7 @@ interface ManyKeys {
 }
 
 /** Kills a follower, so that no election is part of it. @returns ms from its start to ready */
-const restart = async (running: RunningSystem): Promise<number> => {
+async function restart(running: RunningSystem): Promise<number> {
   const leader = await waitForLeader(running, RESTART_MS_MAX);
   const member = (leader + 1) % running.target.endpoints.length;
   const before = running.pids()[member] ?? 0;
@@ -56,13 +56,15 @@ const restart = async (running: RunningSystem): Promise<number> => {
     return !(await responses(running.readyUrl(member)));
   });
   running.revive(member);
-  await waitFor("the member to be ready", RESTART_MS_MAX, () => responses(running.readyUrl(member)));
+  await waitFor("the member to be ready", RESTART_MS_MAX, () =>
+    responses(running.readyUrl(member)),
+  );
   const pid = running.pids()[member] ?? 0;
   if (pid === before) throw new Error(`process ${pid} is ready though it was killed`);
   return processAgeMs(pid);
-};
+}
 
-const explore = async (running: RunningSystem, context: BenchContext): Promise<ManyKeys> => {
+async function explore(running: RunningSystem, context: BenchContext): Promise<ManyKeys> {
   const { sizes, say } = context;
   const { system } = running.target;
   await elapsed(sizes.restSeconds);
@@ -92,25 +94,35 @@ const explore = async (running: RunningSystem, context: BenchContext): Promise<M
   say(`  ${system}: ${resident.map(mebibytes).join(", ")} MiB; ready after ${rate(ready)} ms`);
   const { to: keys, seconds: fillSeconds } = filled;
   return { keys, fillSeconds, residentEmpty, resident, anonymous, restarts };
-};
+}
 
 /** Of the largest member. */
-const residentOf = ({ resident }: ManyKeys): number => Math.max(...resident);
-const anonymousOf = ({ anonymous }: ManyKeys): number => Math.max(...anonymous);
-const readyMsOf = ({ restarts }: ManyKeys): number => median(restarts);
+function residentOf({ resident }: ManyKeys): number {
+  return Math.max(...resident);
+}
 
-const row = (name: string, one: ManyKeys): string[] => [
-  name,
-  count(one.keys),
-  one.residentEmpty.map(mebibytes).join(", "),
-  rate(one.keys / one.fillSeconds),
-  one.resident.map(mebibytes).join(", "),
-  one.anonymous.map(mebibytes).join(", "),
-  rate(readyMsOf(one)),
-  rate(Math.max(...one.restarts)),
-];
+function anonymousOf({ anonymous }: ManyKeys): number {
+  return Math.max(...anonymous);
+}
 
-const run = async (context: BenchContext): Promise<PartReport> => {
+function readyMsOf({ restarts }: ManyKeys): number {
+  return median(restarts);
+}
+
+function row(name: string, one: ManyKeys): string[] {
+  return [
+    name,
+    count(one.keys),
+    one.residentEmpty.map(mebibytes).join(", "),
+    rate(one.keys / one.fillSeconds),
+    one.resident.map(mebibytes).join(", "),
+    one.anonymous.map(mebibytes).join(", "),
+    rate(readyMsOf(one)),
+    rate(Math.max(...one.restarts)),
+  ];
+}
+
+async function run(context: BenchContext): Promise<PartReport> {
   const both = await onBoth(context, (running) => explore(running, context));
   const { restSeconds, restarts } = context.sizes;
   const measured = (of: (one: ManyKeys) => number, show: (value: number) => string) => ({
@@ -145,6 +157,6 @@ const run = async (context: BenchContext): Promise<PartReport> => {
       { goal: "restart", ...measured(readyMsOf, rate) },
     ],
   };
-};
+}
 
 export const millionPart: Part = { name: "million", title: "A million keys at rest", run };

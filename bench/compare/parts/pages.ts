@@ -42,11 +42,11 @@ interface Walks {
 }
 
 /** @throws Error when a page belongs to another revision than the first, or keys are missing */
-const walk = async (
+async function walk(
   connection: LoadConnection,
   limit: number,
   expectedKeys: number,
-): Promise<Walk> => {
+): Promise<Walk> {
   const startedAt = performance.now();
   let [pages, keys, bytes, revision] = [0, 0, 0, 0];
   for (let after: string | null = null; ; ) {
@@ -67,13 +67,13 @@ const walk = async (
     throw new Error(`${keys} of ${expectedKeys} keys in ${pages} pages of ${limit}`);
   }
   return { pages, keys, bytes, ms: performance.now() - startedAt };
-};
+}
 
-const walkFor = async (
+async function walkFor(
   running: RunningSystem,
   limit: number,
   { sizes, say }: BenchContext,
-): Promise<Walks> => {
+): Promise<Walks> {
   const connection = openConnection(running.target, 0);
   await connection.ready;
   const walks: Walk[] = [];
@@ -85,14 +85,14 @@ const walkFor = async (
   const ms = median(walks.map((one) => one.ms));
   say(`  ${running.target.system}, pages of ${limit}: ${ms.toFixed(0)} ms the whole`);
   return { limit, walks };
-};
+}
 
 /** Puts into the same prefix at a steady rate for as long as `during` takes. */
-const besidePuts = async <T>(
+async function besidePuts<T>(
   running: RunningSystem,
   keys: number,
   during: () => Promise<T>,
-): Promise<T> => {
+): Promise<T> {
   const connections = await openConnections(running.target, 8);
   const operations = new Operations({ mix: "put", keys, valueBytes: VALUE_BYTES });
   let failure = "";
@@ -112,9 +112,9 @@ const besidePuts = async <T>(
     load.stop();
     for (const connection of connections) connection.close();
   }
-};
+}
 
-const explore = async (running: RunningSystem, context: BenchContext): Promise<Walks[]> => {
+async function explore(running: RunningSystem, context: BenchContext): Promise<Walks[]> {
   const { pagedKeys } = context.sizes;
   const order = { from: 0, to: pagedKeys, valueBytes: VALUE_BYTES, secondsMax: FILL_SECONDS_MAX };
   const { to } = await fill(running.target, order);
@@ -126,11 +126,13 @@ const explore = async (running: RunningSystem, context: BenchContext): Promise<W
     for (const limit of limits) all.push(await walkFor(running, limit, context));
     return all;
   });
-};
+}
 
-const wholeMs = ({ walks }: Walks): number => median(walks.map(({ ms }) => ms));
+function wholeMs({ walks }: Walks): number {
+  return median(walks.map(({ ms }) => ms));
+}
 
-const cells = (walks: Walks | null): string[] => {
+function cells(walks: Walks | null): string[] {
   const [first] = walks?.walks ?? [];
   if (walks === null || first === undefined) return ["–", "–", "–", "–"];
   const seconds = wholeMs(walks) / 1000;
@@ -140,9 +142,9 @@ const cells = (walks: Walks | null): string[] => {
     (first.bytes / seconds / 1024 ** 2).toFixed(0),
     rate(seconds * 1000),
   ];
-};
+}
 
-const run = async (context: BenchContext): Promise<PartReport> => {
+async function run(context: BenchContext): Promise<PartReport> {
   const both = await onBoth(context, (running) => explore(running, context));
   const rowOf = (limit: number): string[] => {
     const find = (all: readonly Walks[] | null): Walks | null =>
@@ -169,6 +171,6 @@ const run = async (context: BenchContext): Promise<PartReport> => {
     ].join("\n\n"),
     measurements: [],
   };
-};
+}
 
 export const pagesPart: Part = { name: "pages", title: "A long prefix, page by page", run };

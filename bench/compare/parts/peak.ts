@@ -27,7 +27,7 @@ const SECONDS_TIMES = 2;
 
 const common = { mix: "put", keys: KEYS, valueBytes: VALUE_BYTES } as const;
 
-const findPeak = async (running: RunningSystem, { sizes, say }: BenchContext): Promise<number> => {
+async function findPeak(running: RunningSystem, { sizes, say }: BenchContext): Promise<number> {
   let peak = 0;
   for (const connections of CLOSED_LOOPS) {
     const { seconds, warmUpSeconds } = sizes;
@@ -41,14 +41,14 @@ const findPeak = async (running: RunningSystem, { sizes, say }: BenchContext): P
     peak = Math.max(peak, perSecond);
   }
   return peak;
-};
+}
 
-const pace = (
+function pace(
   both: Both<RunningSystem>,
   perSecond: number,
   { sizes, say }: BenchContext,
-): Promise<Both<Measured>> =>
-  inTurns(both, {
+): Promise<Both<Measured>> {
+  return inTurns(both, {
     turns: sizes.turns,
     by: ({ p99 }) => p99,
     measure: async (running) => {
@@ -67,11 +67,13 @@ const pace = (
       return result;
     },
   });
+}
 
-const cells = (result: Measured | null): string[] =>
-  result === null
+function cells(result: Measured | null): string[] {
+  return result === null
     ? ["–", "–", "–", "–"]
     : [rate(result.perSecond), ...[result.p50, result.p99, result.max].map(milliseconds)];
+}
 
 interface Paced extends Both<Measured> {
   readonly share: number;
@@ -79,8 +81,8 @@ interface Paced extends Both<Measured> {
 }
 
 /** etcd's peak is what both are measured at; without it, our own. */
-const explore = async (context: BenchContext): Promise<readonly Paced[]> =>
-  withBoth(context, async (both) => {
+async function explore(context: BenchContext): Promise<readonly Paced[]> {
+  return withBoth(context, async (both) => {
     await warmUpBoth(both, context);
     const peak = await findPeak(both.etcd ?? both.kvcluster, context);
     const paced: Paced[] = [];
@@ -90,11 +92,13 @@ const explore = async (context: BenchContext): Promise<readonly Paced[]> =>
     }
     return paced;
   });
+}
 
-const ratioOfP99 = (one: Both<Measured> | undefined): number | null =>
-  one === undefined ? null : ratioOf(one, ({ p99 }) => p99);
+function ratioOfP99(one: Both<Measured> | undefined): number | null {
+  return one === undefined ? null : ratioOf(one, ({ p99 }) => p99);
+}
 
-const run = async (context: BenchContext): Promise<PartReport> => {
+async function run(context: BenchContext): Promise<PartReport> {
   const paced = await explore(context);
   const rows = paced.map((one) => [
     `${Math.round(one.share * 100)} % of the peak: ${rate(one.perSecond)}/s`,
@@ -121,6 +125,6 @@ const run = async (context: BenchContext): Promise<PartReport> => {
       },
     ],
   };
-};
+}
 
 export const peakPart: Part = { name: "peak", title: "Latency at etcd's own peak load", run };

@@ -25,7 +25,7 @@ interface Load {
 
 const MIXES: readonly Mix[] = ["put", "get", "9:1"];
 
-const goalOf = ({ mix, connections }: Load): GoalName | null => {
+function goalOf({ mix, connections }: Load): GoalName | null {
   switch (`${mix} ${connections}`) {
     case "put 256":
       return "puts256";
@@ -40,9 +40,9 @@ const goalOf = ({ mix, connections }: Load): GoalName | null => {
     default:
       return null;
   }
-};
+}
 
-const measurementOf = ({ kvcluster, etcd, ...load }: Row): Measurement[] => {
+function measurementOf({ kvcluster, etcd, ...load }: Row): Measurement[] {
   const goal = goalOf(load);
   if (goal === null) return [];
   const isLone = goal === "lonePut";
@@ -56,16 +56,18 @@ const measurementOf = ({ kvcluster, etcd, ...load }: Row): Measurement[] => {
       ratio: etcd === null ? null : value(kvcluster) / value(etcd),
     },
   ];
-};
+}
 
 /** @param mixes and connections of `make bench --mixes --connections` */
-export const throughputPart = (mixes: readonly Mix[] = MIXES): Part => ({
-  name: "throughput",
-  title: "Puts, gets and a mix",
-  run: (context) => run(context, mixes),
-});
+export function throughputPart(mixes: readonly Mix[] = MIXES): Part {
+  return {
+    name: "throughput",
+    title: "Puts, gets and a mix",
+    run: (context) => run(context, mixes),
+  };
+}
 
-const run = async (context: BenchContext, mixes: readonly Mix[]): Promise<PartReport> => {
+async function run(context: BenchContext, mixes: readonly Mix[]): Promise<PartReport> {
   const { sizes } = context;
   const loads = mixes.flatMap((mix): Load[] =>
     sizes.connections.map((connections) => ({ mix, connections })),
@@ -87,14 +89,14 @@ const run = async (context: BenchContext, mixes: readonly Mix[]): Promise<PartRe
     comparisonTable(rows),
   ].join("\n\n");
   return { text, measurements: rows.flatMap(measurementOf) };
-};
+}
 
-const compare = (
+function compare(
   both: Both<RunningSystem>,
   load: Load,
   { sizes, say }: BenchContext,
-): Promise<Both<Measured>> =>
-  inTurns(both, {
+): Promise<Both<Measured>> {
+  return inTurns(both, {
     turns: load.mix === "put" ? sizes.putTurns : sizes.turns,
     by: ({ perSecond }) => perSecond,
     measure: async (running) => {
@@ -105,8 +107,12 @@ const compare = (
       return result;
     },
   });
+}
 
-const describe = (result: Measured): string =>
-  `${rate(result.perSecond)}/s, p50 ${milliseconds(result.p50)} ms, ` +
-  `p99 ${milliseconds(result.p99)} ms, ` +
-  `generator ${((result.generatorCpuSeconds / result.seconds) * 100).toFixed(0)} % CPU`;
+function describe(result: Measured): string {
+  return (
+    `${rate(result.perSecond)}/s, p50 ${milliseconds(result.p50)} ms, ` +
+    `p99 ${milliseconds(result.p99)} ms, ` +
+    `generator ${((result.generatorCpuSeconds / result.seconds) * 100).toFixed(0)} % CPU`
+  );
+}

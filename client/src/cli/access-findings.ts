@@ -22,17 +22,19 @@ function findFull({ prefix, used, ...quota }: QuotaInForce): Finding[] {
   });
 }
 
-export const findAccessProblems = ({ policies, quotas }: AccessRules): readonly Finding[] => [
-  ...quotas.flatMap(findFull),
-  ...policies.flatMap(({ name, warning }): Finding[] =>
-    warning === undefined
-      ? []
-      : [
-          {
-            severity: "advice",
-            message: `The access policy ${name} matches nobody: ${warning}.`,
-            remedy: "Correct its claims, or delete it.",
-          },
-        ],
-  ),
-];
+export function findAccessProblems({ policies, quotas }: AccessRules): readonly Finding[] {
+  return [
+    ...quotas.flatMap(findFull),
+    ...policies.flatMap(({ name, warning }): Finding[] =>
+      warning === undefined
+        ? []
+        : [
+            {
+              severity: "advice",
+              message: `The access policy ${name} matches nobody: ${warning}.`,
+              remedy: "Correct its claims, or delete it.",
+            },
+          ],
+    ),
+  ];
+}

@@ -15,12 +15,13 @@ import { usableArguments, vary } from "../../testing/slots.ts";
 import { exitCodes } from "./exit-codes.ts";
 import { createProgram } from "./program.ts";
 
-const namesOf = (command: Command, path: string): string[] =>
-  command.commands.flatMap((one) => {
+function namesOf(command: Command, path: string): string[] {
+  return command.commands.flatMap((one) => {
     const name = `${path}${one.name()}`;
     const isGroup = one.commands.length > 0 && name !== "members";
     return [...(isGroup ? [] : [name]), ...namesOf(one, `${name} `)];
   });
+}
 
 test("the tables in testing/cli/arguments.ts have every command", () => {
   const { stdin, stdout, stderr } = process;

@@ -21,7 +21,9 @@ export interface AuditChainOptions {
   readonly beginsAnew: boolean;
 }
 
-const beginHash = ({ hash }: AuditPosition): Hash => createHash("sha256").update(hash);
+function beginHash({ hash }: AuditPosition): Hash {
+  return createHash("sha256").update(hash);
+}
 
 export class AuditChain {
   readonly faults: string[] = [];

@@ -28,7 +28,9 @@ export interface Stats {
   readonly maxMs: number;
 }
 
-const round = (value: number): number => Math.round(value * 100) / 100;
+function round(value: number): number {
+  return Math.round(value * 100) / 100;
+}
 
 /** Pure. */
 export function statsOf(latenciesMs: readonly number[], elapsedMs: number): Stats {

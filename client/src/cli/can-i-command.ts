@@ -26,16 +26,18 @@ function claimsOf(words: readonly string[]): Claims {
   return Object.fromEntries(claims);
 }
 
-const describeGrants = (grants: readonly Grant[]): string =>
-  grants
+function describeGrants(grants: readonly Grant[]): string {
+  return grants
     .map(({ prefix, verbs: granted }) => {
       const keys = prefix === "" ? "all keys" : `keys that begin with ${show(Buffer.from(prefix))}`;
       return `${granted.join(", ")} on ${keys}`;
     })
     .join("; ");
+}
 
-const describePolicy = ({ name, grants, warning }: PolicyInForce): string =>
-  `policy ${name} grants ${describeGrants(grants)}${warning === undefined ? "" : ` (${warning})`}`;
+function describePolicy({ name, grants, warning }: PolicyInForce): string {
+  return `policy ${name} grants ${describeGrants(grants)}${warning === undefined ? "" : ` (${warning})`}`;
+}
 
 /** Whoever holds a trusted key needs no policy. */
 function describeTrust({ keys }: AccessRules): string {
@@ -57,8 +59,9 @@ interface Deed {
   readonly key: string | null;
 }
 
-const describeDeed = ({ verb, key }: Deed): string =>
-  key === null ? verb : `${verb} on ${show(Buffer.from(key))}`;
+function describeDeed({ verb, key }: Deed): string {
+  return key === null ? verb : `${verb} on ${show(Buffer.from(key))}`;
+}
 
 async function judgeOwnToken({ admin }: KVStoreClient, deed: Deed): Promise<Verdict> {
   const { grants: all, ...about } = await admin.access();

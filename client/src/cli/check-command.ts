@@ -18,12 +18,14 @@ class UnhealthyError extends Error {
   override readonly name = "UnhealthyError";
 }
 
-const ask = async (
+async function ask(
   client: KVStoreClient,
-): Promise<{ readonly cluster: ClusterStatus; readonly node: NodeStatus }> => ({
-  cluster: await client.cluster(),
-  node: await client.status(),
-});
+): Promise<{ readonly cluster: ClusterStatus; readonly node: NodeStatus }> {
+  return {
+    cluster: await client.cluster(),
+    node: await client.status(),
+  };
+}
 
 async function askEach(session: Session): Promise<EndpointReport[]> {
   const outcomes = await atEach(session, ask);

@@ -17,11 +17,11 @@ async function nodeThat(behaviour: Behaviour): Promise<{ node: Backend; env: Nod
   return { node, env: { KV_ENDPOINTS: node.url, KV_TOKEN: "t", KV_TIMEOUT_MS: "2000" } };
 }
 
-const json =
-  (document: unknown): Behaviour =>
-  (_request, response) => {
+function json(document: unknown): Behaviour {
+  return (_request, response) => {
     response.end(JSON.stringify(document));
   };
+}
 
 test("each way to fail has its own exit code", async () => {
   const cases: readonly (readonly [Behaviour, number])[] = [
@@ -306,17 +306,19 @@ test("a snapshot appears under its name only when it is whole", async () => {
 });
 
 const member = { incarnation: "0".repeat(32), role: "voter", peerAddress: "h:1" };
-const memberOf = (id: number): object => ({
-  ...member,
-  id,
-  name: `node-${id}`,
-  clientAddress: `http://h:${id}`,
-});
+
+function memberOf(id: number): object {
+  return {
+    ...member,
+    id,
+    name: `node-${id}`,
+    clientAddress: `http://h:${id}`,
+  };
+}
 
 /** A balancer: /v1/cluster is answered by node-1, which leads, and /v1/status by node-2. */
-const balancer =
-  (leader: object | null): Behaviour =>
-  (request, response, body) => {
+function balancer(leader: object | null): Behaviour {
+  return (request, response, body) => {
     const stats = {
       term: 4,
       appliedIndex: 9,
@@ -338,6 +340,7 @@ const balancer =
     };
     json(request.url === "/v1/cluster" ? cluster : status)(request, response, body);
   };
+}
 
 test("a row of the status is about one node, also behind a balancer", async () => {
   const { env } = await nodeThat(balancer({ id: 1, name: "node-1" }));

@@ -41,8 +41,9 @@ export function throwWhenAllFailed(outcomes: Outcomes): void {
   if (outcomes.every(({ result }) => result.status === "rejected")) throwWhenAnyFailed(outcomes);
 }
 
-export const messageOf = (reason: unknown): string =>
-  reason instanceof Error ? reason.message : String(reason);
+export function messageOf(reason: unknown): string {
+  return reason instanceof Error ? reason.message : String(reason);
+}
 
 interface EndpointStatus {
   readonly cluster: ClusterStatus;

@@ -5,8 +5,9 @@ import { kv } from "../../testing/cli/cli.ts";
 import { startBackend } from "../../testing/http/backend.ts";
 import { exitCodes } from "./exit-codes.ts";
 
-const wordsOf = (out: string): string[] =>
-  out.split("\n").flatMap((line) => line.split("\t")[0] || []);
+function wordsOf(out: string): string[] {
+  return out.split("\n").flatMap((line) => line.split("\t")[0] || []);
+}
 
 async function completions(line: string, env: NodeJS.ProcessEnv = {}): Promise<string[]> {
   const { code, out, err } = await kv(["__complete", ...line.split(" ")], { env });

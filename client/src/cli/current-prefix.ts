@@ -15,8 +15,9 @@ export function changePrefix(from: string, to = "/"): string {
 }
 
 /** The end of all keys that begin with a prefix, whose last character is in ASCII. */
-const endOf = (prefix: string): string =>
-  prefix.slice(0, -1) + String.fromCharCode(prefix.charCodeAt(prefix.length - 1) + 1);
+function endOf(prefix: string): string {
+  return prefix.slice(0, -1) + String.fromCharCode(prefix.charCodeAt(prefix.length - 1) + 1);
+}
 
 interface RangeFlags {
   readonly prefix?: string;

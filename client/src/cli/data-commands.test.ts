@@ -5,22 +5,24 @@ import { type Behaviour, reject, startBackend } from "../../testing/http/backend
 import { exitCodes } from "./exit-codes.ts";
 import { describeProgress } from "./progress.ts";
 
-const base64 = (text: string): string => Buffer.from(text).toString("base64");
+function base64(text: string): string {
+  return Buffer.from(text).toString("base64");
+}
 
-const environmentOf = async (behaviour: Behaviour): Promise<NodeJS.ProcessEnv> => {
+async function environmentOf(behaviour: Behaviour): Promise<NodeJS.ProcessEnv> {
   const node = await startBackend("a");
   node.behaviour = behaviour;
   return { KV_ENDPOINTS: node.url, KV_TOKEN: "t", KV_TIMEOUT_MS: "5000" };
-};
+}
 
 /** What a node was asked to put and delete, a list for each batch. */
-const batchesInto = (batches: unknown[][]): Behaviour => {
+function batchesInto(batches: unknown[][]): Behaviour {
   return (_request, response, body) => {
     const { operations } = JSON.parse(body.toString());
     batches.push(operations);
     response.end(JSON.stringify({ revision: batches.length, puts: operations.length, deletes: 0 }));
   };
-};
+}
 
 test("what kv export prints, kv import takes, whatever the bytes are", async () => {
   const rows = [

@@ -26,11 +26,13 @@ interface ExportFlags {
 }
 
 /** As `kv batch` and `kv import` take it. */
-const toItem = ({ key, value }: Entry): object => ({
-  type: "put",
-  ...jsonBytes("key", key),
-  ...jsonBytes("value", value),
-});
+function toItem({ key, value }: Entry): object {
+  return {
+    type: "put",
+    ...jsonBytes("key", key),
+    ...jsonBytes("value", value),
+  };
+}
 
 async function exportKeys(
   session: Session,
@@ -80,16 +82,17 @@ interface ImportFlags {
   readonly fromLine?: string;
 }
 
-const importKeys = (
+function importKeys(
   session: Session,
   _words: readonly string[],
   flags: ImportFlags,
-): Promise<void> =>
-  withStops(async ({ isAsked: { signal } }) => {
+): Promise<void> {
+  return withStops(async ({ isAsked: { signal } }) => {
     // It then ends as if its input had failed, and says where to continue.
     signal.addEventListener("abort", () => session.streams.stdin.destroy(signal.reason));
     await importLines(session, flags);
   });
+}
 
 async function importLines(session: Session, flags: ImportFlags): Promise<void> {
   const first = flags.fromLine === undefined ? 1 : parseCount(flags.fromLine, "--from-line");

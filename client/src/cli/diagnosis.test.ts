@@ -3,10 +3,12 @@ import { test } from "node:test";
 import type { ClusterStatus, NodeStatus } from "@kvcluster/protocol";
 import { diagnose, type EndpointReport } from "./diagnosis.ts";
 
-const member = (id: number, healthy: boolean, matchIndex = 9_000): ClusterStatus["members"][0] => ({
-  ...{ id, name: `node-${id}`, role: "voter", peerAddress: "h:1", clientAddress: "http://h:1" },
-  ...{ incarnation: "0".repeat(32), healthy, matchIndex },
-});
+function member(id: number, healthy: boolean, matchIndex = 9_000): ClusterStatus["members"][0] {
+  return {
+    ...{ id, name: `node-${id}`, role: "voter", peerAddress: "h:1", clientAddress: "http://h:1" },
+    ...{ incarnation: "0".repeat(32), healthy, matchIndex },
+  };
+}
 
 interface Given {
   readonly name?: string;
@@ -43,24 +45,30 @@ function reportOf(members: ClusterStatus["members"], given: Given = {}): Endpoin
 }
 
 /** The first member leads, and all that the leader hears from response. */
-const allOf = (members: ClusterStatus["members"], given: Given = {}): EndpointReport[] =>
-  members
+function allOf(members: ClusterStatus["members"], given: Given = {}): EndpointReport[] {
+  return members
     .filter(({ healthy }) => healthy !== false)
     .map(({ name }, i) =>
       i === 0
         ? reportOf(members, { name, ...given })
         : reportOf(members.map(asFollowersKnow), { name, role: "follower", ...given }),
     );
+}
 
-const asFollowersKnow = ({
+function asFollowersKnow({
   healthy: _healthy,
   matchIndex: _matchIndex,
   ...known
-}: ClusterStatus["members"][0]): ClusterStatus["members"][0] => known;
+}: ClusterStatus["members"][0]): ClusterStatus["members"][0] {
+  return known;
+}
 
 const now = Date.parse("2026-01-01T00:00:00Z");
-const runbooksOf = (reports: readonly EndpointReport[]): unknown[] =>
-  diagnose(reports, now).map(({ runbook, severity }) => runbook ?? severity);
+
+function runbooksOf(reports: readonly EndpointReport[]): unknown[] {
+  return diagnose(reports, now).map(({ runbook, severity }) => runbook ?? severity);
+}
+
 const healthy = [1, 2, 3].map((id) => member(id, true));
 
 test("a quota that's nearly used up and a policy for nobody are reported", () => {

@@ -42,8 +42,9 @@ function findUnreachable(reports: readonly EndpointReport[]): Finding[] {
 }
 
 /** Both parts of a response: behind a balancer, they may come from different nodes. */
-const isAbout = ({ cluster, node }: Response, name: string): boolean =>
-  cluster.node.name === name && node.name === name;
+function isAbout({ cluster, node }: Response, name: string): boolean {
+  return cluster.node.name === name && node.name === name;
+}
 
 /** Members that haven't responded, except those that the leader knows to be silent. */
 export function unaskedMembers(reports: readonly EndpointReport[]): readonly Member[] {

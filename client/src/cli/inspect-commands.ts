@@ -17,8 +17,9 @@ interface RangeFlags {
   readonly revision?: string;
 }
 
-const atRevision = (revision: string | undefined): { revision?: number } =>
-  revision === undefined ? {} : { revision: parseCount(revision, "--revision") };
+function atRevision(revision: string | undefined): { revision?: number } {
+  return revision === undefined ? {} : { revision: parseCount(revision, "--revision") };
+}
 
 /** Asked once: each page with a count costs as much as all keys behind it. */
 export async function countOnce(

@@ -27,8 +27,9 @@ const supervisor = `
   await job.drain(60_000);
   job[Symbol.dispose]();`;
 
-const living = (pids: readonly number[]): readonly number[] =>
-  listProcesses().flatMap(({ pid }) => (pids.includes(pid) ? pid : []));
+function living(pids: readonly number[]): readonly number[] {
+  return listProcesses().flatMap(({ pid }) => (pids.includes(pid) ? pid : []));
+}
 
 async function start() {
   const child = spawn(process.execPath, ["--input-type=module", "-e", supervisor], {

@@ -16,8 +16,9 @@ const POLL_MS = 50;
 
 export type Exit = readonly [code: number | null, signal: NodeJS.Signals | null];
 
-const ownProcess = (): ProcessInfo | undefined =>
-  listProcesses().find(({ pid }) => pid === process.pid);
+function ownProcess(): ProcessInfo | undefined {
+  return listProcesses().find(({ pid }) => pid === process.pid);
+}
 
 export class Job implements Disposable {
   /** Resolves when the command itself has ended. Rejects if it can't be started. */

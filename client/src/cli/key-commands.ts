@@ -53,11 +53,13 @@ interface PutFlags extends ConditionFlags {
   readonly ttl?: string;
 }
 
-const putOptionsOf = ({ lease, ttl, ...conditions }: PutFlags): SetOptions => ({
-  ...conditionOf(conditions),
-  ...(lease === undefined ? {} : { lease: parseLeaseId(lease) }),
-  ...(ttl === undefined ? {} : { ttlMs: parseMs(ttl, "--ttl") }),
-});
+function putOptionsOf({ lease, ttl, ...conditions }: PutFlags): SetOptions {
+  return {
+    ...conditionOf(conditions),
+    ...(lease === undefined ? {} : { lease: parseLeaseId(lease) }),
+    ...(ttl === undefined ? {} : { ttlMs: parseMs(ttl, "--ttl") }),
+  };
+}
 
 function readOptionsOf(flags: ReadFlags): ReadOptions {
   const { revision, stale } = flags;
@@ -82,7 +84,9 @@ async function put(
   flags: PutFlags,
 ): Promise<void> {
   const bytes = await session.valueOf(value);
-  const response = await session.withClient((client) => client.set(key, bytes, putOptionsOf(flags)));
+  const response = await session.withClient((client) =>
+    client.set(key, bytes, putOptionsOf(flags)),
+  );
   const text = `${response.created ? "created" : "updated"} at revision ${response.revision}`;
   await session.print(response, text);
 }

@@ -20,11 +20,11 @@ const response: Behaviour = ({ method, url = "" }, response) => {
   } else response.end(JSON.stringify(lease));
 };
 
-const start = async (): Promise<{ node: Backend; env: NodeJS.ProcessEnv }> => {
+async function start(): Promise<{ node: Backend; env: NodeJS.ProcessEnv }> {
   const node = await startBackend("a");
   node.behaviour = response;
   return { node, env: { KV_ENDPOINTS: node.url, KV_TOKEN: "t" } };
-};
+}
 
 test("kv lease creates, shows, lists and revokes leases", async () => {
   const { env } = await start();

@@ -86,7 +86,10 @@ async function renewUntil(
 async function revoke(session: Session, [id = ""]: readonly string[]): Promise<void> {
   const response = await session.withClient((client) => client.leases.revoke(parseLeaseId(id)));
   if (response === null) throw new NotFoundError(`no such lease: ${id}`);
-  await session.print(response, `${response.deleted} keys deleted at revision ${response.revision}`);
+  await session.print(
+    response,
+    `${response.deleted} keys deleted at revision ${response.revision}`,
+  );
 }
 
 async function list(session: Session): Promise<void> {

@@ -7,9 +7,11 @@ import { exitCodes } from "./exit-codes.ts";
 const own = { key: "job/7", modRevision: 5, createRevision: 5, version: 1 };
 
 /** Nobody else wants the lock. @param renewal what a node says to one */
-const unlocked =
-  (ttlMs: number, renewal: { readonly status: number; readonly body: object }): Behaviour =>
-  ({ method, url = "" }, response) => {
+function unlocked(
+  ttlMs: number,
+  renewal: { readonly status: number; readonly body: object },
+): Behaviour {
+  return ({ method, url = "" }, response) => {
     const isRenewal = url.endsWith("/renew");
     if (url.startsWith("/v1/watch")) return;
     if (isRenewal) response.statusCode = renewal.status;
@@ -20,17 +22,18 @@ const unlocked =
       response.end(JSON.stringify({ revision: 5, items: [own] }));
     } else response.end(JSON.stringify({ revision: 6, deleted: 1 }));
   };
+}
 
-const lockWith = async (
+async function lockWith(
   behaviour: Behaviour,
   script: string,
-): Promise<{ readonly code: number; readonly err: string; readonly received: string[] }> => {
+): Promise<{ readonly code: number; readonly err: string; readonly received: string[] }> {
   const node = await startBackend("a");
   node.behaviour = behaviour;
   const env = { KV_ENDPOINTS: node.url, KV_TOKEN: "t", KV_TIMEOUT_MS: "5000" };
   const words = ["lock", "job", "--", process.execPath, "-e", script];
   return { ...(await kv(words, { env })), received: node.received };
-};
+}
 
 test("kv lock runs a command with its token, ends as it does, and releases the lock", async () => {
   const script = "process.exit(Number(process.env.KV_LOCK_TOKEN) + 10)";

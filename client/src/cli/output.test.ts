@@ -9,13 +9,15 @@ import { exitCodes } from "./exit-codes.ts";
 import { alignColumns, cut, widthOf } from "./table.ts";
 import { toYaml } from "./yaml.ts";
 
-const item = (key: string, value: string): object => ({
-  key,
-  value: Buffer.from(value).toString("base64"),
-  modRevision: 7,
-  createRevision: 2,
-  version: 3,
-});
+function item(key: string, value: string): object {
+  return {
+    key,
+    value: Buffer.from(value).toString("base64"),
+    modRevision: 7,
+    createRevision: 2,
+    version: 3,
+  };
+}
 
 async function environmentWith(...items: readonly object[]): Promise<NodeJS.ProcessEnv> {
   const node = await startBackend("a");

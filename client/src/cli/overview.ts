@@ -70,7 +70,9 @@ function argumentTerm(argument: Command["registeredArguments"][number]): string 
 const order = Object.values(overview).flatMap((summaries) => Object.keys(summaries));
 
 /** Others, such as `help`, come last. */
-const rankOf = (command: Command): number => order.indexOf(command.name()) + 1 || order.length + 1;
+function rankOf(command: Command): number {
+  return order.indexOf(command.name()) + 1 || order.length + 1;
+}
 
 export function groupCommands(program: Command): void {
   const visibleCommands = (command: Command): Command[] =>

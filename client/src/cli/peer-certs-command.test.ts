@@ -7,11 +7,21 @@ import { kv, makeDirectory } from "../../testing/cli/cli.ts";
 
 const DAY_MS = 86_400_000;
 
-const newDir = (): string => join(makeDirectory(), "certs");
-const run = (dir: string, ...args: string[]) => kv(["peer-certs", "--dir", dir, ...args]);
-const read = (dir: string, file: string): string => readFileSync(join(dir, file), "utf8");
-const contentsOf = (dir: string): Record<string, string> =>
-  Object.fromEntries(readdirSync(dir).map((file) => [file, read(dir, file)]));
+function newDir(): string {
+  return join(makeDirectory(), "certs");
+}
+
+function run(dir: string, ...args: string[]) {
+  return kv(["peer-certs", "--dir", dir, ...args]);
+}
+
+function read(dir: string, file: string): string {
+  return readFileSync(join(dir, file), "utf8");
+}
+
+function contentsOf(dir: string): Record<string, string> {
+  return Object.fromEntries(readdirSync(dir).map((file) => [file, read(dir, file)]));
+}
 
 function assertIssued(dir: string, node: string, cluster: string): X509Certificate {
   const certificate = new X509Certificate(read(dir, `${node}.crt`));

@@ -40,13 +40,16 @@ interface Ca extends CertificatePair {
   readonly cluster: string;
 }
 
-const filesOf = (dir: string, name: string): Files => ({
-  certificateFile: join(dir, `${name}.crt`),
-  keyFile: join(dir, `${name}.key`),
-});
+function filesOf(dir: string, name: string): Files {
+  return {
+    certificateFile: join(dir, `${name}.crt`),
+    keyFile: join(dir, `${name}.key`),
+  };
+}
 
-const existing = ({ certificateFile, keyFile }: Files): readonly string[] =>
-  [certificateFile, keyFile].filter((path) => existsSync(path));
+function existing({ certificateFile, keyFile }: Files): readonly string[] {
+  return [certificateFile, keyFile].filter((path) => existsSync(path));
+}
 
 /** Checks everything about the arguments before the first file is written. */
 function checkArguments(nodes: readonly string[], { dir, cluster, renew }: Flags): void {
@@ -117,7 +120,9 @@ async function readCa(flags: Flags): Promise<Ca> {
   return { cert, key, cluster };
 }
 
-const expiryOf = (cert: string): Date => new Date(new X509Certificate(cert).validTo);
+function expiryOf(cert: string): Date {
+  return new Date(new X509Certificate(cert).validTo);
+}
 
 /** A renewed certificate keeps its key, so only one file changes under a running node. */
 async function issue(ca: Ca, node: string, flags: Flags & { days: number }): Promise<Date> {

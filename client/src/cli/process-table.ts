@@ -36,13 +36,15 @@ function readRows(): readonly (readonly (string | undefined)[])[] {
 }
 
 /** Leaves out zombies: in a container without an init process, nobody ever reaps them. */
-export const listProcesses = (): readonly ProcessInfo[] =>
-  readRows().flatMap(([state, ...numbers]) => {
+export function listProcesses(): readonly ProcessInfo[] {
+  return readRows().flatMap(([state, ...numbers]) => {
     if (!state || /^[ZX]/.test(state)) return [];
     const [pid = 0, parent = 0, group = 0, foregroundGroup = 0] = numbers.map(Number);
     return { pid, parent, group, foregroundGroup };
   });
+}
 
 /** Whether a process was started with `NAME=value` in its environment. Only Linux can tell. */
-export const hasVariable = (pid: number, variable: string): boolean =>
-  readProcFile(pid, "environ").split("\0").includes(variable);
+export function hasVariable(pid: number, variable: string): boolean {
+  return readProcFile(pid, "environ").split("\0").includes(variable);
+}

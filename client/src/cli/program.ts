@@ -153,17 +153,19 @@ export async function runProgram(
 }
 
 /** `await using` hides what went wrong behind what cleaning up then failed with. */
-const firstOf = (error: unknown): unknown =>
-  error instanceof Error && error.name === "SuppressedError" && "suppressed" in error
+function firstOf(error: unknown): unknown {
+  return error instanceof Error && error.name === "SuppressedError" && "suppressed" in error
     ? firstOf(error.suppressed)
     : error;
+}
 
 /** Known before the parser runs, which may find a mistake. */
-const asksForJson = (args: readonly string[]): boolean =>
-  args.some((arg, i) => {
+function asksForJson(args: readonly string[]): boolean {
+  return args.some((arg, i) => {
     const isOutput = ["-o", "--output"].includes(args[i - 1] ?? "");
     return ["--json", "-ojson", "--output=json"].includes(arg) || (isOutput && arg === "json");
   });
+}
 
 /** Node replaces bytes that aren't UTF-8, so different keys would become the same one. */
 function assertUtf8(args: readonly string[]): void {

@@ -16,7 +16,9 @@ export interface PromptSettings {
 }
 
 /** The word at the end of a line, which a completion replaces. */
-const lastWordOf = (line: string): string => /\S*$/u.exec(line)?.[0] ?? "";
+function lastWordOf(line: string): string {
+  return /\S*$/u.exec(line)?.[0] ?? "";
+}
 
 export class Prompt implements Disposable {
   readonly #streams: CliStreams;

@@ -63,16 +63,19 @@ Environment (a flag wins, and both win over the current context):
 const LOCAL_ATTEMPTS_MAX = 8;
 
 /** The directory of the local cluster, as `make run` has it. */
-export const dataDir = (env: Environment): string => env["KV_DATA"] ?? ".data";
+export function dataDir(env: Environment): string {
+  return env["KV_DATA"] ?? ".data";
+}
 
 const CONNECTION =
   /^KV_(CONTEXT|ENDPOINTS|TOKEN|TOKEN_FILE|SECRET_FILE|USER|CA_FILE|CERT_FILE|KEY_FILE)$/;
 
 /** A named context is meant as a whole: what a shell has set for another cluster isn't mixed in. */
-const environmentFor = (flags: GlobalFlags, env: Environment): Environment =>
-  flags.context === undefined
+function environmentFor(flags: GlobalFlags, env: Environment): Environment {
+  return flags.context === undefined
     ? env
     : Object.fromEntries(Object.entries(env).filter(([name]) => !CONNECTION.test(name)));
+}
 
 /**
  * The name of the context that a run uses. null: it has endpoints without one. Else a context's
@@ -116,19 +119,23 @@ function resolveAuth(flags: GlobalFlags, env: Environment, context: Context | nu
 }
 
 /** Tokens of `kv login`. What renews them isn't loaded before it's needed. */
-const signedInTo = (context: string, env: Environment): Auth => ({
-  getToken: async () => {
-    const { currentToken } = await import("./login/saved-login.ts");
-    return await currentToken(env, context);
-  },
-});
+function signedInTo(context: string, env: Environment): Auth {
+  return {
+    getToken: async () => {
+      const { currentToken } = await import("./login/saved-login.ts");
+      return await currentToken(env, context);
+    },
+  };
+}
 
 /** Who holds the secret may do everything; the token says so for as long as one command takes. */
-const mintedBy = (secretFile: string, user: string): Auth => ({
-  secretFile,
-  user,
-  grants: [{ prefix: "", verbs: ["read", "write", "admin"] }],
-});
+function mintedBy(secretFile: string, user: string): Auth {
+  return {
+    secretFile,
+    user,
+    grants: [{ prefix: "", verbs: ["read", "write", "admin"] }],
+  };
+}
 
 /** @throws UsageError for a certificate without its key */
 function tlsSettings(flags: GlobalFlags, env: Environment, otherwise: Context): TlsSettings {
@@ -147,10 +154,10 @@ function tlsSettings(flags: GlobalFlags, env: Environment, otherwise: Context): 
   );
 }
 
-const timeoutOf = (flags: GlobalFlags, env: Environment): Partial<ClientLimits> => {
+function timeoutOf(flags: GlobalFlags, env: Environment): Partial<ClientLimits> {
   const timeout = flags.timeout ?? env["KV_TIMEOUT_MS"];
   return timeout === undefined ? {} : { timeoutMs: parseMs(timeout, "--timeout") };
-};
+}
 
 /** @throws UsageError naming the flag */
 export function clientOptions(flags: GlobalFlags, shell: Environment): KVStoreClientOptions {
@@ -197,8 +204,9 @@ export function parseCount(text: string, name: string): number {
 }
 
 /** `90s`, `15m`, or a number of milliseconds. @throws UsageError */
-export const parseMs = (text: string, name: string): number =>
-  /^\d+$/.test(text) ? parseCount(text, name) : parseDuration(text, name) * 1_000;
+export function parseMs(text: string, name: string): number {
+  return /^\d+$/.test(text) ? parseCount(text, name) : parseDuration(text, name) * 1_000;
+}
 
 const units: Readonly<Record<string, number>> = { s: 1, m: 60, h: 3_600, d: 86_400 };
 

@@ -40,13 +40,14 @@ function inherited(shell: GlobalFlags, own: GlobalFlags): GlobalFlags {
 }
 
 /** Standard input has the next commands, and not what this one reads. */
-const noInput = (): Readable =>
-  new Readable({
+function noInput(): Readable {
+  return new Readable({
     read() {
       const advice = "use @FILE for a value, or run this command outside";
       this.destroy(new UsageError(`kv shell reads commands from standard input: ${advice}`));
     },
   });
+}
 
 class Shell {
   readonly #streams: CliStreams;

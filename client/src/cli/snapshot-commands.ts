@@ -54,10 +54,10 @@ export async function saveSnapshot(
 
 const USAGE_EXIT_CODE = 2;
 
-const inputOf = ({ stdin }: ChildProcess): Writable => {
+function inputOf({ stdin }: ChildProcess): Writable {
   if (stdin === null) throw new TypeError("execFile always creates a pipe for standard input");
   return stdin;
-};
+}
 
 /** Runs the node's program. @returns the document that it prints */
 async function askTool(
@@ -86,19 +86,21 @@ async function useTool(...asked: Parameters<typeof askTool>): Promise<void> {
 }
 
 /** The rows of a document. Nested fields get dotted names. */
-const fieldsOf = (document: unknown, prefix = ""): readonly (readonly string[])[] =>
-  Object.entries(Object(document)).flatMap(([name, value]) => {
+function fieldsOf(document: unknown, prefix = ""): readonly (readonly string[])[] {
+  return Object.entries(Object(document)).flatMap(([name, value]) => {
     if (Array.isArray(value)) return [[prefix + name, value.join(", ")]];
     if (typeof value === "object") return fieldsOf(value, `${prefix}${name}.`);
     return [[prefix + name, String(value)]];
   });
+}
 
-const salvage = (
+function salvage(
   session: Session,
   words: readonly string[],
   flags: { readonly dryRun?: boolean },
-): Promise<void> =>
-  useTool(session, flags.dryRun === true ? [...words, "--dry-run"] : words, "salvage");
+): Promise<void> {
+  return useTool(session, flags.dryRun === true ? [...words, "--dry-run"] : words, "salvage");
+}
 
 /** Not as a table for people: it's meant for a file. */
 async function wrapKeys(

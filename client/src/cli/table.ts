@@ -9,8 +9,9 @@ const GAP = 2;
 /** No column is cut further than this: a narrower terminal wraps the lines. */
 const COLUMN_WIDTH_MIN = 8;
 
-const widthOfCharacter = (character: string): number =>
-  NO_WIDTH.test(character) ? 0 : WIDE.test(character) ? 2 : 1;
+function widthOfCharacter(character: string): number {
+  return NO_WIDTH.test(character) ? 0 : WIDE.test(character) ? 2 : 1;
+}
 
 /** Columns that a text takes on a terminal. */
 export function widthOf(text: string): number {

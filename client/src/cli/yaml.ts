@@ -7,20 +7,25 @@ const RESERVED = /^(true|false|null|yes|no|on|off|y|n)$/i;
 /** Beyond what JSON escapes: terminals obey some of these, and readers of YAML reject others. */
 const CONTROLS = /(?!\t)[\p{Cc}\p{Cf}\p{Zl}\p{Zp}\ufffe\uffff]/gu;
 
-const escapeUnit = (unit: string): string =>
-  `\\u${unit.charCodeAt(0).toString(16).padStart(4, "0")}`;
+function escapeUnit(unit: string): string {
+  return `\\u${unit.charCodeAt(0).toString(16).padStart(4, "0")}`;
+}
 
 /** Control characters other than tabs as JSON and YAML write them. */
-export const escapeControls = (text: string): string =>
-  text.replace(CONTROLS, (character) => character.split("").map(escapeUnit).join(""));
+export function escapeControls(text: string): string {
+  return text.replace(CONTROLS, (character) => character.split("").map(escapeUnit).join(""));
+}
 
-const isObject = (value: unknown): value is object => typeof value === "object" && value !== null;
+function isObject(value: unknown): value is object {
+  return typeof value === "object" && value !== null;
+}
 
 /** JSON's strings are YAML's, too. */
-const scalar = (value: unknown): string =>
-  typeof value === "string" && PLAIN.test(value) && !RESERVED.test(value)
+function scalar(value: unknown): string {
+  return typeof value === "string" && PLAIN.test(value) && !RESERVED.test(value)
     ? value
     : escapeControls(JSON.stringify(value));
+}
 
 function linesOf(value: object): string[] {
   if (Array.isArray(value)) return value.flatMap((item) => nest("-", item, true));

@@ -43,10 +43,13 @@ export interface Place {
 export const nameRule: Check = (name) => textRule(name) ?? bytesRule(name);
 
 /** As in etcd, every key with this prefix is in the queue. */
-export const queueRange = (name: string): { readonly prefix: string } => ({ prefix: `${name}/` });
+export function queueRange(name: string): { readonly prefix: string } {
+  return { prefix: `${name}/` };
+}
 
-export const inQueueOrder = (entries: Iterable<Entry>): readonly Entry[] =>
-  [...entries].sort((a, b) => a.createRevision - b.createRevision);
+export function inQueueOrder(entries: Iterable<Entry>): readonly Entry[] {
+  return [...entries].sort((a, b) => a.createRevision - b.createRevision);
+}
 
 /**
  * Takes the last place and waits there. `wait` is called again after failures that pass by
@@ -123,9 +126,12 @@ async function persist<T>(task: () => Promise<T>, signal: AbortSignal): Promise<
 }
 
 /** There is no leader, a response was lost, or a watch has missed what the store has forgotten. */
-const isPassing = (error: unknown): boolean =>
-  error instanceof UnknownOutcomeError ||
-  (error instanceof KVClientError && (error.retryable || error.code === "REVISION_COMPACTED"));
+function isPassing(error: unknown): boolean {
+  return (
+    error instanceof UnknownOutcomeError ||
+    (error instanceof KVClientError && (error.retryable || error.code === "REVISION_COMPACTED"))
+  );
+}
 
 interface OwnPut {
   readonly key: string;

@@ -14,23 +14,26 @@ import type { RevisionChanges } from "../watch.ts";
 
 type Item = readonly [key: string, revision: number, createRevision?: number];
 
-const itemOf = ([key, modRevision, createRevision = modRevision]: Item): object => ({
-  key,
-  value: "",
-  modRevision,
-  createRevision,
-  version: 1,
-});
+function itemOf([key, modRevision, createRevision = modRevision]: Item): object {
+  return {
+    key,
+    value: "",
+    modRevision,
+    createRevision,
+    version: 1,
+  };
+}
 
-const list =
-  (revision: number, ...items: readonly Item[]): Behaviour =>
-  (_request, response) =>
+function list(revision: number, ...items: readonly Item[]): Behaviour {
+  return (_request, response) =>
     void response.end(JSON.stringify({ revision, items: items.map(itemOf) }));
+}
 
 /** A watch that stays open after these changes. */
-const watch =
-  (...changes: readonly { readonly type: "put" | "delete"; readonly item: Item }[]): Behaviour =>
-  (_request, response) => {
+function watch(
+  ...changes: readonly { readonly type: "put" | "delete"; readonly item: Item }[]
+): Behaviour {
+  return (_request, response) => {
     response.writeHead(200, { "content-type": "text/event-stream" }).flushHeaders();
     for (const { type, item } of changes) {
       const [, revision] = item;
@@ -38,6 +41,7 @@ const watch =
       response.write(`id: ${revision}\nevent: changes\ndata: ${data}\n\n`);
     }
   };
+}
 
 const compacted = reject("REVISION_COMPACTED", { status: 410, retryable: false });
 
@@ -57,13 +61,13 @@ function connect(node: Backend): KVStoreClient {
   return client;
 }
 
-const describe = ({ revision, changes }: RevisionChanges): string => {
+function describe({ revision, changes }: RevisionChanges): string {
   const texts = changes.map(({ type, key, created, previous }) => {
     const before = previous === null ? "" : ` after ${previous.modRevision}`;
     return `${created ? "new " : ""}${type} ${Buffer.from(key)}${before}`;
   });
   return `${revision}: ${texts.join(", ")}`;
-};
+}
 
 test("a cache that has missed something lists again and emits the differences", async () => {
   const told: string[] = [];

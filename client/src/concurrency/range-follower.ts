@@ -25,7 +25,9 @@ export interface RangeView extends RevisionChanges {
 const RELIST_MS = 500;
 
 /** Bytes have no equality of their own, so a map needs text. */
-export const idOf = (key: Uint8Array): string => toBase64(key);
+export function idOf(key: Uint8Array): string {
+  return toBase64(key);
+}
 
 /**
  * Yields the range, then again after each change, until the signal fires. The map of entries is
@@ -62,8 +64,9 @@ export async function* followRange(
   }
 }
 
-const isCompacted = (error: unknown): boolean =>
-  error instanceof KVClientError && error.code === "REVISION_COMPACTED";
+function isCompacted(error: unknown): boolean {
+  return error instanceof KVClientError && error.code === "REVISION_COMPACTED";
+}
 
 export interface Listed extends Pick<EntryPage, "revision" | "clusterId"> {
   readonly entries: Entries;
@@ -127,5 +130,6 @@ export function differences(from: Entries, to: Entries): readonly KeyChange[] {
 }
 
 /** In a cluster that has replaced another, the same revision can have another value. */
-const isSame = (one: Entry, other: Entry): boolean =>
-  one.modRevision === other.modRevision && toBase64(one.value) === toBase64(other.value);
+function isSame(one: Entry, other: Entry): boolean {
+  return one.modRevision === other.modRevision && toBase64(one.value) === toBase64(other.value);
+}

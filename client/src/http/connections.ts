@@ -26,9 +26,8 @@ export interface TlsSettings {
 /** Opens a connection where the system can't: through a tunnel. */
 export type Connect = (host: string, port: number) => Promise<Socket>;
 
-const connectorOf =
-  (connect: Connect, tls: TlsSettings): buildConnector.connector =>
-  ({ protocol, hostname, port }, callback) => {
+function connectorOf(connect: Connect, tls: TlsSettings): buildConnector.connector {
+  return ({ protocol, hostname, port }, callback) => {
     const connected = connect(hostname, Number(port));
     const socket =
       protocol === "http:" ? connected : connected.then((plain) => secure(plain, hostname, tls));
@@ -37,6 +36,7 @@ const connectorOf =
       (error) => callback(error, null),
     );
   };
+}
 
 /**
  * @param connect left out: over TCP or TLS

@@ -121,7 +121,10 @@ export function decodeLeaseDetails(response: HttpResponse): LeaseDetails {
 }
 
 export const decodeBatch: Decode<BatchResponse> = outcomeOf(batchResponseSchema, "BatchResponse");
-export const decodeCompact: Decode<CompactResponse> = outcomeOf(compactResponseSchema, "CompactResponse");
+export const decodeCompact: Decode<CompactResponse> = outcomeOf(
+  compactResponseSchema,
+  "CompactResponse",
+);
 export const decodeCluster: Decode<ClusterStatus> = documentOf(
   clusterStatusSchema,
   "ClusterStatus",
@@ -131,16 +134,28 @@ export const decodeStatus: Decode<NodeStatus> = documentOf(nodeStatusSchema, "No
 export const decodeHash: Decode<StateHash> = documentOf(stateHashSchema, "StateHash");
 export const decodeReadinessResponse: Decode<Readiness> = documentOf(readinessSchema, "Readiness");
 export const decodeIdentity: Decode<NodeIdentity> = outcomeOf(nodeIdentitySchema, "NodeIdentity");
-export const decodeAccess: Decode<AccessResponse> = documentOf(accessResponseSchema, "AccessResponse");
+export const decodeAccess: Decode<AccessResponse> = documentOf(
+  accessResponseSchema,
+  "AccessResponse",
+);
 export const decodeAccessRules: Decode<AccessRules> = documentOf(accessRulesSchema, "AccessRules");
 export const decodeAddMember: Decode<AddMemberResponse> = outcomeOf(
   addMemberResponseSchema,
   "AddMemberResponse",
 );
-export const decodeChange: Decode<ChangeResponse> = outcomeOf(changeResponseSchema, "ChangeResponse");
-export const decodeLeader: Decode<LeaderResponse> = outcomeOf(leaderResponseSchema, "LeaderResponse");
+export const decodeChange: Decode<ChangeResponse> = outcomeOf(
+  changeResponseSchema,
+  "ChangeResponse",
+);
+export const decodeLeader: Decode<LeaderResponse> = outcomeOf(
+  leaderResponseSchema,
+  "LeaderResponse",
+);
 
-const decodeDeleteDocument: Decode<DeleteResponse> = outcomeOf(deleteResponseSchema, "DeleteResponse");
+const decodeDeleteDocument: Decode<DeleteResponse> = outcomeOf(
+  deleteResponseSchema,
+  "DeleteResponse",
+);
 const decodePageDocument = documentOf(listPageSchema, "ListPage");
 
 /** A 404 says that there was nothing to delete; any other problem on that status is an error. */
@@ -211,7 +226,8 @@ export function decodeWatchedRevision(data: string): WatchedRevision {
 
 function toEntry(response: HttpResponse, item: ListItem): Entry {
   const { key, keyBase64 } = item;
-  if (key === undefined && keyBase64 === undefined) throw badResponse(response, "a list without keys");
+  if (key === undefined && keyBase64 === undefined)
+    throw badResponse(response, "a list without keys");
   return entryOf(item);
 }
 

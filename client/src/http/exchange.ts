@@ -148,8 +148,11 @@ function explain(error: Error): Error {
 
 const empty: Buffer = Buffer.alloc(0);
 
-const abortReason = (signal: AbortSignal): Error =>
-  signal.reason instanceof Error ? signal.reason : new Error(`aborted: ${String(signal.reason)}`);
+function abortReason(signal: AbortSignal): Error {
+  return signal.reason instanceof Error
+    ? signal.reason
+    : new Error(`aborted: ${String(signal.reason)}`);
+}
 
 /** Sends a request and collects its response. The promise always resolves. */
 export function exchange(

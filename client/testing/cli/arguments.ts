@@ -22,7 +22,10 @@ export const unusable: Readonly<Record<Kind, readonly string[]>> = {
 };
 
 type Kind = "key" | "value" | "count" | "member" | "name" | "verb" | "lease" | "ttl";
-const slot = (kind: Kind, usable: string): Slot<Kind> => new Slot(kind, usable);
+
+function slot(kind: Kind, usable: string): Slot<Kind> {
+  return new Slot(kind, usable);
+}
 
 const key = slot("key", "k");
 const value = slot("value", "v");

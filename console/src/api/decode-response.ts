@@ -6,7 +6,9 @@ import type { Problem } from "@kvcluster/protocol";
 import { problemMediaType } from "@kvcluster/protocol";
 
 /** @throws SyntaxError when it's no JSON */
-export const decodeJson = <T>(text: string): T => JSON.parse(text) as T;
+export function decodeJson<T>(text: string): T {
+  return JSON.parse(text) as T;
+}
 
 /** null when a response has none, such as a proxy's own page. */
 export async function readProblem(response: Response): Promise<Problem | null> {

@@ -24,13 +24,17 @@ export interface SignedIn {
 
 const responseMs = 15_000;
 
-const redirectUri = (): string => `${location.origin}${home}`;
+function redirectUri(): string {
+  return `${location.origin}${home}`;
+}
 
-const optionsOf = ({ issuer }: SignInIssuer) => ({
-  signal: AbortSignal.timeout(responseMs),
-  // Nodes only name such an issuer if it's on this machine.
-  [oauth.allowInsecureRequests]: issuer.startsWith("http:"),
-});
+function optionsOf({ issuer }: SignInIssuer) {
+  return {
+    signal: AbortSignal.timeout(responseMs),
+    // Nodes only name such an issuer if it's on this machine.
+    [oauth.allowInsecureRequests]: issuer.startsWith("http:"),
+  };
+}
 
 async function discover(about: SignInIssuer): Promise<oauth.AuthorizationServer> {
   const issuer = new URL(about.issuer);

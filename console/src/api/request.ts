@@ -30,20 +30,22 @@ export const respondingNode: Signal<string | null> = signal(null);
 let token: string | null = null;
 let whenRejected: (why: string) => void = () => {};
 
-export const setToken = (next: string | null): void => {
+export function setToken(next: string | null): void {
   token = next;
-};
+}
 
 /** @param listener told when a node rejects the token that was good before */
-export const onTokenRejected = (listener: (why: string) => void): void => {
+export function onTokenRejected(listener: (why: string) => void): void {
   whenRejected = listener;
-};
+}
 
-export const authorization = (): Readonly<Record<string, string>> =>
-  token === null ? {} : { authorization: `Bearer ${token}` };
+export function authorization(): Readonly<Record<string, string>> {
+  return token === null ? {} : { authorization: `Bearer ${token}` };
+}
 
-const isOfToken = (code: string): boolean =>
-  code === "UNAUTHENTICATED" || code.startsWith("TOKEN_");
+function isOfToken(code: string): boolean {
+  return code === "UNAUTHENTICATED" || code.startsWith("TOKEN_");
+}
 
 /** The error for a response that isn't a success. */
 export async function rejectionOf(response: Response, what: string): Promise<KVClientError> {

@@ -76,8 +76,9 @@ async function* connect(
   }
 }
 
-const isFinal = (error: unknown): boolean =>
-  error instanceof KVClientError && error.problem !== null && !error.retryable;
+function isFinal(error: unknown): boolean {
+  return error instanceof KVClientError && error.problem !== null && !error.retryable;
+}
 
 /**
  * All changes of a range, a revision at a time; the first one has none and says where it begins.

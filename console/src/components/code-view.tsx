@@ -15,8 +15,9 @@ export interface CodeViewProps {
   readonly language?: Language;
 }
 
-export const toLines = (text: string): readonly CodeLine[] =>
-  text.split("\n").map((line, at) => ({ text: line, mark: String(at + 1) }));
+export function toLines(text: string): readonly CodeLine[] {
+  return text.split("\n").map((line, at) => ({ text: line, mark: String(at + 1) }));
+}
 
 export function CodeView({ label, lines, language = "text" }: CodeViewProps): JSX.Element {
   return (

@@ -36,7 +36,11 @@ export interface DataTableProps<Row> {
 
 /** Phones show a row on two lines. The heights are those of data-table.css. */
 const phone = matchMedia("(max-width: 760px)");
-const rowHeight = (): number => (phone.matches ? 59 : 30);
+
+function rowHeight(): number {
+  return phone.matches ? 59 : 30;
+}
+
 const rowsAround = 12;
 const headHeight = 28;
 
@@ -70,8 +74,9 @@ function useRows(count: number): readonly [Rows, { readonly current: HTMLDivElem
 }
 
 /** Takes the room of rows that don't exist. */
-const Gap = ({ height }: { height: number }): JSX.Element | null =>
-  height === 0 ? null : <tr class="gap" style={{ height: `${height}px` }} />;
+function Gap({ height }: { height: number }): JSX.Element | null {
+  return height === 0 ? null : <tr class="gap" style={{ height: `${height}px` }} />;
+}
 
 const steps: Readonly<Record<string, number>> = {
   ArrowDown: 1,

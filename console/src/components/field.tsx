@@ -7,16 +7,18 @@ interface FieldProps {
   readonly onChange: (value: string) => void;
 }
 
-export const Field = ({ label, value, onChange }: FieldProps): JSX.Element => (
-  <label>
-    {label}
-    <input
-      class="field"
-      type="text"
-      autocomplete="off"
-      spellcheck={false}
-      value={value}
-      onInput={(event) => onChange(event.currentTarget.value)}
-    />
-  </label>
-);
+export function Field({ label, value, onChange }: FieldProps): JSX.Element {
+  return (
+    <label>
+      {label}
+      <input
+        class="field"
+        type="text"
+        autocomplete="off"
+        spellcheck={false}
+        value={value}
+        onInput={(event) => onChange(event.currentTarget.value)}
+      />
+    </label>
+  );
+}

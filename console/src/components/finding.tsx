@@ -28,18 +28,20 @@ function copyButtonOf(command: string, operated: Operated | null): JSX.Element |
   return <CopyButton text={`${command} -n ${operated.namespace}`}>Copy kubectl command</CopyButton>;
 }
 
-export const Findings = ({ findings, operated }: FindingsProps): JSX.Element => (
-  <>
-    {findings.map(({ tone, title, effect, remedy, steps, command }) => (
-      <Problem
-        key={title}
-        tone={tone}
-        title={title}
-        remedy={{ title: remedy, text: steps }}
-        actions={copyButtonOf(command, operated)}
-      >
-        {effect}
-      </Problem>
-    ))}
-  </>
-);
+export function Findings({ findings, operated }: FindingsProps): JSX.Element {
+  return (
+    <>
+      {findings.map(({ tone, title, effect, remedy, steps, command }) => (
+        <Problem
+          key={title}
+          tone={tone}
+          title={title}
+          remedy={{ title: remedy, text: steps }}
+          actions={copyButtonOf(command, operated)}
+        >
+          {effect}
+        </Problem>
+      ))}
+    </>
+  );
+}

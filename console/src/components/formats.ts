@@ -5,14 +5,19 @@ const minute = 60 * second;
 const hour = 60 * minute;
 const day = 24 * hour;
 
-const twoDigits = (value: number): string => String(value).padStart(2, "0");
+function twoDigits(value: number): string {
+  return String(value).padStart(2, "0");
+}
 
 /** 4,812,907 */
-export const formatCount = (value: number): string => value.toLocaleString("en-US");
+export function formatCount(value: number): string {
+  return value.toLocaleString("en-US");
+}
 
 /** `0.4`, `3.1`, `48`: milliseconds, as exact as people read them. */
-export const formatMs = (value: number): string =>
-  value < 9.95 ? String(Math.round(value * 10) / 10) : formatCount(Math.round(value));
+export function formatMs(value: number): string {
+  return value < 9.95 ? String(Math.round(value * 10) / 10) : formatCount(Math.round(value));
+}
 
 /** `12 s`, `2 min 03 s`, `22 min`, `1 h 12 min`, `3 d 4 h`: at most two units. */
 export function formatDuration(ms: number): string {
@@ -40,8 +45,9 @@ const byteUnits: readonly ByteUnit[] = ["KiB", "MiB", "GiB", "TiB"].map((name, a
 }));
 
 /** The unit in which a size has one to three digits. */
-export const byteUnitOf = (bytes: number): ByteUnit =>
-  byteUnits.findLast((unit) => bytes >= 0.9995 * unit.bytes) ?? { name: "B", bytes: 1 };
+export function byteUnitOf(bytes: number): ByteUnit {
+  return byteUnits.findLast((unit) => bytes >= 0.9995 * unit.bytes) ?? { name: "B", bytes: 1 };
+}
 
 /** `512 B`, `18.4 GiB` */
 export function formatBytes(bytes: number): string {
@@ -51,8 +57,9 @@ export function formatBytes(bytes: number): string {
 }
 
 /** Pods are known by long names, of which the end says most: `shop/checkout` is enough. */
-export const formatSubject = (subject: string): string =>
-  subject.replace(/^system:serviceaccount:([^:]+):/, "$1/");
+export function formatSubject(subject: string): string {
+  return subject.replace(/^system:serviceaccount:([^:]+):/, "$1/");
+}
 
 /** `03:06:41` on this machine's clock. */
 export function formatTime(atMs: number): string {

@@ -49,8 +49,10 @@ const drawings: Readonly<Record<IconName, string>> = {
   leave: "M6 2.500H3.500a1 1 0 0 0-1 1v9a1 1 0 0 0 1 1H6M10 5l3 3-3 3M13 8H6",
 };
 
-export const Icon = ({ name, tone }: { name: IconName; tone?: string }): JSX.Element => (
-  <svg class={tone === undefined ? "i" : `i ${tone}`} viewBox="0 0 16 16" aria-hidden="true">
-    <path d={drawings[name]} />
-  </svg>
-);
+export function Icon({ name, tone }: { name: IconName; tone?: string }): JSX.Element {
+  return (
+    <svg class={tone === undefined ? "i" : `i ${tone}`} viewBox="0 0 16 16" aria-hidden="true">
+      <path d={drawings[name]} />
+    </svg>
+  );
+}

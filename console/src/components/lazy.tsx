@@ -7,14 +7,16 @@ type Part<Props> = { readonly type: "here"; readonly Shown: ComponentType<Props>
 type Loaded<Props> = Part<Props> | { readonly type: "failed"; readonly why: string };
 
 /** Gray bars, which appear only if it takes long enough to be noticed. */
-export const Skeleton = (): JSX.Element => (
-  <div class="loading" role="status">
-    <span class="sr">Loading</span>
-    <span class="skeleton" />
-    <span class="skeleton" />
-    <span class="skeleton" />
-  </div>
-);
+export function Skeleton(): JSX.Element {
+  return (
+    <div class="loading" role="status">
+      <span class="sr">Loading</span>
+      <span class="skeleton" />
+      <span class="skeleton" />
+      <span class="skeleton" />
+    </div>
+  );
+}
 
 /** @param load `() => import("./part.tsx").then(({ Part }) => Part)` */
 export function lazy<Props extends object>(

@@ -36,8 +36,9 @@ const forms = [
 ] as const;
 const warning = { name: "cw", color: "--warn", dash: [] } as const;
 
-const formOf = ({ isWarning }: ChartLine, at: number): (typeof forms)[number] | typeof warning =>
-  isWarning === true ? warning : (forms[at % forms.length] ?? forms[0]);
+function formOf({ isWarning }: ChartLine, at: number): (typeof forms)[number] | typeof warning {
+  return isWarning === true ? warning : (forms[at % forms.length] ?? forms[0]);
+}
 
 const plotHeight = 150;
 const labelStepsMinutes = [1, 2, 5, 10, 20, 30, 60, 180, 360, 720, 1_440, 2_880, 10_080, 20_160];
@@ -57,7 +58,9 @@ function colorsIn(place: HTMLElement): (token: string) => string {
   };
 }
 
-const twoDigits = (value: number): string => String(value).padStart(2, "0");
+function twoDigits(value: number): string {
+  return String(value).padStart(2, "0");
+}
 
 /** `14:05`, or `17 Dec` where days matter more. */
 function formatMoment(seconds: number, spanSeconds: number): string {
@@ -130,10 +133,9 @@ function optionsOf(
   };
 }
 
-const dataOf = ({ at, lines }: LineChartProps): uPlot.AlignedData => [
-  [...at],
-  ...lines.map(({ values }) => [...values]),
-];
+function dataOf({ at, lines }: LineChartProps): uPlot.AlignedData {
+  return [[...at], ...lines.map(({ values }) => [...values])];
+}
 
 export function LineChart(props: LineChartProps): JSX.Element {
   const { title, unit, lines, at, from, to, format } = props;

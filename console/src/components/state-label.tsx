@@ -3,9 +3,11 @@ import type { JSX } from "preact";
 import { Icon } from "./icon.tsx";
 import type { Tone } from "./status-sentence.tsx";
 
-export const StateLabel = ({ tone, text }: { tone: Tone; text: string }): JSX.Element => (
-  <span class={`state ${tone}`}>
-    <Icon name={tone} />
-    {text}
-  </span>
-);
+export function StateLabel({ tone, text }: { tone: Tone; text: string }): JSX.Element {
+  return (
+    <span class={`state ${tone}`}>
+      <Icon name={tone} />
+      {text}
+    </span>
+  );
+}

@@ -11,10 +11,12 @@ export interface StatusSentenceProps {
   readonly children?: ComponentChildren;
 }
 
-export const StatusSentence = ({ tone, sentence, children }: StatusSentenceProps): JSX.Element => (
-  <div class="lead">
-    <Icon name={tone} tone={tone} />
-    <h1 aria-live="polite">{sentence}</h1>
-    {children === undefined ? null : <p class="facts">{children}</p>}
-  </div>
-);
+export function StatusSentence({ tone, sentence, children }: StatusSentenceProps): JSX.Element {
+  return (
+    <div class="lead">
+      <Icon name={tone} tone={tone} />
+      <h1 aria-live="polite">{sentence}</h1>
+      {children === undefined ? null : <p class="facts">{children}</p>}
+    </div>
+  );
+}

@@ -11,16 +11,18 @@ import { Header } from "./header.tsx";
 import { offeredPages, type Page, pages } from "./pages.ts";
 import { SignIn } from "./sign-in.tsx";
 
-const Nowhere = ({ sentence }: { sentence: string }): JSX.Element => (
-  <div class="page">
-    <div class="lead">
-      <h1>{sentence}</h1>
+function Nowhere({ sentence }: { sentence: string }): JSX.Element {
+  return (
+    <div class="page">
+      <div class="lead">
+        <h1>{sentence}</h1>
+      </div>
+      <p>
+        <a href={home}>Go to the first page</a>
+      </p>
     </div>
-    <p>
-      <a href={home}>Go to the first page</a>
-    </p>
-  </div>
-);
+  );
+}
 
 function Content({ page }: { page: Page | undefined }): JSX.Element {
   if (page === undefined) return <Nowhere sentence="There is no page with this address" />;

@@ -10,9 +10,9 @@ import { offeredPages } from "./pages.ts";
 
 const isOpen: Signal<boolean> = signal(false);
 
-export const openGoTo = (): void => {
+export function openGoTo(): void {
   isOpen.value = true;
-};
+}
 
 interface Place {
   readonly name: string;
@@ -129,14 +129,20 @@ function Box(): JSX.Element {
   );
 }
 
-const isWriting = (target: EventTarget | null): boolean =>
-  target instanceof HTMLElement &&
-  (target.isContentEditable || target.closest("input, textarea, select, .editor") !== null);
+function isWriting(target: EventTarget | null): boolean {
+  return (
+    target instanceof HTMLElement &&
+    (target.isContentEditable || target.closest("input, textarea, select, .editor") !== null)
+  );
+}
 
 /** Letters are shortcuts unless somebody writes. */
-export const isShortcut = (event: KeyboardEvent, key: string): boolean =>
-  event.key.toLowerCase() === key &&
-  !(event.ctrlKey || event.metaKey || event.altKey || isWriting(event.target));
+export function isShortcut(event: KeyboardEvent, key: string): boolean {
+  return (
+    event.key.toLowerCase() === key &&
+    !(event.ctrlKey || event.metaKey || event.altKey || isWriting(event.target))
+  );
+}
 
 export function GoTo(): JSX.Element | null {
   useEffect(() => {

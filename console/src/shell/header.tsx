@@ -10,7 +10,7 @@ import { openGoTo } from "./go-to.tsx";
 import { offeredPages } from "./pages.ts";
 import { switchTheme } from "./theme.ts";
 
-export const Brand = (): JSX.Element => {
+export function Brand(): JSX.Element {
   const name = clusterNameOf(respondingNode.value);
   return (
     <a class="brand" href={home} aria-label={`Console of ${name}`}>
@@ -20,60 +20,66 @@ export const Brand = (): JSX.Element => {
       {name}
     </a>
   );
-};
+}
 
-const ThemeButton = (): JSX.Element => (
-  <button
-    type="button"
-    class="btn icon quiet"
-    aria-label="Switch between light and dark"
-    title="Light or dark"
-    onClick={switchTheme}
-  >
-    <svg class="i" viewBox="0 0 16 16" aria-hidden="true">
-      <circle cx="8" cy="8" r="6" />
-      <path d="M8 2v12a6 6 0 0 0 0-12z" fill="currentColor" />
-    </svg>
-  </button>
-);
+function ThemeButton(): JSX.Element {
+  return (
+    <button
+      type="button"
+      class="btn icon quiet"
+      aria-label="Switch between light and dark"
+      title="Light or dark"
+      onClick={switchTheme}
+    >
+      <svg class="i" viewBox="0 0 16 16" aria-hidden="true">
+        <circle cx="8" cy="8" r="6" />
+        <path d="M8 2v12a6 6 0 0 0 0-12z" fill="currentColor" />
+      </svg>
+    </button>
+  );
+}
 
-const Tabs = ({ shown }: { shown: string }): JSX.Element => (
-  <nav class="tabs" aria-label="Console">
-    {offeredPages().map(({ name, title, icon }) => (
-      <a key={name} href={urlOf(name)} aria-current={name === shown ? "page" : undefined}>
-        <Icon name={icon} />
-        {title}
-        {flags.value.has(name) ? (
-          <span class="flag">
-            <Icon name="warn" />
-            <span class="sr">has a warning</span>
-          </span>
-        ) : null}
-      </a>
-    ))}
-  </nav>
-);
+function Tabs({ shown }: { shown: string }): JSX.Element {
+  return (
+    <nav class="tabs" aria-label="Console">
+      {offeredPages().map(({ name, title, icon }) => (
+        <a key={name} href={urlOf(name)} aria-current={name === shown ? "page" : undefined}>
+          <Icon name={icon} />
+          {title}
+          {flags.value.has(name) ? (
+            <span class="flag">
+              <Icon name="warn" />
+              <span class="sr">has a warning</span>
+            </span>
+          ) : null}
+        </a>
+      ))}
+    </nav>
+  );
+}
 
-export const Header = ({ shown }: { shown: string }): JSX.Element => (
-  <header class="top">
-    <Brand />
-    <Tabs shown={shown || route.value.page} />
-    <div class="end">
-      <button type="button" class="btn find" aria-label="Go to page or key /" onClick={openGoTo}>
-        <Icon name="search" />
-        <span>Go to page or key</span>
-        <kbd>/</kbd>
-      </button>
-      <ThemeButton />
-      <button
-        type="button"
-        class="btn icon quiet"
-        aria-label="Sign out"
-        title="Sign out"
-        onClick={() => endSession(null)}
-      >
-        <Icon name="leave" />
-      </button>
-    </div>
-  </header>
-);
+export function Header({ shown }: { shown: string }): JSX.Element {
+  return (
+    <header class="top">
+      <Brand />
+      <Tabs shown={shown || route.value.page} />
+      <div class="end">
+        <button type="button" class="btn find" aria-label="Go to page or key /" onClick={openGoTo}>
+          <Icon name="search" />
+          <span>Go to page or key</span>
+          <kbd>/</kbd>
+        </button>
+        <ThemeButton />
+        <button
+          type="button"
+          class="btn icon quiet"
+          aria-label="Sign out"
+          title="Sign out"
+          onClick={() => endSession(null)}
+        >
+          <Icon name="leave" />
+        </button>
+      </div>
+    </header>
+  );
+}

@@ -61,8 +61,9 @@ export const pages: readonly Page[] = [
 ];
 
 /** What the person is offered. */
-export const offeredPages = (): readonly Page[] =>
-  pages.filter(
+export function offeredPages(): readonly Page[] {
+  return pages.filter(
     ({ needs, alsoNeeds = [], isUnfinished }) =>
       isUnfinished !== true && [needs, ...alsoNeeds].every((verb) => verb === null || may(verb)),
   );
+}

@@ -8,7 +8,9 @@ const themeName = "kvcluster.theme";
 
 type Theme = "light" | "dark";
 
-const isTheme = (text: string | null): text is Theme => text === "light" || text === "dark";
+function isTheme(text: string | null): text is Theme {
+  return text === "light" || text === "dark";
+}
 
 export function applyTheme(): void {
   matchMedia("(prefers-color-scheme: dark)").addEventListener("change", () => {

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
-  respondOk,
   type Backend,
   reject,
+  respondOk,
   startBackend,
   until,
 } from "../../../client/testing/http/backend.ts";
@@ -25,7 +25,10 @@ test("a request and its response pass unchanged, with the client's address added
   });
   assert.equal(response.status, 201);
   assert.deepEqual([...new Uint8Array(await response.arrayBuffer())], [1, 2, 0, 0, 255]);
-  assert.deepEqual([response.headers.get("etag"), response.headers.get("x-kv-revision")], ['"7"', "7"]);
+  assert.deepEqual(
+    [response.headers.get("etag"), response.headers.get("x-kv-revision")],
+    ['"7"', "7"],
+  );
   assert.deepEqual(a.received, ["PUT /v1/kv/a%2Fb?x=1"]);
   assert.equal(seen["authorization"], "Bearer t");
   assert.equal(seen["x-forwarded-for"], "10.0.0.9, 127.0.0.1");

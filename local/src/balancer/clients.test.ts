@@ -5,9 +5,9 @@ import { connect } from "node:net";
 import { test } from "node:test";
 import { closeAfterUpload } from "@kvcluster/protocol";
 import {
-  respondOk,
   type Backend,
   reject,
+  respondOk,
   startBackend,
   until,
 } from "../../../client/testing/http/backend.ts";
@@ -15,8 +15,9 @@ import { lead, startBalancer, startPair } from "../../testing/balancer.ts";
 import type { Balancer } from "./balancer.ts";
 import { upstreamConnections } from "./settings.ts";
 
-const healthOf = (balancer: Balancer, { url }: Backend): string | undefined =>
-  balancer.status().nodes.find((node) => node.url === url)?.health;
+function healthOf(balancer: Balancer, { url }: Backend): string | undefined {
+  return balancer.status().nodes.find((node) => node.url === url)?.health;
+}
 
 test("a node that takes no new connections finishes its requests", async () => {
   // It rejects connections. On a busy machine, it might seem silent before.

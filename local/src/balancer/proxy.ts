@@ -201,8 +201,9 @@ export class ProxiedRequest implements AttemptOwner {
 }
 
 /** True for a method that the balancer passes on. */
-export const isPassedMethod = (method: string | undefined): boolean =>
-  passedMethods.some((passed) => passed === method);
+export function isPassedMethod(method: string | undefined): boolean {
+  return passedMethods.some((passed) => passed === method);
+}
 
 function toFailure(end: AttemptEnd): AttemptFailure {
   if (end.type === "rejected") return { type: "rejected", retryAfterMs: null };

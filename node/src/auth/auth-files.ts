@@ -9,7 +9,9 @@ import { AuthConfigurationError } from "./reasons.ts";
 /** Larger than any key; a policies file of this size parses well within an election timeout. */
 export const authFileBytesMax: number = 256 * 1024;
 
-const octal = (mode: number): string => (mode & 0o777).toString(8).padStart(4, "0");
+function octal(mode: number): string {
+  return (mode & 0o777).toString(8).padStart(4, "0");
+}
 
 /**
  * What is wrong with owner and mode of a secret, or null. PostgreSQL's rule for its key: 0600

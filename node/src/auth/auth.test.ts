@@ -22,7 +22,9 @@ import { failureLinesMax } from "./failure-log.ts";
 import { AuthConfigurationError } from "./reasons.ts";
 import { recentHeadersMs } from "./tokens/token-memory.ts";
 
-const bytes = (text: string): Uint8Array => Buffer.from(text);
+function bytes(text: string): Uint8Array {
+  return Buffer.from(text);
+}
 
 interface Opened extends Disposable {
   readonly auth: Auth;
@@ -45,7 +47,7 @@ async function open(directory: TestDirectory, policies = "policies: []"): Promis
   return { auth, log, signer, secretFile, policiesFile, [Symbol.dispose]: () => auth.close() };
 }
 
-const codeOf = (work: () => void): string => {
+function codeOf(work: () => void): string {
   try {
     work();
     return "allowed";
@@ -53,7 +55,7 @@ const codeOf = (work: () => void): string => {
     assert.ok(error instanceof ApiError, String(error));
     return error.code;
   }
-};
+}
 
 function mayDo(opened: Opened, claims: object, needs: readonly Need[]): string {
   const { authorizer } = opened.auth;
@@ -171,7 +173,9 @@ test("an idle node forgets the tokens that it got last", async (t) => {
   t.mock.timers.enable({ apis: ["setInterval"] });
   using directory = makeDirectory();
   const signer = makeSecret();
-  const config = makeAuthConfig([makeKeyConfig({ file: directory.write("secret", signer.secret) })]);
+  const config = makeAuthConfig([
+    makeKeyConfig({ file: directory.write("secret", signer.secret) }),
+  ]);
   const auth = await openAuth({
     config: { ...config, tokenCacheMax: 1 },
     log: makeRecordingLog(),

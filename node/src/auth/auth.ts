@@ -119,37 +119,36 @@ function policySource(path: string): WatchedSource<PolicySet> {
   };
 }
 
-const describeKey = ({
-  name,
-  algorithm,
-  issuer,
-  grants,
-  fingerprint,
-}: AuthKeyInfo): AuthKeyInfo => ({
-  name,
-  algorithm,
-  issuer,
-  grants,
-  fingerprint,
-});
+function describeKey({ name, algorithm, issuer, grants, fingerprint }: AuthKeyInfo): AuthKeyInfo {
+  return {
+    name,
+    algorithm,
+    issuer,
+    grants,
+    fingerprint,
+  };
+}
 
-const describeCertificate = (
+function describeCertificate(
   files: WatchedFiles<ServerCertificate> | null,
-): CertificateStats | null => {
+): CertificateStats | null {
   if (files === null) return null;
   const { notBefore, notAfter } = files.current();
   return { ...files.counters(), notBefore, notAfter };
-};
+}
 
-const limitsOf = (config: AuthConfig): VerifierLimits => ({
-  clockSkewSeconds: config.clockSkewMs / 1000,
-  lifetimeSecondsMax: config.tokenLifetimeMaxMs === 0 ? null : config.tokenLifetimeMaxMs / 1000,
-  tokenCharsMax,
-  cachedTokensMax: config.tokenCacheMax,
-});
+function limitsOf(config: AuthConfig): VerifierLimits {
+  return {
+    clockSkewSeconds: config.clockSkewMs / 1000,
+    lifetimeSecondsMax: config.tokenLifetimeMaxMs === 0 ? null : config.tokenLifetimeMaxMs / 1000,
+    tokenCharsMax,
+    cachedTokensMax: config.tokenCacheMax,
+  };
+}
 
-const isTls = <T extends TlsConfig | PeerTlsConfig>(tls: T | undefined): tls is T =>
-  tls !== undefined && tls.certificateFile !== "";
+function isTls<T extends TlsConfig | PeerTlsConfig>(tls: T | undefined): tls is T {
+  return tls !== undefined && tls.certificateFile !== "";
+}
 
 function warnOfIdlePolicies(rules: AuthRules, log: AuthLog): void {
   for (const policy of rules.policies.policies) {

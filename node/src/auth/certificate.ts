@@ -93,8 +93,9 @@ function parseFiles<T extends ServerCertificate>(
   }
 }
 
-const digestOf = ({ key, ...texts }: CertificateFiles): string =>
-  createHash("sha256").update(JSON.stringify(texts)).update(key).digest("hex");
+function digestOf({ key, ...texts }: CertificateFiles): string {
+  return createHash("sha256").update(JSON.stringify(texts)).update(key).digest("hex");
+}
 
 let firstCaCerts: string[] | null = null;
 
@@ -150,11 +151,16 @@ function sourceOf<T extends ServerCertificate>(
 
 type Clocked = Pick<SourceOptions<never>, "log" | "nowMs">;
 
-export const certificateSource = (
+export function certificateSource(
   config: TlsConfig,
   options: Clocked,
-): WatchedSource<ServerCertificate> =>
-  sourceOf(config, { ...options, name: "certificate", complete: (certificate) => certificate });
+): WatchedSource<ServerCertificate> {
+  return sourceOf(config, {
+    ...options,
+    name: "certificate",
+    complete: (certificate) => certificate,
+  });
+}
 
 /** @param ownName others only let in whom the certificate names */
 export function peerCertificateSource(

@@ -35,7 +35,8 @@ export function createFailureLog(log: AuthLog, nowMs: () => number): FailureLog 
     record({ reason, detail, subject }) {
       counts.set(reason, (counts.get(reason) ?? 0) + 1);
       const suppressed = limit.admit(nowMs());
-      if (suppressed !== null) log.info({ reason, detail, subject, suppressed }, "request rejected");
+      if (suppressed !== null)
+        log.info({ reason, detail, subject, suppressed }, "request rejected");
     },
     counts: () => counts,
   };

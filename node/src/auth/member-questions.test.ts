@@ -23,7 +23,7 @@ interface Opening {
   readonly change?: Partial<AuthConfig>;
 }
 
-const open = (directory: TestDirectory, opening: Opening): Promise<Auth> => {
+function open(directory: TestDirectory, opening: Opening): Promise<Auth> {
   const { ownName, secretFile, atMs = nowMs, change = {} } = opening;
   const keys = [makeKeyConfig({ file: directory.write("tokens", makeSecret().secret) })];
   return openAuth({
@@ -32,7 +32,7 @@ const open = (directory: TestDirectory, opening: Opening): Promise<Auth> => {
     log: makeRecordingLog(),
     nowMs: () => atMs,
   });
-};
+}
 
 const question = "history of a cluster";
 

@@ -19,18 +19,19 @@ const keyBytes = 32;
 /** Peers prove themselves with the secret, too: what is signed here must be of no use there. */
 const keyPurpose = "kvcluster member questions";
 
-const deriveKey = (peerSecret: Uint8Array): Buffer =>
-  Buffer.from(hkdfSync("sha256", peerSecret, "", keyPurpose, keyBytes));
+function deriveKey(peerSecret: Uint8Array): Buffer {
+  return Buffer.from(hkdfSync("sha256", peerSecret, "", keyPurpose, keyBytes));
+}
 
 /**
  * What verifies the questions to the member `self`: one key for each peer secret, since others may
  * still use the old one during a rotation.
  */
-export const memberKeys = (
+export function memberKeys(
   peerSecrets: readonly Uint8Array[],
   self: string,
-): readonly VerificationKey[] =>
-  peerSecrets.map(deriveKey).map((key) => ({
+): readonly VerificationKey[] {
+  return peerSecrets.map(deriveKey).map((key) => ({
     name: "members",
     keyId: null,
     algorithm,
@@ -40,6 +41,7 @@ export const memberKeys = (
     key: createSecretKey(key),
     fingerprint: fingerprintOf(key),
   }));
+}
 
 /** What a node signs its questions with. */
 export interface QuestionSigner {
@@ -55,15 +57,16 @@ function signingKey([first]: readonly Uint8Array[]): KeyObject {
 }
 
 /** A token for one question to `member`. @throws AuthConfigurationError without a peer secret */
-export const mintQuestion = (
+export function mintQuestion(
   { peerSecrets, config, nowMs }: QuestionSigner,
   member: string,
   question: ClusterQuestion,
-): string =>
-  jwt.sign({ iat: Math.floor(nowMs() / 1000) }, signingKey(peerSecrets()), {
+): string {
+  return jwt.sign({ iat: Math.floor(nowMs() / 1000) }, signingKey(peerSecrets()), {
     algorithm,
     issuer,
     audience: member,
     subject: question,
     expiresIn: lifetimeWithin(config, lifetimeSeconds),
   });
+}

@@ -2,10 +2,11 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parsePeerSecrets } from "./peer-secrets.ts";
 
-const parse = (text: string, encoding: BufferEncoding = "latin1"): readonly string[] =>
-  parsePeerSecrets(Buffer.from(text, encoding), "/secrets/peer").map((secret) =>
+function parse(text: string, encoding: BufferEncoding = "latin1"): readonly string[] {
+  return parsePeerSecrets(Buffer.from(text, encoding), "/secrets/peer").map((secret) =>
     Buffer.from(secret).toString("latin1"),
   );
+}
 
 test("a file has one secret, or the new and the old one", () => {
   const [one, two] = ["a".repeat(32), "b".repeat(64)];

@@ -15,14 +15,17 @@ export const peerSecretsMax = 2;
 const secretBytesMin = 32;
 
 /** Random bytes are one secret, whatever line breaks they hold. */
-const isText = (bytes: Buffer): boolean => /^[\x20-\x7e\r\n]*$/.test(bytes.toString("latin1"));
+function isText(bytes: Buffer): boolean {
+  return /^[\x20-\x7e\r\n]*$/.test(bytes.toString("latin1"));
+}
 
-const linesOf = (bytes: Buffer): readonly Buffer[] =>
-  bytes
+function linesOf(bytes: Buffer): readonly Buffer[] {
+  return bytes
     .toString("latin1")
     .split(/\r?\n/)
     .filter((line) => line !== "")
     .map((line) => Buffer.from(line, "latin1"));
+}
 
 /** @throws AuthConfigurationError naming the file, never what is in it */
 export function parsePeerSecrets(bytes: Buffer, path: string): readonly Uint8Array[] {
@@ -41,16 +44,16 @@ export function parsePeerSecrets(bytes: Buffer, path: string): readonly Uint8Arr
 }
 
 /** @param path undefined: there are no peers */
-export const peerSecretsSource = (
-  path: string | undefined,
-): WatchedSource<readonly Uint8Array[]> => ({
-  name: "peerSecrets",
-  read: async () => {
-    if (path === undefined) return { digest: "", make: () => [] };
-    const bytes = await readSecretFile(path);
-    return {
-      digest: createHash("sha256").update(bytes).digest("hex"),
-      make: () => parsePeerSecrets(bytes, path),
-    };
-  },
-});
+export function peerSecretsSource(path: string | undefined): WatchedSource<readonly Uint8Array[]> {
+  return {
+    name: "peerSecrets",
+    read: async () => {
+      if (path === undefined) return { digest: "", make: () => [] };
+      const bytes = await readSecretFile(path);
+      return {
+        digest: createHash("sha256").update(bytes).digest("hex"),
+        make: () => parsePeerSecrets(bytes, path),
+      };
+    },
+  };
+}

@@ -31,11 +31,13 @@ export interface AuthFailure {
   readonly detail: string;
 }
 
-export const reject = (reason: AuthFailureReason, detail: string): AuthFailure => ({
-  type: "rejected",
-  reason,
-  detail,
-});
+export function reject(reason: AuthFailureReason, detail: string): AuthFailure {
+  return {
+    type: "rejected",
+    reason,
+    detail,
+  };
+}
 
 /** Keys or policies that cannot be used; the message names the file and what is wrong with it. */
 export class AuthConfigurationError extends Error {

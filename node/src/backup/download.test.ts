@@ -6,10 +6,10 @@ import { DownloadError, type DownloadOptions, download } from "./download.ts";
 const FILE = Buffer.alloc(300_000, "0123456789");
 const OPTIONS: DownloadOptions = { authorization: null, bytesMax: FILE.length, firstPauseMs: 1 };
 
-const withServer = async (
+async function withServer(
   response: RequestListener,
   body: (address: string) => Promise<void>,
-): Promise<void> => {
+): Promise<void> {
   const server = createServer(response);
   await new Promise<void>((listening) => server.listen(0, "127.0.0.1", listening));
   const address = server.address();
@@ -20,13 +20,13 @@ const withServer = async (
     server.closeAllConnections();
     server.close();
   }
-};
+}
 
-const read = async (address: string, options: Partial<DownloadOptions> = {}): Promise<Buffer> => {
+async function read(address: string, options: Partial<DownloadOptions> = {}): Promise<Buffer> {
   const chunks: Uint8Array[] = [];
   for await (const chunk of download(address, { ...OPTIONS, ...options })) chunks.push(chunk);
   return Buffer.concat(chunks);
-};
+}
 
 test("an interrupted download continues where it stopped, with and without ranges", async () => {
   for (const knowsRanges of [true, false]) {

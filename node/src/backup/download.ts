@@ -21,7 +21,9 @@ export class DownloadError extends Error {
   override readonly name = "DownloadError";
 }
 
-export const isWebAddress = (source: string): boolean => /^https?:\/\//.test(source);
+export function isWebAddress(source: string): boolean {
+  return /^https?:\/\//.test(source);
+}
 
 /** @throws DownloadError */
 export async function* download(
@@ -84,16 +86,19 @@ async function* readFrom(
   }
 }
 
-const tooLarge = (address: string, bytesMax: number): DownloadError =>
-  new DownloadError(
+function tooLarge(address: string, bytesMax: number): DownloadError {
+  return new DownloadError(
     `${withoutQuery(address)} is larger than the ${bytesMax} bytes that the volume has room for`,
   );
+}
 
 /** A query may hold a signature. */
-const withoutQuery = (address: string): string => address.replace(/[?#].*$/, "");
+function withoutQuery(address: string): string {
+  return address.replace(/[?#].*$/, "");
+}
 
 /** `fetch` reports the reason only in the cause. */
-const describe = (error: unknown): string => {
+function describe(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
   return error.cause instanceof Error ? describe(error.cause) : error.message;
-};
+}

@@ -17,11 +17,11 @@ const STOP_SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
  * @param check reads the finished file before it is renamed; its result is part of the result
  * @throws StorageError as `StoppedMember.salvage`; an existing `file` is then unchanged
  */
-export const salvageToFile = async <T extends object>(
+export async function salvageToFile<T extends object>(
   member: StoppedMember,
   file: string,
   check: (path: string) => Promise<T>,
-): Promise<SalvagedState & T> => {
+): Promise<SalvagedState & T> {
   const scratch = mkdtempSync(`${file}.partial-`);
   const removeScratch = (): void => rmSync(scratch, { recursive: true, force: true });
   const stop = (signal: NodeJS.Signals): void => {
@@ -44,4 +44,4 @@ export const salvageToFile = async <T extends object>(
     for (const signal of STOP_SIGNALS) process.off(signal, stop);
     removeScratch();
   }
-};
+}

@@ -28,12 +28,12 @@ const exitCodes = {
 } as const;
 
 /** The limit of the container, which can be above what the machine has when there is none. */
-const availableMemoryBytes = (): number => {
+function availableMemoryBytes(): number {
   const limit = process.constrainedMemory();
   return limit > 0 ? Math.min(limit, totalmem()) : totalmem();
-};
+}
 
-const readConfig = (): Config => {
+function readConfig(): Config {
   try {
     return loadConfig({
       argv: process.argv.slice(2),
@@ -46,22 +46,23 @@ const readConfig = (): Config => {
     process.stderr.write(`${error.message}\n`);
     process.exit(exitCodes.configuration);
   }
-};
+}
 
 /** The log is written synchronously: the last line before an end is the one that matters. */
-const createLog = ({ logLevel, name }: Config): Logger =>
-  pino({ level: logLevel, base: { node: name } }, destination({ dest: 1, sync: true }));
+function createLog({ logLevel, name }: Config): Logger {
+  return pino({ level: logLevel, base: { node: name } }, destination({ dest: 1, sync: true }));
+}
 
-const exitCodeOf = (error: unknown): number => {
+function exitCodeOf(error: unknown): number {
   if (error instanceof AuthConfigurationError) return exitCodes.configuration;
   if (error instanceof AuditFileError) return exitCodes.configuration;
   if (error instanceof CryptoError) return exitCodes.configuration;
   if (error instanceof StorageError) return exitCodes.dataDir;
   const isListen = error instanceof Error && "syscall" in error && error.syscall === "listen";
   return isListen ? exitCodes.listen : exitCodes.crashed;
-};
+}
 
-const start = async (config: Config, log: Logger): Promise<NodeProcess> => {
+async function start(config: Config, log: Logger): Promise<NodeProcess> {
   const runtime = createRealRuntime((error) => {
     log.fatal({ err: error }, `the node ends: ${error.message}`);
     process.exit(exitCodes.crashed);
@@ -77,10 +78,10 @@ const start = async (config: Config, log: Logger): Promise<NodeProcess> => {
     log.fatal({ err: error }, `the node does not start: ${message}`);
     process.exit(exitCodeOf(error));
   }
-};
+}
 
 /** The first signal ends the node in order, the second one at once. */
-const stopAtSignal = (running: NodeProcess, log: Logger): void => {
+function stopAtSignal(running: NodeProcess, log: Logger): void {
   let isStopping = false;
   const stop = (signal: string): void => {
     if (isStopping) process.exit(exitCodes.crashed);
@@ -100,13 +101,15 @@ const stopAtSignal = (running: NodeProcess, log: Logger): void => {
   process.off("SIGTERM", endWhileStarting);
   process.on("SIGTERM", stop);
   process.on("SIGINT", stop);
-};
+}
 
 /**
  * As process 1 of a container, a process without a handler does not get the signal at all: a pod
  * that is ended while it starts would wait for its SIGKILL. Whatever was begun is as after a crash.
  */
-const endWhileStarting = (): void => process.exit(exitCodes.stopped);
+function endWhileStarting(): void {
+  process.exit(exitCodes.stopped);
+}
 
 /** With less, a node needs its memory more than it needs the speed. */
 const roomyBytesMin = 2 ** 30;
@@ -116,10 +119,10 @@ const roomyBytesMin = 2 ** 30;
  * start several full collections a second (nodejs/node#61967). The heap's limit holds as before.
  * Call it after the start: a thread that starts with other flags compiles Node's own code again.
  */
-const letHeapGrow = ({ memoryBytes }: Config): void => {
+function letHeapGrow({ memoryBytes }: Config): void {
   if ((memoryBytes || availableMemoryBytes()) < roomyBytesMin) return;
   setFlagsFromString("--heap-growing-percent=300");
-};
+}
 
 process.on("SIGTERM", endWhileStarting);
 const config = readConfig();

@@ -23,9 +23,9 @@ const drainMsMax = 5000;
  */
 const noticeMs = 5000;
 
-const say = (words: string): void => {
+function say(words: string): void {
   process.stderr.write(`pre-stop: ${words}\n`);
-};
+}
 
 /** Where the node of this machine listens, seen from this machine. */
 function ownUrl({ listen, tls }: Config): string {
@@ -58,13 +58,15 @@ async function drain(config: Config): Promise<void> {
 }
 
 /** A time limit is only in the cause. */
-const describe = (error: unknown): string => {
+function describe(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
   const cause = error.cause instanceof Error ? `: ${error.cause.message}` : "";
   return `${error.message}${cause}`;
-};
+}
 
-const pause = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
+function pause(ms: number): Promise<void> {
+  return new Promise((resolve) => setTimeout(resolve, ms));
+}
 
 async function main(): Promise<void> {
   try {

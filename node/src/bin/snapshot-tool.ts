@@ -62,13 +62,13 @@ const KEY_SERVICE_RETRY_MS = 1_000;
 const STANDARD_INPUT = "-";
 
 /** @param socket of the key service; empty: there is none */
-const openRing = (socket: string, load: (wrapped: WrappedKeys) => KeyRing): Promise<KeyRing> => {
+function openRing(socket: string, load: (wrapped: WrappedKeys) => KeyRing): Promise<KeyRing> {
   const wrapped = new WrappedKeys(socket === "" ? null : new KmsPlugin(socket));
   return wrapped.whenOpened(() => load(wrapped));
-};
+}
 
 /** In a pod, the key service starts at the same time as this program. */
-const awaitKeyService = async (open: () => Promise<KeyRing>, waitMs: number): Promise<KeyRing> => {
+async function awaitKeyService(open: () => Promise<KeyRing>, waitMs: number): Promise<KeyRing> {
   const deadlineMs = performance.now() + waitMs;
   for (let attempt = 0; ; attempt += 1) {
     try {
@@ -81,10 +81,10 @@ const awaitKeyService = async (open: () => Promise<KeyRing>, waitMs: number): Pr
       await sleep(KEY_SERVICE_RETRY_MS);
     }
   }
-};
+}
 
 /** Reads the whole file. @param cipher when given, it must open every value */
-const check = async (file: string, cipher: ValueCipher | null): Promise<CheckedBackup> => {
+async function check(file: string, cipher: ValueCipher | null): Promise<CheckedBackup> {
   let bytes = 0;
   async function* counted(): AsyncGenerator<Uint8Array, void> {
     for await (const piece of file === STANDARD_INPUT ? process.stdin : createReadStream(file)) {
@@ -100,16 +100,15 @@ const check = async (file: string, cipher: ValueCipher | null): Promise<CheckedB
   });
   const checked = { ...summary, bytes, encryptionKeys: [...keys].sort() };
   return cipher === null ? checked : { ...checked, decryptedValues };
-};
+}
 
 /**
  * The first revision of the restored cluster: the time in microseconds. No cluster writes that
  * fast, so it's ahead of everything that clients have seen, even in a cluster that was restored
  * from the same backup before.
  */
-const revisionAfter =
-  (bump: number | null, nowMs: number) =>
-  (revision: number): number => {
+function revisionAfter(bump: number | null, nowMs: number) {
+  return (revision: number): number => {
     const next = bump === null ? nowMs * 1000 : revision + bump;
     if (next > revision && Number.isSafeInteger(next)) return next;
     throw new UsageError(
@@ -117,15 +116,18 @@ const revisionAfter =
         "--bump-revision",
     );
   };
+}
 
-const readText = (path: string): string => readFileSync(path, "utf8");
+function readText(path: string): string {
+  return readFileSync(path, "utf8");
+}
 
 /** @throws Error when the file system of the data directory has no room for the backup */
-const openBackup = async (
+async function openBackup(
   source: string,
   { dataDir, storage }: Config,
   authorizationFile: string | null,
-): Promise<AsyncIterable<Uint8Array>> => {
+): Promise<AsyncIterable<Uint8Array>> {
   const { bavail, bsize } = await statfs(dataDir);
   const bytesMax = Math.max(0, bavail * bsize - storage.freeBytesMin);
   if (isWebAddress(source)) {
@@ -136,7 +138,7 @@ const openBackup = async (
   const { size } = await stat(source);
   if (size <= bytesMax) return createReadStream(source);
   throw new Error(`the backup has ${size} bytes, and ${dataDir} has room for ${bytesMax}`);
-};
+}
 
 interface RestoreFlags {
   readonly bump: number | null;
@@ -146,7 +148,7 @@ interface RestoreFlags {
   readonly settings: readonly string[];
 }
 
-const readRestoreFlags = (flags: readonly string[]): RestoreFlags => {
+function readRestoreFlags(flags: readonly string[]): RestoreFlags {
   const revision = takeFlag(flags, "--bump-revision");
   const authorization = takeFlag(revision.rest, "--authorization-file");
   const result = takeFlag(authorization.rest, "--result-file");
@@ -161,13 +163,13 @@ const readRestoreFlags = (flags: readonly string[]): RestoreFlags => {
     isOnlyIfBlank: result.rest.includes("--if-blank"),
     settings: result.rest.filter((flag) => flag !== "--if-blank"),
   };
-};
+}
 
 /** @throws StorageError NO_DATA if the directory is blank, and as `StoppedMember.open` */
-const withMember = async <T>(
+async function withMember<T>(
   directory: string,
   use: (member: StoppedMember) => Promise<T>,
-): Promise<T> => {
+): Promise<T> {
   const member = StoppedMember.open(directory);
   if (member === null) {
     const message = `${directory} is blank: name the data directory of a member that has data`;
@@ -178,27 +180,28 @@ const withMember = async <T>(
   } finally {
     member.close();
   }
-};
+}
 
 /** Resolves symbolic links in the part of a path that exists. */
-const realPath = (path: string): string =>
-  existsSync(path) ? realpathSync(path) : join(realPath(dirname(path)), basename(path));
+function realPath(path: string): string {
+  return existsSync(path) ? realpathSync(path) : join(realPath(dirname(path)), basename(path));
+}
 
 /** @throws UsageError if writing to one of the paths would change `directory` */
-const assertOutside = (directory: string, paths: readonly (string | null)[]): void => {
+function assertOutside(directory: string, paths: readonly (string | null)[]): void {
   const prefixOf = (path: string): string => join(realPath(resolve(path)), sep);
   for (const path of paths) {
     if (path === null || !prefixOf(path).startsWith(prefixOf(directory))) continue;
     throw new UsageError(`${path} is in ${directory}, which salvage never changes`);
   }
-};
+}
 
-const report = (result: object, resultFile: string | null): object => {
+function report(result: object, resultFile: string | null): object {
   if (resultFile !== null) writeFileSync(resultFile, JSON.stringify(result));
   return result;
-};
+}
 
-const salvage = async (words: readonly string[]): Promise<object> => {
+async function salvage(words: readonly string[]): Promise<object> {
   const { value: resultFile, rest } = takeFlag(words, "--result-file");
   const isDryRun = rest.includes("--dry-run");
   const names = rest.filter((word) => word !== "--dry-run");
@@ -215,9 +218,9 @@ const salvage = async (words: readonly string[]): Promise<object> => {
   };
   const result = await withMember(directory, (member) => salvageToFile(member, file, summarize));
   return report(result, resultFile);
-};
+}
 
-const restore = async (words: readonly string[]): Promise<object> => {
+async function restore(words: readonly string[]): Promise<object> {
   const isWaiting = words.includes("--wait-for-key-service");
   const others = words.filter((word) => word !== "--wait-for-key-service");
   const { value: survivor, rest } = takeFlag(others, "--salvage");
@@ -260,16 +263,16 @@ const restore = async (words: readonly string[]): Promise<object> => {
   } finally {
     directory.close();
   }
-};
+}
 
 /**
  * `--name value` or `--name=value`, and the other flags.
  * @throws UsageError when the value is missing or empty
  */
-const takeFlag = (
+function takeFlag(
   flags: readonly string[],
   name: string,
-): { readonly value: string | null; readonly rest: readonly string[] } => {
+): { readonly value: string | null; readonly rest: readonly string[] } {
   const at = flags.findIndex((flag) => flag === name || flag.startsWith(`${name}=`));
   const flag = flags[at];
   if (flag === undefined) return { value: null, rest: flags };
@@ -279,9 +282,9 @@ const takeFlag = (
     throw new UsageError(`${name} needs a value (an unset variable?)`);
   }
   return { value, rest: flags.toSpliced(at, isSeparate ? 2 : 1) };
-};
+}
 
-const run = async ([command, ...words]: readonly string[]): Promise<object> => {
+async function run([command, ...words]: readonly string[]): Promise<object> {
   if (command === "restore") return restore(words);
   if (command === "salvage") return salvage(words);
   const { value: ringFile, rest: others } = takeFlag(words, "--key-ring");
@@ -303,15 +306,15 @@ const run = async ([command, ...words]: readonly string[]): Promise<object> => {
     "verify needs --key-ring FILE to decrypt the values; `kv snapshot inspect` checks a backup " +
       "without decrypting it",
   );
-};
+}
 
-const messageOf = (error: unknown): string => {
+function messageOf(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
   if (error instanceof StorageError) return `${error.code}: ${error.message}`;
   if (!(error instanceof CryptoError)) return error.message;
   if (error.code === "KEY_SERVICE_UNAVAILABLE") return error.message;
   return `${error.message}; use the key ring of the cluster that the data came from`;
-};
+}
 
 try {
   process.stdout.write(`${JSON.stringify(await run(process.argv.slice(2)))}\n`);

@@ -15,8 +15,9 @@ const POOLED_BYTES_MAX = SLAB_BYTES / 16;
  * DataView keeps the low bits of a number that is too large. A counter that outgrew its field would
  * silently start again, so that is a crash.
  */
-const outOfRange = (value: number | bigint, bits: number): RangeError =>
-  new RangeError(`${value} does not fit in an unsigned field of ${bits} bits`);
+function outOfRange(value: number | bigint, bits: number): RangeError {
+  return new RangeError(`${value} does not fit in an unsigned field of ${bits} bits`);
+}
 
 /** Memory that small results share, each in a part of its own. */
 class Slab {

@@ -23,10 +23,11 @@ const ordered: readonly (readonly [string, string])[] = [
   ["limits.bodyBytesMax", "peers.queueBytesMax"],
 ];
 
-const valueAt = (config: Config, path: string): number =>
-  Number(
+function valueAt(config: Config, path: string): number {
+  return Number(
     path.split(".").reduce<unknown>((inner, name) => Reflect.get(Object(inner), name), config),
   );
+}
 
 function orderProblems(config: Config): Contradiction[] {
   return ordered
@@ -67,7 +68,9 @@ function raftProblems({ raft }: Config): Contradiction[] {
   ];
 }
 
-const portOf = (hostPort: string): number => Number(hostPort.slice(hostPort.lastIndexOf(":") + 1));
+function portOf(hostPort: string): number {
+  return Number(hostPort.slice(hostPort.lastIndexOf(":") + 1));
+}
 
 function addressProblems({ listen, advertise }: Config): Contradiction[] {
   const problems: Contradiction[] = [];
@@ -202,13 +205,15 @@ function authProblems({ auth }: Config): Contradiction[] {
 }
 
 /** Everything that contradicts. */
-export const contradictions = (config: Config): readonly Contradiction[] => [
-  ...orderProblems(config),
-  ...sizeProblems(config),
-  ...raftProblems(config),
-  ...addressProblems(config),
-  ...tlsProblems(config),
-  ...plainProblems(config),
-  ...peerTlsProblems(config),
-  ...authProblems(config),
-];
+export function contradictions(config: Config): readonly Contradiction[] {
+  return [
+    ...orderProblems(config),
+    ...sizeProblems(config),
+    ...raftProblems(config),
+    ...addressProblems(config),
+    ...tlsProblems(config),
+    ...plainProblems(config),
+    ...peerTlsProblems(config),
+    ...authProblems(config),
+  ];
+}

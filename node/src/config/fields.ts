@@ -11,8 +11,9 @@ import Type, {
 } from "typebox";
 
 /** Settings that belong together. */
-export const section = <const P extends TProperties>(properties: P): TObject<P> =>
-  Type.Object(properties, { additionalProperties: false });
+export function section<const P extends TProperties>(properties: P): TObject<P> {
+  return Type.Object(properties, { additionalProperties: false });
+}
 
 /** What a setting's schema carries beside JSON Schema's own words. */
 export interface Annotations {
@@ -32,8 +33,8 @@ interface NumberOptions {
 }
 
 /** A whole number within bounds. */
-export const number = (description: string, options: NumberOptions): TInteger =>
-  Type.Integer({
+export function number(description: string, options: NumberOptions): TInteger {
+  return Type.Integer({
     description,
     minimum: options.min,
     maximum: options.max,
@@ -41,33 +42,38 @@ export const number = (description: string, options: NumberOptions): TInteger =>
     unit: options.unit,
     reloads: false,
   });
+}
 
 const kibibyte = 1024;
 export const mebibyte: number = kibibyte * kibibyte;
 export const gibibyte: number = kibibyte * mebibyte;
 
 /** A duration in milliseconds. */
-export const milliseconds = (
+export function milliseconds(
   description: string,
   options: { readonly min: number; readonly max: number; readonly default: number },
-): TInteger => number(description, { ...options, unit: "ms" });
+): TInteger {
+  return number(description, { ...options, unit: "ms" });
+}
 
 /** A size in bytes. */
-export const bytes = (
+export function bytes(
   description: string,
   options: { readonly min: number; readonly max: number; readonly default: number },
-): TInteger => number(description, { ...options, unit: "bytes" });
+): TInteger {
+  return number(description, { ...options, unit: "bytes" });
+}
 
 /** A text that must be given when `default` is absent. */
-export const text = (
+export function text(
   description: string,
   options: {
     readonly default?: string;
     readonly pattern?: string;
     readonly reloads?: boolean;
   } = {},
-): TString =>
-  Type.String({
+): TString {
+  return Type.String({
     description,
     unit: "",
     reloads: options.reloads ?? false,
@@ -76,18 +82,20 @@ export const text = (
     ...(options.default === undefined ? {} : { default: options.default }),
     ...(options.pattern === undefined ? {} : { pattern: options.pattern }),
   });
+}
 
 /** Whether a port with a certificate also takes plain connections. */
 export const tlsModes = ["required", "accepted"] as const;
 
 /** One of a few words. */
-export const oneOf = <const T extends string>(
+export function oneOf<const T extends string>(
   description: string,
   options: { readonly values: readonly T[]; readonly default: T },
-): TUnsafe<T> =>
-  Type.Unsafe<T>(
+): TUnsafe<T> {
+  return Type.Unsafe<T>(
     Type.Union(
       options.values.map((value) => Type.Literal(value)),
       { description, unit: "", reloads: false, default: options.default },
     ),
   );
+}

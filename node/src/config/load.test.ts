@@ -29,8 +29,8 @@ interface Given {
   readonly memoryBytes?: number;
 }
 
-const load = ({ argv = [], env = {}, file, ...found }: Given): Config =>
-  loadConfig({
+function load({ argv = [], env = {}, file, ...found }: Given): Config {
+  return loadConfig({
     ...found,
     argv: file === undefined ? argv : ["--config", "node.yaml", ...argv],
     env: { ...required, ...env },
@@ -39,8 +39,9 @@ const load = ({ argv = [], env = {}, file, ...found }: Given): Config =>
       return file;
     },
   });
+}
 
-const rejection = (given: Given): string => {
+function rejection(given: Given): string {
   try {
     load(given);
   } catch (error) {
@@ -48,7 +49,7 @@ const rejection = (given: Given): string => {
     return error.message;
   }
   assert.fail("was not rejected");
-};
+}
 
 test("defaults fill what is not given", () => {
   const config = load({});
@@ -106,7 +107,10 @@ test("values of the wrong type or out of bounds are rejected with bounds and sou
     rejection({ env: { KVCLUSTER_LIMITS_KEY_BYTES_MAX: "1e3" } }),
     /limits\.keyBytesMax: must be a whole number from 1 to 65535 bytes, not "1e3" \(environment /,
   );
-  assert.match(rejection({ argv: ["--raft.tickMs", "0"] }), /raft\.tickMs: .*not 0 \(flag --raft\.t/);
+  assert.match(
+    rejection({ argv: ["--raft.tickMs", "0"] }),
+    /raft\.tickMs: .*not 0 \(flag --raft\.t/,
+  );
   assert.match(
     rejection({ argv: ["--name", "Node_1"] }),
     /name: .*pattern.*"Node_1" \(flag --name\)/,
@@ -159,10 +163,7 @@ test("a missing setting tells how to set it; all problems come at once", () => {
   assert.throws(
     () => loadConfig({ argv: ["--x"], env: {}, readFile: () => "" }),
     (error: ConfigError) => {
-      assert.match(
-        error.message,
-        /dataDir: must be set, by --dataDir or KVCLUSTER_DATA_FOLD/,
-      );
+      assert.match(error.message, /dataDir: must be set, by --dataDir or KVCLUSTER_DATA_FOLD/);
       assert.match(error.message, /--x: unknown setting/);
       return error.problems.length === Object.keys(required).length + 1;
     },
@@ -183,7 +184,10 @@ test("contradictory settings are rejected with both sources", () => {
     rejection({ argv: ["--limits.bodyBytesMax", "5000"] }),
     /bodyBytesMax: must be at least/,
   );
-  assert.match(rejection({ argv: ["--limits.keyBytesMax", "65535"] }), /headerBytesMax: must be at/);
+  assert.match(
+    rejection({ argv: ["--limits.keyBytesMax", "65535"] }),
+    /headerBytesMax: must be at/,
+  );
   assert.match(
     rejection({ argv: ["--raft.electionTimeoutMs", "200"] }),
     /electionTimeoutMs: must be at least three heartbeat intervals/,
@@ -193,7 +197,10 @@ test("contradictory settings are rejected with both sources", () => {
     /is also listen\.peer|is also/,
   );
   assert.match(rejection({ argv: ["--listen.http", "a:70000"] }), /port 70000 does not exist/);
-  assert.match(rejection({ argv: ["--listen.http", "0.0.0.0:1"] }), /advertise\.clientAddress: must/);
+  assert.match(
+    rejection({ argv: ["--listen.http", "0.0.0.0:1"] }),
+    /advertise\.clientAddress: must/,
+  );
   for (const port of ["--listen.http", "--listen.etcd"]) {
     assert.match(rejection({ argv: [port, "10.0.0.1:1"] }), /so set tls\.certificateFile/);
   }

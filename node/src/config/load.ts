@@ -49,18 +49,18 @@ function readConfigFile(path: string, readFile: ConfigInput["readFile"]): Source
 }
 
 /** A value for a message: short, and never the content of a long one. */
-const show = (value: unknown): string => {
+function show(value: unknown): string {
   const text = JSON.stringify(value) ?? String(value);
   return text.length <= 80 ? text : `${text.slice(0, 77)}…`;
-};
+}
 
-const boundsOf = (setting: Setting): string => {
+function boundsOf(setting: Setting): string {
   const minimum: unknown = Reflect.get(setting.schema, "minimum");
   const maximum: unknown = Reflect.get(setting.schema, "maximum");
   if (minimum === undefined || maximum === undefined) return "";
   const unit = setting.unit === "" ? "" : ` ${setting.unit}`;
   return `a whole number from ${minimum} to ${maximum}${unit}`;
-};
+}
 
 function checkOne({ setting, value, source }: Given): string | null {
   if (Value.Check(setting.schema, value)) return null;
@@ -78,13 +78,14 @@ function memoryWithin(given: readonly Given[], foundBytes: number): number {
   return wantedBytes > 0 ? wantedBytes : foundBytes;
 }
 
-const memoryProblems = (memoryBytes: number): readonly string[] =>
-  memoryBytes >= memoryBytesMin
+function memoryProblems(memoryBytes: number): readonly string[] {
+  return memoryBytes >= memoryBytesMin
     ? []
     : [
         `memoryBytes: a node needs at least ${memoryBytesMin} bytes of memory, and this one may ` +
           `use ${memoryBytes}: raise the memory limit of its container`,
       ];
+}
 
 /** Later sources win; the values are those of the leaves only. */
 function merge(given: readonly Given[], memoryBytes: number): Map<string, Given> {
@@ -114,8 +115,9 @@ function nest(schema: TSchema, prefix: string, merged: ReadonlyMap<string, Given
 }
 
 /** An address that others could connect to: a host of its own, and a port that is known. */
-const isReachable = (hostPort: string): boolean =>
-  !/^(0\.0\.0\.0|\[::\]|\[0*(:0*)+\]):/.test(hostPort) && !hostPort.endsWith(":0");
+function isReachable(hostPort: string): boolean {
+  return !/^(0\.0\.0\.0|\[::\]|\[0*(:0*)+\]):/.test(hostPort) && !hostPort.endsWith(":0");
+}
 
 /**
  * Where others reach this node, when it is not said, is where it listens. With port 0 it is not

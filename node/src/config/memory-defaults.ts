@@ -50,17 +50,18 @@ export interface MemoryUse {
  * The default of a setting.
  * @param most as in the schema; also what a node with enough memory gets
  */
-export const defaultWithin = (
+export function defaultWithin(
   path: string,
   most: unknown,
   { memoryBytes, isSecure }: MemoryUse,
-): unknown => {
+): unknown {
   const part = parts[path];
   if (part === undefined || typeof most !== "number") return most;
   const divisor = isSecure ? (part.divisorWithTls ?? part.divisor) : part.divisor;
   return Math.min(most, Math.max(part.min, Math.floor(memoryBytes / divisor)));
-};
+}
 
 /** Memory from which on a setting has the default of the schema. */
-export const memoryForDefault = (path: string, most: number): number =>
-  most * (parts[path]?.divisor ?? 0);
+export function memoryForDefault(path: string, most: number): number {
+  return most * (parts[path]?.divisor ?? 0);
+}

@@ -2,24 +2,26 @@
 import { memoryForDefault, memorySettings } from "./memory-defaults.ts";
 import { type Setting, settingAt, settings } from "./settings.ts";
 
-const cell = (text: string): string => text.replaceAll("|", "\\|").replaceAll("\n", " ");
+function cell(text: string): string {
+  return text.replaceAll("|", "\\|").replaceAll("\n", " ");
+}
 
-const showDefault = (value: unknown): string => {
+function showDefault(value: unknown): string {
   if (value === undefined) return "required";
   return String(value) === "" ? "empty" : `\`${String(value)}\``;
-};
+}
 
-const boundsOf = (setting: Setting): string => {
+function boundsOf(setting: Setting): string {
   const minimum: unknown = Reflect.get(setting.schema, "minimum");
   const maximum: unknown = Reflect.get(setting.schema, "maximum");
   if (minimum !== undefined) return `${String(minimum)} – ${String(maximum)}`;
   const choices: unknown = Reflect.get(setting.schema, "anyOf");
   if (!Array.isArray(choices)) return "";
   return choices.map((choice) => `\`${String(Reflect.get(Object(choice), "const"))}\``).join(" ");
-};
+}
 
-const row = (setting: Setting): string =>
-  [
+function row(setting: Setting): string {
+  return [
     "",
     `\`${setting.path}\``,
     cell(setting.description),
@@ -32,16 +34,18 @@ const row = (setting: Setting): string =>
   ]
     .join(" | ")
     .trim();
+}
 
-const sectionOf = (setting: Setting): string =>
-  setting.path.includes(".") ? setting.path.slice(0, setting.path.indexOf(".")) : "";
+function sectionOf(setting: Setting): string {
+  return setting.path.includes(".") ? setting.path.slice(0, setting.path.indexOf(".")) : "";
+}
 
 const header =
   "| Setting | Meaning | Unit | Default | Bounds | Reloads | Environment |\n" +
   "| --- | --- | --- | --- | --- | --- | --- |\n";
 
 /** What bounds memory, with the memory from which on each has its full default. */
-const renderMemoryDefaults = (): string => {
+function renderMemoryDefaults(): string {
   const rows = memorySettings.map((path) => {
     const most = Number(settingAt(path)?.default);
     const mebibytes = memoryForDefault(path, most) / 2 ** 20;
@@ -56,7 +60,7 @@ that you set is taken as it is.
 | --- | --- | --- |
 ${rows.join("\n")}
 `;
-};
+}
 
 /** The page, ending in a newline. */
 export function renderConfigReference(): string {

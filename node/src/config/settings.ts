@@ -27,39 +27,46 @@ export interface Setting {
 /** What every environment variable of a node starts with. */
 export const variablePrefix = "KVCLUSTER_";
 
-const toVariable = (path: string): string =>
-  variablePrefix +
-  path
-    .replaceAll(".", "_")
-    .replace(/([a-z0-9])([A-Z])/g, "$1_$2")
-    .toUpperCase();
+function toVariable(path: string): string {
+  return (
+    variablePrefix +
+    path
+      .replaceAll(".", "_")
+      .replace(/([a-z0-9])([A-Z])/g, "$1_$2")
+      .toUpperCase()
+  );
+}
 
-const formatOf = (schema: TSchema): Setting["format"] => {
+function formatOf(schema: TSchema): Setting["format"] {
   if (Type.IsInteger(schema)) return "integer";
   return Type.IsArray(schema) ? "json" : "text";
-};
+}
 
 /** Reads a word that this project adds to a schema. */
-const annotation = (schema: TSchema, word: string): unknown => Reflect.get(schema, word);
+function annotation(schema: TSchema, word: string): unknown {
+  return Reflect.get(schema, word);
+}
 
-const toSetting = (path: string, schema: TSchema): Setting => ({
-  path,
-  variable: toVariable(path),
-  flag: path,
-  schema,
-  description: String(annotation(schema, "description")),
-  unit: String(annotation(schema, "unit")),
-  default: annotation(schema, "default"),
-  reloads: annotation(schema, "reloads") === true,
-  format: formatOf(schema),
-});
+function toSetting(path: string, schema: TSchema): Setting {
+  return {
+    path,
+    variable: toVariable(path),
+    flag: path,
+    schema,
+    description: String(annotation(schema, "description")),
+    unit: String(annotation(schema, "unit")),
+    default: annotation(schema, "default"),
+    reloads: annotation(schema, "reloads") === true,
+    format: formatOf(schema),
+  };
+}
 
-const flatten = (schema: TSchema, prefix: string): Setting[] => {
+function flatten(schema: TSchema, prefix: string): Setting[] {
   if (!Type.IsObject(schema)) return [toSetting(prefix, schema)];
   return Object.entries(schema.properties).flatMap(([name, property]) =>
     flatten(property, prefix === "" ? name : `${prefix}.${name}`),
   );
-};
+}
 
 /** Every setting, in the order of the schema. */
 export const settings: readonly Setting[] = flatten(configSchema, "");
@@ -70,15 +77,21 @@ const byVariable: ReadonlyMap<string, Setting> = new Map(
 );
 
 /** The setting of a path, undefined when there is none. */
-export const settingAt = (path: string): Setting | undefined => byPath.get(path);
-/** The setting of an environment variable, undefined when there is none. */
-export const settingOfVariable = (variable: string): Setting | undefined =>
-  byVariable.get(variable);
-/** True for a group of settings such as `limits`. */
-export const isSection = (path: string): boolean =>
-  settings.some((row) => row.path.startsWith(`${path}.`));
+export function settingAt(path: string): Setting | undefined {
+  return byPath.get(path);
+}
 
-const levenshtein = (a: string, b: string): number => {
+/** The setting of an environment variable, undefined when there is none. */
+export function settingOfVariable(variable: string): Setting | undefined {
+  return byVariable.get(variable);
+}
+
+/** True for a group of settings such as `limits`. */
+export function isSection(path: string): boolean {
+  return settings.some((row) => row.path.startsWith(`${path}.`));
+}
+
+function levenshtein(a: string, b: string): number {
   let row = Array.from({ length: b.length + 1 }, (_, i) => i);
   for (let i = 1; i <= a.length; i += 1) {
     const next = [i];
@@ -89,10 +102,10 @@ const levenshtein = (a: string, b: string): number => {
     row = next;
   }
   return row[b.length] ?? 0;
-};
+}
 
 /** The known name nearest to a mistyped one, null when none is near. */
-export const nearest = (name: string, known: readonly string[]): string | null => {
+export function nearest(name: string, known: readonly string[]): string | null {
   // A name far longer than any setting is no typing error, and the comparison is quadratic.
   if (name.length > 100) return null;
   let best: string | null = null;
@@ -102,4 +115,4 @@ export const nearest = (name: string, known: readonly string[]): string | null =
     if (distance < bestDistance) [best, bestDistance] = [candidate, distance];
   }
   return best;
-};
+}

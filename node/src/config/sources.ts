@@ -31,17 +31,14 @@ export interface SourceResult {
 /** Longest configuration file, bytes. */
 export const configFileBytesMax = 1_048_576;
 
-const suggest = (
-  name: string,
-  known: readonly string[],
-  show: (name: string) => string,
-): string => {
+function suggest(name: string, known: readonly string[], show: (name: string) => string): string {
   const near = nearest(name, known);
   return near === null ? "" : ` (did you mean ${show(near)}?)`;
-};
+}
 
-const isObject = (value: unknown): value is Readonly<Record<string, unknown>> =>
-  typeof value === "object" && value !== null && !Array.isArray(value);
+function isObject(value: unknown): value is Readonly<Record<string, unknown>> {
+  return typeof value === "object" && value !== null && !Array.isArray(value);
+}
 
 function flattenFile(
   value: Readonly<Record<string, unknown>>,
@@ -93,7 +90,7 @@ export function fromFile(path: string, content: string): SourceResult {
 }
 
 /** A text as the setting's type; stays a text when it cannot be read, and the schema rejects it. */
-const parseText = (setting: Setting, value: string): unknown => {
+function parseText(setting: Setting, value: string): unknown {
   switch (setting.format) {
     case "text":
       return value;
@@ -107,7 +104,7 @@ const parseText = (setting: Setting, value: string): unknown => {
         return value;
       }
   }
-};
+}
 
 /**
  * Kubernetes gives every pod such variables for each Service of its namespace; a Service named

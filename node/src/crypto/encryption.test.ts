@@ -21,11 +21,15 @@ import { Encryption } from "./encryption.ts";
 import { keyIdOf } from "./value-cipher.ts";
 import { WrappedKeys } from "./wrapped-keys.ts";
 
-const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
-const key = (seed: number): string =>
-  Buffer.from(Array.from({ length: 32 }, (_, at) => (seed * 31 + at * 7) & 0xff)).toString(
+function bytes(text: string): Uint8Array {
+  return new TextEncoder().encode(text);
+}
+
+function key(seed: number): string {
+  return Buffer.from(Array.from({ length: 32 }, (_, at) => (seed * 31 + at * 7) & 0xff)).toString(
     "base64",
   );
+}
 
 interface Place {
   readonly directory: string;
@@ -37,7 +41,12 @@ interface Place {
 function place(t: TestContext): Place {
   const directory = mkdtempSync(join(tmpdir(), "kv-encryption-"));
   t.after(() => rmSync(directory, { recursive: true, force: true }));
-  return { directory, ring: join(directory, "ring"), use: join(directory, "keys-in-use"), logs: [] };
+  return {
+    directory,
+    ring: join(directory, "ring"),
+    use: join(directory, "keys-in-use"),
+    logs: [],
+  };
 }
 
 /** @param active the active key; `ring-2/k1` in another ring than ring-1. */

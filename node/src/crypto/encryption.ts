@@ -246,7 +246,9 @@ export class Encryption implements SealingKeys {
   }
 }
 
-const keyOf = (ring: KeyRing, id: string): SealingKey => ({
-  id,
-  fingerprint: fingerprint(ring, id),
-});
+function keyOf(ring: KeyRing, id: string): SealingKey {
+  return {
+    id,
+    fingerprint: fingerprint(ring, id),
+  };
+}

@@ -110,8 +110,9 @@ export function fingerprint(ring: KeyRing, keyId: string): string {
 
 type Invalid = (what: string) => CryptoError;
 
-const told = (value: unknown): string =>
-  value === undefined ? ", it is missing" : `, it is ${JSON.stringify(value).slice(0, 40)}`;
+function told(value: unknown): string {
+  return value === undefined ? ", it is missing" : `, it is ${JSON.stringify(value).slice(0, 40)}`;
+}
 
 /** Every scalar stays the text that was written: a key id 2024 or 1e3 is no number here. */
 function readFields(text: string, invalid: Invalid): Map<string, unknown> {

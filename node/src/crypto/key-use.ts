@@ -197,9 +197,13 @@ export class KeyUse {
   }
 }
 
-const checksum = (content: string): string => crc32(content).toString(16).padStart(8, "0");
+function checksum(content: string): string {
+  return crc32(content).toString(16).padStart(8, "0");
+}
 
-const line = (content: string): string => `${content} ${checksum(content)}\n`;
+function line(content: string): string {
+  return `${content} ${checksum(content)}\n`;
+}
 
 /** The content of a line, or null when its checksum does not match. */
 function checked(whole: string): string | null {

@@ -87,8 +87,9 @@ export class KmsPlugin implements KeyService {
 
 const BYTES = WireType.LengthDelimited;
 
-const withUid = (message: BinaryWriter): Uint8Array =>
-  message.tag(UID, BYTES).string(randomUUID()).finish();
+function withUid(message: BinaryWriter): Uint8Array {
+  return message.tag(UID, BYTES).string(randomUUID()).finish();
+}
 
 /** @throws Error when `wrapped` is no message */
 function decryptRequest(wrapped: Uint8Array): Uint8Array {
@@ -102,12 +103,14 @@ function decryptRequest(wrapped: Uint8Array): Uint8Array {
   return withUid(request);
 }
 
-const headersOf = (method: string): Readonly<Record<string, string>> => ({
-  ":method": "POST",
-  ":path": `/v2.KeyManagementService/${method}`,
-  "content-type": "application/grpc",
-  te: "trailers",
-});
+function headersOf(method: string): Readonly<Record<string, string>> {
+  return {
+    ":method": "POST",
+    ":path": `/v2.KeyManagementService/${method}`,
+    "content-type": "application/grpc",
+    te: "trailers",
+  };
+}
 
 /** What gRPC puts in front of a message: not compressed, and its length. */
 function prefixOf({ length }: Uint8Array): Buffer {
@@ -130,7 +133,8 @@ async function readResponse(stream: ClientHttp2Stream): Promise<Uint8Array> {
   let bytes = 0;
   for await (const piece of stream) {
     bytes += piece.length;
-    if (bytes > RESPONSE_BYTES_MAX) throw new Error(`its response has over ${RESPONSE_BYTES_MAX} bytes`);
+    if (bytes > RESPONSE_BYTES_MAX)
+      throw new Error(`its response has over ${RESPONSE_BYTES_MAX} bytes`);
     pieces.push(piece);
   }
   const code = status["grpc-status"];

@@ -71,11 +71,13 @@ export function syncDirectory(path: string): void {
   }
 }
 
-const versionOf = (stats: Stats): FileVersion =>
-  [stats.dev, stats.ino, stats.size, stats.mtimeMs, stats.ctimeMs].join(":");
+function versionOf(stats: Stats): FileVersion {
+  return [stats.dev, stats.ino, stats.size, stats.mtimeMs, stats.ctimeMs].join(":");
+}
 
-const unreadable = (path: string, why: string, cause?: unknown): CryptoError =>
-  new CryptoError("KEY_RING_UNREADABLE", `key ring ${path}: ${why}`, { cause });
+function unreadable(path: string, why: string, cause?: unknown): CryptoError {
+  return new CryptoError("KEY_RING_UNREADABLE", `key ring ${path}: ${why}`, { cause });
+}
 
 /**
  * The rule of PostgreSQL and OpenSSH: a file of ours only for us; a file of root at most for a

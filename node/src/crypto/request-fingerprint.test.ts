@@ -3,11 +3,12 @@ import { test } from "node:test";
 import { type KeyRing, parseKeyRing } from "./key-ring.ts";
 import { RequestFingerprints } from "./request-fingerprint.ts";
 
-const ringOf = (...names: readonly string[]): KeyRing => {
+function ringOf(...names: readonly string[]): KeyRing {
   const keys = names.map((name) => [name, Buffer.from(name.padEnd(32, "x")).toString("base64")]);
   const ring = { version: 1, id: "ring", active: names[0], keys: Object.fromEntries(keys) };
   return parseKeyRing(JSON.stringify(ring), "ring.json");
-};
+}
+
 const content = { asks: '["PUT"]', body: Buffer.from("value") };
 
 test("a fingerprint is recognized after the ring got another key, and only for its request", () => {

@@ -4,17 +4,25 @@ import { CryptoError, type CryptoErrorCode } from "./crypto-error.ts";
 import { generateKeyRing, type KeyRing, parseKeyRing } from "./key-ring.ts";
 import { keyIdOf, ValueCipher } from "./value-cipher.ts";
 
-const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
-const newRing = (): KeyRing => parseKeyRing(generateKeyRing(), "test");
-const ringOf = (active: string, keys: Record<string, number>, id = "ring-1"): KeyRing => {
+function bytes(text: string): Uint8Array {
+  return new TextEncoder().encode(text);
+}
+
+function newRing(): KeyRing {
+  return parseKeyRing(generateKeyRing(), "test");
+}
+
+function ringOf(active: string, keys: Record<string, number>, id = "ring-1"): KeyRing {
   const encoded = Object.entries(keys).map(([name, seed]) => [name, key(seed)]);
   const content = { version: 1, id, active, keys: Object.fromEntries(encoded) };
   return parseKeyRing(JSON.stringify(content), "test");
-};
-const key = (seed: number): string =>
-  Buffer.from(Array.from({ length: 32 }, (_, at) => (seed * 31 + at * 7) & 0xff)).toString(
+}
+
+function key(seed: number): string {
+  return Buffer.from(Array.from({ length: 32 }, (_, at) => (seed * 31 + at * 7) & 0xff)).toString(
     "base64",
   );
+}
 
 function rejects(act: () => unknown, code: CryptoErrorCode, message?: RegExp): void {
   assert.throws(act, (error: unknown) => {
@@ -171,8 +179,13 @@ test("after a rotation new values have the new key and old ones still open", () 
 });
 
 /** Salt and counter of a record with the key id `k1`. */
-const saltOf = (sealed: Uint8Array): string => Buffer.from(sealed.subarray(4, 20)).toString("hex");
-const counterOf = (sealed: Uint8Array): number => Buffer.from(sealed).readUIntBE(20, 6);
+function saltOf(sealed: Uint8Array): string {
+  return Buffer.from(sealed.subarray(4, 20)).toString("hex");
+}
+
+function counterOf(sealed: Uint8Array): number {
+  return Buffer.from(sealed).readUIntBE(20, 6);
+}
 
 test("a nonce is never used twice: counted under a salt, then under a new one", () => {
   const ring = ringOf("k1", { k1: 1 });

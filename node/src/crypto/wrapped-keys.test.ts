@@ -12,7 +12,9 @@ import { openEncryption } from "./open-encryption.ts";
 import { type KeyRingDocument, wrapKeyRing } from "./wrap-key-ring.ts";
 import { WrappedKeys } from "./wrapped-keys.ts";
 
-const text = (value: string): Uint8Array => new TextEncoder().encode(value);
+function text(value: string): Uint8Array {
+  return new TextEncoder().encode(value);
+}
 
 interface Place {
   readonly kms: TestKms;
@@ -66,7 +68,9 @@ function open({ kms, directory }: Place, path: string, onWaiting = async () => {
   return { encryption, reasons, errors };
 }
 
-const rejection = (code: CryptoErrorCode, message: RegExp) => ({ code, message });
+function rejection(code: CryptoErrorCode, message: RegExp) {
+  return { code, message };
+}
 
 test("an encrypted key ring has the same keys, and shows none", async (t) => {
   const at = await place(t);

@@ -100,7 +100,9 @@ export async function wrapKey(
 }
 
 /** Encrypted with the key, so that nobody can put it under another name or into another ring. */
-const nameOf = ({ ringId, keyId }: KeyPlace): Buffer => Buffer.from(`${ringId}\0${keyId}\0`);
+function nameOf({ ringId, keyId }: KeyPlace): Buffer {
+  return Buffer.from(`${ringId}\0${keyId}\0`);
+}
 
 function unbind(place: KeyPlace, plain: Buffer): Buffer {
   const name = nameOf(place);

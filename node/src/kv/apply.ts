@@ -79,11 +79,7 @@ export interface EffectSink {
 }
 
 /** Carries out `command`. @returns what its proposer is told */
-export const applyCommand = (
-  view: StateView,
-  sink: EffectSink,
-  command: Command,
-): CommandResult => {
+export function applyCommand(view: StateView, sink: EffectSink, command: Command): CommandResult {
   switch (command.type) {
     case "put":
       return applyPut(view, sink, command);
@@ -119,32 +115,37 @@ export const applyCommand = (
     case "reencrypt":
       return applyReencryption(view, sink, command);
   }
-};
+}
 
 /**
  * What a key counts in the budget of a range delete: its record, but no value that has a row of its
  * own. 10,000 keys of 100 bytes fit with values of any size.
  */
-const deletionBytes = (key: Uint8Array, record: StoredRecord): number =>
-  KEY_COPIES * key.length + recordBytes(record);
+function deletionBytes(key: Uint8Array, record: StoredRecord): number {
+  return KEY_COPIES * key.length + recordBytes(record);
+}
 
 const NO_REVISION = toRevision(0);
 const FIRST_VERSION = 1;
 
-const failed = (
+function failed(
   view: StateView,
   code: CommandFailure,
   current: Revision = NO_REVISION,
-): Extract<CommandResult, { readonly type: "failed" }> => ({
-  type: "failed",
-  code,
-  revision: view.revision,
-  current,
-});
+): Extract<CommandResult, { readonly type: "failed" }> {
+  return {
+    type: "failed",
+    code,
+    revision: view.revision,
+    current,
+  };
+}
 
-const nextRevision = (view: StateView): Revision => toRevision(view.revision + 1);
+function nextRevision(view: StateView): Revision {
+  return toRevision(view.revision + 1);
+}
 
-const isMet = (condition: Condition, current: RecordMetadata | undefined): boolean => {
+function isMet(condition: Condition, current: RecordMetadata | undefined): boolean {
   switch (condition.type) {
     case "none":
       return true;
@@ -155,25 +156,27 @@ const isMet = (condition: Condition, current: RecordMetadata | undefined): boole
     case "modRevision":
       return current?.modRevision === condition.revision;
   }
-};
+}
 
-const changed = (
+function changed(
   operation: PutOperation,
   revision: Revision,
   previous: RecordMetadata | undefined,
-): KvRecord => ({
-  modRevision: revision,
-  createRevision: previous?.createRevision ?? revision,
-  version: previous === undefined ? FIRST_VERSION : previous.version + 1,
-  lease: leaseAfter(operation, previous),
-  value: operation.value,
-});
+): KvRecord {
+  return {
+    modRevision: revision,
+    createRevision: previous?.createRevision ?? revision,
+    version: previous === undefined ? FIRST_VERSION : previous.version + 1,
+    lease: leaseAfter(operation, previous),
+    value: operation.value,
+  };
+}
 
-const applyPut = (
+function applyPut(
   view: StateView,
   sink: EffectSink,
   command: PutOperation & { readonly condition: Condition },
-): CommandResult => {
+): CommandResult {
   const previous = view.get(command.key);
   if (!isMet(command.condition, previous)) {
     return failed(view, "CONDITION_FAILED", previous?.modRevision);
@@ -186,13 +189,13 @@ const applyPut = (
   const result = { type: "put", revision, created: previous === undefined } as const;
   // A copy of the request has to learn which lease the first one gave to the key.
   return typeof command.lease === "bigint" ? { ...result, lease: command.lease } : result;
-};
+}
 
-const applyDelete = (
+function applyDelete(
   view: StateView,
   sink: EffectSink,
   command: DeleteOperation & { readonly condition: Condition },
-): CommandResult => {
+): CommandResult {
   const previous = view.get(command.key);
   if (!isMet(command.condition, previous)) {
     return failed(view, "CONDITION_FAILED", previous?.modRevision);
@@ -201,13 +204,13 @@ const applyDelete = (
   const revision = nextRevision(view);
   sink.delete(command.key, revision, previous);
   return { type: "deleted", revision, count: 1 };
-};
+}
 
-const applyDeleteRange = (
+function applyDeleteRange(
   view: StateView,
   sink: EffectSink,
   command: Extract<Command, { readonly type: "deleteRange" }>,
-): CommandResult => {
+): CommandResult {
   const { start, end, keysMax } = command;
   let count = 0;
   let bytes = 0;
@@ -220,13 +223,13 @@ const applyDeleteRange = (
   const revision = nextRevision(view);
   for (const { key, record } of view.range(start, end)) sink.delete(key, revision, record);
   return { type: "deleted", revision, count };
-};
+}
 
-const applyBatch = (
+function applyBatch(
   view: StateView,
   sink: EffectSink,
   operations: readonly (PutOperation | DeleteOperation)[],
-): Extract<CommandResult, { readonly type: "batch" | "failed" }> => {
+): Extract<CommandResult, { readonly type: "batch" | "failed" }> {
   if (hasDuplicateKey(operations)) return failed(view, "DUPLICATE_KEY");
   const isSealed = operations.every(
     (operation) => operation.type === "delete" || isSealedForNow(view.settings, operation.value),
@@ -249,13 +252,13 @@ const applyBatch = (
   }
   const isEffective = puts + deletes > 0;
   return { type: "batch", revision: isEffective ? revision : view.revision, puts, deletes };
-};
+}
 
-const applyTransaction = (
+function applyTransaction(
   view: StateView,
   sink: EffectSink,
   command: Extract<Command, { readonly type: "transaction" }>,
-): CommandResult => {
+): CommandResult {
   const read = transactionReader(view);
   const evaluation = evaluate<StoredRecord>(command, command);
   let step = evaluation.next();
@@ -269,13 +272,13 @@ const applyTransaction = (
   );
   if (result.type === "failed") return result;
   return { type: "transaction", revision: result.revision, succeeded, changes: writes.length };
-};
+}
 
 /** Heap that the objects of a row take, however short it is. */
 const ROW_BYTES_MIN = 256;
 
 /** Serves the reads of one transaction. Its rows stay in memory, and share a delete's budget. */
-const transactionReader = (view: StateView): ((read: Read) => Rows<StoredRecord>) => {
+function transactionReader(view: StateView): (read: Read) => Rows<StoredRecord> {
   let heldBytes = 0;
   return ({ range: { start, end }, limit }) => {
     if (end === null) {
@@ -290,22 +293,22 @@ const transactionReader = (view: StateView): ((read: Read) => Rows<StoredRecord>
     }
     return { rows, more: false };
   };
-};
+}
 
-const toOperation = (
+function toOperation(
   view: StateView,
   { key, put, previous }: OwnWrite<StoredRecord>,
-): PutOperation | DeleteOperation => {
+): PutOperation | DeleteOperation {
   if (put === null) return { type: "delete", key };
   if (!(put.keepsValue && previous) || previous.modRevision === put.valueRevision) return put;
   return { ...put, value: previous.value ?? view.detachedValue(key, previous.modRevision) };
-};
+}
 
-const applyCheckpoint = (
+function applyCheckpoint(
   view: StateView,
   sink: EffectSink,
   { term, clockMs, idle, renewed }: Extract<Command, { readonly type: "checkpointLeases" }>,
-): CommandResult => {
+): CommandResult {
   const result = { type: "checkpointed", revision: view.revision } as const;
   if (term !== view.term) return result;
   const exists = ({ lease, grantedAt }: LeaseRef): boolean =>
@@ -314,26 +317,26 @@ const applyCheckpoint = (
   for (const { lease } of idle.filter(exists)) sink.markLease(lease, clockMs);
   for (const { lease } of renewed.filter(exists)) sink.markLease(lease, null);
   return result;
-};
+}
 
 type Grant = Extract<Command, { readonly type: "grantLease" }>;
 
-const applyGrant = (
+function applyGrant(
   view: StateView,
   sink: EffectSink,
   { lease, ttlMs, owner, leasesMax }: Grant,
-): CommandResult => {
+): CommandResult {
   if (view.lease(lease) !== undefined) return failed(view, "LEASE_EXISTS");
   if (view.leases >= leasesMax) return failed(view, "TOO_MANY_LEASES");
   sink.grantLease(lease, { ttlMs, owner, grantedAt: view.index, idleSinceMs: null });
   return { type: "granted", revision: view.revision, lease };
-};
+}
 
-const applyLeaseEnd = (
+function applyLeaseEnd(
   view: StateView,
   sink: EffectSink,
   command: Extract<Command, { readonly type: "revokeLease" | "expireLease" }>,
-): CommandResult => {
+): CommandResult {
   const { lease } = command;
   const stored = view.lease(lease);
   if (stored === undefined) return failed(view, "LEASE_NOT_FOUND");
@@ -348,13 +351,13 @@ const applyLeaseEnd = (
   }
   sink.endLease(lease, command.type === "expireLease" ? "expired" : "revoked");
   return { type: "deleted", revision: count === 0 ? view.revision : revision, count };
-};
+}
 
-const applyOnce = (
+function applyOnce(
   view: StateView,
   sink: EffectSink,
   { mark, command }: Extract<Command, { readonly type: "once" }>,
-): CommandResult => {
+): CommandResult {
   const record = view.recordOf(mark);
   if (record !== null) return { type: "repeated", revision: view.revision, record };
   const result = applyCommand(view, sink, command);
@@ -362,42 +365,43 @@ const applyOnce = (
   // when a copy of the request arrives late. After a conflict, the proposer tries again.
   if (result.type !== "failed" || !isTriedAgain(result.code)) sink.remember(mark, result);
   return result;
-};
+}
 
 /** Whether the same request may well succeed with another command. */
-export const isTriedAgain = (code: CommandFailure): boolean =>
-  code === "CONFLICT" || code === "SEALING_KEY_REPLACED";
+export function isTriedAgain(code: CommandFailure): boolean {
+  return code === "CONFLICT" || code === "SEALING_KEY_REPLACED";
+}
 
-const applyReencryption = (
+function applyReencryption(
   view: StateView,
   sink: EffectSink,
   command: ReencryptCommand,
-): CommandResult => {
+): CommandResult {
   for (const { key, value, record } of valuesInForce(view, command)) {
     sink.replaceValue(key, value, record);
   }
   return { type: "settings", revision: view.revision };
-};
+}
 
-const applyCompact = (view: StateView, sink: EffectSink, revision: Revision): CommandResult => {
+function applyCompact(view: StateView, sink: EffectSink, revision: Revision): CommandResult {
   if (revision <= view.compactRevision) return failed(view, "REVISION_COMPACTED");
   if (revision > view.revision) return failed(view, "REVISION_IN_FUTURE");
   sink.compact(revision);
   return { type: "compacted", revision: view.revision, compactRevision: revision };
-};
+}
 
 // Its decoder gives each of the 256 bytes a character of its own: equal strings, equal keys.
 const singleByte = new TextDecoder("latin1");
 
-const hasDuplicateKey = (operations: readonly { readonly key: Uint8Array }[]): boolean => {
+function hasDuplicateKey(operations: readonly { readonly key: Uint8Array }[]): boolean {
   const count = operations.length;
   // Keys with different hashes are different. Strings of them cost ten times as much.
   if (new Set(operations.map(({ key }) => hashOf(key))).size === count) return false;
   return new Set(operations.map(({ key }) => singleByte.decode(key))).size < count;
-};
+}
 
-const hashOf = (key: Uint8Array): number => {
+function hashOf(key: Uint8Array): number {
   let hash = 0;
   for (let at = 0; at < key.length; at += 1) hash = (Math.imul(hash, 31) + (key[at] ?? 0)) | 0;
   return hash;
-};
+}

@@ -17,24 +17,29 @@ const upgrade = new RegExp(
   `^needs feature version ${next}, this program supports ${FEATURE_VERSION}: upgrade this node$`,
 );
 
-const isFromTheFuture = (error: unknown): boolean =>
-  error instanceof NewerVersionError && upgrade.test(error.message);
+function isFromTheFuture(error: unknown): boolean {
+  return error instanceof NewerVersionError && upgrade.test(error.message);
+}
 
 const other = { id: "other", fingerprint: "f" };
 
 /** The state before entry 9. */
-const viewOf = (settings: ClusterSettings): Parameters<typeof settingsAfter>[0] => ({
-  ...{ index: 9, timestampMs: 80, revision: toRevision(70), settings },
-});
+function viewOf(settings: ClusterSettings): Parameters<typeof settingsAfter>[0] {
+  return {
+    ...{ index: 9, timestampMs: 80, revision: toRevision(70), settings },
+  };
+}
 
-const changeTo = (
+function changeTo(
   settings: ClusterSettings,
   configurationIndex = 5,
-): Extract<Command, { type: "changeSettings" }> => ({
-  type: "changeSettings",
-  settings,
-  configurationIndex,
-});
+): Extract<Command, { type: "changeSettings" }> {
+  return {
+    type: "changeSettings",
+    settings,
+    configurationIndex,
+  };
+}
 
 test("settings decode to what was encoded", () => {
   for (const settings of [

@@ -30,22 +30,22 @@ export const FIRST_SETTINGS: ClusterSettings = { featureVersion: 1, sealingKey: 
 const FORMAT_VERSION = 1;
 
 /** @throws NewerVersionError when this program doesn't support `needed` */
-export const checkFeatureVersion = (needed: number): void => {
+export function checkFeatureVersion(needed: number): void {
   if (needed > FEATURE_VERSION) {
     throw new NewerVersionError("feature version", needed, FEATURE_VERSION);
   }
-};
+}
 
 /**
  * The settings after a command, or null when it changes nothing.
  * @param view the state before it
  * @param configurationIndex of the configuration in force
  */
-export const settingsAfter = (
+export function settingsAfter(
   view: Omit<ReencryptionView, "get">,
   command: Command,
   configurationIndex: number,
-): ClusterSettings | null => {
+): ClusterSettings | null {
   const { settings } = view;
   switch (command.type) {
     case "changeSettings":
@@ -58,17 +58,17 @@ export const settingsAfter = (
     default:
       return null;
   }
-};
+}
 
 /**
  * The leader asked the members of one configuration. If that isn't in force any more, a member that
  * was never asked may lack what the settings require.
  */
-const changedSettings = (
+function changedSettings(
   view: Omit<ReencryptionView, "get">,
   { settings, configurationIndex }: Extract<Command, { readonly type: "changeSettings" }>,
   configurationIndexNow: number,
-): ClusterSettings | null => {
+): ClusterSettings | null {
   const isStale = configurationIndex !== configurationIndexNow;
   if (isStale || settings.featureVersion < view.settings.featureVersion) return null;
   const { reencryption, sealingKey } = view.settings;
@@ -81,33 +81,34 @@ const changedSettings = (
   }
   // With another sealing key, all values have to be encrypted again.
   return settings;
-};
+}
 
-export const isSameKey = (one: SealingKey | null, other: SealingKey | null): boolean =>
-  one?.id === other?.id && one?.fingerprint === other?.fingerprint;
+export function isSameKey(one: SealingKey | null, other: SealingKey | null): boolean {
+  return one?.id === other?.id && one?.fingerprint === other?.fingerprint;
+}
 
-export const writeSealingKey = (writer: ByteWriter, key: SealingKey | null): void => {
+export function writeSealingKey(writer: ByteWriter, key: SealingKey | null): void {
   writer.u8(key === null ? 0 : 1);
   if (key !== null) writer.text(key.id).text(key.fingerprint);
-};
+}
 
 /** @throws DecodeError */
-export const readSealingKey = (reader: ByteReader): SealingKey | null => {
+export function readSealingKey(reader: ByteReader): SealingKey | null {
   const flag = reader.u8();
   if (flag > 1) throw new DecodeError(`sealing key marked with ${flag}`);
   return flag === 0 ? null : { id: reader.text(), fingerprint: reader.text() };
-};
+}
 
-export const writeClusterSettings = (writer: ByteWriter, settings: ClusterSettings): void => {
+export function writeClusterSettings(writer: ByteWriter, settings: ClusterSettings): void {
   writer.u8(FORMAT_VERSION).u32(settings.featureVersion);
   writeSealingKey(writer, settings.sealingKey);
-};
+}
 
 /**
  * The feature version comes first: a program that doesn't support it reads nothing behind it.
  * @throws DecodeError, NewerVersionError
  */
-export const readClusterSettings = (reader: ByteReader): ClusterSettings => {
+export function readClusterSettings(reader: ByteReader): ClusterSettings {
   const format = reader.u8();
   const featureVersion = reader.u32();
   checkFeatureVersion(featureVersion);
@@ -115,4 +116,4 @@ export const readClusterSettings = (reader: ByteReader): ClusterSettings => {
     throw new DecodeError(`settings of format ${format} and feature version ${featureVersion}`);
   }
   return { featureVersion, sealingKey: readSealingKey(reader) };
-};
+}

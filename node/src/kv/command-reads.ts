@@ -2,18 +2,20 @@
 import { allComparisons, allOperations } from "./transaction.ts";
 import type { Command, KeySpan, Transaction } from "./types.ts";
 
-const spansOf = (transaction: Transaction): readonly KeySpan[] => [
-  ...allComparisons(transaction).map(({ range }) => range),
-  ...allOperations(transaction).flatMap((one) => {
-    if (one.type === "put") return { start: one.key, end: null };
-    return "range" in one ? one.range : [];
-  }),
-];
+function spansOf(transaction: Transaction): readonly KeySpan[] {
+  return [
+    ...allComparisons(transaction).map(({ range }) => range),
+    ...allOperations(transaction).flatMap((one) => {
+      if (one.type === "put") return { start: one.key, end: null };
+      return "range" in one ? one.range : [];
+    }),
+  ];
+}
 
 const noKeys: readonly Uint8Array[] = [];
 
 /** Keys whose current records the command looks at, beside those of ranges. */
-export const keysRead = (command: Command): readonly Uint8Array[] => {
+export function keysRead(command: Command): readonly Uint8Array[] {
   switch (command.type) {
     case "put":
     case "delete":
@@ -39,14 +41,17 @@ export const keysRead = (command: Command): readonly Uint8Array[] => {
     case "checkpointLeases":
       return noKeys;
   }
-};
+}
 
 /** Whether the command reads rows that aren't read ahead: of ranges, or of large values. */
-export const readsRange = (command: Command): boolean =>
-  (command.type === "once" && readsRange(command.command)) ||
-  command.type === "deleteRange" ||
-  command.type === "revokeLease" ||
-  command.type === "expireLease" ||
-  (command.type === "transaction" &&
-    (spansOf(command).some(({ end }) => end !== null) ||
-      allOperations(command).some((one) => one.type === "put" && one.keepsValue)));
+export function readsRange(command: Command): boolean {
+  return (
+    (command.type === "once" && readsRange(command.command)) ||
+    command.type === "deleteRange" ||
+    command.type === "revokeLease" ||
+    command.type === "expireLease" ||
+    (command.type === "transaction" &&
+      (spansOf(command).some(({ end }) => end !== null) ||
+        allOperations(command).some((one) => one.type === "put" && one.keepsValue)))
+  );
+}

@@ -10,11 +10,11 @@ import {
   currentRange,
   decodeEventKey,
   decodeHistoryKey,
-  historySegmentRange,
   eventKey,
   historyEnd,
   historyKey,
   historyRange,
+  historySegmentRange,
   prefixEnd,
 } from "./key-space.ts";
 import { toRevision } from "./types.ts";

@@ -60,16 +60,18 @@ export interface KeyRange {
 }
 
 /** Everything under one tag. */
-export const tagRange = (tag: number): KeyRange => ({
-  start: Uint8Array.of(tag),
-  end: Uint8Array.of(tag + 1),
-});
+export function tagRange(tag: number): KeyRange {
+  return {
+    start: Uint8Array.of(tag),
+    end: Uint8Array.of(tag + 1),
+  };
+}
 
 /**
  * The first key behind all keys that start with `prefix`, for use as the end of a range. Empty (to
  * the last key) when there is none: for an empty prefix and for one of 0xff bytes only.
  */
-export const prefixEnd = (prefix: Uint8Array): Uint8Array => {
+export function prefixEnd(prefix: Uint8Array): Uint8Array {
   for (let at = prefix.length - 1; at >= 0; at -= 1) {
     const byte = prefix[at] ?? 0xff;
     if (byte === 0xff) continue;
@@ -79,74 +81,85 @@ export const prefixEnd = (prefix: Uint8Array): Uint8Array => {
     return end;
   }
   return new Uint8Array(0);
-};
+}
 
 /** Where the current record of `key` is. */
-export const currentKey = (key: Uint8Array): Uint8Array => {
+export function currentKey(key: Uint8Array): Uint8Array {
   const stored = new Uint8Array(1 + key.length);
   stored[0] = TAG_KEY;
   stored.set(key, 1);
   return stored;
-};
+}
 
 /** Current records of user keys in [start, end); an empty end: to the last key. */
-export const currentRange = (start: Uint8Array, end: Uint8Array): KeyRange => ({
-  start: currentKey(start),
-  end: end.length === 0 ? Uint8Array.of(TAG_KEY + 1) : currentKey(end),
-});
+export function currentRange(start: Uint8Array, end: Uint8Array): KeyRange {
+  return {
+    start: currentKey(start),
+    end: end.length === 0 ? Uint8Array.of(TAG_KEY + 1) : currentKey(end),
+  };
+}
 
 /**
  * The history is kept in history segments, newest first, so that old ones go as a whole. A history segment is named by its
  * first revision and holds what was superseded from then on until the next one's first.
  */
-export const historySegmentRange = (segment: Revision): KeyRange => ({
-  start: historySegmentPrefix(segment),
-  end: historySegmentPrefix(toRevision(segment - 1)),
-});
+export function historySegmentRange(segment: Revision): KeyRange {
+  return {
+    start: historySegmentPrefix(segment),
+    end: historySegmentPrefix(toRevision(segment - 1)),
+  };
+}
 
 /** Where the value is that `revision` gave to `key`, when it is not in the record. */
-export const valueKey = (key: Uint8Array, revision: Revision): Uint8Array => {
+export function valueKey(key: Uint8Array, revision: Revision): Uint8Array {
   const bytes = new Uint8Array(1 + REVISION_BYTES + key.length);
   bytes[0] = TAG_VALUE;
   writeU64(new DataView(bytes.buffer), 1, revision);
   bytes.set(key, 1 + REVISION_BYTES);
   return bytes;
-};
+}
 
 /** The key that the value at `stored`, a `valueKey`, was given to. */
-export const valueOwner = (stored: Uint8Array): Uint8Array => stored.subarray(1 + REVISION_BYTES);
+export function valueOwner(stored: Uint8Array): Uint8Array {
+  return stored.subarray(1 + REVISION_BYTES);
+}
 
 /** Notes that the value at `stored`, a `valueKey`, was superseded in `segment` and goes with it. */
-export const supersededValueKey = (segment: Revision, stored: Uint8Array): Uint8Array => {
+export function supersededValueKey(segment: Revision, stored: Uint8Array): Uint8Array {
   const bytes = new Uint8Array(HISTORY_SEGMENT_END + stored.length - 1);
   bytes[0] = TAG_SUPERSEDED_VALUE;
   writeInverted(new DataView(bytes.buffer), 1, segment);
   bytes.set(stored.subarray(1), HISTORY_SEGMENT_END);
   return bytes;
-};
+}
 
 /** The `valueKey` that a `supersededValueKey` was made of. */
-export const supersededValue = (note: Uint8Array): Uint8Array => {
+export function supersededValue(note: Uint8Array): Uint8Array {
   // Not `slice`: that of a Buffer is a view, and the note itself would change.
   const stored = Uint8Array.from(note.subarray(HISTORY_SEGMENT_END - 1));
   stored[0] = TAG_VALUE;
   return stored;
-};
+}
 
 /** The superseded values of `segments`, a range of whole segments of the history. */
-export const supersededValueRange = (segments: KeyRange): KeyRange => {
+export function supersededValueRange(segments: KeyRange): KeyRange {
   const start = Uint8Array.from(segments.start);
   const end = Uint8Array.from(segments.end);
   start[0] = TAG_SUPERSEDED_VALUE;
   end[0] = TAG_SUPERSEDED_VALUE;
   return { start, end };
-};
+}
 
 /** History of user keys in [start, end) in one history segment; an empty end: to the last key. */
-export const historyRange = (segment: Revision, start: Uint8Array, end: Uint8Array): KeyRange => ({
-  start: historyPrefix({ segment, key: start }, TERMINATOR),
-  end: end.length === 0 ? historySegmentRange(segment).end : historyPrefix({ segment, key: end }, TERMINATOR),
-});
+export function historyRange(segment: Revision, start: Uint8Array, end: Uint8Array): KeyRange {
+  return {
+    start: historyPrefix({ segment, key: start }, TERMINATOR),
+    end:
+      end.length === 0
+        ? historySegmentRange(segment).end
+        : historyPrefix({ segment, key: end }, TERMINATOR),
+  };
+}
 
 /** Where a version is once it is superseded, or the tombstone of a deletion. */
 export interface HistoryPlace {
@@ -158,25 +171,26 @@ export interface HistoryPlace {
 }
 
 /** The end of all versions of `key` in a history segment. */
-export const historyEnd = (place: Pick<HistoryPlace, "segment" | "key">): Uint8Array =>
-  historyPrefix(place, TERMINATOR + 1);
+export function historyEnd(place: Pick<HistoryPlace, "segment" | "key">): Uint8Array {
+  return historyPrefix(place, TERMINATOR + 1);
+}
 
-export const historyKey = (place: HistoryPlace): Uint8Array => {
+export function historyKey(place: HistoryPlace): Uint8Array {
   const bytes = new Uint8Array(historyKeyBytes(place.key));
   writeHistoryKey({ bytes, view: new DataView(bytes.buffer) }, 0, place);
   return bytes;
-};
+}
 
-export const historyKeyBytes = (key: Uint8Array): number => {
+export function historyKeyBytes(key: Uint8Array): number {
   return HISTORY_SEGMENT_END + escapedBytes(key) + 2 + REVISION_BYTES;
-};
+}
 
 /**
  * Encodes a history key at `at`. A zero byte becomes 00 FF and the key ends with 00 01: order is
  * kept, and no key's versions lie among another's (`a` and `a\0`). History segments and revisions are inverted,
  * so that the newest comes first. @returns the offset behind it
  */
-export const writeHistoryKey = (scratch: Scratch, at: number, place: HistoryPlace): number => {
+export function writeHistoryKey(scratch: Scratch, at: number, place: HistoryPlace): number {
   const { bytes, view } = scratch;
   bytes[at] = TAG_HISTORY;
   writeInverted(view, at + 1, place.segment);
@@ -185,36 +199,36 @@ export const writeHistoryKey = (scratch: Scratch, at: number, place: HistoryPlac
   bytes[next + 1] = TERMINATOR;
   writeInverted(view, next + 2, place.revision);
   return next + 2 + REVISION_BYTES;
-};
+}
 
-const writeInverted = (view: DataView, at: number, revision: Revision): void => {
+function writeInverted(view: DataView, at: number, revision: Revision): void {
   view.setUint32(at, ~Math.floor(revision / 2 ** 32) >>> 0);
   view.setUint32(at + 4, ~(revision % 2 ** 32) >>> 0);
-};
+}
 
 /** @throws DecodeError above 2^53 - 1 */
-const readInverted = (view: DataView, at: number): Revision => {
+function readInverted(view: DataView, at: number): Revision {
   const high = ~view.getUint32(at) >>> 0;
   const revision = high * 2 ** 32 + (~view.getUint32(at + 4) >>> 0);
   if (!Number.isSafeInteger(revision)) throw new DecodeError("history revision above 2^53 - 1");
   return toRevision(revision);
-};
+}
 
-const historySegmentPrefix = (segment: Revision): Uint8Array => {
+function historySegmentPrefix(segment: Revision): Uint8Array {
   const bytes = new Uint8Array(HISTORY_SEGMENT_END);
   bytes[0] = TAG_HISTORY;
   writeInverted(new DataView(bytes.buffer), 1, segment);
   return bytes;
-};
+}
 
-const escapedBytes = (key: Uint8Array): number => {
+function escapedBytes(key: Uint8Array): number {
   if (!key.includes(ESCAPE)) return key.length;
   let zeros = 0;
   for (const byte of key) if (byte === ESCAPE) zeros += 1;
   return key.length + zeros;
-};
+}
 
-const writeEscaped = (bytes: Uint8Array, at: number, key: Uint8Array): number => {
+function writeEscaped(bytes: Uint8Array, at: number, key: Uint8Array): number {
   if (!key.includes(ESCAPE)) {
     bytes.set(key, at);
     return at + key.length;
@@ -228,22 +242,22 @@ const writeEscaped = (bytes: Uint8Array, at: number, key: Uint8Array): number =>
     next += 1;
   }
   return next;
-};
+}
 
-const historyPrefix = (
+function historyPrefix(
   place: Pick<HistoryPlace, "segment" | "key">,
   terminator: number,
-): Uint8Array => {
+): Uint8Array {
   const bytes = new Uint8Array(historyKeyBytes(place.key) - REVISION_BYTES);
   bytes.set(historySegmentPrefix(place.segment));
   const next = writeEscaped(bytes, HISTORY_SEGMENT_END, place.key);
   bytes[next] = ESCAPE;
   bytes[next + 1] = terminator;
   return bytes;
-};
+}
 
 /** @throws DecodeError when the bytes are no history key */
-export const decodeHistoryKey = (stored: Uint8Array): HistoryPlace => {
+export function decodeHistoryKey(stored: Uint8Array): HistoryPlace {
   const keyEnd = stored.length - REVISION_BYTES - 2;
   if (keyEnd < HISTORY_SEGMENT_END || stored[0] !== TAG_HISTORY || stored[keyEnd] !== ESCAPE) {
     throw new DecodeError(`${stored.length} bytes are no history key`);
@@ -255,9 +269,9 @@ export const decodeHistoryKey = (stored: Uint8Array): HistoryPlace => {
     key: unescapeKey(stored.subarray(HISTORY_SEGMENT_END, keyEnd)),
     revision: readInverted(view, keyEnd + 2),
   };
-};
+}
 
-const unescapeKey = (escaped: Uint8Array): Uint8Array => {
+function unescapeKey(escaped: Uint8Array): Uint8Array {
   if (!escaped.includes(ESCAPE)) return escaped;
   const key = new Uint8Array(escaped.length);
   let length = 0;
@@ -270,54 +284,63 @@ const unescapeKey = (escaped: Uint8Array): Uint8Array => {
     if (escaped[at] !== ESCAPED_ZERO) throw new DecodeError("a broken escape in a history key");
   }
   return key.subarray(0, length);
-};
+}
 
 /** Where a lease is. */
-export const leaseKey = (lease: bigint): Uint8Array => leasePlace(TAG_LEASE, lease, NO_KEY);
+export function leaseKey(lease: bigint): Uint8Array {
+  return leasePlace(TAG_LEASE, lease, NO_KEY);
+}
 
 /** Notes that `key` has `lease`. */
-export const leasedKey = (lease: bigint, key: Uint8Array): Uint8Array =>
-  leasePlace(TAG_LEASED_KEY, lease, key);
+export function leasedKey(lease: bigint, key: Uint8Array): Uint8Array {
+  return leasePlace(TAG_LEASED_KEY, lease, key);
+}
 
 /** The lease at `stored`, a `leaseKey`. */
-export const leaseAt = (stored: Uint8Array): bigint =>
-  new DataView(stored.buffer, stored.byteOffset, stored.length).getBigUint64(1);
+export function leaseAt(stored: Uint8Array): bigint {
+  return new DataView(stored.buffer, stored.byteOffset, stored.length).getBigUint64(1);
+}
 
 /** The key that a `leasedKey` was made of. */
-export const keyWithLease = (stored: Uint8Array): Uint8Array => stored.subarray(LEASE_END);
+export function keyWithLease(stored: Uint8Array): Uint8Array {
+  return stored.subarray(LEASE_END);
+}
 
 /** All keys of a lease. */
-export const leasedRange = (lease: bigint): KeyRange => {
+export function leasedRange(lease: bigint): KeyRange {
   const start = leasedKey(lease, NO_KEY);
   const end = prefixEnd(start);
   return { start, end };
-};
+}
 
-const leasePlace = (tag: number, lease: bigint, key: Uint8Array): Uint8Array => {
+function leasePlace(tag: number, lease: bigint, key: Uint8Array): Uint8Array {
   const bytes = new Uint8Array(LEASE_END + key.length);
   bytes[0] = tag;
   new DataView(bytes.buffer).setBigUint64(1, lease);
   bytes.set(key, LEASE_END);
   return bytes;
-};
+}
 
 /** Where the block is that has the idempotency record with this number. */
-export const recordBlockKey = (number: number): Uint8Array => {
+export function recordBlockKey(number: number): Uint8Array {
   const bytes = new Uint8Array(RECORD_BLOCK_KEY_BYTES);
   bytes[0] = TAG_IDEMPOTENCY;
   writeU64(new DataView(bytes.buffer), 1, number - (number % RECORDS_PER_BLOCK));
   return bytes;
-};
+}
 
 /** The number of the first record in the block at `stored`. */
-export const firstRecordAt = (stored: Uint8Array): number =>
-  readU64(new DataView(stored.buffer, stored.byteOffset, stored.length), 1);
+export function firstRecordAt(stored: Uint8Array): number {
+  return readU64(new DataView(stored.buffer, stored.byteOffset, stored.length), 1);
+}
 
 /** The blocks with the idempotency records from a number on. */
-export const recordBlockRange = (from: number): KeyRange => ({
-  start: recordBlockKey(from),
-  end: Uint8Array.of(TAG_IDEMPOTENCY + 1),
-});
+export function recordBlockRange(from: number): KeyRange {
+  return {
+    start: recordBlockKey(from),
+    end: Uint8Array.of(TAG_IDEMPOTENCY + 1),
+  };
+}
 
 /** Where an event is: `sub` counts the changes of one revision from 0. */
 export interface EventPlace {
@@ -325,38 +348,41 @@ export interface EventPlace {
   readonly sub: number;
 }
 
-export const eventKey = (place: EventPlace): Uint8Array => {
+export function eventKey(place: EventPlace): Uint8Array {
   const bytes = new Uint8Array(EVENT_KEY_BYTES);
   writeEventKey({ bytes, view: new DataView(bytes.buffer) }, 0, place);
   return bytes;
-};
+}
 
 /** Where the records are that were superseded up to `place`. */
-export const packedHistoryKey = (place: EventPlace): Uint8Array => {
+export function packedHistoryKey(place: EventPlace): Uint8Array {
   const bytes = eventKey(place);
   bytes[0] = TAG_PACKED_HISTORY;
   return bytes;
-};
+}
 
 /** The place that a `packedHistoryKey` was made of. @throws DecodeError */
-export const packedHistoryPlace = (stored: Uint8Array): EventPlace =>
-  decodePlace(stored, TAG_PACKED_HISTORY);
+export function packedHistoryPlace(stored: Uint8Array): EventPlace {
+  return decodePlace(stored, TAG_PACKED_HISTORY);
+}
 
 /** Encodes an event's key at `at`. @returns the offset behind it */
-export const writeEventKey = (scratch: Scratch, at: number, place: EventPlace): number => {
+export function writeEventKey(scratch: Scratch, at: number, place: EventPlace): number {
   scratch.bytes[at] = TAG_EVENT;
   writeU64(scratch.view, at + 1, place.revision);
   scratch.view.setUint32(at + 9, place.sub);
   return at + EVENT_KEY_BYTES;
-};
+}
 
 /** @throws DecodeError when the bytes are no event key */
-export const decodeEventKey = (stored: Uint8Array): EventPlace => decodePlace(stored, TAG_EVENT);
+export function decodeEventKey(stored: Uint8Array): EventPlace {
+  return decodePlace(stored, TAG_EVENT);
+}
 
-const decodePlace = (stored: Uint8Array, tag: number): EventPlace => {
+function decodePlace(stored: Uint8Array, tag: number): EventPlace {
   if (stored.length !== EVENT_KEY_BYTES || stored[0] !== tag) {
     throw new DecodeError(`${stored.length} bytes are no key under tag ${tag}`);
   }
   const view = new DataView(stored.buffer, stored.byteOffset, stored.length);
   return { revision: toRevision(readU64(view, 1)), sub: view.getUint32(9) };
-};
+}

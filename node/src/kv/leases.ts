@@ -23,8 +23,9 @@ export const KEY_COPIES = 4;
  * What deleting `key` takes at most, whatever its record is then. So a lease is only counted again
  * when it gets or loses a key, and not at each change of one. Keys of 50 bytes: 13,000 fit.
  */
-export const leasedKeyBytes = (key: Uint8Array): number =>
-  KEY_COPIES * key.length + RECORD_HEADER_BYTES + ATTACHED_VALUE_BYTES_MAX;
+export function leasedKeyBytes(key: Uint8Array): number {
+  return KEY_COPIES * key.length + RECORD_HEADER_BYTES + ATTACHED_VALUE_BYTES_MAX;
+}
 
 /** What the rules for puts need to know. */
 export interface LeaseView {
@@ -33,19 +34,21 @@ export interface LeaseView {
 }
 
 /** The lease of a key after a put. */
-export const leaseAfter = (
+export function leaseAfter(
   { lease = NO_LEASE }: PutOperation,
   previous: RecordMetadata | undefined,
-): bigint => (lease === "kept" ? (previous?.lease ?? NO_LEASE) : lease);
+): bigint {
+  return lease === "kept" ? (previous?.lease ?? NO_LEASE) : lease;
+}
 
 /**
  * Why the leases of these operations don't take their keys; null: they do. Room that the same
  * command frees doesn't count.
  */
-export const leaseRejection = (
+export function leaseRejection(
   view: LeaseView,
   operations: readonly (PutOperation | { readonly type: "delete" })[],
-): CommandFailure | null => {
+): CommandFailure | null {
   const taken = new Map<bigint, number>();
   for (const operation of operations) {
     if (operation.type === "delete") continue;
@@ -59,12 +62,15 @@ export const leaseRejection = (
     taken.set(lease, bytes);
   }
   return null;
-};
+}
 
 /** Whether a command ends `lease` when it's applied from an entry of `term`. */
-export const isDue = (
+export function isDue(
   command: Extract<Command, { readonly type: "revokeLease" | "expireLease" }>,
   { grantedAt }: StoredLease,
   term: number,
-): boolean =>
-  command.type === "revokeLease" || (command.term === term && command.grantedAt === grantedAt);
+): boolean {
+  return (
+    command.type === "revokeLease" || (command.term === term && command.grantedAt === grantedAt)
+  );
+}

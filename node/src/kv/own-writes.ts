@@ -27,14 +27,14 @@ export type SeenKey<R extends StoredRecord> =
   | Row<R>
   | { readonly key: Uint8Array; readonly put: TransactionPut; readonly previous: R | null };
 
-const compareKeys = (one: Uint8Array, other: Uint8Array): number => {
+function compareKeys(one: Uint8Array, other: Uint8Array): number {
   const length = Math.min(one.length, other.length);
   for (let at = 0; at < length; at += 1) {
     const difference = (one[at] ?? 0) - (other[at] ?? 0);
     if (difference !== 0) return difference;
   }
   return one.length - other.length;
-};
+}
 
 export class OwnWrites<R extends StoredRecord> {
   /** In the order of the operations, which is also the order of the events. */

@@ -38,10 +38,10 @@ export interface ReencryptionView {
 }
 
 /** Whether a value may be stored: not if a re-encryption could have missed it. */
-export const isSealedForNow = (
+export function isSealedForNow(
   { sealingKey, reencryption }: ClusterSettings,
   value: Uint8Array,
-): boolean => {
+): boolean {
   if (reencryption === undefined || sealingKey === null) return true;
   const { id } = sealingKey;
   if (value[ID_AT - 1] !== id.length) return false;
@@ -49,7 +49,7 @@ export const isSealedForNow = (
     if (value[ID_AT + at] !== id.charCodeAt(at)) return false;
   }
   return true;
-};
+}
 
 /** The values that take effect: none if another leader has done this part already. */
 export function* valuesInForce(
@@ -68,10 +68,10 @@ export function* valuesInForce(
 }
 
 /** How far it is after a command; undefined: the command changes nothing about it. */
-export const reencryptionAfter = (
+export function reencryptionAfter(
   { index, timestampMs, revision, settings }: Omit<ReencryptionView, "get">,
   command: ReencryptCommand | { readonly type: "beginReencryption" },
-): Reencryption | undefined => {
+): Reencryption | undefined {
   if (command.type === "beginReencryption") {
     // All values since the last beginning have the sealing key: there is nothing to do again.
     if (settings.reencryption !== undefined || settings.sealingKey === null) return undefined;
@@ -90,39 +90,47 @@ export const reencryptionAfter = (
     next,
     ...(isDone ? { revision, endedAtMs: timestampMs } : {}),
   };
-};
+}
 
 /** Of an empty store: it's done, so a key that is only added to the key ring begins none. */
-export const nothingToReencrypt = ({
+export function nothingToReencrypt({
   index,
   timestampMs,
-}: Omit<ReencryptionView, "get">): Reencryption => ({
-  ...{ startedAt: index, keysDone: 0, next: null, revision: toRevision(0), endedAtMs: timestampMs },
-});
+}: Omit<ReencryptionView, "get">): Reencryption {
+  return {
+    ...{
+      startedAt: index,
+      keysDone: 0,
+      next: null,
+      revision: toRevision(0),
+      endedAtMs: timestampMs,
+    },
+  };
+}
 
-const isNext = (
-  { reencryption }: ClusterSettings,
-  { startedAt, from }: ReencryptCommand,
-): boolean =>
-  reencryption?.startedAt === startedAt &&
-  reencryption.next !== null &&
-  reencryption.next.length === from.length &&
-  reencryption.next.every((byte, at) => byte === from[at]);
+function isNext({ reencryption }: ClusterSettings, { startedAt, from }: ReencryptCommand): boolean {
+  return (
+    reencryption?.startedAt === startedAt &&
+    reencryption.next !== null &&
+    reencryption.next.length === from.length &&
+    reencryption.next.every((byte, at) => byte === from[at])
+  );
+}
 
 /** The record with its value encrypted again. Nothing else about it changes. */
-export const withValue = (record: StoredRecord, value: Uint8Array): KvRecord => {
+export function withValue(record: StoredRecord, value: Uint8Array): KvRecord {
   const { modRevision, createRevision, version, lease } = record;
   return { modRevision, createRevision, version, lease, value };
-};
+}
 
-export const writeReencryption = (writer: ByteWriter, state: Reencryption): void => {
+export function writeReencryption(writer: ByteWriter, state: Reencryption): void {
   writer.u8(FORMAT_VERSION).u64(state.startedAt).u64(state.keysDone);
   writer.u64(state.revision).u64(state.endedAtMs);
   writeNext(writer, state.next);
-};
+}
 
 /** @throws DecodeError */
-export const readReencryption = (reader: ByteReader): Reencryption => {
+export function readReencryption(reader: ByteReader): Reencryption {
   const format = reader.u8();
   if (format !== FORMAT_VERSION) throw new DecodeError(`re-encryption of format ${format}`);
   const [startedAt, keysDone] = [reader.u64(), reader.u64()];
@@ -130,25 +138,26 @@ export const readReencryption = (reader: ByteReader): Reencryption => {
   const next = readNext(reader);
   const copied = next === null ? null : new Uint8Array(next);
   return { startedAt, keysDone, revision, endedAtMs, next: copied };
-};
+}
 
-export const reencryptBytes = ({ from, next, values }: ReencryptCommand): number =>
-  values.reduce(
+export function reencryptBytes({ from, next, values }: ReencryptCommand): number {
+  return values.reduce(
     (sum, { key, value }) => sum + VALUE_BYTES_MIN + key.length + value.length,
     32 + from.length + (next?.length ?? 0),
   );
+}
 
-export const writeReencrypt = (writer: ByteWriter, command: ReencryptCommand): void => {
+export function writeReencrypt(writer: ByteWriter, command: ReencryptCommand): void {
   writer.u64(command.startedAt).u32(command.keys).bytes(command.from);
   writeNext(writer, command.next);
   writer.u32(command.values.length);
   for (const { key, modRevision, value } of command.values) {
     writer.bytes(key).u64(modRevision).bytes(value);
   }
-};
+}
 
 /** @throws DecodeError */
-export const readReencrypt = (reader: ByteReader): ReencryptCommand => {
+export function readReencrypt(reader: ByteReader): ReencryptCommand {
   const [startedAt, keys, from] = [reader.u64(), reader.u32(), reader.bytes()];
   const next = readNext(reader);
   const count = reader.u32();
@@ -163,15 +172,15 @@ export const readReencrypt = (reader: ByteReader): ReencryptCommand => {
     values.push({ key, modRevision: toRevision(reader.u64()), value: reader.bytes() });
   }
   return { type: "reencrypt", startedAt, from, next, keys, values };
-};
+}
 
-const writeNext = (writer: ByteWriter, next: Uint8Array | null): void => {
+function writeNext(writer: ByteWriter, next: Uint8Array | null): void {
   writer.u8(next === null ? 0 : 1);
   if (next !== null) writer.bytes(next);
-};
+}
 
-const readNext = (reader: ByteReader): Uint8Array | null => {
+function readNext(reader: ByteReader): Uint8Array | null {
   const flag = reader.u8();
   if (flag > 1) throw new DecodeError(`next key marked with ${flag}`);
   return flag === 0 ? null : reader.bytes();
-};
+}

@@ -93,7 +93,7 @@ export function* evaluate<R extends StoredRecord>(
 }
 
 /** Whether `left operator right` is true, given the sign of left minus right. */
-export const satisfies = (operator: ComparisonOperator, difference: number): boolean => {
+export function satisfies(operator: ComparisonOperator, difference: number): boolean {
   switch (operator) {
     case "=":
       return difference === 0;
@@ -104,28 +104,31 @@ export const satisfies = (operator: ComparisonOperator, difference: number): boo
     case ">":
       return difference > 0;
   }
-};
+}
 
 /** The operations of all branches at all levels, including the nested transactions themselves. */
-export const allOperations = <C>({
+export function allOperations<C>({
   success,
   failure,
-}: Transaction<C>): readonly TransactionOperation<C>[] =>
-  [...success, ...failure].flatMap((one) =>
+}: Transaction<C>): readonly TransactionOperation<C>[] {
+  return [...success, ...failure].flatMap((one) =>
     one.type === "transaction" ? [one, ...allOperations(one)] : one,
   );
+}
 
 /** The comparisons at all levels. */
-export const allComparisons = <C>(transaction: Transaction<C>): readonly C[] =>
-  transaction.comparisons.concat(
+export function allComparisons<C>(transaction: Transaction<C>): readonly C[] {
+  return transaction.comparisons.concat(
     allOperations(transaction).flatMap((one) =>
       one.type === "transaction" ? one.comparisons : [],
     ),
   );
+}
 
 /** The puts of all branches at all levels. */
-export const allPuts = <C>(transaction: Transaction<C>): readonly TransactionPut[] =>
-  allOperations(transaction).filter((one) => one.type === "put");
+export function allPuts<C>(transaction: Transaction<C>): readonly TransactionPut[] {
+  return allOperations(transaction).filter((one) => one.type === "put");
+}
 
 interface Rewrites<From, To> {
   readonly comparison: (comparison: From) => To;
@@ -151,8 +154,9 @@ export function rewrite<From, To>(
   };
 }
 
-const signOf = (left: number | bigint, right: number | bigint): number =>
-  left < right ? -1 : Number(left > right);
+function signOf(left: number | bigint, right: number | bigint): number {
+  return left < right ? -1 : Number(left > right);
+}
 
 class Evaluation<R extends StoredRecord> {
   readonly writes = new OwnWrites<R>();

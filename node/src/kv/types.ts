@@ -7,12 +7,12 @@
 export type Revision = number & { readonly __brand: "Revision" };
 
 /** Brands a revision. @throws RangeError unless it is a safe integer of at least 0. */
-export const toRevision = (value: number): Revision => {
+export function toRevision(value: number): Revision {
   if (!Number.isSafeInteger(value) || value < 0) {
     throw new RangeError(`revision must be a safe integer of at least 0, got ${value}`);
   }
   return value as Revision;
-};
+}
 
 /** What is known of a record without its value. */
 export interface RecordMetadata {
@@ -58,6 +58,7 @@ export interface PutOperation {
   /** The key's lease from now on; "kept": the one that it has. Absent: none. */
   readonly lease?: bigint | "kept";
 }
+
 export interface DeleteOperation {
   readonly type: "delete";
   readonly key: Uint8Array;

@@ -15,7 +15,9 @@ function isFailingAfter(...intervals: readonly Interval[]): boolean {
   return failures.isFailing;
 }
 
-const idle = (count: number): readonly Interval[] => Array.from({ length: count }, () => [0, 0]);
+function idle(count: number): readonly Interval[] {
+  return Array.from({ length: count }, () => [0, 0]);
+}
 
 test("writes that keep failing raise an alarm, even if they are rare", () => {
   assert.equal(isFailingAfter([95, 5], [95, 5], [95, 5]), true);

@@ -8,14 +8,23 @@ const condition = { type: "none" } as const;
 const put: Command = { type: "put", key, value: new Uint8Array(600), condition };
 const ALLOWANCE_BYTES = 1_000;
 
-const someone = (subject: string): { readonly issuer: string; readonly subject: string } => ({
-  issuer: "i",
-  subject,
-});
+function someone(subject: string): { readonly issuer: string; readonly subject: string } {
+  return {
+    issuer: "i",
+    subject,
+  };
+}
 
 /** Whether each of the commands is taken from this writer. */
-const take = (allowances: DiskAllowances, subject: string, ...commands: readonly Command[]): boolean[] =>
-  commands.map((command) => allowances.rejection(someone(subject), command, ALLOWANCE_BYTES) === null);
+function take(
+  allowances: DiskAllowances,
+  subject: string,
+  ...commands: readonly Command[]
+): boolean[] {
+  return commands.map(
+    (command) => allowances.rejection(someone(subject), command, ALLOWANCE_BYTES) === null,
+  );
+}
 
 test("who has stored their allowance can still delete, and others can write", () => {
   const allowances = new DiskAllowances({ monotonicMs: () => 0 });

@@ -17,10 +17,13 @@ const WRITERS_MAX = 10_000;
 const ROW_BYTES = 128;
 
 /** What one writer may store in a period on a node with this reserve. */
-export const allowanceOf = (reserveBytes: number): number => reserveBytes / RESERVE_DIVISOR;
+export function allowanceOf(reserveBytes: number): number {
+  return reserveBytes / RESERVE_DIVISOR;
+}
 
-const bytesOfOne = (operation: PutOperation | DeleteOperation): number =>
-  operation.type === "put" ? ROW_BYTES + operation.key.length + operation.value.length : 0;
+function bytesOfOne(operation: PutOperation | DeleteOperation): number {
+  return operation.type === "put" ? ROW_BYTES + operation.key.length + operation.value.length : 0;
+}
 
 /** What a command adds to the disk. Whoever makes room is never rejected. */
 export function bytesStoredBy(command: Command): number {

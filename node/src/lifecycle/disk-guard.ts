@@ -30,15 +30,19 @@ const ENTRIES_DIVISOR = 2;
 const RATIONED_RESERVES = 2;
 
 /** The reserve: as configured, but also a twentieth of the volume up to 1 GiB. 0 stays 0. */
-export const reserveBytes = (freeBytesMin: number, sizeBytes: number): number =>
-  freeBytesMin === 0 ? 0 : Math.max(freeBytesMin, Math.min(GIBIBYTE, Math.floor(sizeBytes / 20)));
+export function reserveBytes(freeBytesMin: number, sizeBytes: number): number {
+  return freeBytesMin === 0
+    ? 0
+    : Math.max(freeBytesMin, Math.min(GIBIBYTE, Math.floor(sizeBytes / 20)));
+}
 
 /** The last part of the reserve, which remains when nothing else may be written. */
-export const lastReserveBytes = (freeBytesMin: number, sizeBytes: number): number =>
-  reserveBytes(freeBytesMin, sizeBytes) / DELETE_DIVISOR;
+export function lastReserveBytes(freeBytesMin: number, sizeBytes: number): number {
+  return reserveBytes(freeBytesMin, sizeBytes) / DELETE_DIVISOR;
+}
 
 /** Free bytes that a command needs, given the reserve. */
-export const freeBytesFor = (command: Command, reserve: number): number => {
+export function freeBytesFor(command: Command, reserve: number): number {
   switch (command.type) {
     case "put":
     case "grantLease":
@@ -58,7 +62,7 @@ export const freeBytesFor = (command: Command, reserve: number): number => {
     default:
       return 0;
   }
-};
+}
 
 export interface DiskGuardOptions {
   readonly path: string;
@@ -173,7 +177,9 @@ export class GuardedReplica implements ReplicaService {
 
   propose(command: Command, deadlineMs: number): Promise<CommandResult> {
     const rejection = this.#guard.rejection(command);
-    return rejection === null ? this.#replica.propose(command, deadlineMs) : Promise.reject(rejection);
+    return rejection === null
+      ? this.#replica.propose(command, deadlineMs)
+      : Promise.reject(rejection);
   }
   readBarrier(deadlineMs: number): Promise<LogIndex> {
     return this.#replica.readBarrier(deadlineMs);

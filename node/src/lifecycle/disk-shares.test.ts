@@ -5,13 +5,13 @@ import { diskShares } from "./disk-shares.ts";
 const MIB = 1024 ** 2;
 const GIB = 1024 ** 3;
 
-const shares = (volumeBytes: number, logBytes = 0, historyBytes = 0): readonly number[] => {
+function shares(volumeBytes: number, logBytes = 0, historyBytes = 0): readonly number[] {
   const log = { segmentBytes: 16 * MIB, bytesMax: logBytes };
   const compaction = { historyBytesMax: historyBytes };
   const settings = { log, compaction } as never;
   const { logBytesMax, historyBytesMax } = diskShares(settings, volumeBytes);
   return [logBytesMax, historyBytesMax];
-};
+}
 
 test("log and history get a tenth of the volume each, within bounds, unless they are set", () => {
   assert.deepEqual(shares(10 * GIB), [GIB, GIB]);

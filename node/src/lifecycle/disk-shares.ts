@@ -13,10 +13,10 @@ export interface DiskShares {
 }
 
 /** @param volumeBytes size of the file system with the data directory */
-export const diskShares = (
+export function diskShares(
   { log, compaction }: Pick<Config, "log" | "compaction">,
   volumeBytes: number,
-): DiskShares => {
+): DiskShares {
   const share = Math.floor(volumeBytes / DIVISOR);
   // The log grows by segments and always keeps the one that it writes to.
   const logBytes = Math.max(2 * log.segmentBytes, Math.min(LOG_BYTES_MOST, share));
@@ -25,12 +25,13 @@ export const diskShares = (
     logBytesMax: log.bytesMax === 0 ? logBytes : log.bytesMax,
     historyBytesMax: compaction.historyBytesMax === 0 ? historyBytes : compaction.historyBytesMax,
   };
-};
+}
 
 /**
  * The write buffer of a node with this reserve of disk space. A flush writes the buffer once more
  * before it frees anything, and must fit into the part of the reserve that deletes leave.
  * @param reserveBytes 0: there is no reserve
  */
-export const writeBufferWithin = (wantedBytes: number, reserveBytes: number): number =>
-  reserveBytes === 0 ? wantedBytes : Math.min(wantedBytes, reserveBytes / 4);
+export function writeBufferWithin(wantedBytes: number, reserveBytes: number): number {
+  return reserveBytes === 0 ? wantedBytes : Math.min(wantedBytes, reserveBytes / 4);
+}

@@ -12,7 +12,7 @@ const key = Uint8Array.of(1);
 const condition = { type: "none" } as const;
 
 /** A node whose disk rejects puts, with what it gets and sends. */
-const guarded = (takesEntries: boolean) => {
+function guarded(takesEntries: boolean) {
   const received: PeerMessage[] = [];
   const sent: PeerMessage[] = [];
   const inner: { handlers: TransportHandlers | null } = { handlers: null };
@@ -39,21 +39,23 @@ const guarded = (takesEntries: boolean) => {
   });
   const get = (message: PeerMessage): void => inner.handlers?.onMessage(PEER, message);
   return { received, sent, get };
-};
+}
 
-const append = (entries: readonly Entry[]): PeerMessage => ({
-  type: "raft",
-  message: {
-    type: "appendEntries",
-    from: PEER,
-    to: toNodeId(1),
-    term,
-    prevLogIndex: toLogIndex(0),
-    prevLogTerm: toTerm(0),
-    entries,
-    leaderCommit: index,
-  },
-});
+function append(entries: readonly Entry[]): PeerMessage {
+  return {
+    type: "raft",
+    message: {
+      type: "appendEntries",
+      from: PEER,
+      to: toNodeId(1),
+      term,
+      prevLogIndex: toLogIndex(0),
+      prevLogTerm: toTerm(0),
+      entries,
+      leaderCommit: index,
+    },
+  };
+}
 
 test("a leader with a full disk rejects forwarded puts, not forwarded deletes", () => {
   const node = guarded(true);

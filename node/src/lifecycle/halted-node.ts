@@ -20,11 +20,11 @@ import { StorageError } from "../storage/index.ts";
 export type HaltedPhase = Extract<NodePhase, "corrupt" | "incompatible">;
 
 /** null for an error that has another cause than the data: the process must end. */
-export const haltedPhaseOf = (error: unknown): HaltedPhase | null => {
+export function haltedPhaseOf(error: unknown): HaltedPhase | null {
   if (!(error instanceof StorageError)) return null;
   if (error.code === "NEWER_VERSION") return "incompatible";
   return error.code === "CORRUPT" ? "corrupt" : null;
-};
+}
 
 /** What a node responds that can't be used in this phase. */
 const codes = { corrupt: "CORRUPT", incompatible: "NEWER_VERSION", starting: "STARTING" } as const;

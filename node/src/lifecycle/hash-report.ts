@@ -3,16 +3,20 @@ import type { Divergence, HashComparison } from "../replica/index.ts";
 
 type LogLine = readonly [fields: object, message: string];
 
-const hexadecimal = (hash: number): string => hash.toString(16).padStart(8, "0");
+function hexadecimal(hash: number): string {
+  return hash.toString(16).padStart(8, "0");
+}
 
 /** Logged by the replica that differs. */
-export const describeDivergence = ({ index, expected, actual }: Divergence): LogLine => [
-  { index, majorityHash: hexadecimal(expected), ownHash: hexadecimal(actual) },
-  "corrupt: the majority of the voters has another hash; this replica serves nothing any more",
-];
+export function describeDivergence({ index, expected, actual }: Divergence): LogLine {
+  return [
+    { index, majorityHash: hexadecimal(expected), ownHash: hexadecimal(actual) },
+    "corrupt: the majority of the voters has another hash; this replica serves nothing any more",
+  ];
+}
 
 /** Logged by the leader. */
-export const describeComparison = ({ index, majority, members }: HashComparison): LogLine => {
+export function describeComparison({ index, majority, members }: HashComparison): LogLine {
   const namesWhere = (isWanted: (report: (typeof members)[number]["report"]) => boolean) =>
     members.filter(({ report }) => isWanted(report)).map(({ name }) => name);
   const silent = namesWhere((report) => report === null);
@@ -32,4 +36,4 @@ export const describeComparison = ({ index, majority, members }: HashComparison)
     { index, healthy, corrupt, silent },
     `corrupt: ${corrupt.join(", ")}; healthy: ${healthy.join(", ")}`,
   ];
-};
+}

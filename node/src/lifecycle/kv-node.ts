@@ -42,6 +42,7 @@ import {
   type TransportStats,
 } from "../transport/index.ts";
 import { alarmsOf, SAMPLE_MS, WriteFailures } from "./alarms.ts";
+import { DiskAllowances } from "./disk-allowances.ts";
 import {
   DiskGuard,
   type DiskSpace,
@@ -49,7 +50,6 @@ import {
   lastReserveBytes,
   reserveBytes,
 } from "./disk-guard.ts";
-import { DiskAllowances } from "./disk-allowances.ts";
 import { diskShares, writeBufferWithin } from "./disk-shares.ts";
 import { GuardedTransport } from "./guarded-transport.ts";
 import { type HaltedPhase, haltedPhaseOf } from "./halted-node.ts";
@@ -84,17 +84,17 @@ interface Running {
   readonly transport: TcpTransport;
 }
 
-const sizeOfVolume = (path: string): number => {
+function sizeOfVolume(path: string): number {
   const { blocks, bsize } = statfsSync(path);
   return blocks * bsize;
-};
+}
 
-const logPending = (log: Logger, pending: readonly PendingChange[]): void => {
+function logPending(log: Logger, pending: readonly PendingChange[]): void {
   if (pending.length === 0) log.info("no upgrade or key rotation waits for members");
   for (const { change, to, awaited } of pending) {
     log.warn({ change, to, awaited }, `${change} ${to} waits for ${awaited.join(", ")}`);
   }
-};
+}
 
 export class KvNode implements NodeService {
   readonly name: string;
@@ -373,7 +373,10 @@ export class KvNode implements NodeService {
       options: {
         ...STORAGE_DEFAULTS,
         ...shares,
-        historySegmentBytes: Math.min(STORAGE_DEFAULTS.historySegmentBytes, shares.historyBytesMax / HISTORY_SEGMENTS_MIN),
+        historySegmentBytes: Math.min(
+          STORAGE_DEFAULTS.historySegmentBytes,
+          shares.historyBytesMax / HISTORY_SEGMENTS_MIN,
+        ),
         // More than what allowances writers, or deletes wouldn't end the rationing.
         freeBytesLow: Math.max(3 * reserve, volumeBytes / 4),
         freeBytesMin: lastReserveBytes(config.storage.freeBytesMin, volumeBytes),

@@ -25,29 +25,31 @@ const phases: readonly NodePhase[] = [
 ];
 
 /** One sample for each kind of auth file. */
-const bySource = (
+function bySource(
   { auth }: Snapshot,
   read: (counters: Snapshot["auth"]["reloads"]["keys"]) => number,
-): readonly Sample[] => [
-  { labels: { source: "keys" }, value: read(auth.reloads.keys) },
-  { labels: { source: "jwks" }, value: read(auth.reloads.jwks) },
-  { labels: { source: "policies" }, value: read(auth.reloads.policies) },
-  { labels: { source: "peerSecrets" }, value: read(auth.reloads.peerSecrets) },
-  ...(auth.certificate === null
-    ? []
-    : [{ labels: { source: "certificate" }, value: read(auth.certificate) }]),
-  ...(auth.peerCertificate === null
-    ? []
-    : [{ labels: { source: "peerCertificate" }, value: read(auth.peerCertificate) }]),
-];
+): readonly Sample[] {
+  return [
+    { labels: { source: "keys" }, value: read(auth.reloads.keys) },
+    { labels: { source: "jwks" }, value: read(auth.reloads.jwks) },
+    { labels: { source: "policies" }, value: read(auth.reloads.policies) },
+    { labels: { source: "peerSecrets" }, value: read(auth.reloads.peerSecrets) },
+    ...(auth.certificate === null
+      ? []
+      : [{ labels: { source: "certificate" }, value: read(auth.certificate) }]),
+    ...(auth.peerCertificate === null
+      ? []
+      : [{ labels: { source: "peerCertificate" }, value: read(auth.peerCertificate) }]),
+  ];
+}
 
 /** One sample for each port that has a certificate. */
-const byPort = ({ auth }: Snapshot, at: "notBefore" | "notAfter"): readonly Sample[] => {
+function byPort({ auth }: Snapshot, at: "notBefore" | "notAfter"): readonly Sample[] {
   const ports = { client: auth.certificate, peer: auth.peerCertificate };
   return Object.entries(ports).flatMap(([port, certificate]) =>
     certificate === null ? [] : [{ labels: { port }, value: certificate[at].getTime() / 1000 }],
   );
-};
+}
 
 export const processMetrics: readonly PulledMetric[] = [
   labelled(

@@ -58,27 +58,30 @@ export interface PulledMetric extends MetricDoc {
 const noLabels: Readonly<Record<string, string>> = {};
 
 /** One sample without labels; nothing when the metric is not known now. */
-export const single = (value: number | null | undefined): readonly Sample[] =>
-  value === null || value === undefined ? [] : [{ labels: noLabels, value }];
+export function single(value: number | null | undefined): readonly Sample[] {
+  return value === null || value === undefined ? [] : [{ labels: noLabels, value }];
+}
 
 /** 1 for true. */
-export const flag = (value: boolean | null | undefined): readonly Sample[] =>
-  value === null || value === undefined ? [] : single(value ? 1 : 0);
+export function flag(value: boolean | null | undefined): readonly Sample[] {
+  return value === null || value === undefined ? [] : single(value ? 1 : 0);
+}
 
 /** One sample for each possible value of `label`: 1 for the one that holds, 0 for the others. */
-export const stateSet = <S extends string>(
+export function stateSet<S extends string>(
   label: string,
   states: readonly S[],
   current: S | null,
-): readonly Sample[] =>
-  states.map((state) => ({ labels: { [label]: state }, value: state === current ? 1 : 0 }));
+): readonly Sample[] {
+  return states.map((state) => ({ labels: { [label]: state }, value: state === current ? 1 : 0 }));
+}
 
-const inUnit =
-  (unit: MetricUnit) =>
-  (name: string, meaning: string, read: PulledMetric["read"]): PulledMetric => {
+function inUnit(unit: MetricUnit) {
+  return (name: string, meaning: string, read: PulledMetric["read"]): PulledMetric => {
     const type = name.endsWith("_total") ? "counter" : "gauge";
     return { name, type, unit, labels: [], meaning, read };
   };
+}
 
 /** Each defines a metric in its unit: a counter if the name ends in `_total`, or else a gauge. */
 export const items: ReturnType<typeof inUnit> = inUnit("items");
@@ -88,7 +91,9 @@ export const seconds: typeof items = inUnit("seconds");
 export const boolean: typeof items = inUnit("boolean");
 export const info: typeof items = inUnit("info");
 
-export const labelled = (labels: readonly string[], metric: PulledMetric): PulledMetric => ({
-  ...metric,
-  labels,
-});
+export function labelled(labels: readonly string[], metric: PulledMetric): PulledMetric {
+  return {
+    ...metric,
+    labels,
+  };
+}

@@ -34,13 +34,15 @@ export const storageBuckets: readonly number[] = [
 ];
 
 /** As the text format wants label values: backslash, quote and line break escaped. */
-const escapeLabel = (value: string): string =>
-  value.replaceAll("\\", "\\\\").replaceAll('"', '\\"').replaceAll("\n", "\\n");
+function escapeLabel(value: string): string {
+  return value.replaceAll("\\", "\\\\").replaceAll('"', '\\"').replaceAll("\n", "\\n");
+}
 
-const formatLabels = (labels: Readonly<Record<string, string>>): string =>
-  Object.entries(labels)
+function formatLabels(labels: Readonly<Record<string, string>>): string {
+  return Object.entries(labels)
     .map(([name, value]) => `${name}="${escapeLabel(value)}"`)
     .join(",");
+}
 
 export function createDurationHistogram(options: {
   readonly name: string;
@@ -85,12 +87,13 @@ export function createDurationHistogram(options: {
 }
 
 /** HELP and TYPE of a histogram, then its lines. */
-export const renderHistograms = (
+export function renderHistograms(
   doc: { readonly name: string; readonly meaning: string },
   histograms: Iterable<DurationHistogram>,
-): string =>
-  [
+): string {
+  return [
     `# HELP ${doc.name} ${doc.meaning}`,
     `# TYPE ${doc.name} histogram`,
     ...[...histograms].flatMap((histogram) => histogram.render()),
   ].join("\n");
+}

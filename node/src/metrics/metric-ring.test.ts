@@ -2,22 +2,28 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { spanLengthsMs } from "@kvcluster/protocol";
 import type { Durations } from "./duration-histogram.ts";
-import { MetricHistory, quantileMs, spansMax, type Totals } from "./metric-ring.ts";
 import { LeaderLog, leaderChangesMax } from "./leader-log.ts";
+import { MetricHistory, quantileMs, spansMax, type Totals } from "./metric-ring.ts";
 
 const bounds = [0.001, 0.01, 0.1];
-const durations = (...cells: number[]): Durations => ({ bounds, cells });
+
+function durations(...cells: number[]): Durations {
+  return { bounds, cells };
+}
+
 const none = durations(0, 0, 0, 0);
 
-const totalsAt = (reads: number): Totals => ({
-  reads,
-  writes: 0,
-  transactions: 0,
-  writeDurations: none,
-  syncDurations: durations(reads, 0, 0, 0),
-  memoryBytes: 100,
-  diskBytes: 200,
-});
+function totalsAt(reads: number): Totals {
+  return {
+    reads,
+    writes: 0,
+    transactions: 0,
+    writeDurations: none,
+    syncDurations: durations(reads, 0, 0, 0),
+    memoryBytes: 100,
+    diskBytes: 200,
+  };
+}
 
 test("a quantile is that of the span, not of everything since the start", () => {
   const before = durations(1_000, 0, 0, 0);

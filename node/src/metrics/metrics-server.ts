@@ -46,7 +46,9 @@ interface Reply {
   readonly body: string;
 }
 
-const plain = (status: number, body: string): Reply => ({ status, type: "text/plain", body });
+function plain(status: number, body: string): Reply {
+  return { status, type: "text/plain", body };
+}
 
 async function respond(request: IncomingMessage, options: MetricsServerOptions): Promise<Reply> {
   if (request.method !== "GET" && request.method !== "HEAD") return plain(405, "GET only\n");
@@ -123,17 +125,19 @@ class Connections {
   }
 }
 
-const listen = (server: Server, host: string, port: number): Promise<void> =>
-  new Promise((resolve, reject) => {
+function listen(server: Server, host: string, port: number): Promise<void> {
+  return new Promise((resolve, reject) => {
     server.once("error", reject);
     server.listen(port, host, () => {
       server.off("error", reject);
       resolve();
     });
   });
+}
 
-const portOf = (address: AddressInfo | string | null): number =>
-  typeof address === "object" && address !== null ? address.port : 0;
+function portOf(address: AddressInfo | string | null): number {
+  return typeof address === "object" && address !== null ? address.port : 0;
+}
 
 /** Listens. @throws the system's error when the address is in use or not allowed */
 export async function startMetricsServer(options: MetricsServerOptions): Promise<MetricsServer> {

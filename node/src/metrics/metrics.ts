@@ -18,9 +18,9 @@ import {
   renderHistograms,
   storageBuckets,
 } from "./duration-histogram.ts";
-import { MetricHistory } from "./metric-ring.ts";
 import { LeaderLog } from "./leader-log.ts";
 import { leaseMetrics } from "./lease-metrics.ts";
+import { MetricHistory } from "./metric-ring.ts";
 import type { MetricsPage } from "./metrics-server.ts";
 import { peerMetrics } from "./peer-metrics.ts";
 import { replicaMetrics } from "./replica-metrics.ts";
@@ -158,22 +158,23 @@ function makeRegistry(requests: RequestRecorder, snapshot: () => Snapshot): Regi
   return registry;
 }
 
-const makeStorageHistogram = ({ name }: MetricDoc): DurationHistogram =>
-  createDurationHistogram({ name, labels: {}, buckets: storageBuckets });
+function makeStorageHistogram({ name }: MetricDoc): DurationHistogram {
+  return createDurationHistogram({ name, labels: {}, buckets: storageBuckets });
+}
 
 /** The system tells it in a file: without a free descriptor, there is no metric. */
-const memoryBytesNow = (): number | null => {
+function memoryBytesNow(): number | null {
   try {
     return process.memoryUsage.rss();
   } catch {
     return null;
   }
-};
+}
 
-const diskBytesOf = (node: NodeService): number => {
+function diskBytesOf(node: NodeService): number {
   const { logBytes = 0, stateBytes = 0 } = node.replica()?.storageStats() ?? {};
   return logBytes + stateBytes;
-};
+}
 
 function describeNode({
   node,

@@ -15,9 +15,8 @@ function namePeers({ replica }: Snapshot): (id: number) => string {
 }
 
 /** One sample for each peer of the transport for which the metric is known. */
-const pullPeers =
-  (read: (peer: PeerStats) => number | null): PulledMetric["read"] =>
-  (snapshot) => {
+function pullPeers(read: (peer: PeerStats) => number | null): PulledMetric["read"] {
+  return (snapshot) => {
     const nameOf = namePeers(snapshot);
     const samples: Sample[] = [];
     for (const peer of snapshot.transport?.peers ?? []) {
@@ -26,6 +25,7 @@ const pullPeers =
     }
     return samples;
   };
+}
 
 function readLag(snapshot: Snapshot): readonly Sample[] {
   const { replica } = snapshot;

@@ -20,13 +20,13 @@ const roles = ["leader", "follower", "candidate", "learner"] as const;
 type Read = (replica: ReplicaStatus) => number;
 
 /** A replica metric. Omitted until it has a value. */
-const pull =
-  (read: Read): PulledMetric["read"] =>
-  ({ replica }) =>
-    replica === null ? [] : single(read(replica));
+function pull(read: Read): PulledMetric["read"] {
+  return ({ replica }) => (replica === null ? [] : single(read(replica)));
+}
 
-const countMembers = ({ replica }: Snapshot, role: "voter" | "learner"): number =>
-  replica?.raft.configuration.members.filter((member) => member.role === role).length ?? 0;
+function countMembers({ replica }: Snapshot, role: "voter" | "learner"): number {
+  return replica?.raft.configuration.members.filter((member) => member.role === role).length ?? 0;
+}
 
 const raftMetrics: readonly PulledMetric[] = [
   boolean(
@@ -185,10 +185,12 @@ const storeMetrics: readonly PulledMetric[] = [
   ),
 ];
 
-const awaitedMembers = (
+function awaitedMembers(
   { pendingChanges }: ReplicaStatus,
   change: "featureVersion" | "sealingKey",
-): number => pendingChanges.find((one) => one.change === change)?.awaited.length ?? 0;
+): number {
+  return pendingChanges.find((one) => one.change === change)?.awaited.length ?? 0;
+}
 
 const settingsMetrics: readonly PulledMetric[] = [
   boolean(

@@ -61,11 +61,11 @@ export interface RequestTotals {
 
 const dataRoutes: ReadonlySet<string> = new Set(["/v1/kv/{key}", "/v1/kv", "/v1/batch"]);
 
-const kindOf = ({ method, route }: Counts): "reads" | "writes" | "transactions" | null => {
+function kindOf({ method, route }: Counts): "reads" | "writes" | "transactions" | null {
   if (route === "/v1/txn") return "transactions";
   if (!dataRoutes.has(route)) return null;
   return method === "GET" || method === "HEAD" ? "reads" : "writes";
-};
+}
 
 function sumUp(counts: readonly Counts[]): RequestTotals {
   const totals = { reads: 0, writes: 0, transactions: 0 };

@@ -8,20 +8,20 @@ import { corrupt, newerVersion } from "./errors.ts";
 const KEY_BYTES_SHOWN = 64;
 
 /** Hexadecimal digits of a stored key: keys may be any bytes, and logs must stay readable. */
-export const showKey = (key: Uint8Array): string => {
+export function showKey(key: Uint8Array): string {
   const shown = Buffer.from(key.subarray(0, KEY_BYTES_SHOWN)).toString("hex");
   return key.length > KEY_BYTES_SHOWN ? `${shown}…` : shown;
-};
+}
 
 /**
  * Runs a decoder on the row at `key`.
  * @throws StorageError CORRUPT, naming the directory and the key, when it rejects; NEWER_VERSION
  */
-export const decodeRow = <T>(
+export function decodeRow<T>(
   place: { readonly path: string; readonly key: Uint8Array },
   value: Uint8Array,
   decode: (bytes: Uint8Array) => T,
-): T => {
+): T {
   try {
     return decode(value);
   } catch (cause) {
@@ -29,4 +29,4 @@ export const decodeRow = <T>(
     if (!(cause instanceof DecodeError)) throw cause;
     throw corrupt(place.path, `row ${showKey(place.key)} does not decode: ${cause.message}`, cause);
   }
-};
+}

@@ -43,25 +43,28 @@ export class StorageError extends Error {
 const ADVICE = "this replica must not serve: remove it from the cluster and let it join again";
 
 /** A CORRUPT error, worded the same everywhere. @param where file, and offset where one is known */
-export const corrupt = (where: string, what: string, cause?: unknown): StorageError =>
-  new StorageError(
+export function corrupt(where: string, what: string, cause?: unknown): StorageError {
+  return new StorageError(
     "CORRUPT",
     `${where}: ${what}; ${ADVICE}`,
     cause === undefined ? undefined : { cause },
   );
+}
 
 /** Replaces the advice of a CORRUPT error, which is meant for a node. Other errors pass through. */
-export const withAdvice = (error: unknown, advice: string): unknown =>
-  error instanceof StorageError && error.code === "CORRUPT"
+export function withAdvice(error: unknown, advice: string): unknown {
+  return error instanceof StorageError && error.code === "CORRUPT"
     ? new StorageError("CORRUPT", error.message.replace(ADVICE, advice), { cause: error })
     : error;
+}
 
 /**
  * A NEWER_VERSION error, worded the same everywhere. @param where file or log entry
  * @param cause its message says which version is needed
  */
-export const newerVersion = (where: string, cause: NewerVersionError): StorageError =>
-  new StorageError("NEWER_VERSION", `${where} ${cause.message}`, { cause });
+export function newerVersion(where: string, cause: NewerVersionError): StorageError {
+  return new StorageError("NEWER_VERSION", `${where} ${cause.message}`, { cause });
+}
 
 /** Names of a file and of its format, and the format's version found there and known here. */
 export interface UnknownFormat {
@@ -72,28 +75,31 @@ export interface UnknownFormat {
 }
 
 /** NEWER_VERSION or UNSUPPORTED_FORMAT: a format from the future is no reason to discard data. */
-export const unknownFormat = ({ path, what, found, known }: UnknownFormat): StorageError => {
+export function unknownFormat({ path, what, found, known }: UnknownFormat): StorageError {
   if (found > known) return newerVersion(path, new NewerVersionError(what, found, known));
   const message =
     `${path} has ${what} ${found}, this program reads ${what} ${known} and converts nothing: use ` +
     "the program that wrote it, or another directory";
   return new StorageError("UNSUPPORTED_FORMAT", message);
-};
+}
 
 /** @throws StorageError NEWER_VERSION: only a later release has other groups */
-export const checkGroup = (path: string, group: number): void => {
+export function checkGroup(path: string, group: number): void {
   if (group === RAFT_GROUP) return;
   const message = `${path} is of Raft group ${group}, this program knows only group ${RAFT_GROUP}`;
   throw new StorageError("NEWER_VERSION", `${message}: upgrade this node`);
-};
+}
 
 const DISK_FULL_CODES: readonly string[] = ["ENOSPC", "EDQUOT"];
 
-const systemCode = (cause: unknown): string =>
-  cause instanceof Error && "code" in cause && typeof cause.code === "string" ? cause.code : "";
+function systemCode(cause: unknown): string {
+  return cause instanceof Error && "code" in cause && typeof cause.code === "string"
+    ? cause.code
+    : "";
+}
 
 /** Wraps the failure of a system call. @param attempted for example `write 512 bytes to <path>` */
-export const ioError = (attempted: string, cause: unknown): StorageError => {
+export function ioError(attempted: string, cause: unknown): StorageError {
   const code = systemCode(cause);
   if (DISK_FULL_CODES.includes(code)) {
     return new StorageError(
@@ -104,7 +110,7 @@ export const ioError = (attempted: string, cause: unknown): StorageError => {
   }
   const detail = cause instanceof Error ? cause.message : String(cause);
   return new StorageError("IO", `could not ${attempted}: ${detail}`, { cause });
-};
+}
 
 /** Errors cross the thread boundary as plain values. */
 export interface ErrorMessage {
@@ -113,11 +119,12 @@ export interface ErrorMessage {
   readonly stack: string;
 }
 
-export const toErrorMessage = (error: unknown): ErrorMessage => {
+export function toErrorMessage(error: unknown): ErrorMessage {
   const stack = error instanceof Error ? (error.stack ?? "") : "";
   if (error instanceof StorageError) return { code: error.code, message: error.message, stack };
   return { code: "IO", message: error instanceof Error ? error.message : String(error), stack };
-};
+}
 
-export const fromErrorMessage = (message: ErrorMessage): StorageError =>
-  new StorageError(message.code, message.message, { cause: new Error(message.stack) });
+export function fromErrorMessage(message: ErrorMessage): StorageError {
+  return new StorageError(message.code, message.message, { cause: new Error(message.stack) });
+}

@@ -6,7 +6,7 @@ import type { Engine, EngineRow } from "./engine.ts";
 const ROWS_MAX = 1000;
 
 /** The first `max` rows of a range. */
-export const firstRows = (engine: Engine, range: KeyRange, max: number): readonly EngineRow[] => {
+export function firstRows(engine: Engine, range: KeyRange, max: number): readonly EngineRow[] {
   const rows = engine.iterate(range);
   const found: EngineRow[] = [];
   try {
@@ -19,4 +19,4 @@ export const firstRows = (engine: Engine, range: KeyRange, max: number): readonl
     rows.close();
   }
   return found;
-};
+}

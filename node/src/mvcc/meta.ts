@@ -45,8 +45,9 @@ export const HASH_CHECKPOINTS_MAX = 64;
 /** The state hash as it was after an entry. */
 export type HashCheckpoint = NonNullable<StateSummary["checkpoint"]>;
 
-const name = (text: string): Uint8Array =>
-  Uint8Array.of(TAG_META, ...new TextEncoder().encode(text));
+function name(text: string): Uint8Array {
+  return Uint8Array.of(TAG_META, ...new TextEncoder().encode(text));
+}
 
 export const STATS_KEY: Uint8Array = name("s");
 /** Each batch adds one to it. Less than the stats say means that a batch was lost. */
@@ -64,8 +65,12 @@ export const CHECKPOINT_RANGE: { readonly start: Uint8Array; readonly end: Uint8
   end: name("i"),
 };
 
-export const checkpointKey = (index: LogIndex): Uint8Array =>
-  Uint8Array.of(...CHECKPOINT_PREFIX, (index / HASH_CHECKPOINT_ENTRIES) % HASH_CHECKPOINTS_MAX);
+export function checkpointKey(index: LogIndex): Uint8Array {
+  return Uint8Array.of(
+    ...CHECKPOINT_PREFIX,
+    (index / HASH_CHECKPOINT_ENTRIES) % HASH_CHECKPOINTS_MAX,
+  );
+}
 
 /** The stats that every batch carries. */
 export interface StateStats {
@@ -85,21 +90,23 @@ export interface StateStats {
   hash: number;
 }
 
-export const blankStats = (): StateStats => ({
-  appliedIndex: toLogIndex(0),
-  appliedTerm: toTerm(0),
-  revision: toRevision(0),
-  compactRevision: toRevision(0),
-  retainedRevision: toRevision(0),
-  removedRevision: toRevision(0),
-  keys: 0,
-  batches: 0,
-  leaseClockMs: 0,
-  hash: 0,
-});
+export function blankStats(): StateStats {
+  return {
+    appliedIndex: toLogIndex(0),
+    appliedTerm: toTerm(0),
+    revision: toRevision(0),
+    compactRevision: toRevision(0),
+    retainedRevision: toRevision(0),
+    removedRevision: toRevision(0),
+    keys: 0,
+    batches: 0,
+    leaseClockMs: 0,
+    hash: 0,
+  };
+}
 
-export const encodeStats = (stats: StateStats): Uint8Array =>
-  new ByteWriter(88)
+export function encodeStats(stats: StateStats): Uint8Array {
+  return new ByteWriter(88)
     .u8(FORMAT_VERSION)
     .u64(stats.appliedIndex)
     .u64(stats.appliedTerm)
@@ -112,9 +119,10 @@ export const encodeStats = (stats: StateStats): Uint8Array =>
     .u64(stats.leaseClockMs)
     .u32(stats.hash)
     .finish();
+}
 
 /** @throws DecodeError when the bytes are no stats, or stats that cannot be */
-export const decodeStats = (bytes: Uint8Array): StateStats => {
+export function decodeStats(bytes: Uint8Array): StateStats {
   const reader = openRow(bytes);
   const stats = {
     appliedIndex: toLogIndex(reader.u64()),
@@ -129,24 +137,19 @@ export const decodeStats = (bytes: Uint8Array): StateStats => {
     hash: reader.u32(),
   };
   reader.end();
-  const {
-    removedRevision: removed,
-    retainedRevision: retained,
-    compactRevision,
-    revision,
-  } = stats;
+  const { removedRevision: removed, retainedRevision: retained, compactRevision, revision } = stats;
   if (removed > retained || retained > compactRevision || compactRevision > revision) {
     const revisions = `removed ${removed}, retained ${retained}, compacted ${compactRevision}`;
     throw new DecodeError(`${revisions}, revision ${revision}: not in order`);
   }
   return stats;
-};
+}
 
 /** @throws DecodeError */
-export const decodeBatches = (bytes: Uint8Array): number => {
+export function decodeBatches(bytes: Uint8Array): number {
   if (bytes.length !== 8) throw new DecodeError(`${bytes.length} bytes for a number of 64 bits`);
   return Number(new DataView(bytes.buffer, bytes.byteOffset).getBigUint64(0, true));
-};
+}
 
 /** The members, and the entry that made them so. */
 export interface ConfigurationState {
@@ -160,32 +163,33 @@ export const NO_CONFIGURATION: ConfigurationState = {
 };
 
 /** @param data the configuration as its log entry holds it */
-export const encodeConfigurationRow = (index: LogIndex, data: Uint8Array): Uint8Array =>
-  new ByteWriter(9 + data.length).u8(FORMAT_VERSION).u64(index).raw(data).finish();
+export function encodeConfigurationRow(index: LogIndex, data: Uint8Array): Uint8Array {
+  return new ByteWriter(9 + data.length).u8(FORMAT_VERSION).u64(index).raw(data).finish();
+}
 
 /** @throws DecodeError */
-export const decodeConfigurationRow = (bytes: Uint8Array): ConfigurationState => {
+export function decodeConfigurationRow(bytes: Uint8Array): ConfigurationState {
   const reader = openRow(bytes);
   const index = toLogIndex(reader.u64());
   return { index, configuration: decodeConfiguration(reader.raw(reader.remaining)) };
-};
+}
 
-export const encodeSettings = (settings: ClusterSettings): Uint8Array => {
+export function encodeSettings(settings: ClusterSettings): Uint8Array {
   const writer = new ByteWriter();
   writeClusterSettings(writer, settings);
   if (settings.reencryption !== undefined) writeReencryption(writer, settings.reencryption);
   return writer.finish();
-};
+}
 
 /** @throws DecodeError, NewerVersionError */
-export const decodeSettings = (bytes: Uint8Array): ClusterSettings => {
+export function decodeSettings(bytes: Uint8Array): ClusterSettings {
   const reader = new ByteReader(bytes);
   const settings = readClusterSettings(reader);
   if (reader.remaining === 0) return settings;
   const reencryption = readReencryption(reader);
   reader.end();
   return { ...settings, reencryption };
-};
+}
 
 /** The time that all replicas have, and which idempotency records there are. */
 export interface IdempotencyStats {
@@ -196,35 +200,36 @@ export interface IdempotencyStats {
   next: number;
 }
 
-export const encodeIdempotencyStats = (stats: IdempotencyStats): Uint8Array => {
+export function encodeIdempotencyStats(stats: IdempotencyStats): Uint8Array {
   const { clockMs, first, next } = stats;
   return new ByteWriter(25).u8(FORMAT_VERSION).u64(clockMs).u64(first).u64(next).finish();
-};
+}
 
 /** @throws DecodeError */
-export const decodeIdempotencyStats = (bytes: Uint8Array): IdempotencyStats => {
+export function decodeIdempotencyStats(bytes: Uint8Array): IdempotencyStats {
   const reader = openRow(bytes);
   const stats = { clockMs: reader.u64(), first: reader.u64(), next: reader.u64() };
   reader.end();
   return stats;
-};
+}
 
-export const encodeCheckpoint = (checkpoint: HashCheckpoint): Uint8Array =>
-  new ByteWriter(13).u8(FORMAT_VERSION).u64(checkpoint.index).u32(checkpoint.hash).finish();
+export function encodeCheckpoint(checkpoint: HashCheckpoint): Uint8Array {
+  return new ByteWriter(13).u8(FORMAT_VERSION).u64(checkpoint.index).u32(checkpoint.hash).finish();
+}
 
 /** @throws DecodeError */
-export const decodeCheckpoint = (bytes: Uint8Array): HashCheckpoint => {
+export function decodeCheckpoint(bytes: Uint8Array): HashCheckpoint {
   const reader = openRow(bytes);
   const checkpoint = { index: toLogIndex(reader.u64()), hash: reader.u32() };
   reader.end();
   return checkpoint;
-};
+}
 
-const openRow = (bytes: Uint8Array): ByteReader => {
+function openRow(bytes: Uint8Array): ByteReader {
   const reader = new ByteReader(bytes);
   const version = reader.u8();
   if (version !== FORMAT_VERSION) {
     throw new DecodeError(`format ${version}; this program knows format ${FORMAT_VERSION}`);
   }
   return reader;
-};
+}

@@ -18,16 +18,16 @@ import { StorageError } from "./errors.ts";
 const KEYS = ["a", "b", "c"].map(bytes);
 
 /** A state with a few rows of each kind. */
-const fill = (engine: MemoryEngine): void => {
+function fill(engine: MemoryEngine): void {
   const state = StateMachine.open(engine);
   applyAll(state, put("a", "1"), put("b", "2"), put("a", "3"), put("c", "4"), remove("b"));
   // Rows of packed records, and one of a version by itself.
   for (let n = 0; n < 5; n += 1) applyAll(state, put("a", `a${n}`), put("c", `c${n}`));
   applyAll(state, put("a", "8"), put("a", "9"));
-};
+}
 
 /** Every read there is, by what it asks. */
-const reads = (engine: MemoryEngine): ReadonlyMap<string, () => unknown> => {
+function reads(engine: MemoryEngine): ReadonlyMap<string, () => unknown> {
   const reader = readerOf(engine);
   const found = new Map<string, () => unknown>();
   for (const [n, key] of KEYS.entries()) found.set(`key ${n}`, () => reader.getMany([key]));
@@ -38,16 +38,16 @@ const reads = (engine: MemoryEngine): ReadonlyMap<string, () => unknown> => {
     found.set(`all at ${revision}`, () => reader.scan({ ...EVERYTHING, revision, countMax: 100 }));
   }
   return found;
-};
+}
 
-const responseOf = async (read: () => unknown): Promise<unknown> => {
+async function responseOf(read: () => unknown): Promise<unknown> {
   try {
     return await read();
   } catch (error) {
     assert.ok(error instanceof StorageError && error.code === "CORRUPT", String(error));
     return "rejected";
   }
-};
+}
 
 test("with any one row rotten every read is right or rejected", async () => {
   const sound = new MemoryEngine("sound");

@@ -15,7 +15,9 @@ import { type Message, toNodeId, whyImpossible } from "./index.ts";
 const STRANGER = toNodeId(77);
 const LAST_TERM = Number.MAX_SAFE_INTEGER;
 
-const from = (message: Message): Message => ({ ...message, from: STRANGER });
+function from(message: Message): Message {
+  return { ...message, from: STRANGER };
+}
 
 test("a node that isn't a member is heard only while no leader is known", () => {
   const raft = loneMember();
@@ -82,7 +84,12 @@ test("what no member can truthfully say is recognized before the core hears it",
   const about = { from: STRANGER, to: status.id, term };
   const beyond = at(lastIndex + 1);
   const rejection = { rejectedIndex: at(0), conflictIndex: at(0), conflictTerm: inTerm(0) };
-  const response = { ...about, ...rejection, type: "appendEntriesResponse", success: true } as const;
+  const response = {
+    ...about,
+    ...rejection,
+    type: "appendEntriesResponse",
+    success: true,
+  } as const;
   const beat = { ...about, type: "heartbeat", readSequence: 0 } as const;
   const later = inTerm(term + 1);
   const lies: readonly Message[] = [

@@ -19,7 +19,9 @@ import type { Input, NodeId, RaftStatus, Term } from "./types.ts";
  */
 const TERMS_AHEAD_MAX = 2 ** 20;
 
-const isPlausibleTerm = (current: Term, term: Term): boolean => term - current <= TERMS_AHEAD_MAX;
+function isPlausibleTerm(current: Term, term: Term): boolean {
+  return term - current <= TERMS_AHEAD_MAX;
+}
 
 interface Standing extends Pick<RaftStatus, "term" | "lastIndex"> {
   readonly role: RaftStatus["role"] | NodeState["role"];
@@ -52,13 +54,13 @@ export function whyImpossible(
  * The driver has asked `whyImpossible` when the message came. Since then, what waited before it may
  * have made this node the leader of its term.
  */
-export const isLie = (
+export function isLie(
   node: NodeState,
   { message, mayLie = false }: Extract<Input, { readonly type: "message" }>,
-): boolean => {
+): boolean {
   const { role, currentTerm: term, log } = node;
   return mayLie && whyImpossible({ role, term, lastIndex: log.lastIndex }, message) !== null;
-};
+}
 
 /** @returns whether the message is to be handled in the term that the node then has. */
 export function admit(node: NodeState, message: Message): boolean {

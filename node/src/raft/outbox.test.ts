@@ -4,21 +4,23 @@ import { at, entry, inTerm } from "../../testing/raft/test-entries.ts";
 import { type AppendEntriesResponse, InvariantViolation, toNodeId } from "./index.ts";
 import { Outbox } from "./outbox.ts";
 
-const acknowledgement = (
+function acknowledgement(
   matchIndex: number,
   term: number = 1,
   to: number = 1,
-): AppendEntriesResponse => ({
-  type: "appendEntriesResponse",
-  from: toNodeId(2),
-  to: toNodeId(to),
-  term: inTerm(term),
-  success: true,
-  matchIndex: at(matchIndex),
-  rejectedIndex: at(0),
-  conflictIndex: at(0),
-  conflictTerm: inTerm(0),
-});
+): AppendEntriesResponse {
+  return {
+    type: "appendEntriesResponse",
+    from: toNodeId(2),
+    to: toNodeId(to),
+    term: inTerm(term),
+    success: true,
+    matchIndex: at(matchIndex),
+    rejectedIndex: at(0),
+    conflictIndex: at(0),
+    conflictTerm: inTerm(0),
+  };
+}
 
 test("of many acknowledgements of one step only the furthest leaves", () => {
   const outbox = new Outbox();

@@ -136,8 +136,9 @@ test("§6.4: no read is served before the leader has committed in its term", () 
   assert.ok(typesOf(committed.messages).includes("heartbeat"));
 });
 
-const readRequest = (term: number): Input =>
-  received({ type: "readIndexRequest", ...peers, term: inTerm(term), batch: 7 });
+function readRequest(term: number): Input {
+  return received({ type: "readIndexRequest", ...peers, term: inTerm(term), batch: 7 });
+}
 
 test("§6.4: with three voters, a follower's request in this term confirms the leader", () => {
   const raft = loneMember();

@@ -194,12 +194,14 @@ test("a store that has nothing to read is asked again only when the follower is 
   assert.equal(raft.step([received({ ...alive, term: inTerm(2) })]).entriesToRead.length, 1);
 });
 
-const snapshotAt = (index: number, term: number): SnapshotMetadata => ({
-  index: at(index),
-  term: inTerm(term),
-  configuration: { members: [testMember(1), testMember(2), testMember(9, "learner")] },
-  configurationIndex: at(9),
-});
+function snapshotAt(index: number, term: number): SnapshotMetadata {
+  return {
+    index: at(index),
+    term: inTerm(term),
+    configuration: { members: [testMember(1), testMember(2), testMember(9, "learner")] },
+    configurationIndex: at(9),
+  };
+}
 
 test("an installed snapshot replaces a log that lacks its last entry, learners included", () => {
   const raft = loneMember();

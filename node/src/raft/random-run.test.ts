@@ -1,11 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import {
-  addStats,
-  noStats,
-  type RunStats,
-  runRandomly,
-} from "../../testing/raft/random-run.ts";
+import { addStats, noStats, type RunStats, runRandomly } from "../../testing/raft/random-run.ts";
 
 /** About a million steps; `make test-long SUITE=consensus` runs more. */
 const SEEDS = 350;

@@ -23,8 +23,10 @@ const restore: RaftRestore = {
   configurationIndex: at(1),
   configurationEntries: [],
 };
-const restored = (change: Partial<RaftRestore>): ReturnType<typeof createRaft> =>
-  createRaft(defaultOptions, { ...restore, ...change }, () => 0);
+
+function restored(change: Partial<RaftRestore>): ReturnType<typeof createRaft> {
+  return createRaft(defaultOptions, { ...restore, ...change }, () => 0);
+}
 
 test("a restored member is a follower that kept its term and vote", () => {
   const { role, term, votedFor, commitIndex, persistedIndex } = restored({}).status();

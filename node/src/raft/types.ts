@@ -28,36 +28,44 @@ export type ClusterId = string & { readonly __brand: "ClusterId" };
  */
 export type Incarnation = string & { readonly __brand: "Incarnation" };
 
-const assertSafe = (value: number, what: string): number => {
+function assertSafe(value: number, what: string): number {
   if (!Number.isSafeInteger(value) || value < 0) {
     throw new RangeError(`${what} must be a safe integer of at least 0, got ${value}`);
   }
   return value;
-};
+}
 
 /** Brands a number as a term. @throws RangeError unless it is a safe integer of at least 0. */
-export const toTerm = (value: number): Term => assertSafe(value, "term") as Term;
+export function toTerm(value: number): Term {
+  return assertSafe(value, "term") as Term;
+}
+
 /** Brands a number as a log index. @throws RangeError unless a safe integer of at least 0. */
-export const toLogIndex = (value: number): LogIndex => assertSafe(value, "log index") as LogIndex;
+export function toLogIndex(value: number): LogIndex {
+  return assertSafe(value, "log index") as LogIndex;
+}
+
 /** Brands a number as a node id. @throws RangeError unless a safe integer of at least 1. */
-export const toNodeId = (value: number): NodeId => {
+export function toNodeId(value: number): NodeId {
   if (value === 0) throw new RangeError("node id must be at least 1, got 0");
   return assertSafe(value, "node id") as NodeId;
-};
+}
+
 /** Brands a cluster id. @throws RangeError unless it is 32 lower-case hexadecimal digits. */
-export const toClusterId = (value: string): ClusterId => {
+export function toClusterId(value: string): ClusterId {
   if (!/^[0-9a-f]{32}$/.test(value)) {
     throw new RangeError(`cluster id must be 32 hexadecimal digits, got ${JSON.stringify(value)}`);
   }
   return value as ClusterId;
-};
+}
+
 /** Brands an incarnation. @throws RangeError unless it is 32 lower-case hexadecimal digits. */
-export const toIncarnation = (value: string): Incarnation => {
+export function toIncarnation(value: string): Incarnation {
   if (!/^[0-9a-f]{32}$/.test(value)) {
     throw new RangeError(`incarnation must be 32 hexadecimal digits, got ${JSON.stringify(value)}`);
   }
   return value as Incarnation;
-};
+}
 
 /** What a log entry carries. `noop` is the entry a new leader starts its term with (§5.4.2, §8). */
 export type EntryType = "noop" | "command" | "configuration";

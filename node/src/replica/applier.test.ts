@@ -4,7 +4,7 @@ import { at, summaryAt } from "../../testing/replica/replica.ts";
 import { Applier } from "./applier.ts";
 import type { Applied } from "./ports.ts";
 
-const createApplier = () => {
+function createApplier() {
   const asked: number[] = [];
   const pending: ((applied: Applied) => void)[] = [];
   const applied: number[] = [];
@@ -22,7 +22,7 @@ const createApplier = () => {
   const complete = (index: number): void =>
     pending.shift()?.({ summary: summaryAt(index), settled: [], leases: [], divergence: null });
   return { storage, applier, asked, applied, complete };
-};
+}
 
 test("only what is new is asked for, a bounded number of times at once", () => {
   const { applier, asked, complete } = createApplier();

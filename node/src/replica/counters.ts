@@ -20,21 +20,23 @@ export interface CountedParts {
   readonly leases: LeaseRequests;
 }
 
-export const countersOf = (
+export function countersOf(
   { proposals, reads, applier, loop, sender, receiver, housekeeping, leases }: CountedParts,
   leaderChanges: number,
-): ReplicaCounters => ({
-  leaderChanges,
-  proposalsAccepted: proposals.settled,
-  proposalsFailed: proposals.failed,
-  proposalsPending: proposals.pending,
-  readsPending: reads.pending,
-  entriesApplied: applier.entriesApplied,
-  inboxItems: loop.inboxItems,
-  inboxBytes: loop.inboxBytes,
-  snapshotsSent: sender.sent,
-  snapshotsFailed: sender.failed,
-  snapshotsInstalled: receiver.installed,
-  hashChecksUndecided: housekeeping.hashCheck.undecided,
-  leases: leases.counts,
-});
+): ReplicaCounters {
+  return {
+    leaderChanges,
+    proposalsAccepted: proposals.settled,
+    proposalsFailed: proposals.failed,
+    proposalsPending: proposals.pending,
+    readsPending: reads.pending,
+    entriesApplied: applier.entriesApplied,
+    inboxItems: loop.inboxItems,
+    inboxBytes: loop.inboxBytes,
+    snapshotsSent: sender.sent,
+    snapshotsFailed: sender.failed,
+    snapshotsInstalled: receiver.installed,
+    hashChecksUndecided: housekeeping.hashCheck.undecided,
+    leases: leases.counts,
+  };
+}

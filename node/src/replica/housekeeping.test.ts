@@ -19,7 +19,7 @@ const limits = {
 
 const configuration = { members: [{ id: node(1), name: "n1", role: "voter" }] };
 
-const createBench = () => {
+function createBench() {
   const world = {
     nowMs: 0,
     role: "leader",
@@ -67,12 +67,14 @@ const createBench = () => {
     },
   };
   return { world, housekeeping: new Housekeeping(limits, ports) };
-};
+}
 
-const checkpointAt = (index: number): StateSummary => ({
-  ...summaryAt(0),
-  checkpoint: { index: at(index), hash: 9 },
-});
+function checkpointAt(index: number): StateSummary {
+  return {
+    ...summaryAt(0),
+    checkpoint: { index: at(index), hash: 9 },
+  };
+}
 
 test("the log is trimmed on every node, one trim at a time", () => {
   const { world, housekeeping } = createBench();

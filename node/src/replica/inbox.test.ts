@@ -4,16 +4,18 @@ import { at, node, term } from "../../testing/replica/replica.ts";
 import type { Message } from "../raft/index.ts";
 import { Inbox } from "./inbox.ts";
 
-const append = (bytes: number): Message => ({
-  type: "appendEntries",
-  from: node(1),
-  to: node(2),
-  term: term(1),
-  prevLogIndex: at(0),
-  prevLogTerm: term(0),
-  entries: [{ index: at(1), term: term(1), type: "command", data: new Uint8Array(bytes) }],
-  leaderCommit: at(0),
-});
+function append(bytes: number): Message {
+  return {
+    type: "appendEntries",
+    from: node(1),
+    to: node(2),
+    term: term(1),
+    prevLogIndex: at(0),
+    prevLogTerm: term(0),
+    entries: [{ index: at(1), term: term(1), type: "command", data: new Uint8Array(bytes) }],
+    leaderCommit: at(0),
+  };
+}
 
 test("messages above the count are dropped and counted", () => {
   const inbox = new Inbox({ itemsMax: 2, bytesMax: 1000 });

@@ -10,12 +10,12 @@ export interface InboxLimits {
 }
 
 /** Bytes of entry data that a message holds in memory. */
-const messageBytes = (message: Message): number => {
+function messageBytes(message: Message): number {
   if (message.type !== "appendEntries") return 0;
   let bytes = 0;
   for (const entry of message.entries) bytes += entry.data.length;
   return bytes;
-};
+}
 
 export class Inbox {
   readonly #limits: InboxLimits;

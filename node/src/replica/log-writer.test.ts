@@ -5,20 +5,24 @@ import type { LogWrite, Message } from "../raft/index.ts";
 import { LogWriter } from "./log-writer.ts";
 import type { Storage } from "./ports.ts";
 
-const vote = (to: number): Message => ({
-  type: "requestVoteResponse",
-  from: node(1),
-  to: node(to),
-  term: term(2),
-  voteGranted: true,
-});
+function vote(to: number): Message {
+  return {
+    type: "requestVoteResponse",
+    from: node(1),
+    to: node(to),
+    term: term(2),
+    voteGranted: true,
+  };
+}
 
-const write = (index: number): LogWrite => ({
-  hardState: null,
-  entries: [{ index: at(index), term: term(2), type: "noop", data: new Uint8Array(0) }],
-});
+function write(index: number): LogWrite {
+  return {
+    hardState: null,
+    entries: [{ index: at(index), term: term(2), type: "noop", data: new Uint8Array(0) }],
+  };
+}
 
-const createWriter = () => {
+function createWriter() {
   const events: string[] = [];
   const pending: (() => void)[] = [];
   const clock = { nowMs: 0 };
@@ -29,7 +33,7 @@ const createWriter = () => {
     monotonicMs: () => clock.nowMs,
   });
   return { writer, events, clock, complete: () => pending.shift()?.() };
-};
+}
 
 test("messages wait for their write and leave before it is reported", () => {
   const { writer, events, complete } = createWriter();

@@ -37,8 +37,9 @@ export interface PeerIntakePorts {
  * Whether it may do more than send messages of Raft, which has a rule of its own. A node that joins
  * knows no members yet, and one that lags may not know that its leader is one.
  */
-const isMember = ({ configuration: { members }, leader }: RaftStatus, nodeId: NodeId): boolean =>
-  members.length === 0 || leader === nodeId || members.some(({ id }) => id === nodeId);
+function isMember({ configuration: { members }, leader }: RaftStatus, nodeId: NodeId): boolean {
+  return members.length === 0 || leader === nodeId || members.some(({ id }) => id === nodeId);
+}
 
 export class PeerIntake {
   readonly #ports: PeerIntakePorts;

@@ -8,10 +8,10 @@ import { defaultTransportLimits } from "../transport/index.ts";
 /** More than a record, a command and its encryption add to a key and a value. */
 const ADDED_BYTES = 256;
 
-const largest = (path: string): number => {
+function largest(path: string): number {
   const schema = settings.find((setting) => setting.path === path)?.schema;
   return Number(Reflect.get(Object(schema), "maximum"));
-};
+}
 
 test("the largest value under the longest key fits a row of a snapshot or backup", () => {
   const bytes = largest("limits.keyBytesMax") + largest("limits.valueBytesMax") + ADDED_BYTES;

@@ -7,13 +7,13 @@ import type { Config } from "../config/index.ts";
 import type { HostPort } from "../transport/index.ts";
 
 /** @param address `host:port` or `[v6]:port`; port 0 takes a free one. */
-export const listenAddress = (address: string): HostPort => {
+export function listenAddress(address: string): HostPort {
   const at = address.lastIndexOf(":");
   return {
     host: address.slice(0, at).replace(/^\[(.*)\]$/, "$1"),
     port: Number(address.slice(at + 1)),
   };
-};
+}
 
 const everyAddress = /^\[[0:]+\]:/;
 
@@ -38,9 +38,10 @@ export async function usableListeners(
   };
 }
 
-const isBindable = (host: string): Promise<boolean> =>
-  new Promise((resolve) => {
+function isBindable(host: string): Promise<boolean> {
+  return new Promise((resolve) => {
     const server = createServer();
     server.once("error", () => resolve(false));
     server.listen({ host, port: 0 }, () => server.close(() => resolve(true)));
   });
+}

@@ -28,12 +28,7 @@ import {
 } from "../metrics/index.ts";
 import type { NodeService, Runtime } from "../replica/index.ts";
 import { type OwnHistory, type Sealer, Service } from "../service/index.ts";
-import {
-  type DataDir,
-  KEY_USE_FILE,
-  openDataDir,
-  type StorageTiming,
-} from "../storage/index.ts";
+import { type DataDir, KEY_USE_FILE, openDataDir, type StorageTiming } from "../storage/index.ts";
 import type { CertificateSource } from "../transport/index.ts";
 import { listenAddress, usableListeners } from "./listen-address.ts";
 import { version } from "./version.ts";
@@ -82,7 +77,7 @@ function requirePeerCertificate({ peerCertificate }: Auth, { name }: Config): Ce
  * @throws StorageError, CryptoError, AuthConfigurationError, or the system's error for a port that
  * cannot be listened on
  */
-export const startNodeProcess = async (wanted: NodeProcessSetup): Promise<NodeProcess> => {
+export async function startNodeProcess(wanted: NodeProcessSetup): Promise<NodeProcess> {
   const listen = await usableListeners(wanted.config.listen);
   const setup = { ...wanted, config: { ...wanted.config, listen } };
   const { config, log } = setup;
@@ -142,7 +137,7 @@ export const startNodeProcess = async (wanted: NodeProcessSetup): Promise<NodePr
       clearInterval(keeping);
     },
   };
-};
+}
 
 /** A data directory that is damaged or too new. */
 interface UnusableDirectory {
@@ -151,7 +146,7 @@ interface UnusableDirectory {
 }
 
 /** @throws StorageError when the process has to end */
-const openDirectory = ({ config, log }: NodeProcessSetup): DataDir | UnusableDirectory => {
+function openDirectory({ config, log }: NodeProcessSetup): DataDir | UnusableDirectory {
   try {
     const onNotice = (text: string): void => log.warn(text);
     return openDataDir(config.dataDir, { name: config.name, onNotice });
@@ -160,14 +155,14 @@ const openDirectory = ({ config, log }: NodeProcessSetup): DataDir | UnusableDir
     if (haltedAs === null || !(error instanceof Error)) throw error;
     return { haltedAs, error };
   }
-};
+}
 
 /** Serves nothing but the reason. */
-const startHalted = async (
+async function startHalted(
   setup: NodeProcessSetup,
   { auth, audit }: Pick<Served, "auth" | "audit">,
   { haltedAs, error }: UnusableDirectory,
-): Promise<NodeProcess> => {
+): Promise<NodeProcess> {
   const node = new HaltedNode(setup.config.name, haltedAs, () => error.message);
   const servers = await serveReason(setup, { auth, audit, node });
   setup.log.error({ err: error }, `the node serves nothing: ${error.message}`);
@@ -177,13 +172,13 @@ const startHalted = async (
     auth.close();
   };
   return { httpAddress: servers.httpAddress, stop };
-};
+}
 
 /** Answers on all ports for a node that can't be used. */
-const serveReason = async (
+async function serveReason(
   setup: NodeProcessSetup,
   { auth, audit, node }: Pick<Served, "auth" | "audit"> & { readonly node: HaltedNode },
-): ReturnType<typeof startServers> => {
+): ReturnType<typeof startServers> {
   const history: OwnHistory = (everyMs, sinceMs) => metrics.history(everyMs, sinceMs);
   const service = makeService(setup, { node, auth, audit, sealer: node, history });
   const metrics = createMetrics({
@@ -198,18 +193,18 @@ const serveReason = async (
     audit: () => audit?.stats() ?? null,
   });
   return await startServers(setup, { service, auth, metrics });
-};
+}
 
-const closeServers = async ({ api, etcd, metrics }: Servers): Promise<void> => {
+async function closeServers({ api, etcd, metrics }: Servers): Promise<void> {
   await Promise.all([api.close(), etcd?.close()]);
   await metrics.close();
-};
+}
 
 /** While the key service doesn't respond, the ports do, and say so. */
-const openKeys = async (
+async function openKeys(
   setup: NodeProcessSetup,
   { directory, ...served }: Pick<Served, "auth" | "audit"> & { readonly directory: DataDir },
-): Promise<Encryption> => {
+): Promise<Encryption> {
   const { config, log, runtime } = setup;
   const { socket } = config.keyService;
   const waiting: { reason: string; servers: Servers | null } = { reason: "", servers: null };
@@ -233,12 +228,12 @@ const openKeys = async (
     await closeServers(waiting.servers);
   }
   return encryption;
-};
+}
 
-const observe = (metrics: Metrics | null, timing: StorageTiming): void => {
+function observe(metrics: Metrics | null, timing: StorageTiming): void {
   if (timing.type === "append") metrics?.observeLogSync(timing.ms / 1000);
   else metrics?.observeApply(timing.ms / 1000);
-};
+}
 
 interface Parts {
   readonly node: KvNode;
@@ -255,11 +250,11 @@ interface Served {
   readonly usage?: NodeUsage;
 }
 
-const makeService = (
+function makeService(
   { config, log }: NodeProcessSetup,
   { node, auth, audit, sealer, history, usage }: Served,
-): Service =>
-  new Service({
+): Service {
+  return new Service({
     node,
     authorizer: auth.authorizer,
     sealer,
@@ -271,6 +266,7 @@ const makeService = (
     ...(usage === undefined ? {} : { usage }),
     certificates: { client: auth.certificate, peer: auth.peerCertificate },
   });
+}
 
 interface ServerParts {
   readonly service: Service;
@@ -279,10 +275,10 @@ interface ServerParts {
 }
 
 /** Listens before the node has recovered, so that probes see it starting. */
-const startServers = async (
+async function startServers(
   { config, log }: NodeProcessSetup,
   { service, auth, metrics }: ServerParts,
-): Promise<Servers & { readonly httpAddress: string }> => {
+): Promise<Servers & { readonly httpAddress: string }> {
   const { certificate } = auth;
   const api = createHttpServer({ service, config, metrics, logger: log, certificate });
   const { host, port } = listenAddress(config.listen.metrics);
@@ -296,12 +292,12 @@ const startServers = async (
   const httpAddress = await api.listen(config.listen.http);
   const etcd = await startEtcdServer({ config, log }, { service, auth, metrics });
   return { api, etcd, metrics: metricsServer, httpAddress };
-};
+}
 
-const startEtcdServer = async (
+async function startEtcdServer(
   { config, log }: Pick<NodeProcessSetup, "config" | "log">,
   { service, auth, metrics }: ServerParts,
-): Promise<GrpcServer | null> => {
+): Promise<GrpcServer | null> {
   const { limits, timeouts, listen, tls } = config;
   if (listen.etcd === "") return null;
   const { host, port } = listenAddress(listen.etcd);
@@ -317,12 +313,9 @@ const startEtcdServer = async (
   });
   log.info({ etcd: await server.listen(host, port) }, "serving etcd's API");
   return server;
-};
+}
 
-const stopAll = async (
-  parts: Parts & { readonly log: Logger },
-  servers: Servers,
-): Promise<void> => {
+async function stopAll(parts: Parts & { readonly log: Logger }, servers: Servers): Promise<void> {
   const { node, auth, encryption, log } = parts;
   try {
     await node.drain();
@@ -336,4 +329,4 @@ const stopAll = async (
   await servers.metrics.close();
   encryption.close();
   auth.close();
-};
+}

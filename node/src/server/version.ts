@@ -6,11 +6,11 @@ const manifest: unknown = JSON.parse(
   readFileSync(findPackageJSON(import.meta.url) ?? "package.json", "utf8"),
 );
 
-const versionOf = (value: unknown): string => {
+function versionOf(value: unknown): string {
   const isManifest = typeof value === "object" && value !== null && "version" in value;
   if (isManifest && typeof value.version === "string") return value.version;
   throw new TypeError("package.json has no version");
-};
+}
 
 /** For example `0.1.0`. */
 export const version: string = versionOf(manifest);

@@ -49,8 +49,10 @@ async function auditOf<T extends AsyncDisposable>(
 }
 
 const who = { issuer, subject: "test", address: "127.0.0.1" };
-const shortened = (entries: readonly Entry[]): readonly unknown[] =>
-  entries.map(({ action, outcome }) => `${action} ${outcome}`);
+
+function shortened(entries: readonly Entry[]): readonly unknown[] {
+  return entries.map(({ action, outcome }) => `${action} ${outcome}`);
+}
 
 const value = "secret value";
 
@@ -65,7 +67,11 @@ test("writes over HTTP", async () => {
     const put = { method: "PUT", url: "/v1/kv/a%2F1", payload: value } as const;
     assert.equal((await send(put)).statusCode, 201);
     assert.equal((await send({ ...put, headers })).statusCode, 412);
-    const response = await send({ method: "POST", url: "/v1/batch", payload: { operations: batch } });
+    const response = await send({
+      method: "POST",
+      url: "/v1/batch",
+      payload: { operations: batch },
+    });
     assert.equal(response.statusCode, 200, response.body);
     await send({ method: "POST", url: "/v1/txn", payload: { success: [step] } });
     await send({ method: "DELETE", url: "/v1/kv?prefix=t/" });

@@ -91,34 +91,43 @@ function nameFirst<T>(all: readonly T[], bytesOf: (one: T) => number): Named<T> 
   return { shown, rest: { more: all.length - shown.length } };
 }
 
-const namesOf = (operations: readonly { readonly key: Uint8Array }[]): readonly Name[] =>
-  operations.map(({ key }) => nameOf(key));
+function namesOf(operations: readonly { readonly key: Uint8Array }[]): readonly Name[] {
+  return operations.map(({ key }) => nameOf(key));
+}
 
-const rangeNames = ({ start, end }: KeyRange): object =>
-  end === null ? { keys: [nameOf(start)] } : { start: nameOf(start), end: nameOf(end) };
+function rangeNames({ start, end }: KeyRange): object {
+  return end === null ? { keys: [nameOf(start)] } : { start: nameOf(start), end: nameOf(end) };
+}
 
 /** What a request asked for. */
-export const describeNeeds = (needs: readonly Need[]): object => {
+export function describeNeeds(needs: readonly Need[]): object {
   const ranges = needs.flatMap((need) => need.ranges);
   const [first] = ranges;
   if (first === undefined) return {};
   if (ranges.length === 1) return rangeNames(first);
   const { shown, rest } = nameFirst(ranges, ({ start, end }) => start.length + (end?.length ?? 0));
   return { ranges: shown.map(rangeNames), ...rest };
-};
+}
 
-const isWithin = (key: Uint8Array, { start, end }: KeyRange): boolean =>
-  Buffer.compare(key, start) >= 0 &&
-  (end === null || end.length === 0 || Buffer.compare(key, end) < 0);
+function isWithin(key: Uint8Array, { start, end }: KeyRange): boolean {
+  return (
+    Buffer.compare(key, start) >= 0 &&
+    (end === null || end.length === 0 || Buffer.compare(key, end) < 0)
+  );
+}
 
 /** Whether two ranges have a key in common. The second one is that of a prefix. */
-const touches = (range: KeyRange, prefix: KeyRange): boolean =>
-  isWithin(range.start, prefix) || (range.end !== null && isWithin(prefix.start, range));
+function touches(range: KeyRange, prefix: KeyRange): boolean {
+  return isWithin(range.start, prefix) || (range.end !== null && isWithin(prefix.start, range));
+}
 
 /** Whether these reads are recorded. */
-export const readsRecorded = ({ readRanges }: Audit, needs: readonly Need[]): boolean =>
-  readRanges.length > 0 &&
-  needs.some(({ ranges }) => ranges.some((one) => readRanges.some((two) => touches(one, two))));
+export function readsRecorded({ readRanges }: Audit, needs: readonly Need[]): boolean {
+  return (
+    readRanges.length > 0 &&
+    needs.some(({ ranges }) => ranges.some((one) => readRanges.some((two) => touches(one, two))))
+  );
+}
 
 /** null: a command that no client asks for, or that only remembers a rejection. */
 function describeCommand(
@@ -251,7 +260,7 @@ export class AuditedReplica implements ReplicaService {
 }
 
 /** A node that records what an administrator does with it. */
-export const auditedNode = (node: NodeService, audit: Audit, actor: Actor): NodeService => {
+export function auditedNode(node: NodeService, audit: Audit, actor: Actor): NodeService {
   const record = <T>(action: string, about: object, act: () => Promise<T>): Promise<T> =>
     recorded(audit, actor, { entry: { action, about }, act });
   return {
@@ -274,7 +283,7 @@ export const auditedNode = (node: NodeService, audit: Audit, actor: Actor): Node
     drain: (durationMs) => record("drain", { durationMs }, () => node.drain(durationMs)),
     openSnapshot: () => record("backup", {}, () => node.openSnapshot()),
   };
-};
+}
 
 export interface Recorded<T> {
   readonly entry: Omit<AuditEntry, "outcome">;

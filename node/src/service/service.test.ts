@@ -5,7 +5,10 @@ import { ApiError } from "./api-error.ts";
 import type { Caller } from "./gate.ts";
 import type { Service } from "./service.ts";
 
-const bytes = (text: string): Uint8Array => Buffer.from(text);
+function bytes(text: string): Uint8Array {
+  return Buffer.from(text);
+}
+
 const key = bytes("a/1");
 const always = { type: "none" } as const;
 const newest = { revision: null, stale: null } as const;

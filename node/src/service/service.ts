@@ -55,10 +55,11 @@ export interface PublicFacts {
   readonly issuers: readonly SignInIssuer[];
 }
 
-const issuersOf = ({ auth }: Config): readonly SignInIssuer[] =>
-  auth.keys.flatMap(({ name, issuer, consoleClientId: clientId }) =>
+function issuersOf({ auth }: Config): readonly SignInIssuer[] {
+  return auth.keys.flatMap(({ name, issuer, consoleClientId: clientId }) =>
     clientId === undefined ? [] : [{ name, issuer, clientId }],
   );
+}
 
 const noUsage: UsageMeter = { countUsage: () => undefined, usage: [] };
 

@@ -5,15 +5,17 @@
 import { ReplicaError } from "../replica/index.ts";
 import { ApiError } from "./api-error.ts";
 
-const fromReplica = (error: ReplicaError): ApiError =>
-  new ApiError(error.code, error.message, {
+function fromReplica(error: ReplicaError): ApiError {
+  return new ApiError(error.code, error.message, {
     cause: error,
     ...(error.code === "OUTCOME_UNKNOWN" ? { outcome: "unknown" as const } : {}),
     ...(error.reason === null ? {} : { reason: error.reason }),
   });
+}
 
-export const codeOf = (error: unknown): string =>
-  error instanceof Error ? String(Reflect.get(error, "code") ?? "") : "";
+export function codeOf(error: unknown): string {
+  return error instanceof Error ? String(Reflect.get(error, "code") ?? "") : "";
+}
 
 /** @param mutates the call changes something: an unexpected failure leaves its outcome unknown */
 export function toApiError(error: unknown, mutates: boolean): ApiError {

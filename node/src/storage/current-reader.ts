@@ -120,9 +120,9 @@ export class CurrentReader implements StateReader {
   }
 }
 
-const maybeRelease = (source: Source): void => {
+function maybeRelease(source: Source): void {
   if (source.scans > 0 || source.release === null) return;
   const { release, reader } = source;
   source.release = null;
   release(reader);
-};
+}

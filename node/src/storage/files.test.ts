@@ -9,8 +9,13 @@ import { SimulatedCrash, SimulatedFiles } from "../../testing/storage/simulated-
 import { StorageError } from "../mvcc/errors.ts";
 import { type Files, readWhole, realFiles, writeAtomically } from "./files.ts";
 
-const bytesOf = (text: string): Uint8Array => new TextEncoder().encode(text);
-const textOf = (bytes: Uint8Array): string => new TextDecoder().decode(bytes);
+function bytesOf(text: string): Uint8Array {
+  return new TextEncoder().encode(text);
+}
+
+function textOf(bytes: Uint8Array): string {
+  return new TextDecoder().decode(bytes);
+}
 
 type WithDirectory = (body: (files: Files, directory: string) => void) => void;
 

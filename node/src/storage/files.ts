@@ -60,13 +60,13 @@ export interface Files {
   syncDirectory(directory: string): void;
 }
 
-const attempt = <T>(attempted: string, call: () => T): T => {
+function attempt<T>(attempted: string, call: () => T): T {
   try {
     return call();
   } catch (cause) {
     throw ioError(attempted, cause);
   }
-};
+}
 
 class RealFile implements OpenFile {
   readonly path: string;
@@ -125,7 +125,7 @@ class RealFile implements OpenFile {
 }
 
 /** What is left of the chunks after the first `count` bytes: writev may write less than asked. */
-const dropBytes = (chunks: readonly Uint8Array[], count: number): Uint8Array[] => {
+function dropBytes(chunks: readonly Uint8Array[], count: number): Uint8Array[] {
   let skip = count;
   const rest: Uint8Array[] = [];
   for (const chunk of chunks) {
@@ -137,7 +137,7 @@ const dropBytes = (chunks: readonly Uint8Array[], count: number): Uint8Array[] =
     }
   }
   return rest;
-};
+}
 
 /** The operating system's files. */
 export const realFiles: Files = {
@@ -160,7 +160,9 @@ export const realFiles: Files = {
   rename: (from, to) => attempt(`rename ${from} to ${to}`, () => renameSync(from, to)),
   unlink: (path) => attempt(`remove ${path}`, () => unlinkSync(path)),
   removeTree: (directory) =>
-    attempt(`remove directory ${directory}`, () => rmSync(directory, { recursive: true, force: true })),
+    attempt(`remove directory ${directory}`, () =>
+      rmSync(directory, { recursive: true, force: true }),
+    ),
   syncDirectory: (directory) =>
     attempt(`fsync directory ${directory}`, () => {
       const descriptor = openSync(directory, "r");
@@ -172,9 +174,9 @@ export const realFiles: Files = {
     }),
 };
 
-const rejectChange = (path: string): never => {
+function rejectChange(path: string): never {
   throw new TypeError(`${path} must not be changed`);
-};
+}
 
 /** The operating system's files, for a directory that must stay as it is. */
 export const readOnlyFiles: Files = {
@@ -196,7 +198,7 @@ export const readOnlyFiles: Files = {
 };
 
 /** Reads a small file whole. */
-export const readWhole = (files: Files, path: string): Uint8Array => {
+export function readWhole(files: Files, path: string): Uint8Array {
   const file = files.open(path);
   try {
     const bytes = new Uint8Array(file.size());
@@ -204,13 +206,13 @@ export const readWhole = (files: Files, path: string): Uint8Array => {
   } finally {
     file.close();
   }
-};
+}
 
 /**
  * Writes a file so that a crash at any point leaves the old content or the new: written beside it,
  * synced, renamed over it, directory synced.
  */
-export const writeAtomically = (files: Files, path: string, bytes: Uint8Array): void => {
+export function writeAtomically(files: Files, path: string, bytes: Uint8Array): void {
   const temporary = `${path}.tmp`;
   if (files.exists(temporary)) files.unlink(temporary);
   const file = files.create(temporary);
@@ -222,7 +224,9 @@ export const writeAtomically = (files: Files, path: string, bytes: Uint8Array): 
   }
   files.rename(temporary, path);
   files.syncDirectory(directoryOf(path));
-};
+}
 
 /** The directory part of a path with at least one slash. */
-export const directoryOf = (path: string): string => path.slice(0, Math.max(1, path.lastIndexOf("/")));
+export function directoryOf(path: string): string {
+  return path.slice(0, Math.max(1, path.lastIndexOf("/")));
+}

@@ -24,10 +24,10 @@ import type { StorageOptions } from "./options.ts";
 import type { StorageTiming } from "./writer/client.ts";
 
 /** A store whose timings and fatal errors are kept. */
-const watchedOn = (
+function watchedOn(
   disk: ReturnType<typeof newDisk>,
   options: StorageOptions = SIMULATED_STORAGE,
-): TestStorage & { readonly timings: StorageTiming[]; readonly fatal: StorageError[] } => {
+): TestStorage & { readonly timings: StorageTiming[]; readonly fatal: StorageError[] } {
   const runtime = new ManualRuntime();
   const timings: StorageTiming[] = [];
   const fatal: StorageError[] = [];
@@ -42,15 +42,15 @@ const watchedOn = (
     onNotice: () => undefined,
   });
   return { ...opened, runtime, notices: [], isDown: () => fatal.length > 0, timings, fatal };
-};
+}
 
 /** Size of the state as the store reports it, from time to time, when it has nothing to do. */
-const stateBytes = (test: TestStorage): number => {
+function stateBytes(test: TestStorage): number {
   test.runtime.after(2000, () => undefined);
   test.runtime.run();
   read(test, 1, 1);
   return test.storage.stats().stateBytes;
-};
+}
 
 it("a store reports at once that it's too large, since nothing may follow", () => {
   const options = { ...SIMULATED_STORAGE, historyBytesMax: 10_000 };

@@ -312,5 +312,6 @@ export class LogAndState {
   }
 }
 
-const openState = (engine: Engine, options: StorageOptions): StateMachine =>
-  StateMachine.open(engine, { ...STATE_MACHINE_DEFAULTS, ...options });
+function openState(engine: Engine, options: StorageOptions): StateMachine {
+  return StateMachine.open(engine, { ...STATE_MACHINE_DEFAULTS, ...options });
+}

@@ -15,23 +15,23 @@ import {
 import { SnapshotImport } from "../mvcc/index.ts";
 import type { SnapshotSource } from "../replica/index.ts";
 
-const storeWith = (entries: number): TestStorage => {
+function storeWith(entries: number): TestStorage {
   const store = openOn(newDisk(1));
   append(store, putEntries(2, entries, { valueBytes: 30_000 }));
   apply(store, entries);
   return store;
-};
+}
 
-const openExport = (store: TestStorage): SnapshotSource => {
+function openExport(store: TestStorage): SnapshotSource {
   const sources: SnapshotSource[] = [];
   store.storage.openSnapshot((source) => sources.push(source));
   store.runtime.run();
   const [source] = sources;
   assert.ok(source !== undefined);
   return source;
-};
+}
 
-const nextOf = (store: TestStorage, source: SnapshotSource): Uint8Array | null | "aborted" => {
+function nextOf(store: TestStorage, source: SnapshotSource): Uint8Array | null | "aborted" {
   const read: (Uint8Array | null | "aborted")[] = [];
   source.next(
     (chunk) => read.push(chunk),
@@ -40,7 +40,7 @@ const nextOf = (store: TestStorage, source: SnapshotSource): Uint8Array | null |
   store.runtime.run();
   assert.equal(read.length, 1);
   return read[0] ?? null;
-};
+}
 
 test("a snapshot is read to its end although another one replaces the state meanwhile", () => {
   const store = storeWith(20);

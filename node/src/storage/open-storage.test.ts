@@ -22,15 +22,22 @@ import type { StorageTiming } from "./writer/client.ts";
 
 const ADDRESSES = { peerAddress: "127.0.0.1:5101", clientAddress: "http://127.0.0.1:5001" };
 
-const appendTo = (storage: Storage, entries: readonly Entry[]): Promise<void> =>
-  new Promise((done) => storage.append({ hardState: null, entries }, done));
-const applyTo = (storage: Storage, index: number): Promise<Applied> =>
-  new Promise((done) => storage.apply(toLogIndex(index), done));
-const readFrom = (storage: Storage, from: number, to: number): Promise<readonly Entry[]> =>
-  new Promise((done) => storage.readEntries(toLogIndex(from), toLogIndex(to), 1 << 20, done));
+function appendTo(storage: Storage, entries: readonly Entry[]): Promise<void> {
+  return new Promise((done) => storage.append({ hardState: null, entries }, done));
+}
 
-const scanAll = (storage: Storage): Promise<ScanResult> =>
-  storage.reader.scan({
+function applyTo(storage: Storage, index: number): Promise<Applied> {
+  return new Promise((done) => storage.apply(toLogIndex(index), done));
+}
+
+function readFrom(storage: Storage, from: number, to: number): Promise<readonly Entry[]> {
+  return new Promise((done) =>
+    storage.readEntries(toLogIndex(from), toLogIndex(to), 1 << 20, done),
+  );
+}
+
+function scanAll(storage: Storage): Promise<ScanResult> {
+  return storage.reader.scan({
     start: bytesOf("key"),
     end: bytesOf("kez"),
     revision: null,
@@ -39,6 +46,7 @@ const scanAll = (storage: Storage): Promise<ScanResult> =>
     keysOnly: false,
     countMax: 0,
   });
+}
 
 interface Opened extends OpenedStorage {
   readonly directory: DataDir;
@@ -46,12 +54,12 @@ interface Opened extends OpenedStorage {
 }
 
 /** @param onFatal what to do at an error of the writing thread; by default the test run fails */
-const open = async (
+async function open(
   path: string,
   onFatal: (error: StorageError) => void = (error) => {
     throw error;
   },
-): Promise<Opened> => {
+): Promise<Opened> {
   const directory = openDataDir(path, { name: "node-1" });
   if (directory.identity === null) directory.bootstrap(ADDRESSES);
   const timings: StorageTiming[] = [];
@@ -68,26 +76,26 @@ const open = async (
     directory.close();
     throw error;
   }
-};
+}
 
-const close = async (opened: Opened): Promise<void> => {
+async function close(opened: Opened): Promise<void> {
   await opened.close();
   opened.directory.close();
-};
+}
 
-const withDirectory = async (body: (path: string) => Promise<void>): Promise<void> => {
+async function withDirectory(body: (path: string) => Promise<void>): Promise<void> {
   const parent = await mkdtemp(join(tmpdir(), "kv-storage-"));
   try {
     await body(join(parent, "node-1"));
   } finally {
     await rm(parent, { recursive: true });
   }
-};
+}
 
 /** All chunks of a snapshot. */
-const exportFrom = async (
+async function exportFrom(
   storage: Storage,
-): Promise<{ metadata: SnapshotMetadata; chunks: Uint8Array[] }> => {
+): Promise<{ metadata: SnapshotMetadata; chunks: Uint8Array[] }> {
   const source = await new Promise<SnapshotSource>((done) => storage.openSnapshot(done));
   const chunks: Uint8Array[] = [];
   for (;;) {
@@ -97,7 +105,7 @@ const exportFrom = async (
   }
   source.close();
   return { metadata: source.metadata, chunks };
-};
+}
 
 describe("storage", () => {
   it("bootstraps, appends, applies, reads, and goes on after a restart", async () => {

@@ -11,7 +11,7 @@ import type { DataDir } from "./data-dir/data-dir.ts";
 import { ROCKS_DEFAULTS, RocksEngine, type RocksOptions } from "./engine/rocksdb.ts";
 import { STORAGE_DEFAULTS, type StorageOptions } from "./options.ts";
 import { type StorageListeners, WriterClient } from "./writer/client.ts";
-import type { StateAccess, WriterResponse, WriterRequest } from "./writer/messages.ts";
+import type { StateAccess, WriterRequest, WriterResponse } from "./writer/messages.ts";
 import type { WriterThreadSetup } from "./writer/writer-thread.ts";
 
 export interface OpenStorageOptions extends StorageListeners {
@@ -45,7 +45,7 @@ type Opened = Extract<WriterResponse, { readonly type: "opened" }>;
  * @throws StorageError CORRUPT, WRONG_IDENTITY, UNSUPPORTED_FORMAT, DISK_FULL, IO: what was found
  * on the disk cannot be served
  */
-export const openStorage = async (setup: OpenStorageOptions): Promise<OpenedStorage> => {
+export async function openStorage(setup: OpenStorageOptions): Promise<OpenedStorage> {
   const { directory, onFatal, onTiming, onNotice } = setup;
   if (directory.identity === null) {
     throw new StorageError("IO", `${directory.path} is blank: bootstrap or join first`);
@@ -93,10 +93,11 @@ export const openStorage = async (setup: OpenStorageOptions): Promise<OpenedStor
     await thread.terminate();
   };
   return { storage: client, meter: client, recovered, close };
-};
+}
 
-const toStorageError = (cause: unknown): StorageError =>
-  cause instanceof StorageError ? cause : ioError("read the state", cause);
+function toStorageError(cause: unknown): StorageError {
+  return cause instanceof StorageError ? cause : ioError("read the state", cause);
+}
 
 /** The readers of the main thread, each with its own access to a state. */
 class StateReaders {
@@ -133,15 +134,15 @@ const youngMebibytesMax = 48;
  * The flags are meant for the main thread, whose heap exists already. V8 would apply them to each
  * new thread as well, and ignore the thread's own limits.
  */
-const heapLimit = (heapBytes: number | undefined): WorkerOptions => {
+function heapLimit(heapBytes: number | undefined): WorkerOptions {
   if (heapBytes === undefined) return {};
   for (const space of ["old", "semi"]) setFlagsFromString(`--max-${space}-space-size=0`);
   const maxOldGenerationSizeMb = Math.floor(heapBytes / mebibyte);
   const maxYoungGenerationSizeMb = Math.min(youngMebibytesMax, maxOldGenerationSizeMb / 4);
   return { resourceLimits: { maxOldGenerationSizeMb, maxYoungGenerationSizeMb } };
-};
+}
 
-const startThread = (setup: OpenStorageOptions): Worker => {
+function startThread(setup: OpenStorageOptions): Worker {
   const workerData: WriterThreadSetup = {
     root: setup.directory.path,
     origin: setup.origin,
@@ -150,9 +151,9 @@ const startThread = (setup: OpenStorageOptions): Worker => {
   };
   const limit = heapLimit(setup.heapBytes);
   return new Worker(THREAD_URL, { workerData, name: "kv-writer", ...limit });
-};
+}
 
-const buffersOf = (requests: readonly WriterRequest[]): ArrayBuffer[] => {
+function buffersOf(requests: readonly WriterRequest[]): ArrayBuffer[] {
   const buffers: ArrayBuffer[] = [];
   for (const request of requests) {
     const bytes = request.type === "append" ? request.block.bytes : undefined;
@@ -161,4 +162,4 @@ const buffersOf = (requests: readonly WriterRequest[]): ArrayBuffer[] => {
     if (view.buffer instanceof ArrayBuffer) buffers.push(view.buffer);
   }
   return buffers;
-};
+}

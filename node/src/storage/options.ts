@@ -2,7 +2,11 @@
  * Limits and sizes of the storage layer, with their defaults; the configuration may change
  * them.
  */
-import { HISTORY_SEGMENT_DEFAULTS, type HistorySegmentLimits, type HashSecret } from "../mvcc/index.ts";
+import {
+  type HashSecret,
+  HISTORY_SEGMENT_DEFAULTS,
+  type HistorySegmentLimits,
+} from "../mvcc/index.ts";
 
 export interface StorageOptions extends HistorySegmentLimits {
   /** A log segment is closed at this size and the next one begun. */

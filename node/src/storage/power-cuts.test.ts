@@ -22,7 +22,7 @@ import {
 import { type Entry, toLogIndex } from "../raft/index.ts";
 
 /** Opens after a power cut; the power may fail again while it opens. */
-const reopen = (disk: SimulatedDisk, random: () => number): TestStorage => {
+function reopen(disk: SimulatedDisk, random: () => number): TestStorage {
   for (;;) {
     disk.crash();
     if (random() < 0.3) disk.files.crashAfter(1 + Math.floor(random() * 4));
@@ -32,7 +32,7 @@ const reopen = (disk: SimulatedDisk, random: () => number): TestStorage => {
       if (!(error instanceof SimulatedCrash)) throw error;
     }
   }
-};
+}
 
 describe("bootstrap", () => {
   it("leaves a blank node or a whole member, wherever the power fails", () => {
@@ -70,7 +70,7 @@ interface Life {
 }
 
 /** One random request; what was acknowledged is noted in `life`. */
-const work = (test: TestStorage, life: Life, random: () => number): void => {
+function work(test: TestStorage, life: Life, random: () => number): void {
   const choice = random();
   const last = life.entries.length;
   if (choice < 0.55) {
@@ -98,18 +98,18 @@ const work = (test: TestStorage, life: Life, random: () => number): void => {
   } else if (life.applied > 0) {
     compact(test, Math.ceil(random() * life.applied));
   }
-};
+}
 
-const replaced = (entries: readonly Entry[], fresh: readonly Entry[]): Entry[] => [
-  ...entries.slice(0, (fresh[0]?.index ?? entries.length + 1) - 1),
-  ...fresh,
-];
+function replaced(entries: readonly Entry[], fresh: readonly Entry[]): Entry[] {
+  return [...entries.slice(0, (fresh[0]?.index ?? entries.length + 1) - 1), ...fresh];
+}
 
-const textOf = (entries: readonly Entry[]): string =>
-  entries.map(({ index, term, data }) => `${index}/${term}/${data.length}`).join(" ");
+function textOf(entries: readonly Entry[]): string {
+  return entries.map(({ index, term, data }) => `${index}/${term}/${data.length}`).join(" ");
+}
 
 /** The log holds what was acknowledged, with the append under way or without; the state fits. */
-const checkLife = (test: TestStorage, life: Life): void => {
+function checkLife(test: TestStorage, life: Life): void {
   const { restore, summary } = test.recovered;
   const base = restore.compactedIndex;
   const found = read(test, base + 1, restore.lastIndex) ?? [];
@@ -124,7 +124,7 @@ const checkLife = (test: TestStorage, life: Life): void => {
   // Entries may be applied whose response was still on its way.
   life.applied = Math.max(life.applied, summary.appliedIndex);
   assert.equal(apply(test, life.applied)?.summary.hash, hashAfter(life.entries, life.applied));
-};
+}
 
 describe("store over power cuts", () => {
   it("keeps what was acknowledged, and log and state of one history", () => {
@@ -148,13 +148,13 @@ describe("store over power cuts", () => {
 });
 
 /** A store that is ahead, and its snapshot at entry 40 of term 3. */
-const leader = (): { entries: readonly Entry[]; snapshot: ReturnType<typeof exportFrom> } => {
+function leader(): { entries: readonly Entry[]; snapshot: ReturnType<typeof exportFrom> } {
   const test = openOn(newDisk(5));
   const entries = [putEntry(1), ...putEntries(2, 40, { term: 3 })];
   append(test, entries.slice(1), 3);
   apply(test, 40);
   return { entries, snapshot: exportFrom(test) };
-};
+}
 
 describe("snapshot install", () => {
   it("takes the place of state and log", () => {

@@ -24,19 +24,19 @@ type CheckedFiles = Pick<FoundOnDisk, "member" | "current" | "state"> & {
 };
 
 /** @throws StorageError CORRUPT if the state lacks the snapshot that was being installed */
-export const checkInstalled = ({ member, current, state }: CheckedFiles): void => {
+export function checkInstalled({ member, current, state }: CheckedFiles): void {
   const { appliedIndex } = state.summary;
   const index = current.pendingSnapshot?.index ?? 0;
   if (appliedIndex >= index) return;
   const lost = `ends at entry ${appliedIndex}, the snapshot it came from at ${index}`;
   throw corrupt(`${member}/${current.state}`, lost);
-};
+}
 
 /**
  * Finishes a snapshot install that a crash cut short after its commit point: the log gives way to
  * the snapshot unless it holds the snapshot's last entry.
  */
-export const finishInstall = (files: Files, found: FoundOnDisk): CurrentState => {
+export function finishInstall(files: Files, found: FoundOnDisk): CurrentState {
   const { member, current, log } = found;
   const { pendingSnapshot } = current;
   if (pendingSnapshot === null) return current;
@@ -46,10 +46,10 @@ export const finishInstall = (files: Files, found: FoundOnDisk): CurrentState =>
   const finished = { ...current, pendingSnapshot: null };
   writeCurrent(files, member, finished);
   return finished;
-};
+}
 
 /** @throws StorageError CORRUPT when log and state cannot be of one history */
-export const checkAgreement = ({ member, current, log, state }: CheckedFiles): void => {
+export function checkAgreement({ member, current, log, state }: CheckedFiles): void {
   const { appliedIndex, appliedTerm } = state.summary;
   const where = `${member}/${current.state} and ${member}/log`;
   const bounds = `the log holds entries ${log.baseIndex + 1} to ${log.lastIndex}`;
@@ -64,10 +64,10 @@ export const checkAgreement = ({ member, current, log, state }: CheckedFiles): v
     const terms = `of term ${appliedTerm} in the state, of term ${term} in the log`;
     throw corrupt(where, `entry ${appliedIndex} is ${terms}`);
   }
-};
+}
 
 /** What the core starts from. */
-export const toRestore = ({ record, log, state }: FoundOnDisk): RaftRestore => {
+export function toRestore({ record, log, state }: FoundOnDisk): RaftRestore {
   const { appliedIndex } = state.summary;
   const isTold = state.configurationIndex > 0;
   return {
@@ -82,4 +82,4 @@ export const toRestore = ({ record, log, state }: FoundOnDisk): RaftRestore => {
     configurationIndex: state.configurationIndex,
     configurationEntries: log.configurationsAfter(appliedIndex),
   };
-};
+}

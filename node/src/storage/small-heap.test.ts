@@ -15,13 +15,16 @@ import { openStorage } from "./open-storage.ts";
 /** The least that can be set. */
 const heapBytes = 16 * 1024 * 1024;
 const addresses = { peerAddress: "127.0.0.1:5101", clientAddress: "http://127.0.0.1:5001" };
-const keyOf = (n: number): Uint8Array => bytesOf(`key ${n}`);
 
-const entryOf = (command: Command, at: number): Entry => {
+function keyOf(n: number): Uint8Array {
+  return bytesOf(`key ${n}`);
+}
+
+function entryOf(command: Command, at: number): Entry {
   const index = toLogIndex(2 + at);
   const data = encodeCommand({ origin: ORIGIN + 1, sequence: index, timestampMs: 1 }, command);
   return { index, term: toTerm(1), type: "command", data };
-};
+}
 
 /** Applies all commands with one request. Fails when the thread does. */
 async function applyAtOnce(commands: readonly Command[]): Promise<void> {

@@ -34,11 +34,12 @@ export function contextOf(certificate: CertificateSource): SecureContextOptions 
 /** To look at one takes longer than many calls, and a connection keeps its own. */
 const known = new WeakMap<Socket, ClientCertificate | null>();
 
-const readCaCerts = (text = ""): readonly X509Certificate[] =>
-  text
+function readCaCerts(text = ""): readonly X509Certificate[] {
+  return text
     .split(/^(?=-----BEGIN )/m)
     .filter((part) => part.startsWith("-----BEGIN "))
     .map((part) => new X509Certificate(part));
+}
 
 /** Where other CAs let clients connect, too, theirs must not stand for a token. */
 function isIdentity(socket: TLSSocket, { ca, identityCa }: CaCerts): boolean {
@@ -53,11 +54,12 @@ function isSignedBy(socket: TLSSocket, caCerts: readonly X509Certificate[]): boo
   );
 }
 
-const removedCaCerts = (before: CaCerts, after: CaCerts): readonly X509Certificate[] =>
-  (["ca", "identityCa"] as const).flatMap((file) => {
+function removedCaCerts(before: CaCerts, after: CaCerts): readonly X509Certificate[] {
+  return (["ca", "identityCa"] as const).flatMap((file) => {
     const kept = new Set(readCaCerts(after[file]).map((one) => one.fingerprint256));
     return readCaCerts(before[file]).filter((one) => !kept.has(one.fingerprint256));
   });
+}
 
 /**
  * Gives new connections the newest certificate. When a CA is removed, it also cuts the

@@ -15,5 +15,6 @@ export function readPeerName(names: string | undefined): PeerName | null {
   return cluster === undefined || member === undefined ? null : { cluster, member };
 }
 
-export const showPeerName = ({ cluster, member }: PeerName): string =>
-  `kvcluster://${cluster}/${member}`;
+export function showPeerName({ cluster, member }: PeerName): string {
+  return `kvcluster://${cluster}/${member}`;
+}

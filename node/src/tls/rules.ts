@@ -6,16 +6,18 @@ import type { SecureContextOptions } from "node:tls";
 export type Certificate = Pick<SecureContextOptions, "cert" | "key" | "ca">;
 
 /** TLS 1.2 only with forward secrecy and authenticated encryption; TLS 1.3 always has both. */
-export const withRules = (certificate: Certificate): SecureContextOptions => ({
-  ...certificate,
-  minVersion: "TLSv1.2",
-  ciphers: "ECDHE+AESGCM:ECDHE+CHACHA20",
-  secureOptions:
-    // A client could have the node compute one handshake after the other.
-    constants.SSL_OP_NO_RENEGOTIATION |
-    // Nobody checks the client's certificate when its session is resumed: it may have expired.
-    (certificate.ca === undefined ? 0 : constants.SSL_OP_NO_TICKET),
-});
+export function withRules(certificate: Certificate): SecureContextOptions {
+  return {
+    ...certificate,
+    minVersion: "TLSv1.2",
+    ciphers: "ECDHE+AESGCM:ECDHE+CHACHA20",
+    secureOptions:
+      // A client could have the node compute one handshake after the other.
+      constants.SSL_OP_NO_RENEGOTIATION |
+      // Nobody checks the client's certificate when its session is resumed: it may have expired.
+      (certificate.ca === undefined ? 0 : constants.SSL_OP_NO_TICKET),
+  };
+}
 
 /**
  * Why the other side's certificate is rejected.

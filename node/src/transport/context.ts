@@ -11,7 +11,11 @@ import type { PeerMessage, TransportHandlers } from "../replica/index.ts";
 import { readPeerMessage } from "./codec/peer-message.ts";
 import { Connection, type ConnectionHandlers } from "./connection/connection.ts";
 import { type FrameType, route } from "./connection/frame.ts";
-import { type Credentials, type RejectionReason, SECRET_BYTES_MIN } from "./connection/handshake.ts";
+import {
+  type Credentials,
+  type RejectionReason,
+  SECRET_BYTES_MIN,
+} from "./connection/handshake.ts";
 import {
   type DialRequest,
   dial,

@@ -48,7 +48,8 @@ export class TcpTransport implements Transport {
       admit: (proved) => this.#admit(proved),
       proved: () => this.#inbound.size + this.#snapshots.receiving,
       adopt: (proved) => this.#adopt(proved),
-      rejected: (rejection, remoteAddress) => this.#context.countRejection(rejection, { remoteAddress }),
+      rejected: (rejection, remoteAddress) =>
+        this.#context.countRejection(rejection, { remoteAddress }),
       failed: (error) => options.log.warn({ error: error.message }, "a peer could not be accepted"),
     });
     this.#cancelBeat = options.runtime.every(options.limits.pingMs, () => this.#beat());

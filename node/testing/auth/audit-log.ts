@@ -8,11 +8,14 @@ import { AuditLog, type AuditLogSetup, type AuditOutput } from "../../src/auth/a
 import type { AuditEntry } from "../../src/service/index.ts";
 
 export const actor = { identity: { issuer: "here", subject: "anna" }, address: "10.0.0.1" };
-export const putOf = (key: string): AuditEntry => ({
-  action: "put",
-  about: { keys: [key] },
-  outcome: "OK",
-});
+
+export function putOf(key: string): AuditEntry {
+  return {
+    action: "put",
+    about: { keys: [key] },
+    outcome: "OK",
+  };
+}
 
 export interface TestAudit extends Disposable {
   readonly path: string;

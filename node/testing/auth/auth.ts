@@ -64,7 +64,9 @@ export type Signer =
   | { readonly algorithm: "HS256"; readonly secret: Uint8Array }
   | { readonly algorithm: Exclude<Algorithm, "HS256">; readonly privateKey: KeyObject };
 
-const encode = (value: object): string => Buffer.from(JSON.stringify(value)).toString("base64url");
+function encode(value: object): string {
+  return Buffer.from(JSON.stringify(value)).toString("base64url");
+}
 
 function signInput(input: string, signer: Signer): Buffer {
   if (signer.algorithm === "HS256") {
@@ -90,24 +92,29 @@ export function signToken(signer: Signer, claims: object, header: object = {}): 
 }
 
 /** A token that nobody signed (RFC 7519 §6). */
-export const unsignedToken = (claims: object, alg = "none"): string =>
-  `${encode({ alg, typ: "JWT" })}.${encode(claims)}.`;
+export function unsignedToken(claims: object, alg = "none"): string {
+  return `${encode({ alg, typ: "JWT" })}.${encode(claims)}.`;
+}
 
 /** Claims that every check lets pass at `atSeconds`, with `kv` granting all verbs on `app/`. */
-export const goodClaims = (atSeconds: number = nowSeconds): Record<string, unknown> => ({
-  iss: issuer,
-  aud: audience,
-  sub: "alice",
-  iat: atSeconds - 10,
-  nbf: atSeconds - 10,
-  exp: atSeconds + 600,
-  kv: [{ prefix: "app/", verbs: ["read", "write"] }],
-});
+export function goodClaims(atSeconds: number = nowSeconds): Record<string, unknown> {
+  return {
+    iss: issuer,
+    aud: audience,
+    sub: "alice",
+    iat: atSeconds - 10,
+    nbf: atSeconds - 10,
+    exp: atSeconds + 600,
+    kv: [{ prefix: "app/", verbs: ["read", "write"] }],
+  };
+}
 
-export const makeSecret = (): { readonly algorithm: "HS256"; readonly secret: Buffer } => ({
-  algorithm: "HS256",
-  secret: Buffer.from(randomBytes(32).toString("hex")),
-});
+export function makeSecret(): { readonly algorithm: "HS256"; readonly secret: Buffer } {
+  return {
+    algorithm: "HS256",
+    secret: Buffer.from(randomBytes(32).toString("hex")),
+  };
+}
 
 export interface TestKeyPair {
   readonly signer: Extract<Signer, { privateKey: KeyObject }>;
@@ -146,48 +153,56 @@ export function makeKeyPair(algorithm: Exclude<Algorithm, "HS256">): TestKeyPair
 }
 
 /** A key's configuration with the test issuer and audience; override what the test is about. */
-export const makeSpec = (overrides: Partial<AuthKeySpec> & { file: string }): AuthKeySpec => ({
-  name: "test",
-  keyId: null,
-  algorithm: "HS256",
-  issuer,
-  audiences: [audience],
-  grants: "trusted",
-  ...overrides,
-});
+export function makeSpec(overrides: Partial<AuthKeySpec> & { file: string }): AuthKeySpec {
+  return {
+    name: "test",
+    keyId: null,
+    algorithm: "HS256",
+    issuer,
+    audiences: [audience],
+    grants: "trusted",
+    ...overrides,
+  };
+}
 
 /** A key set's file with these keys. */
-export const keySetText = (...keys: readonly object[]): string => JSON.stringify({ keys });
+export function keySetText(...keys: readonly object[]): string {
+  return JSON.stringify({ keys });
+}
 
 /** The same as the configuration has it. */
-export const makeKeyConfig = (
-  overrides: Partial<AuthKeyConfig> & { file: string },
-): AuthKeyConfig => ({
-  name: "test",
-  algorithm: "HS256",
-  issuer,
-  audiences: [audience],
-  grants: "trusted",
-  ...overrides,
-});
+export function makeKeyConfig(overrides: Partial<AuthKeyConfig> & { file: string }): AuthKeyConfig {
+  return {
+    name: "test",
+    algorithm: "HS256",
+    issuer,
+    audiences: [audience],
+    grants: "trusted",
+    ...overrides,
+  };
+}
 
 /** A key set as the configuration has it, of an issuer whose tokens do not grant. */
-export const makeKeySetConfig = (
+export function makeKeySetConfig(
   overrides: Partial<AuthKeyConfig> & ({ jwksFile: string } | { jwksUrl: string }),
-): AuthKeyConfig => ({
-  name: "set",
-  issuer,
-  audiences: [audience],
-  grants: "policies",
-  ...overrides,
-});
+): AuthKeyConfig {
+  return {
+    name: "set",
+    issuer,
+    audiences: [audience],
+    grants: "policies",
+    ...overrides,
+  };
+}
 
 /** The defaults, with files that are looked at only when a test asks for it. */
-export const makeAuthConfig = (keys: readonly AuthKeyConfig[], policiesFile = ""): AuthConfig => ({
-  keys,
-  policiesFile,
-  clockSkewMs: 30_000,
-  tokenLifetimeMaxMs: 0,
-  tokenCacheMax: 10_000,
-  reloadMs: 3_600_000,
-});
+export function makeAuthConfig(keys: readonly AuthKeyConfig[], policiesFile = ""): AuthConfig {
+  return {
+    keys,
+    policiesFile,
+    clockSkewMs: 30_000,
+    tokenLifetimeMaxMs: 0,
+    tokenCacheMax: 10_000,
+    reloadMs: 3_600_000,
+  };
+}

@@ -8,7 +8,7 @@ import {
 } from "../../src/kv/codec/event.ts";
 import { EVENT_KEY_BYTES, type EventPlace, writeEventKey } from "../../src/kv/key-space.ts";
 
-export const encodeEventBlock = (events: readonly (EventPlace & StoredEvent)[]): Uint8Array => {
+export function encodeEventBlock(events: readonly (EventPlace & StoredEvent)[]): Uint8Array {
   const block = new ByteWriter().u8(EVENT_BLOCK_FORMAT);
   for (const event of events) {
     const bytes = new Uint8Array(EVENT_KEY_BYTES + eventBytes(event.key));
@@ -17,4 +17,4 @@ export const encodeEventBlock = (events: readonly (EventPlace & StoredEvent)[]):
     block.bytes(bytes);
   }
   return block.finish();
-};
+}

@@ -16,12 +16,13 @@ import { toRevision } from "../../src/kv/types.ts";
 /** A whole number in [0, below). */
 export type Draw = (below: number) => number;
 
-export const drawFrom =
-  (random: () => number): Draw =>
-  (below) =>
-    Math.floor(random() * below);
+export function drawFrom(random: () => number): Draw {
+  return (below) => Math.floor(random() * below);
+}
 
-const bytes = (...values: number[]): Uint8Array => Uint8Array.from(values);
+function bytes(...values: number[]): Uint8Array {
+  return Uint8Array.from(values);
+}
 
 /** Prefixes of each other, zero bytes, the escape's own bytes, and the highest byte. */
 export const HARD_KEYS: readonly Uint8Array[] = [
@@ -46,22 +47,25 @@ export const HARD_KEYS: readonly Uint8Array[] = [
 const HARD_BYTES = [0, 1, 0x61, 0x62, 0xff];
 
 /** Mostly one of a few keys, so that commands meet; sometimes one that may well be new. */
-export const drawKey = (draw: Draw): Uint8Array => {
+export function drawKey(draw: Draw): Uint8Array {
   const key = HARD_KEYS[draw(HARD_KEYS.length + 4)];
   if (key !== undefined) return key;
   return Uint8Array.from({ length: 1 + draw(3) }, () => HARD_BYTES[draw(HARD_BYTES.length)] ?? 0);
-};
+}
 
 /** The end of a range: often empty (to the last key), sometimes before the start. */
-export const drawEnd = (draw: Draw): Uint8Array => (draw(3) === 0 ? bytes() : drawKey(draw));
+export function drawEnd(draw: Draw): Uint8Array {
+  return draw(3) === 0 ? bytes() : drawKey(draw);
+}
 
 /** Some are too large for their record's row. */
-const drawValue = (draw: Draw): Uint8Array =>
-  draw(8) === 0
+function drawValue(draw: Draw): Uint8Array {
+  return draw(8) === 0
     ? new Uint8Array(ATTACHED_VALUE_BYTES_MAX - 10 + draw(20)).fill(draw(256))
     : Uint8Array.from({ length: draw(20) }, () => draw(256));
+}
 
-const drawCondition = (draw: Draw, revision: number): Condition => {
+function drawCondition(draw: Draw, revision: number): Condition {
   switch (draw(8)) {
     case 0:
       return { type: "absent" };
@@ -72,20 +76,22 @@ const drawCondition = (draw: Draw, revision: number): Condition => {
     default:
       return { type: "none" };
   }
-};
+}
 
 const LEASES = [1n, 2n, 2n ** 64n - 1n];
 
-export const drawLease = (draw: Draw): bigint => LEASES[draw(LEASES.length)] ?? 1n;
+export function drawLease(draw: Draw): bigint {
+  return LEASES[draw(LEASES.length)] ?? 1n;
+}
 
 /** Mostly none. */
-const drawLeaseOfPut = (draw: Draw): Pick<PutOperation, "lease"> => {
+function drawLeaseOfPut(draw: Draw): Pick<PutOperation, "lease"> {
   const kind = draw(8);
   if (kind === 0) return { lease: "kept" };
   return kind < 3 ? { lease: drawLease(draw) } : {};
-};
+}
 
-const drawLeaseCommand = (draw: Draw, revision: number): Command => {
+function drawLeaseCommand(draw: Draw, revision: number): Command {
   const lease = drawLease(draw);
   const kind = draw(7);
   if (kind < 4) {
@@ -101,20 +107,24 @@ const drawLeaseCommand = (draw: Draw, revision: number): Command => {
     return { type: "checkpointLeases", term, clockMs: draw(2 ** 40), idle, renewed };
   }
   return { type: "expireLease", lease, term, grantedAt: draw(2) * draw(2 ** 40) };
-};
+}
 
-const drawPut = (draw: Draw): PutOperation => ({
-  type: "put",
-  key: drawKey(draw),
-  value: drawValue(draw),
-  ...drawLeaseOfPut(draw),
-});
+function drawPut(draw: Draw): PutOperation {
+  return {
+    type: "put",
+    key: drawKey(draw),
+    value: drawValue(draw),
+    ...drawLeaseOfPut(draw),
+  };
+}
 
-const drawOperation = (draw: Draw): PutOperation | DeleteOperation =>
-  draw(3) === 0 ? { type: "delete", key: drawKey(draw) } : drawPut(draw);
+function drawOperation(draw: Draw): PutOperation | DeleteOperation {
+  return draw(3) === 0 ? { type: "delete", key: drawKey(draw) } : drawPut(draw);
+}
 
-const pick = <T>(draw: Draw, choices: readonly [T, ...T[]]): T =>
-  choices[draw(choices.length)] ?? choices[0];
+function pick<T>(draw: Draw, choices: readonly [T, ...T[]]): T {
+  return choices[draw(choices.length)] ?? choices[0];
+}
 
 /** Where the parts of a transaction come from. */
 export interface TransactionSource {
@@ -125,12 +135,12 @@ export interface TransactionSource {
   put(): PutOperation;
 }
 
-const drawSpan = ({ draw, key }: TransactionSource): KeySpan => {
+function drawSpan({ draw, key }: TransactionSource): KeySpan {
   if (draw(3) > 0) return { start: key(), end: null };
   return { start: key(), end: draw(3) === 0 ? bytes() : key() };
-};
+}
 
-const drawComparison = (source: TransactionSource): Comparison => {
+function drawComparison(source: TransactionSource): Comparison {
   const { draw, revision } = source;
   const range = drawSpan(source);
   const recent = toRevision(Math.max(0, revision - draw(6)));
@@ -146,9 +156,9 @@ const drawComparison = (source: TransactionSource): Comparison => {
   }
   const operand = target === "lease" ? pick(draw, [0n, ...LEASES]) : pick(draw, [-1, 0, 1, recent]);
   return { range, target, operator: pick(draw, ["=", "!=", "<", ">"] as const), operand };
-};
+}
 
-const drawStep = (source: TransactionSource, depth: number): TransactionOperation => {
+function drawStep(source: TransactionSource, depth: number): TransactionOperation {
   const { draw, revision } = source;
   const kind = draw(40);
   const flag = draw(2) === 0;
@@ -167,27 +177,29 @@ const drawStep = (source: TransactionSource, depth: number): TransactionOperatio
     limit: pick(draw, [null, 1, 2]),
     keysOnly: flag,
   };
-};
+}
 
-const drawBranches = (source: TransactionSource, depth: number): Transaction => {
+function drawBranches(source: TransactionSource, depth: number): Transaction {
   const { draw } = source;
   const branch = () => Array.from({ length: draw(4) }, () => drawStep(source, depth));
   const comparisons = Array.from({ length: draw(3) }, () => drawComparison(source));
   return { comparisons, success: branch(), failure: branch() };
-};
+}
 
 /** Some have limits that they reach. */
-export const drawTransaction = (source: TransactionSource): Command => ({
-  type: "transaction",
-  keysMax: source.draw(4) === 0 ? source.draw(8) : 10_000,
-  bytesMax: source.draw(4) === 0 ? source.draw(200) : 2 ** 20,
-  ...drawBranches(source, 1),
-});
+export function drawTransaction(source: TransactionSource): Command {
+  return {
+    type: "transaction",
+    keysMax: source.draw(4) === 0 ? source.draw(8) : 10_000,
+    bytesMax: source.draw(4) === 0 ? source.draw(200) : 2 ** 20,
+    ...drawBranches(source, 1),
+  };
+}
 
 const CHANGES = 94;
 
 /** @param revision the state's, so that conditions and compactions often fit */
-export const drawCommand = (draw: Draw, revision: number): Command => {
+export function drawCommand(draw: Draw, revision: number): Command {
   const kind = draw(100);
   if (kind < CHANGES) return drawChangeOf(kind, draw, revision);
   if (kind < 98) {
@@ -195,9 +207,9 @@ export const drawCommand = (draw: Draw, revision: number): Command => {
   }
   if (draw(2) === 0) return drawReencryption(draw, revision);
   return { type: "verifyHash", index: draw(4096), hash: draw(2 ** 32) };
-};
+}
 
-const drawReencryption = (draw: Draw, revision: number): Command => {
+function drawReencryption(draw: Draw, revision: number): Command {
   if (draw(4) === 0) return { type: "beginReencryption" };
   const modRevision = toRevision(Math.max(0, revision - draw(6)));
   const values = Array.from({ length: draw(4) }, () => ({
@@ -207,17 +219,17 @@ const drawReencryption = (draw: Draw, revision: number): Command => {
   }));
   const next = draw(3) === 0 ? null : drawKey(draw);
   return { type: "reencrypt", startedAt: draw(99), from: drawKey(draw), next, keys: 4, values };
-};
+}
 
 /** A command that changes keys, when its condition is met. Some are repeated. */
-export const drawChange = (draw: Draw, revision: number): Command => {
+export function drawChange(draw: Draw, revision: number): Command {
   const command = drawChangeOf(draw(CHANGES), draw, revision);
   if (draw(4) > 0 || !isOnceCommand(command)) return command;
   const id = new Uint8Array(16).fill(draw(24));
   return { type: "once", mark: { id, fingerprint: new Uint8Array(16).fill(1) }, command };
-};
+}
 
-const drawChangeOf = (kind: number, draw: Draw, revision: number): Command => {
+function drawChangeOf(kind: number, draw: Draw, revision: number): Command {
   if (kind < 50) {
     const condition = drawCondition(draw, revision);
     const operation = { key: drawKey(draw), value: drawValue(draw), ...drawLeaseOfPut(draw) };
@@ -245,4 +257,4 @@ const drawChangeOf = (kind: number, draw: Draw, revision: number): Command => {
     };
   }
   return drawTransaction({ draw, revision, key: () => drawKey(draw), put: () => drawPut(draw) });
-};
+}

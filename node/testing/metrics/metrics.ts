@@ -22,14 +22,16 @@ import {
 import type { NodeService, ReplicaService, ReplicaStatus } from "../../src/replica/index.ts";
 import type { TransportStats } from "../../src/transport/index.ts";
 
-const member = (id: number, role: "voter" | "learner" = "voter"): Member => ({
-  id: toNodeId(id),
-  incarnation: toIncarnation(id.toString(16).padStart(32, "0")),
-  name: `node-${id}`,
-  peerAddress: `127.0.0.1:${5100 + id}`,
-  clientAddress: `http://127.0.0.1:${5000 + id}`,
-  role,
-});
+function member(id: number, role: "voter" | "learner" = "voter"): Member {
+  return {
+    id: toNodeId(id),
+    incarnation: toIncarnation(id.toString(16).padStart(32, "0")),
+    name: `node-${id}`,
+    peerAddress: `127.0.0.1:${5100 + id}`,
+    clientAddress: `http://127.0.0.1:${5000 + id}`,
+    role,
+  };
+}
 
 export const leaderStatus: ReplicaStatus = {
   raft: {
@@ -170,9 +172,9 @@ const encryptionStats: EncryptionStats = {
   reloadProblem: null,
 };
 
-const unused = (): never => {
+function unused(): never {
   throw new Error("the metrics must not ask for this");
-};
+}
 
 function makeReplica(status: () => ReplicaStatus): ReplicaService {
   return {
@@ -196,41 +198,45 @@ function makeReplica(status: () => ReplicaStatus): ReplicaService {
   };
 }
 
-const makeNode = (replica: ReplicaService | null): NodeService => ({
-  applied: new Set(),
-  name: "node-1",
-  phase: () => (replica === null ? "blank" : "serving"),
-  identity: () =>
-    replica === null
-      ? null
-      : {
-          clusterId: toClusterId("0".repeat(32)),
-          nodeId: toNodeId(1),
-          incarnation: toIncarnation("0".repeat(32)),
-          name: "node-1",
-        },
-  incarnation: () => toIncarnation("0".repeat(32)),
-  replica: () => replica,
-  dataFault: () => null,
-  alarms: () => [],
-  bootstrap: unused,
-  join: unused,
-  drain: unused,
-  openSnapshot: unused,
-});
+function makeNode(replica: ReplicaService | null): NodeService {
+  return {
+    applied: new Set(),
+    name: "node-1",
+    phase: () => (replica === null ? "blank" : "serving"),
+    identity: () =>
+      replica === null
+        ? null
+        : {
+            clusterId: toClusterId("0".repeat(32)),
+            nodeId: toNodeId(1),
+            incarnation: toIncarnation("0".repeat(32)),
+            name: "node-1",
+          },
+    incarnation: () => toIncarnation("0".repeat(32)),
+    replica: () => replica,
+    dataFault: () => null,
+    alarms: () => [],
+    bootstrap: unused,
+    join: unused,
+    drain: unused,
+    openSnapshot: unused,
+  };
+}
 
 /** Sources of a leader, or, without a status, of a blank node. */
-export const makeSources = (status: (() => ReplicaStatus) | null): MetricsSources => ({
-  node: makeNode(status === null ? null : makeReplica(status)),
-  version: "1.2.3",
-  transport: () => (status === null ? null : transportStats),
-  disk: () => (status === null ? null : { freeBytes: 6000, sizeBytes: 20_000 }),
-  auth: () => authStats,
-  encryption: () => (status === null ? null : encryptionStats),
-  watches: () => ({ open: 3, changesTold: 40 }),
-  limited: () => new Map([["watches", 7]]),
-  audit: () => ({ entries: 50, lost: 6, isFailing: true, sealed: null }),
-});
+export function makeSources(status: (() => ReplicaStatus) | null): MetricsSources {
+  return {
+    node: makeNode(status === null ? null : makeReplica(status)),
+    version: "1.2.3",
+    transport: () => (status === null ? null : transportStats),
+    disk: () => (status === null ? null : { freeBytes: 6000, sizeBytes: 20_000 }),
+    auth: () => authStats,
+    encryption: () => (status === null ? null : encryptionStats),
+    watches: () => ({ open: 3, changesTold: 40 }),
+    limited: () => new Map([["watches", 7]]),
+    audit: () => ({ entries: 50, lost: 6, isFailing: true, sealed: null }),
+  };
+}
 
 export interface ParsedMetric {
   readonly type: string;

@@ -4,19 +4,23 @@ import { test } from "node:test";
 import { seededRandom } from "../../../tests/seeded-random.test-kit.ts";
 import type { Engine, EngineIterator, EngineRange } from "../../src/mvcc/engine.ts";
 
-const bytes = (text: string): Uint8Array => Buffer.from(text, "latin1");
-const text = (value: Uint8Array | undefined): string | undefined =>
-  value === undefined ? undefined : Buffer.from(value).toString("latin1");
+function bytes(text: string): Uint8Array {
+  return Buffer.from(text, "latin1");
+}
 
-const put = (engine: Engine, rows: Readonly<Record<string, string>>, sync = false): void => {
+function text(value: Uint8Array | undefined): string | undefined {
+  return value === undefined ? undefined : Buffer.from(value).toString("latin1");
+}
+
+function put(engine: Engine, rows: Readonly<Record<string, string>>, sync = false): void {
   const batch = engine.createBatch();
   for (const [key, value] of Object.entries(rows)) batch.put(bytes(key), bytes(value));
   engine.write(batch, { sync });
-};
+}
 
 const all: EngineRange = { start: bytes("\0"), end: bytes("\xff\xff") };
 
-const drain = (rows: EngineIterator, rowsMax: number): string[] => {
+function drain(rows: EngineIterator, rowsMax: number): string[] {
   const found: string[] = [];
   for (let batch = rows.next(rowsMax); batch.length > 0; batch = rows.next(rowsMax)) {
     assert.ok(batch.length <= rowsMax);
@@ -24,9 +28,9 @@ const drain = (rows: EngineIterator, rowsMax: number): string[] => {
   }
   assert.deepEqual(rows.next(1), [], "a finished walk stays finished");
   return found;
-};
+}
 
-const walk = (engine: Engine, range: EngineRange, rowsMax = 2): string[] => {
+function walk(engine: Engine, range: EngineRange, rowsMax = 2): string[] {
   const rows = engine.iterate(range);
   try {
     return drain(rows, rowsMax);
@@ -34,7 +38,7 @@ const walk = (engine: Engine, range: EngineRange, rowsMax = 2): string[] => {
     rows.close();
     rows.close();
   }
-};
+}
 
 const cases: Readonly<Record<string, (engine: Engine) => void>> = {
   "what is written is read, what is not is undefined": (engine) => {
@@ -168,11 +172,11 @@ const cases: Readonly<Record<string, (engine: Engine) => void>> = {
 };
 
 /** @param withEngine opens a fresh engine, runs the body and cleans up whatever happened */
-export const testEngineContract = (
+export function testEngineContract(
   name: string,
   withEngine: (body: (engine: Engine) => void) => Promise<void>,
-): void => {
+): void {
   for (const [behaviour, body] of Object.entries(cases)) {
     test(`${name}: ${behaviour}`, () => withEngine(body));
   }
-};
+}

@@ -9,13 +9,15 @@ testEngineContract("memory", async (body) => {
   await engine.close();
 });
 
-const write = (engine: MemoryEngine, value: number, sync: boolean): void => {
+function write(engine: MemoryEngine, value: number, sync: boolean): void {
   const batch = engine.createBatch();
   batch.put(Uint8Array.of(1), Uint8Array.of(value));
   engine.write(batch, { sync });
-};
-const read = (engine: MemoryEngine): number | undefined =>
-  engine.getMany([Uint8Array.of(1)])[0]?.[0];
+}
+
+function read(engine: MemoryEngine): number | undefined {
+  return engine.getMany([Uint8Array.of(1)])[0]?.[0];
+}
 
 test("a crash keeps what was synced and a prefix of what came after", () => {
   for (const [kept, expected] of [

@@ -29,9 +29,13 @@ export const UNSYNCED_BATCHES_MAX = 1024;
 const EMPTY = new Uint8Array(0);
 const COUNTER_BYTES = 8;
 
-const toText = (bytes: Uint8Array): string =>
-  Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString("latin1");
-const toBytes = (text: string): Buffer => Buffer.from(text, "latin1");
+function toText(bytes: Uint8Array): string {
+  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString("latin1");
+}
+
+function toBytes(text: string): Buffer {
+  return Buffer.from(text, "latin1");
+}
 
 export class MemoryEngine implements Engine {
   readonly path: string;
@@ -172,11 +176,11 @@ export class MemoryEngine implements Engine {
 }
 
 /** A number of 64 bits, little-endian, and one more; nothing counts as zero. */
-const plusOne = (row: Uint8Array | undefined): Uint8Array => {
+function plusOne(row: Uint8Array | undefined): Uint8Array {
   const sum = Buffer.alloc(COUNTER_BYTES);
   sum.writeBigUInt64LE(1n + (row === undefined ? 0n : Buffer.from(row).readBigUInt64LE()));
   return sum;
-};
+}
 
 class MemoryBatch implements EngineBatch {
   #operations: Operation[] = [];

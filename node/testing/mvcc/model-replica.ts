@@ -12,29 +12,32 @@ import type { ModelDisk } from "./model-disks.ts";
 import { readerOf } from "./state.ts";
 
 /** One of `choices`. */
-const pick = <T>(draw: Draw, ...choices: readonly [T, ...T[]]): T =>
-  choices[draw(choices.length)] ?? choices[0];
+function pick<T>(draw: Draw, ...choices: readonly [T, ...T[]]): T {
+  return choices[draw(choices.length)] ?? choices[0];
+}
 
 /** The same for all replicas, and so small that most records are forgotten. */
 export const MODEL_IDEMPOTENCY: IdempotencyLimits = { recordsMax: 8, recordMsMax: 60 };
 
 /** Mostly so small that each command reaches several of them. */
-const drawOptions = (draw: Draw): StateMachineOptions => ({
-  ...STATE_MACHINE_DEFAULTS,
-  batchBytesMax: pick(draw, 100, 1000, 20_000),
-  recordCacheBytes: 65_536,
-  hashSecret: [1, 2],
-  historySegmentRevisions: pick(draw, 1, 5, 20, 100, 1000),
-  historySegmentBytes: pick(draw, 50, 500, 5000, 1_000_000),
-  eventBlockBytes: pick(draw, 100, 1000, 65_536),
-  packedHistoryBytes: pick(draw, 100, 1000, 16_384),
-  packedChangesMax: draw(4) === 0 ? draw(3) : 128,
-  rangeRowsMax: pick(draw, 1, 3, 256),
-  portionKeysMax: pick(draw, 1, 7, 4096),
-  valuesPerStep: pick(draw, 1, 3, 1024),
-  snapshotPayloadBytes: pick(draw, 100, 1000, 100_000),
-  idempotency: MODEL_IDEMPOTENCY,
-});
+function drawOptions(draw: Draw): StateMachineOptions {
+  return {
+    ...STATE_MACHINE_DEFAULTS,
+    batchBytesMax: pick(draw, 100, 1000, 20_000),
+    recordCacheBytes: 65_536,
+    hashSecret: [1, 2],
+    historySegmentRevisions: pick(draw, 1, 5, 20, 100, 1000),
+    historySegmentBytes: pick(draw, 50, 500, 5000, 1_000_000),
+    eventBlockBytes: pick(draw, 100, 1000, 65_536),
+    packedHistoryBytes: pick(draw, 100, 1000, 16_384),
+    packedChangesMax: draw(4) === 0 ? draw(3) : 128,
+    rangeRowsMax: pick(draw, 1, 3, 256),
+    portionKeysMax: pick(draw, 1, 7, 4096),
+    valuesPerStep: pick(draw, 1, 3, 1024),
+    snapshotPayloadBytes: pick(draw, 100, 1000, 100_000),
+    idempotency: MODEL_IDEMPOTENCY,
+  };
+}
 
 export class ModelReplica {
   readonly disk: ModelDisk;

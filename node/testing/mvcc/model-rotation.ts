@@ -6,16 +6,20 @@ import type { ReferenceState } from "./reference-state.ts";
 /** Of different lengths, so that values become shorter and longer. */
 const KEY_IDS = ["k", "key-2", `key-${"3".repeat(40)}`];
 
-const headerOf = (id: string): Buffer => Buffer.from(`\x01${String.fromCharCode(id.length)}${id}`);
+function headerOf(id: string): Buffer {
+  return Buffer.from(`\x01${String.fromCharCode(id.length)}${id}`);
+}
 
-export const isSealedWith = (id: string, value: Uint8Array): boolean =>
-  headerOf(id).equals(value.subarray(0, headerOf(id).length));
+export function isSealedWith(id: string, value: Uint8Array): boolean {
+  return headerOf(id).equals(value.subarray(0, headerOf(id).length));
+}
 
-const sealWith = (id: string, value: Uint8Array): Uint8Array =>
-  Uint8Array.from([...headerOf(id), ...value]);
+function sealWith(id: string, value: Uint8Array): Uint8Array {
+  return Uint8Array.from([...headerOf(id), ...value]);
+}
 
 /** A change as a node proposes it. Seldom, the node doesn't know the present key yet. */
-export const sealChange = (draw: Draw, command: Command, id: string | null): Command => {
+export function sealChange(draw: Draw, command: Command, id: string | null): Command {
   if (id === null || draw(20) === 0) return command;
   const seal = <T extends Pick<PutOperation, "value">>(put: T): T => ({
     ...put,
@@ -37,10 +41,10 @@ export const sealChange = (draw: Draw, command: Command, id: string | null): Com
     default:
       return command;
   }
-};
+}
 
 /** The next step of a rotation, or the first one of another. */
-export const drawRotation = (draw: Draw, model: ReferenceState): Command => {
+export function drawRotation(draw: Draw, model: ReferenceState): Command {
   const { reencryption, sealingKey } = model;
   if (reencryption === null || reencryption.next === null || sealingKey === null) {
     if (draw(3) > 0) return { type: "beginReencryption" };
@@ -67,4 +71,4 @@ export const drawRotation = (draw: Draw, model: ReferenceState): Command => {
     keys: passed.length,
     values,
   };
-};
+}

@@ -64,7 +64,7 @@ export interface ModelOptions {
 }
 
 /** @throws Error with the seed for the first difference */
-export const runModel = async (options: ModelOptions): Promise<ModelStats> => {
+export async function runModel(options: ModelOptions): Promise<ModelStats> {
   const { seed, entries, engine } = options;
   const draw = drawFrom(seededRandom(seed));
   const createDisk = (): Promise<ModelDisk> =>
@@ -79,7 +79,7 @@ export const runModel = async (options: ModelOptions): Promise<ModelStats> => {
     await run.close();
   }
   return run.stats;
-};
+}
 
 class ModelRun {
   readonly stats: ModelStats = {
@@ -259,7 +259,9 @@ class ModelRun {
       return;
     }
     assert.ok(response.revision >= (revision ?? firstRevision));
-    assert.ok(response.revision >= firstCompactRevision && response.revision <= this.#model.revision);
+    assert.ok(
+      response.revision >= firstCompactRevision && response.revision <= this.#model.revision,
+    );
     const expected = this.#model.page(request, revision ?? response.revision);
     this.#compare(response, expected, `list at ${response.revision}`);
   }
@@ -332,7 +334,9 @@ class ModelRun {
     this.#checkLeases(engine);
     this.#checkRecords(engine);
     this.#checkEncryption(engine);
-    const segments = new Set(rowsOf(engine, TAG_HISTORY).map(({ key }) => decodeHistoryKey(key).segment));
+    const segments = new Set(
+      rowsOf(engine, TAG_HISTORY).map(({ key }) => decodeHistoryKey(key).segment),
+    );
     const old = [...segments].filter((segment) => segment <= compactRevision);
     const oldMax = revision === compactRevision ? 0 : 2;
     assert.ok(
@@ -387,10 +391,10 @@ class ModelRun {
   }
 }
 
-const rowsOf = (engine: Engine, tag: number): readonly EngineRow[] => {
+function rowsOf(engine: Engine, tag: number): readonly EngineRow[] {
   const rows = engine.iterate(tagRange(tag));
   const found: EngineRow[] = [];
   for (let batch = rows.next(1000); batch.length > 0; batch = rows.next(1000)) found.push(...batch);
   rows.close();
   return found;
-};
+}

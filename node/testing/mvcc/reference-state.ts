@@ -56,17 +56,22 @@ interface Change {
 }
 
 /** Keys as text, one code unit a byte: the order of texts is the order of keys. */
-export const keyText = (key: Uint8Array): string =>
-  Buffer.from(key.buffer, key.byteOffset, key.length).toString("latin1");
-const bytes = (key: string): Uint8Array => Uint8Array.from(Buffer.from(key, "latin1"));
+export function keyText(key: Uint8Array): string {
+  return Buffer.from(key.buffer, key.byteOffset, key.length).toString("latin1");
+}
+
+function bytes(key: string): Uint8Array {
+  return Uint8Array.from(Buffer.from(key, "latin1"));
+}
+
 const EMPTY = new Uint8Array(0);
 
-const groupIn = (key: string, { grouping }: ScanRequest): string | null => {
+function groupIn(key: string, { grouping }: ScanRequest): string | null {
   if (grouping === undefined) return null;
   const delimiter = keyText(grouping.delimiter);
   const at = key.indexOf(delimiter, grouping.prefixBytes);
   return at === -1 ? null : key.slice(0, at + delimiter.length);
-};
+}
 
 export class ReferenceState {
   revision: Revision = toRevision(0);
@@ -375,10 +380,10 @@ export class ReferenceState {
 }
 
 /** Keys from `start` to before `end`, sorted; an empty end has no limit. */
-export const inRange = (
+export function inRange(
   keys: Iterable<string>,
   range: { readonly start: Uint8Array; readonly end: Uint8Array },
-): readonly string[] => {
+): readonly string[] {
   const [start, end] = [keyText(range.start), keyText(range.end)];
   return [...keys].filter((key) => key >= start && (end === "" || key < end)).toSorted();
-};
+}

@@ -13,12 +13,15 @@ import type {
 
 type Change = PutOperation | DeleteOperation;
 
-const textOf = (key: Uint8Array): string => Buffer.from(key).toString("latin1");
+function textOf(key: Uint8Array): string {
+  return Buffer.from(key).toString("latin1");
+}
 
-const contains = ({ start, end }: KeySpan, key: string): boolean =>
-  end === null
+function contains({ start, end }: KeySpan, key: string): boolean {
+  return end === null
     ? key === textOf(start)
     : key >= textOf(start) && (end.length === 0 || key < textOf(end));
+}
 
 class Decision {
   readonly changes = new Map<string, Change>();

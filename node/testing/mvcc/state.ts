@@ -20,74 +20,90 @@ import type { ReferenceState } from "./reference-state.ts";
 
 export const ORIGIN = 77;
 
-export const bytes = (text: string): Uint8Array => Uint8Array.from(Buffer.from(text, "latin1"));
+export function bytes(text: string): Uint8Array {
+  return Uint8Array.from(Buffer.from(text, "latin1"));
+}
 
 /** Of the entry at `index`. */
-export const termAt = (index: number): Term => toTerm(1 + Math.floor(index / 100));
+export function termAt(index: number): Term {
+  return toTerm(1 + Math.floor(index / 100));
+}
 
-export const commandEntry = (index: number, command: Command, origin: number = ORIGIN): Entry => ({
-  index: toLogIndex(index),
-  term: termAt(index),
-  type: "command",
-  data: encodeCommand({ origin, sequence: index, timestampMs: 1_000 + index }, command),
-});
+export function commandEntry(index: number, command: Command, origin: number = ORIGIN): Entry {
+  return {
+    index: toLogIndex(index),
+    term: termAt(index),
+    type: "command",
+    data: encodeCommand({ origin, sequence: index, timestampMs: 1_000 + index }, command),
+  };
+}
 
-export const put = (key: string, value: string): Command => ({
-  type: "put",
-  key: bytes(key),
-  value: bytes(value),
-  condition: { type: "none" },
-});
+export function put(key: string, value: string): Command {
+  return {
+    type: "put",
+    key: bytes(key),
+    value: bytes(value),
+    condition: { type: "none" },
+  };
+}
 
-export const remove = (key: string): Command => ({
-  type: "delete",
-  key: bytes(key),
-  condition: { type: "none" },
-});
+export function remove(key: string): Command {
+  return {
+    type: "delete",
+    key: bytes(key),
+    condition: { type: "none" },
+  };
+}
 
 /** Applies commands behind what the state has. */
-export const applyAll = (state: StateMachine, ...commands: readonly Command[]): void => {
+export function applyAll(state: StateMachine, ...commands: readonly Command[]): void {
   const first = state.summary.appliedIndex + 1;
   state.apply(
     commands.map((command, at) => commandEntry(first + at, command)),
     ORIGIN,
   );
-};
+}
 
-export const members = (...ids: readonly number[]): Configuration => ({
-  members: ids.map((id) => ({
-    id: toNodeId(id),
-    incarnation: toIncarnation(id.toString(16).padStart(32, "0")),
-    name: `node-${id}`,
-    peerAddress: `127.0.0.1:${5100 + id}`,
-    clientAddress: `http://127.0.0.1:${5000 + id}`,
-    role: id % 2 === 0 ? "learner" : "voter",
-  })),
-});
+export function members(...ids: readonly number[]): Configuration {
+  return {
+    members: ids.map((id) => ({
+      id: toNodeId(id),
+      incarnation: toIncarnation(id.toString(16).padStart(32, "0")),
+      name: `node-${id}`,
+      peerAddress: `127.0.0.1:${5100 + id}`,
+      clientAddress: `http://127.0.0.1:${5000 + id}`,
+      role: id % 2 === 0 ? "learner" : "voter",
+    })),
+  };
+}
 
-export const configurationEntry = (index: number, configuration: Configuration): Entry => ({
-  index: toLogIndex(index),
-  term: termAt(index),
-  type: "configuration",
-  data: encodeConfiguration(configuration),
-});
+export function configurationEntry(index: number, configuration: Configuration): Entry {
+  return {
+    index: toLogIndex(index),
+    term: termAt(index),
+    type: "configuration",
+    data: encodeConfiguration(configuration),
+  };
+}
 
-export const noopEntry = (index: number): Entry => ({
-  index: toLogIndex(index),
-  term: termAt(index),
-  type: "noop",
-  data: new Uint8Array(0),
-});
+export function noopEntry(index: number): Entry {
+  return {
+    index: toLogIndex(index),
+    term: termAt(index),
+    type: "noop",
+    data: new Uint8Array(0),
+  };
+}
 
 /** Mostly commands, sometimes a noop or a configuration. */
-export const drawEntry = (draw: Draw, index: number, revision: number): Entry => {
+export function drawEntry(draw: Draw, index: number, revision: number): Entry {
   const kind = draw(30);
   if (kind === 0) return noopEntry(index);
   // As the first entry, it would begin a cluster, which the model knows nothing about.
   if (kind === 1 && index > 1)
     return configurationEntry(index, members(1, 2 + draw(3), 5 + draw(4)));
   return commandEntry(index, drawCommand(draw, revision), draw(4) === 0 ? 1 : ORIGIN);
-};
+}
 
 /** A scan of all keys, as they are now. */
 export const EVERYTHING: ScanRequest = {
@@ -100,53 +116,56 @@ export const EVERYTHING: ScanRequest = {
   countMax: 0,
 };
 
-export const drawScan = (draw: Draw, revision: Revision): ScanRequest => ({
-  start: draw(4) === 0 ? new Uint8Array(0) : drawKey(draw),
-  end: drawEnd(draw),
-  revision: draw(3) === 0 ? null : toRevision(draw(revision + 2)),
-  limit: draw(8),
-  bytesMax: draw(2) === 0 ? 1024 : draw(60),
-  keysOnly: draw(3) === 0,
-  countMax: draw(2) * draw(30),
-});
+export function drawScan(draw: Draw, revision: Revision): ScanRequest {
+  return {
+    start: draw(4) === 0 ? new Uint8Array(0) : drawKey(draw),
+    end: drawEnd(draw),
+    revision: draw(3) === 0 ? null : toRevision(draw(revision + 2)),
+    limit: draw(8),
+    bytesMax: draw(2) === 0 ? 1024 : draw(60),
+    keysOnly: draw(3) === 0,
+    countMax: draw(2) * draw(30),
+  };
+}
 
 /** Every delimiter that is hard: keys that end with it, consist of it or have it twice. */
-export const groupingOf = (request: ScanRequest, number: number): ScanRequest => {
+export function groupingOf(request: ScanRequest, number: number): ScanRequest {
   const delimiter = HARD_KEYS[number % HARD_KEYS.length] ?? bytes("a");
   return { ...request, countMax: 0, grouping: { delimiter, prefixBytes: number % 3 } };
-};
+}
 
 /** Small turns, so that a walk crosses many of them. */
-export const readerOf = (
+export function readerOf(
   engine: Engine,
   defer: () => Promise<void> = () => Promise.resolve(),
-): EngineReader =>
-  new EngineReader(engine, {
+): EngineReader {
+  return new EngineReader(engine, {
     rowsPerTurn: 3,
     bytesPerTurn: 64,
     historyRows: 8,
     recentEventBytes: 1024,
     defer,
   });
+}
 
 /** Values may be Buffers or not; what counts is their bytes. */
-const plain = (value: unknown): unknown => {
+function plain(value: unknown): unknown {
   if (value instanceof Uint8Array) return Buffer.from(value).toString("hex");
   if (Array.isArray(value)) return value.map(plain);
   if (typeof value !== "object" || value === null) return value;
   return Object.fromEntries(Object.entries(value).map(([name, inner]) => [name, plain(inner)]));
-};
+}
 
-export const assertSame = (actual: unknown, expected: unknown, message = ""): void => {
+export function assertSame(actual: unknown, expected: unknown, message = ""): void {
   assert.deepEqual({ message, value: plain(actual) }, { message, value: plain(expected) });
-};
+}
 
 /** Compares reads of every key and some scans, at revisions drawn from all there were. */
-export const assertReadsAsModel = async (
+export async function assertReadsAsModel(
   draw: Draw,
   engine: Engine,
   model: ReferenceState,
-): Promise<void> => {
+): Promise<void> {
   const reader = readerOf(engine);
   const current = HARD_KEYS.map((key) => model.keys.get(Buffer.from(key).toString("latin1")));
   assertSame(reader.getMany(HARD_KEYS), current);
@@ -162,4 +181,4 @@ export const assertReadsAsModel = async (
     const shownGroups = JSON.stringify(plain(grouped));
     assertSame(await reader.scan(grouped), model.scan(grouped), shownGroups);
   }
-};
+}

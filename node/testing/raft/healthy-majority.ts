@@ -21,11 +21,11 @@ const encoder = new TextEncoder();
 /** Nodes as bits, by their position in the cluster. */
 type NodeSet = number;
 
-const sizeOf = (set: NodeSet): number => {
+function sizeOf(set: NodeSet): number {
   let size = 0;
   for (let rest = set; rest !== 0; rest &= rest - 1) size += 1;
   return size;
-};
+}
 
 interface PossibleConfiguration {
   readonly voters: NodeSet;

@@ -17,29 +17,35 @@ export const peers: { readonly from: NodeId; readonly to: NodeId } = {
   to: toNodeId(1),
 };
 
-export const requestVote = (
+export function requestVote(
   term: number,
   last: readonly [index: number, term: number],
   from: number = 2,
-): Message => ({
-  type: "requestVote",
-  from: toNodeId(from),
-  to: toNodeId(1),
-  term: inTerm(term),
-  lastLogIndex: at(last[0]),
-  lastLogTerm: inTerm(last[1]),
-  leadershipTransfer: false,
-});
+): Message {
+  return {
+    type: "requestVote",
+    from: toNodeId(from),
+    to: toNodeId(1),
+    term: inTerm(term),
+    lastLogIndex: at(last[0]),
+    lastLogTerm: inTerm(last[1]),
+    leadershipTransfer: false,
+  };
+}
 
-export const requestPreVote = (term: number, last: readonly [number, number]): Message => ({
-  type: "requestPreVote",
-  ...peers,
-  term: inTerm(term),
-  lastLogIndex: at(last[0]),
-  lastLogTerm: inTerm(last[1]),
-});
+export function requestPreVote(term: number, last: readonly [number, number]): Message {
+  return {
+    type: "requestPreVote",
+    ...peers,
+    term: inTerm(term),
+    lastLogIndex: at(last[0]),
+    lastLogTerm: inTerm(last[1]),
+  };
+}
 
-export const typesOf = (messages: readonly Message[]): string[] => messages.map(({ type }) => type);
+export function typesOf(messages: readonly Message[]): string[] {
+  return messages.map(({ type }) => type);
+}
 
 export function voteOf(effects: Effects): boolean | undefined {
   const response = [...effects.messages, ...effects.messagesAfterWrite].find(
@@ -58,10 +64,11 @@ export function ledCluster(voters: number, learners: number = 0): TestCluster {
   return cluster;
 }
 
-export const propose = (cluster: TestCluster, id: number, text: string): Effects =>
-  cluster.step(id, [
+export function propose(cluster: TestCluster, id: number, text: string): Effects {
+  return cluster.step(id, [
     { type: "propose", id: cluster.nextRequest(), data: new TextEncoder().encode(text) },
   ]);
+}
 
 export function candidate(): Raft {
   const raft = loneMember();

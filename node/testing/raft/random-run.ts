@@ -54,30 +54,34 @@ export const noStats: RunStats = {
   slowestTicks: 0,
 };
 
-export const addStats = (a: RunStats, b: RunStats): RunStats => ({
-  steps: a.steps + b.steps,
-  commands: a.commands + b.commands,
-  leaders: a.leaders + b.leaders,
-  snapshots: a.snapshots + b.snapshots,
-  changes: a.changes + b.changes,
-  reads: a.reads + b.reads,
-  majorities: a.majorities + b.majorities,
-  majoritiesInChange: a.majoritiesInChange + b.majoritiesInChange,
-  slowestTicks: Math.max(a.slowestTicks, b.slowestTicks),
-});
+export function addStats(a: RunStats, b: RunStats): RunStats {
+  return {
+    steps: a.steps + b.steps,
+    commands: a.commands + b.commands,
+    leaders: a.leaders + b.leaders,
+    snapshots: a.snapshots + b.snapshots,
+    changes: a.changes + b.changes,
+    reads: a.reads + b.reads,
+    majorities: a.majorities + b.majorities,
+    majoritiesInChange: a.majoritiesInChange + b.majoritiesInChange,
+    slowestTicks: Math.max(a.slowestTicks, b.slowestTicks),
+  };
+}
 
 const encoder = new TextEncoder();
 
-const hasPendingChange = ({ nodes }: TestCluster): boolean =>
-  [...nodes.values()].some(
+function hasPendingChange({ nodes }: TestCluster): boolean {
+  return [...nodes.values()].some(
     ({ status }) => status !== null && status.configurationIndex > status.commitIndex,
   );
+}
 
 /** The commands that the member furthest ahead has applied. */
-const longestHistory = ({ nodes }: TestCluster): readonly string[] =>
-  [...nodes.values()]
+function longestHistory({ nodes }: TestCluster): readonly string[] {
+  return [...nodes.values()]
     .map(({ disk }) => disk.applied.commands)
     .reduce((a, b) => (b.length > a.length ? b : a));
+}
 
 class RandomRun {
   readonly #cluster: TestCluster;

@@ -71,14 +71,16 @@ export interface Outcome {
   readonly text: string;
 }
 
-export const testMember = (id: number, role: Member["role"] = "voter"): Member => ({
-  id: toNodeId(id),
-  incarnation: toIncarnation(id.toString(16).padStart(32, "0")),
-  name: `n${id}`,
-  peerAddress: `n${id}:5100`,
-  clientAddress: `http://n${id}:5000`,
-  role,
-});
+export function testMember(id: number, role: Member["role"] = "voter"): Member {
+  return {
+    id: toNodeId(id),
+    incarnation: toIncarnation(id.toString(16).padStart(32, "0")),
+    name: `n${id}`,
+    peerAddress: `n${id}:5100`,
+    clientAddress: `http://n${id}:5000`,
+    role,
+  };
+}
 
 export class TestCluster {
   options: RaftOptions = defaultOptions;

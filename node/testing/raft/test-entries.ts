@@ -1,13 +1,20 @@
 /** Short makers of entries for unit tests. */
 import { type Entry, type LogIndex, type Term, toLogIndex, toTerm } from "../../src/raft/index.ts";
 
-export const at = (index: number): LogIndex => toLogIndex(index);
-export const inTerm = (term: number): Term => toTerm(term);
+export function at(index: number): LogIndex {
+  return toLogIndex(index);
+}
+
+export function inTerm(term: number): Term {
+  return toTerm(term);
+}
 
 /** A command of `bytes` bytes. */
-export const entry = (index: number, term: number, bytes: number = 1): Entry => ({
-  index: at(index),
-  term: inTerm(term),
-  type: "command",
-  data: new Uint8Array(bytes),
-});
+export function entry(index: number, term: number, bytes: number = 1): Entry {
+  return {
+    index: at(index),
+    term: inTerm(term),
+    type: "command",
+    data: new Uint8Array(bytes),
+  };
+}

@@ -25,8 +25,9 @@ export function formatEntry(entry: Entry): string {
   return `${place} ${shown}`;
 }
 
-export const formatEntries = (entries: readonly Entry[]): string =>
-  `[${entries.map(formatEntry).join(", ")}]`;
+export function formatEntries(entries: readonly Entry[]): string {
+  return `[${entries.map(formatEntry).join(", ")}]`;
+}
 
 export function formatMessage(message: Message): string {
   const head = `${message.from}->${message.to} ${message.type} term=${message.term}`;

@@ -38,18 +38,22 @@ export function loneMember(
   return createRaft({ ...defaultOptions, ...options }, found, () => 0);
 }
 
-export const ticks = (count: number): Input[] =>
-  Array.from({ length: count }, () => ({ type: "tick" }));
+export function ticks(count: number): Input[] {
+  return Array.from({ length: count }, () => ({ type: "tick" }));
+}
 
 /** Proposals of so many bytes, with ids from `from` on. */
-export const proposals = (count: number, bytes: number, from: number = 1): Input[] =>
-  Array.from({ length: count }, (_, n) => ({
+export function proposals(count: number, bytes: number, from: number = 1): Input[] {
+  return Array.from({ length: count }, (_, n) => ({
     type: "propose",
     id: from + n,
     data: new Uint8Array(bytes),
   }));
+}
 
-export const received = (message: Message): Input => ({ type: "message", message });
+export function received(message: Message): Input {
+  return { type: "message", message };
+}
 
 /** Makes the member leader of the next term, by the vote of node 2; its noop is durable. */
 export function elect(raft: Raft): void {
@@ -68,7 +72,7 @@ export function persist(raft: Raft): Effects {
 }
 
 /** An append from node 2 to node 1. */
-export const append = (
+export function append(
   term: number,
   prev: readonly [index: number, term: number],
   rest: {
@@ -76,30 +80,34 @@ export const append = (
     readonly commit?: number;
     readonly to?: number;
   } = {},
-): AppendEntries => ({
-  type: "appendEntries",
-  from: toNodeId(2),
-  to: toNodeId(rest.to ?? 1),
-  term: inTerm(term),
-  prevLogIndex: at(prev[0]),
-  prevLogTerm: inTerm(prev[1]),
-  entries: rest.entries ?? [],
-  leaderCommit: at(rest.commit ?? 0),
-});
+): AppendEntries {
+  return {
+    type: "appendEntries",
+    from: toNodeId(2),
+    to: toNodeId(rest.to ?? 1),
+    term: inTerm(term),
+    prevLogIndex: at(prev[0]),
+    prevLogTerm: inTerm(prev[1]),
+    entries: rest.entries ?? [],
+    leaderCommit: at(rest.commit ?? 0),
+  };
+}
 
 /** A success from `from`. */
-export const acknowledgement = (
+export function acknowledgement(
   from: number,
   term: number,
   matchIndex: number,
-): AppendEntriesResponse => ({
-  type: "appendEntriesResponse",
-  from: toNodeId(from),
-  to: toNodeId(1),
-  term: inTerm(term),
-  success: true,
-  matchIndex: at(matchIndex),
-  rejectedIndex: at(0),
-  conflictIndex: at(0),
-  conflictTerm: inTerm(0),
-});
+): AppendEntriesResponse {
+  return {
+    type: "appendEntriesResponse",
+    from: toNodeId(from),
+    to: toNodeId(1),
+    term: inTerm(term),
+    success: true,
+    matchIndex: at(matchIndex),
+    rejectedIndex: at(0),
+    conflictIndex: at(0),
+    conflictTerm: inTerm(0),
+  };
+}

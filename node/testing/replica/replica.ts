@@ -14,12 +14,20 @@ import type { Applied, SealingKeys, StateSummary } from "../../src/replica/ports
 import type { Accepted } from "../../src/replica/requests/pending-requests.ts";
 import { ReplicaError } from "../../src/replica/service.ts";
 
-export const at = (index: number): LogIndex => toLogIndex(index);
-export const node = (id: number): NodeId => toNodeId(id);
-export const term = (number: number): Term => toTerm(number);
+export function at(index: number): LogIndex {
+  return toLogIndex(index);
+}
 
-export const summaryAt = (appliedIndex: number): StateSummary =>
-  ({
+export function node(id: number): NodeId {
+  return toNodeId(id);
+}
+
+export function term(number: number): Term {
+  return toTerm(number);
+}
+
+export function summaryAt(appliedIndex: number): StateSummary {
+  return {
     appliedIndex: at(appliedIndex),
     appliedTerm: term(1),
     revision: appliedIndex,
@@ -30,33 +38,38 @@ export const summaryAt = (appliedIndex: number): StateSummary =>
     hash: 0,
     checkpoint: null,
     settings: { featureVersion: 1, sealingKey: null },
-  }) as StateSummary;
+  } as StateSummary;
+}
 
-export const appliedUpTo = (index: number): Applied => ({
-  summary: summaryAt(index),
-  settled: [],
-  leases: [],
-  divergence: null,
-});
+export function appliedUpTo(index: number): Applied {
+  return {
+    summary: summaryAt(index),
+    settled: [],
+    leases: [],
+    divergence: null,
+  };
+}
 
 /** What node 1 knows of its cluster. */
-export const statusWith = (more: Partial<RaftStatus> = {}): RaftStatus => ({
-  id: node(1),
-  role: "follower",
-  term: term(3),
-  votedFor: null,
-  leader: null,
-  commitIndex: at(0),
-  lastIndex: at(0),
-  lastTerm: toTerm(1),
-  persistedIndex: at(0),
-  firstIndex: at(1),
-  configuration: { members: [] },
-  configurationIndex: at(0),
-  transferTarget: null,
-  progress: [],
-  ...more,
-});
+export function statusWith(more: Partial<RaftStatus> = {}): RaftStatus {
+  return {
+    id: node(1),
+    role: "follower",
+    term: term(3),
+    votedFor: null,
+    leader: null,
+    commitIndex: at(0),
+    lastIndex: at(0),
+    lastTerm: toTerm(1),
+    persistedIndex: at(0),
+    firstIndex: at(1),
+    configuration: { members: [] },
+    configurationIndex: at(0),
+    transferTarget: null,
+    progress: [],
+    ...more,
+  };
+}
 
 /** Of a node that encrypts nothing. */
 export const noKeys: SealingKeys = {
@@ -70,18 +83,27 @@ export const noKeys: SealingKeys = {
 };
 
 const NOTHING: Accepted = { accepted: [], reads: [], transferred: [] };
-export const appended = (...accepted: readonly Acceptance[]): Accepted => ({
-  ...NOTHING,
-  accepted,
-});
-export const granted = (...reads: readonly ReadGrant[]): Accepted => ({ ...NOTHING, reads });
-export const transferred = (...ids: readonly number[]): Accepted => ({
-  ...NOTHING,
-  transferred: ids,
-});
+
+export function appended(...accepted: readonly Acceptance[]): Accepted {
+  return {
+    ...NOTHING,
+    accepted,
+  };
+}
+
+export function granted(...reads: readonly ReadGrant[]): Accepted {
+  return { ...NOTHING, reads };
+}
+
+export function transferred(...ids: readonly number[]): Accepted {
+  return {
+    ...NOTHING,
+    transferred: ids,
+  };
+}
 
 /** How a promise ended, or `pending`, once all that is ready has run. */
-export const endOf = async (promise: Promise<unknown>): Promise<unknown> => {
+export async function endOf(promise: Promise<unknown>): Promise<unknown> {
   let end: unknown = "pending";
   promise.then(
     (value) => {
@@ -93,4 +115,4 @@ export const endOf = async (promise: Promise<unknown>): Promise<unknown> => {
   );
   for (let turn = 0; turn < 5; turn += 1) await undefined;
   return end;
-};
+}

@@ -2,13 +2,15 @@ import type { MemberHistory } from "@kvcluster/protocol";
 import { MetricHistory } from "../../src/metrics/metric-ring.ts";
 
 /** Of a node that has just begun. */
-export const noHistory = (everyMs: number, sinceMs: number): MemberHistory => ({
-  name: "node-1",
-  version: "0.0.0-test",
-  phase: "serving",
-  keys: 0,
-  appliedIndex: 0,
-  volume: null,
-  series: new MetricHistory().read(everyMs, sinceMs),
-  leaders: [],
-});
+export function noHistory(everyMs: number, sinceMs: number): MemberHistory {
+  return {
+    name: "node-1",
+    version: "0.0.0-test",
+    phase: "serving",
+    keys: 0,
+    appliedIndex: 0,
+    volume: null,
+    series: new MetricHistory().read(everyMs, sinceMs),
+    leaders: [],
+  };
+}

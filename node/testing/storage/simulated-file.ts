@@ -106,16 +106,16 @@ export class SimulatedInode {
   }
 }
 
-const perform = (target: GrowingBytes, operation: DirtyOperation): void => {
+function perform(target: GrowingBytes, operation: DirtyOperation): void {
   if (operation.type === "truncate") target.truncate(operation.size);
   else target.write(operation.offset, operation.bytes);
-};
+}
 
-const tear = (
+function tear(
   target: GrowingBytes,
   write: { readonly offset: number; readonly bytes: Uint8Array },
   random: () => number,
-): void => {
+): void {
   let at = 0;
   while (at < write.bytes.length) {
     const offset = write.offset + at;
@@ -123,4 +123,4 @@ const tear = (
     if (random() < 0.5) target.write(offset, write.bytes.subarray(at, at + length));
     at += length;
   }
-};
+}

@@ -41,18 +41,19 @@ class SimulatedDirectory {
 
 export type FaultyOperation = "write" | "sync";
 
-const systemError = (code: string): Error =>
-  Object.assign(new Error(`${code}: simulated`), { code });
+function systemError(code: string): Error {
+  return Object.assign(new Error(`${code}: simulated`), { code });
+}
 
 /** What a call throws; undefined when it returns. */
-const errorOf = (call: () => void): unknown => {
+function errorOf(call: () => void): unknown {
   try {
     call();
     return undefined;
   } catch (error) {
     return error;
   }
-};
+}
 
 export class SimulatedFiles implements Files {
   readonly #root = new SimulatedDirectory();
@@ -146,7 +147,8 @@ export class SimulatedFiles implements Files {
     const target = this.#parent(to);
     const node = source.directory.names.get(source.name);
     if (node === undefined) throw ioError(`rename ${from}`, systemError("ENOENT"));
-    if (source.directory !== target.directory) throw ioError(`rename ${from}`, systemError("EXDEV"));
+    if (source.directory !== target.directory)
+      throw ioError(`rename ${from}`, systemError("EXDEV"));
     this.#change(() =>
       target.directory.change((names) => {
         names.delete(source.name);
@@ -250,7 +252,10 @@ export class SimulatedFiles implements Files {
 
   #parent(path: string): { directory: SimulatedDirectory; name: string } {
     const cut = path.lastIndexOf("/");
-    return { directory: this.#directory(path.slice(0, Math.max(0, cut))), name: path.slice(cut + 1) };
+    return {
+      directory: this.#directory(path.slice(0, Math.max(0, cut))),
+      name: path.slice(cut + 1),
+    };
   }
 
   #directory(path: string): SimulatedDirectory {

@@ -29,17 +29,19 @@ export interface ThreadTime {
 }
 
 /** Where each piece of work takes the same time. */
-export const steadyTime = (
+export function steadyTime(
   runtime: Pick<Runtime, "after" | "monotonicMs">,
   workUs: number,
-): ThreadTime => ({
-  nowUs: () => runtime.monotonicMs() * 1000,
-  monotonicMs: () => runtime.monotonicMs(),
-  later: (delayUs, task) => void runtime.after(delayUs / 1000, task),
-  hopUs: 0,
-  workUs: () => workUs,
-  syncUs: () => workUs,
-});
+): ThreadTime {
+  return {
+    nowUs: () => runtime.monotonicMs() * 1000,
+    monotonicMs: () => runtime.monotonicMs(),
+    later: (delayUs, task) => void runtime.after(delayUs / 1000, task),
+    hopUs: 0,
+    workUs: () => workUs,
+    syncUs: () => workUs,
+  };
+}
 
 export interface SimulatedStorageSetup extends StorageListeners {
   readonly disk: SimulatedDisk;
@@ -63,7 +65,7 @@ export interface SimulatedStorage {
  * @throws StorageError when what is on the disk cannot be served
  * @throws SimulatedCrash when the power fails meanwhile
  */
-export const openSimulatedStorage = (setup: SimulatedStorageSetup): SimulatedStorage => {
+export function openSimulatedStorage(setup: SimulatedStorageSetup): SimulatedStorage {
   const { disk, options = SIMULATED_STORAGE } = setup;
   // Opening waits for each sync: nothing else goes on yet.
   disk.files.deferSyncs((perform) => perform());
@@ -108,9 +110,9 @@ export const openSimulatedStorage = (setup: SimulatedStorageSetup): SimulatedSto
     client.stop();
   };
   return { storage: client, recovered: data.recovered(), kill };
-};
+}
 
-const openData = (setup: SimulatedStorageSetup, options: StorageOptions): LogAndState => {
+function openData(setup: SimulatedStorageSetup, options: StorageOptions): LogAndState {
   const { disk, origin, onNotice } = setup;
   const { files, states, random } = disk;
   const opened: LogAndState[] = [];
@@ -121,7 +123,7 @@ const openData = (setup: SimulatedStorageSetup, options: StorageOptions): LogAnd
   const [data] = opened;
   if (data === undefined) throw new Error("simulated states open within the call");
   return data;
-};
+}
 
 class SimulatedThread {
   readonly #time: ThreadTime;

@@ -42,7 +42,9 @@ export const CONFIGURATION: Configuration = {
   ],
 };
 
-export const bytesOf = (text: string): Uint8Array => new TextEncoder().encode(text);
+export function bytesOf(text: string): Uint8Array {
+  return new TextEncoder().encode(text);
+}
 
 export interface EntryOptions {
   readonly term?: number;
@@ -51,7 +53,7 @@ export interface EntryOptions {
 }
 
 /** An entry that puts one of a few keys; entry 1 is the configuration that bootstrap wrote. */
-export const putEntry = (index: number, options: EntryOptions = {}): Entry => {
+export function putEntry(index: number, options: EntryOptions = {}): Entry {
   const term = toTerm(options.term ?? 1);
   if (index === 1) {
     const data = encodeConfiguration(CONFIGURATION);
@@ -66,17 +68,18 @@ export const putEntry = (index: number, options: EntryOptions = {}): Entry => {
   const origin = options.origin ?? ORIGIN;
   const data = encodeCommand({ origin, sequence: index, timestampMs: 1 }, command);
   return { index: toLogIndex(index), term, type: "command", data };
-};
+}
 
-export const putEntries = (from: number, to: number, options: EntryOptions = {}): Entry[] =>
-  Array.from({ length: to - from + 1 }, (_, n) => putEntry(from + n, options));
+export function putEntries(from: number, to: number, options: EntryOptions = {}): Entry[] {
+  return Array.from({ length: to - from + 1 }, (_, n) => putEntry(from + n, options));
+}
 
 /** The hash of the state after entries 1 to `index` of a list. */
-export const hashAfter = (entries: readonly Entry[], index: number): number => {
+export function hashAfter(entries: readonly Entry[], index: number): number {
   const state = StateMachine.open(new MemoryEngine("reference"));
   state.apply(entries.slice(0, index), ORIGIN);
   return state.summary.hash;
-};
+}
 
 /** Time that passes only when the test lets it. */
 export class ManualRuntime {
@@ -121,13 +124,13 @@ export interface TestStorage extends SimulatedStorage {
   readonly isDown: () => boolean;
 }
 
-export const newDisk = (seed: number): SimulatedDisk => {
+export function newDisk(seed: number): SimulatedDisk {
   const disk = new SimulatedDisk(seededRandom(seed));
   disk.bootstrap(REQUEST);
   return disk;
-};
+}
 
-export const openOn = (disk: SimulatedDisk): TestStorage => {
+export function openOn(disk: SimulatedDisk): TestStorage {
   const runtime = new ManualRuntime();
   const notices: string[] = [];
   let down = false;
@@ -145,44 +148,46 @@ export const openOn = (disk: SimulatedDisk): TestStorage => {
     onNotice: (text) => notices.push(text),
   });
   return { ...opened, runtime, notices, isDown: () => down };
-};
+}
 
 /** Runs a request to its end; undefined when the power failed meanwhile. */
-const waitFor = <T>(
-  test: TestStorage,
-  begin: (done: (value: T) => void) => void,
-): T | undefined => {
+function waitFor<T>(test: TestStorage, begin: (done: (value: T) => void) => void): T | undefined {
   const responses: T[] = [];
   begin((value) => responses.push(value));
   test.runtime.run();
   assert.ok(responses.length === 1 || test.isDown(), "every request is answered once");
   return responses[0];
-};
+}
 
-export const append = (test: TestStorage, entries: readonly Entry[], term = 1): boolean => {
+export function append(test: TestStorage, entries: readonly Entry[], term = 1): boolean {
   const hardState = { currentTerm: toTerm(term), votedFor: null };
   const done = waitFor<true>(test, (respond) =>
     test.storage.append({ hardState, entries }, () => respond(true)),
   );
   return done ?? false;
-};
+}
 
-export const apply = (test: TestStorage, index: number): Applied | undefined =>
-  waitFor(test, (done) => test.storage.apply(toLogIndex(index), done));
+export function apply(test: TestStorage, index: number): Applied | undefined {
+  return waitFor(test, (done) => test.storage.apply(toLogIndex(index), done));
+}
 
-export const compact = (test: TestStorage, index: number): number | undefined =>
-  waitFor<{ index: number }>(test, (done) => test.storage.compactLog(toLogIndex(index), done))
-    ?.index;
+export function compact(test: TestStorage, index: number): number | undefined {
+  return waitFor<{ index: number }>(test, (done) =>
+    test.storage.compactLog(toLogIndex(index), done),
+  )?.index;
+}
 
-export const read = (test: TestStorage, from: number, to: number): readonly Entry[] | undefined =>
-  waitFor(test, (done) =>
+export function read(test: TestStorage, from: number, to: number): readonly Entry[] | undefined {
+  return waitFor(test, (done) =>
     test.storage.readEntries(toLogIndex(from), toLogIndex(to), 1 << 20, done),
   );
+}
 
 /** All chunks of a snapshot of a store. */
-export const exportFrom = (
-  test: TestStorage,
-): { readonly metadata: SnapshotMetadata; readonly chunks: readonly Uint8Array[] } => {
+export function exportFrom(test: TestStorage): {
+  readonly metadata: SnapshotMetadata;
+  readonly chunks: readonly Uint8Array[];
+} {
   const source = waitFor<Parameters<Parameters<Storage["openSnapshot"]>[0]>[0]>(test, (done) =>
     test.storage.openSnapshot(done),
   );
@@ -196,13 +201,13 @@ export const exportFrom = (
   source.close();
   test.runtime.run();
   return { metadata: source.metadata, chunks };
-};
+}
 
 /** Installs a snapshot. @returns whether it was reported installed */
-export const installInto = (
+export function installInto(
   test: TestStorage,
   { metadata, chunks }: ReturnType<typeof exportFrom>,
-): boolean => {
+): boolean {
   const sink = waitFor<SnapshotSink>(test, (done) => test.storage.beginInstall(metadata, done));
   if (sink === undefined) return false;
   for (const chunk of chunks) {
@@ -210,4 +215,4 @@ export const installInto = (
   }
   const outcome = waitFor<unknown>(test, (done) => sink.install(done));
   return outcome !== undefined && outcome !== null;
-};
+}

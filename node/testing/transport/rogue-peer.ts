@@ -28,12 +28,15 @@ import {
 } from "./transport.ts";
 
 export const ROGUE: NodeId = toNodeId(9);
-const proof = (self: NodeId): Credentials => ({
-  clusterId: CLUSTER,
-  self,
-  incarnation: incarnationOf(self),
-  secrets: [SECRET],
-});
+
+function proof(self: NodeId): Credentials {
+  return {
+    clusterId: CLUSTER,
+    self,
+    incarnation: incarnationOf(self),
+    secrets: [SECRET],
+  };
+}
 
 /** TLS with the certificate of the member with this ID. */
 export async function secureSocketsOf(id: number): Promise<SecureSockets> {

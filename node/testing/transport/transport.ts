@@ -205,8 +205,9 @@ export async function startPeer(
 }
 
 /** Each test member's own; a revived one gets another. */
-export const incarnationOf = (id: number): Incarnation =>
-  toIncarnation(id.toString(16).padStart(32, "0"));
+export function incarnationOf(id: number): Incarnation {
+  return toIncarnation(id.toString(16).padStart(32, "0"));
+}
 
 export function memberAt(id: number, port: number): Member {
   return {

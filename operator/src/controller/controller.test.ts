@@ -57,7 +57,9 @@ function start(respond: (key: ClusterKey) => Promise<ReconcileResult>, workers =
 }
 
 /** Until every promise that can settle has. */
-const settle = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
+function settle(): Promise<void> {
+  return new Promise((resolve) => setImmediate(resolve));
+}
 
 test("a cluster is looked at when it changes and again after the resync time", async () => {
   const { controller, passes, clock, stop, ended } = start(async () => fine);

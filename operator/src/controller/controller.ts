@@ -136,7 +136,9 @@ export class Controller {
   }
 }
 
-const textOf = ({ namespace, name }: ClusterKey): string => `${namespace}/${name}`;
+function textOf({ namespace, name }: ClusterKey): string {
+  return `${namespace}/${name}`;
+}
 
 function keyOf(text: string): ClusterKey {
   const at = text.indexOf("/");

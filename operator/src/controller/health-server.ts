@@ -86,11 +86,13 @@ interface Page {
   readonly type: string;
 }
 
-const plain = (status: number, text: string): Page => ({
-  status,
-  body: `${text}\n`,
-  type: "text/plain",
-});
+function plain(status: number, text: string): Page {
+  return {
+    status,
+    body: `${text}\n`,
+    type: "text/plain",
+  };
+}
 
 function toPage(checks: readonly HealthCheckResult[]): Page {
   const isFine = checks.every(({ fault }) => fault === null);

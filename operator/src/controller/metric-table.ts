@@ -7,24 +7,28 @@ export interface OperatorMetricDoc {
   readonly meaning: string;
 }
 
-const gauge = (name: string, labels: readonly string[], meaning: string): OperatorMetricDoc => ({
-  name: `kvcluster_operator_${name}`,
-  type: "gauge",
-  labels,
-  meaning,
-});
-const counter = (name: string, labels: readonly string[], meaning: string): OperatorMetricDoc => ({
-  ...gauge(name, labels, meaning),
-  type: "counter",
-});
-const histogram = (
-  name: string,
-  labels: readonly string[],
-  meaning: string,
-): OperatorMetricDoc => ({
-  ...gauge(name, labels, meaning),
-  type: "histogram",
-});
+function gauge(name: string, labels: readonly string[], meaning: string): OperatorMetricDoc {
+  return {
+    name: `kvcluster_operator_${name}`,
+    type: "gauge",
+    labels,
+    meaning,
+  };
+}
+
+function counter(name: string, labels: readonly string[], meaning: string): OperatorMetricDoc {
+  return {
+    ...gauge(name, labels, meaning),
+    type: "counter",
+  };
+}
+
+function histogram(name: string, labels: readonly string[], meaning: string): OperatorMetricDoc {
+  return {
+    ...gauge(name, labels, meaning),
+    type: "histogram",
+  };
+}
 
 const cluster = ["cluster_namespace", "cluster"];
 

@@ -3,11 +3,12 @@ import { test } from "node:test";
 import { metricTable } from "./metric-table.ts";
 import { OperatorMetrics } from "./metrics.ts";
 
-const make = (): OperatorMetrics =>
-  new OperatorMetrics("1.2.3", {
+function make(): OperatorMetrics {
+  return new OperatorMetrics("1.2.3", {
     queue: () => ({ depth: 3, inProgress: 2, longestMs: 1_500 }),
     watches: () => [{ kind: "Pod", objects: 7, contactAgeMs: 2_000 }],
   });
+}
 
 test("every metric of the table is on the page, with its type", async () => {
   const page = await make().render();

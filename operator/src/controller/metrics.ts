@@ -158,14 +158,18 @@ export class OperatorMetrics {
   }
 }
 
-const isMetricKey = (key: string): key is MetricKey => Object.hasOwn(metricTable, key);
+function isMetricKey(key: string): key is MetricKey {
+  return Object.hasOwn(metricTable, key);
+}
 
 function present<T>(metric: T | undefined, key: MetricKey): T {
   if (metric === undefined) throw new TypeError(`metric ${key} is of another type`);
   return metric;
 }
 
-const labelsOf = ({ namespace, name }: ClusterKey): Record<string, string> => ({
-  cluster_namespace: namespace,
-  cluster: name,
-});
+function labelsOf({ namespace, name }: ClusterKey): Record<string, string> {
+  return {
+    cluster_namespace: namespace,
+    cluster: name,
+  };
+}

@@ -51,23 +51,23 @@ class Fault {
 
 const dnsLabel = /^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$/;
 
-const text =
-  (pattern: RegExp, wanted: string) =>
-  (value: string): string | Fault =>
-    pattern.test(value) ? value : new Fault(wanted);
+function text(pattern: RegExp, wanted: string) {
+  return (value: string): string | Fault => (pattern.test(value) ? value : new Fault(wanted));
+}
 
-const whole =
-  (min: number, max: number) =>
-  (value: string): number | Fault => {
+function whole(min: number, max: number) {
+  return (value: string): number | Fault => {
     const isWhole = /^\d{1,9}$/.test(value) && Number(value) >= min && Number(value) <= max;
     return isWhole ? Number(value) : new Fault(`a whole number from ${min} to ${max}`);
   };
+}
 
-const split = (value: string): readonly string[] =>
-  value
+function split(value: string): readonly string[] {
+  return value
     .split(",")
     .map((part) => part.trim())
     .filter((part) => part !== "");
+}
 
 function readNamespaces(value: string): readonly string[] | Fault {
   const names = [...new Set(split(value))];
@@ -89,8 +89,9 @@ function readFlag(value: string): boolean | Fault {
   return new Fault("true or false");
 }
 
-const readLevel = (value: string): LogLevel | Fault =>
-  logLevels.find((level) => level === value) ?? new Fault(`one of ${logLevels.join(", ")}`);
+function readLevel(value: string): LogLevel | Fault {
+  return logLevels.find((level) => level === value) ?? new Fault(`one of ${logLevels.join(", ")}`);
+}
 
 type Table = { readonly [Name in keyof OperatorSettings]: Setting<OperatorSettings[Name]> };
 

@@ -3,11 +3,11 @@ import { test } from "node:test";
 import { ManualClock } from "../../testing/kube/scripted-api-server.ts";
 import { WorkQueue, type WorkQueueSettings } from "./work-queue.ts";
 
-const make = (settings?: WorkQueueSettings): { queue: WorkQueue; clock: ManualClock } => {
+function make(settings?: WorkQueueSettings): { queue: WorkQueue; clock: ManualClock } {
   const clock = new ManualClock();
   const parts = { clock, random: () => 1, ...(settings === undefined ? {} : { settings }) };
   return { queue: new WorkQueue(parts), clock };
-};
+}
 
 /** What `take` gives now, or undefined when it waits. */
 async function takeNow(queue: WorkQueue): Promise<string | null | undefined> {

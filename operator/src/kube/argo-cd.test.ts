@@ -12,21 +12,25 @@ import { secretObject } from "./secrets/generated-secrets.ts";
 
 type Metadata = Pick<KubeObject["metadata"], "labels" | "annotations" | "ownerReferences">;
 
-const hasOption = ({ annotations = {} }: Metadata, name: string, option: string): boolean =>
-  (annotations[`argocd.argoproj.io/${name}`] ?? "").split(",").some((one) => one.trim() === option);
+function hasOption({ annotations = {} }: Metadata, name: string, option: string): boolean {
+  return (annotations[`argocd.argoproj.io/${name}`] ?? "")
+    .split(",")
+    .some((one) => one.trim() === option);
+}
 
-const isPartOf = (application: string, { labels = {}, ownerReferences = [] }: Metadata): boolean =>
-  ownerReferences.length === 0 && labels["app.kubernetes.io/instance"] === application;
+function isPartOf(application: string, { labels = {}, ownerReferences = [] }: Metadata): boolean {
+  return ownerReferences.length === 0 && labels["app.kubernetes.io/instance"] === application;
+}
 
 /** What Argo CD does to an object that isn't in Git. */
-const fateOf = (application: string, metadata: Metadata): readonly string[] => {
+function fateOf(application: string, metadata: Metadata): readonly string[] {
   if (!isPartOf(application, metadata)) return [];
   return [
     ...(hasOption(metadata, "sync-options", "Prune=false") ? [] : ["pruned"]),
     ...(hasOption(metadata, "sync-options", "Delete=false") ? [] : ["deleted with it"]),
     ...(hasOption(metadata, "compare-options", "IgnoreExtraneous") ? [] : ["out of sync"]),
   ];
-};
+}
 
 const cluster = clusterWith();
 

@@ -22,10 +22,10 @@ async function check(
   return await checked;
 }
 
-const withVersion =
-  (version: string) =>
-  (request: Exchange): void =>
+function withVersion(version: string) {
+  return (request: Exchange): void =>
     request.reply(200, { metadata: { annotations: { [schemaVersionAnnotation]: version } } });
+}
 
 test("a CRD of our schema version or a newer one is fine", async (t) => {
   for (const reply of [withVersion(`${schemaVersion}`), withVersion(`${schemaVersion + 1}`)]) {

@@ -36,9 +36,10 @@ async function checkOne(connection: KubeConnection, name: string): Promise<CrdFa
   }
 }
 
-const texts = (annotations: Readonly<Record<string, unknown>>): Readonly<Record<string, string>> =>
-  Object.fromEntries(
+function texts(annotations: Readonly<Record<string, unknown>>): Readonly<Record<string, string>> {
+  return Object.fromEntries(
     Object.entries(annotations).flatMap(([name, value]) =>
       typeof value === "string" ? [[name, value]] : [],
     ),
   );
+}

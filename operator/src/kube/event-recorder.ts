@@ -131,13 +131,15 @@ function eventName(cluster: KVCluster, event: EventIntent): string {
   return `${cluster.metadata.name}.${digest}`;
 }
 
-const referenceTo = ({ metadata }: KVCluster): Readonly<Record<string, string>> => ({
-  apiVersion: `${apiGroup}/${apiVersion}`,
-  kind: "KVCluster",
-  namespace: metadata.namespace,
-  name: metadata.name,
-  uid: metadata.uid,
-});
+function referenceTo({ metadata }: KVCluster): Readonly<Record<string, string>> {
+  return {
+    apiVersion: `${apiGroup}/${apiVersion}`,
+    kind: "KVCluster",
+    namespace: metadata.namespace,
+    name: metadata.name,
+    uid: metadata.uid,
+  };
+}
 
 /** At most so many bytes, cut between characters. */
 function shorten(note: string): string {

@@ -53,10 +53,12 @@ async function start(t: TestContext): Promise<Candidate> {
   return { ...parts, leading: leading.promise, holding: holding.promise, finish: work.resolve };
 }
 
-const leaseOf = (holder: string, version: string, more: object = {}): object => ({
-  metadata: { namespace: "kv", name: "operator", uid: "u", resourceVersion: version },
-  spec: { holderIdentity: holder, leaseDurationSeconds: 15, leaseTransitions: 3, ...more },
-});
+function leaseOf(holder: string, version: string, more: object = {}): object {
+  return {
+    metadata: { namespace: "kv", name: "operator", uid: "u", resourceVersion: version },
+    spec: { holderIdentity: holder, leaseDurationSeconds: 15, leaseTransitions: 3, ...more },
+  };
+}
 
 /** Answers a look and the write that follows; the write is returned. */
 async function exchange(

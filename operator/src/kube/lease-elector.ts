@@ -198,15 +198,17 @@ export class LeaseElector {
   }
 }
 
-const leaseAt = (key: ObjectKey): Target => ({ resource: resources.lease, key });
+function leaseAt(key: ObjectKey): Target {
+  return { resource: resources.lease, key };
+}
 
-const leaseHead = (
-  lease: ObjectKey,
-): { apiVersion: string; kind: string; metadata: ObjectKey } => ({
-  apiVersion: resources.lease.apiVersion,
-  kind: resources.lease.kind,
-  metadata: lease,
-});
+function leaseHead(lease: ObjectKey): { apiVersion: string; kind: string; metadata: ObjectKey } {
+  return {
+    apiVersion: resources.lease.apiVersion,
+    kind: resources.lease.kind,
+    metadata: lease,
+  };
+}
 
 function specOf(live: LiveObject): LeaseSpec {
   const spec = live["spec"];

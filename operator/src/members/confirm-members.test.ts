@@ -7,14 +7,16 @@ import { confirmMembers } from "./confirm-members.ts";
 
 const resource = { metadata: { name: "demo" }, status: { clusterId: "c1" } } as KVCluster;
 
-const memberOf = (id: number, role: "voter" | "learner" = "voter"): ClusterMember => ({
-  id,
-  incarnation: id.toString(16).padStart(32, "0"),
-  name: `demo-${id}`,
-  role,
-  peerAddress: "",
-  clientAddress: "",
-});
+function memberOf(id: number, role: "voter" | "learner" = "voter"): ClusterMember {
+  return {
+    id,
+    incarnation: id.toString(16).padStart(32, "0"),
+    name: `demo-${id}`,
+    role,
+    peerAddress: "",
+    clientAddress: "",
+  };
+}
 
 interface Said {
   readonly id: number;
@@ -27,28 +29,24 @@ interface Said {
   readonly after?: Said;
 }
 
-const statusOf = ({
-  id,
-  members,
-  term = 5,
-  leads = false,
-  clusterId = "c1",
-}: Said): ClusterStatus => ({
-  clusterId,
-  node: {
-    id,
-    name: `demo-${id}`,
-    role: leads ? "leader" : "follower",
-    term,
-    appliedIndex: 9,
-    commitIndex: 9,
-    lastTerm: 1,
-    lastIndex: 9,
-    revision: 9,
-  },
-  leader: null,
-  members,
-});
+function statusOf({ id, members, term = 5, leads = false, clusterId = "c1" }: Said): ClusterStatus {
+  return {
+    clusterId,
+    node: {
+      id,
+      name: `demo-${id}`,
+      role: leads ? "leader" : "follower",
+      term,
+      appliedIndex: 9,
+      commitIndex: 9,
+      lastTerm: 1,
+      lastIndex: 9,
+      revision: 9,
+    },
+    leader: null,
+    members,
+  };
+}
 
 type Client = Pick<KVStoreClient, "cluster" | "get">;
 

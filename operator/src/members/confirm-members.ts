@@ -79,8 +79,9 @@ function assertStillLeads(before: ClusterStatus, after: ClusterStatus): void {
   throw new MembersError("UNPROVEN", "leader or members have changed while they were asked");
 }
 
-const listed = (members: ClusterStatus["members"]): string =>
-  members
+function listed(members: ClusterStatus["members"]): string {
+  return members
     .map(({ id, name, role }) => `${id} ${name} ${role}`)
     .toSorted()
     .join(",");
+}

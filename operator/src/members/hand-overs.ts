@@ -46,4 +46,6 @@ export class HandOvers {
   }
 }
 
-const textOf = ({ namespace, name }: ClusterKey): string => `${namespace}/${name}`;
+function textOf({ namespace, name }: ClusterKey): string {
+  return `${namespace}/${name}`;
+}

@@ -56,18 +56,15 @@ async function connectTo(ip: string): Promise<Socket> {
 type Reached = Pick<KVStoreClientOptions, "endpoints" | "tls" | "connect">;
 
 /** How a pod is reached that takes nothing but TLS. */
-const securely = (
-  { metadata }: KVCluster,
-  { name, ip }: ObservedPod,
-  ca: string,
-): Reached | null =>
-  ip === null || ca === ""
+function securely({ metadata }: KVCluster, { name, ip }: ObservedPod, ca: string): Reached | null {
+  return ip === null || ca === ""
     ? null
     : {
         endpoints: `https://${podHost(metadata, name)}:${ports.http}`,
         tls: { ca },
         connect: () => connectTo(ip),
       };
+}
 
 interface Connections {
   readonly caCerts: string;
@@ -150,15 +147,19 @@ export class NodeConnections {
   }
 }
 
-const nameOf = ({ namespace, name }: ClusterKey): string => `${namespace}/${name}`;
+function nameOf({ namespace, name }: ClusterKey): string {
+  return `${namespace}/${name}`;
+}
 
-const openClient = (reached: Reached, { secret }: NodeAccess): KVStoreClient =>
-  new KVStoreClient({
+function openClient(reached: Reached, { secret }: NodeAccess): KVStoreClient {
+  return new KVStoreClient({
     ...reached,
     auth: { secret, user: operatorName, grants },
     limits,
   });
+}
 
 /** Both are secrets of ours, so nothing is to be learnt from how long this takes. */
-const isSameSecret = (a: Uint8Array, b: Uint8Array): boolean =>
-  a.length === b.length && a.every((byte, index) => byte === b[index]);
+function isSameSecret(a: Uint8Array, b: Uint8Array): boolean {
+  return a.length === b.length && a.every((byte, index) => byte === b[index]);
+}

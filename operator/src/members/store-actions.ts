@@ -103,7 +103,9 @@ async function handOver(store: Store, to: string | null): Promise<StoreResult> {
   throw new MembersError("LEADER_UNCHANGED", `${what}; it is asked again, at most once a minute`);
 }
 
-const leaderOf = (store: Store): KVStoreClient => clientOf(store, leaderIn(store).pod);
+function leaderOf(store: Store): KVStoreClient {
+  return clientOf(store, leaderIn(store).pod);
+}
 
 /** The node that leads in the highest term, else any that knows a leader: it passes requests on. */
 function leaderIn(store: Store): { readonly pod: string; readonly knows: string } {

@@ -121,43 +121,55 @@ export interface ChildNames {
   readonly dashboard: string;
 }
 
-export const childNames = (name: string): ChildNames => ({
-  statefulSet: name,
-  clientService: name,
-  headlessService: `${name}-peers`,
-  configMap: `${name}-config`,
-  accessConfigMap: `${name}-access`,
-  authSecret: `${name}-auth`,
-  keyRingSecret: `${name}-keyring`,
-  peerSecret: `${name}-peer`,
-  caSecret: `${name}-CA`,
-  certificateSecret: `${name}-certificate`,
-  peerCertificatesSecret: `${name}-peer-certificates`,
-  caConfigMap: `${name}-ca`,
-  serviceAccount: name,
-  podDisruptionBudget: name,
-  networkPolicy: name,
-  serviceMonitor: name,
-  prometheusRule: name,
-  dashboard: `${name}-dashboard`,
-});
+export function childNames(name: string): ChildNames {
+  return {
+    statefulSet: name,
+    clientService: name,
+    headlessService: `${name}-peers`,
+    configMap: `${name}-config`,
+    accessConfigMap: `${name}-access`,
+    authSecret: `${name}-auth`,
+    keyRingSecret: `${name}-keyring`,
+    peerSecret: `${name}-peer`,
+    caSecret: `${name}-CA`,
+    certificateSecret: `${name}-certificate`,
+    peerCertificatesSecret: `${name}-peer-certificates`,
+    caConfigMap: `${name}-ca`,
+    serviceAccount: name,
+    podDisruptionBudget: name,
+    networkPolicy: name,
+    serviceMonitor: name,
+    prometheusRule: name,
+    dashboard: `${name}-dashboard`,
+  };
+}
 
 /** The pod that writes a backup into the first volume, before there are nodes. */
-export const restorePodName = (cluster: string): string => `${cluster}-restore`;
+export function restorePodName(cluster: string): string {
+  return `${cluster}-restore`;
+}
 
 /** Pod of an ordinal; also the member's name. */
-export const podName = (cluster: string, ordinal: number): string => `${cluster}-${ordinal}`;
+export function podName(cluster: string, ordinal: number): string {
+  return `${cluster}-${ordinal}`;
+}
 
 /** The pods of a recovery that read a member's volume. */
-export const inspectionPodName = (member: string): string => `${member}-inspect`;
-export const salvagePodName = (member: string): string => `${member}-salvage`;
+export function inspectionPodName(member: string): string {
+  return `${member}-inspect`;
+}
+
+export function salvagePodName(member: string): string {
+  return `${member}-salvage`;
+}
 
 /**
  * Name of the claim template, and so of the volume in a node's pod: `data`, then `data2` after the
  * first recovery. Without a hyphen, so that no claim of another KVCluster has the same name.
  */
-export const claimTemplateName = (generation = 1): string =>
-  generation === 1 ? claimTemplate : `${claimTemplate}${generation}`;
+export function claimTemplateName(generation = 1): string {
+  return generation === 1 ? claimTemplate : `${claimTemplate}${generation}`;
+}
 
 /** The inverse of `claimTemplateName`; null for any other name. */
 export function generationOfTemplate(name: string): number | null {
@@ -166,17 +178,20 @@ export function generationOfTemplate(name: string): number | null {
   return isValid && claimTemplateName(generation) === name ? generation : null;
 }
 
-export const claimName = (cluster: string, ordinal: number, generation = 1): string =>
-  `${claimTemplateName(generation)}-${podName(cluster, ordinal)}`;
+export function claimName(cluster: string, ordinal: number, generation = 1): string {
+  return `${claimTemplateName(generation)}-${podName(cluster, ordinal)}`;
+}
 
 /** How clients reach a node. */
 export type Scheme = "http" | "https";
 
 /** Without the cluster domain, which no pod needs to know: its resolver adds it. */
-export const podHost = (
+export function podHost(
   cluster: { readonly namespace: string; readonly name: string },
   pod: string,
-): string => `${pod}.${childNames(cluster.name).headlessService}.${cluster.namespace}.svc`;
+): string {
+  return `${pod}.${childNames(cluster.name).headlessService}.${cluster.namespace}.svc`;
+}
 
 /** Where a member says that it is reached. */
 export function memberAddresses(
@@ -202,22 +217,28 @@ export function ordinalOf(cluster: string, pod: string): number | null {
 export const instanceLabel = "app.kubernetes.io/instance";
 
 /** Labels that select the nodes' pods; immutable once a StatefulSet has them. */
-export const selectorLabels = (name: string): Readonly<Record<string, string>> => ({
-  "app.kubernetes.io/name": "kvcluster",
-  [instanceLabel]: name,
-});
+export function selectorLabels(name: string): Readonly<Record<string, string>> {
+  return {
+    "app.kubernetes.io/name": "kvcluster",
+    [instanceLabel]: name,
+  };
+}
 
-export const childLabels = (name: string): Readonly<Record<string, string>> => ({
-  ...selectorLabels(name),
-  "app.kubernetes.io/managed-by": "kvcluster-operator",
-  [clusterLabel]: name,
-});
+export function childLabels(name: string): Readonly<Record<string, string>> {
+  return {
+    ...selectorLabels(name),
+    "app.kubernetes.io/managed-by": "kvcluster-operator",
+    [clusterLabel]: name,
+  };
+}
 
 /** Selects all pods and claims of every KVCluster: of nodes and of restores. */
 export const podSelector = "app.kubernetes.io/name in (kvcluster,kvcluster-restore)";
 
 /** Not selected by Services, the StatefulSet or the PodDisruptionBudget. */
-export const restorePodLabels = (name: string): Readonly<Record<string, string>> => ({
-  ...childLabels(name),
-  "app.kubernetes.io/name": "kvcluster-restore",
-});
+export function restorePodLabels(name: string): Readonly<Record<string, string>> {
+  return {
+    ...childLabels(name),
+    "app.kubernetes.io/name": "kvcluster-restore",
+  };
+}

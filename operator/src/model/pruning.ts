@@ -16,8 +16,9 @@ const wanted: readonly (readonly [annotation: string, option: string])[] = [
 ];
 
 /** Options are separated by commas. */
-const optionsIn = (annotations: Annotations, name: string): readonly string[] =>
-  (annotations[name] ?? "").split(",").map((option) => option.trim());
+function optionsIn(annotations: Annotations, name: string): readonly string[] {
+  return (annotations[name] ?? "").split(",").map((option) => option.trim());
+}
 
 /** The annotations that an object needs, with the options that it has already. */
 export function keepAnnotations(present: Annotations = {}): Annotations {

@@ -39,8 +39,9 @@ export function parseQuantity(text: string): bigint | null {
 }
 
 /** Towards positive infinity; BigInt's division goes towards zero. */
-const divideUp = (amount: bigint, divisor: bigint): bigint =>
-  amount > 0n ? (amount + divisor - 1n) / divisor : amount / divisor;
+function divideUp(amount: bigint, divisor: bigint): bigint {
+  return amount > 0n ? (amount + divisor - 1n) / divisor : amount / divisor;
+}
 
 /** Bytes of a quantity of memory or storage, or null when the text is none. */
 export function bytesOf(text: string): number | null {
@@ -52,7 +53,9 @@ export function bytesOf(text: string): number | null {
  * The API server keeps requests and limits in thousandths, rounded up (SetDefaults_ResourceList),
  * so that 1.8626Ti comes back as another number of bytes.
  */
-const asStored = (amount: bigint): bigint => divideUp(amount, 1_000_000n);
+function asStored(amount: bigint): bigint {
+  return divideUp(amount, 1_000_000n);
+}
 
 /** As the API server keeps them. Less than 0 when `a` is less; null when one is no quantity. */
 export function compareQuantities(a: string, b: string): number | null {

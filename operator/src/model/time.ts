@@ -4,8 +4,9 @@
  */
 
 /** `2026-11-22T19:05:31Z`; the fraction of a second is cut off. For the years 0 to 9999. */
-export const formatTime = (ms: number): string =>
-  new Date(ms).toISOString().replace(/\.\d+Z$/, "Z");
+export function formatTime(ms: number): string {
+  return new Date(ms).toISOString().replace(/\.\d+Z$/, "Z");
+}
 
 const pattern = /^\d{4}-\d\d-\d\d[Tt]([01]\d|2[0-3]):\d\d:\d\d(\.\d+)?([Zz]|[+-]\d\d:\d\d)$/;
 

@@ -10,8 +10,9 @@ const storeActions: ReadonlySet<Action["type"]> = new Set<StoreAction["type"]>([
   "updateAddresses",
 ]);
 
-export const isStoreAction = (action: Action): action is StoreAction =>
-  storeActions.has(action.type);
+export function isStoreAction(action: Action): action is StoreAction {
+  return storeActions.has(action.type);
+}
 
 /**
  * Only on a fresh read. A StatefulSet's replicas follow from members and claims: what a late cache
@@ -73,9 +74,14 @@ export function heldBy(cluster: string, failed: Action, code: string): Held {
   return "everything";
 }
 
-export const changesStatefulSet = (action: Action): boolean =>
-  action.type === "orphanStatefulSet" ||
-  (action.type === "apply" && action.object.kind === "StatefulSet");
+export function changesStatefulSet(action: Action): boolean {
+  return (
+    action.type === "orphanStatefulSet" ||
+    (action.type === "apply" && action.object.kind === "StatefulSet")
+  );
+}
 
 /** The same action, whoever planned it: what was done in this pass is not done twice. */
-export const actionKey = (action: Action): string => JSON.stringify(action);
+export function actionKey(action: Action): string {
+  return JSON.stringify(action);
+}

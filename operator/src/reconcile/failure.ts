@@ -35,7 +35,9 @@ export function toFailure(attempted: string, error: unknown): Failure {
 const rejections: ReadonlySet<string> = new Set([rejectedEvictionCode, "LEADER_UNCHANGED"]);
 
 /** It passes by itself, but not within milliseconds; if it lasts, somebody has to look. */
-export const isRejection = ({ code }: Failure): boolean => rejections.has(code);
+export function isRejection({ code }: Failure): boolean {
+  return rejections.has(code);
+}
 
 /** Says what an action is, in few words and without stats that change from pass to pass. */
 export function describeAction(action: Action): string {

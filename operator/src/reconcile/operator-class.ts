@@ -9,12 +9,14 @@ import {
   type KVCluster,
 } from "../model/index.ts";
 
-const classOf = ({ spec, status }: KVCluster): string | undefined =>
-  spec.operatorClass ?? status?.operatorClass;
+function classOf({ spec, status }: KVCluster): string | undefined {
+  return spec.operatorClass ?? status?.operatorClass;
+}
 
 /** Also when nobody manages it yet: then the class is recorded before anything is changed. */
-export const isManagedBy = (own: string, cluster: KVCluster): boolean =>
-  (classOf(cluster) ?? own) === own;
+export function isManagedBy(own: string, cluster: KVCluster): boolean {
+  return (classOf(cluster) ?? own) === own;
+}
 
 /** Null when the spec names the other operator: that is how it is wanted. */
 export function otherOperatorEvent(own: string, cluster: KVCluster): EventIntent | null {

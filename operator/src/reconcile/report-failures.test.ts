@@ -4,16 +4,21 @@ import type { Condition, KVClusterStatus } from "../model/index.ts";
 import { type Failure, toFailure } from "./failure.ts";
 import { tellFailures } from "./report-failures.ts";
 
-const condition = (type: Condition["type"], status: Condition["status"]): Condition => ({
-  type,
-  status,
-  reason: "Planned",
-  message: "As planned.",
-  observedGeneration: 4,
-  lastTransitionTime: "2026-01-01T00:00:00Z",
-});
-const failure = (code: string) =>
-  toFailure("grow claim data-demo-0 to 2Gi", { code, message: "no" });
+function condition(type: Condition["type"], status: Condition["status"]): Condition {
+  return {
+    type,
+    status,
+    reason: "Planned",
+    message: "As planned.",
+    observedGeneration: 4,
+    lastTransitionTime: "2026-01-01T00:00:00Z",
+  };
+}
+
+function failure(code: string) {
+  return toFailure("grow claim data-demo-0 to 2Gi", { code, message: "no" });
+}
+
 const told = { live: {}, generation: 4, now: Date.UTC(2026, 1, 2), isPlanned: true };
 
 test("without failures the status stays as planned", () => {

@@ -74,8 +74,11 @@ function toRejection({ attempted, code }: Failure, { live, now }: Told): Rejecti
   return known ?? { action: attempted, code, since: formatTime(now) };
 }
 
-const rejectionOf = (failure: Failure, rejections: readonly Rejection[]): Rejection | undefined =>
-  rejections.find(({ action, code }) => action === failure.attempted && code === failure.code);
+function rejectionOf(failure: Failure, rejections: readonly Rejection[]): Rejection | undefined {
+  return rejections.find(
+    ({ action, code }) => action === failure.attempted && code === failure.code,
+  );
+}
 
 function describe(failure: Failure, rejections: readonly Rejection[]): string {
   const { attempted, code, message } = failure;

@@ -7,16 +7,18 @@ import { decodeKVCluster, type KVCluster } from "../../src/model/index.ts";
 export const clusterUid = "uid-store";
 
 /** `KVCluster shop/store` on the wire. */
-export const wireCluster = (version = "100", spec: object = {}): object => ({
-  apiVersion: "kvcluster.io/v1alpha1",
-  kind: "KVCluster",
-  metadata: {
-    ...{ namespace: "shop", name: "store", uid: clusterUid, resourceVersion: version },
-    generation: 1,
-    creationTimestamp: "2026-01-01T00:00:00Z",
-  },
-  spec: { storage: { size: "1Gi" }, tls: { mode: "Disabled" }, ...spec },
-});
+export function wireCluster(version = "100", spec: object = {}): object {
+  return {
+    apiVersion: "kvcluster.io/v1alpha1",
+    kind: "KVCluster",
+    metadata: {
+      ...{ namespace: "shop", name: "store", uid: clusterUid, resourceVersion: version },
+      generation: 1,
+      creationTimestamp: "2026-01-01T00:00:00Z",
+    },
+    spec: { storage: { size: "1Gi" }, tls: { mode: "Disabled" }, ...spec },
+  };
+}
 
 export function clusterWith(spec: object = {}): KVCluster {
   const decoded = decodeKVCluster(wireCluster("100", spec));
@@ -38,4 +40,6 @@ export function live(
   return decodeObject({ ...rest, metadata: { ...key, creationTimestamp, ...metadata } }, resource);
 }
 
-export const base64 = (text: string): string => Buffer.from(text).toString("base64");
+export function base64(text: string): string {
+  return Buffer.from(text).toString("base64");
+}

@@ -285,7 +285,9 @@ function mergePatch(target: unknown, patch: unknown): unknown {
 }
 
 /** A ConfigMap as the wire has it. */
-export const wireObject = (name: string, version: string, more: object = {}): object => ({
-  metadata: { namespace: "shop", name, uid: `uid-${name}`, resourceVersion: version },
-  ...more,
-});
+export function wireObject(name: string, version: string, more: object = {}): object {
+  return {
+    metadata: { namespace: "shop", name, uid: `uid-${name}`, resourceVersion: version },
+    ...more,
+  };
+}

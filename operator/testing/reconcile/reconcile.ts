@@ -27,20 +27,27 @@ export const key = { namespace: "test", name: "demo" };
 export const operatorClass = "system/operator";
 
 /** One that the operator manages already. */
-export const clusterWith = (status: KVClusterStatus = {}): KVCluster =>
-  makeCluster({}, { operatorClass, ...status });
+export function clusterWith(status: KVClusterStatus = {}): KVCluster {
+  return makeCluster({}, { operatorClass, ...status });
+}
 
-export const object = (kind: string, apiVersion = "v1", spec: object = {}): KubeObject => ({
-  apiVersion,
-  kind,
-  metadata: { name: "demo", namespace: "test" },
-  spec,
-});
-export const apply = (kind: string, apiVersion = "v1", spec: object = {}): KubeAction => ({
-  type: "apply",
-  object: object(kind, apiVersion, spec),
-  why: "test",
-});
+export function object(kind: string, apiVersion = "v1", spec: object = {}): KubeObject {
+  return {
+    apiVersion,
+    kind,
+    metadata: { name: "demo", namespace: "test" },
+    spec,
+  };
+}
+
+export function apply(kind: string, apiVersion = "v1", spec: object = {}): KubeAction {
+  return {
+    type: "apply",
+    object: object(kind, apiVersion, spec),
+    why: "test",
+  };
+}
+
 export const deletePod: KubeAction = {
   type: "deletePod",
   pod: "demo-1",
@@ -58,23 +65,26 @@ export const deleteClaim: KubeAction = {
 };
 export const addMember: Action = { type: "addMember", pod: "demo-1", why: "" };
 
-export const podAt = (ip: string): ObservedPod => ({
-  name: "demo-0",
-  ordinal: 0,
-  uid: "p0",
-  revision: "r",
-  ip,
-  nodeName: "n",
-  phase: "Running",
-  isReady: true,
-  readySince: 0,
-  deletingUntil: null,
-  restarts: 0,
-  isStarted: true,
-  isMachineSilent: false,
-  problem: null,
-  image: "kv:1",
-});
+export function podAt(ip: string): ObservedPod {
+  return {
+    name: "demo-0",
+    ordinal: 0,
+    uid: "p0",
+    revision: "r",
+    ip,
+    nodeName: "n",
+    phase: "Running",
+    isReady: true,
+    readySince: 0,
+    deletingUntil: null,
+    restarts: 0,
+    isStarted: true,
+    isMachineSilent: false,
+    problem: null,
+    image: "kv:1",
+  };
+}
+
 export const responded: NodeView = {
   pod: "demo-0",
   type: "responded",
@@ -85,8 +95,9 @@ export const responded: NodeView = {
   version: null,
 };
 
-export const codeError = (code: string, message = "no"): Error =>
-  Object.assign(new Error(message), { code });
+export function codeError(code: string, message = "no"): Error {
+  return Object.assign(new Error(message), { code });
+}
 
 /** Ports that note what they are asked, and fail where a test wants it. */
 export class Ports implements KubePort, MembersPort {
@@ -166,20 +177,22 @@ export class Ports implements KubePort, MembersPort {
 
 export type Planned = Partial<Plan> & { readonly actions: readonly Action[] };
 
-export const partsOf = (ports: Ports, plan: (observed: Observed) => Planned): ReconcileParts => ({
-  kube: ports,
-  members: ports,
-  clock: { now: () => 0 },
-  operatorClass,
-  defaults: { image: "kv:1", operatorNamespace: "system", operatorLabels: {} },
-  plan: (observed) => ({
-    events: [],
-    story: [],
-    status: observed.cluster.status ?? {},
-    requeueAfterMs: 30_000,
-    ...plan(observed),
-  }),
-});
+export function partsOf(ports: Ports, plan: (observed: Observed) => Planned): ReconcileParts {
+  return {
+    kube: ports,
+    members: ports,
+    clock: { now: () => 0 },
+    operatorClass,
+    defaults: { image: "kv:1", operatorNamespace: "system", operatorLabels: {} },
+    plan: (observed) => ({
+      events: [],
+      story: [],
+      status: observed.cluster.status ?? {},
+      requeueAfterMs: 30_000,
+      ...plan(observed),
+    }),
+  };
+}
 
 export async function run(
   ports: Ports,
@@ -190,6 +203,6 @@ export async function run(
   return result;
 }
 
-export const always =
-  (...actions: readonly Action[]) =>
-  (): Planned => ({ actions });
+export function always(...actions: readonly Action[]) {
+  return (): Planned => ({ actions });
+}

@@ -2,7 +2,10 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Compare, RangeRequest, TxnRequest, WatchCreateRequest } from "./etcd-messages.ts";
 
-const bytes = (hex: string): Buffer => Buffer.from(hex.replaceAll(" ", ""), "hex");
+function bytes(hex: string): Buffer {
+  return Buffer.from(hex.replaceAll(" ", ""), "hex");
+}
+
 const none = new Uint8Array(0);
 
 test("messages are read and written byte by byte as etcd's are", () => {

@@ -55,9 +55,8 @@ interface Kind<T> extends Pick<FieldSchema, "type" | "definition"> {
   readonly write: (writer: BinaryWriter, value: T) => unknown;
 }
 
-const scalar =
-  <T>({ absent, wireType, read, write, ...schema }: Kind<T>) =>
-  (number: number): Field<T> => {
+function scalar<T>({ absent, wireType, read, write, ...schema }: Kind<T>) {
+  return (number: number): Field<T> => {
     const tag = number * 8 + wireType;
     return {
       describe: (name) => [{ name, number, ...schema }],
@@ -67,6 +66,7 @@ const scalar =
       reads: new Map([[tag, read]]),
     };
   };
+}
 
 export const int64: (number: number) => Field<bigint> = scalar({
   type: "int64",
@@ -108,23 +108,25 @@ export const text: (number: number) => Field<string> = scalar({
   write: (writer, value) => writer.string(value),
 });
 
-export const bytes = (number: number): Field<Uint8Array> => ({
-  ...scalar({
-    type: "bytes",
-    absent: new Uint8Array(0),
-    wireType: LENGTH_DELIMITED,
-    read: (reader) => reader.bytes(),
-    write: (writer, value) => writer.bytes(value),
-  })(number),
-  isAbsent: ({ length }) => length === 0,
-});
+export function bytes(number: number): Field<Uint8Array> {
+  return {
+    ...scalar({
+      type: "bytes",
+      absent: new Uint8Array(0),
+      wireType: LENGTH_DELIMITED,
+      read: (reader) => reader.bytes(),
+      write: (writer, value) => writer.bytes(value),
+    })(number),
+    isAbsent: ({ length }) => length === 0,
+  };
+}
 
 /** One of the numbers in `values`. Those of newer versions pass, too. */
-export const choice = <T extends number>(
+export function choice<T extends number>(
   number: number,
   values: Readonly<Record<string, T>>,
-): Field<T> =>
-  scalar({
+): Field<T> {
+  return scalar({
     type: "enum",
     definition: () => values,
     absent: Object.values(values)[0] as T,
@@ -132,10 +134,11 @@ export const choice = <T extends number>(
     read: (reader) => reader.int32() as T,
     write: (writer, value) => writer.int32(value),
   })(number);
+}
 
 /** A message in a message. @param inner a function, since definitions can refer to each other */
-export const nested = <T>(number: number, inner: () => Message<T>): Field<T | undefined> =>
-  scalar<T | undefined>({
+export function nested<T>(number: number, inner: () => Message<T>): Field<T | undefined> {
+  return scalar<T | undefined>({
     type: "message",
     definition: inner,
     absent: undefined,
@@ -143,6 +146,7 @@ export const nested = <T>(number: number, inner: () => Message<T>): Field<T | un
     read: (reader) => inner().read(reader, reader.uint32()),
     write: (writer, value) => value !== undefined && inner().write(writer.fork(), value).join(),
   })(number);
+}
 
 /** Of the message that is being decoded. */
 let [depth, partsLeft] = [0, 0];

@@ -18,8 +18,13 @@ import {
 
 const name = text(1);
 /** A number that is sent even if it's 0. */
-const explicit = (number: number) => oneof({ set: uint32(number) });
-const set = (value: number) => ({ $case: "set", value }) as const;
+function explicit(number: number) {
+  return oneof({ set: uint32(number) });
+}
+
+function set(value: number) {
+  return { $case: "set", value } as const;
+}
 
 const Named = message({ name });
 const EnumValue = message({ name, number: explicit(2) });
@@ -109,8 +114,8 @@ function fullNameOf(wanted: object): string {
   return `.${found.scope}.${found.name}`;
 }
 
-const enumsIn = (wanted: string): FileDescriptor["enums"] =>
-  definitions.flatMap(({ scope, name, definition }) => {
+function enumsIn(wanted: string): FileDescriptor["enums"] {
+  return definitions.flatMap(({ scope, name, definition }) => {
     if (scope !== wanted || "describe" in definition) return [];
     const values = Object.entries(definition).map(([name, value]) => ({
       name,
@@ -118,6 +123,7 @@ const enumsIn = (wanted: string): FileDescriptor["enums"] =>
     }));
     return { name, values };
   });
+}
 
 const typeNumbers = {
   int64: 3,
@@ -132,10 +138,11 @@ const typeNumbers = {
 const labels = { optional: 1, repeated: 3 };
 
 /** etcd uses snake case, except in three messages and in names such as `memberID`. */
-const spell = (type: string, field: string): string =>
-  /^(Member|(Auth)?StatusResponse)$/.test(type) || /[A-Z]{2}/.test(field)
+function spell(type: string, field: string): string {
+  return /^(Member|(Auth)?StatusResponse)$/.test(type) || /[A-Z]{2}/.test(field)
     ? field
     : field.replace(/[A-Z]/g, "_$&").toLowerCase();
+}
 
 function describeType(scope: string, name: string, all: readonly FieldSchema[]) {
   const oneofs = [...new Set(all.flatMap((field) => field.oneof ?? []))];
@@ -168,8 +175,8 @@ function servicesIn(scope: string, signatures: Signatures): FileDescriptor["serv
 }
 
 /** Returns one file for each package. */
-export const describeApi = (signatures: Signatures): readonly FileDescriptor[] =>
-  Object.entries(importsByPackage).map(([wanted, imports]) => ({
+export function describeApi(signatures: Signatures): readonly FileDescriptor[] {
+  return Object.entries(importsByPackage).map(([wanted, imports]) => ({
     name: `${wanted}.proto`,
     package: wanted,
     imports,
@@ -182,3 +189,4 @@ export const describeApi = (signatures: Signatures): readonly FileDescriptor[] =
     services: servicesIn(wanted, signatures),
     syntax: "proto3",
   }));
+}

@@ -20,7 +20,10 @@ export class ArmMachine {
 
   private constructor(directory: string) {
     this.#directory = directory;
-    this.#environment = { ...process.env, CONTAINERS_STORAGE_CONF: join(directory, "storage.conf") };
+    this.#environment = {
+      ...process.env,
+      CONTAINERS_STORAGE_CONF: join(directory, "storage.conf"),
+    };
   }
 
   static make(): ArmMachine {
@@ -78,9 +81,6 @@ function baseImageName(): string {
 }
 
 /** The command that runs the Node of an image's files. */
-export const emulatedNode = (image: string): readonly string[] => [
-  EMULATOR,
-  "-L",
-  image,
-  join(image, "usr/local/bin/node"),
-];
+export function emulatedNode(image: string): readonly string[] {
+  return [EMULATOR, "-L", image, join(image, "usr/local/bin/node")];
+}

@@ -20,11 +20,13 @@ before(async () => {
 after(() => machine?.destroy());
 
 /** Where the image's Node runs: the shell replaces the name of this machine's with it. */
-const emulatedHost = (): Host => ({
-  enter: ["sh", "-c", `shift && exec ${emulatedNode(image).join(" ")} "$@"`, "sh"],
-  clientHost: "127.0.0.1",
-  peerHost: "127.0.0.1",
-});
+function emulatedHost(): Host {
+  return {
+    enter: ["sh", "-c", `shift && exec ${emulatedNode(image).join(" ")} "$@"`, "sh"],
+    clientHost: "127.0.0.1",
+    peerHost: "127.0.0.1",
+  };
+}
 
 test("a node starts from the image and serves puts and gets", async () => {
   const program = join(image, "app/node/dist/main.js");

@@ -6,14 +6,18 @@ import { test } from "node:test";
 import { grantsOfPolicies, parsePolicies } from "../../../node/src/auth/policies/policies.ts";
 
 const page = readFileSync(join(import.meta.dirname, "../../../docs/security.md"), "utf8");
-const blockOf = (language: string): string =>
-  new RegExp(`\`\`\`${language}\n([\\s\\S]*?)\`\`\``).exec(page)?.[1] ?? "";
+
+function blockOf(language: string): string {
+  return new RegExp(`\`\`\`${language}\n([\\s\\S]*?)\`\`\``).exec(page)?.[1] ?? "";
+}
 
 const kubernetes = "https://kubernetes.default.svc.cluster.local";
-const namesOf = (claims: object): string[] =>
-  grantsOfPolicies(parsePolicies(blockOf("yaml"), "docs/security.md"), { ...claims }).map(
+
+function namesOf(claims: object): string[] {
+  return grantsOfPolicies(parsePolicies(blockOf("yaml"), "docs/security.md"), { ...claims }).map(
     ({ start, verbs }) => `${Buffer.from(start)}:${[...verbs].join("+")}`,
   );
+}
 
 test("the policies of the page grant what it says", () => {
   const sub = "system:serviceaccount:shop:web";

@@ -24,13 +24,26 @@ import { isBoundToKeys, isForAnyVerb, sampleOf, staleSamples } from "./samples.t
 
 const publicRoutes = ["/console", "/livez", "/readyz", "/startupz"];
 
-const isPublic = ({ url }: RegisteredRoute): boolean => publicRoutes.includes(url);
+function isPublic({ url }: RegisteredRoute): boolean {
+  return publicRoutes.includes(url);
+}
 
-const now = (): number => Math.floor(Date.now() / 1000);
-const good = (): object => claimsFor(everything);
+function now(): number {
+  return Math.floor(Date.now() / 1000);
+}
+
+function good(): object {
+  return claimsFor(everything);
+}
+
 /** The claims that a policy matches. */
-const account = (): object => serviceAccountClaims("shop", "web");
-const pemSigner = (pem: string) => ({ algorithm: "HS256", secret: Buffer.from(pem) }) as const;
+function account(): object {
+  return serviceAccountClaims("shop", "web");
+}
+
+function pemSigner(pem: string) {
+  return { algorithm: "HS256", secret: Buffer.from(pem) } as const;
+}
 
 /** What is sent, and the code that must come back. */
 const badTokens: readonly (readonly [string, () => string | null, string])[] = [
@@ -158,10 +171,11 @@ async function rejection(
 }
 
 /** HEAD has no body to name a code in. */
-const expectedOf = (route: RegisteredRoute, code: string): string =>
-  route.method === "HEAD"
+function expectedOf(route: RegisteredRoute, code: string): string {
+  return route.method === "HEAD"
     ? String(errorInfo(code as Parameters<typeof errorInfo>[0]).status)
     : code;
+}
 
 async function assertUntouched(matrix: Matrix): Promise<void> {
   assert.equal(matrix.node.memory.proposals, 0, "something was proposed");
@@ -271,10 +285,12 @@ const goodTokens: readonly (readonly [string, (verb: Verb) => string])[] = [
   ],
 ];
 
-const narrowest = (verb: Verb): { readonly prefix: string; readonly verbs: readonly Verb[] } => ({
-  prefix: verb === "admin" ? "" : "app/",
-  verbs: [verb],
-});
+function narrowest(verb: Verb): { readonly prefix: string; readonly verbs: readonly Verb[] } {
+  return {
+    prefix: verb === "admin" ? "" : "app/",
+    verbs: [verb],
+  };
+}
 
 for (const [name, makeToken] of goodTokens) {
   test(`every route lets the right token in: ${name}`, async () => {

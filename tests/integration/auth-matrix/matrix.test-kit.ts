@@ -193,8 +193,9 @@ export async function makeMatrix(): Promise<Matrix> {
 }
 
 /** Every verb but `verb`. */
-export const otherVerbs = (verb: Verb): Verb[] =>
-  (["read", "write", "admin"] as const).filter((other) => other !== verb);
+export function otherVerbs(verb: Verb): Verb[] {
+  return (["read", "write", "admin"] as const).filter((other) => other !== verb);
+}
 
 /** Claims that every check lets pass now, with these grants. */
 export function claimsFor(grants: readonly Grant[], change: object = {}): object {
@@ -204,14 +205,16 @@ export function claimsFor(grants: readonly Grant[], change: object = {}): object
 }
 
 /** A good token of the trusted secret. */
-export const tokenFor = (grants: readonly Grant[], change: object = {}): string =>
-  signToken(signers.secret, claimsFor(grants, change));
+export function tokenFor(grants: readonly Grant[], change: object = {}): string {
+  return signToken(signers.secret, claimsFor(grants, change));
+}
 
 export const everything: readonly Grant[] = [{ prefix: "", verbs: ["read", "write", "admin"] }];
 
 /** A token of the foreign issuer. */
-export const foreignToken = (subject: string, signer: Signer = signers.rsa.signer): string =>
-  signToken(signer, claimsFor(everything, { iss: foreignIssuer, sub: subject }));
+export function foreignToken(subject: string, signer: Signer = signers.rsa.signer): string {
+  return signToken(signer, claimsFor(everything, { iss: foreignIssuer, sub: subject }));
+}
 
 /** Claims of a projected service-account token, as Kubernetes 1.37 makes them. */
 export function serviceAccountClaims(namespace: string, name: string, change: object = {}): object {
@@ -228,8 +231,9 @@ export function serviceAccountClaims(namespace: string, name: string, change: ob
 }
 
 /** The token in a pod of that account, signed as the API server does. */
-export const serviceAccountToken = (namespace: string, name: string, change: object = {}): string =>
-  signToken(signers.kubernetes.signer, serviceAccountClaims(namespace, name, change), {
+export function serviceAccountToken(namespace: string, name: string, change: object = {}): string {
+  return signToken(signers.kubernetes.signer, serviceAccountClaims(namespace, name, change), {
     kid: "current",
     typ: undefined,
   });
+}

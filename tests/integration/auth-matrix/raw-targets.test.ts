@@ -32,8 +32,13 @@ async function listen(): Promise<Listening> {
   return { matrix, send, [Symbol.asyncDispose]: () => matrix[Symbol.asyncDispose]() };
 }
 
-const statusOf = (response: string): number => Number(/^HTTP\/1\.1 (\d{3})/.exec(response)?.[1]);
-const bearer = (token: string): string => `authorization: Bearer ${token}`;
+function statusOf(response: string): number {
+  return Number(/^HTTP\/1\.1 (\d{3})/.exec(response)?.[1]);
+}
+
+function bearer(token: string): string {
+  return `authorization: Bearer ${token}`;
+}
 
 async function putSecret({ matrix }: Listening, key: string): Promise<void> {
   const url = `/v1/kv/${encodeURIComponent(key)}`;

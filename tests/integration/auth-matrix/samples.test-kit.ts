@@ -11,12 +11,14 @@ export interface Sample {
   readonly request: InjectOptions;
 }
 
-const json = (method: "POST" | "PATCH", url: string, body: object): InjectOptions => ({
-  method,
-  url,
-  payload: JSON.stringify(body),
-  headers: { "content-type": "application/json" },
-});
+function json(method: "POST" | "PATCH", url: string, body: object): InjectOptions {
+  return {
+    method,
+    url,
+    payload: JSON.stringify(body),
+    headers: { "content-type": "application/json" },
+  };
+}
 
 const member = {
   id: 1,
@@ -40,7 +42,9 @@ const transaction = { success: batch.operations };
 const joining = { clusterId: "0".repeat(32), nodeId: 2, members: [member] };
 const addresses = { peerAddress: "127.0.0.1:6101" };
 
-const admin = (request: InjectOptions): Sample => ({ verb: "admin", request });
+function admin(request: InjectOptions): Sample {
+  return { verb: "admin", request };
+}
 
 const samples: Readonly<Record<string, Sample>> = {
   "GET /v1/kv/{key}": { verb: "read", request: { method: "GET", url: "/v1/kv/app/a" } },
@@ -108,14 +112,17 @@ export function sampleOf({ method, url }: RegisteredRoute): Sample {
  * Whoever may write anything can have leases. What they do to keys is checked for each key
  * (node/src/api/http/routes/leases.test.ts).
  */
-export const isBoundToKeys = (route: RegisteredRoute): boolean =>
-  !route.url.startsWith("/v1/leases") && !isForAnyVerb(route);
+export function isBoundToKeys(route: RegisteredRoute): boolean {
+  return !route.url.startsWith("/v1/leases") && !isForAnyVerb(route);
+}
 
 /** Any verb will do, on any key: it tells a token what the token may do. */
-export const isForAnyVerb = ({ url }: RegisteredRoute): boolean => url === "/v1/access";
+export function isForAnyVerb({ url }: RegisteredRoute): boolean {
+  return url === "/v1/access";
+}
 
 /** Samples whose routes are gone. */
-export const staleSamples = (routes: readonly RegisteredRoute[]): string[] => {
+export function staleSamples(routes: readonly RegisteredRoute[]): string[] {
   const names = new Set(routes.map(({ method, url }) => `${method} ${url}`));
   return Object.keys(samples).filter((name) => !names.has(name));
-};
+}

@@ -16,18 +16,19 @@ async function seed(matrix: Matrix): Promise<void> {
   }
 }
 
-const range = (start: string, end: string): string =>
-  `start=${encodeURIComponent(start)}&end=${encodeURIComponent(end)}`;
+function range(start: string, end: string): string {
+  return `start=${encodeURIComponent(start)}&end=${encodeURIComponent(end)}`;
+}
 
-const keysOf = (response: LightMyRequestResponse): (string | undefined)[] => {
+function keysOf(response: LightMyRequestResponse): (string | undefined)[] {
   assert.equal(response.statusCode, 200, response.body);
   return response.json<ListPage>().items.map((item) => item.key);
-};
+}
 
-const assertForbidden = (response: LightMyRequestResponse, what: string): void => {
+function assertForbidden(response: LightMyRequestResponse, what: string): void {
   assert.equal(response.statusCode, 403, `${what}: ${response.body}`);
   assert.equal(response.json<{ code: string }>().code, "FORBIDDEN", what);
-};
+}
 
 function batchOf(operations: readonly BatchOperation[]) {
   return {
@@ -109,7 +110,8 @@ test("a range that starts inside and ends outside is rejected, to list and to de
     }
     for (const method of ["GET", "DELETE"] as const) {
       const response = await matrix.send({ method, url: `/v1/kv?${query}` }, token);
-      if (method === "DELETE" && open.includes(query)) assert.equal(response.statusCode, 400, query);
+      if (method === "DELETE" && open.includes(query))
+        assert.equal(response.statusCode, 400, query);
       else assertForbidden(response, `${method} ${query}`);
       assert.doesNotMatch(response.body, /secret of/);
     }

@@ -33,12 +33,13 @@ function together<T>(
   return Promise.all(Array.from({ length: count }, (_, n) => run(n)));
 }
 
-const queued = (client: KVStoreClient, name: string, count: number): Promise<unknown> =>
-  eventually(`${count} keys in the queue`, async () => {
+function queued(client: KVStoreClient, name: string, count: number): Promise<unknown> {
+  return eventually(`${count} keys in the queue`, async () => {
     let keys = 0;
     for await (const _ of client.list({ prefix: `${name}/` })) keys += 1;
     return keys === count;
   });
+}
 
 test(
   "swaps of one key form a chain, and its watches miss none, while the history is compacted",

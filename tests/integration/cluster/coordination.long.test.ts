@@ -116,8 +116,9 @@ test(
 );
 
 /** Every entry with its revision, in the order of the keys. */
-const summary = (entries: readonly Entry[]): readonly string[] =>
-  entries.map((entry) => `${entry.keyText()} ${entry.modRevision} ${entry.text()}`).sort();
+function summary(entries: readonly Entry[]): readonly string[] {
+  return entries.map((entry) => `${entry.keyText()} ${entry.modRevision} ${entry.text()}`).sort();
+}
 
 test(
   "a cache stays what the store has while nodes die and history is compacted",

@@ -24,11 +24,12 @@ async function flipHash({ dataDir }: TestNode): Promise<void> {
   await engine.close();
 }
 
-const isCorrupt = (cluster: TestCluster, node: TestNode): Promise<true> =>
-  eventually(`${node.name} is corrupt`, async () => {
+function isCorrupt(cluster: TestCluster, node: TestNode): Promise<true> {
+  return eventually(`${node.name} is corrupt`, async () => {
     const { phase } = await cluster.at(node).readiness({ timeoutMs: 1_000 });
     return phase === "corrupt" ? true : null;
   });
+}
 
 test(
   "a leader with another state convicts itself, and serves nothing after a restart either",

@@ -29,11 +29,12 @@ const SECTOR_BYTES = 512;
 const STOPPED_IN_ORDER = { code: 0, signal: null };
 const DATA_DIR_REJECTED = { code: 3, signal: null };
 
-const filesOf = (directory: string, suffix: string): readonly string[] =>
-  readdirSync(directory, { recursive: true, encoding: "utf8" })
+function filesOf(directory: string, suffix: string): readonly string[] {
+  return readdirSync(directory, { recursive: true, encoding: "utf8" })
     .filter((name) => name.endsWith(suffix))
     .sort()
     .map((name) => join(directory, name));
+}
 
 /**
  * Flips bits of some bytes at a fraction of the part of a file that is not zeros: never of zeros,

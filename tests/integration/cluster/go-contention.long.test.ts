@@ -36,7 +36,9 @@ async function contend(
   const grants = [{ prefix: "", verbs: ["read", "write"] }] as const;
   const token = mintToken({ secret, subject: "tests", ttlSeconds: 600, grants });
   const whole = JSON.stringify({ ...order, token, endpoints: at.map((node) => node.etcdAddress) });
-  return JSON.parse((await promisify(execFile)(join(cluster.directory, "go-client"), [whole])).stdout);
+  return JSON.parse(
+    (await promisify(execFile)(join(cluster.directory, "go-client"), [whole])).stdout,
+  );
 }
 
 test(

@@ -18,18 +18,20 @@ const SMALL = 100;
 /** Too long for the balancer to hold, so it can send it only once. */
 const LARGE = 300_000;
 
-const assertNoFailure = (restarts: number) => async (cluster: TestCluster, t: TestContext) => {
-  const clients = await restartInTurn(cluster, restarts, (target, prefix) =>
-    [SMALL, LARGE].flatMap((valueBytes) => [
-      OrdinaryClient.start(`${prefix}fetch-${valueBytes}`, viaFetch(target), { valueBytes }),
-      OrdinaryClient.start(`${prefix}agent-${valueBytes}`, viaAgent(target), { valueBytes }),
-    ]),
-  );
-  const requests = clients.reduce((sum, client) => sum + client.requests, 0);
-  t.diagnostic(`${requests} requests, ${restarts} restarts`);
-  const failures = clients.flatMap((client) => client.failures);
-  assert.deepEqual(failures, []);
-};
+function assertNoFailure(restarts: number) {
+  return async (cluster: TestCluster, t: TestContext) => {
+    const clients = await restartInTurn(cluster, restarts, (target, prefix) =>
+      [SMALL, LARGE].flatMap((valueBytes) => [
+        OrdinaryClient.start(`${prefix}fetch-${valueBytes}`, viaFetch(target), { valueBytes }),
+        OrdinaryClient.start(`${prefix}agent-${valueBytes}`, viaAgent(target), { valueBytes }),
+      ]),
+    );
+    const requests = clients.reduce((sum, client) => sum + client.requests, 0);
+    t.diagnostic(`${requests} requests, ${restarts} restarts`);
+    const failures = clients.flatMap((client) => client.failures);
+    assert.deepEqual(failures, []);
+  };
+}
 
 test(
   "clients that send each request once see no error while nodes restart in turn",

@@ -13,7 +13,9 @@ import { DEADLINE, onCluster } from "../harness/cluster.test-kit.ts";
 import { readRing, rotate, sealWith, writeSecretly } from "../harness/key-ring.test-kit.ts";
 import { eventually } from "../harness/polling.test-kit.ts";
 
-const statusOf = async (url: string): Promise<number> => (await fetch(url)).status;
+async function statusOf(url: string): Promise<number> {
+  return (await fetch(url)).status;
+}
 
 test(
   "a node waits for the key service, says so, and then runs without it",

@@ -9,8 +9,9 @@ const onShared = shareCluster();
 
 const TTL_MS = 8_000;
 
-const exists = async (client: KVStoreClient, key: string): Promise<boolean> =>
-  (await client.get(key)) !== null;
+async function exists(client: KVStoreClient, key: string): Promise<boolean> {
+  return (await client.get(key)) !== null;
+}
 
 test(
   "a renewed lease outlives its leaders, and its keys go once nobody renews it",

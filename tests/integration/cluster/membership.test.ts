@@ -32,12 +32,14 @@ async function knowsThatItIsRemoved(cluster: TestCluster, node: TestNode): Promi
 }
 
 /** A member as the response to its admission listed it. */
-const toJoinMember = ({ matchIndex, healthy, ...member }: ClusterMember): MemberInfo => member;
+function toJoinMember({ matchIndex, healthy, ...member }: ClusterMember): MemberInfo {
+  return member;
+}
 
-const drop = async (cluster: TestCluster, node: TestNode): Promise<void> => {
+async function drop(cluster: TestCluster, node: TestNode): Promise<void> {
   await node.kill();
   cluster.nodes.splice(cluster.nodes.indexOf(node), 1);
-};
+}
 
 test(
   "3 → 4 → 5 → 4 → 3 members under load, the leader among those removed",

@@ -85,48 +85,69 @@ class Caller {
   }
 }
 
-const snapshotsInstalled = (node: TestNode): Promise<number> =>
-  metric(node, "kvcluster_snapshots_installed_total");
+function snapshotsInstalled(node: TestNode): Promise<number> {
+  return metric(node, "kvcluster_snapshots_installed_total");
+}
 
-const repeat = <T>(count: number, make: (n: number) => T): readonly T[] =>
-  Array.from({ length: count }, (_, n) => make(n));
-const keyPath = (n: number): string => `/v1/kv/${encodeKeyPath(Buffer.from(`large/${n}`))}`;
-const put = (n: number): Call => ({ method: "PUT", path: keyPath(n), body: VALUE });
-const get =
-  (query: string) =>
-  (n: number): Call => ({ method: "GET", path: keyPath(n) + query });
-const list = (query: string) => (): Call => ({ method: "GET", path: `/v1/kv?${query}` });
-const deleteRange = (range: string): Call => ({ method: "DELETE", path: `/v1/kv?${range}` });
-const backup = (): Call => ({ method: "GET", path: "/v1/maintenance/snapshot" });
-const batch = (operations: readonly object[]): Call => ({
-  method: "POST",
-  path: "/v1/batch",
-  body: JSON.stringify({ operations }),
-});
+function repeat<T>(count: number, make: (n: number) => T): readonly T[] {
+  return Array.from({ length: count }, (_, n) => make(n));
+}
+
+function keyPath(n: number): string {
+  return `/v1/kv/${encodeKeyPath(Buffer.from(`large/${n}`))}`;
+}
+
+function put(n: number): Call {
+  return { method: "PUT", path: keyPath(n), body: VALUE };
+}
+
+function get(query: string) {
+  return (n: number): Call => ({ method: "GET", path: keyPath(n) + query });
+}
+
+function list(query: string) {
+  return (): Call => ({ method: "GET", path: `/v1/kv?${query}` });
+}
+
+function deleteRange(range: string): Call {
+  return { method: "DELETE", path: `/v1/kv?${range}` };
+}
+
+function backup(): Call {
+  return { method: "GET", path: "/v1/maintenance/snapshot" };
+}
+
+function batch(operations: readonly object[]): Call {
+  return {
+    method: "POST",
+    path: "/v1/batch",
+    body: JSON.stringify({ operations }),
+  };
+}
 
 /** Three values fill the longest body. */
-const longestBatch = (n: number): Call => {
+function longestBatch(n: number): Call {
   const value = VALUE.subarray(0, MIB - 1024).toString("base64");
   return batch([0, 1, 2].map((at) => ({ type: "put", key: `batch/${n}/${at}`, value })));
-};
+}
 
 /** Eighty of these have as many keys as one range delete may delete. */
-const smallValues = (n: number): Call => {
+function smallValues(n: number): Call {
   const value = VALUE.subarray(0, 1_000).toString("base64");
   return batch(repeat(125, (at) => ({ type: "put", key: `small/${n}/${at}`, value })));
-};
+}
 
 /** Sends calls at once and checks their responses and every node's memory. */
 type Check = (what: string, on: TestNode, calls: readonly Call[]) => Promise<void>;
 
-const writeLargest = async (check: Check, leader: TestNode, follower: TestNode): Promise<void> => {
+async function writeLargest(check: Check, leader: TestNode, follower: TestNode): Promise<void> {
   await check("puts", leader, repeat(KEYS, put));
   await check("forwarded puts", follower, repeat(KEYS, put));
   await check("batches", follower, repeat(16, longestBatch));
   await check("small values", leader, repeat(80, smallValues));
-};
+}
 
-const readLargest = async (check: Check, leader: TestNode, follower: TestNode): Promise<void> => {
+async function readLargest(check: Check, leader: TestNode, follower: TestNode): Promise<void> {
   await check("gets", leader, repeat(KEYS, get("")));
   await check("stale gets", follower, repeat(KEYS, get("?consistency=stale")));
   await check("gets of the past", leader, repeat(KEYS, get("?revision=20")));
@@ -134,10 +155,10 @@ const readLargest = async (check: Check, leader: TestNode, follower: TestNode): 
   await check("pages of the past", follower, repeat(16, list("prefix=&limit=1000&revision=20")));
   await check("keys", follower, repeat(32, list("prefix=small&limit=1000&keysOnly=true")));
   await check("backups", leader, repeat(4, backup));
-};
+}
 
 /** The follower misses more than the log keeps, then a range delete, then all start again. */
-const recover = async (cluster: TestCluster, check: Check, leader: TestNode): Promise<void> => {
+async function recover(cluster: TestCluster, check: Check, leader: TestNode): Promise<void> {
   const [absent] = cluster.others(leader);
   assert.ok(absent !== undefined);
   await absent.kill();
@@ -160,13 +181,13 @@ const recover = async (cluster: TestCluster, check: Check, leader: TestNode): Pr
   for (const node of cluster.nodes) node.start();
   await cluster.areReady();
   await check("puts after a restart", absent, repeat(16, put));
-};
+}
 
-const scenario = async (
+async function scenario(
   cluster: TestCluster,
   memoryMiB: number,
   note: (text: string) => void,
-): Promise<void> => {
+): Promise<void> {
   const caller = new Caller(cluster);
   const leader = await cluster.leader();
   const [follower] = cluster.others(leader);
@@ -186,7 +207,7 @@ const scenario = async (
   } finally {
     caller.close();
   }
-};
+}
 
 for (const memoryMiB of MEMORIES_MIB) {
   test(
@@ -200,7 +221,7 @@ for (const memoryMiB of MEMORIES_MIB) {
 }
 
 /** Pages of all keys for many readers at a time, while the keys are written again. */
-const readMany = async (cluster: TestCluster, note: (text: string) => void): Promise<void> => {
+async function readMany(cluster: TestCluster, note: (text: string) => void): Promise<void> {
   const caller = new Caller(cluster);
   const leader = await cluster.leader();
   try {
@@ -221,7 +242,7 @@ const readMany = async (cluster: TestCluster, note: (text: string) => void): Pro
   } finally {
     caller.close();
   }
-};
+}
 
 test(
   "nodes with the smallest memory limit serve 32 readers of 18,000 keys",

@@ -45,10 +45,10 @@ async function assertServing(cluster: TestCluster): Promise<void> {
   }
 }
 
-const featureVersions = async (cluster: TestCluster): Promise<readonly number[]> => {
+async function featureVersions(cluster: TestCluster): Promise<readonly number[]> {
   const statuses = await Promise.all(cluster.nodes.map((node) => cluster.at(node).status()));
   return statuses.map(({ featureVersion }) => featureVersion);
-};
+}
 
 test("new commands wait until every node supports them, so the others can go back", DEADLINE, (t) =>
   withMutatedCopy([...nextCommands, nextDeleteRange], "tested", async (root) => {

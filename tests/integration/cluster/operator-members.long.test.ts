@@ -17,23 +17,25 @@ import { eventually } from "../harness/polling.test-kit.ts";
 
 type Responded = Extract<NodeView, { readonly type: "responded" }>;
 
-const podOf = ({ name }: TestNode, ordinal: number): ObservedPod => ({
-  name,
-  ordinal,
-  uid: `uid-${name}`,
-  revision: "1",
-  ip: "127.0.0.1",
-  nodeName: "machine",
-  phase: "Running",
-  isReady: true,
-  readySince: 0,
-  deletingUntil: null,
-  restarts: 0,
-  isStarted: true,
-  isMachineSilent: false,
-  problem: null,
-  image: "node",
-});
+function podOf({ name }: TestNode, ordinal: number): ObservedPod {
+  return {
+    name,
+    ordinal,
+    uid: `uid-${name}`,
+    revision: "1",
+    ip: "127.0.0.1",
+    nodeName: "machine",
+    phase: "Running",
+    isReady: true,
+    readySince: 0,
+    deletingUntil: null,
+    restarts: 0,
+    isStarted: true,
+    isMachineSilent: false,
+    problem: null,
+    image: "node",
+  };
+}
 
 /** The operator beside a cluster of processes that stand for pods. */
 class Operator implements AsyncDisposable {

@@ -40,8 +40,9 @@ async function runHook(configFile: string): Promise<HookRun> {
   return { code: typeof code === "number" ? code : null, said };
 }
 
-const configOf = (cluster: TestCluster, node: TestNode): string =>
-  join(cluster.directory, node.name, "config.json");
+function configOf(cluster: TestCluster, node: TestNode): string {
+  return join(cluster.directory, node.name, "config.json");
+}
 
 /** As the kubelet ends a pod: the hook, then SIGTERM. */
 async function endPod(cluster: TestCluster, node: TestNode, t: TestContext): Promise<void> {

@@ -23,10 +23,11 @@ const onShared = shareCluster();
 const CONFIGURATION_REJECTED = { code: 2, signal: null };
 const PLAINTEXT = "the-plaintext-that-nobody-may-find-on-a-disk";
 
-const filesBelow = (directory: string): readonly string[] =>
-  readdirSync(directory, { recursive: true, encoding: "utf8" })
+function filesBelow(directory: string): readonly string[] {
+  return readdirSync(directory, { recursive: true, encoding: "utf8" })
     .map((name) => join(directory, name))
     .filter((path) => statSync(path).isFile());
+}
 
 async function bytesOf(chunks: AsyncIterable<Uint8Array>): Promise<Buffer> {
   const parts: Uint8Array[] = [];
@@ -121,7 +122,11 @@ test(
       await assert.rejects(app.set("app/x", "1"), { code: "FORBIDDEN", status: 403 });
       writeSecretly(policiesFile, grant(["read", "write"]));
       await eventually("the application may write", () => app.set("app/x", "1"));
-      await assert.rejects(app.set("apq", "1"), { code: "FORBIDDEN" }, "the prefix next entry point");
+      await assert.rejects(
+        app.set("apq", "1"),
+        { code: "FORBIDDEN" },
+        "the prefix next entry point",
+      );
       writeSecretly(policiesFile, { policies: [] });
       const isRejected = (error: unknown): boolean =>
         error instanceof Error && "status" in error && error.status === 403;

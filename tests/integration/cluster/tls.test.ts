@@ -19,7 +19,9 @@ const ca = files.ca.cert;
 const memberCaFile = files.add("ca.pem", ca);
 const options = { settings: { tls: { ...files.settings["tls"], memberCaFile } }, ca };
 
-const serialOf = (pem: string): string => new X509Certificate(pem).serialNumber;
+function serialOf(pem: string): string {
+  return new X509Certificate(pem).serialNumber;
+}
 
 async function servedSerial({ clientAddress }: TestNode): Promise<string> {
   const { hostname: host, port } = new URL(clientAddress);

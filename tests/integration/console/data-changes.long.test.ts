@@ -10,14 +10,16 @@ import { visitData } from "./data.test-kit.ts";
 
 const scenario = shareCluster({ nodes: 1 });
 
-const clientOf = (cluster: TestCluster): KVStoreClient =>
-  cluster.at(cluster.nodes[0] ?? assert.fail());
+function clientOf(cluster: TestCluster): KVStoreClient {
+  return cluster.at(cluster.nodes[0] ?? assert.fail());
+}
 
 const key = "flags/pay";
 const query = `key=${key}`;
 
-const textOf = async (client: KVStoreClient): Promise<string | undefined> =>
-  (await client.get(key))?.text();
+async function textOf(client: KVStoreClient): Promise<string | undefined> {
+  return (await client.get(key))?.text();
+}
 
 /** Opens the editor and replaces everything in it. */
 async function type(page: Page, text: string): Promise<void> {
@@ -27,12 +29,12 @@ async function type(page: Page, text: string): Promise<void> {
   await page.keyboard.insertText(text);
 }
 
-const open = async (t: TestContext, cluster: TestCluster, value: string): Promise<Page> => {
+async function open(t: TestContext, cluster: TestCluster, value: string): Promise<Page> {
   await clientOf(cluster).put(key, value);
   const page = await visitData(t, cluster, { query, expected: /status of (40[14]|412)/ });
   await page.getByRole("region", { name: "Value" }).getByText(value).waitFor();
   return page;
-};
+}
 
 test(
   "a value is edited, and its earlier version restored",

@@ -9,7 +9,9 @@ import { assertAccessible, keepShot, phone, tokenFor, visit } from "./browser.te
 /** A token ends when it says so. */
 const scenario = shareCluster({ settings: { auth: { clockSkewMs: 0 } } });
 
-const addressOf = ({ nodes }: TestCluster): string => nodes[0]?.clientAddress ?? assert.fail();
+function addressOf({ nodes }: TestCluster): string {
+  return nodes[0]?.clientAddress ?? assert.fail();
+}
 
 const rejected = /status of 401/;
 

@@ -9,7 +9,10 @@ import { type Etcd, startEtcd } from "./etcd-server.test-kit.ts";
 
 /** More than a first page, and less than a transaction. */
 const KEYS = 20;
-const nameOf = (n: number): string => `key/${String(n).padStart(2, "0")}`;
+
+function nameOf(n: number): string {
+  return `key/${String(n).padStart(2, "0")}`;
+}
 
 interface Stores {
   readonly source: Etcd;
@@ -50,8 +53,11 @@ async function grantLease({ ctl }: Etcd, ttlSeconds: number): Promise<string> {
   return /lease (\w+)/.exec(await ctl("lease", "grant", `${ttlSeconds}`))?.[1] ?? "";
 }
 
-const keysOf = async ({ ctl }: Etcd): Promise<readonly string[]> =>
-  (await ctl("get", "--prefix", "key/", "--keys-only")).split("\n").filter((line) => line !== "");
+async function keysOf({ ctl }: Etcd): Promise<readonly string[]> {
+  return (await ctl("get", "--prefix", "key/", "--keys-only"))
+    .split("\n")
+    .filter((line) => line !== "");
+}
 
 test("a key that is deleted before a compaction isn't written after it", async (t) => {
   const stores = await startStores(t);

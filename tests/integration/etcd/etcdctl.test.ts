@@ -24,12 +24,12 @@ async function environmentOf(cluster: TestCluster): Promise<NodeJS.ProcessEnv> {
   return { PATH, ETCDCTL_ENDPOINTS: endpoints, ETCDCTL_USER: `${ACCOUNT}:${token}` };
 }
 
-const etcdctlWith =
-  (env: NodeJS.ProcessEnv): Etcdctl =>
-  async (...args) => {
+function etcdctlWith(env: NodeJS.ProcessEnv): Etcdctl {
+  return async (...args) => {
     const { stdout } = await run("etcdctl", args, { env, timeout: 30_000 });
     return stdout.trim();
   };
+}
 
 test(
   "etcdctl reads, writes, watches, locks and elects, while nodes restart",

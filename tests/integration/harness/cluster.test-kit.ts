@@ -322,7 +322,9 @@ function copyInto(directory: string, file: string): string {
 }
 
 /** A key of a key ring. */
-export const newKey = (): string => randomBytes(32).toString("base64");
+export function newKey(): string {
+  return randomBytes(32).toString("base64");
+}
 
 export type Scenario = (cluster: TestCluster, t: TestContext) => Promise<void>;
 
@@ -330,10 +332,9 @@ export type Scenario = (cluster: TestCluster, t: TestContext) => Promise<void>;
 export const DEADLINE: { readonly timeout: number } = { timeout: 180_000 };
 
 /** A test's body on a cluster of its own. */
-export const onCluster =
-  (scenario: Scenario, options: ClusterOptions = {}) =>
-  (t: TestContext): Promise<void> =>
-    runScenario(t, scenario, options);
+export function onCluster(scenario: Scenario, options: ClusterOptions = {}) {
+  return (t: TestContext): Promise<void> => runScenario(t, scenario, options);
+}
 
 /** Processes and directories are gone afterwards, whatever happened. */
 export async function runScenario(

@@ -93,14 +93,15 @@ export async function trustProvider(
 
 const STEPS_MAX = 30;
 
-const fieldsOf = (page: string): URLSearchParams =>
-  new URLSearchParams(
+function fieldsOf(page: string): URLSearchParams {
+  return new URLSearchParams(
     [...page.matchAll(/<input[^>]*>/g)].flatMap(([input]) => {
       const [, name] = /name="([^"]*)"/.exec(input) ?? [];
       const [, value = ""] = /value="([^"]*)"/.exec(input) ?? [];
       return name === undefined ? [] : [[name, value]];
     }),
   );
+}
 
 /** Follows each redirect and fills in each form until there are none. @returns the last page */
 export async function signInAt(start: string, name: string): Promise<string> {

@@ -15,8 +15,9 @@ export function replaceSecretly(path: string, text: string): void {
   renameSync(`${path}.next`, path);
 }
 
-export const writeSecretly = (path: string, document: object): void =>
+export function writeSecretly(path: string, document: object): void {
   replaceSecretly(path, JSON.stringify(document));
+}
 
 export function readRing({ keyRing }: TestNode): Ring {
   const ring: unknown = JSON.parse(readFileSync(keyRing, "utf8"));

@@ -8,11 +8,11 @@ import type { TestNode } from "./node.test-kit.ts";
 export const MIB = 1_048_576;
 
 /** As the image has it: `MALLOC_ARENA_MAX=2` and the like. */
-const allocator = (): Readonly<Record<string, string>> => {
+function allocator(): Readonly<Record<string, string>> {
   const image = readFileSync(join(import.meta.dirname, "../../../node/Containerfile"), "utf8");
   const found = [...image.matchAll(/\b(MALLOC_\w+)=(\d+)/g)];
   return Object.fromEntries(found.map(([, name = "", value = ""]) => [name, value]));
-};
+}
 
 /** As the operator starts a node with this memory limit. */
 export function environmentWith(memoryMiB: number): Readonly<Record<string, string>> {
@@ -32,8 +32,8 @@ interface Variable {
 }
 
 /** Resident memory, mapped files included, at its highest since the process began. */
-export const peakMiB = (node: TestNode): number => {
+export function peakMiB(node: TestNode): number {
   const status = readFileSync(`/proc/${node.pid}/status`, "utf8");
   const [, kibibytes] = /VmHWM:\s+(\d+) kB/.exec(status) ?? [];
   return Number(kibibytes) / 1024;
-};
+}

@@ -58,10 +58,10 @@ export interface Ended {
 }
 
 /** What a node gets of the tests' environment; the cache spares it a third of its start. */
-const inherited = (): NodeJS.ProcessEnv => {
+function inherited(): NodeJS.ProcessEnv {
   const { PATH, NODE_COMPILE_CACHE } = process.env;
   return { PATH, ...(NODE_COMPILE_CACHE === undefined ? {} : { NODE_COMPILE_CACHE }) };
-};
+}
 
 const running = new Set<ChildProcess>();
 process.on("exit", () => {
@@ -237,14 +237,16 @@ export class TestNode {
   }
 }
 
-export const trustedKey = (file: string): object => ({
-  name: "test",
-  algorithm: "HS256",
-  file,
-  issuer: "kvcluster",
-  audiences: ["kvcluster"],
-  grants: "trusted",
-});
+export function trustedKey(file: string): object {
+  return {
+    name: "test",
+    algorithm: "HS256",
+    file,
+    issuer: "kvcluster",
+    audiences: ["kvcluster"],
+    grants: "trusted",
+  };
+}
 
 function mergeSettings(base: Settings, more: Settings): Settings {
   const sections = new Set([...Object.keys(base), ...Object.keys(more)]);

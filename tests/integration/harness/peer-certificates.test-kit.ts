@@ -12,8 +12,9 @@ import {
 /** Settings in `peers.tls`. */
 export type PeerTlsFiles = Readonly<Record<"certificateFile" | "keyFile" | "caFile", string>>;
 
-export const peerUri = (member: string, cluster = "tests"): string =>
-  `kvcluster://${cluster}/${member}`;
+export function peerUri(member: string, cluster = "tests"): string {
+  return `kvcluster://${cluster}/${member}`;
+}
 
 export class PeerCertificates {
   readonly #directory: string;

@@ -11,8 +11,9 @@ export interface WaitOptions {
 }
 
 /** The time between two looks. */
-export const pause = (ms: number): Promise<void> =>
-  new Promise((resolve) => setTimeout(resolve, ms));
+export function pause(ms: number): Promise<void> {
+  return new Promise((resolve) => setTimeout(resolve, ms));
+}
 
 /**
  * Asks until the response is neither null nor false. What the check throws counts as "not yet" and is

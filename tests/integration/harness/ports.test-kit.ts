@@ -14,12 +14,13 @@ const BLOCKS = (PORT_MAX - PORT_MIN) / BLOCK_PORTS;
 /** What is left of the block that this process took last. */
 let left: number[] = [];
 
-const listen = (port: number): Promise<Server | null> =>
-  new Promise((resolve) => {
+function listen(port: number): Promise<Server | null> {
+  return new Promise((resolve) => {
     const server = createServer();
     server.once("error", () => resolve(null));
     server.listen(port, "127.0.0.1", () => resolve(server));
   });
+}
 
 async function isFree(port: number): Promise<boolean> {
   const server = await listen(port);
@@ -54,4 +55,6 @@ export async function choosePorts(count: number): Promise<number> {
 }
 
 /** A port that this process has not given before. */
-export const choosePort = (): Promise<number> => choosePorts(1);
+export function choosePort(): Promise<number> {
+  return choosePorts(1);
+}

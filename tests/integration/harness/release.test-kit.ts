@@ -6,8 +6,8 @@ import { bundleFiles } from "../../../scripts/bundle.ts";
  * @param root of a source that isn't this checkout's
  * @returns the node's program, which starts in a fraction of the time that its source takes
  */
-export const bundleNode = async (root: string): Promise<string> => {
+export async function bundleNode(root: string): Promise<string> {
   const files = ["main.ts", "storage/writer-thread.ts"].map((file) => join(root, "node/src", file));
   await bundleFiles(files, join(root, "node/dist"));
   return join(root, "node/dist/main.js");
-};
+}

@@ -66,11 +66,14 @@ function findEffectFaults(
   return [{ rule: "a write does what was asked", message: `its counts are wrong: ${told}` }];
 }
 
-export const isSameEffect = (
+export function isSameEffect(
   effect: ReadonlyMap<string, string | null>,
   changes: readonly Change[],
-): boolean =>
-  effect.size === changes.length &&
-  changes.every(
-    ({ key, record }) => effect.has(key) && effect.get(key) === (record?.value ?? null),
+): boolean {
+  return (
+    effect.size === changes.length &&
+    changes.every(
+      ({ key, record }) => effect.has(key) && effect.get(key) === (record?.value ?? null),
+    )
   );
+}

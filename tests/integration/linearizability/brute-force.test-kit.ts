@@ -4,7 +4,7 @@
  */
 import { isDeepStrictEqual } from "node:util";
 import { ModelStore } from "./model-store.test-kit.ts";
-import type { Response, History, Operation } from "./operation.test-kit.ts";
+import type { History, Operation, Response } from "./operation.test-kit.ts";
 
 interface Search {
   readonly store: ModelStore;
@@ -40,8 +40,9 @@ function search(history: History, { store, rest }: Search): boolean {
   });
 }
 
-const sorted = <T extends { readonly key: string }>(changes: readonly T[]): readonly T[] =>
-  changes.toSorted((a, b) => (a.key < b.key ? -1 : 1));
+function sorted<T extends { readonly key: string }>(changes: readonly T[]): readonly T[] {
+  return changes.toSorted((a, b) => (a.key < b.key ? -1 : 1));
+}
 
 /** What was not told cannot disagree. */
 function agrees(told: Response, right: Response): boolean {

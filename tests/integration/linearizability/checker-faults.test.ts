@@ -19,15 +19,17 @@ import {
   written,
 } from "./written-history.test-kit.ts";
 
-const rulesOf = (wrong: History): readonly Rule[] => [
-  ...new Set(check(wrong).violations.map(({ rule }) => rule)),
-];
+function rulesOf(wrong: History): readonly Rule[] {
+  return [...new Set(check(wrong).violations.map(({ rule }) => rule))];
+}
 
 function assertWrong(wrong: History, rule: Rule): void {
   assert.deepEqual(rulesOf(wrong), [rule], JSON.stringify(check(wrong).violations, null, 1));
 }
 
-const assertRight = (right: History): void => assert.deepEqual(check(right).violations, []);
+function assertRight(right: History): void {
+  assert.deepEqual(check(right).violations, []);
+}
 
 const a1 = put("a", "1");
 const a2 = put("a", "2");
@@ -169,10 +171,12 @@ test("an unknown write may take effect at once, late or never, but not twice", (
 });
 
 /** Both writes, answered with the revisions that they have in an account. */
-const bothWritesAt = (writes: readonly ReturnType<typeof put>[]): History["operations"] => [
-  during([1, 2], a1, written(writes.indexOf(a1) + 1)),
-  during([3, 4], a2, written(writes.indexOf(a2) + 1)),
-];
+function bothWritesAt(writes: readonly ReturnType<typeof put>[]): History["operations"] {
+  return [
+    during([1, 2], a1, written(writes.indexOf(a1) + 1)),
+    during([3, 4], a2, written(writes.indexOf(a2) + 1)),
+  ];
+}
 
 test("an unknown write that took effect before it was called is found", () => {
   const account = accountOf(put("a", "x"), a1);

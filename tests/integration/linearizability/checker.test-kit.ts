@@ -7,12 +7,12 @@
  */
 import { type Authors, attributeAcknowledged } from "./authors.test-kit.ts";
 import {
-  type Response,
   describeOperation,
   type History,
   isWrite,
   type Operation,
   type Request,
+  type Response,
   type Violation,
 } from "./operation.test-kit.ts";
 import { isMet, isSameRecord, lastAtOrBefore, Timeline } from "./timeline.test-kit.ts";
@@ -172,7 +172,8 @@ function isRightAt(timeline: Timeline, reading: Reading, revision: number): bool
       if (request.type !== "list") return false;
       const wanted = timeline.recordsAt(request.prefix, revision);
       const isSame = (record: (typeof wanted)[number], i: number): boolean =>
-        record.key === response.records[i]?.key && isSameRecord(record, response.records[i] ?? null);
+        record.key === response.records[i]?.key &&
+        isSameRecord(record, response.records[i] ?? null);
       return wanted.length === response.records.length && wanted.every(isSame);
     }
   }

@@ -7,11 +7,13 @@ import type { RevisionChanges, Rule } from "./operation.test-kit.ts";
 import { packValue } from "./padded-value.test-kit.ts";
 import { Watcher } from "./watcher.test-kit.ts";
 
-const encode = (text: string): Uint8Array => new TextEncoder().encode(text);
+function encode(text: string): Uint8Array {
+  return new TextEncoder().encode(text);
+}
 
-const recordAt = (revision: number) => {
+function recordAt(revision: number) {
   return { value: `v${revision}`, modRevision: revision, createRevision: 1, version: revision };
-};
+}
 
 /** Puts at revisions 1 to 3, something elsewhere, and a delete. */
 const account: readonly RevisionChanges[] = [
@@ -23,12 +25,12 @@ const account: readonly RevisionChanges[] = [
   { revision: 5, changes: [{ key: "r/a", record: null }] },
 ];
 
-const putAt = (revision: number): KeyChange => {
+function putAt(revision: number): KeyChange {
   const record = recordAt(revision);
   const key = encode("r/a");
   const entry = new Entry({ ...record, key, lease: null, value: encode(packValue(record.value)) });
   return { type: "put", key, entry, created: revision === 1, previous: null };
-};
+}
 
 const deletion: KeyChange = {
   type: "delete",

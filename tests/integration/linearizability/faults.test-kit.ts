@@ -28,11 +28,18 @@ const ENTRIES_FOR_A_SNAPSHOT = 800;
 const LOG_KEPT_MS_MAX = 90_000;
 const HELD: LinkState = { type: "held" };
 
-const some = ({ site, random }: Scene): TestNode => random.pick(site.cluster.nodes);
-const leaderOf = ({ site }: Scene): Promise<TestNode> => site.cluster.leader();
+function some({ site, random }: Scene): TestNode {
+  return random.pick(site.cluster.nodes);
+}
+
+function leaderOf({ site }: Scene): Promise<TestNode> {
+  return site.cluster.leader();
+}
 
 /** Long enough for an election most of the time. */
-const lasts = ({ random }: Scene): Promise<void> => pause(random.between(600, 2_200));
+function lasts({ random }: Scene): Promise<void> {
+  return pause(random.between(600, 2_200));
+}
 
 async function killed(scene: Scene, nodes: readonly TestNode[]): Promise<void> {
   await Promise.all(nodes.map((node) => node.kill()));
@@ -78,14 +85,17 @@ async function held(
   network.heal();
 }
 
-const linksFrom = (site: Site, node: TestNode): (readonly [TestNode, TestNode])[] =>
-  site.cluster.others(node).map((other) => [node, other] as const);
+function linksFrom(site: Site, node: TestNode): (readonly [TestNode, TestNode])[] {
+  return site.cluster.others(node).map((other) => [node, other] as const);
+}
 
-const linksTo = (site: Site, node: TestNode): (readonly [TestNode, TestNode])[] =>
-  site.cluster.others(node).map((other) => [other, node] as const);
+function linksTo(site: Site, node: TestNode): (readonly [TestNode, TestNode])[] {
+  return site.cluster.others(node).map((other) => [other, node] as const);
+}
 
-const allLinks = (site: Site): (readonly [TestNode, TestNode])[] =>
-  site.cluster.nodes.flatMap((node) => linksFrom(site, node));
+function allLinks(site: Site): (readonly [TestNode, TestNode])[] {
+  return site.cluster.nodes.flatMap((node) => linksFrom(site, node));
+}
 
 async function isolated(scene: Scene, node: TestNode): Promise<void> {
   await held(scene, [...linksFrom(scene.site, node), ...linksTo(scene.site, node)]);
@@ -128,8 +138,9 @@ async function cutInFrames(scene: Scene): Promise<void> {
   });
 }
 
-const isLive = async (node: TestNode): Promise<boolean> =>
-  (await fetch(`${node.clientAddress}/livez`)).ok;
+async function isLive(node: TestNode): Promise<boolean> {
+  return (await fetch(`${node.clientAddress}/livez`)).ok;
+}
 
 async function restarted(scene: Scene): Promise<void> {
   const node = some(scene);

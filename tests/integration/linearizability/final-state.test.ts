@@ -3,12 +3,14 @@ import { test } from "node:test";
 import { findLostWrites } from "./final-state.test-kit.ts";
 import type { NamedRecord, Operation, Request } from "./operation.test-kit.ts";
 
-const put = (value: string): Request => ({
-  type: "put",
-  key: "a",
-  value,
-  condition: { type: "none" },
-});
+function put(value: string): Request {
+  return {
+    type: "put",
+    key: "a",
+    value,
+    condition: { type: "none" },
+  };
+}
 
 /** Without a revision, the outcome is unknown. */
 function operation(request: Request, revision?: number): Operation {
@@ -19,9 +21,9 @@ function operation(request: Request, revision?: number): Operation {
   return { client: 0, request, calledAt: 0, returnedAt: 1, outcome };
 }
 
-const stateWith = (value: string, modRevision: number): NamedRecord[] => [
-  { key: "a", value, modRevision, createRevision: 2, version: 1 },
-];
+function stateWith(value: string, modRevision: number): NamedRecord[] {
+  return [{ key: "a", value, modRevision, createRevision: 2, version: 1 }];
+}
 
 const overwritten = [operation(put("new"), 4), operation(put("old"), 2)];
 

@@ -1,5 +1,5 @@
 /** The store as one client alone would see it: what the checker's own tests are made with. */
-import type { Response, Change, Condition, KeyRecord, Request } from "./operation.test-kit.ts";
+import type { Change, Condition, KeyRecord, Request, Response } from "./operation.test-kit.ts";
 
 type State = ReadonlyMap<string, KeyRecord>;
 
@@ -54,7 +54,11 @@ export class ModelStore {
     if (revision > this.revision) return null;
     const state = this.#state(revision);
     if (request.type === "get") {
-      const response = { type: "record", revision, record: state.get(request.key) ?? null } as const;
+      const response = {
+        type: "record",
+        revision,
+        record: state.get(request.key) ?? null,
+      } as const;
       return { response, changes: [], store: this };
     }
     const keys = [...state.keys()].filter((key) => key.startsWith(request.prefix)).sort();

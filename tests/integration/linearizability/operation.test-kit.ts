@@ -134,8 +134,9 @@ export interface Violation {
   readonly message: string;
 }
 
-export const isWrite = (request: Request): request is WriteRequest =>
-  request.type !== "get" && request.type !== "list";
+export function isWrite(request: Request): request is WriteRequest {
+  return request.type !== "get" && request.type !== "list";
+}
 
 /** For people: one operation in a line. */
 export function describeOperation(operation: Operation): string {

@@ -5,11 +5,13 @@ const VALUE_BYTES = 256;
 const FILLER = ".";
 
 /** Marks a value so that `packValue` pads it to another size. */
-export const withSize = (value: string, bytes: number): string =>
-  bytes === VALUE_BYTES ? value : `${bytes}#${value}`;
+export function withSize(value: string, bytes: number): string {
+  return bytes === VALUE_BYTES ? value : `${bytes}#${value}`;
+}
 
-export const packValue = (value: string): string =>
-  value.padEnd(Number(/^(\d{1,7})#/.exec(value)?.[1] ?? VALUE_BYTES), FILLER);
+export function packValue(value: string): string {
+  return value.padEnd(Number(/^(\d{1,7})#/.exec(value)?.[1] ?? VALUE_BYTES), FILLER);
+}
 
 /** The value, or the whole text when it is not one that `packValue` made. */
 export function unpackValue(text: string): string {

@@ -6,12 +6,12 @@ import * as http from "node:http";
 import * as https from "node:https";
 import { encodeKeyPath, encodeKeyQuery, formatEtag, parseEtag } from "@kvcluster/protocol";
 import type {
-  Response,
   Condition,
   NamedRecord,
   Outcome,
   ReadRequest,
   Request,
+  Response,
   WriteRequest,
 } from "./operation.test-kit.ts";
 import { isWrite } from "./operation.test-kit.ts";

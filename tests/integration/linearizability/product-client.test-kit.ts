@@ -5,7 +5,7 @@ import {
   type KVStoreClient,
   UnknownOutcomeError,
 } from "@kvcluster/client";
-import type { Response, Condition, NamedRecord, Outcome, Request } from "./operation.test-kit.ts";
+import type { Condition, NamedRecord, Outcome, Request, Response } from "./operation.test-kit.ts";
 import { packValue, unpackValue } from "./padded-value.test-kit.ts";
 import type { Performer } from "./plain-client.test-kit.ts";
 
@@ -100,13 +100,15 @@ function deletedResponse(done: {
   return { type: "written", revision, deletes: deleted };
 }
 
-export const toNamedRecord = (entry: Entry): NamedRecord => ({
-  key: entry.keyText(),
-  value: unpackValue(entry.text()),
-  modRevision: entry.modRevision,
-  createRevision: entry.createRevision,
-  version: entry.version,
-});
+export function toNamedRecord(entry: Entry): NamedRecord {
+  return {
+    key: entry.keyText(),
+    value: unpackValue(entry.text()),
+    modRevision: entry.modRevision,
+    createRevision: entry.createRevision,
+    version: entry.version,
+  };
+}
 
 function conditionOptions(condition: Condition): {
   readonly ifAbsent?: boolean;

@@ -2,7 +2,6 @@
 import type { Random } from "../../simulation/random.test-kit.ts";
 import { ModelStore } from "./model-store.test-kit.ts";
 import type {
-  Response,
   Change,
   Condition,
   History,
@@ -10,6 +9,7 @@ import type {
   Operation,
   Outcome,
   Request,
+  Response,
   RevisionChanges,
 } from "./operation.test-kit.ts";
 
@@ -102,12 +102,13 @@ function drawRequest(random: Random, { shape, revision, value }: Drawing): Reque
   ])();
 }
 
-const drawCondition = (random: Random, revision: number): Condition =>
-  random.pick<Condition>([
+function drawCondition(random: Random, revision: number): Condition {
+  return random.pick<Condition>([
     { type: "absent" },
     { type: "exists" },
     { type: "modRevision", revision: random.integer(1, Math.max(1, revision)) },
   ]);
+}
 
 /** One small change to a history: it may still be right, mostly it is not. */
 export function distort(random: Random, history: History): History {
@@ -156,11 +157,13 @@ function drawOutcome(random: Random, { outcome }: Operation): Outcome {
   }
 }
 
-const swap = (revisions: readonly RevisionChanges[], at: number): readonly RevisionChanges[] => [
-  ...revisions.slice(0, at),
-  ...revisions.slice(at, at + 2).reverse(),
-  ...revisions.slice(at + 2),
-];
+function swap(revisions: readonly RevisionChanges[], at: number): readonly RevisionChanges[] {
+  return [
+    ...revisions.slice(0, at),
+    ...revisions.slice(at, at + 2).reverse(),
+    ...revisions.slice(at + 2),
+  ];
+}
 
 /** The same values at other revisions, with the counts that belong to them. */
 function renumber(revisions: readonly RevisionChanges[]): readonly RevisionChanges[] {

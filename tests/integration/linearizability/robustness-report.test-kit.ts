@@ -1,7 +1,7 @@
 /** The page of a long run: docs/reports/robustness.md or docs/reports/power-cuts.md. */
 import { execFileSync } from "node:child_process";
 import { cpus, release } from "node:os";
-import { type Stats, OPERATIONS_PER_FAULT_MIN } from "./robustness-stats.test-kit.ts";
+import { OPERATIONS_PER_FAULT_MIN, type Stats } from "./robustness-stats.test-kit.ts";
 
 export interface Reported {
   readonly stats: Stats;
@@ -12,15 +12,18 @@ export interface Reported {
   readonly noPowerLoss: string | null;
 }
 
-const git = (...words: readonly string[]): string =>
-  execFileSync("git", words, { encoding: "utf8" }).trim();
+function git(...words: readonly string[]): string {
+  return execFileSync("git", words, { encoding: "utf8" }).trim();
+}
 
 function commitOf(): string {
   const changed = git("status", "--porcelain", "--untracked-files=no") !== "";
   return `\`${git("rev-parse", "--short=12", "HEAD")}\`${changed ? ", with changes" : ""}`;
 }
 
-const number = (value: number): string => Math.round(value).toLocaleString("en-US");
+function number(value: number): string {
+  return Math.round(value).toLocaleString("en-US");
+}
 
 export function writeReport(reported: Reported): string {
   const { stats, seed, command, noPowerLoss } = reported;
@@ -73,15 +76,17 @@ ${faultRows(stats)}
 `;
 }
 
-const operationRows = ({ operations }: Stats): string =>
-  Object.entries(operations)
+function operationRows({ operations }: Stats): string {
+  return Object.entries(operations)
     .sort(([a], [b]) => (a < b ? -1 : 1))
     .map(([kind, { ok, failed, unknown }]) =>
       [`| ${kind}`, number(ok), number(failed), `${number(unknown)} |`].join(" | "),
     )
     .join("\n");
+}
 
-const faultRows = ({ faults }: Stats): string =>
-  Object.entries(faults)
+function faultRows({ faults }: Stats): string {
+  return Object.entries(faults)
     .map(([name, count]) => `| ${name} | ${count} |`)
     .join("\n");
+}

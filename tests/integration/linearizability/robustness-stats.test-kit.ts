@@ -100,8 +100,11 @@ export class Stats {
   }
 }
 
-const kindOf = ({ request, isTransaction }: Operation): string =>
-  isTransaction === true ? `${kindOfRequest(request)}, in a transaction` : kindOfRequest(request);
+function kindOf({ request, isTransaction }: Operation): string {
+  return isTransaction === true
+    ? `${kindOfRequest(request)}, in a transaction`
+    : kindOfRequest(request);
+}
 
 function kindOfRequest(request: Operation["request"]): string {
   switch (request.type) {

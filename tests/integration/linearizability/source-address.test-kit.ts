@@ -11,8 +11,9 @@ const localAddress = process.env[sourceVariable];
 const connect = Socket.prototype.connect as (...args: unknown[]) => Socket;
 
 /** What `connect` is called with: options, or a list that begins with them. */
-const optionsOf = (first: unknown): NetConnectOpts =>
-  (Array.isArray(first) ? first[0] : first) as NetConnectOpts;
+function optionsOf(first: unknown): NetConnectOpts {
+  return (Array.isArray(first) ? first[0] : first) as NetConnectOpts;
+}
 
 if (localAddress !== undefined) {
   Socket.prototype.connect = function connectFrom(this: Socket, ...args: unknown[]): Socket {

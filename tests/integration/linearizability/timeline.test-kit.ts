@@ -132,13 +132,14 @@ function findRecordFault(
   return `${JSON.stringify(record)}, want ${JSON.stringify(wanted)}`;
 }
 
-export const isSameRecord = (a: KeyRecord | null, b: KeyRecord | null): boolean =>
-  a === null || b === null
+export function isSameRecord(a: KeyRecord | null, b: KeyRecord | null): boolean {
+  return a === null || b === null
     ? a === b
     : a.value === b.value &&
-      a.modRevision === b.modRevision &&
-      a.createRevision === b.createRevision &&
-      a.version === b.version;
+        a.modRevision === b.modRevision &&
+        a.createRevision === b.createRevision &&
+        a.version === b.version;
+}
 
 export function isMet(condition: Condition, record: KeyRecord | null): boolean {
   switch (condition.type) {

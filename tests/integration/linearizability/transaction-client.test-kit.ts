@@ -1,6 +1,6 @@
 /** The product's client again, which wraps every operation in a transaction. */
 import type { KVStoreClient, TransactionCondition, TransactionResult } from "@kvcluster/client";
-import type { Response, Condition, Request } from "./operation.test-kit.ts";
+import type { Condition, Request, Response } from "./operation.test-kit.ts";
 import { packValue } from "./padded-value.test-kit.ts";
 import { type CallOptions, ProductClient, toNamedRecord } from "./product-client.test-kit.ts";
 
@@ -75,8 +75,9 @@ function conditionsOf(key: string, condition: Condition): readonly TransactionCo
   }
 }
 
-const entriesOf = ({ results }: TransactionResult) =>
-  results.flatMap((result) => (result.type === "get" ? result.entries : []));
+function entriesOf({ results }: TransactionResult) {
+  return results.flatMap((result) => (result.type === "get" ? result.entries : []));
+}
 
 function writtenResponse({ revision, results }: TransactionResult): Response {
   const puts = results.filter(({ type }) => type === "put").length;

@@ -70,13 +70,15 @@ export function attributeUnknown(
   return new Set([...used, ...[...matched.keys()].map(({ operation }) => operation)]);
 }
 
-const unasked = (message: string): Violation => ({ rule: "nothing happens unasked", message });
+function unasked(message: string): Violation {
+  return { rule: "nothing happens unasked", message };
+}
 
-const valuesOf = (request: WriteRequest): readonly string[] => {
+function valuesOf(request: WriteRequest): readonly string[] {
   if (request.type === "put") return [request.value];
   if (request.type !== "batch") return [];
   return request.items.flatMap(({ value }) => (value === null ? [] : [value]));
-};
+}
 
 function findFault(
   { timeline, floorOf }: Unattributed,

@@ -1,7 +1,6 @@
 /** Histories written by hand, short enough to be read: one line an operation. */
 import { ModelStore } from "./model-store.test-kit.ts";
 import type {
-  Response,
   Change,
   Condition,
   History,
@@ -9,44 +8,60 @@ import type {
   Operation,
   Outcome,
   Request,
+  Response,
   RevisionChanges,
 } from "./operation.test-kit.ts";
 
 export const always: Condition = { type: "none" };
 
-export const put = (key: string, value: string, condition: Condition = always): Request => ({
-  type: "put",
-  key,
-  value,
-  condition,
-});
+export function put(key: string, value: string, condition: Condition = always): Request {
+  return {
+    type: "put",
+    key,
+    value,
+    condition,
+  };
+}
 
-export const remove = (key: string, condition: Condition = always): Request => ({
-  type: "delete",
-  key,
-  condition,
-});
+export function remove(key: string, condition: Condition = always): Request {
+  return {
+    type: "delete",
+    key,
+    condition,
+  };
+}
 
-export const get = (key: string, at: number | null = null): Request => ({ type: "get", key, at });
+export function get(key: string, at: number | null = null): Request {
+  return { type: "get", key, at };
+}
 
-export const list = (prefix: string): Request => ({ type: "list", prefix, at: null });
+export function list(prefix: string): Request {
+  return { type: "list", prefix, at: null };
+}
 
-export const ok = (response: Response): Outcome => ({ type: "ok", response });
+export function ok(response: Response): Outcome {
+  return { type: "ok", response };
+}
 
-export const written = (revision: number): Outcome => ok({ type: "written", revision });
+export function written(revision: number): Outcome {
+  return ok({ type: "written", revision });
+}
 
-export const found = (revision: number | null, record: KeyRecord | null): Outcome =>
-  ok({ type: "record", revision, record });
+export function found(revision: number | null, record: KeyRecord | null): Outcome {
+  return ok({ type: "record", revision, record });
+}
 
 export const failed: Outcome = { type: "failed" };
 export const unknown: Outcome = { type: "unknown" };
 
 /** Called and answered at whole numbers. */
-export const during = (
+export function during(
   [calledAt, returnedAt]: readonly [number, number],
   request: Request,
   outcome: Outcome,
-): Operation => ({ client: 1, request, calledAt, returnedAt, outcome });
+): Operation {
+  return { client: 1, request, calledAt, returnedAt, outcome };
+}
 
 /** What a right store's history says after these writes, one revision each. */
 export function accountOf(...writes: readonly Request[]): readonly RevisionChanges[] {
@@ -59,10 +74,12 @@ export function accountOf(...writes: readonly Request[]): readonly RevisionChang
   });
 }
 
-export const history = (
+export function history(
   revisions: readonly RevisionChanges[],
   ...operations: readonly Operation[]
-): History => ({ base: { revision: 0, records: [] }, operations, revisions });
+): History {
+  return { base: { revision: 0, records: [] }, operations, revisions };
+}
 
 /** The record that a write of this revision made. */
 export function recordOf(

@@ -13,11 +13,11 @@ import {
   run,
 } from "./launched.test-kit.ts";
 
-const start = async (directory: string, env = {}): Promise<LocalRun> => {
+async function start(directory: string, env = {}): Promise<LocalRun> {
   const local = run({ ...(await chooseClusterPorts()), KV_DATA: directory, NODES: "1", ...env });
   await local.isUp();
   return local;
-};
+}
 
 test("when its output is closed, the launcher stops its nodes", async () => {
   const local = await start(join(makeDirectory(), "data"));

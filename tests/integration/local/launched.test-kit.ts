@@ -43,8 +43,9 @@ export async function listen(port: number): Promise<Server> {
   return server;
 }
 
-export const closeServer = (server: Server): Promise<void> =>
-  new Promise((resolve) => server.close(() => resolve()));
+export function closeServer(server: Server): Promise<void> {
+  return new Promise((resolve) => server.close(() => resolve()));
+}
 
 /** How far the bases of one cluster lie apart: nodes have small ids. */
 const PORTS_OF_A_KIND = 10;

@@ -37,15 +37,23 @@ async function send(
     },
     ...(options.body === undefined ? {} : { body: options.body }),
   });
-  return { status: response.statusCode, headers: response.headers, body: await response.body.text() };
+  return {
+    status: response.statusCode,
+    headers: response.headers,
+    body: await response.body.text(),
+  };
 }
 
-const kvEnv = (local: LocalRun): Environment => ({
-  KV_ENDPOINTS: local.balancer,
-  KV_TOKEN: local.token,
-});
+function kvEnv(local: LocalRun): Environment {
+  return {
+    KV_ENDPOINTS: local.balancer,
+    KV_TOKEN: local.token,
+  };
+}
 
-const codeOf = ({ body }: Response): string => JSON.parse(body).code;
+function codeOf({ body }: Response): string {
+  return JSON.parse(body).code;
+}
 
 async function useWithCurl(local: LocalRun): Promise<void> {
   const path = "/v1/kv/app/one";

@@ -84,7 +84,10 @@ test("a damaged record, one of a newer version and a missing secret are each nam
     /cluster.json cannot be read: it is not JSON/,
   );
   write(JSON.stringify({ ...record, version: 2 }));
-  assert.match(await rejectedWith({ KV_DATA: directory }), /its version is 2, this program reads 1/);
+  assert.match(
+    await rejectedWith({ KV_DATA: directory }),
+    /its version is 2, this program reads 1/,
+  );
   write(JSON.stringify(record));
   const output = await rejectedWith({ KV_DATA: directory });
   assert.match(
@@ -117,12 +120,18 @@ test("a directory of a development build is rejected, and nothing in it changes"
 test("a data directory that is a file is told", async () => {
   const file = join(makeDirectory(), "data");
   writeFileSync(file, "");
-  assert.match(await rejectedWith({ KV_DATA: file }), /the data directory .* cannot be used: .*EEXIST/);
+  assert.match(
+    await rejectedWith({ KV_DATA: file }),
+    /the data directory .* cannot be used: .*EEXIST/,
+  );
 });
 
 test("variables out of bounds are named", async () => {
   const KV_DATA = join(makeDirectory(), "data");
-  assert.match(await rejectedWith({ KV_DATA, NODES: "0" }), /NODES must be .* from 1 to 9, not "0"/);
+  assert.match(
+    await rejectedWith({ KV_DATA, NODES: "0" }),
+    /NODES must be .* from 1 to 9, not "0"/,
+  );
   assert.match(await rejectedWith({ KV_DATA, NODES: "three" }), /NODES must be/);
   assert.match(await rejectedWith({ KV_DATA, BALANCER_PORT: "70000" }), /BALANCER_PORT must be/);
   assert.equal(existsSync(KV_DATA), false);

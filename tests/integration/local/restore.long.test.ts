@@ -15,8 +15,9 @@ import {
   run,
 } from "./launched.test-kit.ts";
 
-const clientOf = (local: LocalRun): KVStoreClient =>
-  new KVStoreClient({ endpoints: local.balancer, auth: { token: local.token } });
+function clientOf(local: LocalRun): KVStoreClient {
+  return new KVStoreClient({ endpoints: local.balancer, auth: { token: local.token } });
+}
 
 /** Writes one key after the other until it is told to stop. */
 class Writer {

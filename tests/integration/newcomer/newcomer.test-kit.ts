@@ -25,7 +25,9 @@ export function environment(): NodeJS.ProcessEnv {
 }
 
 /** The launcher numbers its nodes from one. */
-const choosePortBase = async (): Promise<number> => (await choosePorts(NODES)) - 1;
+async function choosePortBase(): Promise<number> {
+  return (await choosePorts(NODES)) - 1;
+}
 
 export interface Shell {
   readonly code: number | null;

@@ -71,8 +71,9 @@ async function runCluster(
   return user;
 }
 
-const linkedNode = (user: Newcomer): string =>
-  realpathSync(join(user.clone, "node_modules/.bin/node"));
+function linkedNode(user: Newcomer): string {
+  return realpathSync(join(user.clone, "node_modules/.bin/node"));
+}
 
 function assertOnlyInstalled(user: Newcomer, name: string): void {
   const runtimes = realpathSync(join(user.clone, ".node"));

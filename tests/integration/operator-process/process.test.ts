@@ -71,7 +71,9 @@ interface Lease extends WireObject {
 
 type Leases = Map<string, Lease>;
 
-const holderOf = (leases: Leases): string | undefined => leases.get(LEASE)?.spec.holderIdentity;
+function holderOf(leases: Leases): string | undefined {
+  return leases.get(LEASE)?.spec.holderIdentity;
+}
 
 function takeLease(leases: Leases, holderIdentity: string): void {
   const resourceVersion = String(Number(leases.get(LEASE)?.metadata["resourceVersion"] ?? 0) + 1);

@@ -11,9 +11,14 @@ import { OrdinaryClient, type Target, viaFetch } from "./ordinary-client.test-ki
 
 const { values } = parseArgs({ options: { restarts: { type: "string", default: "20" } } });
 const restarts = Number(values.restarts);
-const here = (file: string): string => join(import.meta.dirname, file);
-const isUsable = ([program = "", ...args]: readonly string[]): boolean =>
-  spawnSync(program, args, { stdio: ["ignore", "ignore", "inherit"] }).status === 0;
+
+function here(file: string): string {
+  return join(import.meta.dirname, file);
+}
+
+function isUsable([program = "", ...args]: readonly string[]): boolean {
+  return spawnSync(program, args, { stdio: ["ignore", "ignore", "inherit"] }).status === 0;
+}
 
 const cluster = new TestCluster();
 const goProgram = join(cluster.directory, "go-client");

@@ -146,8 +146,9 @@ export class OrdinaryClient {
   }
 }
 
-const putAndGet = (key: string, value: string): readonly Call[] =>
-  (["PUT", "GET"] as const).map((method) => ({ method, path: `/v1/kv/${key}`, value }));
+function putAndGet(key: string, value: string): readonly Call[] {
+  return (["PUT", "GET"] as const).map((method) => ({ method, path: `/v1/kv/${key}`, value }));
+}
 
 function failureOf({ method, path, value }: Call, { status, text }: Reply): string | null {
   if (status >= 200 && status < 300 && (method === "PUT" || text === value)) return null;

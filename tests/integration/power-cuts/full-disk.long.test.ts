@@ -25,7 +25,7 @@ const PUTS_MIN = 50;
 const FREE_AGAIN_MIB = 160;
 
 /** Whether the store took a value. */
-const isTaken = async (client: KVStoreClient, key: string): Promise<boolean> => {
+async function isTaken(client: KVStoreClient, key: string): Promise<boolean> {
   try {
     await client.set(key, VALUE);
     return true;
@@ -33,10 +33,10 @@ const isTaken = async (client: KVStoreClient, key: string): Promise<boolean> => 
     assert.match(String(error), /OVERLOADED/);
     return false;
   }
-};
+}
 
 /** Puts until one is rejected. @returns how many were accepted */
-const fill = async (client: KVStoreClient): Promise<number> => {
+async function fill(client: KVStoreClient): Promise<number> {
   for (let puts = 0; puts < PUTS_MAX; puts += 1) {
     const key = `fill/${puts}`;
     if (puts >= PUTS_MIN && !(await isTaken(client, key))) return puts;
@@ -44,13 +44,14 @@ const fill = async (client: KVStoreClient): Promise<number> => {
     if (puts < PUTS_MIN) await eventually(`there is room for ${key}`, () => isTaken(client, key));
   }
   return assert.fail("no put was rejected");
-};
+}
 
-const freeMiB = (cluster: TestCluster): readonly number[] =>
-  cluster.nodes.map(({ dataDir }) => {
+function freeMiB(cluster: TestCluster): readonly number[] {
+  return cluster.nodes.map(({ dataDir }) => {
     const { bavail, bsize } = statfsSync(dataDir);
     return Math.round((bavail * bsize) / MIB);
   });
+}
 
 test("a store that filled its disks takes deletes, frees their space and takes puts", {
   timeout: 600_000,

@@ -21,23 +21,23 @@ const ENTRIES_OF_BATCH = 50;
 const BATCHES_BETWEEN_SYNCS = 150;
 const VALUE = "v".repeat(200);
 
-const report = (text: string): void => {
+function report(text: string): void {
   process.stdout.write(`${text}\n`);
-};
+}
 
-const fail = (error: unknown): never => {
+function fail(error: unknown): never {
   report(`failed ${error instanceof Error ? error.message : error}`);
   process.exit(1);
-};
+}
 
 /** Numbers of keys that are missing although their entries were applied. */
-const findMissing = (engine: Engine, applied: number): readonly number[] => {
+function findMissing(engine: Engine, applied: number): readonly number[] {
   const numbers = Array.from({ length: applied }, (_, at) => at + 1);
   const rows = engine.getMany(numbers.map((n) => Buffer.concat([Uint8Array.of(2), bytes(`${n}`)])));
   return numbers.filter((_, at) => rows[at] === undefined);
-};
+}
 
-const write = async (engine: Engine): Promise<void> => {
+async function write(engine: Engine): Promise<void> {
   const state = StateMachine.open(engine, OPTIONS);
   const missing = findMissing(engine, state.summary.appliedIndex);
   if (missing.length > 0) throw new Error(`${missing.length} keys from ${missing[0]} are missing`);
@@ -57,7 +57,7 @@ const write = async (engine: Engine): Promise<void> => {
     if (isSynced) state.sync();
     report(`${isSynced ? "synced" : "written"} ${state.summary.appliedIndex}`);
   }
-};
+}
 
 const [directory = ""] = process.argv.slice(2);
 new RocksDirectories(directory, ROCKS, fail).open("state-1", (engine) => {

@@ -56,8 +56,12 @@ function publish(binary: string | Buffer, signer = releaser): NodeDistribution {
   return { directory, trustedKeys: [releaser] };
 }
 
-const unpack = (distribution: NodeDistribution): string =>
-  readFileSync(unpackOfficialNode(distribution, HOST_PLATFORM, distribution.directory), "utf8");
+function unpack(distribution: NodeDistribution): string {
+  return readFileSync(
+    unpackOfficialNode(distribution, HOST_PLATFORM, distribution.directory),
+    "utf8",
+  );
+}
 
 test("an archive with a checksum that a trusted key has signed is unpacked", () => {
   assert.equal(unpack(publish("genuine")), "genuine");

@@ -42,7 +42,9 @@ function aimField(value: unknown, name: string, at: Place): unknown {
 }
 
 /** Moves terms and indexes near the place. */
-const aim = <T>(value: T, at: Place): T => aimField(value, "", at) as T;
+function aim<T>(value: T, at: Place): T {
+  return aimField(value, "", at) as T;
+}
 
 /** Entries without a gap, as the decoder wants them. */
 function aimMessage(message: PeerMessage, at: Place): PeerMessage {

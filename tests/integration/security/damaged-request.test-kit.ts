@@ -21,13 +21,17 @@ interface Request {
   readonly body?: string;
 }
 
-const json = (line: string, body: unknown): Request => ({ line, body: JSON.stringify(body) });
-const puts = (count: number, value: string, random: Random): object[] =>
-  Array.from({ length: count }, () => ({
+function json(line: string, body: unknown): Request {
+  return { line, body: JSON.stringify(body) };
+}
+
+function puts(count: number, value: string, random: Random): object[] {
+  return Array.from({ length: count }, () => ({
     type: "put",
     key: `${OWN}${random.integer(0, 20_000)}`,
     value,
   }));
+}
 
 /** At their largest. */
 const longestBatch = json("POST /v1/batch", {
@@ -37,20 +41,25 @@ const longestPut: Request = { line: `PUT /v1/kv/${OWN}large`, body: "v".repeat(1
 
 /** So few that requests meet leases of others. */
 const LEASES_MAX = 20;
-const leaseId = (random: Random): string => `${random.integer(1, LEASES_MAX)}`;
+
+function leaseId(random: Random): string {
+  return `${random.integer(1, LEASES_MAX)}`;
+}
 
 /** Transactions inside of transactions. */
-const transaction = (random: Random, depth: number): object => ({
-  compare: [{ key: `${OWN}1`, target: "version", operator: ">", operand: random.integer(0, 9) }],
-  success: [
-    { type: "put", key: `${OWN}${depth}`, value: "dmFs", lease: leaseId(random) },
-    ...(depth > 0 ? [{ type: "txn", ...transaction(random, depth - 1) }] : []),
-  ],
-  failure: [
-    { type: "get", key: OWN, prefix: true, limit: 100 },
-    { type: "delete", key: `${OWN}${depth}`, returnPrevious: true },
-  ],
-});
+function transaction(random: Random, depth: number): object {
+  return {
+    compare: [{ key: `${OWN}1`, target: "version", operator: ">", operand: random.integer(0, 9) }],
+    success: [
+      { type: "put", key: `${OWN}${depth}`, value: "dmFs", lease: leaseId(random) },
+      ...(depth > 0 ? [{ type: "txn", ...transaction(random, depth - 1) }] : []),
+    ],
+    failure: [
+      { type: "get", key: OWN, prefix: true, limit: 100 },
+      { type: "delete", key: `${OWN}${depth}`, returnPrevious: true },
+    ],
+  };
+}
 
 const leaseRequests: readonly ((random: Random) => Request)[] = [
   (random) => json("POST /v1/leases", { ttlMs: random.integer(1_000, 5_000), id: leaseId(random) }),
@@ -112,11 +121,11 @@ function damage(text: string, random: Random): string {
   }
 }
 
-const damageOften = (text: string, random: Random): string => {
+function damageOften(text: string, random: Random): string {
   let damaged = text;
   while (random.chance(0.5)) damaged = damage(damaged, random);
   return damaged;
-};
+}
 
 export interface RandomRequest {
   /** For the report of a failure. */

@@ -28,8 +28,11 @@ export interface Block {
 }
 
 /** What a node has reported in its log. */
-export const blocksIn = (log: string): readonly Block[] =>
-  [...log.matchAll(new RegExp(`${REPORT} (\\d+) ms at (\\d+)`, "g"))].map(([, busy, at]) => ({
-    atMs: Number(at),
-    busyMs: Number(busy),
-  }));
+export function blocksIn(log: string): readonly Block[] {
+  return [...log.matchAll(new RegExp(`${REPORT} (\\d+) ms at (\\d+)`, "g"))].map(
+    ([, busy, at]) => ({
+      atMs: Number(at),
+      busyMs: Number(busy),
+    }),
+  );
+}

@@ -13,7 +13,9 @@ before(async () => {
   target = await startTarget();
 });
 
-const head = (): string => `Host: x\r\nAuthorization: Bearer ${target.token()}\r\n`;
+function head(): string {
+  return `Host: x\r\nAuthorization: Bearer ${target.token()}\r\n`;
+}
 
 /** Longer than any time limit of the target, on a busy machine. */
 const CUT_WITHIN_MS = 15_000;

@@ -89,12 +89,13 @@ test("others on the machine can read nothing of the data directory", DEADLINE, a
 });
 
 /** Names and labels of our own metrics on a page, without the values. */
-const seriesOf = (page: string): readonly string[] =>
-  page
+function seriesOf(page: string): readonly string[] {
+  return page
     .split("\n")
     .filter((line) => line.startsWith("kvcluster_"))
     .map((line) => line.slice(0, line.lastIndexOf(" ")))
     .sort();
+}
 
 test("an attacker's words never become labels", DEADLINE, async (t) => {
   const url = target.node.clientAddress;

@@ -18,7 +18,10 @@ import { DEADLINE } from "./target.test-kit.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "kvcluster-files-"));
 after(() => rmSync(directory, { recursive: true, force: true }));
-const inDirectory = (name: string): string => join(directory, name);
+
+function inDirectory(name: string): string {
+  return join(directory, name);
+}
 
 /** Every kind of file that is no readable secret, by what it is. */
 function hostileFiles(): Readonly<Record<string, string>> {
@@ -42,6 +45,7 @@ function hostileFiles(): Readonly<Record<string, string>> {
     [...names, "writable", "of-the-group", "link-to-open"].map((name) => [name, inDirectory(name)]),
   );
 }
+
 const hostile = hostileFiles();
 
 /** The rejection names the file and repeats nothing of it. */
@@ -52,21 +56,25 @@ function assertRejection(error: unknown, path: string): true {
   return true;
 }
 
-test("what is no private file is rejected as a secret, and never waited for", DEADLINE, async () => {
-  for (const [what, path] of Object.entries(hostile)) {
-    await assert.rejects(readSecretFile(path), (error) => assertRejection(error, path), what);
-    assert.throws(
-      () => loadKeyRing(path),
-      (error) => assertRejection(error, path),
-      what,
-    );
-  }
-  const never = ["directory", "pipe", "loop", "endless", "dangling", "huge"];
-  for (const what of [...never, "writable", "of-the-group"]) {
-    const path = hostile[what] ?? "";
-    await assert.rejects(readTextFile(path), (error) => assertRejection(error, path), what);
-  }
-});
+test(
+  "what is no private file is rejected as a secret, and never waited for",
+  DEADLINE,
+  async () => {
+    for (const [what, path] of Object.entries(hostile)) {
+      await assert.rejects(readSecretFile(path), (error) => assertRejection(error, path), what);
+      assert.throws(
+        () => loadKeyRing(path),
+        (error) => assertRejection(error, path),
+        what,
+      );
+    }
+    const never = ["directory", "pipe", "loop", "endless", "dangling", "huge"];
+    for (const what of [...never, "writable", "of-the-group"]) {
+      const path = hostile[what] ?? "";
+      await assert.rejects(readTextFile(path), (error) => assertRejection(error, path), what);
+    }
+  },
+);
 
 test("a node with such a file does not start, and says which", DEADLINE, async (t) => {
   const cluster = new TestCluster({ nodes: 0 });
@@ -98,8 +106,9 @@ test("a node with such a file does not start, and says which", DEADLINE, async (
   await Promise.all(running);
 });
 
-const policy = (match: string, more = ""): string =>
-  `policies: [{ name: p, match: ${match}, grants: [{ prefix: a, verbs: [read] }] ${more}}]`;
+function policy(match: string, more = ""): string {
+  return `policies: [{ name: p, match: ${match}, grants: [{ prefix: a, verbs: [read] }] ${more}}]`;
+}
 
 test("a policies file is data: no prototype, no alias bomb, no type of its own", () => {
   const bomb = ["a: &a [x,x,x,x,x,x,x,x,x,x]"];

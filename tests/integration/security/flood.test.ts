@@ -20,7 +20,9 @@ test("a flood gets few responses, and others are served meanwhile", DEADLINE, as
     while (!isOver()) {
       const response = await fetch(`${target.node.clientAddress}/v1/kv/a`, { method, headers });
       counts[response.status === 429 ? "rejected" : "served"] += 1;
-      await (response.status === 429 ? rejectionOf(response, 429, "LIMIT_REACHED") : response.text());
+      await (response.status === 429
+        ? rejectionOf(response, 429, "LIMIT_REACHED")
+        : response.text());
     }
   };
   const startedMs = performance.now();

@@ -96,13 +96,14 @@ async function execute(attack: Attack, member: NodeId): Promise<void> {
 }
 
 /** Each time the event loop was blocked, with what was sent in the second before. */
-const describeBlocks = ({ target, sent }: Attack, sinceMs: number): readonly string[] =>
-  blocksIn(target.node.log())
+function describeBlocks({ target, sent }: Attack, sinceMs: number): readonly string[] {
+  return blocksIn(target.node.log())
     .filter(({ atMs }) => atMs > sinceMs)
     .map(({ atMs, busyMs }) => {
       const before = sent.filter((one) => one.atMs > atMs - 1_000 && one.atMs <= atMs);
       return `${busyMs} ms after ${before.map(({ what }) => what).join("; ")}`;
     });
+}
 
 test("no damaged request or frame ends, blocks or fills a node", {
   timeout: seconds * 1_000 + 120_000,

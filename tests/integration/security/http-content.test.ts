@@ -34,45 +34,49 @@ async function keysOf(response: Response): Promise<readonly string[]> {
 
 const json = { "content-type": "application/json" };
 
-test("every spelling of a path is another key or none, through both entry points", DEADLINE, async (t) => {
-  const keys: readonly (readonly [path: string, key: string | null])[] = [
-    ["..", ".."],
-    [".", "."],
-    ["a/../b", "a/../b"],
-    ["a%2f..%2fb", "a/../b"],
-    ["%2e%2e", ".."],
-    ["%252e", "%2e"],
-    ["%00", "\0"],
-    ["a%00b", "a\0b"],
-    ["a//b", "a//b"],
-    ["a;b=c", "a;b=c"],
-    ["a\\b", "a\\b"],
-    ["a+b", "a+b"],
-    ["%E2%80%AE", "\u202e"],
-    ["caf%C3%A9", "caf\u00e9"],
-    ["cafe%CC%81", "cafe\u0301"],
-    ["__proto__", "__proto__"],
-    ["", null],
-    ["%", null],
-    ["%zz", null],
-    ["a#b", null],
-  ];
-  for (const { name, url } of target.doors) {
-    const listed = new Set<string>();
-    for (const [path, key] of keys) {
-      const authorization = `Authorization: Bearer ${target.token()}\r\nConnection: close\r\n`;
-      const head = `PUT /v1/kv/${path} HTTP/1.1\r\nHost: x\r\n${authorization}`;
-      const response = await exchangeRaw(t, url, `${head}Content-Length: 1\r\n\r\nx`);
-      const [status] = statusesOf(response);
-      const isTaken = status === 200 || status === 201;
-      assert.equal(isTaken, key !== null, `${name}, ${path}: ${response}`);
-      if (key !== null) listed.add(key);
+test(
+  "every spelling of a path is another key or none, through both entry points",
+  DEADLINE,
+  async (t) => {
+    const keys: readonly (readonly [path: string, key: string | null])[] = [
+      ["..", ".."],
+      [".", "."],
+      ["a/../b", "a/../b"],
+      ["a%2f..%2fb", "a/../b"],
+      ["%2e%2e", ".."],
+      ["%252e", "%2e"],
+      ["%00", "\0"],
+      ["a%00b", "a\0b"],
+      ["a//b", "a//b"],
+      ["a;b=c", "a;b=c"],
+      ["a\\b", "a\\b"],
+      ["a+b", "a+b"],
+      ["%E2%80%AE", "\u202e"],
+      ["caf%C3%A9", "caf\u00e9"],
+      ["cafe%CC%81", "cafe\u0301"],
+      ["__proto__", "__proto__"],
+      ["", null],
+      ["%", null],
+      ["%zz", null],
+      ["a#b", null],
+    ];
+    for (const { name, url } of target.doors) {
+      const listed = new Set<string>();
+      for (const [path, key] of keys) {
+        const authorization = `Authorization: Bearer ${target.token()}\r\nConnection: close\r\n`;
+        const head = `PUT /v1/kv/${path} HTTP/1.1\r\nHost: x\r\n${authorization}`;
+        const response = await exchangeRaw(t, url, `${head}Content-Length: 1\r\n\r\nx`);
+        const [status] = statusesOf(response);
+        const isTaken = status === 200 || status === 201;
+        assert.equal(isTaken, key !== null, `${name}, ${path}: ${response}`);
+        if (key !== null) listed.add(key);
+      }
+      const found = await keysOf(await target.send("/v1/kv?prefix=&keysOnly=true"));
+      assert.deepEqual([...found].sort(), [...listed].sort(), name);
+      assert.equal((await target.send("/v1/kv?all=true", { method: "DELETE" })).status, 200);
     }
-    const found = await keysOf(await target.send("/v1/kv?prefix=&keysOnly=true"));
-    assert.deepEqual([...found].sort(), [...listed].sort(), name);
-    assert.equal((await target.send("/v1/kv?all=true", { method: "DELETE" })).status, 200);
-  }
-});
+  },
+);
 
 test("the client reaches keys that look like paths, and nothing else", DEADLINE, async () => {
   const endpoints = target.doors.map(({ url }) => url);
@@ -187,16 +191,17 @@ test(
   },
 );
 
-const u32 = (value: number): Buffer => {
+function u32(value: number): Buffer {
   const bytes = Buffer.alloc(4);
   bytes.writeUInt32BE(value);
   return bytes;
-};
-const u64 = (value: bigint): Buffer => {
+}
+
+function u64(value: bigint): Buffer {
   const bytes = Buffer.alloc(8);
   bytes.writeBigUInt64BE(value);
   return bytes;
-};
+}
 
 /** A token as the node makes them: its digest has no secret, so anybody can. */
 function forgePage(revision: bigint, start: string, range: readonly [string, string]): string {

@@ -121,20 +121,24 @@ test("an upgrade, a tunnel and HTTP/0.9 are none", DEADLINE, async (t) => {
   assert.equal((await target.send("/v1/kv/smuggled")).status, 404);
 });
 
-test("garbage after a write closes the connection without another response", DEADLINE, async (t) => {
-  const head = `Host: x\r\nAuthorization: Bearer ${target.token()}\r\n`;
-  for (const { name, url } of target.doors) {
-    const write = `PUT /v1/kv/${name} HTTP/1.1\r\n${head}Content-Length: 1\r\n\r\nx`;
-    const response = await exchangeRaw(t, url, `${write}GARBAGE\r\n\r\n`);
-    // A 400 here would be read as the rejection of a write that takes effect.
-    assert.deepEqual(
-      statusesOf(response).filter((status) => status >= 400),
-      [],
-      `${name}: ${response}`,
-    );
-  }
-  await target.isUnharmed();
-});
+test(
+  "garbage after a write closes the connection without another response",
+  DEADLINE,
+  async (t) => {
+    const head = `Host: x\r\nAuthorization: Bearer ${target.token()}\r\n`;
+    for (const { name, url } of target.doors) {
+      const write = `PUT /v1/kv/${name} HTTP/1.1\r\n${head}Content-Length: 1\r\n\r\nx`;
+      const response = await exchangeRaw(t, url, `${write}GARBAGE\r\n\r\n`);
+      // A 400 here would be read as the rejection of a write that takes effect.
+      assert.deepEqual(
+        statusesOf(response).filter((status) => status >= 400),
+        [],
+        `${name}: ${response}`,
+      );
+    }
+    await target.isUnharmed();
+  },
+);
 
 test("of two tokens in one request the first counts, as in every proxy", DEADLINE, async (t) => {
   const good = `Authorization: Bearer ${target.token()}\r\n`;

@@ -13,7 +13,9 @@ before(async () => {
   target = await startTarget();
 });
 
-const errorLines = (): number => target.node.log().split('"request failed"').length - 1;
+function errorLines(): number {
+  return target.node.log().split('"request failed"').length - 1;
+}
 
 test("a forged token with a byte order mark is rejected like any other", DEADLINE, async () => {
   const encode = (text: string): string => Buffer.from(text).toString("base64url");

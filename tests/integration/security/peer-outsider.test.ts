@@ -24,26 +24,31 @@ before(async () => {
   member = await port.admit("attacker");
 });
 
-const statusOf = async (): Promise<ClusterStatus> =>
-  (await (await target.send("/v1/cluster")).json()) as ClusterStatus;
+async function statusOf(): Promise<ClusterStatus> {
+  return (await (await target.send("/v1/cluster")).json()) as ClusterStatus;
+}
 
-const forward = (command: Command): PeerMessage => ({
-  type: "forward",
-  origin: 7,
-  term: toTerm(port.term),
-  proposals: [
-    {
-      sequence: 0,
-      expiresAtMs: Number.MAX_SAFE_INTEGER,
-      data: encodeCommand({ origin: 7, sequence: 0, timestampMs: 0 }, command),
-    },
-  ],
-});
+function forward(command: Command): PeerMessage {
+  return {
+    type: "forward",
+    origin: 7,
+    term: toTerm(port.term),
+    proposals: [
+      {
+        sequence: 0,
+        expiresAtMs: Number.MAX_SAFE_INTEGER,
+        data: encodeCommand({ origin: 7, sequence: 0, timestampMs: 0 }, command),
+      },
+    ],
+  };
+}
 
-const respondIn = (from: NodeId, term: number): PeerMessage => ({
-  type: "raft",
-  message: { type: "heartbeatResponse", from, to: SELF, term: toTerm(term), readSequence: 0 },
-});
+function respondIn(from: NodeId, term: number): PeerMessage {
+  return {
+    type: "raft",
+    message: { type: "heartbeatResponse", from, to: SELF, term: toTerm(term), readSequence: 0 },
+  };
+}
 
 /** Says something. @returns why the node rejected what was forwarded to it, once it dealt with it */
 async function say(t: TestContext, from: NodeId, message: PeerMessage): Promise<readonly string[]> {

@@ -253,5 +253,6 @@ export class PeerPort {
   }
 }
 
-export const pingOf = (way: Route): Buffer =>
-  Buffer.concat(encodeFrame("ping", way, (out) => out.fields.u64(1)).segments);
+export function pingOf(way: Route): Buffer {
+  return Buffer.concat(encodeFrame("ping", way, (out) => out.fields.u64(1)).segments);
+}

@@ -42,10 +42,12 @@ before(async () => {
   ca = await target.cluster.peers.ca();
 });
 
-const issue = (
+function issue(
   name: string,
   { by = ca, validity = validForDays(1), cluster = "tests" }: Partial<Issued> = {},
-): Promise<CertificatePair> => issueCertificate(by, [name, peerUri(name, cluster)], validity);
+): Promise<CertificatePair> {
+  return issueCertificate(by, [name, peerUri(name, cluster)], validity);
+}
 
 interface Issued {
   readonly by: CertificatePair;
@@ -53,11 +55,11 @@ interface Issued {
   readonly cluster: string;
 }
 
-const addressOf = (hostPort: string): HostPort => {
+function addressOf(hostPort: string): HostPort {
   const address = parseAddress(hostPort);
   assert.ok(address !== null);
   return address;
-};
+}
 
 interface Attack extends Caller {
   readonly shows: CertificatePair;
@@ -106,7 +108,11 @@ test("a member connects with its certificate, and as nobody else", DEADLINE, asy
   const outcome = await attack(t, { shows });
   assert.equal(outcome.type, "proved", JSON.stringify(outcome));
   const other = await port.admit("node-3");
-  await isRejected(t, { shows, self: other }, /"badCertificate".*its certificate is that of node-2/);
+  await isRejected(
+    t,
+    { shows, self: other },
+    /"badCertificate".*its certificate is that of node-2/,
+  );
 });
 
 test("a certificate alone is no proof", DEADLINE, async (t) => {
@@ -148,7 +154,9 @@ test("TLS can't be left out, weakened or used without a certificate", DEADLINE, 
   }
 });
 
-const checkServerIdentity = (): undefined => undefined;
+function checkServerIdentity(): undefined {
+  return undefined;
+}
 
 /** Ends TLS on both sides with stolen certificates, and passes on what's inside. */
 async function startRelay(t: TestContext): Promise<HostPort> {

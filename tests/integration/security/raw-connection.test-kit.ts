@@ -46,8 +46,9 @@ export class RawConnection {
 }
 
 /** The status of each response in what was received, in order. */
-export const statusesOf = (received: string): readonly number[] =>
-  [...received.matchAll(/HTTP\/1\.1 (\d{3}) /g)].map(([, status]) => Number(status));
+export function statusesOf(received: string): readonly number[] {
+  return [...received.matchAll(/HTTP\/1\.1 (\d{3}) /g)].map(([, status]) => Number(status));
+}
 
 /** Sends bytes and waits for the other side to close. */
 export async function exchangeRaw(t: TestContext, address: string, text: string): Promise<string> {

@@ -18,8 +18,9 @@ export const DEADLINE: { readonly timeout: number } = { timeout: 60_000 };
 export const everything: KvClaim = [{ prefix: "", verbs: ["read", "write", "admin"] }];
 
 /** On a connection of its own: the target closes idle ones so soon that a client could meet it. */
-export const fetchOnce = (url: string, init: RequestInit = {}): Promise<Response> =>
-  fetch(url, { ...init, headers: { ...init.headers, connection: "close" } });
+export function fetchOnce(url: string, init: RequestInit = {}): Promise<Response> {
+  return fetch(url, { ...init, headers: { ...init.headers, connection: "close" } });
+}
 
 export interface Target {
   readonly cluster: TestCluster;
@@ -112,7 +113,11 @@ export async function startTarget(
 }
 
 /** The problem document of a rejection, whose status and code are as wanted. */
-export async function rejectionOf(response: Response, status: number, code: string): Promise<Problem> {
+export async function rejectionOf(
+  response: Response,
+  status: number,
+  code: string,
+): Promise<Problem> {
   const text = await response.text();
   assert.equal(response.status, status, text);
   assert.match(response.headers.get("content-type") ?? "", /^application\/problem\+json/);

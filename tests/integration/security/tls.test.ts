@@ -44,10 +44,12 @@ function open(options: ConnectionOptions): TLSSocket {
   return connect({ host, port: Number(port), ca: files.ca.cert, ...options });
 }
 
-const only = (version: "TLSv1.1" | "TLSv1.2" | "TLSv1.3"): ConnectionOptions => ({
-  minVersion: version,
-  maxVersion: version,
-});
+function only(version: "TLSv1.1" | "TLSv1.2" | "TLSv1.3"): ConnectionOptions {
+  return {
+    minVersion: version,
+    maxVersion: version,
+  };
+}
 
 test("only TLS 1.2 and 1.3 with HTTP/1.1 are spoken, whatever a client asks for", async () => {
   assert.equal(await shakeHands(only("TLSv1.3")), null);
@@ -68,19 +70,21 @@ test("a client can't have the node compute one handshake after the other", async
   socket.destroy();
 });
 
-const statusesOver = (tls: TlsSettings): Promise<string> =>
-  connectWith(tls).then(
+function statusesOver(tls: TlsSettings): Promise<string> {
+  return connectWith(tls).then(
     () => "responded",
     (error: unknown) => {
       assert.ok(error instanceof KVClientError, String(error));
       return `${error.code} ${error.message}`;
     },
   );
+}
 
-const connectWith = (tls: TlsSettings): Promise<unknown> =>
-  cluster
+function connectWith(tls: TlsSettings): Promise<unknown> {
+  return cluster
     .connect({ endpoints: node.clientAddress, tls, limits: { attemptsMax: 1 } })
     .set("a", "value");
+}
 
 test("a client rejects a node that it has no reason to trust", async () => {
   assert.match(await statusesOver({ ca: strangers.ca.cert }), /^UNREACHABLE .*certificate/);

@@ -26,9 +26,9 @@ export const VXLAN_PORT = 4789;
 /** A whole Ethernet frame fits into one packet. */
 const OUTER_MTU = 1600;
 
-const run = (command: string, ...args: readonly string[]): void => {
+function run(command: string, ...args: readonly string[]): void {
   execFileSync(command, args, { stdio: ["ignore", "ignore", "inherit"] });
-};
+}
 
 export class SlowNetwork {
   readonly hosts: Readonly<Record<string, Host>>;

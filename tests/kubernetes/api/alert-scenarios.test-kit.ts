@@ -15,22 +15,29 @@ export interface Scenario {
 export const minutes = 60;
 const pods = ["store-0", "store-1", "store-2"];
 
-const labels = (pairs: Readonly<Record<string, string>>): string =>
-  Object.entries(pairs)
+function labels(pairs: Readonly<Record<string, string>>): string {
+  return Object.entries(pairs)
     .map(([name, value]) => `${name}="${value}"`)
     .join(",");
+}
 
 /** A series of a pod of the KVCluster shop/store. */
-export const of = (
+export function of(
   metric: string,
   pod: string,
   more: Readonly<Record<string, string>> = {},
-): string => `${metric}{${labels({ namespace: "shop", kvcluster: "store", pod, ...more })}}`;
+): string {
+  return `${metric}{${labels({ namespace: "shop", kvcluster: "store", pod, ...more })}}`;
+}
 
-const steady = (value: number): string => `${value}x${minutes}`;
+function steady(value: number): string {
+  return `${value}x${minutes}`;
+}
+
 /** Grows by `step` a minute. */
-const growing = (step: number, start = 0): string =>
-  `${start}${step < 0 ? "" : "+"}${step}x${minutes}`;
+function growing(step: number, start = 0): string {
+  return `${start}${step < 0 ? "" : "+"}${step}x${minutes}`;
+}
 
 /** Buckets of a histogram of which every observation falls below `bound`. */
 function histogram(series: (le: string) => string, bound: number): Record<string, string> {
@@ -43,10 +50,12 @@ function histogram(series: (le: string) => string, bound: number): Record<string
   );
 }
 
-const syncs = (pod: string, bound: number): Record<string, string> =>
-  histogram((le) => of("kvcluster_log_sync_duration_seconds_bucket", pod, { le }), bound);
-const writes = (pod: string, bound: number): Record<string, string> =>
-  histogram(
+function syncs(pod: string, bound: number): Record<string, string> {
+  return histogram((le) => of("kvcluster_log_sync_duration_seconds_bucket", pod, { le }), bound);
+}
+
+function writes(pod: string, bound: number): Record<string, string> {
+  return histogram(
     (le) =>
       of("kvcluster_http_request_duration_seconds_bucket", pod, {
         method: "PUT",
@@ -55,6 +64,8 @@ const writes = (pod: string, bound: number): Record<string, string> =>
       }),
     bound,
   );
+}
+
 /** A list that takes as long as it likes is no slow write. */
 const slowReads = histogram(
   (le) =>
@@ -66,33 +77,40 @@ const slowReads = histogram(
   1,
 );
 
-const healthyPod = (pod: string, voters: number): Record<string, string> => ({
-  [of("up", pod)]: steady(1),
-  [of("kvcluster_ready", pod)]: steady(1),
-  [of("kvcluster_has_leader", pod)]: steady(1),
-  [of("kvcluster_is_leader", pod)]: steady(pod === "store-0" ? 1 : 0),
-  [of("kvcluster_role", pod, { role: "learner" })]: steady(0),
-  [of("kvcluster_members", pod, { role: "voter" })]: steady(voters),
-  [of("kvcluster_leader_changes_total", pod)]: steady(1),
-  [of("kvcluster_corrupt", pod)]: steady(0),
-  [of("kvcluster_corruption_checks_undecided_total", pod)]: steady(0),
-  [of("kvcluster_incompatible", pod)]: steady(0),
-  [of("kvcluster_disk_size_bytes", pod)]: steady(10e9),
-  [of("kvcluster_disk_free_bytes", pod)]: steady(8e9),
-  [of("kvcluster_proposals_accepted_total", pod)]: growing(60),
-  [of("kvcluster_proposals_failed_total", pod)]: steady(0),
-  [of("kvcluster_keyring_stale", pod)]: steady(0),
-  [of("kvcluster_keyring_active_key_info", pod, { key_id: "k1" })]: steady(1),
-  [of("kvcluster_values_rejected_total", pod)]: steady(0),
-  [of("kvcluster_auth_files_stale", pod, { source: "policies" })]: steady(0),
-  [of("kvcluster_audit_failing", pod)]: steady(0),
-  [of("kvcluster_audit_entries_lost_total", pod)]: steady(0),
-  ...syncs(pod, 0.005),
-  ...writes(pod, 0.1),
-});
+function healthyPod(pod: string, voters: number): Record<string, string> {
+  return {
+    [of("up", pod)]: steady(1),
+    [of("kvcluster_ready", pod)]: steady(1),
+    [of("kvcluster_has_leader", pod)]: steady(1),
+    [of("kvcluster_is_leader", pod)]: steady(pod === "store-0" ? 1 : 0),
+    [of("kvcluster_role", pod, { role: "learner" })]: steady(0),
+    [of("kvcluster_members", pod, { role: "voter" })]: steady(voters),
+    [of("kvcluster_leader_changes_total", pod)]: steady(1),
+    [of("kvcluster_corrupt", pod)]: steady(0),
+    [of("kvcluster_corruption_checks_undecided_total", pod)]: steady(0),
+    [of("kvcluster_incompatible", pod)]: steady(0),
+    [of("kvcluster_disk_size_bytes", pod)]: steady(10e9),
+    [of("kvcluster_disk_free_bytes", pod)]: steady(8e9),
+    [of("kvcluster_proposals_accepted_total", pod)]: growing(60),
+    [of("kvcluster_proposals_failed_total", pod)]: steady(0),
+    [of("kvcluster_keyring_stale", pod)]: steady(0),
+    [of("kvcluster_keyring_active_key_info", pod, { key_id: "k1" })]: steady(1),
+    [of("kvcluster_values_rejected_total", pod)]: steady(0),
+    [of("kvcluster_auth_files_stale", pod, { source: "policies" })]: steady(0),
+    [of("kvcluster_audit_failing", pod)]: steady(0),
+    [of("kvcluster_audit_entries_lost_total", pod)]: steady(0),
+    ...syncs(pod, 0.005),
+    ...writes(pod, 0.1),
+  };
+}
 
-const active = (peer: string): string => of("kvcluster_peer_active", "store-0", { peer });
-const lag = (peer: string): string => of("kvcluster_peer_lag_entries", "store-0", { peer });
+function active(peer: string): string {
+  return of("kvcluster_peer_active", "store-0", { peer });
+}
+
+function lag(peer: string): string {
+  return of("kvcluster_peer_lag_entries", "store-0", { peer });
+}
 
 /** Another KVCluster of the namespace is in ruins: no alert of ours may speak of it. */
 const ruins: SeriesMap = Object.fromEntries(
@@ -142,8 +160,9 @@ export const rolling: SeriesMap = {
   ),
 };
 
-const everyPod = (metric: string, values: string): Record<string, string> =>
-  Object.fromEntries(pods.map((pod) => [of(metric, pod), values]));
+function everyPod(metric: string, values: string): Record<string, string> {
+  return Object.fromEntries(pods.map((pod) => [of(metric, pod), values]));
+}
 
 const withoutStats = Object.fromEntries(
   Object.keys(healthy)
@@ -294,8 +313,11 @@ export const scenarios: readonly Scenario[] = [
 
 const store = 'cluster_namespace="shop",cluster="store"';
 const success = "kvcluster_operator_cluster_last_success_timestamp_seconds";
-const condition = (type: string): string =>
-  `kvcluster_operator_cluster_condition{pod="op-a",${store},condition="${type}"}`;
+
+function condition(type: string): string {
+  return `kvcluster_operator_cluster_condition{pod="op-a",${store},condition="${type}"}`;
+}
+
 const degraded = condition("Degraded");
 const contact = 'kvcluster_operator_watch_contact_age_seconds{pod="op-a",kind="Pod"}';
 

@@ -43,8 +43,9 @@ const groups = clusterRuleGroups(inputsWith());
 const rules = write("cluster.json", { groups });
 const operatorRules = write("operator.json", { groups: operatorRuleGroups });
 
-const namesIn = (value: unknown): string[] =>
-  [...JSON.stringify(value).matchAll(/"alert":"(\w+)"/g)].map(([, name = ""]) => name);
+function namesIn(value: unknown): string[] {
+  return [...JSON.stringify(value).matchAll(/"alert":"(\w+)"/g)].map(([, name = ""]) => name);
+}
 
 const PROMTOOL_IMAGE = "quay.io/prometheus/prometheus:v2.42.0";
 
@@ -58,30 +59,41 @@ function findPromtool(): readonly [string, ...string[]] {
 }
 
 const [program, ...prefix] = findPromtool();
-const promtool = (...args: readonly string[]): Promise<string> =>
-  mustRun(program, [...prefix, ...args]);
-const testRules = (file: string): Promise<Ran> => run(program, [...prefix, "test", "rules", file]);
+
+function promtool(...args: readonly string[]): Promise<string> {
+  return mustRun(program, [...prefix, ...args]);
+}
+
+function testRules(file: string): Promise<Ran> {
+  return run(program, [...prefix, "test", "rules", file]);
+}
 
 interface Expectation {
   readonly minute: number;
   readonly firing: readonly string[];
 }
 
-const unitTest = (series: SeriesMap, expected: readonly Expectation[]): Json => ({
-  interval: "1m",
-  input_series: Object.entries(series).map(([name, values]) => ({ series: name, values })),
-  promql_expr_test: expected.map(({ minute, firing }) => ({
-    expr: 'count by (alertname) (ALERTS{alertstate="firing"})',
-    eval_time: `${minute}m`,
-    exp_samples: [...firing].sort().map((name) => ({ labels: `{alertname="${name}"}`, value: 1 })),
-  })),
-});
+function unitTest(series: SeriesMap, expected: readonly Expectation[]): Json {
+  return {
+    interval: "1m",
+    input_series: Object.entries(series).map(([name, values]) => ({ series: name, values })),
+    promql_expr_test: expected.map(({ minute, firing }) => ({
+      expr: 'count by (alertname) (ALERTS{alertstate="firing"})',
+      eval_time: `${minute}m`,
+      exp_samples: [...firing]
+        .sort()
+        .map((name) => ({ labels: `{alertname="${name}"}`, value: 1 })),
+    })),
+  };
+}
 
-const testFile = (ruleFile: string, tests: readonly Json[]): Json => ({
-  rule_files: [ruleFile],
-  evaluation_interval: "1m",
-  tests,
-});
+function testFile(ruleFile: string, tests: readonly Json[]): Json {
+  return {
+    rule_files: [ruleFile],
+    evaluation_interval: "1m",
+    tests,
+  };
+}
 
 function illSeries(well: SeriesMap, { ill }: Scenario): SeriesMap {
   const laid = Object.entries({ ...well, ...ill });

@@ -30,10 +30,10 @@ interface Place {
   readonly base: Json;
 }
 
-const field = (holder: JsonObject, key: string): JsonObject => {
+function field(holder: JsonObject, key: string): JsonObject {
   const value = holder[key];
   return isJsonObject(value) ? value : {};
-};
+}
 
 /** Every field, list item and map value of the schema for which `base` has a value. */
 function* places({ path, schema, base }: Place): Iterable<Place> {
@@ -55,10 +55,12 @@ function* places({ path, schema, base }: Place): Iterable<Place> {
 }
 
 const spec = field(field(rootStructure, "properties"), "spec");
-const below = (path: readonly string[], base: Json): Iterable<Place> => {
+
+function below(path: readonly string[], base: Json): Iterable<Place> {
   const schema = path.reduce((outer, name) => field(field(outer, "properties"), name), spec);
   return places({ path, schema, base });
-};
+}
+
 const all = [
   ...below([], fullSpec),
   ...below(["bootstrap", "restore", "http"], webRestoreSpec),
@@ -71,19 +73,24 @@ interface Case extends Place {
   readonly value: Json;
 }
 
-const numberIn = (schema: JsonObject, keyword: string): number | null => {
+function numberIn(schema: JsonObject, keyword: string): number | null {
   const value = schema[keyword];
   return typeof value === "number" ? value : null;
-};
-const entries = (count: number, value: Json): JsonObject =>
-  Object.fromEntries(Array.from({ length: count }, (_, i) => [`key-${i}`, value]));
+}
+
+function entries(count: number, value: Json): JsonObject {
+  return Object.fromEntries(Array.from({ length: count }, (_, i) => [`key-${i}`, value]));
+}
 
 type Maker = (schema: JsonObject, present: Json) => Json | null;
 
-const textOf = (length: number | null): Json | null =>
-  length === null || length < 0 ? null : "a".repeat(length);
-const beyond = (bound: number | null, by: number): number | null =>
-  bound === null ? null : bound + by;
+function textOf(length: number | null): Json | null {
+  return length === null || length < 0 ? null : "a".repeat(length);
+}
+
+function beyond(bound: number | null, by: number): number | null {
+  return bound === null ? null : bound + by;
+}
 
 /** For each bound, a value just outside; null when the schema has no such bound. */
 const outside: Readonly<Record<string, Maker>> = {
@@ -180,5 +187,8 @@ test("the bounds of numbers are legal themselves", async () => {
 
 test("a misspelt field is rejected by name", async () => {
   const response = await server().tryCreate({ replica: 3 });
-  assert.match(response.type === "rejected" ? response.message : "", /unknown field "spec\.replica"/);
+  assert.match(
+    response.type === "rejected" ? response.message : "",
+    /unknown field "spec\.replica"/,
+  );
 });

@@ -66,8 +66,9 @@ async function helmDo(helm: string, verb: string, values: readonly string[] = []
   await mustRun(helm, [verb, release, ...chart, "-n", namespace, ...adopt, ...set]);
 }
 
-const uidOf = (what: readonly string[]): Promise<string> =>
-  kubectl(["get", ...what, "-o", "jsonpath={.metadata.uid}"]);
+function uidOf(what: readonly string[]): Promise<string> {
+  return kubectl(["get", ...what, "-o", "jsonpath={.metadata.uid}"]);
+}
 
 const clusterRole = `${namespace}-${release}-kvcluster-operator`;
 

@@ -52,22 +52,26 @@ export interface Family {
   readonly children: readonly KubeObject[];
 }
 
-const familyOf = (inputs: DesiredInputs): Family => ({ inputs, children: desiredChildren(inputs) });
+function familyOf(inputs: DesiredInputs): Family {
+  return { inputs, children: desiredChildren(inputs) };
+}
 
-const inputsFor = (cluster: KVCluster): DesiredInputs => ({
-  cluster,
-  image: "localhost/kvcluster/node:none",
-  // No pods: there is no image and nobody to bootstrap them.
-  replicas: 0,
-  voters: 3,
-  issuer: { type: "known", issuers: ["https://api.example"], jwks: '{"keys":[]}' },
-  defaults: {
+function inputsFor(cluster: KVCluster): DesiredInputs {
+  return {
+    cluster,
     image: "localhost/kvcluster/node:none",
-    operatorNamespace: "kvcluster-system",
-    operatorLabels: { "app.kubernetes.io/name": "kvcluster-operator" },
-  },
-  capabilities: { serviceMonitor: false, prometheusRule: false },
-});
+    // No pods: there is no image and nobody to bootstrap them.
+    replicas: 0,
+    voters: 3,
+    issuer: { type: "known", issuers: ["https://api.example"], jwks: '{"keys":[]}' },
+    defaults: {
+      image: "localhost/kvcluster/node:none",
+      operatorNamespace: "kvcluster-system",
+      operatorLabels: { "app.kubernetes.io/name": "kvcluster-operator" },
+    },
+    capabilities: { serviceMonitor: false, prometheusRule: false },
+  };
+}
 
 /** The same KVCluster with another storage size. */
 export function grown({ inputs }: Family, size: string): Family {

@@ -23,6 +23,7 @@ import {
 import { fullSpec } from "./specs.test-kit.ts";
 
 let arrived: ChildrenStage | undefined;
+
 function stage(): ChildrenStage {
   assert.ok(arrived !== undefined, "the stage is set before the tests");
   return arrived;
@@ -33,6 +34,7 @@ const specs: readonly (readonly [string, JsonObject])[] = [
   ["full", fullSpec],
 ];
 const families = new Map<string, Family>();
+
 function family(name: string): Family {
   const found = families.get(name);
   assert.ok(found !== undefined, name);
@@ -123,8 +125,8 @@ test("what is taken out of the intent goes from the live object too", async () =
 });
 
 /** Plans and carries out until there is nothing left to do. */
-const settle = (members: Family): Promise<boolean> =>
-  becomes(
+function settle(members: Family): Promise<boolean> {
+  return becomes(
     "no more actions",
     async () => {
       const actions = await stage().plan(members);
@@ -133,6 +135,7 @@ const settle = (members: Family): Promise<boolean> =>
     },
     { withinMs: 60_000 },
   );
+}
 
 test("fields that nobody may change are put right by making the object again", async () => {
   const plain = family("plain");

@@ -22,8 +22,9 @@ async function acceptedSpec(spec: Json): Promise<JsonObject> {
   return isJsonObject(kept) ? kept : {};
 }
 
-const ours = (spec: Json): unknown =>
-  Reflect.get(Object(fillDefaults(rootStructure, { spec })), "spec");
+function ours(spec: Json): unknown {
+  return Reflect.get(Object(fillDefaults(rootStructure, { spec })), "spec");
+}
 
 test("`spec: {}` is a legal cluster of three nodes with every default", async () => {
   assert.deepEqual(await acceptedSpec({}), {

@@ -15,7 +15,10 @@ export const helms: readonly string[] = [
   ...(process.env["HELM3"] === undefined ? [] : [process.env["HELM3"]]),
 ];
 
-const set = (values: readonly string[]): string[] => values.flatMap((v) => ["--set", v]);
+function set(values: readonly string[]): string[] {
+  return values.flatMap((v) => ["--set", v]);
+}
+
 /** The values without which the operator's chart renders nothing. */
 export const imageValues: readonly string[] = [
   "image.repository=localhost/kvcluster/operator",
@@ -78,8 +81,9 @@ export async function rejection(helm: string, chart: string, value: string): Pro
   return stderr;
 }
 
-export const kubectl = (args: readonly string[], input = ""): Promise<string> =>
-  mustRun("kubectl", args, { input });
+export function kubectl(args: readonly string[], input = ""): Promise<string> {
+  return mustRun("kubectl", args, { input });
+}
 
 export async function exists(what: readonly string[]): Promise<boolean> {
   const found = await kubectl(["get", ...what, "--ignore-not-found", "-o", "name"]);
@@ -87,10 +91,11 @@ export async function exists(what: readonly string[]): Promise<boolean> {
 }
 
 /** The API server serves a definition that was applied just before. */
-export const isServed = (definition: string): Promise<void> =>
-  isEstablished(definition, async () =>
+export function isServed(definition: string): Promise<void> {
+  return isEstablished(definition, async () =>
     JSON.parse(await kubectl(["get", "crd", definition, "-o", "json"])),
   );
+}
 
 /** Whether a service account may do `verb` on `what`, there or (null) in all namespaces. */
 export async function mayDo(
@@ -107,13 +112,14 @@ export async function mayDo(
 }
 
 /** Waits for a right: the API server heeds new roles and bindings a moment after it stored them. */
-export const getsRight = (
+export function getsRight(
   account: string,
   right: readonly [string, string, ...string[]],
   namespace: string | null,
-): Promise<unknown> =>
-  becomes(
+): Promise<unknown> {
+  return becomes(
     `${account} may ${right.join(" ")} in ${namespace ?? "all namespaces"}`,
     async () => (await mayDo(account, right, namespace)) || new NotYet("no"),
     { withinMs: 30_000 },
   );
+}

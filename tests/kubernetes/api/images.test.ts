@@ -25,9 +25,14 @@ const packages = {
 } as const;
 
 const contexts = mkdtempSync(join(tmpdir(), "kvcluster-images-test-"));
-const contextOf = (image: string): string => join(contexts, image);
-const readJson = (path: string): Record<string, Record<string, string> | string> =>
-  JSON.parse(readFileSync(join(root, path), "utf8"));
+
+function contextOf(image: string): string {
+  return join(contexts, image);
+}
+
+function readJson(path: string): Record<string, Record<string, string> | string> {
+  return JSON.parse(readFileSync(join(root, path), "utf8"));
+}
 
 let built: Images;
 

@@ -38,15 +38,17 @@ async function create(name: string, spec: Json): Promise<KVCluster> {
   return decoded.cluster;
 }
 
-const inputsFor = (cluster: KVCluster, areOffered: boolean): DesiredInputs => ({
-  cluster,
-  image: "localhost/kvcluster/node:none",
-  replicas: 0,
-  voters: 3,
-  issuer: { type: "unknown", why: "nobody asked" },
-  defaults: { image: "none", operatorNamespace: "kvcluster-system", operatorLabels: {} },
-  capabilities: { serviceMonitor: areOffered, prometheusRule: areOffered },
-});
+function inputsFor(cluster: KVCluster, areOffered: boolean): DesiredInputs {
+  return {
+    cluster,
+    image: "localhost/kvcluster/node:none",
+    replicas: 0,
+    voters: 3,
+    issuer: { type: "unknown", why: "nobody asked" },
+    defaults: { image: "none", operatorNamespace: "kvcluster-system", operatorLabels: {} },
+    capabilities: { serviceMonitor: areOffered, prometheusRule: areOffered },
+  };
+}
 
 /** Server-side apply, as the operator does it. @returns what the API server then has */
 async function apply(object: KubeObject): Promise<KubeObject> {

@@ -52,7 +52,7 @@ let events: EventRecorder;
 let connection: KubeConnection;
 
 /** As much of a definition as it takes to be served. */
-const definitionOf = (plural: string, [kind, group]: readonly [string, string]): string => {
+function definitionOf(plural: string, [kind, group]: readonly [string, string]): string {
   const open = { type: "object", "x-kubernetes-preserve-unknown-fields": true };
   const version = { name: "v1", served: true, storage: true, schema: { openAPIV3Schema: open } };
   return JSON.stringify({
@@ -66,7 +66,7 @@ const definitionOf = (plural: string, [kind, group]: readonly [string, string]):
       versions: [version],
     },
   });
-};
+}
 
 async function provide(definition: string, name: string): Promise<void> {
   if (await exists(["crd", name])) return;
@@ -176,23 +176,27 @@ async function act(...actions: readonly KubeAction[]): Promise<void> {
   for (const action of actions) await port.execute(cluster, action);
 }
 
-const uidOf = (what: string): Promise<string> =>
-  kubectl(["get", what, "-n", namespace, "-o", "jsonpath={.metadata.uid}"]);
+function uidOf(what: string): Promise<string> {
+  return kubectl(["get", what, "-n", namespace, "-o", "jsonpath={.metadata.uid}"]);
+}
 
-const holds = (what: string, check: () => Promise<boolean>): Promise<unknown> =>
-  becomes(what, async () => (await check()) || new NotYet("no"), { withinMs: 90_000 });
+function holds(what: string, check: () => Promise<boolean>): Promise<unknown> {
+  return becomes(what, async () => (await check()) || new NotYet("no"), { withinMs: 90_000 });
+}
 
 /** Everything that can be switched on and off. */
-const switched = (enabled: boolean): object => ({
-  replicas: 1,
-  networkPolicy: { enabled },
-  ...(enabled ? { tls: { mode: "CertManager", issuerRef: { name: "company" } } } : {}),
-  monitoring: {
-    serviceMonitor: { enabled },
-    prometheusRule: { enabled },
-    dashboard: { enabled },
-  },
-});
+function switched(enabled: boolean): object {
+  return {
+    replicas: 1,
+    networkPolicy: { enabled },
+    ...(enabled ? { tls: { mode: "CertManager", issuerRef: { name: "company" } } } : {}),
+    monitoring: {
+      serviceMonitor: { enabled },
+      prometheusRule: { enabled },
+      dashboard: { enabled },
+    },
+  };
+}
 
 test("the operator's parts work with the chart's rights", { timeout: 300_000 }, async () => {
   assert.equal(await checkCrd(connection), null);

@@ -10,7 +10,7 @@ import {
   type JsonObject,
   rootStructure,
 } from "../../../operator/src/model/index.ts";
-import { type Response, atApiServer } from "./api-server.test-kit.ts";
+import { atApiServer, type Response } from "./api-server.test-kit.ts";
 import { fullSpec, type Path, put, shownPath } from "./specs.test-kit.ts";
 
 const server = atApiServer("rules");
@@ -22,7 +22,10 @@ interface Told {
 
 /** Every rejection seen, to be held against the schema. */
 const told: Told[] = [];
-const withoutPlaces = (path: string): string => path.replaceAll(/\[\d+\]/g, "[]");
+
+function withoutPlaces(path: string): string {
+  return path.replaceAll(/\[\d+\]/g, "[]");
+}
 
 function assertRejected(response: Response, expected: { field: string; says: string }): void {
   const { field, says } = expected;
@@ -36,25 +39,36 @@ function assertRejected(response: Response, expected: { field: string; says: str
 /** [where, what is put there, how the message begins, where the message is said if elsewhere] */
 type Case = readonly [Path, Json | undefined, string, Path?];
 
-const labelCases = (path: Path): Case[] => [
-  [path, { "not a key": "x" }, "keys must be label names such as team"],
-  [path, { team: "-x-" }, "keys must be label names such as team"],
-  [path, { "kvcluster.io/cluster": "x" }, "choose other keys"],
-  [path, { "app.kubernetes.io/name": "x" }, "choose other keys"],
-  [path, { "app.kubernetes.io/managed-by": "helm" }, "choose other keys"],
-];
-const annotationCases = (path: Path): Case[] => [
-  [path, { "not a key": "x" }, "keys must be annotation names"],
-  [path, { "kvcluster.io/intent": "x" }, "choose other keys"],
-];
-const nameCases = (path: Path): Case[] => [
-  [path, "Upper", "must be the name of an object"],
-  [path, "ends-", "must be the name of an object"],
-];
-const labelNameCases = (path: Path): Case[] => [
-  [path, "dots.in", "must be lower-case letters, digits and '-'"],
-  [path, "-a", "must be lower-case letters, digits and '-'"],
-];
+function labelCases(path: Path): Case[] {
+  return [
+    [path, { "not a key": "x" }, "keys must be label names such as team"],
+    [path, { team: "-x-" }, "keys must be label names such as team"],
+    [path, { "kvcluster.io/cluster": "x" }, "choose other keys"],
+    [path, { "app.kubernetes.io/name": "x" }, "choose other keys"],
+    [path, { "app.kubernetes.io/managed-by": "helm" }, "choose other keys"],
+  ];
+}
+
+function annotationCases(path: Path): Case[] {
+  return [
+    [path, { "not a key": "x" }, "keys must be annotation names"],
+    [path, { "kvcluster.io/intent": "x" }, "choose other keys"],
+  ];
+}
+
+function nameCases(path: Path): Case[] {
+  return [
+    [path, "Upper", "must be the name of an object"],
+    [path, "ends-", "must be the name of an object"],
+  ];
+}
+
+function labelNameCases(path: Path): Case[] {
+  return [
+    [path, "dots.in", "must be lower-case letters, digits and '-'"],
+    [path, "-a", "must be lower-case letters, digits and '-'"],
+  ];
+}
 
 const issuer = ["auth", "issuers", 0] as const;
 const policy = ["auth", "policies", 0] as const;
@@ -63,9 +77,12 @@ const onlyNamespaces = { name: "p", namespaces: ["a"], grants: [{ prefix: "", ve
 const backup = ["bootstrap", "restore"] as const;
 const restore = { persistentVolumeClaim: { claimName: "backups", path: "a" } };
 const backupUrl = [...backup, "http", "url"] as const;
-const fromWeb = (url: string, name = "access"): JsonObject => ({
-  http: { url, authorization: { secretKeyRef: { name, key: "a" } } },
-});
+
+function fromWeb(url: string, name = "access"): JsonObject {
+  return {
+    http: { url, authorization: { secretKeyRef: { name, key: "a" } } },
+  };
+}
 
 const encryption = ["encryption"] as const;
 const rotateEvery = [...encryption, "rotateEvery"] as const;
@@ -282,10 +299,10 @@ test("a name or a value that must be unique is rejected the second time", async 
   }
 });
 
-const at = (path: readonly string[]): readonly Json[] => {
+function at(path: readonly string[]): readonly Json[] {
   const value = path.reduce<unknown>((inner, step) => Reflect.get(Object(inner), step), fullSpec);
   return Array.isArray(value) ? value : [];
-};
+}
 
 test("a name that pods and Services could not bear is rejected", async () => {
   const says = "metadata.name must be at most 52 lower-case letters";

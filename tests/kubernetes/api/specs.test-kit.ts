@@ -213,10 +213,11 @@ export function at(value: Json, path: Path): Json | undefined {
 }
 
 /** As the API server writes a path: `spec.auth.policies[0].name`. */
-export const shownPath = (path: Path): string =>
-  ["spec", ...path]
+export function shownPath(path: Path): string {
+  return ["spec", ...path]
     .reduce<string>(
       (shown, step) => (typeof step === "number" ? `${shown}[${step}]` : `${shown}.${step}`),
       "",
     )
     .slice(1);
+}

@@ -20,11 +20,14 @@ trap 'echo "[failed with $?]" >&2' ERR
 grep() { command grep "$@" || (($? == 1 && searches_log)); }
 `;
 
-const quote = (text: string): string => `'${text.replaceAll("'", "'\\''")}'`;
+function quote(text: string): string {
+  return `'${text.replaceAll("'", "'\\''")}'`;
+}
 
 /** Programs ask questions only on a terminal, which `script` provides in another shell. */
-const withInput = (command: string, input: string): string =>
-  `(export $(compgen -v); SHELL=$BASH script -qec ${quote(command)} /dev/null <<<${quote(input)})`;
+function withInput(command: string, input: string): string {
+  return `(export $(compgen -v); SHELL=$BASH script -qec ${quote(command)} /dev/null <<<${quote(input)})`;
+}
 
 export interface RunOptions {
   /** Sends a Ctrl-C once the output matches it. */

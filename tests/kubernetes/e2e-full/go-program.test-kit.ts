@@ -10,7 +10,10 @@ export function buildProgram(name: string, requirement: string): string {
     const directory = join(cache, name);
     mkdirSync(directory, { recursive: true });
     writeFileSync(join(directory, "main.go"), source);
-    writeFileSync(join(directory, "go.mod"), `module ${name}\n\ngo 1.26\n\nrequire ${requirement}\n`);
+    writeFileSync(
+      join(directory, "go.mod"),
+      `module ${name}\n\ngo 1.26\n\nrequire ${requirement}\n`,
+    );
     go(["build", "-mod=mod", "-o", program, "."], directory);
   });
 }

@@ -34,8 +34,8 @@ async function anotherLeads(old: string): Promise<void> {
   );
 }
 
-const isDegraded = (): Promise<true> =>
-  becomes(
+function isDegraded(): Promise<true> {
+  return becomes(
     "the operator sees that a member is away",
     async () => {
       const condition = await store.condition("Degraded");
@@ -43,6 +43,7 @@ const isDegraded = (): Promise<true> =>
     },
     { withinMs: 120_000 },
   );
+}
 
 test("the leader's node is cut off and plugged in again", { timeout: 480_000 }, async (t) => {
   const leader = await store.leader();
@@ -142,5 +143,6 @@ test("two of three nodes lost: told truthfully, nothing done, and back by themse
   assert.deepEqual([kept.status, kept.body], [200, "kept"]);
 });
 
-const ids = ({ members = [] }: { members?: readonly { nodeId: number }[] | undefined }): number[] =>
-  members.map(({ nodeId }) => nodeId).sort((a, b) => a - b);
+function ids({ members = [] }: { members?: readonly { nodeId: number }[] | undefined }): number[] {
+  return members.map(({ nodeId }) => nodeId).sort((a, b) => a - b);
+}

@@ -22,13 +22,17 @@ export interface ManyKeys {
 
 const count = Number(LOAD_KEYS);
 const state = { put: 0, found: null as readonly number[] | null, hashes: [] as string[] };
-const textOf = (number: number): string => `${number}.`.padEnd(64, "v");
 
-const connect = (endpoints: string): KVStoreClient =>
-  new KVStoreClient({
+function textOf(number: number): string {
+  return `${number}.`.padEnd(64, "v");
+}
+
+function connect(endpoints: string): KVStoreClient {
+  return new KVStoreClient({
     endpoints,
     auth: { tokenFile: "/var/run/secrets/kvcluster/token" },
   });
+}
 
 let next = 0;
 

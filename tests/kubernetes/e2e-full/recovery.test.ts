@@ -40,12 +40,17 @@ const stage = setStage("recovery", {
   },
 });
 
-const kubectl = (...args: readonly string[]): Promise<string> =>
-  store.kube.kubectl(["-n", store.namespace, ...args], { timeoutMs: 150_000 });
-const kv = (...args: readonly string[]): Promise<Ran> =>
-  run(process.execPath, [plugin, ...args, "-n", store.namespace], { timeoutMs: 600_000 });
-const restores = (): Promise<readonly KVRestore[]> =>
-  store.kube.list<KVRestore>(`${API}/namespaces/${store.namespace}/kvrestores`);
+function kubectl(...args: readonly string[]): Promise<string> {
+  return store.kube.kubectl(["-n", store.namespace, ...args], { timeoutMs: 150_000 });
+}
+
+function kv(...args: readonly string[]): Promise<Ran> {
+  return run(process.execPath, [plugin, ...args, "-n", store.namespace], { timeoutMs: 600_000 });
+}
+
+function restores(): Promise<readonly KVRestore[]> {
+  return store.kube.list<KVRestore>(`${API}/namespaces/${store.namespace}/kvrestores`);
+}
 
 /** Writes numbered keys through the Service, and notes each that was acknowledged. */
 async function startWriter(prefix: string): Promise<() => Promise<readonly string[]>> {

@@ -15,15 +15,17 @@ const stage = setStage("recreation", {
   },
 });
 
-const kubectl = (...args: readonly string[]): Promise<string> =>
-  stage().kube.kubectl(["-n", store.namespace, ...args], { timeoutMs: 150_000 });
+function kubectl(...args: readonly string[]): Promise<string> {
+  return stage().kube.kubectl(["-n", store.namespace, ...args], { timeoutMs: 150_000 });
+}
 
 /** Versions of the CA and the certificates. They change with any write. */
-const certificateVersions = (): Promise<string> =>
-  kubectl(
+function certificateVersions(): Promise<string> {
+  return kubectl(
     ...["get", "configmap/kv-ca", "secret/kv-ca", "secret/kv-certificate"],
     ...["secret/kv-peer-certificates", "-o", "jsonpath={.items[*].metadata.resourceVersion}"],
   );
+}
 
 test("a recreated StatefulSet doesn't repeat a restart", { timeout: 480_000 }, async () => {
   const beforeRestart = await store.uids();

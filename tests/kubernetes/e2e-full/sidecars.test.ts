@@ -37,8 +37,8 @@ async function setSidecarState(state: "good" | "bad"): Promise<void> {
   await store.kube.apply({ apiVersion: "v1", kind: "ConfigMap", metadata, data: { state } });
 }
 
-const conditionBecomes = (type: Condition["type"], expected: string): Promise<Condition> =>
-  becomes(
+function conditionBecomes(type: Condition["type"], expected: string): Promise<Condition> {
+  return becomes(
     `${type} is ${expected}`,
     async () => {
       const status = await store.status();
@@ -50,6 +50,7 @@ const conditionBecomes = (type: Condition["type"], expected: string): Promise<Co
     },
     { withinMs: 360_000, everyMs: 1_000 },
   );
+}
 
 test("the status reports the outage and names the container", { timeout: 720_000 }, async () => {
   await setSidecarState("bad");

@@ -103,8 +103,9 @@ async function classes(): Promise<readonly (string | undefined)[]> {
   return claims.map(({ spec }) => spec.storageClassName);
 }
 
-const memberIds = async (): Promise<readonly number[] | undefined> =>
-  (await store.status()).members?.map(({ nodeId }) => nodeId);
+async function memberIds(): Promise<readonly number[] | undefined> {
+  return (await store.status()).members?.map(({ nodeId }) => nodeId);
+}
 
 test("a storage class that doesn't exist affects no member", { timeout: 480_000 }, async () => {
   const [members, before] = [await memberIds(), await classes()];

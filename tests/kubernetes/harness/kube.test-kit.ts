@@ -208,9 +208,13 @@ export class Kube {
   }
 }
 
-export const isReady = (pod: Pod): boolean =>
-  pod.metadata.deletionTimestamp === undefined &&
-  pod.status.conditions?.some(({ type, status }) => type === "Ready" && status === "True") === true;
+export function isReady(pod: Pod): boolean {
+  return (
+    pod.metadata.deletionTimestamp === undefined &&
+    pod.status.conditions?.some(({ type, status }) => type === "Ready" && status === "True") ===
+      true
+  );
+}
 
 /** `name(phase, ready, restarts, node)`, for the message of a wait that ran out. */
 export function describePod(pod: Pod): string {

@@ -14,9 +14,13 @@ const NODES = 3;
 const NODES_READY_S = 60;
 
 /** Not read once: it may be chosen while this process runs. */
-export const labHome = (): string => process.env["LAB_HOME"] ?? "/var/lib/kvlab";
+export function labHome(): string {
+  return process.env["LAB_HOME"] ?? "/var/lib/kvlab";
+}
 
-const kubeconfig = (): string => join(labHome(), "run/admin.kubeconfig");
+function kubeconfig(): string {
+  return join(labHome(), "run/admin.kubeconfig");
+}
 
 /** Installs and starts the lab unless it's running, and sets KUBECONFIG and PATH. */
 export async function reachLab(): Promise<void> {
@@ -67,11 +71,11 @@ const done: Record<Fault, readonly [string, string]> = {
 /** Nodes that were faulted and are not whole again. */
 const faulted = new Map<string, Fault>();
 
-const indexOf = (node: string): string => {
+function indexOf(node: string): string {
   const [, index] = /^node-(\d+)$/.exec(node) ?? [];
   if (index === undefined) throw new Error(`not a node of the lab: ${node}`);
   return index;
-};
+}
 
 export async function inflict(fault: Fault, node: string): Promise<void> {
   faulted.set(node, fault);

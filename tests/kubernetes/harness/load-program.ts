@@ -82,9 +82,14 @@ const VIOLATIONS_REPORTED_MAX = 5;
 const settings: LoadSettings = JSON.parse(process.env["LOAD_SETTINGS"] ?? "");
 const { service, tokenFile, prefix } = settings;
 /** Read for each request, because the kubelet renews it. */
-const token = (): string => readFileSync(tokenFile, "utf8").trim();
-const connect = (endpoints: readonly string[]): KVStoreClient =>
-  new KVStoreClient({ endpoints, auth: { tokenFile } });
+function token(): string {
+  return readFileSync(tokenFile, "utf8").trim();
+}
+
+function connect(endpoints: readonly string[]): KVStoreClient {
+  return new KVStoreClient({ endpoints, auth: { tokenFile } });
+}
+
 const nodes = settings.nodes.map((base) => new PlainClient(base, token));
 
 /** The pauses leave the machine to the store. */
@@ -119,9 +124,13 @@ const ordinary = settings.hasOrdinaryClients ? startOrdinaryClients() : [];
 let window = { fromMs: performance.now(), fromOperation: 0 };
 let history: History | null = null;
 
-const count = (operations: readonly Operation[], type: Operation["outcome"]["type"]): number =>
-  operations.filter(({ outcome }) => outcome.type === type).length;
-const ordinaryRequests = (): number => ordinary.reduce((sum, { requests }) => sum + requests, 0);
+function count(operations: readonly Operation[], type: Operation["outcome"]["type"]): number {
+  return operations.filter(({ outcome }) => outcome.type === type).length;
+}
+
+function ordinaryRequests(): number {
+  return ordinary.reduce((sum, { requests }) => sum + requests, 0);
+}
 
 /** A gap that is still open is split between this window and the next. */
 function closeWindow(): LoadWindow {

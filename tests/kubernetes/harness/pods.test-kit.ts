@@ -44,15 +44,17 @@ export function clientContainer({
  * The pod's token, whose audience says for which KVCluster it is, and the CAs of that
  * KVCluster if it has TLS.
  */
-export const tokenVolume = (audience: string): object => ({
-  name: "token",
-  projected: {
-    sources: [
-      { serviceAccountToken: { audience, expirationSeconds: 600, path: "token" } },
-      { configMap: { name: `${audience.split("/").at(-1)}-ca`, optional: true } },
-    ],
-  },
-});
+export function tokenVolume(audience: string): object {
+  return {
+    name: "token",
+    projected: {
+      sources: [
+        { serviceAccountToken: { audience, expirationSeconds: 600, path: "token" } },
+        { configMap: { name: `${audience.split("/").at(-1)}-ca`, optional: true } },
+      ],
+    },
+  };
+}
 
 export interface ShellPlace {
   readonly namespace: string;

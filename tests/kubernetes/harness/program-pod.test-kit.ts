@@ -63,16 +63,20 @@ export class ProgramPod {
 }
 
 /** A key of a ConfigMap has no slashes; the volume puts each file where it belongs. */
-const keyOf = (path: string): string => path.replaceAll("/", "__");
+function keyOf(path: string): string {
+  return path.replaceAll("/", "__");
+}
 
-const configMap = (namespace: string, { name, files }: ProgramPlace): object => ({
-  apiVersion: "v1",
-  kind: "ConfigMap",
-  metadata: { name, namespace },
-  data: Object.fromEntries(
-    files.map((path) => [keyOf(path), readFileSync(join(root, path), "utf8")]),
-  ),
-});
+function configMap(namespace: string, { name, files }: ProgramPlace): object {
+  return {
+    apiVersion: "v1",
+    kind: "ConfigMap",
+    metadata: { name, namespace },
+    data: Object.fromEntries(
+      files.map((path) => [keyOf(path), readFileSync(join(root, path), "utf8")]),
+    ),
+  };
+}
 
 function manifest(store: Store, place: ProgramPlace): object {
   const { name, image, program, files, env, awayFrom } = place;

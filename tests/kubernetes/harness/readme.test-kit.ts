@@ -87,4 +87,6 @@ export class Reader {
   }
 }
 
-const quote = (text: string): string => `'${text.replaceAll("'", "'\\''")}'`;
+function quote(text: string): string {
+  return `'${text.replaceAll("'", "'\\''")}'`;
+}

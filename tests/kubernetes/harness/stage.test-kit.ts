@@ -200,5 +200,6 @@ async function prepareOrTell(stage: Stage, options: StageOptions): Promise<void>
   }
 }
 
-const hasFailed = (context: unknown): boolean =>
-  (context as TestContext & { readonly passed?: boolean }).passed === false;
+function hasFailed(context: unknown): boolean {
+  return (context as TestContext & { readonly passed?: boolean }).passed === false;
+}

@@ -23,10 +23,10 @@ export interface Scenario {
 }
 
 /** Another leads after one election, or after two if the votes of the first were split. */
-export const assertShortLoss = ({ elections, failed }: UnderLoad): void => {
+export function assertShortLoss({ elections, failed }: UnderLoad): void {
   assert.ok(elections <= 2, `${elections} elections`);
   assert.ok(failed <= WRITERS, `${failed} writes failed, of ${WRITERS} under way`);
-};
+}
 
 /** Makes a change while the load runs, and reports what its writers saw. */
 export async function observeChange(

@@ -22,7 +22,9 @@ const settings = {
 
 const path = "/api/v1/namespaces/default/configmaps";
 
-const nameOf = (n: number): string => `object-${String(n).padStart(5, "0")}`;
+function nameOf(n: number): string {
+  return `object-${String(n).padStart(5, "0")}`;
+}
 
 async function create(server: ApiServer, n: number): Promise<void> {
   const document = {

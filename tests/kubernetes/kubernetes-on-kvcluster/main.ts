@@ -50,7 +50,9 @@ const store = new TestCluster({
   },
 });
 
-const nameOf = (n: number): string => `object-${String(n).padStart(5, "0")}`;
+function nameOf(n: number): string {
+  return `object-${String(n).padStart(5, "0")}`;
+}
 
 /** Kills the leader, and starts it again once another one leads. */
 async function killLeader(): Promise<void> {

@@ -24,13 +24,13 @@ const { values } = parseArgs({
   },
 });
 
-const describe = (runs: number, stats: RunStats): string => {
+function describe(runs: number, stats: RunStats): string {
   const processorS = process.cpuUsage().user / 1e6;
   const speed = Math.round(stats.steps / processorS);
   return `${runs} runs, ${speed} steps a second of processor: ${JSON.stringify(stats)}`;
-};
+}
 
-const replay = (seed: number): void => {
+function replay(seed: number): void {
   const lines: string[] = [];
   try {
     const stats = runRandomly(seed, (line) => lines.push(line));
@@ -39,9 +39,9 @@ const replay = (seed: number): void => {
     console.log(lines.slice(-Number(values.lines)).join("\n"));
     throw error;
   }
-};
+}
 
-const runMany = (first: number, steps: number): void => {
+function runMany(first: number, steps: number): void {
   let total = noStats;
   let reportAtMs = performance.now() + REPORT_EVERY_S * 1000;
   let seed = first;
@@ -59,7 +59,7 @@ const runMany = (first: number, steps: number): void => {
     console.log(describe(seed + 1 - first, total));
   }
   console.log(`seeds ${first} to ${seed - 1}, no fault: ${describe(seed - first, total)}`);
-};
+}
 
 if (values.seed === undefined) runMany(Number(values.from), Number(values.steps));
 else replay(Number(values.seed));

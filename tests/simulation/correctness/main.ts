@@ -17,7 +17,7 @@ import { printTable, type SectionName, writeSection } from "./report-section.tes
 /** Twice as many as `make test` plays. */
 const SEEDS = 60;
 
-const huntAll = async (): Promise<string> => {
+async function huntAll(): Promise<string> {
   const caught = new Map<Mutant, Caught>();
   const huntLane = async (lane: readonly Mutant[]): Promise<void> => {
     for (const mutant of lane) {
@@ -29,9 +29,9 @@ const huntAll = async (): Promise<string> => {
   const byTests = mutants.filter((mutant) => !isSimulated(mutant));
   await Promise.all([huntLane(mutants.filter(isSimulated)), huntLane(byTests)]);
   return printMutants(caught);
-};
+}
 
-const simulate = async (): Promise<string> => {
+async function simulate(): Promise<string> {
   const system = await loadSystem(shippedSource);
   const tally = new Tally();
   for (let seed = 1; seed <= SEEDS; seed += 1) tally.add(await new Simulation(system, seed).run());
@@ -55,14 +55,17 @@ const simulate = async (): Promise<string> => {
     ["answers to clients that were checked", `${tally.coverage.sum("answered ")}`],
   ];
   return printTable([[`Seeds 1 to ${SEEDS}, ${availableParallelism()} cores`, "Metric"], ...rows]);
-};
+}
 
 const sections: Readonly<Record<SectionName, () => Promise<string>>> = {
   mutants: huntAll,
   simulation: simulate,
 };
 
-const isSection = (name: string): name is SectionName => name in sections;
+function isSection(name: string): name is SectionName {
+  return name in sections;
+}
+
 const wanted = process.argv.slice(2).filter(isSection);
 for (const name of wanted.length > 0 ? wanted : (Object.keys(sections) as SectionName[])) {
   writeSection(name, await sections[name]());

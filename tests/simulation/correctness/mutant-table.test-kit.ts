@@ -6,23 +6,21 @@ import { printTable } from "./report-section.test-kit.ts";
 const HEAD = ["Bug", "Where it happened", "Suite", "Caught by", "After"] as const;
 
 /** The columns that do not depend on a run. */
-export const knownColumns = ({ bug, seenIn, caughtBy }: Mutant): readonly string[] => [
-  bug,
-  seenIn,
-  caughtBy.suite,
-];
+export function knownColumns({ bug, seenIn, caughtBy }: Mutant): readonly string[] {
+  return [bug, seenIn, caughtBy.suite];
+}
 
-export const printMutants = (caught: ReadonlyMap<Mutant, Caught>): string => {
+export function printMutants(caught: ReadonlyMap<Mutant, Caught>): string {
   const rows = mutants.map((mutant) => {
     const { by = "", after = "" } = caught.get(mutant) ?? {};
     return [...knownColumns(mutant), by, after];
   });
   return printTable([HEAD, ...rows]);
-};
+}
 
 /** The known columns of a printed table, row by row. */
-export const readKnownColumns = (table: string): readonly (readonly string[])[] =>
-  table
+export function readKnownColumns(table: string): readonly (readonly string[])[] {
+  return table
     .split("\n")
     .filter((line) => line.startsWith("| "))
     .slice(2)
@@ -32,3 +30,4 @@ export const readKnownColumns = (table: string): readonly (readonly string[])[] 
         .slice(1, 4)
         .map((cell) => cell.trim()),
     );
+}

@@ -27,14 +27,17 @@ export function checkAssertion(cluster: TestCluster, words: readonly string[]): 
 }
 
 /** Ids as `1,2,3`; the assertion must hold for each. */
-const forEach =
-  (check: (cluster: TestCluster, id: number, words: readonly string[]) => void): Assertion =>
-  (cluster, [ids = "", ...words]) => {
+function forEach(
+  check: (cluster: TestCluster, id: number, words: readonly string[]) => void,
+): Assertion {
+  return (cluster, [ids = "", ...words]) => {
     for (const id of ids.split(",")) check(cluster, Number(id), words);
   };
+}
 
-const numberOrNull = (text: string | undefined): number | null =>
-  text === "none" ? null : Number(text);
+function numberOrNull(text: string | undefined): number | null {
+  return text === "none" ? null : Number(text);
+}
 
 const assertions: Readonly<Record<string, Assertion>> = {
   /** `role 1 leader` */

@@ -41,16 +41,19 @@ const CLUSTER = toClusterId("00112233445566778899aabbccddeeff");
 const KEY = Buffer.from("key");
 const LARGE = Buffer.from("large");
 
-const put = (
+function put(
   key: string,
   valueBytes: number,
   condition: Condition = { type: "none" },
-): Extract<Command, { type: "put" }> => {
+): Extract<Command, { type: "put" }> {
   const value = new Uint8Array(valueBytes).fill(0xaa);
   return { type: "put", key: Buffer.from(key), value, condition };
-};
+}
 
-const one = (start: Uint8Array) => ({ start, end: null });
+function one(start: Uint8Array) {
+  return { start, end: null };
+}
+
 const none = { comparisons: [], success: [], failure: [] };
 const putKey = { type: "put", key: KEY, value: KEY, returnsPrevious: true } as const;
 
@@ -148,7 +151,7 @@ const commands: readonly Command[] = [
 ];
 
 /** Hexadecimal digits; a byte that is repeated often is written once, with its count. */
-const toHex = (bytes: Uint8Array): string[] => {
+function toHex(bytes: Uint8Array): string[] {
   const lines: string[] = [];
   let line = "";
   const end = (): void => {
@@ -171,16 +174,17 @@ const toHex = (bytes: Uint8Array): string[] => {
   }
   end();
   return lines;
-};
+}
 
-const section = (title: string, lines: readonly string[]): string =>
-  [`# ${title}`, ...lines, ""].join("\n");
+function section(title: string, lines: readonly string[]): string {
+  return [`# ${title}`, ...lines, ""].join("\n");
+}
 
-const compare = (name: string, found: string): void => {
+function compare(name: string, found: string): void {
   const path = join(import.meta.dirname, "formats", name);
   if (process.env["UPDATE"] === "1") writeFileSync(path, found);
   assert.equal(found, readFileSync(path, "utf8"), "UPDATE=1 shows the difference");
-};
+}
 
 test("what a node writes to its disk", () => {
   const disk = newDisk(1);

@@ -2,11 +2,22 @@
 import type { ByTests, Mutant } from "./mutant.test-kit.ts";
 
 const AUTH = "node/src/auth";
-const byAuth = (file: string, test: string): ByTests => ({ suite: "auth", files: [file], test });
-const byVerifier = (test: string): ByTests => byAuth(`${AUTH}/verifier.test.ts`, test);
-const byForgery = (test: string): ByTests => byAuth(`${AUTH}/verifier-forgery.test.ts`, test);
-const byShapes = (test: string): ByTests =>
-  byAuth("tests/integration/auth-matrix/shapes.test.ts", test);
+
+function byAuth(file: string, test: string): ByTests {
+  return { suite: "auth", files: [file], test };
+}
+
+function byVerifier(test: string): ByTests {
+  return byAuth(`${AUTH}/verifier.test.ts`, test);
+}
+
+function byForgery(test: string): ByTests {
+  return byAuth(`${AUTH}/verifier-forgery.test.ts`, test);
+}
+
+function byShapes(test: string): ByTests {
+  return byAuth("tests/integration/auth-matrix/shapes.test.ts", test);
+}
 
 export const authBugs: readonly Mutant[] = [
   {

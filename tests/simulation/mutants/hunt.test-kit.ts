@@ -12,20 +12,23 @@ import { withMutatedCopy } from "./mutated-copy.test-kit.ts";
 const TESTS_MS_MAX = 120_000;
 
 /** @throws AssertionError when nothing notices, or something else than was expected does */
-export const hunt = ({ edits, caughtBy }: Mutant): Promise<Caught> =>
-  caughtBy.suite === "simulation"
+export function hunt({ edits, caughtBy }: Mutant): Promise<Caught> {
+  return caughtBy.suite === "simulation"
     ? withMutatedCopy(edits, "simulated", (root) => simulate(root, caughtBy))
     : withMutatedCopy(edits, "tested", (root) => runTests(root, caughtBy));
+}
 
-export const titleOf = ({ bug, seenIn }: Mutant): string => `${bug} (${seenIn})`;
+export function titleOf({ bug, seenIn }: Mutant): string {
+  return `${bug} (${seenIn})`;
+}
 
 /** Fails when the mutant survives, and says what caught it. */
-export const assertCaught = async (t: TestContext, mutant: Mutant): Promise<void> => {
+export async function assertCaught(t: TestContext, mutant: Mutant): Promise<void> {
   const { by, after } = await hunt(mutant);
   t.diagnostic(`${mutant.caughtBy.suite}: ${by}, ${after}`);
-};
+}
 
-const simulate = async (root: string, expected: BySimulation): Promise<Caught> => {
+async function simulate(root: string, expected: BySimulation): Promise<Caught> {
   const system = await loadSystem(join(root, "node/src"));
   const first = expected.firstSeed ?? 1;
   let steps = 0;
@@ -38,16 +41,16 @@ const simulate = async (root: string, expected: BySimulation): Promise<Caught> =
     return { by: violation.promise, after: `seed ${seed}, ${steps} steps` };
   }
   assert.fail(`not caught in ${expected.seedsMax} seeds, ${steps} steps`);
-};
+}
 
-const runTests = async (root: string, { files, test: wanted }: ByTests): Promise<Caught> => {
+async function runTests(root: string, { files, test: wanted }: ByTests): Promise<Caught> {
   const results = await readResults(root, files);
   const at = results.findIndex(({ name, isOk }) => !isOk && name === wanted);
   const failed = results.filter(({ isOk }) => !isOk).map(({ name }) => name);
   // A copy that does not even load has no such test, and proves nothing.
   assert.ok(at >= 0, `not noticed by "${wanted}"; of ${results.length}, failed: ${failed}`);
   return { by: wanted, after: `test ${at + 1} of ${results.length}` };
-};
+}
 
 export interface TestResult {
   readonly name: string;
@@ -55,10 +58,10 @@ export interface TestResult {
 }
 
 /** Runs test files of a copy. */
-export const readResults = (
+export function readResults(
   root: string,
   files: readonly string[],
-): Promise<readonly TestResult[]> => {
+): Promise<readonly TestResult[]> {
   const paths = files.map((file) => join(root, file));
   // A mutant must be caught by the tests as `make test` runs them, whatever this run's seed is.
   const { NODE_TEST_CONTEXT: _, TEST_BUDGET: _budget, SEED: _seed, ...env } = process.env;
@@ -70,10 +73,13 @@ export const readResults = (
       else resolve(parseResults(output));
     });
   });
-};
+}
 
-const parseResults = (output: string): readonly TestResult[] =>
-  [...output.matchAll(/^ *(not )?ok \d+ - (.*?)(?: # .*)?$/gm)].map(([, not, name = ""]) => ({
-    name,
-    isOk: not === undefined,
-  }));
+function parseResults(output: string): readonly TestResult[] {
+  return [...output.matchAll(/^ *(not )?ok \d+ - (.*?)(?: # .*)?$/gm)].map(
+    ([, not, name = ""]) => ({
+      name,
+      isOk: not === undefined,
+    }),
+  );
+}

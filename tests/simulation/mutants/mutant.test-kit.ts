@@ -66,13 +66,19 @@ const GOLDEN = "tests/simulation/golden/golden.test.ts";
 const PAPER = "node/src/raft/paper.test.ts";
 
 /** @param test the script, as golden.test.ts names it */
-export const byGolden = (test: string): ByTests => ({ suite: "golden", files: [GOLDEN], test });
+export function byGolden(test: string): ByTests {
+  return { suite: "golden", files: [GOLDEN], test };
+}
 
 /** @param test a rule of the paper, as paper.test.ts words it */
-export const byPaper = (test: string): ByTests => ({ suite: "paper", files: [PAPER], test });
+export function byPaper(test: string): ByTests {
+  return { suite: "paper", files: [PAPER], test };
+}
 
-export const byUnit = (file: string, test: string): ByTests => ({
-  suite: "unit",
-  files: [file],
-  test,
-});
+export function byUnit(file: string, test: string): ByTests {
+  return {
+    suite: "unit",
+    files: [file],
+    test,
+  };
+}

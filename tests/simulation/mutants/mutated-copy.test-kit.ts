@@ -24,14 +24,16 @@ const TESTED = [
   "tests/seeded-random.test-kit.ts",
 ];
 
-const isShipped = (path: string): boolean => !path.endsWith(".test.ts");
+function isShipped(path: string): boolean {
+  return !path.endsWith(".test.ts");
+}
 
 /** Calls `work` with the root of a copy that has `edits`; the copy is gone afterwards. */
-export const withMutatedCopy = async <T>(
+export async function withMutatedCopy<T>(
   edits: readonly Edit[],
   copies: "simulated" | "tested",
   work: (root: string) => Promise<T>,
-): Promise<T> => {
+): Promise<T> {
   const directory = await mkdtemp(join(tmpdir(), "kvcluster-mutant-"));
   try {
     await copySource(directory, copies);
@@ -40,9 +42,9 @@ export const withMutatedCopy = async <T>(
   } finally {
     await rm(directory, { recursive: true, force: true });
   }
-};
+}
 
-const copySource = async (directory: string, copies: "simulated" | "tested"): Promise<void> => {
+async function copySource(directory: string, copies: "simulated" | "tested"): Promise<void> {
   const isTested = copies === "tested";
   for (const path of isTested ? TESTED : SIMULATED) {
     await mkdir(dirname(join(directory, path)), { recursive: true });
@@ -51,12 +53,12 @@ const copySource = async (directory: string, copies: "simulated" | "tested"): Pr
   }
   await writeFile(join(directory, "package.json"), '{ "type": "module" }\n');
   await symlink(join(root, "node_modules"), join(directory, "node_modules"));
-};
+}
 
-const apply = async (source: string, { file, find, replace }: Edit): Promise<void> => {
+async function apply(source: string, { file, find, replace }: Edit): Promise<void> {
   const path = join(source, file);
   const text = await readFile(path, "utf8");
   const pieces = text.split(find);
   assert.equal(pieces.length, 2, `${file} holds ${JSON.stringify(find)} exactly once`);
   await writeFile(path, pieces.join(replace));
-};
+}

@@ -4,10 +4,10 @@ import { test } from "node:test";
 import type { KVClusterSpec } from "../../../operator/src/model/index.ts";
 import { Stage } from "./scenario.test-kit.ts";
 
-const conditionOf = (stage: Stage, type: string): { status: string; message: string } => {
+function conditionOf(stage: Stage, type: string): { status: string; message: string } {
   const found = stage.world.cluster.status?.conditions?.find((one) => one.type === type);
   return found ?? assert.fail(`no condition ${type}`);
-};
+}
 
 async function installed(spec: Partial<KVClusterSpec> = {}): Promise<Stage> {
   const stage = new Stage();
@@ -16,10 +16,13 @@ async function installed(spec: Partial<KVClusterSpec> = {}): Promise<Stage> {
   return stage;
 }
 
-const awayFrom = ({ world }: Stage): number =>
-  world.store.voters().length -
-  world.view().pods.filter(({ isReady, deletingUntil }) => isReady && deletingUntil === null)
-    .length;
+function awayFrom({ world }: Stage): number {
+  return (
+    world.store.voters().length -
+    world.view().pods.filter(({ isReady, deletingUntil }) => isReady && deletingUntil === null)
+      .length
+  );
+}
 
 test("a drain in the moment of a restart has the restart rejected, which comes later", async () => {
   const stage = await installed();

@@ -13,11 +13,13 @@ const service = {
   labels: {},
 } as const;
 
-const isLoadBalancer = ({ kind, spec }: KubeObject): boolean =>
-  kind === "Service" && (spec as { type?: string }).type === "LoadBalancer";
+function isLoadBalancer({ kind, spec }: KubeObject): boolean {
+  return kind === "Service" && (spec as { type?: string }).type === "LoadBalancer";
+}
 
-const degradedOf = ({ world }: Stage): Condition | undefined =>
-  world.cluster.status?.conditions?.find(({ type }) => type === "Degraded");
+function degradedOf({ world }: Stage): Condition | undefined {
+  return world.cluster.status?.conditions?.find(({ type }) => type === "Degraded");
+}
 
 test("a forbidden LoadBalancer stops neither repairs, scaling nor rolls", async () => {
   const stage = new Stage();

@@ -14,8 +14,14 @@ import { Stage } from "./scenario.test-kit.ts";
 import { loseVolume, mutate } from "./scenarios.test-kit.ts";
 
 const root = join(import.meta.dirname, "../../..");
-const read = (path: string): string => readFileSync(join(root, path), "utf8");
-const oneLine = (text: string): string => text.replaceAll(/\s+/g, " ").trim();
+
+function read(path: string): string {
+  return readFileSync(join(root, path), "utf8");
+}
+
+function oneLine(text: string): string {
+  return text.replaceAll(/\s+/g, " ").trim();
+}
 
 /** Code, blocks of code and quoted paragraphs, each on one line. */
 function quotesIn(page: string): readonly string[] {
@@ -50,11 +56,14 @@ interface Situation {
 }
 
 const { storage, repair, service } = makeSpec();
-const grow = (world: World): void => world.editSpec({ storage: { ...storage, size: "20Gi" } });
-const image =
-  (name: string) =>
-  (world: World): void =>
-    world.editSpec({ image: name });
+
+function grow(world: World): void {
+  world.editSpec({ storage: { ...storage, size: "20Gi" } });
+}
+
+function image(name: string) {
+  return (world: World): void => world.editSpec({ image: name });
+}
 
 function deleteClaim(world: World): void {
   const claim = world.kubernetes.claimAt(0);

@@ -8,13 +8,13 @@ import { run, Stage, type Step } from "./scenario.test-kit.ts";
 const install: Step = (world) => world.create();
 
 /** The planner without some of its actions. */
-const without =
-  (isLeftOut: (action: Action, observed: Observed) => boolean): Planner =>
-  (observed, defaults) => {
+function without(isLeftOut: (action: Action, observed: Observed) => boolean): Planner {
+  return (observed, defaults) => {
     const planned = plan(observed, defaults);
     const actions = planned.actions.filter((action) => !isLeftOut(action, observed));
     return { ...planned, actions };
   };
+}
 
 test("a planner that leaves a learner which never joined is caught", async () => {
   const faulty = without(

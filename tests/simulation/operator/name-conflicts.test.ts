@@ -3,11 +3,11 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Stage } from "./scenario.test-kit.ts";
 
-const degradedIn = ({ world }: Stage): string => {
+function degradedIn({ world }: Stage): string {
   const conditions = world.cluster.status?.conditions ?? [];
   const { status, reason, message } = conditions.find(({ type }) => type === "Degraded") ?? {};
   return `${status} ${reason}: ${message}`;
-};
+}
 
 for (const stranger of ["Secret/demo-auth", "PersistentVolumeClaim/data-demo-1"]) {
   test(`no pod starts with ${stranger} of somebody else, until it is gone`, async () => {

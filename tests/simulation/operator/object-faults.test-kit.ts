@@ -48,7 +48,9 @@ const faults: readonly Fault[] = [
   ...[installWebhook, removeWebhook],
 ];
 
-export const disturb = (world: World, random: Random): void => random.pick(faults)(world, random);
+export function disturb(world: World, random: Random): void {
+  random.pick(faults)(world, random);
+}
 
 /** Quotas are raised, webhooks are gone, and lost Secrets are put back as the messages advise. */
 export function repairObjects(world: World, random: Random): void {

@@ -54,7 +54,9 @@ const defaults: OperatorDefaults = {
 const key = { namespace: "test", name: "demo" };
 
 /** A killed process never hears of anything again. */
-const never = (): Promise<never> => new Promise(() => {});
+function never(): Promise<never> {
+  return new Promise(() => {});
+}
 
 export class OperatorProcess {
   readonly writes: string[] = [];

@@ -23,11 +23,13 @@ const PASS_MS = 5_000;
 /** The longest grace period of something that fails writes, and time for Kubernetes to notice. */
 const GRACE_MS = 90_000;
 
-const get = ({ cluster }: World, type: Condition["type"]): Condition =>
-  conditionOf(cluster.status, type) ?? assert.fail(`no condition ${type}`);
+function get({ cluster }: World, type: Condition["type"]): Condition {
+  return conditionOf(cluster.status, type) ?? assert.fail(`no condition ${type}`);
+}
 
-const brief = (world: World, type: Condition["type"]): string =>
-  `${get(world, type).status} ${get(world, type).reason}`;
+function brief(world: World, type: Condition["type"]): string {
+  return `${get(world, type).status} ${get(world, type).reason}`;
+}
 
 async function installed(replicas = 3): Promise<Stage> {
   const stage = new Stage();

@@ -25,10 +25,12 @@ const EDITS = 6;
 /** Some don't start, until the next edit. */
 const IMAGES = ["kv:1", "kv:2", "kv:3", "kv:1", "kv:2", "broken:1", "huge:1", "mute:1"];
 
-const enabled = (random: Random): { enabled: boolean; labels: Record<string, string> } => ({
-  enabled: random.chance(0.5),
-  labels: {},
-});
+function enabled(random: Random): { enabled: boolean; labels: Record<string, string> } {
+  return {
+    enabled: random.chance(0.5),
+    labels: {},
+  };
+}
 
 /** Any legal spec of this cluster; the image stands in it, because a cluster keeps the last one. */
 function randomSpec(random: Random): KVClusterSpec {
@@ -57,19 +59,22 @@ function randomSpec(random: Random): KVClusterSpec {
   });
 }
 
-const lastSpec = (random: Random): KVClusterSpec => ({
-  ...randomSpec(random),
-  // A single node whose claim was deleted can't be replaced.
-  replicas: 2 + random.below(4),
-  image: "kv:4",
-  updatePolicy: { pause: false },
-  paused: false,
-});
+function lastSpec(random: Random): KVClusterSpec {
+  return {
+    ...randomSpec(random),
+    // A single node whose claim was deleted can't be replaced.
+    replicas: 2 + random.below(4),
+    image: "kv:4",
+    updatePolicy: { pause: false },
+    paused: false,
+  };
+}
 
-const randomKill = (random: Random): Kill | null =>
-  random.chance(0.15)
+function randomKill(random: Random): Kill | null {
+  return random.chance(0.15)
     ? { write: random.below(4), moment: random.pick(["before", "middle", "after"] as const) }
     : null;
+}
 
 test("after any walk the cluster is that of a fresh install of the last spec", async () => {
   for (const seed of seeds) {

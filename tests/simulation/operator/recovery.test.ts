@@ -43,14 +43,20 @@ function stateOf({ recovery }: World, name?: string): string {
   return `${phase} ${conditions[0]?.reason}`;
 }
 
-const isRecovered = (world: World): boolean => stateOf(world) === "Succeeded Recovered";
-const messageOf = ({ recovery }: World): string =>
-  recovery.get().status?.conditions?.[0]?.message ?? "";
-const claimsOf = (world: World): readonly string[] =>
-  world
+function isRecovered(world: World): boolean {
+  return stateOf(world) === "Succeeded Recovered";
+}
+
+function messageOf({ recovery }: World): string {
+  return recovery.get().status?.conditions?.[0]?.message ?? "";
+}
+
+function claimsOf(world: World): readonly string[] {
+  return world
     .view()
     .claims.map(({ name, isSuperseded }) => `${name}${isSuperseded ? " superseded" : ""}`)
     .toSorted();
+}
 
 function assertReady({ cluster, store }: World): void {
   assert.equal(conditionOf(cluster.status, "Ready")?.status, "True");

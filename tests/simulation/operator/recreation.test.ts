@@ -12,8 +12,10 @@ import { loseVolume } from "./scenarios.test-kit.ts";
 const DAY_MS = 86_400_000;
 /** Simulated nodes only have plain HTTP addresses. */
 const tls = { ...makeSpec().tls, mode: "Operator", acceptPlainHttp: true } as const;
-const storage = (whenDeleted: "Retain" | "Delete", size = "1Gi") =>
-  ({ size, retention: { whenDeleted, whenScaled: "Delete" } }) as const;
+
+function storage(whenDeleted: "Retain" | "Delete", size = "1Gi") {
+  return { size, retention: { whenDeleted, whenScaled: "Delete" } } as const;
+}
 
 async function install(spec: Partial<KVClusterSpec>, options: RunOptions = {}): Promise<Stage> {
   const stage = new Stage(options);
@@ -22,11 +24,13 @@ async function install(spec: Partial<KVClusterSpec>, options: RunOptions = {}): 
   return stage;
 }
 
-const publishedCa = ({ children }: World): unknown =>
-  at(children.get("ConfigMap/demo-ca"), "data", "ca.crt");
+function publishedCa({ children }: World): unknown {
+  return at(children.get("ConfigMap/demo-ca"), "data", "ca.crt");
+}
 
-const podUids = ({ kubernetes }: World): readonly string[] =>
-  kubernetes.pods.map(({ uid }) => uid).toSorted();
+function podUids({ kubernetes }: World): readonly string[] {
+  return kubernetes.pods.map(({ uid }) => uid).toSorted();
+}
 
 for (const deletion of ["delete", "orphan"] as const) {
   const recreate = async (stage: Stage, spec = stage.world.cluster.spec): Promise<void> => {

@@ -3,8 +3,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Stage } from "./scenario.test-kit.ts";
 
-const storage = (whenDeleted: "Retain" | "Delete") =>
-  ({ size: "1Gi", retention: { whenDeleted, whenScaled: "Delete" } }) as const;
+function storage(whenDeleted: "Retain" | "Delete") {
+  return { size: "1Gi", retention: { whenDeleted, whenScaled: "Delete" } } as const;
+}
 
 test("data that is to be retained by now is never deleted with its KVCluster", async () => {
   for (const lateBy of [0, 6]) {

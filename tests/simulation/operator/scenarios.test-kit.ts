@@ -7,17 +7,18 @@ const retainAll = { whenDeleted: "Retain", whenScaled: "Retain" } as const;
 const deleteAll = { whenDeleted: "Delete", whenScaled: "Delete" } as const;
 
 const install: Step = (world) => world.create();
-const scaleTo =
-  (replicas: number): Step =>
-  (world) =>
-    world.editSpec({ replicas });
-export const loseVolume =
-  (ordinal: number): Step =>
-  ({ kubernetes }) => {
+
+function scaleTo(replicas: number): Step {
+  return (world) => world.editSpec({ replicas });
+}
+
+export function loseVolume(ordinal: number): Step {
+  return ({ kubernetes }) => {
     const pod = kubernetes.podAt(ordinal);
     kubernetes.claims = kubernetes.claims.filter((claim) => claim.ordinal !== ordinal);
     if (pod !== undefined) kubernetes.removePod(pod);
   };
+}
 
 /** With the key ring of the cluster that the backup came from. */
 const restoreBackup: Step = (world) => {
@@ -42,10 +43,11 @@ type MutableStatefulSet = KubeObject & {
   spec: { template: { spec: { containers: { image: string; imagePullPolicy: string }[] } } };
 };
 const peerSecret = "demo-peer";
-const loseSecret =
-  (name: string): Step =>
-  ({ secrets }) =>
-    void secrets.delete(name);
+
+function loseSecret(name: string): Step {
+  return ({ secrets }) => void secrets.delete(name);
+}
+
 const putBackPeerSecret: Step = ({ secrets }) => {
   const secret = { name: peerSecret, keys: ["peer-secret"], isOwned: false, fault: null };
   secrets.set(peerSecret, { ...secret, uid: "uid-peer" });

@@ -22,21 +22,25 @@ async function until(stage: Stage, isReached: () => boolean): Promise<void> {
   }
 }
 
-const classesOf = ({ world }: Stage): string =>
-  world
+function classesOf({ world }: Stage): string {
+  return world
     .view()
     .claims.map(({ storageClassName }) => storageClassName)
     .join(" ");
+}
 
 function progressOf({ world }: Stage): string {
   const { reason, message } = conditionOf(world.cluster.status, "Progressing") ?? {};
   return `${reason}: ${message}`;
 }
 
-const removalsOf = ({ writes }: Stage): readonly string[] =>
-  writes.flatMap((write) => /^removeMember (.*)/.exec(write)?.[1] ?? []);
+function removalsOf({ writes }: Stage): readonly string[] {
+  return writes.flatMap((write) => /^removeMember (.*)/.exec(write)?.[1] ?? []);
+}
 
-const isBlocked = (stage: Stage): boolean => progressOf(stage).startsWith("MoveBlocked");
+function isBlocked(stage: Stage): boolean {
+  return progressOf(stage).startsWith("MoveBlocked");
+}
 
 test("members move one at a time, the leader last, and no vote is ever missing", async () => {
   const stage = await install();

@@ -21,8 +21,9 @@ async function passes(stage: Stage, count: number): Promise<void> {
   for (let pass = 0; pass < count; pass += 1) await stage.pass();
 }
 
-const replacements = ({ writes }: Stage): number =>
-  writes.filter((write) => write.startsWith("orphanStatefulSet")).length;
+function replacements({ writes }: Stage): number {
+  return writes.filter((write) => write.startsWith("orphanStatefulSet")).length;
+}
 
 test("an upgrade of the operator makes no StatefulSet again, and restarts no pod", async () => {
   const stage = await installed();

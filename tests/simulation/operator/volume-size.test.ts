@@ -4,7 +4,10 @@ import { test } from "node:test";
 import { Stage } from "./scenario.test-kit.ts";
 
 const retention = { whenDeleted: "Retain", whenScaled: "Delete" } as const;
-const sized = (size: string) => ({ storage: { size, retention } });
+
+function sized(size: string) {
+  return { storage: { size, retention } };
+}
 
 async function installed(size = "1Gi"): Promise<Stage> {
   const stage = new Stage();
@@ -17,8 +20,9 @@ async function passes(stage: Stage, count = 10): Promise<void> {
   for (let pass = 0; pass < count; pass += 1) await stage.pass();
 }
 
-const requestsIn = ({ world }: Stage): readonly string[] =>
-  world.view().claims.map(({ requested }) => requested);
+function requestsIn({ world }: Stage): readonly string[] {
+  return world.view().claims.map(({ requested }) => requested);
+}
 
 function degradedIn({ world }: Stage): string {
   const conditions = world.cluster.status?.conditions ?? [];

@@ -5,10 +5,10 @@ import type { KubeObject } from "../../../operator/src/model/index.ts";
 import { Stage } from "./scenario.test-kit.ts";
 import { mutate } from "./scenarios.test-kit.ts";
 
-const conditionOf = ({ world }: Stage, type: string): { status: string; message: string } => {
+function conditionOf({ world }: Stage, type: string): { status: string; message: string } {
   const found = world.cluster.status?.conditions?.find((one) => one.type === type);
   return found ?? assert.fail(`no condition ${type}`);
-};
+}
 
 test("a webhook that rewrites the pod template stops neither rolls nor rest", async () => {
   const stage = new Stage();

@@ -45,13 +45,15 @@ const knowsNextCommands: readonly Edit[] = [
   },
 ];
 
-const writesCommands = (featureVersion: string): Edit => ({
-  file: REPLICA,
-  find: "encodeCommand({ origin: options.origin, sequence, timestampMs: 0 }, command)",
-  replace:
-    "encodeCommand({ origin: options.origin, sequence, timestampMs: 0, " +
-    `featureVersion: ${featureVersion} }, command)`,
-});
+function writesCommands(featureVersion: string): Edit {
+  return {
+    file: REPLICA,
+    find: "encodeCommand({ origin: options.origin, sequence, timestampMs: 0 }, command)",
+    replace:
+      "encodeCommand({ origin: options.origin, sequence, timestampMs: 0, " +
+      `featureVersion: ${featureVersion} }, command)`,
+  };
+}
 
 /** Files that only the node itself reads. */
 const writesOwnFiles: readonly Edit[] = [

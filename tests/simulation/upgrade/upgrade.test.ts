@@ -19,8 +19,10 @@ const FAULTS: Partial<Scenario> = {
 };
 
 const shipped = await loadSystem(shippedSource);
-const load = (edits: readonly Edit[]): Promise<System> =>
-  withMutatedCopy(edits, "simulated", (root) => loadSystem(join(root, "node/src")));
+
+function load(edits: readonly Edit[]): Promise<System> {
+  return withMutatedCopy(edits, "simulated", (root) => loadSystem(join(root, "node/src")));
+}
 
 test("new commands are written once every node can read them, and nothing is lost", async () => {
   const releases = [await load(nextRelease)];

@@ -144,9 +144,9 @@ async function run(copy: EtcdCopy, { session, follows, stops, abort }: Run): Pro
 }
 
 /** On a terminal, one line shows how far the copy is. */
-const showLine = async ({ streams }: Session, text: string): Promise<void> => {
+async function showLine({ streams }: Session, text: string): Promise<void> {
   if (streams.stderr.isTTY === true) await write(streams.stderr, `\r\u001b[K${text}`);
-};
+}
 
 async function note(session: Session, text: string): Promise<void> {
   await showLine(session, "");
@@ -157,8 +157,9 @@ const finishing =
   "Changes are copied as they happen. To finish, stop everything that writes to the source, then " +
   "press Ctrl-C.";
 
-const describe = ({ keys, revision }: Compared): string =>
-  `${keys} keys are the same, as of the source's revision ${revision}`;
+function describe({ keys, revision }: Compared): string {
+  return `${keys} keys are the same, as of the source's revision ${revision}`;
+}
 
 function describeOthers({ additional, firstAdditional }: Compared): string {
   const first = firstAdditional === null ? "" : `, such as ${show(firstAdditional)}`;

@@ -142,8 +142,9 @@ function checkAlive({ session }: ClientHttp2Stream): void {
 }
 
 /** Another endpoint, or the same one a little later, may do better. */
-const isPassing = (error: unknown): boolean =>
-  !(error instanceof EtcdError) || PASSING.has(error.status) || error.isOverloaded;
+function isPassing(error: unknown): boolean {
+  return !(error instanceof EtcdError) || PASSING.has(error.status) || error.isOverloaded;
+}
 
 async function openSession(
   endpoint: string,

@@ -216,20 +216,23 @@ interface Change {
   readonly kv: KeyValue;
 }
 
-const watchAfter = (revision: bigint, { start, end }: Range): WatchCreateRequest => ({
-  key: start,
-  rangeEnd: end,
-  startRevision: revision + 1n,
-  progressNotify: false,
-  filters: [],
-  prevKv: false,
-  watchId: 0n,
-  // Else a thousand revisions come in one message.
-  fragment: true,
-});
+function watchAfter(revision: bigint, { start, end }: Range): WatchCreateRequest {
+  return {
+    key: start,
+    rangeEnd: end,
+    startRevision: revision + 1n,
+    progressNotify: false,
+    filters: [],
+    prevKv: false,
+    watchId: 0n,
+    // Else a thousand revisions come in one message.
+    fragment: true,
+  };
+}
 
-const changesOf = ({ events }: WatchResponse): readonly Change[] =>
-  events.flatMap(({ type, kv }) => (kv === undefined ? [] : [{ type, kv }]));
+function changesOf({ events }: WatchResponse): readonly Change[] {
+  return events.flatMap(({ type, kv }) => (kv === undefined ? [] : [{ type, kv }]));
+}
 
 function groupByRevision(changes: readonly Change[]): readonly (readonly Change[])[] {
   const groups: Change[][] = [];

@@ -3,23 +3,25 @@ import { test } from "node:test";
 import type { KeyValue } from "@kvcluster/protocol/etcd";
 import { type Comparison, compareKeys, rangeOfPrefix } from "./etcd-keys.ts";
 
-const entry = (key: string, value = "v", lease = 0n): KeyValue => ({
-  key: Buffer.from(key),
-  value: Buffer.from(value),
-  lease,
-  createRevision: 2n,
-  modRevision: 2n,
-  version: 1n,
-});
+function entry(key: string, value = "v", lease = 0n): KeyValue {
+  return {
+    key: Buffer.from(key),
+    value: Buffer.from(value),
+    lease,
+    createRevision: 2n,
+    modRevision: 2n,
+    version: 1n,
+  };
+}
 
 async function* read(...entries: readonly KeyValue[]): AsyncGenerator<KeyValue, void, void> {
   yield* entries;
 }
 
-const describe = (compared: Comparison): string => {
+function describe(compared: Comparison): string {
   const key = compared.type === "additional" ? compared.key : compared.kv.key;
   return `${compared.type} ${Buffer.from(key).toString()}`;
-};
+}
 
 test("stores are compared key by key: names, values and leases", async () => {
   const source = read(entry("a"), entry("b"), entry("c", "new"), entry("d", "v", 7n), entry("f"));

@@ -71,8 +71,9 @@ export async function newestRevision(client: EtcdClient, range: Range): Promise<
   return header?.revision ?? 0n;
 }
 
-const bytesOf = (kvs: readonly KeyValue[]): number =>
-  kvs.reduce((sum, { key, value }) => sum + key.length + value.length, 1);
+function bytesOf(kvs: readonly KeyValue[]): number {
+  return kvs.reduce((sum, { key, value }) => sum + key.length + value.length, 1);
+}
 
 /** @param revision 0: whatever is newest when a page is read */
 export async function* readKeys(
@@ -110,8 +111,9 @@ export type Comparison =
   | { readonly type: "same" | "missing" | "different"; readonly kv: KeyValue }
   | { readonly type: "additional"; readonly key: Uint8Array };
 
-const isSame = (one: KeyValue, other: KeyValue): boolean =>
-  one.lease === other.lease && Buffer.compare(one.value, other.value) === 0;
+function isSame(one: KeyValue, other: KeyValue): boolean {
+  return one.lease === other.lease && Buffer.compare(one.value, other.value) === 0;
+}
 
 /** Both have their keys in order. */
 export async function* compareKeys(
@@ -141,8 +143,8 @@ function orderOf(
   return theirs.done ? -1 : Buffer.compare(ours.value.key, theirs.value.key);
 }
 
-const toOperation = (write: Write): RequestOp =>
-  write.type === "delete"
+function toOperation(write: Write): RequestOp {
+  return write.type === "delete"
     ? {
         request: {
           $case: "requestDeleteRange",
@@ -155,11 +157,15 @@ const toOperation = (write: Write): RequestOp =>
           value: { ...write.kv, prevKv: false, ignoreValue: false, ignoreLease: false },
         },
       };
+}
 
-const keyOf = (write: Write): Uint8Array => (write.type === "delete" ? write.key : write.kv.key);
+function keyOf(write: Write): Uint8Array {
+  return write.type === "delete" ? write.key : write.kv.key;
+}
 
-const sizeOf = (write: Write): number =>
-  keyOf(write).length + (write.type === "delete" ? 0 : write.kv.value.length);
+function sizeOf(write: Write): number {
+  return keyOf(write).length + (write.type === "delete" ? 0 : write.kv.value.length);
+}
 
 function explain(error: unknown, writes: readonly Write[]): unknown {
   if (!(error instanceof EtcdError)) return error;

@@ -130,8 +130,9 @@ export class LeaseCopies {
   }
 }
 
-const renewalAfter = (nowMs: number, ttlSeconds: bigint): number =>
-  nowMs + Number(ttlSeconds) * 1_000 * RENEWED_AFTER;
+function renewalAfter(nowMs: number, ttlSeconds: bigint): number {
+  return nowMs + Number(ttlSeconds) * 1_000 * RENEWED_AFTER;
+}
 
 async function forEach<T>(all: readonly T[], task: (one: T) => Promise<void>): Promise<void> {
   for (let from = 0; from < all.length; from += CALLS_MAX) {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { responsesFor, fakeKubectl, secret } from "../../../testing/cli/kubectl/kubectl.ts";
+import { fakeKubectl, responsesFor, secret } from "../../../testing/cli/kubectl/kubectl.ts";
 import { startBackend } from "../../../testing/http/backend.ts";
 import { pause } from "../../pause.ts";
 

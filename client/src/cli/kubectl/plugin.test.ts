@@ -2,15 +2,11 @@ import assert from "node:assert/strict";
 import { createServer } from "node:https";
 import { test } from "node:test";
 import type { Command } from "commander";
+import { createCa, issueCertificate, validForDays } from "../../../../certificates/src/index.ts";
 import {
-  createCa,
-  issueCertificate,
-  validForDays,
-} from "../../../../certificates/src/index.ts";
-import {
+  fakeKubectl,
   type Response,
   responsesFor,
-  fakeKubectl,
   secret,
   store,
 } from "../../../testing/cli/kubectl/kubectl.ts";
@@ -33,7 +29,9 @@ async function startNode(): Promise<{ readonly node: Backend; readonly tokens: s
   return { node, tokens };
 }
 
-const portOf = ({ url }: Backend): string => new URL(url).port;
+function portOf({ url }: Backend): string {
+  return new URL(url).port;
+}
 
 test("kubectl kv reaches a store by its name, and leaves no process and no secret", async () => {
   const { node, tokens } = await startNode();
@@ -164,13 +162,17 @@ test("kubectl kv uses plain HTTP while a store without TLS changes over", async 
   assert.equal(out, "hello", err);
 });
 
-const forbidden = (what: string): Response => ({
-  err: `Error from server (Forbidden): ${what} is forbidden: User "ann" cannot do this\n`,
-});
+function forbidden(what: string): Response {
+  return {
+    err: `Error from server (Forbidden): ${what} is forbidden: User "ann" cannot do this\n`,
+  };
+}
 
-const missing = (what: string): Response => ({
-  err: `Error from server (NotFound): ${what} not found\n`,
-});
+function missing(what: string): Response {
+  return {
+    err: `Error from server (NotFound): ${what} not found\n`,
+  };
+}
 
 test("kubectl kv says what is missing and what to do", async () => {
   const responses = responsesFor(1);

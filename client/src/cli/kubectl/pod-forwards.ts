@@ -23,8 +23,9 @@ interface Forward {
 }
 
 /** Or it never began. */
-const isOver = ({ pid, exitCode, signalCode }: ChildProcess): boolean =>
-  pid === undefined || exitCode !== null || signalCode !== null;
+function isOver({ pid, exitCode, signalCode }: ChildProcess): boolean {
+  return pid === undefined || exitCode !== null || signalCode !== null;
+}
 
 /** With what it has started: `kubectl` may be a script that runs another one. */
 function end(child: ChildProcess): void {

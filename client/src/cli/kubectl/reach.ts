@@ -107,7 +107,9 @@ async function getCluster(kubectl: Kubectl, name: string): Promise<KVCluster> {
 }
 
 /** Whoever may write the status mustn't choose arguments of kubectl, or paths on this machine. */
-const isPodName = (text: string): boolean => /^[a-z0-9][a-z0-9.-]*$/.test(text);
+function isPodName(text: string): boolean {
+  return /^[a-z0-9][a-z0-9.-]*$/.test(text);
+}
 
 function decodeCluster(document: unknown): KVCluster {
   const { metadata, spec = {}, status = {} } = Object(document);
@@ -181,12 +183,14 @@ const secretAdvice =
 
 const tlsAdvice = "Whoever uses a store with TLS needs to get this ConfigMap.";
 
-const explain = (advice: string) => (error: unknown) => {
-  // The exit code for what doesn't exist is about the key that was asked for.
-  if (error instanceof NotFoundError) throw new Error(error.message, { cause: error });
-  if (!(error instanceof KVClientError) || error.code !== "FORBIDDEN") throw error;
-  throw new KVClientError("FORBIDDEN", { message: `${error.message}\n${advice}`, cause: error });
-};
+function explain(advice: string) {
+  return (error: unknown) => {
+    // The exit code for what doesn't exist is about the key that was asked for.
+    if (error instanceof NotFoundError) throw new Error(error.message, { cause: error });
+    if (!(error instanceof KVClientError) || error.code !== "FORBIDDEN") throw error;
+    throw new KVClientError("FORBIDDEN", { message: `${error.message}\n${advice}`, cause: error });
+  };
+}
 
 /** The CA that the nodes' certificates are from; nothing for plain HTTP. */
 export async function findTls(kubectl: Kubectl, { name, hasTls }: KVCluster): Promise<TlsSettings> {
@@ -199,8 +203,9 @@ export async function findTls(kubectl: Kubectl, { name, hasTls }: KVCluster): Pr
 }
 
 /** As members know each other, and as their certificates name them. */
-export const hostOf = ({ name, namespace }: KVCluster, pod: string): string =>
-  `${pod}.${name}-peers.${namespace}.svc`;
+export function hostOf({ name, namespace }: KVCluster, pod: string): string {
+  return `${pod}.${name}-peers.${namespace}.svc`;
+}
 
 /** The members' addresses are those that they have for each other, through a tunnel. */
 export async function reachCluster(

@@ -60,8 +60,9 @@ function decodeRestore(document: unknown): Restore {
   };
 }
 
-const messageOf = (error: unknown): string =>
-  (error instanceof Error ? error.message : String(error)).split("\n")[0] ?? "";
+function messageOf(error: unknown): string {
+  return (error instanceof Error ? error.message : String(error)).split("\n")[0] ?? "";
+}
 
 async function queryMember(
   { options }: ReachedCluster,

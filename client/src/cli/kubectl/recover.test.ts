@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type Response, fakeKubectl, store } from "../../../testing/cli/kubectl/kubectl.ts";
+import { fakeKubectl, type Response, store } from "../../../testing/cli/kubectl/kubectl.ts";
 import { exitCodes } from "../exit-codes.ts";
 import { describeRecovery, type MemberReport } from "./recover-command.ts";
 
@@ -9,13 +9,19 @@ function intact(name: string, lastTerm: number, lastIndex: number): MemberReport
   const node = { id: 1, name, role: "follower", lastTerm, lastIndex, ...progress } as const;
   return { name, isVoter: true, state: "intact", node };
 }
-const blank = (name: string): MemberReport => ({
-  name,
-  isVoter: true,
-  state: "lost",
-  why: "blank",
-});
-const down = (name: string): MemberReport => ({ name, isVoter: true, state: "unknown", why: "" });
+
+function blank(name: string): MemberReport {
+  return {
+    name,
+    isVoter: true,
+    state: "lost",
+    why: "blank",
+  };
+}
+
+function down(name: string): MemberReport {
+  return { name, isVoter: true, state: "unknown", why: "" };
+}
 
 test("the preview names the most advanced member, and whose writes are lost", () => {
   const members = [intact("a", 2, 90), intact("b", 3, 80), blank("c"), blank("d"), down("e")];
@@ -34,29 +40,35 @@ test("a quorum, and a cluster without survivors, are rejected", () => {
   assert.ok(describeRecovery([intact("a", 1, 1), learner, blank("c")], []));
 });
 
-const restoreIn = (phase: string, stalled = "False", observedGeneration = 1): object => ({
-  metadata: { name: "store-recovery-x", generation: 1 },
-  spec: { cluster: "store", salvage: { clusterId: "0123456789ab", skipMembers: ["store-0"] } },
-  status: {
-    ...{ phase, observedGeneration, source: "store-1", keys: 500 },
-    conditions: [{ type: "Stalled", status: stalled, message: "the operator's message" }],
-  },
-});
+function restoreIn(phase: string, stalled = "False", observedGeneration = 1): object {
+  return {
+    metadata: { name: "store-recovery-x", generation: 1 },
+    spec: { cluster: "store", salvage: { clusterId: "0123456789ab", skipMembers: ["store-0"] } },
+    status: {
+      ...{ phase, observedGeneration, source: "store-1", keys: 500 },
+      conditions: [{ type: "Stalled", status: stalled, message: "the operator's message" }],
+    },
+  };
+}
 
 /** A cluster none of whose pods runs. */
-const responses = (restore: object, existing: readonly object[] = []): Record<string, Response> => ({
-  "get kvclusters.kvcluster.io store": {
-    out: { ...store, status: { ...store.status, clusterId: "0123456789ab" } },
-  },
-  "get secret store-auth": { out: { data: { "jwt-secret": btoa("s".repeat(32)) } } },
-  "port-forward": { err: "error: pod is not running" },
-  "get kvrestores.kvcluster.io store-recovery-x": { out: restore },
-  "get kvrestores.kvcluster.io": { out: { items: existing } },
-  "create --filename": { out: restore },
-  "patch kvrestores": { out: "patched" },
-});
+function responses(restore: object, existing: readonly object[] = []): Record<string, Response> {
+  return {
+    "get kvclusters.kvcluster.io store": {
+      out: { ...store, status: { ...store.status, clusterId: "0123456789ab" } },
+    },
+    "get secret store-auth": { out: { data: { "jwt-secret": btoa("s".repeat(32)) } } },
+    "port-forward": { err: "error: pod is not running" },
+    "get kvrestores.kvcluster.io store-recovery-x": { out: restore },
+    "get kvrestores.kvcluster.io": { out: { items: existing } },
+    "create --filename": { out: restore },
+    "patch kvrestores": { out: "patched" },
+  };
+}
 
-const isWrite = (call: string): boolean => / (create|patch) /.test(call);
+function isWrite(call: string): boolean {
+  return / (create|patch) /.test(call);
+}
 
 test("without a terminal, nothing is created unless --yes is given", async () => {
   const { plugin, calls } = fakeKubectl(responses(restoreIn("Succeeded"), [restoreIn("Failed")]));

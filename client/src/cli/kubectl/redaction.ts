@@ -49,15 +49,17 @@ const NOISE: ReadonlySet<string> = new Set([
 /** What people put secrets into, whatever their names. */
 const PRIVATE: ReadonlySet<string> = new Set(["stringData", "binaryData", "args", "command"]);
 
-const isVariable = (value: object): boolean =>
-  "name" in value && "value" in value && typeof value.value === "string";
+function isVariable(value: object): boolean {
+  return "name" in value && "value" in value && typeof value.value === "string";
+}
 
-const withoutCopies = (annotations: unknown): object =>
-  Object.fromEntries(
+function withoutCopies(annotations: unknown): object {
+  return Object.fromEntries(
     Object.entries(Object(annotations)).filter(
       ([name, text]) => !NOISE.has(name) && !COPY.test(String(text)),
     ),
   );
+}
 
 /** An object of Kubernetes without values of variables, and without the contents of Secrets. */
 export function redactObject(value: unknown): unknown {

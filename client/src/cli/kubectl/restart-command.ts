@@ -37,8 +37,9 @@ async function look(kubectl: Kubectl, name: string): Promise<Roll | null> {
   }
 }
 
-const describe = ({ pods, restarted, ready }: Roll): string =>
-  `${restarted} of ${pods} pods are new, ${ready} are ready`;
+function describe({ pods, restarted, ready }: Roll): string {
+  return `${restarted} of ${pods} pods are new, ${ready} are ready`;
+}
 
 interface RestartFlags {
   /** false: `--no-wait` */

@@ -52,7 +52,9 @@ interface Collection {
   readonly forwards: PluginParts["forwards"];
 }
 
-const selectorOf = ({ name }: KVCluster): string => `--selector=kvcluster.io/cluster=${name}`;
+function selectorOf({ name }: KVCluster): string {
+  return `--selector=kvcluster.io/cluster=${name}`;
+}
 
 async function podsOf(kubectl: Kubectl, cluster: KVCluster): Promise<readonly string[]> {
   const args = ["get", "pods", selectorOf(cluster), "--output=name"];
@@ -83,10 +85,11 @@ function objectsOf({ kubectl, cluster }: Collection): Record<string, Contents> {
 }
 
 /** Pods, claims and the like have the cluster's name in theirs. */
-export const isAbout = (object: unknown, cluster: string): boolean =>
-  [object, `${object}`.replace(/^data\d*-/, "")].some(
+export function isAbout(object: unknown, cluster: string): boolean {
+  return [object, `${object}`.replace(/^data\d*-/, "")].some(
     (name) => name === cluster || `${name}`.startsWith(`${cluster}-`),
   );
+}
 
 const logLimits = [
   "--all-containers",

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { makeDirectory } from "../../../testing/cli/cli.ts";
-import { responsesFor, fakeKubectl, secret } from "../../../testing/cli/kubectl/kubectl.ts";
+import { fakeKubectl, responsesFor, secret } from "../../../testing/cli/kubectl/kubectl.ts";
 import { startBackend } from "../../../testing/http/backend.ts";
 import { redactObject, redactText } from "./redaction.ts";
 

@@ -73,10 +73,13 @@ async function discover(registration: Registration): Promise<oauth.Authorization
   return await oauth.processDiscoveryResponse(issuer, response);
 }
 
-const clientOf = ({ clientId }: Registration): oauth.Client => ({ client_id: clientId });
+function clientOf({ clientId }: Registration): oauth.Client {
+  return { client_id: clientId };
+}
 
 function tokensOf(response: oauth.TokenEndpointResponse, before: Tokens | null): Tokens {
-  const { id_token: idToken, refresh_token: refreshToken = before?.refreshToken ?? null } = response;
+  const { id_token: idToken, refresh_token: refreshToken = before?.refreshToken ?? null } =
+    response;
   if (idToken !== undefined) return { idToken, refreshToken };
   throw new Error("the provider gave no ID token");
 }

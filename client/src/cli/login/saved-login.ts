@@ -51,7 +51,9 @@ export function expiresAtMs({ idToken }: Tokens): number {
   return Number(exp) * 1_000;
 }
 
-const isFresh = (login: SavedLogin): boolean => expiresAtMs(login) - Date.now() > RENEW_BEFORE_MS;
+function isFresh(login: SavedLogin): boolean {
+  return expiresAtMs(login) - Date.now() > RENEW_BEFORE_MS;
+}
 
 /** Waits for the process that renews now. One that was killed doesn't keep others for ever. */
 async function withLock<T>(path: string, task: () => Promise<T>): Promise<T> {

@@ -17,7 +17,8 @@ export interface Response {
 }
 
 /** A shell starts in a fraction of the time that Node takes. */
-const programFor = (responses: readonly (readonly [string, Response])[]): string => `#!/bin/sh
+function programFor(responses: readonly (readonly [string, Response])[]): string {
+  return `#!/bin/sh
 cd "\${0%/*}"
 echo "$$ $*" >> calls
 case "$*" in
@@ -25,22 +26,25 @@ ${responses.map(([words, response], i) => `*"${words}"*) ${linesFor(i, response)
 *) echo "not expected: $*" >&2; exit 1 ;;
 esac
 `;
+}
 
 /** As a script that runs the real kubectl, which has a file for as long as it runs. */
 const staying = `(trap 'rm "helper-$$"; exit' TERM; : > "helper-$$"; sleep 1000 & wait)`;
 
-const failOnce = (i: number, err: string): string =>
-  `mkdir ${i}.seen 2>/dev/null && echo "${err}" >&2 && exit 1;`;
+function failOnce(i: number, err: string): string {
+  return `mkdir ${i}.seen 2>/dev/null && echo "${err}" >&2 && exit 1;`;
+}
 
 const browser = `sleep 3600 > /dev/null & echo "$! browser" >> calls`;
 
-const linesFor = (
+function linesFor(
   i: number,
   { err = "", firstErr, opensBrowser = false, stays = false }: Response,
-): string =>
-  `${firstErr === undefined ? "" : failOnce(i, firstErr)}
+): string {
+  return `${firstErr === undefined ? "" : failOnce(i, firstErr)}
   ${opensBrowser ? browser : ""}
   cat ${i}.out; cat ${i}.err >&2; ${stays ? staying : `exit ${err === "" ? 0 : 1}`}`;
+}
 
 export const secret = "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef";
 
@@ -50,11 +54,13 @@ export const store: { readonly metadata: object; readonly status: object } = {
 };
 
 /** @param port where the nodes of `store` are */
-export const responsesFor = (port: number | string): Record<string, Response> => ({
-  "get kvclusters.kvcluster.io store": { out: store },
-  "get secret store-auth": { out: { data: { "jwt-secret": btoa(`${secret}\n`) } } },
-  "port-forward": { out: `Forwarding from 127.0.0.1:${port} -> 5000\n`, stays: true },
-});
+export function responsesFor(port: number | string): Record<string, Response> {
+  return {
+    "get kvclusters.kvcluster.io store": { out: store },
+    "get secret store-auth": { out: { data: { "jwt-secret": btoa(`${secret}\n`) } } },
+    "port-forward": { out: `Forwarding from 127.0.0.1:${port} -> 5000\n`, stays: true },
+  };
+}
 
 export interface FakeKubectl {
   /** Runs `kubectl kv`. */

@@ -22,16 +22,18 @@ import { GrantList, Keys, Policies } from "./rules.tsx";
 
 const refreshMs = 10_000;
 
-const Facts = ({ subject, issuer, expiresAt }: AccessResponse): JSX.Element => (
-  <>
-    <span>
-      Signed in as <b>{subject === "" ? issuer : subject}</b>
-    </span>
-    <span>
-      Token ends in <b>{formatDuration(Math.max(0, Date.parse(expiresAt) - clock.value))}</b>
-    </span>
-  </>
-);
+function Facts({ subject, issuer, expiresAt }: AccessResponse): JSX.Element {
+  return (
+    <>
+      <span>
+        Signed in as <b>{subject === "" ? issuer : subject}</b>
+      </span>
+      <span>
+        Token ends in <b>{formatDuration(Math.max(0, Date.parse(expiresAt) - clock.value))}</b>
+      </span>
+    </>
+  );
+}
 
 function Rules({ access }: { access: AccessResponse }): JSX.Element {
   const question = questionOf(route.value.query);

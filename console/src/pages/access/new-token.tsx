@@ -10,8 +10,9 @@ import { Dialog } from "../../components/dialog.tsx";
 import { Field } from "../../components/field.tsx";
 
 /** As one word of a shell. */
-const quote = (text: string): string =>
-  /^[\w,./:@-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
+function quote(text: string): string {
+  return /^[\w,./:@-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
+}
 
 const labels = [
   ["subject", "Subject"],

@@ -3,36 +3,39 @@ import type { JSX } from "preact";
 import { navigate, urlOf } from "../../route.ts";
 import { type Question, questions } from "./question.ts";
 
-const ask = ({ verb, key }: Question): void =>
+function ask({ verb, key }: Question): void {
   navigate(urlOf("access", { verb, key: key === "" ? null : key }), { replace: true });
+}
 
-export const QuestionForm = ({ question }: { question: Question }): JSX.Element => (
-  <search class="question" aria-label="Who may do this?">
-    <h2>Who may do this?</h2>
-    <span class="ranges">
-      {questions.map(([verb, title]) => (
-        <button
-          key={title}
-          type="button"
-          class="btn quiet"
-          aria-pressed={verb === question.verb}
-          onClick={() => ask({ ...question, verb })}
-        >
-          {title}
-        </button>
-      ))}
-    </span>
-    {question.verb === null || question.verb === "admin" ? null : (
-      <input
-        class="filter mono"
-        type="text"
-        aria-label="Key"
-        placeholder="Key, such as app/settings"
-        autocomplete="off"
-        spellcheck={false}
-        value={question.key}
-        onInput={(event) => ask({ ...question, key: event.currentTarget.value })}
-      />
-    )}
-  </search>
-);
+export function QuestionForm({ question }: { question: Question }): JSX.Element {
+  return (
+    <search class="question" aria-label="Who may do this?">
+      <h2>Who may do this?</h2>
+      <span class="ranges">
+        {questions.map(([verb, title]) => (
+          <button
+            key={title}
+            type="button"
+            class="btn quiet"
+            aria-pressed={verb === question.verb}
+            onClick={() => ask({ ...question, verb })}
+          >
+            {title}
+          </button>
+        ))}
+      </span>
+      {question.verb === null || question.verb === "admin" ? null : (
+        <input
+          class="filter mono"
+          type="text"
+          aria-label="Key"
+          placeholder="Key, such as app/settings"
+          autocomplete="off"
+          spellcheck={false}
+          value={question.key}
+          onInput={(event) => ask({ ...question, key: event.currentTarget.value })}
+        />
+      )}
+    </search>
+  );
+}

@@ -6,8 +6,10 @@ import { pathOf, questionIn, questionOf, summarize } from "./question.ts";
 const policy: PolicyInForce = { name: "a", match: { iss: "b" }, grants: [] };
 const dead: PolicyInForce = { ...policy, warning: "no key" };
 
-const sentenceOf = (query: string, ...policies: readonly PolicyInForce[]): string =>
-  summarize({ policies, keys: [], quotas: [] }, questionOf(new URLSearchParams(query))).sentence;
+function sentenceOf(query: string, ...policies: readonly PolicyInForce[]): string {
+  return summarize({ policies, keys: [], quotas: [] }, questionOf(new URLSearchParams(query)))
+    .sentence;
+}
 
 test("only a complete question reaches the node", () => {
   for (const [query, path] of [

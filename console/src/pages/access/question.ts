@@ -22,8 +22,9 @@ export function questionOf(query: URLSearchParams): Question {
   return { verb, key: query.get("key") ?? "" };
 }
 
-const isComplete = ({ verb, key }: Question): boolean =>
-  verb === "admin" || (verb !== null && key !== "");
+function isComplete({ verb, key }: Question): boolean {
+  return verb === "admin" || (verb !== null && key !== "");
+}
 
 export function pathOf(question: Question): string {
   const { verb, key } = question;
@@ -32,8 +33,9 @@ export function pathOf(question: Question): string {
 }
 
 /** The question of a path that `pathOf` has made. */
-export const questionIn = (path: string): Question =>
-  questionOf(new URL(path, "http://console").searchParams);
+export function questionIn(path: string): Question {
+  return questionOf(new URL(path, "http://console").searchParams);
+}
 
 const deeds: Readonly<Record<Verb, (key: string) => string>> = {
   read: (key) => `reading ${key}`,
@@ -41,8 +43,9 @@ const deeds: Readonly<Record<Verb, (key: string) => string>> = {
   admin: () => "administering the cluster",
 };
 
-const count = (policies: AccessRules["policies"], one: string, many: string): string =>
-  policies.length === 1 ? `1 policy ${one}` : `${policies.length || "No"} policies ${many}`;
+function count(policies: AccessRules["policies"], one: string, many: string): string {
+  return policies.length === 1 ? `1 policy ${one}` : `${policies.length || "No"} policies ${many}`;
+}
 
 /** The response, or the worst news if nothing was asked. */
 export function summarize(

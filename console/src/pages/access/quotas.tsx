@@ -13,12 +13,14 @@ interface UseProps {
   readonly format: (value: number) => string;
 }
 
-const Use = ({ used, limit, format }: UseProps): JSX.Element => (
-  <>
-    {format(used)}
-    {limit === undefined ? null : <span class="dim"> of {format(limit)}</span>}
-  </>
-);
+function Use({ used, limit, format }: UseProps): JSX.Element {
+  return (
+    <>
+      {format(used)}
+      {limit === undefined ? null : <span class="dim"> of {format(limit)}</span>}
+    </>
+  );
+}
 
 /** The larger one of both shares. */
 function shareOf({ keys, bytes, used }: QuotaInForce): number {
@@ -27,15 +29,15 @@ function shareOf({ keys, bytes, used }: QuotaInForce): number {
   return Math.max(share(used.keys, keys), share(used.bytes, bytes));
 }
 
-const State = ({ quota }: { quota: QuotaInForce }): JSX.Element => {
+function State({ quota }: { quota: QuotaInForce }): JSX.Element {
   const share = shareOf(quota);
   if (share >= 1) return <StateLabel tone="bad" text="Full" />;
   if (share >= almostFull) return <StateLabel tone="warn" text="Almost full" />;
   return <StateLabel tone="ok" text="Has room" />;
-};
+}
 
-export const Quotas = ({ quotas }: { quotas: readonly QuotaInForce[] }): JSX.Element | null =>
-  quotas.length === 0 ? null : (
+export function Quotas({ quotas }: { quotas: readonly QuotaInForce[] }): JSX.Element | null {
+  return quotas.length === 0 ? null : (
     <section class="rules">
       <div class="head">
         <h2>Quotas</h2>
@@ -69,3 +71,4 @@ export const Quotas = ({ quotas }: { quotas: readonly QuotaInForce[] }): JSX.Ele
       </table>
     </section>
   );
+}

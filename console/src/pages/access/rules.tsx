@@ -15,25 +15,29 @@ import { StateLabel } from "../../components/state-label.tsx";
 /** Thousands of policies are possible. A question finds those that matter. */
 const shownMax = 200;
 
-export const GrantList = ({ grants }: { grants: readonly Grant[] }): JSX.Element => (
-  <ul class="grants">
-    {grants.map(({ prefix, verbs }) => (
-      <li key={`${prefix} ${verbs}`}>
-        {verbs.join(", ")} {prefix === "" ? "on all keys" : <code>{prefix}</code>}
-      </li>
-    ))}
-  </ul>
-);
+export function GrantList({ grants }: { grants: readonly Grant[] }): JSX.Element {
+  return (
+    <ul class="grants">
+      {grants.map(({ prefix, verbs }) => (
+        <li key={`${prefix} ${verbs}`}>
+          {verbs.join(", ")} {prefix === "" ? "on all keys" : <code>{prefix}</code>}
+        </li>
+      ))}
+    </ul>
+  );
+}
 
-const Match = ({ match }: Pick<PolicyInForce, "match">): JSX.Element => (
-  <ul class="grants">
-    {Object.entries(match).map(([claim, accepted]) => (
-      <li key={claim}>
-        <span class="dim">{claim}</span> <code>{[accepted].flat().join(" or ")}</code>
-      </li>
-    ))}
-  </ul>
-);
+function Match({ match }: Pick<PolicyInForce, "match">): JSX.Element {
+  return (
+    <ul class="grants">
+      {Object.entries(match).map(([claim, accepted]) => (
+        <li key={claim}>
+          <span class="dim">{claim}</span> <code>{[accepted].flat().join(" or ")}</code>
+        </li>
+      ))}
+    </ul>
+  );
+}
 
 const limitWords: Readonly<Record<ClientLimitName, (limit: number) => string>> = {
   requestsPerSecond: (limit) => `${formatCount(limit)} requests/s`,
@@ -43,12 +47,13 @@ const limitWords: Readonly<Record<ClientLimitName, (limit: number) => string>> =
   leases: (limit) => `${formatCount(limit)} leases`,
 };
 
-const describeLimits = (limits: ClientLimits): string =>
-  clientLimitNames
+function describeLimits(limits: ClientLimits): string {
+  return clientLimitNames
     .flatMap((name) => (limits[name] === undefined ? [] : limitWords[name](limits[name])))
     .join(", ");
+}
 
-const PolicyRow = ({ policy }: { policy: PolicyInForce }): JSX.Element => {
+function PolicyRow({ policy }: { policy: PolicyInForce }): JSX.Element {
   const { name, match, grants, limits = {}, warning } = policy;
   return (
     <tr>
@@ -72,10 +77,10 @@ const PolicyRow = ({ policy }: { policy: PolicyInForce }): JSX.Element => {
       </td>
     </tr>
   );
-};
+}
 
-export const Policies = ({ policies }: Pick<AccessRules, "policies">): JSX.Element | null =>
-  policies.length === 0 ? null : (
+export function Policies({ policies }: Pick<AccessRules, "policies">): JSX.Element | null {
+  return policies.length === 0 ? null : (
     <section class="rules">
       <div class="head">
         <h2>Policies</h2>
@@ -101,25 +106,28 @@ export const Policies = ({ policies }: Pick<AccessRules, "policies">): JSX.Eleme
       </table>
     </section>
   );
+}
 
-const KeyRow = ({ one }: { one: KeyInForce }): JSX.Element => (
-  <tr>
-    <td class="name">{one.name}</td>
-    <td>
-      <code>{one.issuer}</code>
-    </td>
-    <td>{one.grants === "trusted" ? "Tokens grant themselves" : "Only policies grant"}</td>
-    <td data-l="For">{one.audiences.join(", ")}</td>
-    <td data-l="Algorithm">{one.algorithm}</td>
-    <td data-l="Fingerprint" class="mono dim">
-      {one.fingerprint}
-    </td>
-  </tr>
-);
+function KeyRow({ one }: { one: KeyInForce }): JSX.Element {
+  return (
+    <tr>
+      <td class="name">{one.name}</td>
+      <td>
+        <code>{one.issuer}</code>
+      </td>
+      <td>{one.grants === "trusted" ? "Tokens grant themselves" : "Only policies grant"}</td>
+      <td data-l="For">{one.audiences.join(", ")}</td>
+      <td data-l="Algorithm">{one.algorithm}</td>
+      <td data-l="Fingerprint" class="mono dim">
+        {one.fingerprint}
+      </td>
+    </tr>
+  );
+}
 
 /** @param isResponse only trusted keys are there: whoever signs with them may do anything */
-export const Keys = ({ keys, isResponse }: KeysProps): JSX.Element | null =>
-  keys.length === 0 ? null : (
+export function Keys({ keys, isResponse }: KeysProps): JSX.Element | null {
+  return keys.length === 0 ? null : (
     <section class="rules">
       <div class="head">
         <h2>{isResponse ? "Trusted keys" : "Keys"}</h2>
@@ -148,6 +156,7 @@ export const Keys = ({ keys, isResponse }: KeysProps): JSX.Element | null =>
       </table>
     </section>
   );
+}
 
 interface KeysProps extends Pick<AccessRules, "keys"> {
   readonly isResponse: boolean;

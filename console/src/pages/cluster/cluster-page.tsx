@@ -23,12 +23,12 @@ import { type HistoryRange, ranges, useHistory } from "./use-history.ts";
 const refreshMs = 2_000;
 const noHistories: Histories = new Map();
 
-const chosenRange = (): HistoryRange => {
+function chosenRange(): HistoryRange {
   const wanted = route.value.query.get("range");
   const [first] = ranges;
   if (first === undefined) throw new Error("there is no range");
   return ranges.find(({ name }) => name === wanted) ?? first;
-};
+}
 
 export function ClusterPage(): JSX.Element {
   const range = chosenRange();

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { MetricSeries, LeaderChange, MemberHistory } from "@kvcluster/protocol";
+import type { LeaderChange, MemberHistory, MetricSeries } from "@kvcluster/protocol";
 import { addResponse, alignLines, foldLines, reignsOf } from "./history.ts";
 import {
   canDrain,
@@ -13,23 +13,27 @@ import {
 
 const none = { writes: [], transactions: [], writeMedianMs: [], writeP99Ms: [], memoryBytes: [] };
 
-const series = (at: readonly number[], reads: readonly (number | null)[]): MetricSeries => ({
-  everyMs: 5_000,
-  at,
-  stats: { ...none, reads, syncP99Ms: reads, diskBytes: [] },
-});
+function series(at: readonly number[], reads: readonly (number | null)[]): MetricSeries {
+  return {
+    everyMs: 5_000,
+    at,
+    stats: { ...none, reads, syncP99Ms: reads, diskBytes: [] },
+  };
+}
 
-const member = (name: string, given: Partial<MemberHistory> = {}): MemberHistory => ({
-  name,
-  version: "1.0.0",
-  phase: "serving",
-  keys: 1,
-  appliedIndex: 10,
-  volume: null,
-  series: series([], []),
-  leaders: [],
-  ...given,
-});
+function member(name: string, given: Partial<MemberHistory> = {}): MemberHistory {
+  return {
+    name,
+    version: "1.0.0",
+    phase: "serving",
+    keys: 1,
+    appliedIndex: 10,
+    volume: null,
+    series: series([], []),
+    leaders: [],
+    ...given,
+  };
+}
 
 test("a response continues what is known, and the oldest spans are forgotten", () => {
   const first = { members: [member("b", { series: series([5_000, 10_000], [1, 2]) })], silent: [] };
@@ -95,11 +99,11 @@ const status = {
   members,
 };
 
-const judge = (
+function judge(
   away: readonly string[],
   leader: typeof status.leader | null = status.leader,
   why = "rejected",
-) => {
+) {
   const silent = new Map(away.map((name) => [name, why]));
   const histories = new Map(members.map(({ name }) => [name, member(name)]));
   const facts = { status: { ...status, leader }, histories, silent };
@@ -107,7 +111,7 @@ const judge = (
   const moment = { nowMs: 60_000, respondedMs: 60_000, error: null };
   const reigns = [{ term: 1, leader: "a", fromMs: 0, toMs: 60_000 }];
   return { problems: findProblems(rows), ...summarize(facts, rows, { reigns, moment }) };
-};
+}
 
 test("the sentence says what is true, and a problem what it means", () => {
   assert.equal(judge([]).sentence, "Healthy. 3 of 3 members, a has led for 1 min");
@@ -122,12 +126,12 @@ test("the sentence says what is true, and a problem what it means", () => {
   assert.deepEqual([erring.tone, erring.problems], ["ok", []], "they did respond");
 });
 
-const rowsIn = (...phases: readonly string[]): readonly MemberRow[] => {
+function rowsIn(...phases: readonly string[]): readonly MemberRow[] {
   const histories = new Map(
     members.map(({ name }, i) => [name, member(name, { phase: phases[i] ?? "" })]),
   );
   return judgeMembers({ status, histories, silent: new Map() });
-};
+}
 
 test("a member can be drained while another one takes requests", () => {
   const drainable = (...phases: readonly string[]): readonly string[] => {

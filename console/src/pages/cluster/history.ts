@@ -1,10 +1,10 @@
 /** Puts the members' metrics together as charts need them. Pure. */
 import type {
   ClusterHistory,
-  MetricName,
-  MetricSeries,
   LeaderChange,
   MemberHistory,
+  MetricName,
+  MetricSeries,
 } from "@kvcluster/protocol";
 
 /** What is known of all members, by name. */
@@ -16,9 +16,7 @@ function joinSeries(before: MetricSeries, next: MetricSeries, fromMs: number): M
   // Spans are sent again while another member has no newer one.
   const sent = new Set(next.at);
   const kept = [...before.at.entries()].filter(([, at]) => at > fromMs && !sent.has(at));
-  const names = Object.keys(next.stats).filter(
-    (name): name is MetricName => name in next.stats,
-  );
+  const names = Object.keys(next.stats).filter((name): name is MetricName => name in next.stats);
   const join = (name: MetricName): Values => [
     ...kept.map(([i]) => before.stats[name][i] ?? null),
     ...next.stats[name],
@@ -48,8 +46,9 @@ export function addResponse(
 }
 
 /** The end of the last span that is known of all members that response. */
-export const knownUntil = (response: ClusterHistory): number =>
-  Math.min(...response.members.map(({ series }) => series.at.at(-1) ?? 0));
+export function knownUntil(response: ClusterHistory): number {
+  return Math.min(...response.members.map(({ series }) => series.at.at(-1) ?? 0));
+}
 
 /** Lines over the same moments: members end their spans at different ones. */
 export interface Lines {
@@ -84,8 +83,9 @@ export function foldLines({ at, lines }: Lines, fold: (a: number, b: number) => 
   return { at, lines: [folded] };
 }
 
-export const lastOf = (values: Values | undefined): number | null =>
-  values?.findLast((value) => value !== null) ?? null;
+export function lastOf(values: Values | undefined): number | null {
+  return values?.findLast((value) => value !== null) ?? null;
+}
 
 /** At least so much of the past is shown. */
 const shownMsMin = 300_000;

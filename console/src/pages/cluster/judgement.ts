@@ -44,8 +44,9 @@ function stateOf(row: Omit<MemberRow, "tone" | "state">, phase: string | null): 
  * Only the leader knows who is healthy. For a follower, who doesn't respond to it is gone, unless it
  * did respond, but with a certificate that the follower has no reason to trust, or with an error.
  */
-const isResponding = (silence: string | undefined): boolean =>
-  silence === undefined || /certificate|answered with/.test(silence);
+function isResponding(silence: string | undefined): boolean {
+  return silence === undefined || /certificate|answered with/.test(silence);
+}
 
 /** By name, never by state: rows must not move while somebody reads them. */
 export function judgeMembers({ status, histories, silent }: Facts): readonly MemberRow[] {
@@ -78,16 +79,22 @@ export function judgeMembers({ status, histories, silent }: Facts): readonly Mem
 const servesNothing: ReadonlySet<string> = new Set(["Unreachable", "Data damaged", "Starting"]);
 
 /** Writes would wait for a member that can't take the leadership over. */
-export const canLead = ({ role, state }: MemberRow): boolean =>
-  role === "Follower" && !servesNothing.has(state);
+export function canLead({ role, state }: MemberRow): boolean {
+  return role === "Follower" && !servesNothing.has(state);
+}
 
 /** A drain needs another member that load balancers can send requests to: no one ends it early. */
-export const canDrain = (row: MemberRow, rows: readonly MemberRow[]): boolean =>
-  row.state !== "Unreachable" &&
-  row.state !== "Draining" &&
-  rows.some((one) => one !== row && one.state !== "Draining" && !servesNothing.has(one.state));
+export function canDrain(row: MemberRow, rows: readonly MemberRow[]): boolean {
+  return (
+    row.state !== "Unreachable" &&
+    row.state !== "Draining" &&
+    rows.some((one) => one !== row && one.state !== "Draining" && !servesNothing.has(one.state))
+  );
+}
 
-const listNames = (names: readonly string[]): string => new Intl.ListFormat("en").format(names);
+function listNames(names: readonly string[]): string {
+  return new Intl.ListFormat("en").format(names);
+}
 
 function findingOf(row: MemberRow, voters: number, away: number): Finding | null {
   const { name, state, syncMs, diskBytes } = row;
@@ -174,7 +181,10 @@ export function summarize(
   const { nowMs, respondedMs, error } = moment;
   if (error !== null) {
     const since = formatTime(respondedMs);
-    return { tone: "warn", sentence: `No response from the cluster. This is how it was at ${since}` };
+    return {
+      tone: "warn",
+      sentence: `No response from the cluster. This is how it was at ${since}`,
+    };
   }
   const { leader } = status;
   const away = rows.filter(({ state }) => state === "Unreachable").map(({ name }) => name);

@@ -10,12 +10,15 @@ import { type HistoryRange, ranges } from "./use-history.ts";
 
 const slowSyncMs = 250;
 
-const formatRate = (value: number): string =>
-  value >= 9_999.5
+function formatRate(value: number): string {
+  return value >= 9_999.5
     ? `${formatCount(Math.round(value / 100) / 10)}k`
     : formatCount(value < 9.95 ? Math.round(value * 10) / 10 : Math.round(value));
+}
 
-const sum = (a: number, b: number): number => a + b;
+function sum(a: number, b: number): number {
+  return a + b;
+}
 
 interface Chart {
   readonly title: string;
@@ -80,16 +83,18 @@ function chartsOf(histories: Histories): readonly Chart[] {
   ];
 }
 
-const RangeButton = ({ one, isOn }: { one: HistoryRange; isOn: boolean }): JSX.Element => (
-  <button
-    type="button"
-    class="btn quiet"
-    aria-pressed={isOn}
-    onClick={() => navigate(urlOf("cluster", { range: one.name }), { replace: true })}
-  >
-    {one.name.replace(/(\d+)/, "$1 ")}
-  </button>
-);
+function RangeButton({ one, isOn }: { one: HistoryRange; isOn: boolean }): JSX.Element {
+  return (
+    <button
+      type="button"
+      class="btn quiet"
+      aria-pressed={isOn}
+      onClick={() => navigate(urlOf("cluster", { range: one.name }), { replace: true })}
+    >
+      {one.name.replace(/(\d+)/, "$1 ")}
+    </button>
+  );
+}
 
 export interface LoadProps {
   readonly histories: Histories;

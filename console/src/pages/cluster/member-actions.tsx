@@ -18,18 +18,20 @@ export interface MemberActionsProps {
 
 const changeMsMax = 20_000;
 
-const handOver = (target: string | null): Promise<unknown> =>
-  ask("/v1/cluster/leader", {
+function handOver(target: string | null): Promise<unknown> {
+  return ask("/v1/cluster/leader", {
     method: "POST",
     json: target === null ? {} : { target },
     timeoutMs: changeMsMax,
   });
+}
 
-const remove = (name: string): Promise<unknown> =>
-  ask(`/v1/cluster/members/${encodeURIComponent(name)}`, {
+function remove(name: string): Promise<unknown> {
+  return ask(`/v1/cluster/members/${encodeURIComponent(name)}`, {
     method: "DELETE",
     timeoutMs: changeMsMax,
   });
+}
 
 function HandOver({ member, onDone }: { member: MemberRow; onDone: () => void }): JSX.Element {
   const { name, role } = member;
@@ -57,28 +59,30 @@ function HandOver({ member, onDone }: { member: MemberRow; onDone: () => void })
 
 const drainMinutes = 10;
 
-const Drain = ({ member, onDone }: { member: MemberRow; onDone: () => void }): JSX.Element => (
-  <Dialog
-    title={`Drain ${member.name} for ${drainMinutes} minutes`}
-    confirm={`Drain ${member.name}`}
-    onConfirm={async () => {
-      const path = `/v1/cluster/members/${encodeURIComponent(member.name)}/drain`;
-      const duration = drainMinutes * 60_000;
-      await ask(`${path}?duration=${duration}`, { method: "POST", timeoutMs: changeMsMax });
-    }}
-    onClose={onDone}
-  >
-    <p>
-      {member.role === "Leader" ? "Another member takes the leadership over. " : ""}
-      Load balancers send new requests to the others, so that you can restart {member.name} without
-      a failed request.
-    </p>
-    <p>
-      It still serves whoever reaches it, and keeps its vote and its data. After {drainMinutes}{" "}
-      minutes, or a restart, it takes new requests again.
-    </p>
-  </Dialog>
-);
+function Drain({ member, onDone }: { member: MemberRow; onDone: () => void }): JSX.Element {
+  return (
+    <Dialog
+      title={`Drain ${member.name} for ${drainMinutes} minutes`}
+      confirm={`Drain ${member.name}`}
+      onConfirm={async () => {
+        const path = `/v1/cluster/members/${encodeURIComponent(member.name)}/drain`;
+        const duration = drainMinutes * 60_000;
+        await ask(`${path}?duration=${duration}`, { method: "POST", timeoutMs: changeMsMax });
+      }}
+      onClose={onDone}
+    >
+      <p>
+        {member.role === "Leader" ? "Another member takes the leadership over. " : ""}
+        Load balancers send new requests to the others, so that you can restart {member.name}{" "}
+        without a failed request.
+      </p>
+      <p>
+        It still serves whoever reaches it, and keeps its vote and its data. After {drainMinutes}{" "}
+        minutes, or a restart, it takes new requests again.
+      </p>
+    </Dialog>
+  );
+}
 
 function Remove({
   member: { name, role },

@@ -9,18 +9,22 @@ import { Membership, type MembershipProps } from "./membership.tsx";
 
 const none = "–";
 
-const formatLag = (lag: number): string => (lag === 1 ? "1 entry" : `${formatCount(lag)} entries`);
+function formatLag(lag: number): string {
+  return lag === 1 ? "1 entry" : `${formatCount(lag)} entries`;
+}
 
-const Disk = ({ diskBytes, full }: MemberRow): JSX.Element => (
-  <>
-    {diskBytes === null ? none : formatBytes(diskBytes)}
-    {full === null ? null : (
-      <span class={full > 0.9 ? "gauge warn" : "gauge"} title="How full the volume is">
-        <i style={{ width: `${100 * full}%` }} />
-      </span>
-    )}
-  </>
-);
+function Disk({ diskBytes, full }: MemberRow): JSX.Element {
+  return (
+    <>
+      {diskBytes === null ? none : formatBytes(diskBytes)}
+      {full === null ? null : (
+        <span class={full > 0.9 ? "gauge warn" : "gauge"} title="How full the volume is">
+          <i style={{ width: `${100 * full}%` }} />
+        </span>
+      )}
+    </>
+  );
+}
 
 export interface MembersProps extends Pick<MembershipProps, "operated" | "scheme"> {
   readonly rows: readonly MemberRow[];

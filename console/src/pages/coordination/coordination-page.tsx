@@ -14,12 +14,15 @@ import { isLate, type KnownLease, type Line, type Place } from "./lines.ts";
 import { type Coordination, leasesMax, useLines } from "./use-lines.ts";
 import { Watches } from "./watches.tsx";
 
-const shortId = (id: string): string => (id.length > 9 ? `${id.slice(0, 4)}…${id.slice(-4)}` : id);
+function shortId(id: string): string {
+  return id.length > 9 ? `${id.slice(0, 4)}…${id.slice(-4)}` : id;
+}
 
-const nameOf = ({ about, lease }: Place): string =>
-  about === "" ? `Lease ${shortId(lease.id)}` : about;
+function nameOf({ about, lease }: Place): string {
+  return about === "" ? `Lease ${shortId(lease.id)}` : about;
+}
 
-const Remaining = ({ lease }: { lease: KnownLease }): JSX.Element => {
+function Remaining({ lease }: { lease: KnownLease }): JSX.Element {
   const late = isLate(lease, clock.value);
   return (
     <>
@@ -27,7 +30,7 @@ const Remaining = ({ lease }: { lease: KnownLease }): JSX.Element => {
       {late ? <StateLabel tone="warn" text="Not renewed" /> : null}
     </>
   );
-};
+}
 
 function Locks({ lines, shown }: { lines: readonly Line[]; shown: Line }): JSX.Element {
   return (
@@ -78,66 +81,71 @@ function Locks({ lines, shown }: { lines: readonly Line[]; shown: Line }): JSX.E
   );
 }
 
-const Queue = ({ line: { name, places } }: { line: Line }): JSX.Element => (
-  <section aria-label={`Who holds ${name} and who waits`}>
-    <div class="head">
-      <h2>{name}</h2>
-    </div>
-    <ol class="queue">
-      {places.map((place, at) => (
-        <li key={place.lease.id}>
-          <i>{at === 0 ? <Icon name="lock" /> : at}</i>
-          <span class="cut">{nameOf(place)}</span>
-          <Countdown endsAt={place.lease.endsAt} ofMs={place.lease.ttlMs} />
-          <small>
-            {at === 0 ? "Holds it" : at === 1 ? "Gets it next" : "Waits"} · fencing token{" "}
-            {formatCount(place.token)}
-          </small>
-        </li>
-      ))}
-    </ol>
-  </section>
-);
-
-const Leases = ({ leases, isCut }: Coordination): JSX.Element => (
-  <section class="leases">
-    <div class="head">
-      <h2>Leases</h2>
-      <span class="dim">
-        {isCut ? `the first ${leasesMax}` : leases.length}, soonest to expire first
-      </span>
-    </div>
-    <table class="list">
-      <thead>
-        <tr>
-          <th scope="col">Lease</th>
-          <th scope="col">First key</th>
-          <th scope="col">Expires in</th>
-          <th scope="col" class="num">
-            Keys
-          </th>
-        </tr>
-      </thead>
-      <tbody>
-        {leases.map((lease) => (
-          <tr key={lease.id}>
-            <td class="mono">{shortId(lease.id)}</td>
-            <td class="mono cut">{lease.keys[0]?.key ?? "–"}</td>
-            <td>
-              <Remaining lease={lease} />
-            </td>
-            <td class="num" data-l="Keys">
-              {formatCount(lease.keys.length)}
-            </td>
-          </tr>
+function Queue({ line: { name, places } }: { line: Line }): JSX.Element {
+  return (
+    <section aria-label={`Who holds ${name} and who waits`}>
+      <div class="head">
+        <h2>{name}</h2>
+      </div>
+      <ol class="queue">
+        {places.map((place, at) => (
+          <li key={place.lease.id}>
+            <i>{at === 0 ? <Icon name="lock" /> : at}</i>
+            <span class="cut">{nameOf(place)}</span>
+            <Countdown endsAt={place.lease.endsAt} ofMs={place.lease.ttlMs} />
+            <small>
+              {at === 0 ? "Holds it" : at === 1 ? "Gets it next" : "Waits"} · fencing token{" "}
+              {formatCount(place.token)}
+            </small>
+          </li>
         ))}
-      </tbody>
-    </table>
-  </section>
-);
+      </ol>
+    </section>
+  );
+}
 
-const plural = (count: number, one: string, many: string): string =>
-  count === 1 ? `1 ${one}` : `${formatCount(count)} ${many}`;
+function Leases({ leases, isCut }: Coordination): JSX.Element {
+  return (
+    <section class="leases">
+      <div class="head">
+        <h2>Leases</h2>
+        <span class="dim">
+          {isCut ? `the first ${leasesMax}` : leases.length}, soonest to expire first
+        </span>
+      </div>
+      <table class="list">
+        <thead>
+          <tr>
+            <th scope="col">Lease</th>
+            <th scope="col">First key</th>
+            <th scope="col">Expires in</th>
+            <th scope="col" class="num">
+              Keys
+            </th>
+          </tr>
+        </thead>
+        <tbody>
+          {leases.map((lease) => (
+            <tr key={lease.id}>
+              <td class="mono">{shortId(lease.id)}</td>
+              <td class="mono cut">{lease.keys[0]?.key ?? "–"}</td>
+              <td>
+                <Remaining lease={lease} />
+              </td>
+              <td class="num" data-l="Keys">
+                {formatCount(lease.keys.length)}
+              </td>
+            </tr>
+          ))}
+        </tbody>
+      </table>
+    </section>
+  );
+}
+
+function plural(count: number, one: string, many: string): string {
+  return count === 1 ? `1 ${one}` : `${formatCount(count)} ${many}`;
+}
 
 function sentenceOf({ lines, leases }: Coordination, late: Line | undefined): string {
   if (leases.length === 0) return "No locks are held, and nothing is leased";

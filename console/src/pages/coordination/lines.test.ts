@@ -2,26 +2,26 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { isLate, type KnownLease, lineNamesOf, lineOf } from "./lines.ts";
 
-const lease = (id: string, ...keys: string[]): KnownLease => ({
-  id,
-  ttlMs: 10_000,
-  remainingMs: 10_000,
-  endsAt: 10_000,
-  keys: keys.map((key) => ({ key })),
-});
+function lease(id: string, ...keys: string[]): KnownLease {
+  return {
+    id,
+    ttlMs: 10_000,
+    remainingMs: 10_000,
+    endsAt: 10_000,
+    keys: keys.map((key) => ({ key })),
+  };
+}
 
-const item = (
-  key: string,
-  createRevision: number,
-  value = "",
-): Parameters<typeof lineOf>[1][0] => ({
-  key,
-  lease: key.slice(2),
-  value: Buffer.from(value).toString("base64"),
-  createRevision,
-  modRevision: createRevision,
-  version: 1,
-});
+function item(key: string, createRevision: number, value = ""): Parameters<typeof lineOf>[1][0] {
+  return {
+    key,
+    lease: key.slice(2),
+    value: Buffer.from(value).toString("base64"),
+    createRevision,
+    modRevision: createRevision,
+    version: 1,
+  };
+}
 
 test("a lock is a key that ends in the hexadecimal ID of its own lease", () => {
   assert.deepEqual(lineNamesOf(lease("26", "deploy/web/1a", "session/26", "1a")), ["deploy/web"]);

@@ -28,20 +28,21 @@ export interface Line {
 /** A lease that has used up so much of its time is renewed late: clients do so after a third. */
 const lateShare = 0.4;
 
-export const isLate = ({ ttlMs, endsAt }: KnownLease, nowMs: number): boolean =>
-  endsAt - nowMs < lateShare * ttlMs;
+export function isLate({ ttlMs, endsAt }: KnownLease, nowMs: number): boolean {
+  return endsAt - nowMs < lateShare * ttlMs;
+}
 
 /** The names of the lines in which a lease has a place. */
-export const lineNamesOf = ({ id, keys }: LeaseDetails): readonly string[] => {
+export function lineNamesOf({ id, keys }: LeaseDetails): readonly string[] {
   const suffix = lockKeySuffix(id);
   return keys.flatMap(({ key }) => (key?.endsWith(suffix) ? [key.slice(0, -suffix.length)] : []));
-};
+}
 
-const decode = (value: string | undefined): string => {
+function decode(value: string | undefined): string {
   if (value === undefined) return "";
   const bytes = Uint8Array.from(atob(value), (character) => character.charCodeAt(0));
   return new TextDecoder().decode(bytes);
-};
+}
 
 /** @param items the keys of the line, in any order */
 export function lineOf(

@@ -10,7 +10,9 @@ const refreshMs = 5_000;
 /** Whoever reads changes as they happen is always a few behind. */
 const behindMax = 1_000;
 
-const showKey = ({ key, keyBase64 }: JsonKey): string => key ?? `base64:${keyBase64}`;
+function showKey({ key, keyBase64 }: JsonKey): string {
+  return key ?? `base64:${keyBase64}`;
+}
 
 function showKeys({ keys, start, end = {} }: WatchGroup): string {
   const first = showKey(start);
@@ -28,8 +30,8 @@ interface Row {
   readonly behind: number;
 }
 
-const rowsOf = ({ name, groups }: MemberWatches): readonly Row[] =>
-  groups.map((group) => ({
+function rowsOf({ name, groups }: MemberWatches): readonly Row[] {
+  return groups.map((group) => ({
     client: formatSubject(group.subject) || group.issuer,
     issuer: group.issuer,
     keys: showKeys(group),
@@ -37,14 +39,20 @@ const rowsOf = ({ name, groups }: MemberWatches): readonly Row[] =>
     watches: group.watches,
     behind: group.behind,
   }));
+}
 
-const isLate = ({ behind }: Row): boolean => behind > behindMax;
-const nameOf = ({ client, issuer, keys, member }: Row): string =>
-  JSON.stringify([client, issuer, keys, member]);
+function isLate({ behind }: Row): boolean {
+  return behind > behindMax;
+}
+
+function nameOf({ client, issuer, keys, member }: Row): string {
+  return JSON.stringify([client, issuer, keys, member]);
+}
 
 /** Who is late comes first. The others are sorted by name, so that no row moves all the time. */
-const compare = (a: Row, b: Row): number =>
-  Number(isLate(b)) - Number(isLate(a)) || (nameOf(a) < nameOf(b) ? -1 : 1);
+function compare(a: Row, b: Row): number {
+  return Number(isLate(b)) - Number(isLate(a)) || (nameOf(a) < nameOf(b) ? -1 : 1);
+}
 
 export function Watches(): JSX.Element | null {
   const { value } = usePolled<ClusterWatches>("/v1/cluster/watches", refreshMs);

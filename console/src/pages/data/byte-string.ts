@@ -27,7 +27,9 @@ export function toBytes(text: ByteString): Uint8Array<ArrayBuffer> {
   return bytes;
 }
 
-export const fromText = (text: string): ByteString => fromBytes(encoder.encode(text));
+export function fromText(text: string): ByteString {
+  return fromBytes(encoder.encode(text));
+}
 
 /** null when the bytes are not UTF-8. */
 export function toText(bytes: ByteString): string | null {
@@ -38,23 +40,30 @@ export function toText(bytes: ByteString): string | null {
   }
 }
 
-export const fromJson = ({ key, keyBase64 }: JsonKey): ByteString =>
-  keyBase64 === undefined ? fromText(key ?? "") : atob(keyBase64);
+export function fromJson({ key, keyBase64 }: JsonKey): ByteString {
+  return keyBase64 === undefined ? fromText(key ?? "") : atob(keyBase64);
+}
 
 /** As the API takes a key in a path, and as a parameter. */
-export const inPath = (key: ByteString): string => encodeKeyPath(toBytes(key));
-export const inQuery = (key: ByteString): string => encodeKeyQuery(toBytes(key));
+export function inPath(key: ByteString): string {
+  return encodeKeyPath(toBytes(key));
+}
 
-const escapeChar = (char: string): string => {
+export function inQuery(key: ByteString): string {
+  return encodeKeyQuery(toBytes(key));
+}
+
+function escapeChar(char: string): string {
   const code = char.charCodeAt(0);
   return code < 0x100
     ? `\\x${code.toString(16).padStart(2, "0")}`
     : `\\u${code.toString(16).padStart(4, "0")}`;
-};
+}
 
 /** What can't be seen, or would change how the rest is shown, is escaped. */
-export const showText = (text: string): string =>
-  text.replace(/[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu, escapeChar);
+export function showText(text: string): string {
+  return text.replace(/[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu, escapeChar);
+}
 
 /** For people, as `showText`. Bytes that are not UTF-8 are escaped one by one. */
 export function showBytes(bytes: ByteString): string {

@@ -18,21 +18,23 @@ import { NewKeyDialog } from "./new-key-dialog.tsx";
 import type { Place } from "./place.ts";
 import { PrefixTree } from "./prefix-tree.tsx";
 
-const paneOf = ({ key, showsTree }: Place): string => {
+function paneOf({ key, showsTree }: Place): string {
   if (showsTree === true) return "tree";
   return key === null ? "keys" : "key";
-};
+}
 
 /** The past looks like the present, so it's marked, with the way back. */
-const PastBanner = ({ place, at }: { place: Place; at: number }): JSX.Element => (
-  <p class="past" role="status">
-    <Icon name="clock" />
-    <span>
-      This is revision <b>{formatCount(at)}</b>, not now.
-    </span>
-    <a href={linkTo({ ...place, at: null })}>Back to now</a>
-  </p>
-);
+function PastBanner({ place, at }: { place: Place; at: number }): JSX.Element {
+  return (
+    <p class="past" role="status">
+      <Icon name="clock" />
+      <span>
+        This is revision <b>{formatCount(at)}</b>, not now.
+      </span>
+      <a href={linkTo({ ...place, at: null })}>Back to now</a>
+    </p>
+  );
+}
 
 function NewKeyButton({ prefix }: { prefix: ByteString }): JSX.Element {
   const [isOpen, setOpen] = useState(false);

@@ -17,8 +17,11 @@ import { PrefixChanges } from "./prefix-changes.tsx";
 /** A tab holds all of it at once; the kv command holds a page. */
 const transferCharsMax = 64 * 1_024 * 1_024;
 
-const tooLarge = (verb: "export" | "import"): Error =>
-  new Error(`This is more than ${formatBytes(transferCharsMax)}. Use kv ${verb} in a terminal.`);
+function tooLarge(verb: "export" | "import"): Error {
+  return new Error(
+    `This is more than ${formatBytes(transferCharsMax)}. Use kv ${verb} in a terminal.`,
+  );
+}
 
 /** All keys of one revision. */
 async function exportKeys(prefix: ByteString, at: number | null): Promise<void> {

@@ -50,27 +50,29 @@ interface ConflictProps {
   readonly onClose: () => void;
 }
 
-const Conflict = ({ latest, mine, onReplace, onClose }: ConflictProps): JSX.Element => (
-  <div class="conflict" role="alert">
-    <h2>
-      {latest === null
-        ? "Somebody deleted this key while you edited it"
-        : `Somebody changed this key at revision ${formatCount(latest.modRevision)}`}
-    </h2>
-    <p>
-      Nothing was overwritten. {latest === null ? "" : "This is what saving yours would change:"}
-    </p>
-    {latest === null ? null : <DiffView before={latest.value} after={mine} />}
-    <p class="act">
-      <button type="button" class="btn" onClick={onClose}>
-        Discard mine
-      </button>
-      <button type="button" class="btn danger" onClick={onReplace}>
-        {latest === null ? "Create it again" : "Replace theirs with mine"}
-      </button>
-    </p>
-  </div>
-);
+function Conflict({ latest, mine, onReplace, onClose }: ConflictProps): JSX.Element {
+  return (
+    <div class="conflict" role="alert">
+      <h2>
+        {latest === null
+          ? "Somebody deleted this key while you edited it"
+          : `Somebody changed this key at revision ${formatCount(latest.modRevision)}`}
+      </h2>
+      <p>
+        Nothing was overwritten. {latest === null ? "" : "This is what saving yours would change:"}
+      </p>
+      {latest === null ? null : <DiffView before={latest.value} after={mine} />}
+      <p class="act">
+        <button type="button" class="btn" onClick={onClose}>
+          Discard mine
+        </button>
+        <button type="button" class="btn danger" onClick={onReplace}>
+          {latest === null ? "Create it again" : "Replace theirs with mine"}
+        </button>
+      </p>
+    </div>
+  );
+}
 
 export function EditValue(props: EditValueProps): JSX.Element {
   const { name, latest, onRefresh } = props;

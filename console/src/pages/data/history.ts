@@ -18,8 +18,9 @@ export interface History {
   readonly end: string | null;
 }
 
-export const isCompacted = (error: unknown): boolean =>
-  error instanceof KVClientError && error.code === "REVISION_COMPACTED";
+export function isCompacted(error: unknown): boolean {
+  return error instanceof KVClientError && error.code === "REVISION_COMPACTED";
+}
 
 async function readBefore(
   key: ByteString,

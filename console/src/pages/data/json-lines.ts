@@ -2,17 +2,18 @@
 import type { BatchOperation, JsonKey, ListItem } from "@kvcluster/protocol";
 import { type ByteString, fromJson, fromText, toText } from "./byte-string.ts";
 
-const fieldOf = (name: "key" | "value", bytes: ByteString): Record<string, string> => {
+function fieldOf(name: "key" | "value", bytes: ByteString): Record<string, string> {
   const text = toText(bytes);
   return text === null ? { [`${name}Base64`]: btoa(bytes) } : { [name]: text };
-};
+}
 
-export const toLine = (item: ListItem): string =>
-  `${JSON.stringify({
+export function toLine(item: ListItem): string {
+  return `${JSON.stringify({
     type: "put",
     ...fieldOf("key", fromJson(item)),
     ...fieldOf("value", atob(item.value ?? "")),
   })}\n`;
+}
 
 const known: ReadonlySet<string> = new Set(["type", "key", "keyBase64", "value", "valueBase64"]);
 
@@ -40,10 +41,10 @@ function readBytes(text: unknown, base64: unknown): ByteString | null {
   }
 }
 
-const toJsonKey = (key: ByteString): JsonKey => {
+function toJsonKey(key: ByteString): JsonKey {
   const text = toText(key);
   return text === null ? { keyBase64: btoa(key) } : { key: text };
-};
+}
 
 function toOperation(line: string): BatchOperation | null {
   const fields = parseFields(line);
@@ -69,13 +70,14 @@ export function decodeFile(bytes: ArrayBuffer): string {
 }
 
 /** @throws Error that names the first line that isn't understood */
-export const parseLines = (text: string): readonly BatchOperation[] =>
-  text.split("\n").flatMap((line, at) => {
+export function parseLines(text: string): readonly BatchOperation[] {
+  return text.split("\n").flatMap((line, at) => {
     if (line.trim() === "") return [];
     const operation = toOperation(line);
     if (operation !== null) return [operation];
     throw new Error(`Line ${at + 1} isn't in the format of kv export. Nothing was imported.`);
   });
+}
 
 const batchOperationsMax = 128;
 const batchCharsMax = 1_048_576;

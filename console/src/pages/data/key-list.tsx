@@ -21,38 +21,41 @@ const waitingRows = 4;
 /** The next page is asked for when so few rows are left below. */
 const rowsAhead = 60;
 
-const placeOfRow = (place: Place, row: LevelRow): Place =>
-  row.type === "directory"
+function placeOfRow(place: Place, row: LevelRow): Place {
+  return row.type === "directory"
     ? { prefix: row.id, key: null, at: place.at }
     : { ...place, key: row.id, showsTree: false };
+}
 
-const columnsOf = (place: Place): readonly Column<LevelRow>[] => [
-  {
-    name: "key",
-    title: "Key",
-    class: "w-key",
-    render: (row) => (
-      <a
-        href={linkTo(placeOfRow(place, row))}
-        title={showBytes(row.id)}
-        aria-current={row.id === place.key ? "true" : undefined}
-      >
-        <LongName text={showBytes(row.id.slice(place.prefix.length)) || "(the prefix itself)"} />
-      </a>
-    ),
-  },
-  {
-    name: "value",
-    title: "Value",
-    render: (row) => (row.type === "key" ? summarize(atob(row.item.value ?? "")) : "Directory"),
-  },
-  {
-    name: "revision",
-    title: "Revision",
-    class: "w-age num",
-    render: (row) => (row.type === "key" ? formatCount(row.item.modRevision) : ""),
-  },
-];
+function columnsOf(place: Place): readonly Column<LevelRow>[] {
+  return [
+    {
+      name: "key",
+      title: "Key",
+      class: "w-key",
+      render: (row) => (
+        <a
+          href={linkTo(placeOfRow(place, row))}
+          title={showBytes(row.id)}
+          aria-current={row.id === place.key ? "true" : undefined}
+        >
+          <LongName text={showBytes(row.id.slice(place.prefix.length)) || "(the prefix itself)"} />
+        </a>
+      ),
+    },
+    {
+      name: "value",
+      title: "Value",
+      render: (row) => (row.type === "key" ? summarize(atob(row.item.value ?? "")) : "Directory"),
+    },
+    {
+      name: "revision",
+      title: "Revision",
+      class: "w-age num",
+      render: (row) => (row.type === "key" ? formatCount(row.item.modRevision) : ""),
+    },
+  ];
+}
 
 /** What is typed narrows a small directory anywhere in its names, a large one by how they begin. */
 function useFound(

@@ -66,21 +66,23 @@ function useKey(key: ByteString, at: number | null, level: Level): KeyState {
   return { read, existedAt, refresh };
 }
 
-const Stats = ({ stored }: { stored: StoredValue }): JSX.Element => (
-  <dl class="meta">
-    {Object.entries({
-      Revision: formatCount(stored.modRevision),
-      Version: formatCount(stored.version),
-      "Created at": formatCount(stored.createRevision),
-      Size: formatBytes(stored.value.length),
-    }).map(([name, metric]) => (
-      <div key={name}>
-        <dt>{name}</dt>
-        <dd>{metric}</dd>
-      </div>
-    ))}
-  </dl>
-);
+function Stats({ stored }: { stored: StoredValue }): JSX.Element {
+  return (
+    <dl class="meta">
+      {Object.entries({
+        Revision: formatCount(stored.modRevision),
+        Version: formatCount(stored.version),
+        "Created at": formatCount(stored.createRevision),
+        Size: formatBytes(stored.value.length),
+      }).map(([name, metric]) => (
+        <div key={name}>
+          <dt>{name}</dt>
+          <dd>{metric}</dd>
+        </div>
+      ))}
+    </dl>
+  );
+}
 
 function CopyButton({ value }: { value: ByteString }): JSX.Element | null {
   const [isCopied, setCopied] = useState(false);
@@ -118,34 +120,36 @@ interface ActionsProps {
   readonly onDelete: (() => void) | null;
 }
 
-const Actions = ({ name, stored, onEdit, onDelete }: ActionsProps): JSX.Element => (
-  <span class="end">
-    <CopyButton value={stored.value} />
-    <button
-      type="button"
-      class="btn icon desk-only"
-      aria-label="Download"
-      title="Download"
-      onClick={() => download(showBytes(name).replaceAll("/", "-"), [toBytes(stored.value)])}
-    >
-      <svg class="i" viewBox="0 0 16 16" aria-hidden="true">
-        <path d="M8 2.5v7.500M4.500 7 8 10.500 11.500 7M3 13.500h10" />
-      </svg>
-    </button>
-    {onDelete === null ? null : (
-      <button type="button" class="btn" onClick={onDelete}>
-        Delete…
+function Actions({ name, stored, onEdit, onDelete }: ActionsProps): JSX.Element {
+  return (
+    <span class="end">
+      <CopyButton value={stored.value} />
+      <button
+        type="button"
+        class="btn icon desk-only"
+        aria-label="Download"
+        title="Download"
+        onClick={() => download(showBytes(name).replaceAll("/", "-"), [toBytes(stored.value)])}
+      >
+        <svg class="i" viewBox="0 0 16 16" aria-hidden="true">
+          <path d="M8 2.5v7.500M4.500 7 8 10.500 11.500 7M3 13.500h10" />
+        </svg>
       </button>
-    )}
-    {onEdit === null ? null : (
-      <button type="button" class="btn" onClick={onEdit}>
-        Edit <kbd>E</kbd>
-      </button>
-    )}
-  </span>
-);
+      {onDelete === null ? null : (
+        <button type="button" class="btn" onClick={onDelete}>
+          Delete…
+        </button>
+      )}
+      {onEdit === null ? null : (
+        <button type="button" class="btn" onClick={onEdit}>
+          Edit <kbd>E</kbd>
+        </button>
+      )}
+    </span>
+  );
+}
 
-const Head = ({ place, children }: { place: Place; children: JSX.Element | null }): JSX.Element => {
+function Head({ place, children }: { place: Place; children: JSX.Element | null }): JSX.Element {
   const key = place.key ?? "";
   const directory = directoryOf(key);
   return (
@@ -164,7 +168,7 @@ const Head = ({ place, children }: { place: Place; children: JSX.Element | null 
       {children}
     </div>
   );
-};
+}
 
 interface AbsentProps {
   readonly place: Place;
@@ -216,7 +220,7 @@ function Absent({ place, last, existedAt, onChanged }: AbsentProps): JSX.Element
   );
 }
 
-const DeleteDialog = ({
+function DeleteDialog({
   name,
   stored,
   onChanged,
@@ -226,24 +230,26 @@ const DeleteDialog = ({
   readonly stored: StoredValue;
   readonly onChanged: () => void;
   readonly onClose: () => void;
-}): JSX.Element => (
-  <Dialog
-    title="Delete this key?"
-    confirm="Delete"
-    isDangerous
-    onConfirm={async () => {
-      const isDone = await deleteKey(name, stored);
-      onChanged();
-      if (!isDone) throw changedMeanwhile(name);
-    }}
-    onClose={onClose}
-  >
-    <p>
-      Clients that read <code>{showBytes(name)}</code> won't find it any more. Its versions stay in
-      the history until they are compacted.
-    </p>
-  </Dialog>
-);
+}): JSX.Element {
+  return (
+    <Dialog
+      title="Delete this key?"
+      confirm="Delete"
+      isDangerous
+      onConfirm={async () => {
+        const isDone = await deleteKey(name, stored);
+        onChanged();
+        if (!isDone) throw changedMeanwhile(name);
+      }}
+      onClose={onClose}
+    >
+      <p>
+        Clients that read <code>{showBytes(name)}</code> won't find it any more. Its versions stay
+        in the history until they are compacted.
+      </p>
+    </Dialog>
+  );
+}
 
 interface StoredProps {
   readonly place: Place;

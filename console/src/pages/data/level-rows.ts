@@ -11,14 +11,16 @@ export type LevelRow =
   | { readonly type: "directory"; readonly id: ByteString }
   | { readonly type: "key"; readonly id: ByteString; readonly item: ListItem };
 
-const compare = (one: LevelRow, other: LevelRow): number =>
-  one.id < other.id ? -1 : one.id > other.id ? 1 : 0;
+function compare(one: LevelRow, other: LevelRow): number {
+  return one.id < other.id ? -1 : one.id > other.id ? 1 : 0;
+}
 
-export const rowsOf = ({ items, prefixes = [] }: ListPage): readonly LevelRow[] =>
-  [
+export function rowsOf({ items, prefixes = [] }: ListPage): readonly LevelRow[] {
+  return [
     ...items.map((item) => ({ type: "key", id: fromJson(item), item }) as const),
     ...prefixes.map((prefix) => ({ type: "directory", id: fromJson(prefix) }) as const),
   ].sort(compare);
+}
 
 /** Where a row is, or would be. */
 export function placeOf(rows: readonly LevelRow[], id: ByteString): number {

@@ -4,29 +4,38 @@ import { session } from "../../session.ts";
 import { type ByteString, fromText } from "./byte-string.ts";
 import { type Place, queryOf, readPlace, rootsOf } from "./place.ts";
 
-export const linkTo = (place: Place): string => urlOf("data", queryOf(place));
+export function linkTo(place: Place): string {
+  return urlOf("data", queryOf(place));
+}
 
 /** @param options `replace`: while somebody looks through keys, the way back stays short */
-export const goTo = (place: Place, options: { readonly replace?: boolean } = {}): void =>
+export function goTo(place: Place, options: { readonly replace?: boolean } = {}): void {
   navigate(linkTo(place), options);
+}
 
-const writable = (): readonly ByteString[] =>
-  session.value.type === "signedIn"
+function writable(): readonly ByteString[] {
+  return session.value.type === "signedIn"
     ? session.value.access.grants
         .filter(({ verbs }) => verbs.includes("write"))
         .map(({ prefix }) => fromText(prefix))
     : [];
+}
 
 /** Whether the person may change a key. */
-export const mayWrite = (key: ByteString): boolean =>
-  writable().some((prefix) => key.startsWith(prefix));
+export function mayWrite(key: ByteString): boolean {
+  return writable().some((prefix) => key.startsWith(prefix));
+}
 
 /** Whether the person may change some key that begins with `prefix`. */
-export const mayWriteBelow = (prefix: ByteString): boolean =>
-  mayWrite(prefix) || writable().some((granted) => granted.startsWith(prefix));
+export function mayWriteBelow(prefix: ByteString): boolean {
+  return mayWrite(prefix) || writable().some((granted) => granted.startsWith(prefix));
+}
 
 /** Where the person can begin; most people may read everything, which is one empty prefix. */
-export const roots = (): readonly string[] =>
-  session.value.type === "signedIn" ? rootsOf(session.value.access.grants) : [];
+export function roots(): readonly string[] {
+  return session.value.type === "signedIn" ? rootsOf(session.value.access.grants) : [];
+}
 
-export const currentPlace = (): Place => readPlace(route.value.query, roots()[0] ?? "");
+export function currentPlace(): Place {
+  return readPlace(route.value.query, roots()[0] ?? "");
+}

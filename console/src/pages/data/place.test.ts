@@ -3,11 +3,11 @@ import { test } from "node:test";
 import { fromText } from "./byte-string.ts";
 import { directoryOf, type Place, parentOf, queryOf, readPlace, rootsOf } from "./place.ts";
 
-const there = (place: Place): Place => {
+function there(place: Place): Place {
   const query = new URLSearchParams({ ...queryOf(place) }).toString();
   const { showsTree, ...found } = readPlace(new URLSearchParams(query), "entrance/");
   return showsTree ? { ...found, showsTree } : found;
-};
+}
 
 test("every place has an address", () => {
   const places: readonly Place[] = [

@@ -20,13 +20,16 @@ export interface Place {
 }
 
 /** The directory that a key is listed in; it can end with the delimiter itself. */
-export const directoryOf = (key: ByteString): ByteString =>
-  key.slice(0, key.lastIndexOf(delimiter) + 1);
+export function directoryOf(key: ByteString): ByteString {
+  return key.slice(0, key.lastIndexOf(delimiter) + 1);
+}
 
 /** The directory around a directory. */
-export const parentOf = (directory: ByteString): ByteString => directoryOf(directory.slice(0, -1));
+export function parentOf(directory: ByteString): ByteString {
+  return directoryOf(directory.slice(0, -1));
+}
 
-const read = (query: URLSearchParams, name: string): ByteString | null => {
+function read(query: URLSearchParams, name: string): ByteString | null {
   const text = query.get(name);
   if (text !== null) return fromText(text);
   const base64 = query.get(`${name}Base64`);
@@ -37,13 +40,13 @@ const read = (query: URLSearchParams, name: string): ByteString | null => {
     // An address that somebody has cut off names nothing.
     return null;
   }
-};
+}
 
-const write = (name: string, bytes: ByteString | null): Record<string, string> => {
+function write(name: string, bytes: ByteString | null): Record<string, string> {
   if (bytes === null) return {};
   const text = toText(bytes);
   return text === null ? { [`${name}Base64`]: btoa(bytes) } : { [name]: text };
-};
+}
 
 /** @param entrance the directory of an address that names none */
 export function readPlace(query: URLSearchParams, entrance: ByteString): Place {

@@ -66,9 +66,12 @@ function ChangeRow({ name, before, after }: Change): JSX.Element {
   );
 }
 
-const describe = (count: number): string =>
-  (count === 1 ? "1 key differs." : `${formatCount(count)} keys differ.`) +
-  (count > shownMax ? ` These are the first ${shownMax}.` : "");
+function describe(count: number): string {
+  return (
+    (count === 1 ? "1 key differs." : `${formatCount(count)} keys differ.`) +
+    (count > shownMax ? ` These are the first ${shownMax}.` : "")
+  );
+}
 
 export function PrefixChanges({ prefix, at }: { prefix: ByteString; at: number }): JSX.Element {
   const changes = useSignal<readonly Change[]>([]);

@@ -73,7 +73,9 @@ function Directory({ prefix, depth, place, opened }: DirectoryProps): JSX.Elemen
           {name}
         </a>
       </div>
-      {isOpen ? <Directories prefix={prefix} depth={depth + 1} place={place} opened={opened} /> : null}
+      {isOpen ? (
+        <Directories prefix={prefix} depth={depth + 1} place={place} opened={opened} />
+      ) : null}
     </li>
   );
 }

@@ -13,8 +13,9 @@ export interface StoredValue {
   readonly version: number;
 }
 
-const isAbsent = (error: unknown): boolean =>
-  error instanceof KVClientError && error.code === "KEY_NOT_FOUND";
+function isAbsent(error: unknown): boolean {
+  return error instanceof KVClientError && error.code === "KEY_NOT_FOUND";
+}
 
 /** null: the key doesn't exist, or didn't at the revision. @throws KVClientError */
 export async function readKey(
@@ -43,13 +44,15 @@ export async function readKey(
 }
 
 /** For a dialog that can't show the other change itself. */
-export const changedMeanwhile = (key: ByteString): Error =>
-  new Error(
+export function changedMeanwhile(key: ByteString): Error {
+  return new Error(
     `Somebody else has just changed ${showBytes(key)}. Nothing was done: look at it first.`,
   );
+}
 
-const condition = (replaced: StoredValue | null): Readonly<Record<string, string>> =>
-  replaced === null ? { "if-none-match": "*" } : { "if-match": replaced.etag };
+function condition(replaced: StoredValue | null): Readonly<Record<string, string>> {
+  return replaced === null ? { "if-none-match": "*" } : { "if-match": replaced.etag };
+}
 
 /**
  * Writes only if nobody else has since.
@@ -69,8 +72,9 @@ export async function writeKey(
 }
 
 /** As `writeKey`. */
-export const deleteKey = (key: ByteString, replaced: StoredValue): Promise<boolean> =>
-  isDone(send(`/v1/kv/${inPath(key)}`, { method: "DELETE", headers: condition(replaced) }));
+export function deleteKey(key: ByteString, replaced: StoredValue): Promise<boolean> {
+  return isDone(send(`/v1/kv/${inPath(key)}`, { method: "DELETE", headers: condition(replaced) }));
+}
 
 async function isDone(request: Promise<unknown>): Promise<boolean> {
   try {

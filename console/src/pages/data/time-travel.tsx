@@ -155,20 +155,22 @@ interface RestoreProps extends Pick<TimeTravelProps, "name" | "latest" | "onChan
   readonly onClose: () => void;
 }
 
-const Restore = ({ name, latest, restored, onChanged, onClose }: RestoreProps): JSX.Element => (
-  <Dialog
-    title={`Restore revision ${formatCount(restored.modRevision)}?`}
-    confirm="Restore"
-    onConfirm={async () => {
-      const isDone = await writeKey(name, restored.value, latest);
-      onChanged();
-      if (!isDone) throw changedMeanwhile(name);
-    }}
-    onClose={onClose}
-  >
-    <p>
-      <code>{showBytes(name)}</code> gets the value that it had then, as a new version. The value of
-      revision {formatCount(latest.modRevision)} stays in the history.
-    </p>
-  </Dialog>
-);
+function Restore({ name, latest, restored, onChanged, onClose }: RestoreProps): JSX.Element {
+  return (
+    <Dialog
+      title={`Restore revision ${formatCount(restored.modRevision)}?`}
+      confirm="Restore"
+      onConfirm={async () => {
+        const isDone = await writeKey(name, restored.value, latest);
+        onChanged();
+        if (!isDone) throw changedMeanwhile(name);
+      }}
+      onClose={onClose}
+    >
+      <p>
+        <code>{showBytes(name)}</code> gets the value that it had then, as a new version. The value
+        of revision {formatCount(latest.modRevision)} stays in the history.
+      </p>
+    </Dialog>
+  );
+}

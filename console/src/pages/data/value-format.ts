@@ -14,19 +14,20 @@ export const formatNames: Readonly<Record<ValueFormat, string>> = {
   hex: "Hex",
 };
 
-const isJson = (text: string): boolean => {
+function isJson(text: string): boolean {
   try {
     JSON.parse(text);
     return true;
   } catch {
     return false;
   }
-};
+}
 
-const isYaml = (text: string): boolean =>
-  /^(---|[\w."'-]+:( .*)?|- .*)$/m.test(
+function isYaml(text: string): boolean {
+  return /^(---|[\w."'-]+:( .*)?|- .*)$/m.test(
     text.split("\n").find((line) => /^[^#\s]/.test(line)) ?? "",
   );
+}
 
 export function formatOf(value: ByteString): ValueFormat {
   const text = toText(value);
@@ -40,10 +41,13 @@ const jsonTokens = /"(?:[^"\\]|\\.)*"|[{}[\]:,]|[^\s{}[\]:,"]+/g;
 const lineCharsMax = 60;
 
 /** JSON without the spaces between its tokens. */
-export const compactJson = (text: string): string => (text.match(jsonTokens) ?? []).join("");
+export function compactJson(text: string): string {
+  return (text.match(jsonTokens) ?? []).join("");
+}
 
-const spaced = (tokens: readonly string[]): string =>
-  tokens.map((token) => (token === "," || token === ":" ? `${token} ` : token)).join("");
+function spaced(tokens: readonly string[]): string {
+  return tokens.map((token) => (token === "," || token === ":" ? `${token} ` : token)).join("");
+}
 
 /** The end of a list without inner lists and objects that fits on a line; -1: it's none. */
 function shortEnd(tokens: readonly string[], from: number): number {
@@ -99,7 +103,9 @@ function toHex(value: ByteString): string {
 }
 
 /** JSON that its writer has put on one line is easier to read on several. */
-export const isOneLine = (text: string): boolean => !text.trimEnd().includes("\n");
+export function isOneLine(text: string): boolean {
+  return !text.trimEnd().includes("\n");
+}
 
 export function textIn(value: ByteString, format: ValueFormat): string {
   const text = format === "hex" ? null : toText(value);
@@ -108,16 +114,18 @@ export function textIn(value: ByteString, format: ValueFormat): string {
 }
 
 /** The first bytes, without half a character: the rest would no longer be text. */
-export const beginOf = (value: ByteString, bytesMax: number): ByteString =>
-  value.length <= bytesMax
+export function beginOf(value: ByteString, bytesMax: number): ByteString {
+  return value.length <= bytesMax
     ? value
     : value.slice(0, bytesMax).replace(/[\xc0-\xff][\x80-\xbf]*$/, "");
+}
 
 const summaryBytesMax = 4_096;
 const summaryCharsMax = 160;
 
-const unquoted = (token: string): string =>
-  token.startsWith('"') ? String(JSON.parse(token)) : token;
+function unquoted(token: string): string {
+  return token.startsWith('"') ? String(JSON.parse(token)) : token;
+}
 
 /** Each value in valid JSON, under its path: `rollout.percent` → `25`. Lists count as values. */
 export function flattenJson(text: string): ReadonlyMap<string, string> {
@@ -160,8 +168,11 @@ function endOfList(tokens: readonly string[], from: number): number {
 }
 
 /** `enabled: true, rollout.percent: 25` */
-const summarizeJson = (text: string): string =>
-  [...flattenJson(text)].map(([name, it]) => (name === "" ? it : `${name}: ${it}`)).join(", ");
+function summarizeJson(text: string): string {
+  return [...flattenJson(text)]
+    .map(([name, it]) => (name === "" ? it : `${name}: ${it}`))
+    .join(", ");
+}
 
 /** A value on one line of a table. */
 export function summarize(value: ByteString): string {

@@ -13,13 +13,15 @@ const lineCharsMax = 2_000;
 /** Of the value: the rest wouldn't be seen anyway. */
 const bytesMax = 128 * 1_024;
 
-const choicesOf = (value: ByteString): readonly ValueFormat[] => {
+function choicesOf(value: ByteString): readonly ValueFormat[] {
   const found = formatOf(value);
   if (toText(value) === null) return ["hex"];
   return [...new Set([found, "text", "hex"] as const)];
-};
+}
 
-const languageOf = (format: ValueFormat): Language => (format === "hex" ? "text" : format);
+function languageOf(format: ValueFormat): Language {
+  return format === "hex" ? "text" : format;
+}
 
 interface Shown {
   readonly text: string;

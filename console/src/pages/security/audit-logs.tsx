@@ -7,7 +7,7 @@ import type { JSX } from "preact";
 import { formatCount, formatTime } from "../../components/formats.ts";
 import { StateLabel } from "../../components/state-label.tsx";
 
-const Row = ({ member: { name, audit } }: { member: MemberSecurity }): JSX.Element | null => {
+function Row({ member: { name, audit } }: { member: MemberSecurity }): JSX.Element | null {
   if (audit === null) return null;
   const { entries, lost, isFailing, sealed } = audit;
   return (
@@ -34,7 +34,7 @@ const Row = ({ member: { name, audit } }: { member: MemberSecurity }): JSX.Eleme
       </td>
     </tr>
   );
-};
+}
 
 export function AuditLogs({ members }: AuditLogsProps): JSX.Element {
   const isOff = members.every(({ audit }) => audit === null);

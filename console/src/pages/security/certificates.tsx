@@ -7,21 +7,23 @@ import { type CertificateRow, judgeCertificates } from "./judgement.ts";
 
 const portNames = { client: "Clients", peer: "Members" } as const;
 
-const Row = ({ row }: { row: CertificateRow }): JSX.Element => (
-  <tr>
-    <td class="name">{row.member}</td>
-    <td>{portNames[row.port]}</td>
-    <td>
-      <StateLabel tone={row.tone} text={row.state} />
-    </td>
-    <td class="num" title={`Until ${new Date(row.endsAt).toLocaleString("en-GB")}`}>
-      <Countdown endsAt={row.endsAt} ofMs={row.lifetimeMs} isLate={row.tone !== "ok"} />
-    </td>
-    <td class="num" data-l="Renewed">
-      {row.renewals === 0 ? "–" : `${row.renewals} ×`}
-    </td>
-  </tr>
-);
+function Row({ row }: { row: CertificateRow }): JSX.Element {
+  return (
+    <tr>
+      <td class="name">{row.member}</td>
+      <td>{portNames[row.port]}</td>
+      <td>
+        <StateLabel tone={row.tone} text={row.state} />
+      </td>
+      <td class="num" title={`Until ${new Date(row.endsAt).toLocaleString("en-GB")}`}>
+        <Countdown endsAt={row.endsAt} ofMs={row.lifetimeMs} isLate={row.tone !== "ok"} />
+      </td>
+      <td class="num" data-l="Renewed">
+        {row.renewals === 0 ? "–" : `${row.renewals} ×`}
+      </td>
+    </tr>
+  );
+}
 
 export function Certificates({ security }: { security: ClusterSecurity }): JSX.Element {
   const rows = judgeCertificates(security);

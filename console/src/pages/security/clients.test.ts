@@ -9,20 +9,22 @@ const client = {
 };
 
 /** @param second of the members' clocks */
-const respondAt = (
+function respondAt(
   second: number,
   ...members: readonly (readonly Partial<LimitedClient>[])[]
-): ClusterSecurity => ({
-  members: members.map((clients, at) => ({
-    name: `n${at}`,
-    time: new Date(second * 1_000).toISOString(),
-    certificates: [],
-    audit: null,
-    values: { keys: 0, sealingKey: null, pendingChanges: [] },
-    clients: clients.map((changes) => ({ ...client, ...changes })),
-  })),
-  silent: [],
-});
+): ClusterSecurity {
+  return {
+    members: members.map((clients, at) => ({
+      name: `n${at}`,
+      time: new Date(second * 1_000).toISOString(),
+      certificates: [],
+      audit: null,
+      values: { keys: 0, sealingKey: null, pendingChanges: [] },
+      clients: clients.map((changes) => ({ ...client, ...changes })),
+    })),
+    silent: [],
+  };
+}
 
 test("the busiest member counts, since each has its own limits", () => {
   const before = respondAt(0, [{}], [{}]);

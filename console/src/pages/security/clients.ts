@@ -30,8 +30,9 @@ interface Seen {
   readonly seconds: number;
 }
 
-const nameOf = ({ subject, issuer }: Pick<LimitedClient, "subject" | "issuer">): string =>
-  JSON.stringify([subject, issuer]);
+function nameOf({ subject, issuer }: Pick<LimitedClient, "subject" | "issuer">): string {
+  return JSON.stringify([subject, issuer]);
+}
 
 function listSeen(now: ClusterSecurity, before: ClusterSecurity | null): readonly Seen[] {
   return now.members.flatMap(({ name, time, clients }) => {

@@ -5,9 +5,11 @@ import type { JSX } from "preact";
 import { StateLabel } from "../../components/state-label.tsx";
 import { keysOf, leaderOf } from "./judgement.ts";
 
-const listNames = (names: readonly string[]): string => new Intl.ListFormat("en").format(names);
+function listNames(names: readonly string[]): string {
+  return new Intl.ListFormat("en").format(names);
+}
 
-const Use = ({ use, members }: KeyUse): JSX.Element => {
+function Use({ use, members }: KeyUse): JSX.Element {
   switch (use) {
     case "active":
       return <StateLabel tone="ok" text="Encrypts new values" />;
@@ -18,9 +20,9 @@ const Use = ({ use, members }: KeyUse): JSX.Element => {
     case "unused":
       return <>Can be deleted</>;
   }
-};
+}
 
-const Rotation = ({ values }: { values: ValueEncryption }): JSX.Element | null => {
+function Rotation({ values }: { values: ValueEncryption }): JSX.Element | null {
   const text = describeRotation(values);
   if (text === null) return null;
   const { reencryptedKeys = 0, historyRevision = null } = values.encryption ?? {};
@@ -33,7 +35,7 @@ const Rotation = ({ values }: { values: ValueEncryption }): JSX.Element | null =
       {text}
     </p>
   );
-};
+}
 
 export function EncryptionKeys({ security }: { security: ClusterSecurity }): JSX.Element {
   const leader = leaderOf(security);

@@ -20,13 +20,16 @@ const member = {
   clients: [],
 } as const;
 
-const withMembers = (...changes: readonly Partial<MemberSecurity>[]): ClusterSecurity => ({
-  members: changes.map((one) => ({ ...member, ...one })),
-  silent: [],
-});
+function withMembers(...changes: readonly Partial<MemberSecurity>[]): ClusterSecurity {
+  return {
+    members: changes.map((one) => ({ ...member, ...one })),
+    silent: [],
+  };
+}
 
-const titlesOf = (...changes: readonly Partial<MemberSecurity>[]): readonly string[] =>
-  findProblems(withMembers(...changes)).map(({ title }) => title);
+function titlesOf(...changes: readonly Partial<MemberSecurity>[]): readonly string[] {
+  return findProblems(withMembers(...changes)).map(({ title }) => title);
+}
 
 test("a certificate is judged by its member's clock", () => {
   const cases: readonly (readonly [Partial<CertificateInUse>, string])[] = [

@@ -32,12 +32,13 @@ function stateOf(
   return isLate ? { tone: "warn", state: "Expires soon" } : { tone: "ok", state: "Valid" };
 }
 
-const byName = (one: { readonly name: string }, other: { readonly name: string }): number =>
-  one.name < other.name ? -1 : 1;
+function byName(one: { readonly name: string }, other: { readonly name: string }): number {
+  return one.name < other.name ? -1 : 1;
+}
 
 /** A node judges certificates by its own clock, so that's the one that counts. */
-export const judgeCertificates = ({ members }: ClusterSecurity): readonly CertificateRow[] =>
-  members.toSorted(byName).flatMap(({ name: member, time, certificates }) =>
+export function judgeCertificates({ members }: ClusterSecurity): readonly CertificateRow[] {
+  return members.toSorted(byName).flatMap(({ name: member, time, certificates }) =>
     certificates.map((certificate) => {
       const { port, notBefore, notAfter, renewals } = certificate;
       const [fromMs, endsAt] = [Date.parse(notBefore), Date.parse(notAfter)];
@@ -45,6 +46,7 @@ export const judgeCertificates = ({ members }: ClusterSecurity): readonly Certif
       return { member, port, ...state, endsAt, lifetimeMs: endsAt - fromMs, renewals };
     }),
   );
+}
 
 const portWords = { client: "clients", peer: "other members" } as const;
 const portEffects = {
@@ -158,16 +160,17 @@ function findInAudit({ name, audit }: MemberSecurity): Finding[] {
 }
 
 /** null: the leader didn't respond, and only it knows who needs which key. */
-export const leaderOf = ({ members }: ClusterSecurity): MemberSecurity | null =>
-  members.find(({ values }) => values.encryption !== undefined) ?? null;
+export function leaderOf({ members }: ClusterSecurity): MemberSecurity | null {
+  return members.find(({ values }) => values.encryption !== undefined) ?? null;
+}
 
-export const keysOf = (security: ClusterSecurity): readonly KeyUse[] => {
+export function keysOf(security: ClusterSecurity): readonly KeyUse[] {
   const telling = leaderOf(security) ?? security.members[0];
   return telling === undefined ? [] : keyUses(telling.values);
-};
+}
 
-const findInKeys = (security: ClusterSecurity): Finding[] =>
-  keysOf(security).flatMap(({ id, use, members }) => {
+function findInKeys(security: ClusterSecurity): Finding[] {
+  return keysOf(security).flatMap(({ id, use, members }) => {
     if (use !== "next") return [];
     return [
       {
@@ -180,6 +183,7 @@ const findInKeys = (security: ClusterSecurity): Finding[] =>
       },
     ];
   });
+}
 
 /** The most severe first. */
 export function findProblems(security: ClusterSecurity): readonly Finding[] {
@@ -193,8 +197,9 @@ export function findProblems(security: ClusterSecurity): readonly Finding[] {
   return found.sort((a, b) => Number(b.tone === "bad") - Number(a.tone === "bad"));
 }
 
-const hasPort = ({ members }: ClusterSecurity, port: CertificateInUse["port"]): boolean =>
-  members.every(({ certificates }) => certificates.some((one) => one.port === port));
+function hasPort({ members }: ClusterSecurity, port: CertificateInUse["port"]): boolean {
+  return members.every(({ certificates }) => certificates.some((one) => one.port === port));
+}
 
 function describeEncryption(security: ClusterSecurity): string {
   const [isForClients, isForMembers] = [hasPort(security, "client"), hasPort(security, "peer")];

@@ -14,10 +14,11 @@ const titles: Readonly<Record<ClientLimitName, string>> = {
   leases: "Leases",
 };
 
-const formatOf = (name: ClientLimitName): ((value: number) => string) =>
-  name === "bytesPerSecond" ? formatBytes : (value) => formatCount(Math.round(value));
+function formatOf(name: ClientLimitName): (value: number) => string {
+  return name === "bytesPerSecond" ? formatBytes : (value) => formatCount(Math.round(value));
+}
 
-const Cell = ({ name, use }: { name: ClientLimitName; use: Use | undefined }): JSX.Element => {
+function Cell({ name, use }: { name: ClientLimitName; use: Use | undefined }): JSX.Element {
   const format = formatOf(name);
   // On a phone, there's no room to say that nothing is limited.
   if (use === undefined) return <td class="num dim unlimited">–</td>;
@@ -26,70 +27,74 @@ const Cell = ({ name, use }: { name: ClientLimitName; use: Use | undefined }): J
       {use.used === null ? "–" : format(use.used)} <span class="dim">of {format(use.limit)}</span>
     </td>
   );
-};
+}
 
-const Row = ({ client }: { client: ClientRow }): JSX.Element => (
-  <tr>
-    <td class="name cut" title={client.subject}>
-      {formatSubject(client.subject) || "without a subject"}
-    </td>
-    <td class="cut dim" title={client.issuer}>
-      {client.issuer.replace("https://", "")}
-    </td>
-    <td>
-      {client.isAtLimit ? (
-        <StateLabel tone="warn" text="At its limit" />
+function Row({ client }: { client: ClientRow }): JSX.Element {
+  return (
+    <tr>
+      <td class="name cut" title={client.subject}>
+        {formatSubject(client.subject) || "without a subject"}
+      </td>
+      <td class="cut dim" title={client.issuer}>
+        {client.issuer.replace("https://", "")}
+      </td>
+      <td>
+        {client.isAtLimit ? (
+          <StateLabel tone="warn" text="At its limit" />
+        ) : (
+          <StateLabel tone="ok" text="Within limits" />
+        )}
+      </td>
+      {clientLimitNames.map((name) => (
+        <Cell key={name} name={name} use={client.uses.get(name)} />
+      ))}
+      <td class="num" data-l="Rejected">
+        {formatCount(client.rejected)}
+      </td>
+    </tr>
+  );
+}
+
+export function Limits({ clients }: { clients: readonly ClientRow[] }): JSX.Element {
+  return (
+    <section class="limits">
+      <div class="head">
+        <h2>Limits</h2>
+        <span class="dim">
+          {clients.length === 0
+            ? "none in use"
+            : "each member counts for itself; the busiest is shown"}
+        </span>
+      </div>
+      {clients.length === 0 ? (
+        <p class="note">
+          No client with limits has been here lately. <a href={urlOf("access")}>Policies</a> can set
+          some, so that one client can’t take the room of all others.
+        </p>
       ) : (
-        <StateLabel tone="ok" text="Within limits" />
-      )}
-    </td>
-    {clientLimitNames.map((name) => (
-      <Cell key={name} name={name} use={client.uses.get(name)} />
-    ))}
-    <td class="num" data-l="Rejected">
-      {formatCount(client.rejected)}
-    </td>
-  </tr>
-);
-
-export const Limits = ({ clients }: { clients: readonly ClientRow[] }): JSX.Element => (
-  <section class="limits">
-    <div class="head">
-      <h2>Limits</h2>
-      <span class="dim">
-        {clients.length === 0
-          ? "none in use"
-          : "each member counts for itself; the busiest is shown"}
-      </span>
-    </div>
-    {clients.length === 0 ? (
-      <p class="note">
-        No client with limits has been here lately. <a href={urlOf("access")}>Policies</a> can set
-        some, so that one client can’t take the room of all others.
-      </p>
-    ) : (
-      <table class="list">
-        <thead>
-          <tr>
-            <th scope="col">Client</th>
-            <th scope="col">Issuer</th>
-            <th scope="col">State</th>
-            {clientLimitNames.map((name) => (
-              <th key={name} scope="col" class="num">
-                {titles[name]}
+        <table class="list">
+          <thead>
+            <tr>
+              <th scope="col">Client</th>
+              <th scope="col">Issuer</th>
+              <th scope="col">State</th>
+              {clientLimitNames.map((name) => (
+                <th key={name} scope="col" class="num">
+                  {titles[name]}
+                </th>
+              ))}
+              <th scope="col" class="num">
+                Rejected
               </th>
+            </tr>
+          </thead>
+          <tbody>
+            {clients.map((client) => (
+              <Row key={`${client.issuer} ${client.subject}`} client={client} />
             ))}
-            <th scope="col" class="num">
-              Rejected
-            </th>
-          </tr>
-        </thead>
-        <tbody>
-          {clients.map((client) => (
-            <Row key={`${client.issuer} ${client.subject}`} client={client} />
-          ))}
-        </tbody>
-      </table>
-    )}
-  </section>
-);
+          </tbody>
+        </table>
+      )}
+    </section>
+  );
+}

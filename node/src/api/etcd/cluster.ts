@@ -31,7 +31,9 @@ import { etcdError, etcdErrors } from "./status.ts";
 /** Of etcd, whose API this is: clients use what this version has. */
 const apiVersion = "3.7.0";
 
-const headerOf = (call: Call) => toHeader(call.service.gate.positionFor(callerOf(call)));
+function headerOf(call: Call) {
+  return toHeader(call.service.gate.positionFor(callerOf(call)));
+}
 
 function status(_: StatusRequest, call: Call): StatusResponse {
   const position = call.service.gate.positionFor(callerOf(call));

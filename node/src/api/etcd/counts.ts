@@ -13,8 +13,9 @@ interface Rest {
   readonly end: Uint8Array;
 }
 
-const nameOf = ({ revision, start, end }: Rest): string =>
-  `${revision} ${Buffer.from(start).toString("base64")} ${Buffer.from(end).toString("base64")}`;
+function nameOf({ revision, start, end }: Rest): string {
+  return `${revision} ${Buffer.from(start).toString("base64")} ${Buffer.from(end).toString("base64")}`;
+}
 
 export class Counts {
   readonly #known = new LRUCache<string, number>({ max: listsMax });

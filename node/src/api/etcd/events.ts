@@ -23,8 +23,9 @@ async function toEvent(change: Change, withPrevious: boolean): Promise<Event> {
   return { type: EventType.DELETE, kv, prevKv };
 }
 
-const bytesOf = ({ kv, prevKv }: Event): number =>
-  (kv?.key.length ?? 0) * 2 + (kv?.value.length ?? 0) + (prevKv?.value.length ?? 0);
+function bytesOf({ kv, prevKv }: Event): number {
+  return (kv?.key.length ?? 0) * 2 + (kv?.value.length ?? 0) + (prevKv?.value.length ?? 0);
+}
 
 /** @returns the event's size. A large event isn't kept here, so it's freed with the list. */
 export async function addEvent(

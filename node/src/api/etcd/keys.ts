@@ -8,7 +8,9 @@ import { etcdError, etcdErrors } from "./status.ts";
 const noBytes = new Uint8Array(0);
 
 /** etcd writes "to the last key" as one zero byte. */
-const isOpen = (end: Uint8Array): boolean => end.length === 1 && end[0] === 0;
+function isOpen(end: Uint8Array): boolean {
+  return end.length === 1 && end[0] === 0;
+}
 
 /** @throws GrpcError for an empty key */
 export function toRange(key: Uint8Array, rangeEnd: Uint8Array): KeyRange {
@@ -18,26 +20,35 @@ export function toRange(key: Uint8Array, rangeEnd: Uint8Array): KeyRange {
 }
 
 /** Whether no key can be in it: etcd finds nothing there, and the service calls it a mistake. */
-export const isEmpty = ({ start, end }: KeyRange): boolean =>
-  end !== null && end.length > 0 && Buffer.compare(start, end) >= 0;
+export function isEmpty({ start, end }: KeyRange): boolean {
+  return end !== null && end.length > 0 && Buffer.compare(start, end) >= 0;
+}
 
 /** No store gets as far as a number can count: whatever is above is in the future as well. */
-export const fromRevision = (revision: bigint): Revision =>
-  toRevision(Math.min(Math.max(Number(revision), 0), Number.MAX_SAFE_INTEGER));
+export function fromRevision(revision: bigint): Revision {
+  return toRevision(Math.min(Math.max(Number(revision), 0), Number.MAX_SAFE_INTEGER));
+}
 
 /** Leases have 64 bits without a sign here, and with one in etcd's messages. */
-export const fromInt64 = (value: bigint): bigint => BigInt.asUintN(64, value);
-export const toInt64 = (value: bigint): bigint => BigInt.asIntN(64, value);
+export function fromInt64(value: bigint): bigint {
+  return BigInt.asUintN(64, value);
+}
+
+export function toInt64(value: bigint): bigint {
+  return BigInt.asIntN(64, value);
+}
 
 /** @throws ApiError VALUE_UNREADABLE */
-export const toKeyValue = ({ key, metadata, value }: KeyOfRange, keysOnly = false): KeyValue => ({
-  key,
-  createRevision: BigInt(metadata.createRevision),
-  modRevision: BigInt(metadata.modRevision),
-  version: BigInt(metadata.version),
-  value: keysOnly ? noBytes : value(),
-  lease: toInt64(metadata.lease),
-});
+export function toKeyValue({ key, metadata, value }: KeyOfRange, keysOnly = false): KeyValue {
+  return {
+    key,
+    createRevision: BigInt(metadata.createRevision),
+    modRevision: BigInt(metadata.modRevision),
+    version: BigInt(metadata.version),
+    value: keysOnly ? noBytes : value(),
+    lease: toInt64(metadata.lease),
+  };
+}
 
 let lastCluster = { id: "", number: 0n };
 
@@ -50,12 +61,14 @@ function toNumber(id: string): bigint {
 }
 
 /** @param revision of a write: the state of this node may be older */
-export const toHeader = (
+export function toHeader(
   { clusterId, memberId, revision, term }: Position,
   atLeast = 0,
-): ResponseHeader => ({
-  clusterId: toNumber(clusterId),
-  memberId: BigInt(memberId),
-  revision: BigInt(Math.max(revision, atLeast)),
-  raftTerm: BigInt(term),
-});
+): ResponseHeader {
+  return {
+    clusterId: toNumber(clusterId),
+    memberId: BigInt(memberId),
+    revision: BigInt(Math.max(revision, atLeast)),
+    raftTerm: BigInt(term),
+  };
+}

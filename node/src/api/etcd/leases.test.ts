@@ -17,11 +17,16 @@ import { makeEtcd, type TestEtcd } from "../../../testing/api/grpc/etcd.ts";
 import { putOf } from "../../../testing/api/grpc/requests.ts";
 
 const ID = 7n;
-const grant = (etcd: TestEtcd) =>
-  etcd.ask(etcd.call("etcdserverpb.Lease/LeaseGrant", [LeaseGrantRequest, LeaseGrantResponse]), {
-    TTL: 60n,
-    ID,
-  });
+
+function grant(etcd: TestEtcd) {
+  return etcd.ask(
+    etcd.call("etcdserverpb.Lease/LeaseGrant", [LeaseGrantRequest, LeaseGrantResponse]),
+    {
+      TTL: 60n,
+      ID,
+    },
+  );
+}
 
 /** @returns the revision */
 async function put(etcd: TestEtcd, key: string, lease: bigint): Promise<bigint> {

@@ -25,9 +25,13 @@ const leasesPerPage = 1000;
 /** Takes some 10 ms of the event loop. */
 const renewalsPerBatchMax = 2048;
 
-const positionOf = (call: Call): Position => call.service.gate.positionFor(callerOf(call));
+function positionOf(call: Call): Position {
+  return call.service.gate.positionFor(callerOf(call));
+}
 
-const toSeconds = (ms: number): bigint => BigInt(Math.floor(ms / 1000));
+function toSeconds(ms: number): bigint {
+  return BigInt(Math.floor(ms / 1000));
+}
 
 async function grant(request: LeaseGrantRequest, call: Call): Promise<LeaseGrantResponse> {
   if (request.TTL > secondsMax) {
@@ -45,8 +49,9 @@ async function revoke({ ID }: LeaseRevokeRequest, call: Call): Promise<LeaseRevo
   return { header: toHeader({ ...positionOf(call), revision }) };
 }
 
-const isMissing = (error: unknown): boolean =>
-  error instanceof ApiError && error.code === "LEASE_NOT_FOUND";
+function isMissing(error: unknown): boolean {
+  return error instanceof ApiError && error.code === "LEASE_NOT_FOUND";
+}
 
 /**
  * A client renews all its leases on one stream. Whatever arrives while one batch is under way forms

@@ -69,8 +69,9 @@ function toLeader({ holder, revision }: Holder, call: Call): LeaderResponse {
   return { header: headersOf(call)(revision), kv: toKeyValue(holder) };
 }
 
-const findLeader = async ({ name }: LeaderRequest, call: Call): Promise<LeaderResponse> =>
-  toLeader(await call.service.locks.holderOf(callerOf(call), name, null), call);
+async function findLeader({ name }: LeaderRequest, call: Call): Promise<LeaderResponse> {
+  return toLeader(await call.service.locks.holderOf(callerOf(call), name, null), call);
+}
 
 /** Runs an operation if the key is still that of this leader. */
 async function asLeader(

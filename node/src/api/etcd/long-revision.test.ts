@@ -15,8 +15,9 @@ import { deleteOf, putOf, watchOf } from "../../../testing/api/grpc/requests.ts"
 const kv = "etcdserverpb.KV";
 const valueBytes = 1_500_000;
 
-const put = (etcd: TestEtcd, key: string, value: string) =>
-  etcd.ask(etcd.call(`${kv}/Put`, [PutRequest, PutResponse]), putOf(key, value));
+function put(etcd: TestEtcd, key: string, value: string) {
+  return etcd.ask(etcd.call(`${kv}/Put`, [PutRequest, PutResponse]), putOf(key, value));
+}
 
 /** Deletes keys in one revision, and returns a call that watches it with the previous values. */
 async function watchDeletion(etcd: TestEtcd, keys: number, value: string) {

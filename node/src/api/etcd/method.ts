@@ -78,11 +78,13 @@ function decode<T>(codec: Message<T>, bytes: Uint8Array): T {
   }
 }
 
-export const callerOf = (call: Call): Caller => ({
-  identity: call.identify(),
-  peer: call.peer,
-  deadlineMs: call.deadlineMs,
-});
+export function callerOf(call: Call): Caller {
+  return {
+    identity: call.identify(),
+    peer: call.peer,
+    deadlineMs: call.deadlineMs,
+  };
+}
 
 /** Answers up to this are bounded by the number of calls alone. */
 const smallBytes = 8_192;
@@ -105,32 +107,34 @@ interface UnaryOptions<Answer> extends Pick<Method, "mutates" | "isPublic" | "is
 }
 
 /** One request, one response. */
-export const unary = <Request, Answer>(
+export function unary<Request, Answer>(
   codecs: readonly [Message<Request>, Message<Answer>],
   respond: (request: Request, call: Call) => Promise<Answer> | Answer,
   { encode, ...options }: Partial<UnaryOptions<Answer>> = {},
-): Method => ({
-  mutates: false,
-  isPublic: false,
-  isStream: false,
-  codecs,
-  streams: "nothing",
-  ...options,
-  serve: async (messages, call) => {
-    const bytes = await messages.read();
-    if (bytes === null) {
-      throw new GrpcError(statusCodes.invalidArgument, "kvcluster: the call has no message");
-    }
-    const request = decode(codecs[0], bytes);
-    const message = await respond(request, call);
-    const encoded = encode ? await encode(message, call) : codecs[1].encode(message);
-    holdResponse(encoded, call, options.mutates === true);
-    await messages.send(encoded);
-  },
-});
+): Method {
+  return {
+    mutates: false,
+    isPublic: false,
+    isStream: false,
+    codecs,
+    streams: "nothing",
+    ...options,
+    serve: async (messages, call) => {
+      const bytes = await messages.read();
+      if (bytes === null) {
+        throw new GrpcError(statusCodes.invalidArgument, "kvcluster: the call has no message");
+      }
+      const request = decode(codecs[0], bytes);
+      const message = await respond(request, call);
+      const encoded = encode ? await encode(message, call) : codecs[1].encode(message);
+      holdResponse(encoded, call, options.mutates === true);
+      await messages.send(encoded);
+    },
+  };
+}
 
 /** Any number of requests and answers. */
-export const streaming = <Request, Answer>(
+export function streaming<Request, Answer>(
   codecs: readonly [Message<Request>, Message<Answer>],
   serve: (
     requests: AsyncIterable<Request>,
@@ -138,20 +142,22 @@ export const streaming = <Request, Answer>(
     call: Call,
   ) => Promise<void>,
   options: Partial<Pick<Method, "isStream" | "streams">> = {},
-): Method => ({
-  mutates: false,
-  isPublic: false,
-  isStream: true,
-  codecs,
-  streams: "both",
-  ...options,
-  serve: (messages, call) =>
-    serve(
-      decodeAll(codecs[0], messages, call),
-      async (response) => await messages.send(codecs[1].encode(response)),
-      call,
-    ),
-});
+): Method {
+  return {
+    mutates: false,
+    isPublic: false,
+    isStream: true,
+    codecs,
+    streams: "both",
+    ...options,
+    serve: (messages, call) =>
+      serve(
+        decodeAll(codecs[0], messages, call),
+        async (response) => await messages.send(codecs[1].encode(response)),
+        call,
+      ),
+  };
+}
 
 async function* decodeAll<T>(codec: Message<T>, messages: Messages, call: Call): AsyncGenerator<T> {
   for (;;) {

@@ -40,27 +40,34 @@ type Shape = Pick<
   | "maxCreateRevision"
 >;
 
-const hasFilters = (shape: Shape): boolean =>
-  [
+function hasFilters(shape: Shape): boolean {
+  return [
     shape.minModRevision,
     shape.maxModRevision,
     shape.minCreateRevision,
     shape.maxCreateRevision,
   ].some((bound) => bound !== 0n);
+}
 
 /** Whether the keys are wanted as the store has them: all, from the first to the last. */
-const isPlain = (shape: Shape): boolean =>
-  shape.sortTarget === Target.KEY && shape.sortOrder !== Order.DESCEND && !hasFilters(shape);
+function isPlain(shape: Shape): boolean {
+  return shape.sortTarget === Target.KEY && shape.sortOrder !== Order.DESCEND && !hasFilters(shape);
+}
 
-const within = (value: bigint, min: bigint, max: bigint): boolean =>
-  (min === 0n || value >= min) && (max === 0n || value <= max);
+function within(value: bigint, min: bigint, max: bigint): boolean {
+  return (min === 0n || value >= min) && (max === 0n || value <= max);
+}
 
-const passes = ({ modRevision, createRevision }: KeyValue, shape: Shape): boolean =>
-  within(modRevision, shape.minModRevision, shape.maxModRevision) &&
-  within(createRevision, shape.minCreateRevision, shape.maxCreateRevision);
+function passes({ modRevision, createRevision }: KeyValue, shape: Shape): boolean {
+  return (
+    within(modRevision, shape.minModRevision, shape.maxModRevision) &&
+    within(createRevision, shape.minCreateRevision, shape.maxCreateRevision)
+  );
+}
 
-const compareBigint = (one: bigint, other: bigint): number =>
-  one < other ? -1 : Number(one > other);
+function compareBigint(one: bigint, other: bigint): number {
+  return one < other ? -1 : Number(one > other);
+}
 
 const comparisons: Readonly<Record<Target, (one: KeyValue, other: KeyValue) => number>> = {
   [Target.KEY]: (one, other) => Buffer.compare(one.key, other.key),
@@ -82,8 +89,9 @@ export function checkOrder({ sortOrder, sortTarget }: Shape): void {
 }
 
 /** Whether the values needn't be read. */
-export const skipsValues = ({ keysOnly, countOnly, sortTarget }: Shape): boolean =>
-  (keysOnly || countOnly) && sortTarget !== Target.VALUE;
+export function skipsValues({ keysOnly, countOnly, sortTarget }: Shape): boolean {
+  return (keysOnly || countOnly) && sortTarget !== Target.VALUE;
+}
 
 /** Filters, sorts and cuts all keys of a range, as etcd does. Pure. */
 export function arrange(all: readonly KeyValue[], shape: Shape): Omit<RangeResponse, "header"> {
@@ -132,12 +140,16 @@ interface Reading {
   readonly candidates?: Shape;
 }
 
-const successor = (key: Uint8Array): Uint8Array => Buffer.concat([key, Buffer.alloc(1)]);
+function successor(key: Uint8Array): Uint8Array {
+  return Buffer.concat([key, Buffer.alloc(1)]);
+}
 
-const consistencyOf = ({ revision, serializable }: RangeRequest): Consistency => ({
-  revision: revision > 0n ? fromRevision(revision) : null,
-  stale: serializable ? { maxAgeMs: null } : null,
-});
+function consistencyOf({ revision, serializable }: RangeRequest): Consistency {
+  return {
+    revision: revision > 0n ? fromRevision(revision) : null,
+    stale: serializable ? { maxAgeMs: null } : null,
+  };
+}
 
 async function readOne(request: RangeRequest, call: Call): Promise<Page> {
   const { key, keysOnly } = request;
@@ -154,7 +166,9 @@ async function readOne(request: RangeRequest, call: Call): Promise<Page> {
   throw noPage();
 }
 
-const noPage = (): Error => new Error("a range has at least one page");
+function noPage(): Error {
+  return new Error("a range has at least one page");
+}
 
 /** All pages as of the revision of the first one. */
 async function* readPages(
@@ -204,8 +218,9 @@ async function* readPages(
 
 const nothing = { kvs: [], more: false, count: 0n } as const;
 
-const bytesOf = (kvs: readonly KeyValue[]): number =>
-  kvs.reduce((sum, { key, value }) => sum + key.length + value.length + keyOverheadBytes, 0);
+function bytesOf(kvs: readonly KeyValue[]): number {
+  return kvs.reduce((sum, { key, value }) => sum + key.length + value.length + keyOverheadBytes, 0);
+}
 
 /** Removes and returns the keys that sort behind the limit. */
 function dropSurplus(kvs: KeyValue[], shape: Shape): readonly KeyValue[] {
@@ -246,8 +261,9 @@ async function collect(request: RangeRequest, reading: Reading, call: Call): Pro
  * one gets the store's.
  * @param before where the node was when it began to read
  */
-const headerOf = (before: Position, { revision }: RangeRequest, read: number): ResponseHeader =>
-  toHeader({ ...before, revision: revision > 0n ? Math.max(before.revision, read) : read });
+function headerOf(before: Position, { revision }: RangeRequest, read: number): ResponseHeader {
+  return toHeader({ ...before, revision: revision > 0n ? Math.max(before.revision, read) : read });
+}
 
 /**
  * Where this node is before it reads. An earlier revision may have been compacted, which this node
@@ -317,11 +333,12 @@ export async function encodeRange(response: RangeResponse, turns: ReadTurns): Pr
   return Buffer.concat(pieces);
 }
 
-const tooLong = (bytes: number): GrpcError =>
-  new GrpcError(
+function tooLong(bytes: number): GrpcError {
+  return new GrpcError(
     statusCodes.resourceExhausted,
     `kvcluster: the range has more than ${bytes} bytes: read it with a limit, or with RangeStream`,
   );
+}
 
 /** Pages as they are read; what concerns the whole range comes with the last one. */
 async function streamRange(

@@ -118,16 +118,21 @@ const ownStatuses: Partial<Record<ErrorCode, number>> = {
 };
 
 /** Nobody hears of it, but it ends the work for that client. */
-export const hasLeft = (): GrpcError => new GrpcError(statusCodes.canceled, "the client has left");
+export function hasLeft(): GrpcError {
+  return new GrpcError(statusCodes.canceled, "the client has left");
+}
 
-export const etcdError = ([status, text]: Row): GrpcError => new GrpcError(status, text);
+export function etcdError([status, text]: Row): GrpcError {
+  return new GrpcError(status, text);
+}
 
-const fromApi = ({ code, message }: ApiError): GrpcError => {
+function fromApi({ code, message }: ApiError): GrpcError {
   const row = rows[code];
   if (row !== undefined) return etcdError(row);
   return new GrpcError(ownStatuses[code] ?? failedPrecondition, `kvcluster: ${code}: ${message}`);
-};
+}
 
 /** @param mutates the call changes something: an unexpected failure leaves its outcome unknown */
-export const toGrpcError = (error: unknown, mutates: boolean): GrpcError =>
-  error instanceof GrpcError ? error : fromApi(toApiError(error, mutates));
+export function toGrpcError(error: unknown, mutates: boolean): GrpcError {
+  return error instanceof GrpcError ? error : fromApi(toApiError(error, mutates));
+}

@@ -12,20 +12,26 @@ import {
 import { makeEtcd, type TestEtcd } from "../../../testing/api/grpc/etcd.ts";
 import { bytes, changedAt, deleteOf, putOf, rangeOf } from "../../../testing/api/grpc/requests.ts";
 
-const put = (key: string, value: string, more: Partial<PutRequest> = {}) =>
-  ({ request: { $case: "requestPut", value: putOf(key, value, more) } }) as const;
-const read = (key: string, more: Partial<RangeRequest> = {}) =>
-  ({ request: { $case: "requestRange", value: rangeOf(key, more) } }) as const;
-const remove = (key: string) =>
-  ({ request: { $case: "requestDeleteRange", value: deleteOf(key) } }) as const;
+function put(key: string, value: string, more: Partial<PutRequest> = {}) {
+  return { request: { $case: "requestPut", value: putOf(key, value, more) } } as const;
+}
 
-const transact = (etcd: TestEtcd, parts: Partial<TxnRequest>): Promise<TxnResponse> =>
-  etcd.ask(etcd.call("etcdserverpb.KV/Txn", [TxnRequest, TxnResponse]), {
+function read(key: string, more: Partial<RangeRequest> = {}) {
+  return { request: { $case: "requestRange", value: rangeOf(key, more) } } as const;
+}
+
+function remove(key: string) {
+  return { request: { $case: "requestDeleteRange", value: deleteOf(key) } } as const;
+}
+
+function transact(etcd: TestEtcd, parts: Partial<TxnRequest>): Promise<TxnResponse> {
+  return etcd.ask(etcd.call("etcdserverpb.KV/Txn", [TxnRequest, TxnResponse]), {
     compare: [],
     success: [],
     failure: [],
     ...parts,
   });
+}
 
 /** Keys from `a` on, each with its value and lease. */
 async function readAll(etcd: TestEtcd): Promise<readonly string[]> {

@@ -27,7 +27,7 @@ import {
 } from "../../service/index.ts";
 import { fromInt64, fromRevision, isEmpty, toHeader, toKeyValue, toRange } from "./keys.ts";
 import { type Call, callerOf, type Method, unary } from "./method.ts";
-import { respondToRange, arrangeLazily, checkOrder, skipsValues } from "./ranges.ts";
+import { arrangeLazily, checkOrder, respondToRange, skipsValues } from "./ranges.ts";
 import { etcdError, etcdErrors, GrpcError, statusCodes } from "./status.ts";
 
 const operators: Readonly<Record<Result, ClientComparison["operator"]>> = {
@@ -71,10 +71,10 @@ function toPut(request: PutRequest): Extract<ClientOperation, { readonly type: "
   return ignoreLease || ignoreValue ? { ...put, mustExist: true, keepsValue: ignoreValue } : put;
 }
 
-const leaseOf = ({ lease, ignoreLease }: PutRequest): { readonly lease?: bigint | "kept" } => {
+function leaseOf({ lease, ignoreLease }: PutRequest): { readonly lease?: bigint | "kept" } {
   if (ignoreLease) return { lease: "kept" };
   return lease === 0n ? {} : { lease: fromInt64(lease) };
-};
+}
 
 const blank: ClientTransaction = { comparisons: [], success: [], failure: [] };
 /** Stands for the operation on an empty range, which the service calls a mistake. */
@@ -108,16 +108,20 @@ function toOperation({ request }: RequestOp): ClientOperation {
   }
 }
 
-const toTransaction = ({ compare, success, failure }: TxnRequest): ClientTransaction => ({
-  comparisons: compare.map(toComparison),
-  success: success.map(toOperation),
-  failure: failure.map(toOperation),
-});
+function toTransaction({ compare, success, failure }: TxnRequest): ClientTransaction {
+  return {
+    comparisons: compare.map(toComparison),
+    success: success.map(toOperation),
+    failure: failure.map(toOperation),
+  };
+}
 
-const toPrevious = (key: KeyOfRange | null) => (key === null ? undefined : toKeyValue(key));
+function toPrevious(key: KeyOfRange | null) {
+  return key === null ? undefined : toKeyValue(key);
+}
 
 /** Whether an operation has changed the store. */
-const hasChanged = (result: OperationResult<KeyOfRange>): boolean => {
+function hasChanged(result: OperationResult<KeyOfRange>): boolean {
   switch (result.type) {
     case "put":
       return true;
@@ -128,7 +132,7 @@ const hasChanged = (result: OperationResult<KeyOfRange>): boolean => {
     case "transaction":
       return result.results.some(hasChanged);
   }
-};
+}
 
 /** Clients read the revision from each response: until the first change, it's the one before. */
 interface Headers {
@@ -185,20 +189,25 @@ function toTxnResponse(
   return { header, succeeded, responses };
 }
 
-const missing = (): never => {
+function missing(): never {
   throw new Error("a transaction has more results than operations");
-};
+}
 
 /** A transaction that names no key has nothing to do, and etcd lets it succeed. */
-const isBlank = ({ comparisons, success, failure }: ClientTransaction): boolean =>
-  comparisons.length === 0 &&
-  [...success, ...failure].every((one) => one.type === "transaction" && isBlank(one));
+function isBlank({ comparisons, success, failure }: ClientTransaction): boolean {
+  return (
+    comparisons.length === 0 &&
+    [...success, ...failure].every((one) => one.type === "transaction" && isBlank(one))
+  );
+}
 
-const blankResult = (one: ClientOperation): OperationResult<KeyOfRange> => ({
-  type: "transaction",
-  succeeded: true,
-  results: one.type === "transaction" ? one.success.map(blankResult) : [],
-});
+function blankResult(one: ClientOperation): OperationResult<KeyOfRange> {
+  return {
+    type: "transaction",
+    succeeded: true,
+    results: one.type === "transaction" ? one.success.map(blankResult) : [],
+  };
+}
 
 /**
  * Reads of earlier revisions, which clients send together. Mixed with anything else, they would

@@ -15,10 +15,13 @@ import {
 import { makeEtcd, type TestEtcd } from "../../../testing/api/grpc/etcd.ts";
 import { deleteOf, putOf, watchOf } from "../../../testing/api/grpc/requests.ts";
 
-const put = (etcd: TestEtcd, key: string, value: string) =>
-  etcd.ask(etcd.call("etcdserverpb.KV/Put", [PutRequest, PutResponse]), putOf(key, value));
-const watch = (etcd: TestEtcd) =>
-  etcd.call("etcdserverpb.Watch/Watch", [WatchRequest, WatchResponse]);
+function put(etcd: TestEtcd, key: string, value: string) {
+  return etcd.ask(etcd.call("etcdserverpb.KV/Put", [PutRequest, PutResponse]), putOf(key, value));
+}
+
+function watch(etcd: TestEtcd) {
+  return etcd.call("etcdserverpb.Watch/Watch", [WatchRequest, WatchResponse]);
+}
 
 test("a client that asks for nothing more still hears of what it watches", async () => {
   await using etcd = await makeEtcd();

@@ -56,12 +56,12 @@ const blank = {
   events: [],
 } as const;
 
-const onlyOf = (filters: readonly Filter[]): Change["type"] | "none" | null => {
+function onlyOf(filters: readonly Filter[]): Change["type"] | "none" | null {
   const [noPuts, noDeletes] = [filters.includes(Filter.NOPUT), filters.includes(Filter.NODELETE)];
   if (noPuts && noDeletes) return "none";
   if (noPuts) return "delete";
   return noDeletes ? "put" : null;
-};
+}
 
 type Wishes = Pick<WatchCreateRequest, "prevKv" | "fragment" | "progressNotify">;
 

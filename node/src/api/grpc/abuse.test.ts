@@ -34,8 +34,9 @@ import { ReadTurns } from "../../service/index.ts";
 const kv = "etcdserverpb.KV";
 const ranges = [RangeRequest, RangeResponse] as const;
 
-const put = (etcd: TestEtcd, key: string, value: string) =>
-  etcd.ask(etcd.call(`${kv}/Put`, [PutRequest, PutResponse]), putOf(key, value));
+function put(etcd: TestEtcd, key: string, value: string) {
+  return etcd.ask(etcd.call(`${kv}/Put`, [PutRequest, PutResponse]), putOf(key, value));
+}
 
 /** Sends bytes as they are. */
 const unread = {
@@ -43,8 +44,9 @@ const unread = {
   decode: (message: Uint8Array) => message,
 };
 
-const errorsOf = ({ logged }: TestEtcd): readonly string[] =>
-  logged.filter((line) => line.includes('"level":50'));
+function errorsOf({ logged }: TestEtcd): readonly string[] {
+  return logged.filter((line) => line.includes('"level":50'));
+}
 
 test("what no client should send is rejected, and leaves nothing in the log", async () => {
   await using etcd = await makeEtcd();

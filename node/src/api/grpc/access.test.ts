@@ -7,13 +7,15 @@ import { makeEtcd, type TestEtcd } from "../../../testing/api/grpc/etcd.ts";
 import { bytes, changedAt, watchOf } from "../../../testing/api/grpc/requests.ts";
 import { etcdMethods } from "./index.ts";
 
-const nameOf = (path: string): string => path.slice(path.lastIndexOf("/") + 1);
+function nameOf(path: string): string {
+  return path.slice(path.lastIndexOf("/") + 1);
+}
+
 const paths = [...etcdMethods.keys()];
 
 /** Returns a function that calls a method, and returns its first response or its error as text. */
-const clientWith =
-  (etcd: TestEtcd, grants?: readonly Grant[] | null) =>
-  async (path: string, fields: object = {}): Promise<string> => {
+function clientWith(etcd: TestEtcd, grants?: readonly Grant[] | null) {
+  return async (path: string, fields: object = {}): Promise<string> => {
     const codecs = etcdMethods.get(path)?.codecs as [Message<object>, Message<object>];
     const call = etcd.call(path.slice(1), codecs, grants);
     const response = await call
@@ -24,6 +26,7 @@ const clientWith =
     if (response === null) return (await call.ended).text;
     return `OK ${Buffer.from(codecs[1].encode(response))}`;
   };
+}
 
 test("without a token, every method but the health check is rejected", async () => {
   await using etcd = await makeEtcd();

@@ -12,10 +12,11 @@ const okTrailers = encodeHeaders({ "grpc-status": "0" });
 /** Clients accept 8 KiB of trailers, and a byte can take three. */
 const textBytesMax = 2_048;
 
-const percentEncode = (text: string): string =>
-  Buffer.from(text)
+function percentEncode(text: string): string {
+  return Buffer.from(text)
     .toString("latin1", 0, textBytesMax)
     .replace(/[^\x20-\x24\x26-\x7e]/g, (byte) => `%${Buffer.from(byte, "latin1").toString("hex")}`);
+}
 
 export interface Intake {
   readonly messageBytesMax: number;
@@ -96,7 +97,9 @@ export class CallStream implements StreamListener, Messages, Client {
       return;
     }
     const outcome = { "grpc-status": String(status), "grpc-message": percentEncode(text) };
-    this.#stream.end(encodeHeaders(this.#hasResponded ? outcome : { ...responseFields, ...outcome }));
+    this.#stream.end(
+      encodeHeaders(this.#hasResponded ? outcome : { ...responseFields, ...outcome }),
+    );
   }
 
   destroy(): void {

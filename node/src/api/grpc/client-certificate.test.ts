@@ -19,8 +19,10 @@ const day = validForDays(1);
 const servers = await createCa("Servers", day);
 const clients = await createCa("Clients", day);
 const identities = await createCa("Identities", day);
-const issue = (from: CertificatePair): Promise<CertificatePair> =>
-  issueCertificate(from, ["127.0.0.1"], day);
+
+function issue(from: CertificatePair): Promise<CertificatePair> {
+  return issueCertificate(from, ["127.0.0.1"], day);
+}
 
 interface CaCerts {
   readonly ca?: string;

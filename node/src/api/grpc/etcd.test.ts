@@ -53,17 +53,28 @@ import {
 const kv = "etcdserverpb.KV";
 const onlyApp = [{ prefix: "app/", verbs: ["read", "write"] }] as const;
 
-const put = (etcd: TestEtcd, request: PutRequest) =>
-  etcd.ask(etcd.call(`${kv}/Put`, [PutRequest, PutResponse]), request);
-const range = (etcd: TestEtcd, request: RangeRequest) =>
-  etcd.ask(etcd.call(`${kv}/Range`, [RangeRequest, RangeResponse]), request);
-const remove = (etcd: TestEtcd, request: DeleteRangeRequest) =>
-  etcd.ask(etcd.call(`${kv}/DeleteRange`, [DeleteRangeRequest, DeleteRangeResponse]), request);
-const transact = (etcd: TestEtcd, request: TxnRequest) =>
-  etcd.ask(etcd.call(`${kv}/Txn`, [TxnRequest, TxnResponse]), request);
+function put(etcd: TestEtcd, request: PutRequest) {
+  return etcd.ask(etcd.call(`${kv}/Put`, [PutRequest, PutResponse]), request);
+}
 
-const textsOf = (kvs: readonly KeyValue[]): readonly string[] =>
-  kvs.map(({ key, value }) => `${Buffer.from(key)}=${Buffer.from(value)}`);
+function range(etcd: TestEtcd, request: RangeRequest) {
+  return etcd.ask(etcd.call(`${kv}/Range`, [RangeRequest, RangeResponse]), request);
+}
+
+function remove(etcd: TestEtcd, request: DeleteRangeRequest) {
+  return etcd.ask(
+    etcd.call(`${kv}/DeleteRange`, [DeleteRangeRequest, DeleteRangeResponse]),
+    request,
+  );
+}
+
+function transact(etcd: TestEtcd, request: TxnRequest) {
+  return etcd.ask(etcd.call(`${kv}/Txn`, [TxnRequest, TxnResponse]), request);
+}
+
+function textsOf(kvs: readonly KeyValue[]): readonly string[] {
+  return kvs.map(({ key, value }) => `${Buffer.from(key)}=${Buffer.from(value)}`);
+}
 
 const all = { rangeEnd: bytes("\0") };
 

@@ -7,8 +7,9 @@ import { GrpcError, statusCodes } from "../etcd/index.ts";
 const prefixBytes = 5;
 const noBytes = Buffer.alloc(0);
 
-export const prefixOf = (length: number): Uint8Array =>
-  Uint8Array.of(0, length >>> 24, length >>> 16, length >>> 8, length);
+export function prefixOf(length: number): Uint8Array {
+  return Uint8Array.of(0, length >>> 24, length >>> 16, length >>> 8, length);
+}
 
 /** Joins the pieces of a body into messages. */
 export class MessageReader {

@@ -29,5 +29,6 @@ export const etcdMethods: ReadonlyMap<string, Method> = new Map(
 );
 
 /** The API of etcd, for `listen.etcd`. */
-export const createEtcdServer = (setup: Omit<GrpcServerSetup, "methods">): GrpcServer =>
-  new GrpcServer({ ...setup, methods: etcdMethods });
+export function createEtcdServer(setup: Omit<GrpcServerSetup, "methods">): GrpcServer {
+  return new GrpcServer({ ...setup, methods: etcdMethods });
+}

@@ -10,10 +10,11 @@ import { GrpcError, type Method, statusCodes, streaming } from "../etcd/index.ts
 const nameCharsMax = 256;
 
 /** Methods, fields and inner enumerations are found by what contains them. */
-const hasSymbol = (file: FileDescriptor, symbol: string): boolean =>
-  [...file.services, ...file.types, ...file.enums].some(({ name }) =>
+function hasSymbol(file: FileDescriptor, symbol: string): boolean {
+  return [...file.services, ...file.types, ...file.enums].some(({ name }) =>
     `${symbol}.`.startsWith(`${file.package}.${name}.`),
   );
+}
 
 function respond(
   { request }: ReflectionRequest,

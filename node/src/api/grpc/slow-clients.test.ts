@@ -18,8 +18,9 @@ import { bytes, putOf, rangeOf, watchOf } from "../../../testing/api/grpc/reques
 const BOUNDED = { timeout: 60_000 };
 const kv = "etcdserverpb.KV";
 
-const put = (etcd: TestEtcd, key: string, value: string) =>
-  etcd.ask(etcd.call(`${kv}/Put`, [PutRequest, PutResponse]), putOf(key, value));
+function put(etcd: TestEtcd, key: string, value: string) {
+  return etcd.ask(etcd.call(`${kv}/Put`, [PutRequest, PutResponse]), putOf(key, value));
+}
 
 test("a connection takes calls while long responses wait to be read", async () => {
   await using etcd = await makeEtcd("--timeouts.shutdownGraceMs=0");

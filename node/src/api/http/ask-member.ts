@@ -13,18 +13,19 @@ const silenceMs = 2_000;
 export const responseBytesMax: number = 1024 * 1024;
 
 /** `fetch` says why only in the cause, which has no words when a name has several addresses. */
-const describe = (error: unknown): string => {
+function describe(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
   const cause = error.cause instanceof Error ? error.cause : error;
   return cause.message || String(Reflect.get(cause, "code"));
-};
+}
 
 async function readJson(response: Response): Promise<unknown> {
   const parts: Uint8Array[] = [];
   let bytes = 0;
   for await (const part of response.body ?? []) {
     bytes += part.length;
-    if (bytes > responseBytesMax) throw new Error(`its response has more than ${responseBytesMax} bytes`);
+    if (bytes > responseBytesMax)
+      throw new Error(`its response has more than ${responseBytesMax} bytes`);
     parts.push(part);
   }
   const text = Buffer.concat(parts).toString("utf8");

@@ -45,8 +45,8 @@ export const apiRoutes: readonly Route[] = [
 ];
 
 /** The API, for `listen.http`. */
-export const createHttpServer = ({ config, certificate, ...ports }: HttpServerOptions): ApiServer =>
-  new ApiServer({
+export function createHttpServer({ config, certificate, ...ports }: HttpServerOptions): ApiServer {
+  return new ApiServer({
     ...ports,
     routes: apiRoutes,
     certificate: certificate ?? null,
@@ -54,3 +54,4 @@ export const createHttpServer = ({ config, certificate, ...ports }: HttpServerOp
     limits: config.limits,
     timeouts: config.timeouts,
   });
+}

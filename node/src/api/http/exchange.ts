@@ -16,9 +16,9 @@ import type { PlainRequest } from "./fast-path/request.ts";
 import { PlainResponse } from "./fast-path/response.ts";
 import type { RequestMetrics } from "./ports.ts";
 import type { Target } from "./request/target.ts";
-import type { ResponseLimits } from "./response/response-limits.ts";
 import { errorOf, problemResponse } from "./response/problem.ts";
-import type { Response, PiecesResponse, Route, StreamResponse } from "./route.ts";
+import type { ResponseLimits } from "./response/response-limits.ts";
+import type { PiecesResponse, Response, Route, StreamResponse } from "./route.ts";
 
 /** What all exchanges of a server share. */
 export interface ExchangePorts {
@@ -55,10 +55,10 @@ function leavesLongBody(request: RawExchange["request"]): boolean {
 }
 
 /** The call has taken effect: a rejection of its response must not invite to repeat it. */
-const unanswered = (cause: unknown): ApiError => {
+function unanswered(cause: unknown): ApiError {
   const why = "the request may have taken effect, but its response could not be sent";
   return new ApiError("OUTCOME_UNKNOWN", why, { cause, outcome: "unknown" });
-};
+}
 
 export class Exchange {
   readonly requestId: string;
@@ -121,7 +121,8 @@ export class Exchange {
       this.fail(this.route?.mutates === true ? unanswered(error) : error);
       return;
     }
-    if (response.type !== "stream") this.#end("status" in response ? response.status : 200, "OK", null);
+    if (response.type !== "stream")
+      this.#end("status" in response ? response.status : 200, "OK", null);
   }
 
   /** Answers with the problem document of an error. */

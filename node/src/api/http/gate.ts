@@ -29,8 +29,9 @@ export function admit(setup: GateSetup, exchange: Exchange, request: RawExchange
 }
 
 /** Any website can make a browser send requests, with the certificate of whoever visits it. */
-const isOfBrowser = (headers: IncomingHttpHeaders): boolean =>
-  headers["origin"] !== undefined || headers["sec-fetch-site"] !== undefined;
+function isOfBrowser(headers: IncomingHttpHeaders): boolean {
+  return headers["origin"] !== undefined || headers["sec-fetch-site"] !== undefined;
+}
 
 export function identify(
   setup: GateSetup,

@@ -134,8 +134,9 @@ const values = [
   "AAAA",
 ] as const;
 
-const repeat = (dice: Dice, max: number, make: () => string): string =>
-  Array.from({ length: dice.below(max) }, make).join("");
+function repeat(dice: Dice, max: number, make: () => string): string {
+  return Array.from({ length: dice.below(max) }, make).join("");
+}
 
 function randomUrl(dice: Dice): string {
   const path = dice.pick(paths) + repeat(dice, 1 + dice.below(3), () => dice.pick(pieces));

@@ -394,5 +394,6 @@ function keepWhileOpen(sockets: Set<Socket>, socket: Socket): void {
   socket.once("close", () => sockets.delete(socket));
 }
 
-const isParams = (params: unknown): params is Readonly<Record<string, string>> =>
-  typeof params === "object" && params !== null;
+function isParams(params: unknown): params is Readonly<Record<string, string>> {
+  return typeof params === "object" && params !== null;
+}

@@ -2,7 +2,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { OpenExchanges, type Placed } from "./open-exchanges.ts";
 
-const made = (count: number): Placed[] => Array.from({ length: count }, () => ({ place: -1 }));
+function made(count: number): Placed[] {
+  return Array.from({ length: count }, () => ({ place: -1 }));
+}
 
 test("whatever the order in which exchanges end, just the others are left", () => {
   const all = made(5);

@@ -5,14 +5,17 @@ import type { Route, RouteDoc } from "./route.ts";
 
 type Json = { readonly [name: string]: unknown };
 
-const reference = (name: string): Json => ({ $ref: `#/components/schemas/${name}` });
+function reference(name: string): Json {
+  return { $ref: `#/components/schemas/${name}` };
+}
 
 /** Within `$defs`, parts refer to each other by their ids. */
-const toComponent = (part: unknown): JsonSchema<unknown> =>
-  JSON.parse(JSON.stringify(part), (name, value: unknown) => {
+function toComponent(part: unknown): JsonSchema<unknown> {
+  return JSON.parse(JSON.stringify(part), (name, value: unknown) => {
     if (name === "$id") return undefined;
     return name === "$ref" ? `#/components/schemas/${value}` : value;
   });
+}
 
 /** Schemas with a title become components; others stay where they are. */
 class Components {
@@ -54,7 +57,9 @@ function contentOf(what: Content, components: Components): Json {
   }
 }
 
-const reasonOf = (status: string): string => (status.startsWith("2") ? "Done" : "See the schema");
+function reasonOf(status: string): string {
+  return status.startsWith("2") ? "Done" : "See the schema";
+}
 
 function parametersOf({ doc, conditions }: Route): Json[] {
   const conditional = conditions.map((header) => conditionParameters[header]);
@@ -70,18 +75,19 @@ function parametersOf({ doc, conditions }: Route): Json[] {
 }
 
 /** `GET /v1/cluster/members/{id}` → `getV1ClusterMembersId`. */
-const operationId = ({ method, path }: Route): string => {
+function operationId({ method, path }: Route): string {
   const words = path.split(/[^a-zA-Z0-9]+/).filter((word) => word !== "");
   const capital = words.map((word) => word.charAt(0).toUpperCase() + word.slice(1));
   return method.toLowerCase() + capital.join("");
-};
+}
 
-const needOf = ({ access, method }: Route): string =>
-  access === "token" && method === "GET"
+function needOf({ access, method }: Route): string {
+  return access === "token" && method === "GET"
     ? "Needs a token that grants anything at all."
     : access === "token"
       ? "Needs `read` for all that it reads and `write` for all that it changes, in every branch."
       : `Needs the verb \`${access === "member" ? "admin" : access}\`.`;
+}
 
 function operationOf(route: Route, components: Components): Json {
   const { doc, access } = route;
@@ -106,10 +112,11 @@ function operationOf(route: Route, components: Components): Json {
   };
 }
 
-const codes = (): string =>
-  Object.entries(errorTable)
+function codes(): string {
+  return Object.entries(errorTable)
     .map(([code, { status }]) => `\`${code}\` ${status}`)
     .join(", ");
+}
 
 /** The document as JSON text. */
 export function renderOpenApi(routes: readonly Route[], version: string): string {

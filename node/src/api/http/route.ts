@@ -95,13 +95,15 @@ export interface Route {
 export const jsonHeaders: readonly string[] = ["content-type", "application/json"];
 
 /** A response with a JSON body. */
-export const jsonResponse = (
+export function jsonResponse(
   body: unknown,
   status: number = 200,
   headers: readonly string[] = [],
-): PlainResponse => ({
-  type: "plain",
-  status,
-  headers: headers.length === 0 ? jsonHeaders : [...jsonHeaders, ...headers],
-  body: JSON.stringify(body),
-});
+): PlainResponse {
+  return {
+    type: "plain",
+    status,
+    headers: headers.length === 0 ? jsonHeaders : [...jsonHeaders, ...headers],
+    body: JSON.stringify(body),
+  };
+}

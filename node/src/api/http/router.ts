@@ -7,11 +7,13 @@ import type { Method, Route } from "./route.ts";
 const parameterPattern = /\{([a-zA-Z]+)\}/g;
 
 /** The path as fastify writes it. The key's path is literal: the router never sees a key. */
-export const frameworkPath = (path: string): string =>
-  path === keyRoutePath ? path : path.replace(parameterPattern, ":$1");
+export function frameworkPath(path: string): string {
+  return path === keyRoutePath ? path : path.replace(parameterPattern, ":$1");
+}
 
-const toMatcher = (path: string): RegExp =>
-  new RegExp(`^${path.replace(parameterPattern, "[^/]+").replaceAll("/", "\\/")}$`);
+function toMatcher(path: string): RegExp {
+  return new RegExp(`^${path.replace(parameterPattern, "[^/]+").replaceAll("/", "\\/")}$`);
+}
 
 /** @throws Error for a route that is declared twice */
 function checkRoutes(routes: readonly Route[]): void {
@@ -51,9 +53,9 @@ export class RouteTable {
   }
 }
 
-const noCompiler = (): never => {
+function noCompiler(): never {
   throw new Error("routes check their own input: fastify must not be given a schema");
-};
+}
 
 /** Otherwise fastify loads compilers of schemas, which cost each node memory and time to start. */
 export const withoutSchemas: NonNullable<FastifyServerOptions["schemaController"]> = {

@@ -52,8 +52,9 @@ interface End {
 const noEnd: End = { sealed: null, unsealed: new Uint8Array(0) };
 
 /** Names of a log's full files, the oldest one first. */
-const findFullNames = async (path: string): Promise<readonly string[]> =>
-  auditFullNames(basename(path), await readdir(dirname(path)));
+async function findFullNames(path: string): Promise<readonly string[]> {
+  return auditFullNames(basename(path), await readdir(dirname(path)));
+}
 
 /** Else a power cut could undo a change of names. */
 async function syncDirectory(path: string): Promise<void> {

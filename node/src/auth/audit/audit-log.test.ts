@@ -5,14 +5,15 @@ import { auditStart } from "@kvcluster/protocol";
 import { actor, makeAudit, putOf } from "../../../testing/auth/audit-log.ts";
 import { AuditFileError } from "./audit-file.ts";
 import type { AuditOutput } from "./audit-log.ts";
-import { rejectionsMax, rejectedClientsMax, waitingCharsMax } from "./audit-log.ts";
+import { rejectedClientsMax, rejectionsMax, waitingCharsMax } from "./audit-log.ts";
 
-const entriesOf = (text: string): readonly Record<string, unknown>[] =>
-  text
+function entriesOf(text: string): readonly Record<string, unknown>[] {
+  return text
     .trimEnd()
     .split("\n")
     .map((line) => JSON.parse(line))
     .filter(({ audit }) => audit === "request");
+}
 
 test("an entry says who did what from where, and what came of it", async () => {
   using audit = makeAudit();

@@ -69,8 +69,9 @@ export const rejectedClientsMax = 1000;
 const nothing = new Uint8Array(0);
 const lineBreak = 0x0a;
 
-const countLines = (bytes: Uint8Array): number =>
-  bytes.reduce((count, byte) => (byte === lineBreak ? count + 1 : count), 0);
+function countLines(bytes: Uint8Array): number {
+  return bytes.reduce((count, byte) => (byte === lineBreak ? count + 1 : count), 0);
+}
 
 export class AuditLog implements Audit {
   readonly readRanges: readonly KeyRange[];

@@ -11,14 +11,22 @@ import {
   toGrant,
 } from "./grants.ts";
 
-const bytes = (text: string): Uint8Array => Buffer.from(text, "latin1");
-const read = (prefix: string): KeyGrant => compileGrant({ prefix, verbs: ["read"] });
+function bytes(text: string): Uint8Array {
+  return Buffer.from(text, "latin1");
+}
+
+function read(prefix: string): KeyGrant {
+  return compileGrant({ prefix, verbs: ["read"] });
+}
+
 /** A grant on raw bytes, as no JSON string can write it. */
-const readBytes = (prefix: Uint8Array): KeyGrant => ({
-  start: prefix,
-  end: prefixEnd(prefix),
-  verbs: new Set(["read"]),
-});
+function readBytes(prefix: Uint8Array): KeyGrant {
+  return {
+    start: prefix,
+    end: prefixEnd(prefix),
+    verbs: new Set(["read"]),
+  };
+}
 
 test("a key is allowed by its own prefix and verb only", () => {
   const grants = [read("app/")];

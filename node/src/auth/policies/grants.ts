@@ -33,15 +33,18 @@ export function compileGrant(grant: Grant): KeyGrant {
 }
 
 /** A grant as people write it. */
-export const toGrant = ({ start, verbs }: KeyGrant): Grant => ({
-  // A decoder would leave out a byte order mark, which is a part of the prefix.
-  prefix: Buffer.from(start).toString("utf8"),
-  verbs: [...verbs],
-});
+export function toGrant({ start, verbs }: KeyGrant): Grant {
+  return {
+    // A decoder would leave out a byte order mark, which is a part of the prefix.
+    prefix: Buffer.from(start).toString("utf8"),
+    verbs: [...verbs],
+  };
+}
 
 /** True when `end` of a grant leaves room for `rangeEnd`; empty means "to the last key" in both. */
-const endCovers = (end: Uint8Array, rangeEnd: Uint8Array): boolean =>
-  end.length === 0 || (rangeEnd.length > 0 && Buffer.compare(rangeEnd, end) <= 0);
+function endCovers(end: Uint8Array, rangeEnd: Uint8Array): boolean {
+  return end.length === 0 || (rangeEnd.length > 0 && Buffer.compare(rangeEnd, end) <= 0);
+}
 
 /** True when one grant has `verb` on `key`. */
 export function allowsKey(grants: readonly KeyGrant[], verb: Verb, key: Uint8Array): boolean {

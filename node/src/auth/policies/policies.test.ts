@@ -13,8 +13,10 @@ function prefixesFor(match: Record<string, string | string[]>, claims: object): 
     Buffer.from(grant.start).toString(),
   );
 }
-const matches = (match: Record<string, string | string[]>, claims: object): boolean =>
-  prefixesFor(match, claims).length === 1;
+
+function matches(match: Record<string, string | string[]>, claims: object): boolean {
+  return prefixesFor(match, claims).length === 1;
+}
 
 test("every claim listed must match, and the issuer with them", () => {
   assert.equal(matches({ sub: "alice" }, { sub: "alice" }), true);

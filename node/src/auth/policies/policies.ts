@@ -197,8 +197,9 @@ function matchesClaim(matcher: ClaimMatcher, claims: JsonObject): boolean {
     : matchesScalar(matcher, value);
 }
 
-export const matchesPolicy = ({ matchers }: CompiledPolicy, claims: JsonObject): boolean =>
-  matchers.every((matcher) => matchesClaim(matcher, claims));
+export function matchesPolicy({ matchers }: CompiledPolicy, claims: JsonObject): boolean {
+  return matchers.every((matcher) => matchesClaim(matcher, claims));
+}
 
 /** The grants of every policy that matches all its claims in `claims`, which were verified. */
 export function grantsOfPolicies(set: PolicySet, claims: JsonObject): readonly KeyGrant[] {

@@ -9,22 +9,29 @@ import { type AuthRules, certificateIssuer } from "../tokens/verifier.ts";
 import { allowsEverything, allowsKey, type KeyGrant, toGrant } from "./grants.ts";
 import { type CompiledPolicy, matchesPolicy } from "./policies.ts";
 
-const describeKey = ({
+function describeKey({
   name,
   algorithm,
   issuer,
   audiences,
   grants,
   fingerprint,
-}: VerificationKey): KeyInForce => ({ name, algorithm, issuer, audiences, grants, fingerprint });
+}: VerificationKey): KeyInForce {
+  return { name, algorithm, issuer, audiences, grants, fingerprint };
+}
 
-const issuersOf = ({ match }: CompiledPolicy): readonly string[] => [match["iss"] ?? []].flat();
+function issuersOf({ match }: CompiledPolicy): readonly string[] {
+  return [match["iss"] ?? []].flat();
+}
 
 const serviceAccount = "system:serviceaccount:";
 
 /** A mistake that's easily made: the namespace or the name of a service account is left out. */
-const isNobody = (subject: string): boolean =>
-  subject.startsWith(serviceAccount) && !subject.endsWith("*") && subject.split(":").length !== 4;
+function isNobody(subject: string): boolean {
+  return (
+    subject.startsWith(serviceAccount) && !subject.endsWith("*") && subject.split(":").length !== 4
+  );
+}
 
 /** Why nobody can match a policy, or null. @param issuers only tokens of these count */
 export function findIdleReason(
@@ -57,8 +64,9 @@ function findMissingKey(
 }
 
 /** `admin` isn't bound to keys. */
-const allows = (grant: KeyGrant, { verb, key }: Deed): boolean =>
-  verb === "admin" ? allowsEverything([grant], verb) : allowsKey([grant], verb, key);
+function allows(grant: KeyGrant, { verb, key }: Deed): boolean {
+  return verb === "admin" ? allowsEverything([grant], verb) : allowsKey([grant], verb, key);
+}
 
 /**
  * The claims with an issuer: without one, a subject means nothing.

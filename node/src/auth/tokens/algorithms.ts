@@ -10,7 +10,9 @@ export type Algorithm = AuthAlgorithm;
 
 const names: ReadonlySet<string> = new Set(algorithms);
 
-export const isAlgorithm = (name: string): name is Algorithm => names.has(name);
+export function isAlgorithm(name: string): name is Algorithm {
+  return names.has(name);
+}
 
 /** RFC 7518 §3.2: at least as long as the hash. */
 export const hmacSecretBytesMin = 32;

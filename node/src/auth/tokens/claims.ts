@@ -28,8 +28,9 @@ export interface CheckedClaims extends ValidityWindow {
 }
 
 /** A NumericDate is any JSON number (RFC 7519 §2); one past the safe integers is no date. */
-const isNumericDate = (value: unknown): value is number =>
-  typeof value === "number" && value >= 0 && value <= Number.MAX_SAFE_INTEGER / 1000;
+function isNumericDate(value: unknown): value is number {
+  return typeof value === "number" && value >= 0 && value <= Number.MAX_SAFE_INTEGER / 1000;
+}
 
 function isMeantForUs(audience: unknown, audiences: readonly string[]): boolean {
   const named: readonly unknown[] = Array.isArray(audience) ? audience : [audience];

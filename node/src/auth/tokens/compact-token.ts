@@ -21,8 +21,9 @@ export interface CompactToken {
 const compactForm = /^[A-Za-z0-9_-]+\.[A-Za-z0-9_-]+\.[A-Za-z0-9_-]*$/;
 const keyIdCharsMax = 256;
 
-export const isJsonObject = (value: unknown): value is JsonObject =>
-  typeof value === "object" && value !== null && !Array.isArray(value);
+export function isJsonObject(value: unknown): value is JsonObject {
+  return typeof value === "object" && value !== null && !Array.isArray(value);
+}
 
 /** null unless `part` is the one canonical base64url spelling of its bytes (RFC 4648 §3.5). */
 function decodePart(part: string): Buffer | null {

@@ -22,11 +22,13 @@ const pairs = { old: makeKeyPair("ES256"), new: makeKeyPair("ES256") };
 type KeyId = keyof typeof pairs;
 type Response = (response: ServerResponse) => unknown;
 
-const textOf = (kid: KeyId): string => keySetText({ ...pairs[kid].publicJwk, kid });
-const publish =
-  (kid: KeyId): Response =>
-  (response) =>
-    response.end(textOf(kid));
+function textOf(kid: KeyId): string {
+  return keySetText({ ...pairs[kid].publicJwk, kid });
+}
+
+function publish(kid: KeyId): Response {
+  return (response) => response.end(textOf(kid));
+}
 
 async function open(t: TestContext, response: Response) {
   const issuer = { response, downloads: 0 };

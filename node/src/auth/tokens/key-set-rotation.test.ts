@@ -23,12 +23,15 @@ import { AuthConfigurationError } from "../reasons.ts";
 
 const cluster = "https://kubernetes.default.svc";
 const [first, second] = [makeKeyPair("RS256"), makeKeyPair("RS256")];
-const jwk = (pair: typeof first, kid: string): object => ({
-  ...pair.publicJwk,
-  use: "sig",
-  alg: "RS256",
-  kid,
-});
+
+function jwk(pair: typeof first, kid: string): object {
+  return {
+    ...pair.publicJwk,
+    use: "sig",
+    alg: "RS256",
+    kid,
+  };
+}
 
 interface Opened extends Disposable {
   readonly auth: Auth;

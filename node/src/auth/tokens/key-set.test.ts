@@ -20,12 +20,16 @@ const spec: KeySetSpec = {
   place: "/etc/jwks.json",
 };
 
-const parse = (...keys: readonly object[]): KeySet => parseKeySet(spec, keySetText(...keys));
+function parse(...keys: readonly object[]): KeySet {
+  return parseKeySet(spec, keySetText(...keys));
+}
 
-const rejected = (message: RegExp) => (error: unknown) =>
-  error instanceof AuthConfigurationError &&
-  error.message.startsWith('auth key "kubernetes": /etc/jwks.json ') &&
-  message.test(error.message);
+function rejected(message: RegExp) {
+  return (error: unknown) =>
+    error instanceof AuthConfigurationError &&
+    error.message.startsWith('auth key "kubernetes": /etc/jwks.json ') &&
+    message.test(error.message);
+}
 
 const rsa = makeKeyPair("RS256");
 const p256 = makeKeyPair("ES256");

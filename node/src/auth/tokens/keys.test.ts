@@ -17,8 +17,9 @@ import { authKeysMax, loadKeys } from "./keys.ts";
 
 const secret = randomBytes(32).toString("hex");
 
-const rejected = (message: RegExp) => (error: unknown) =>
-  error instanceof AuthConfigurationError && message.test(error.message);
+function rejected(message: RegExp) {
+  return (error: unknown) => error instanceof AuthConfigurationError && message.test(error.message);
+}
 
 test("an HS256 secret needs at least 32 bytes, final line break not counted", async () => {
   using directory = makeDirectory();

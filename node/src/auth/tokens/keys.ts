@@ -53,20 +53,24 @@ export interface VerificationKey extends TokenIssuer {
 export const authKeysMax = 32;
 
 /** @param material a secret, or a public key as DER (SPKI) */
-export const fingerprintOf = (material: Buffer): string =>
+export function fingerprintOf(material: Buffer): string {
   // Hashed twice with a label: what is shown says nothing about a secret, not even to a guesser
   // who holds the SHA-256 of candidate secrets.
-  createHash("sha256")
+
+  return createHash("sha256")
     .update("kvcluster auth key")
     .update(createHash("sha256").update(material).digest())
     .digest("hex")
     .slice(0, 12);
+}
 
 /** Without the file's name, which no request needs. */
-const ready = (
+function ready(
   { name, keyId, algorithm, issuer, audiences, grants }: AuthKeySpec,
   loaded: Pick<VerificationKey, "key" | "fingerprint">,
-): VerificationKey => ({ name, keyId, algorithm, issuer, audiences, grants, ...loaded });
+): VerificationKey {
+  return { name, keyId, algorithm, issuer, audiences, grants, ...loaded };
+}
 
 async function loadSecret(spec: AuthKeySpec): Promise<VerificationKey> {
   const secret = await readSecretFile(spec.file);

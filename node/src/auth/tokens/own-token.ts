@@ -12,10 +12,11 @@ import { AuthConfigurationError } from "../reasons.ts";
 const lifetimeSeconds = 30;
 
 /** Seconds, as many of the wanted ones as nodes accept. */
-export const lifetimeWithin = ({ tokenLifetimeMaxMs }: AuthConfig, wanted: number): number =>
-  tokenLifetimeMaxMs === 0
+export function lifetimeWithin({ tokenLifetimeMaxMs }: AuthConfig, wanted: number): number {
+  return tokenLifetimeMaxMs === 0
     ? wanted
     : Math.max(1, Math.min(wanted, Math.floor(tokenLifetimeMaxMs / 1000)));
+}
 
 /**
  * A token with `admin`, for half a minute, from the first secret that is trusted to grant.

@@ -2,7 +2,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createTokenMemory, recentHeadersMax } from "./token-memory.ts";
 
-const verified = (notAfterMs: number) => ({ notBeforeMs: 0, notAfterMs });
+function verified(notAfterMs: number) {
+  return { notBeforeMs: 0, notAfterMs };
+}
 
 test("a remembered token is recalled from its digest, then from its header", () => {
   const memory = createTokenMemory(10);

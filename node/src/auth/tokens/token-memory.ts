@@ -24,7 +24,9 @@ export interface TokenMemory<T extends ValidityWindow> {
   size(): number;
 }
 
-const digestOf = (token: string): string => hash("sha256", token, "base64");
+function digestOf(token: string): string {
+  return hash("sha256", token, "base64");
+}
 
 /** @param tokensMax the least recently used token makes room; 0: nothing is remembered. */
 export function createTokenMemory<T extends ValidityWindow>(tokensMax: number): TokenMemory<T> {

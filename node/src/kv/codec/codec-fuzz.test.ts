@@ -33,7 +33,7 @@ const decoders: readonly ((bytes: Uint8Array) => unknown)[] = [
 const header = { origin: 1, sequence: 2, timestampMs: 3 };
 
 /** A row in which the record of `PACKED_KEY` is the second one. */
-const packedRow = (): Uint8Array => {
+function packedRow(): Uint8Array {
   const revision = toRevision(1);
   const numbers = { createRevision: revision, modRevision: revision, version: 1, lease: 0n };
   const record = { ...numbers, value: Uint8Array.of(1, 2, 3) };
@@ -46,9 +46,9 @@ const packedRow = (): Uint8Array => {
     return bytes;
   });
   return Buffer.concat([Uint8Array.of(1), ...parts]);
-};
+}
 
-const drawValid = (draw: Draw): Uint8Array => {
+function drawValid(draw: Draw): Uint8Array {
   const revision = toRevision(1 + draw(1000));
   switch (draw(7)) {
     case 0:
@@ -74,17 +74,17 @@ const drawValid = (draw: Draw): Uint8Array => {
     default:
       return encodeCommand(header, drawCommand(draw, revision));
   }
-};
+}
 
-const mutate = (draw: Draw, valid: Uint8Array): Uint8Array => {
+function mutate(draw: Draw, valid: Uint8Array): Uint8Array {
   const bytes = Uint8Array.from(valid);
   const changes = 1 + draw(3);
   for (let n = 0; n < changes; n += 1) bytes[draw(bytes.length)] = draw(256);
   if (draw(3) === 0) return bytes.subarray(0, draw(bytes.length + 1));
   return draw(5) === 0 ? Uint8Array.of(...bytes, draw(256)) : bytes;
-};
+}
 
-const rejectsOrDecodes = (decode: (bytes: Uint8Array) => unknown, bytes: Uint8Array): boolean => {
+function rejectsOrDecodes(decode: (bytes: Uint8Array) => unknown, bytes: Uint8Array): boolean {
   try {
     decode(bytes);
     return true;
@@ -93,7 +93,7 @@ const rejectsOrDecodes = (decode: (bytes: Uint8Array) => unknown, bytes: Uint8Ar
     assert.ok(error instanceof DecodeError, `${decode.name}(${input}) threw ${error}`);
     return false;
   }
-};
+}
 
 test("random bytes are rejected with DecodeError", () => {
   const draw = drawFrom(seededRandom(2));

@@ -39,13 +39,15 @@ const ONCE_TYPES: ReadonlySet<Command["type"]> = new Set<OnceCommand["type"]>([
 ]);
 
 /** Whether the command can have an idempotency mark. */
-export const isOnceCommand = (command: Command): command is OnceCommand =>
-  ONCE_TYPES.has(command.type);
+export function isOnceCommand(command: Command): command is OnceCommand {
+  return ONCE_TYPES.has(command.type);
+}
 
-export const numberOf = (command: Command | PutOperation | DeleteOperation): number =>
-  command.type === "put" && command.lease !== undefined
+export function numberOf(command: Command | PutOperation | DeleteOperation): number {
+  return command.type === "put" && command.lease !== undefined
     ? COMMAND_NUMBERS.leasedPut
     : COMMAND_NUMBERS[command.type];
+}
 
 /** The feature version that introduced each command. */
 const FEATURE_VERSIONS = {
@@ -69,7 +71,8 @@ const FEATURE_VERSIONS = {
 } as const satisfies Record<Command["type"], number>;
 
 /** A command may be proposed once the cluster's feature version is at least this. */
-export const neededFeatureVersion = (command: Command): number =>
-  command.type === "once"
+export function neededFeatureVersion(command: Command): number {
+  return command.type === "once"
     ? Math.max(FEATURE_VERSIONS.once, neededFeatureVersion(command.command))
     : FEATURE_VERSIONS[command.type];
+}

@@ -56,17 +56,17 @@ const ITEM_BYTES_MIN = 6;
 /** No lease has this ID. */
 const KEPT_LEASE = 0n;
 
-const assertWithin = (value: number, max: number, what: string): void => {
+function assertWithin(value: number, max: number, what: string): void {
   if (!Number.isSafeInteger(value) || value < 0 || value > max) {
     throw new RangeError(`${what} must be an integer from 0 to ${max}, got ${value}`);
   }
-};
+}
 
 /**
  * Encodes a command for the log.
  * @throws RangeError for an empty key or a number outside of its field: a bug of the caller
  */
-export const encodeCommand = (header: CommandHeader, command: Command): Uint8Array => {
+export function encodeCommand(header: CommandHeader, command: Command): Uint8Array {
   assertWithin(header.origin, ORIGIN_MAX, "origin");
   assertWithin(header.sequence, Number.MAX_SAFE_INTEGER, "sequence");
   assertWithin(header.timestampMs, Number.MAX_SAFE_INTEGER, "timestampMs");
@@ -75,12 +75,13 @@ export const encodeCommand = (header: CommandHeader, command: Command): Uint8Arr
   writer.u64(header.origin).u64(header.sequence).u64(header.timestampMs);
   writeBody(writer, command);
   return writer.finish();
-};
+}
 
 /** @throws DecodeError when the bytes are no command; NewerVersionError for one from the future */
-export const decodeCommand = (
-  bytes: Uint8Array,
-): { readonly header: CommandHeader; readonly command: Command } => {
+export function decodeCommand(bytes: Uint8Array): {
+  readonly header: CommandHeader;
+  readonly command: Command;
+} {
   const reader = new ByteReader(bytes);
   readVersion(reader);
   const number = reader.u8();
@@ -88,49 +89,52 @@ export const decodeCommand = (
   const command = readBody(reader, number);
   reader.end();
   return { header, command };
-};
+}
 
 /** Reads the header only. @throws DecodeError as decodeCommand */
-export const readHeader = (data: Uint8Array): CommandHeader => {
+export function readHeader(data: Uint8Array): CommandHeader {
   const reader = new ByteReader(data);
   readVersion(reader);
   reader.u8();
   return readHeaderFields(reader);
-};
+}
 
 /**
  * Writes the leader's time into an encoded command, in place: only before the command is appended.
  * @throws DecodeError when `data` is too short to be a command; NewerVersionError
  */
-export const stampTimestamp = (data: Uint8Array, timestampMs: number): void => {
+export function stampTimestamp(data: Uint8Array, timestampMs: number): void {
   assertWithin(timestampMs, Number.MAX_SAFE_INTEGER, "timestampMs");
   if (data.length < HEADER_BYTES) throw new DecodeError(`${data.length} bytes are no command`);
   checkVersion(data[0] ?? 0);
   const view = new DataView(data.buffer, data.byteOffset + TIMESTAMP_OFFSET, 8);
   view.setUint32(0, Math.floor(timestampMs / 2 ** 32));
   view.setUint32(4, timestampMs % 2 ** 32);
-};
+}
 
-const readVersion = (reader: ByteReader): void => checkVersion(reader.u8());
+function readVersion(reader: ByteReader): void {
+  checkVersion(reader.u8());
+}
 
-const checkVersion = (needed: number): void => {
+function checkVersion(needed: number): void {
   if (needed === 0) throw new DecodeError("no command has feature version 0");
   checkFeatureVersion(needed);
-};
+}
 
-const readHeaderFields = (reader: ByteReader): CommandHeader => {
+function readHeaderFields(reader: ByteReader): CommandHeader {
   const origin = reader.u64();
   if (origin > ORIGIN_MAX) throw new DecodeError(`origin ${origin} is above 2^48 - 1`);
   return { origin, sequence: reader.u64(), timestampMs: reader.u64() };
-};
+}
 
 /** A guess that saves a copy. */
 const SETTINGS_BYTES = 128;
 
-const operationBytes = (operation: PutOperation | DeleteOperation): number =>
-  5 + operation.key.length + (operation.type === "put" ? 12 + operation.value.length : 0);
+function operationBytes(operation: PutOperation | DeleteOperation): number {
+  return 5 + operation.key.length + (operation.type === "put" ? 12 + operation.value.length : 0);
+}
 
-const bodyBytes = (command: Command): number => {
+function bodyBytes(command: Command): number {
   switch (command.type) {
     case "put":
     case "delete":
@@ -166,9 +170,9 @@ const bodyBytes = (command: Command): number => {
     case "reencrypt":
       return reencryptBytes(command);
   }
-};
+}
 
-const writeBody = (writer: ByteWriter, command: Command): void => {
+function writeBody(writer: ByteWriter, command: Command): void {
   switch (command.type) {
     case "put":
       writeKey(writer, command.key);
@@ -230,25 +234,25 @@ const writeBody = (writer: ByteWriter, command: Command): void => {
       writeReencrypt(writer, command);
       return;
   }
-};
+}
 
-const writeKey = (writer: ByteWriter, key: Uint8Array): void => {
+function writeKey(writer: ByteWriter, key: Uint8Array): void {
   if (key.length === 0) throw new RangeError("a key must have at least one byte");
   writer.bytes(key);
-};
+}
 
-const writeOperation = (writer: ByteWriter, operation: PutOperation | DeleteOperation): void => {
+function writeOperation(writer: ByteWriter, operation: PutOperation | DeleteOperation): void {
   writer.u8(numberOf(operation));
   writeKey(writer, operation.key);
   if (operation.type === "put") writeValue(writer, operation);
-};
+}
 
-const writeValue = (writer: ByteWriter, { lease, value }: PutOperation): void => {
+function writeValue(writer: ByteWriter, { lease, value }: PutOperation): void {
   if (lease !== undefined) writer.big64(lease === "kept" ? KEPT_LEASE : lease);
   writer.bytes(value);
-};
+}
 
-const readBody = (reader: ByteReader, number: number): Command => {
+function readBody(reader: ByteReader, number: number): Command {
   switch (number) {
     case COMMAND_NUMBERS.put: {
       const key = readKey(reader);
@@ -306,39 +310,41 @@ const readBody = (reader: ByteReader, number: number): Command => {
     default:
       throw new DecodeError(`unknown command type ${number}`);
   }
-};
+}
 
-const readOnceCommand = (reader: ByteReader): OnceCommand => {
+function readOnceCommand(reader: ByteReader): OnceCommand {
   const number = reader.u8();
   // Checked first: commands inside of each other, thousands deep, would use up the stack.
   const command = number === COMMAND_NUMBERS.once ? null : readBody(reader, number);
   if (command !== null && isOnceCommand(command)) return command;
   throw new DecodeError(`command ${number} can't have an idempotency mark`);
-};
+}
 
-const readKey = (reader: ByteReader): Uint8Array => {
+function readKey(reader: ByteReader): Uint8Array {
   const key = reader.bytes();
   if (key.length === 0) throw new DecodeError(`empty key before byte ${reader.offset}`);
   return key;
-};
+}
 
-const readRevision = (reader: ByteReader): Revision => toRevision(reader.u64());
+function readRevision(reader: ByteReader): Revision {
+  return toRevision(reader.u64());
+}
 
-const readLease = (reader: ByteReader): bigint | "kept" => {
+function readLease(reader: ByteReader): bigint | "kept" {
   const lease = reader.big64();
   return lease === KEPT_LEASE ? "kept" : lease;
-};
+}
 
-const readOperations = (reader: ByteReader): readonly (PutOperation | DeleteOperation)[] => {
+function readOperations(reader: ByteReader): readonly (PutOperation | DeleteOperation)[] {
   const count = reader.u32();
   // Checked before anything is allocated: a damaged count must not ask for gigabytes.
   if (count * ITEM_BYTES_MIN > reader.remaining) {
     throw new DecodeError(`${count} operations do not fit in ${reader.remaining} bytes`);
   }
   return Array.from({ length: count }, () => readOperation(reader));
-};
+}
 
-const readOperation = (reader: ByteReader): PutOperation | DeleteOperation => {
+function readOperation(reader: ByteReader): PutOperation | DeleteOperation {
   const number = reader.u8();
   const key = readKey(reader);
   switch (number) {
@@ -351,4 +357,4 @@ const readOperation = (reader: ByteReader): PutOperation | DeleteOperation => {
     default:
       throw new DecodeError(`unknown operation ${number} in a batch`);
   }
-};
+}

@@ -11,13 +11,13 @@ const CONDITION_NUMBERS = {
   modRevision: 3,
 } as const satisfies Record<Condition["type"], number>;
 
-export const writeCondition = (writer: ByteWriter, condition: Condition): void => {
+export function writeCondition(writer: ByteWriter, condition: Condition): void {
   writer.u8(CONDITION_NUMBERS[condition.type]);
   if (condition.type === "modRevision") writer.u64(condition.revision);
-};
+}
 
 /** @throws DecodeError */
-export const readCondition = (reader: ByteReader): Condition => {
+export function readCondition(reader: ByteReader): Condition {
   const number = reader.u8();
   switch (number) {
     case CONDITION_NUMBERS.none:
@@ -31,4 +31,4 @@ export const readCondition = (reader: ByteReader): Condition => {
     default:
       throw new DecodeError(`unknown condition ${number}`);
   }
-};
+}

@@ -33,19 +33,21 @@ export interface StoredEvent {
   readonly previousRevision: Revision;
 }
 
-export const eventBytes = (key: Uint8Array): number => HEADER_BYTES + key.length;
+export function eventBytes(key: Uint8Array): number {
+  return HEADER_BYTES + key.length;
+}
 
 /** Encodes `event` at `at`. @returns the offset behind it */
-export const writeEvent = (scratch: Scratch, at: number, event: StoredEvent): number => {
+export function writeEvent(scratch: Scratch, at: number, event: StoredEvent): number {
   scratch.bytes[at] = FORMAT_VERSION;
   scratch.bytes[at + 1] = TYPE_NUMBERS[event.type];
   writeU64(scratch.view, at + 2, event.previousRevision);
   scratch.bytes.set(event.key, at + HEADER_BYTES);
   return at + eventBytes(event.key);
-};
+}
 
 /** @throws DecodeError when the bytes are no event */
-export const decodeEvent = (bytes: Uint8Array): StoredEvent => {
+export function decodeEvent(bytes: Uint8Array): StoredEvent {
   if (bytes.length <= HEADER_BYTES || bytes[0] !== FORMAT_VERSION) {
     throw new DecodeError(`${bytes.length} bytes of format ${bytes[0]} are no event`);
   }
@@ -55,10 +57,10 @@ export const decodeEvent = (bytes: Uint8Array): StoredEvent => {
     key: bytes.subarray(HEADER_BYTES),
     previousRevision: toRevision(readU64(view, 2)),
   };
-};
+}
 
 /** The events of a block, in order; keys are views on it. @throws DecodeError */
-export const decodeEventBlock = (bytes: Uint8Array): readonly (EventPlace & StoredEvent)[] => {
+export function decodeEventBlock(bytes: Uint8Array): readonly (EventPlace & StoredEvent)[] {
   const reader = new ByteReader(bytes);
   const format = reader.u8();
   if (format !== EVENT_BLOCK_FORMAT) throw new DecodeError(`event block of format ${format}`);
@@ -69,10 +71,10 @@ export const decodeEventBlock = (bytes: Uint8Array): readonly (EventPlace & Stor
     events.push({ ...place, ...decodeEvent(event.subarray(EVENT_KEY_BYTES)) });
   }
   return events;
-};
+}
 
-const eventType = (number: number | undefined): StoredEvent["type"] => {
+function eventType(number: number | undefined): StoredEvent["type"] {
   if (number === TYPE_NUMBERS.put) return "put";
   if (number === TYPE_NUMBERS.delete) return "delete";
   throw new DecodeError(`unknown event type ${number}`);
-};
+}

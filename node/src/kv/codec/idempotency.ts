@@ -19,66 +19,68 @@ export const MARK_BYTES: number = 2 * PART_BYTES;
 const RECORD_BYTES = MARK_BYTES + 33;
 
 /** @throws RangeError for parts of another length: a bug of the caller */
-export const writeMark = (writer: ByteWriter, { id, fingerprint }: IdempotencyMark): void => {
+export function writeMark(writer: ByteWriter, { id, fingerprint }: IdempotencyMark): void {
   if (id.length !== PART_BYTES || fingerprint.length !== PART_BYTES) {
     throw new RangeError(`a mark of ${id.length} and ${fingerprint.length} bytes`);
   }
   writer.raw(id).raw(fingerprint);
-};
+}
 
 /** @throws DecodeError */
-export const readMark = (reader: ByteReader): IdempotencyMark => ({
-  id: reader.raw(PART_BYTES),
-  fingerprint: reader.raw(PART_BYTES),
-});
+export function readMark(reader: ByteReader): IdempotencyMark {
+  return {
+    id: reader.raw(PART_BYTES),
+    fingerprint: reader.raw(PART_BYTES),
+  };
+}
 
-export const encodeIdempotencyRecord = (record: IdempotencyRecord): Uint8Array => {
+export function encodeIdempotencyRecord(record: IdempotencyRecord): Uint8Array {
   const [type, revision, first, second] = toNumbers(record.result);
   const writer = new ByteWriter(RECORD_BYTES, "pooled");
   writeMark(writer, record);
   return writer.u64(record.atMs).u8(type).u64(revision).u64(first).u64(second).finish();
-};
+}
 
 /** @param records encoded ones */
-export const encodeRecordBlock = (records: readonly Uint8Array[]): Uint8Array => {
+export function encodeRecordBlock(records: readonly Uint8Array[]): Uint8Array {
   const writer = new ByteWriter(1 + records.length * RECORD_BYTES).u8(FORMAT_VERSION);
   for (const record of records) writer.raw(record);
   return writer.finish();
-};
+}
 
 /** Ids are views on the input. @throws DecodeError when the bytes are no block */
-export const decodeRecordBlock = (bytes: Uint8Array): readonly IdempotencyRecord[] => {
+export function decodeRecordBlock(bytes: Uint8Array): readonly IdempotencyRecord[] {
   const reader = openBlock(bytes);
   const records: IdempotencyRecord[] = [];
   while (reader.remaining > 0) records.push(readRecord(reader));
   return records;
-};
+}
 
 /**
  * The record at one place of a block, without decoding the others; undefined: the block ends
  * before it. @throws DecodeError when the bytes are no block
  */
-export const decodeRecordInBlock = (
+export function decodeRecordInBlock(
   bytes: Uint8Array,
   place: number,
-): IdempotencyRecord | undefined => {
+): IdempotencyRecord | undefined {
   const reader = openBlock(bytes);
   const before = place * RECORD_BYTES;
   if (reader.remaining <= before) return undefined;
   reader.raw(before);
   return readRecord(reader);
-};
+}
 
-const openBlock = (bytes: Uint8Array): ByteReader => {
+function openBlock(bytes: Uint8Array): ByteReader {
   const reader = new ByteReader(bytes);
   const version = reader.u8();
   if (version !== FORMAT_VERSION) throw new DecodeError(`idempotency block of format ${version}`);
   return reader;
-};
+}
 
-const readRecord = (reader: ByteReader): IdempotencyRecord => {
+function readRecord(reader: ByteReader): IdempotencyRecord {
   const mark = readMark(reader);
   const atMs = reader.u64();
   const numbers = [reader.u8(), reader.u64(), reader.u64(), reader.u64()] as const;
   return { ...mark, atMs, result: fromNumbers(numbers) };
-};
+}

@@ -9,14 +9,14 @@ import type { Command, LeaseRef, StoredLease } from "../types.ts";
 
 const FORMAT_VERSION = 1;
 
-export const encodeLease = ({
+export function encodeLease({
   ttlMs,
   keyBytes,
   grantedAt,
   idleSinceMs,
   owner,
-}: StoredLease): Uint8Array =>
-  new ByteWriter(64)
+}: StoredLease): Uint8Array {
+  return new ByteWriter(64)
     .u8(FORMAT_VERSION)
     .u64(ttlMs)
     .u32(keyBytes)
@@ -24,9 +24,10 @@ export const encodeLease = ({
     .u64(idleSinceMs === null ? 0 : idleSinceMs + 1)
     .text(owner)
     .finish();
+}
 
 /** @throws DecodeError when the bytes are no lease */
-export const decodeLease = (bytes: Uint8Array): StoredLease => {
+export function decodeLease(bytes: Uint8Array): StoredLease {
   const reader = new ByteReader(bytes);
   const version = reader.u8();
   if (version !== FORMAT_VERSION) throw new DecodeError(`lease of format ${version}`);
@@ -39,67 +40,67 @@ export const decodeLease = (bytes: Uint8Array): StoredLease => {
   };
   reader.end();
   return lease;
-};
+}
 
-const readIdleSince = (reader: ByteReader): number | null => {
+function readIdleSince(reader: ByteReader): number | null {
   const stored = reader.u64();
   return stored === 0 ? null : stored - 1;
-};
+}
 
 type Checkpoint = Extract<Command, { readonly type: "checkpointLeases" }>;
 type Grant = Extract<Command, { readonly type: "grantLease" }>;
 type Revocation = Extract<Command, { readonly type: "revokeLease" }>;
 type Expiry = Extract<Command, { readonly type: "expireLease" }>;
 
-export const writeLeaseCommand = (
-  writer: ByteWriter,
-  command: Grant | Revocation | Expiry,
-): void => {
+export function writeLeaseCommand(writer: ByteWriter, command: Grant | Revocation | Expiry): void {
   writer.big64(command.lease);
   if (command.type === "grantLease") {
     writer.u64(command.ttlMs).text(command.owner).u32(command.leasesMax);
   } else if (command.type === "expireLease") {
     writer.u64(command.term).u64(command.grantedAt);
   }
-};
+}
 
 /** @throws DecodeError */
-export const readGrant = (reader: ByteReader): Grant => {
+export function readGrant(reader: ByteReader): Grant {
   const lease = reader.big64();
   const ttlMs = reader.u64();
   return { type: "grantLease", lease, ttlMs, owner: reader.text(), leasesMax: reader.u32() };
-};
+}
 
 /** @throws DecodeError */
-export const readExpiry = (reader: ByteReader): Expiry => {
+export function readExpiry(reader: ByteReader): Expiry {
   const lease = reader.big64();
   return { type: "expireLease", lease, term: reader.u64(), grantedAt: reader.u64() };
-};
+}
 
-export const checkpointBytes = ({ idle, renewed }: Checkpoint): number =>
-  24 + 16 * (idle.length + renewed.length);
+export function checkpointBytes({ idle, renewed }: Checkpoint): number {
+  return 24 + 16 * (idle.length + renewed.length);
+}
 
-export const writeCheckpoint = (writer: ByteWriter, command: Checkpoint): void => {
+export function writeCheckpoint(writer: ByteWriter, command: Checkpoint): void {
   writer.u64(command.term).u64(command.clockMs);
   for (const leases of [command.idle, command.renewed]) {
     writer.u32(leases.length);
     for (const { lease, grantedAt } of leases) writer.big64(lease).u64(grantedAt);
   }
-};
+}
 
 /** @throws DecodeError */
-export const readCheckpoint = (reader: ByteReader): Checkpoint => ({
-  type: "checkpointLeases",
-  term: reader.u64(),
-  clockMs: reader.u64(),
-  idle: readLeaseRefs(reader),
-  renewed: readLeaseRefs(reader),
-});
+export function readCheckpoint(reader: ByteReader): Checkpoint {
+  return {
+    type: "checkpointLeases",
+    term: reader.u64(),
+    clockMs: reader.u64(),
+    idle: readLeaseRefs(reader),
+    renewed: readLeaseRefs(reader),
+  };
+}
 
-const readLeaseRefs = (reader: ByteReader): readonly LeaseRef[] => {
+function readLeaseRefs(reader: ByteReader): readonly LeaseRef[] {
   const leases: LeaseRef[] = [];
   for (let left = reader.u32(); left > 0; left -= 1) {
     leases.push({ lease: reader.big64(), grantedAt: reader.u64() });
   }
   return leases;
-};
+}

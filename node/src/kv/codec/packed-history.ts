@@ -31,27 +31,28 @@ export interface PackedRecord {
   readonly record: StoredRecord;
 }
 
-export const packedRecordBytes = (key: Uint8Array, record: StoredRecord): number =>
-  KEY_AT + key.length + recordBytes(record);
+export function packedRecordBytes(key: Uint8Array, record: StoredRecord): number {
+  return KEY_AT + key.length + recordBytes(record);
+}
 
 /** Encodes an entry at `at`. @returns the offset behind it */
-export const writePackedRecord = (scratch: Scratch, at: number, packed: PackedRecord): number => {
+export function writePackedRecord(scratch: Scratch, at: number, packed: PackedRecord): number {
   const { supersededBy, key, record } = packed;
   writeU64(scratch.view, at, supersededBy);
   scratch.view.setUint32(at + KEY_LENGTH_AT, key.length);
   scratch.bytes.set(key, at + KEY_AT);
   return writeRecord(scratch, at + KEY_AT + key.length, record);
-};
+}
 
 /**
  * The record of `key` that `supersededBy` replaced, if it is in this row; its value is a view. The
  * others are passed over without decoding them: there can be hundreds. @throws DecodeError
  */
-export const findPackedRecord = (
+export function findPackedRecord(
   row: Uint8Array,
   supersededBy: Revision,
   key: Uint8Array,
-): StoredRecord | undefined => {
+): StoredRecord | undefined {
   if (row[0] !== FORMAT_VERSION) throw new DecodeError(`packed history of format ${row[0]}`);
   const view = new DataView(row.buffer, row.byteOffset, row.length);
   for (let next = 1; next < row.length; ) {
@@ -66,7 +67,8 @@ export const findPackedRecord = (
     }
   }
   return undefined;
-};
+}
 
-const isSameKey = (one: Uint8Array, other: Uint8Array): boolean =>
-  one.length === other.length && one.every((byte, at) => byte === other[at]);
+function isSameKey(one: Uint8Array, other: Uint8Array): boolean {
+  return one.length === other.length && one.every((byte, at) => byte === other[at]);
+}

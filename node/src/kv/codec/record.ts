@@ -34,39 +34,44 @@ export const ATTACHED_VALUE_BYTES_MAX = 1024;
 export const TOMBSTONE: Uint8Array = Uint8Array.of(FORMAT_VERSION, KIND_TOMBSTONE);
 
 /** Writes a safe integer of at least 0 as 8 bytes, big-endian. */
-export const writeU64 = (view: DataView, at: number, value: number): void => {
+export function writeU64(view: DataView, at: number, value: number): void {
   view.setUint32(at, Math.floor(value / TWO_POW_32));
   view.setUint32(at + 4, value % TWO_POW_32);
-};
+}
 
 /** @throws DecodeError above 2^53 - 1 */
-export const readU64 = (view: DataView, at: number): number => {
+export function readU64(view: DataView, at: number): number {
   const value = view.getUint32(at) * TWO_POW_32 + view.getUint32(at + 4);
   if (!Number.isSafeInteger(value)) throw new DecodeError(`number above 2^53 - 1 at byte ${at}`);
   return value;
-};
+}
 
 /** Most records have no lease, and a bigint of its own for each would cost more than the rest. */
-const readLease = (view: DataView, at: number): bigint =>
-  view.getUint32(at) === 0 && view.getUint32(at + 4) === 0 ? 0n : view.getBigUint64(at);
+function readLease(view: DataView, at: number): bigint {
+  return view.getUint32(at) === 0 && view.getUint32(at + 4) === 0 ? 0n : view.getBigUint64(at);
+}
 
 /** Bytes that `record` takes when encoded. */
-export const recordBytes = (record: StoredRecord): number =>
-  record.value === null ? DETACHED_BYTES : RECORD_HEADER_BYTES + record.value.length;
+export function recordBytes(record: StoredRecord): number {
+  return record.value === null ? DETACHED_BYTES : RECORD_HEADER_BYTES + record.value.length;
+}
 
 /** Bytes of a record's value, wherever it is. */
-export const valueBytes = (record: StoredRecord): number =>
-  record.value === null ? record.valueBytes : record.value.length;
+export function valueBytes(record: StoredRecord): number {
+  return record.value === null ? record.valueBytes : record.value.length;
+}
 
 /** The same record without its value. */
-export const detach = (record: KvRecord): DetachedRecord => ({
-  modRevision: record.modRevision,
-  createRevision: record.createRevision,
-  version: record.version,
-  lease: record.lease,
-  value: null,
-  valueBytes: record.value.length,
-});
+export function detach(record: KvRecord): DetachedRecord {
+  return {
+    modRevision: record.modRevision,
+    createRevision: record.createRevision,
+    version: record.version,
+    lease: record.lease,
+    value: null,
+    valueBytes: record.value.length,
+  };
+}
 
 /** Where to write and read: one buffer, and a view that begins at its first byte. */
 export interface Scratch {
@@ -75,7 +80,7 @@ export interface Scratch {
 }
 
 /** Encodes `record` at `at`. @returns the offset behind it */
-export const writeRecord = (scratch: Scratch, at: number, record: StoredRecord): number => {
+export function writeRecord(scratch: Scratch, at: number, record: StoredRecord): number {
   const { bytes, view } = scratch;
   bytes[at] = FORMAT_VERSION;
   bytes[at + 1] = record.value === null ? KIND_DETACHED : KIND_RECORD;
@@ -86,19 +91,19 @@ export const writeRecord = (scratch: Scratch, at: number, record: StoredRecord):
   if (record.value === null) view.setUint32(at + RECORD_HEADER_BYTES, record.valueBytes);
   else bytes.set(record.value, at + RECORD_HEADER_BYTES);
   return at + recordBytes(record);
-};
+}
 
-export const encodeRecord = (record: StoredRecord): Uint8Array => {
+export function encodeRecord(record: StoredRecord): Uint8Array {
   const bytes = new Uint8Array(recordBytes(record));
   writeRecord({ bytes, view: new DataView(bytes.buffer) }, 0, record);
   return bytes;
-};
+}
 
 /**
  * A record, or null for a tombstone. The value is a view on the input.
  * @throws DecodeError when the bytes are neither
  */
-export const decodeVersion = (bytes: Uint8Array): StoredRecord | null => {
+export function decodeVersion(bytes: Uint8Array): StoredRecord | null {
   if (bytes[0] !== FORMAT_VERSION) throw new DecodeError(`unknown record format ${bytes[0]}`);
   if (bytes[1] === KIND_TOMBSTONE && bytes.length === TOMBSTONE.length) return null;
   const isRecord =
@@ -108,13 +113,13 @@ export const decodeVersion = (bytes: Uint8Array): StoredRecord | null => {
   if (!isRecord) throw new DecodeError(`kind ${bytes[1]} in ${bytes.length} bytes is no record`);
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
   return readRecord({ bytes, view }, 0, bytes.length);
-};
+}
 
 /**
  * The record that `writeRecord` put at `at`, up to `end`; its value is a view on the input.
  * @throws DecodeError when its numbers cannot be
  */
-export const readRecord = ({ bytes, view }: Scratch, at: number, end: number): StoredRecord => {
+export function readRecord({ bytes, view }: Scratch, at: number, end: number): StoredRecord {
   const modRevision = toRevision(readU64(view, at + 2));
   const createRevision = toRevision(readU64(view, at + 10));
   const version = readU64(view, at + 18);
@@ -132,11 +137,11 @@ export const readRecord = ({ bytes, view }: Scratch, at: number, end: number): S
   }
   const value = bytes.subarray(valueAt, end);
   return { modRevision, createRevision, version, lease, value };
-};
+}
 
 /** @throws DecodeError when the bytes are no record, also for a tombstone */
-export const decodeRecord = (bytes: Uint8Array): StoredRecord => {
+export function decodeRecord(bytes: Uint8Array): StoredRecord {
   const record = decodeVersion(bytes);
   if (record === null) throw new DecodeError("a tombstone where a record must be");
   return record;
-};
+}

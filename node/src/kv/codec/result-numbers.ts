@@ -37,17 +37,20 @@ const FAILURES: readonly CommandFailure[] = [
   "KEY_NOT_FOUND",
 ];
 
-export const isFailure = (code: string): code is CommandFailure =>
-  FAILURES.some((one) => one === code);
+export function isFailure(code: string): code is CommandFailure {
+  return FAILURES.some((one) => one === code);
+}
 
-export const numberOfFailure = (code: CommandFailure): number => FAILURES.indexOf(code);
+export function numberOfFailure(code: CommandFailure): number {
+  return FAILURES.indexOf(code);
+}
 
 /** @throws DecodeError for a number that no failure has */
-export const failureOf = (number: number): CommandFailure => {
+export function failureOf(number: number): CommandFailure {
   const code = FAILURES[number];
   if (code === undefined) throw new DecodeError(`no failure has the number ${number}`);
   return code;
-};
+}
 
 export type ResultNumbers = readonly [
   type: number,
@@ -56,19 +59,27 @@ export type ResultNumbers = readonly [
   second: number,
 ];
 
-export const toNumbers = (result: CommandResult): ResultNumbers => {
+export function toNumbers(result: CommandResult): ResultNumbers {
   const [first, second] = detailsOf(result);
   return [TYPES.indexOf(result.type), result.revision, first, second];
-};
+}
 
 /** Numbers have 53 bits, leases 64. */
 const LOW_BITS = 53;
-const highOf = (lease: bigint): number => Number(lease >> BigInt(LOW_BITS));
-const lowOf = (lease: bigint): number => Number(BigInt.asUintN(LOW_BITS, lease));
-const toLease = (high: number, low: number): bigint =>
-  (BigInt(high) << BigInt(LOW_BITS)) + BigInt(low);
 
-const detailsOf = (result: CommandResult): readonly [number, number] => {
+function highOf(lease: bigint): number {
+  return Number(lease >> BigInt(LOW_BITS));
+}
+
+function lowOf(lease: bigint): number {
+  return Number(BigInt.asUintN(LOW_BITS, lease));
+}
+
+function toLease(high: number, low: number): bigint {
+  return (BigInt(high) << BigInt(LOW_BITS)) + BigInt(low);
+}
+
+function detailsOf(result: CommandResult): readonly [number, number] {
   switch (result.type) {
     case "put":
       return putDetails(result);
@@ -91,25 +102,25 @@ const detailsOf = (result: CommandResult): readonly [number, number] => {
     case "failed":
       return [numberOfFailure(result.code), result.current];
   }
-};
+}
 
 /** The first number has the high bits of the lease, and whether the key was created. */
-const putDetails = ({
+function putDetails({
   created,
   lease = NO_LEASE,
-}: Extract<CommandResult, { readonly type: "put" }>): readonly [number, number] => {
+}: Extract<CommandResult, { readonly type: "put" }>): readonly [number, number] {
   const flag = created ? 1 : 0;
   return lease === NO_LEASE ? [flag, 0] : [2 * highOf(lease) + flag, lowOf(lease)];
-};
+}
 
-const toPut = (revision: Revision, first: number, second: number): CommandResult => {
+function toPut(revision: Revision, first: number, second: number): CommandResult {
   const result = { type: "put", revision, created: first % 2 === 1 } as const;
   if (first < 2 && second === 0) return result;
   return { ...result, lease: toLease(Math.floor(first / 2), second) };
-};
+}
 
 /** @throws DecodeError for numbers that no result has */
-export const fromNumbers = ([number, at, first, second]: ResultNumbers): CommandResult => {
+export function fromNumbers([number, at, first, second]: ResultNumbers): CommandResult {
   const revision = toRevision(at);
   const type = TYPES[number];
   if (type === undefined) throw new DecodeError(`no command result has the number ${number}`);
@@ -135,4 +146,4 @@ export const fromNumbers = ([number, at, first, second]: ResultNumbers): Command
     case "failed":
       return { type, revision, code: failureOf(first), current: toRevision(second) };
   }
-};
+}

@@ -41,7 +41,9 @@ const LISTS_BYTES = 12;
 /** No read has this limit. */
 const NO_LIMIT = 0;
 
-const spanBytes = ({ start, end }: KeySpan): number => start.length + (end?.length ?? 0);
+function spanBytes({ start, end }: KeySpan): number {
+  return start.length + (end?.length ?? 0);
+}
 
 /** Upper bound on the encoded size, in bytes. */
 export function transactionBytes(transaction: Transaction): number {
@@ -144,12 +146,16 @@ function readName<T>(reader: ByteReader, names: readonly T[]): T {
   return name;
 }
 
-export const readFlag = (reader: ByteReader): boolean => readName(reader, [false, true]);
+export function readFlag(reader: ByteReader): boolean {
+  return readName(reader, [false, true]);
+}
 
-const readSpan = (reader: ByteReader): KeySpan => ({
-  start: reader.bytes(),
-  end: readFlag(reader) ? reader.bytes() : null,
-});
+function readSpan(reader: ByteReader): KeySpan {
+  return {
+    start: reader.bytes(),
+    end: readFlag(reader) ? reader.bytes() : null,
+  };
+}
 
 function readComparison(reader: ByteReader): Comparison {
   const target = readName(reader, TARGETS);

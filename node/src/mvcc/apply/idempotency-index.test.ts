@@ -4,7 +4,9 @@ import { seededRandom } from "../../../../tests/seeded-random.test-kit.ts";
 import { drawFrom } from "../../../testing/kv/random-command.ts";
 import { IdempotencyIndex } from "./idempotency-index.ts";
 
-const idOf = (number: number): Uint8Array => Buffer.from(`${number}`.padStart(16));
+function idOf(number: number): Uint8Array {
+  return Buffer.from(`${number}`.padStart(16));
+}
 
 test("ids are found for as long as they are there, through growth and in a circle", () => {
   const draw = drawFrom(seededRandom(1));

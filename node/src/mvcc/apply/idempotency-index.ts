@@ -19,13 +19,15 @@ interface Table {
   readonly earlier: Uint32Array;
 }
 
-const tableOf = (capacity: number): Table => ({
-  capacity,
-  ids: new Uint8Array(capacity * ID_BYTES),
-  timesMs: new Float64Array(capacity),
-  latest: new Uint32Array(capacity),
-  earlier: new Uint32Array(capacity),
-});
+function tableOf(capacity: number): Table {
+  return {
+    capacity,
+    ids: new Uint8Array(capacity * ID_BYTES),
+    timesMs: new Float64Array(capacity),
+    latest: new Uint32Array(capacity),
+    earlier: new Uint32Array(capacity),
+  };
+}
 
 export class IdempotencyIndex {
   readonly #secret = drawHashSecret();

@@ -18,16 +18,20 @@ import { STATE_MACHINE_DEFAULTS, StateMachine } from "./state-machine.ts";
 const LIMITS = { recordsMax: 3, recordMsMax: 1000 };
 const options = { ...STATE_MACHINE_DEFAULTS, idempotency: LIMITS };
 
-const markOf = (name: string): { readonly id: Uint8Array; readonly fingerprint: Uint8Array } => ({
-  id: bytes(name.padEnd(16)),
-  fingerprint: bytes("the same request"),
-});
+function markOf(name: string): { readonly id: Uint8Array; readonly fingerprint: Uint8Array } {
+  return {
+    id: bytes(name.padEnd(16)),
+    fingerprint: bytes("the same request"),
+  };
+}
 
-const once = (name: string, command: Command): Command => ({
-  type: "once",
-  mark: markOf(name),
-  command: command as OnceCommand,
-});
+function once(name: string, command: Command): Command {
+  return {
+    type: "once",
+    mark: markOf(name),
+    command: command as OnceCommand,
+  };
+}
 
 interface Timed {
   readonly command: Command;
@@ -35,7 +39,7 @@ interface Timed {
 }
 
 /** Applies commands in one batch. @returns their results */
-const applyAt = (state: StateMachine, ...commands: readonly Timed[]): readonly unknown[] => {
+function applyAt(state: StateMachine, ...commands: readonly Timed[]): readonly unknown[] {
   const first = state.summary.appliedIndex + 1;
   const entries = commands.map(({ command, atMs }, at) => {
     const header = { origin: ORIGIN, sequence: first + at, timestampMs: atMs };
@@ -44,14 +48,19 @@ const applyAt = (state: StateMachine, ...commands: readonly Timed[]): readonly u
     return { index, term: termAt(first + at), type: "command", data } as const;
   });
   return state.apply(entries, ORIGIN).settled.map(({ result }) => result);
-};
+}
 
-const now = (command: Command): Timed => ({ command, atMs: 5000 });
-const repeated = (revision: number, record = 0): unknown => ({
-  type: "repeated",
-  revision,
-  record,
-});
+function now(command: Command): Timed {
+  return { command, atMs: 5000 };
+}
+
+function repeated(revision: number, record = 0): unknown {
+  return {
+    type: "repeated",
+    revision,
+    record,
+  };
+}
 
 test("a write with an idempotency key takes effect once, also in one batch", () => {
   const engine = new MemoryEngine();

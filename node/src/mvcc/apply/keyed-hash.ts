@@ -8,17 +8,17 @@ import { randomBytes } from "node:crypto";
 /** 64 random bits, as two signed integers. */
 export type HashSecret = readonly [number, number];
 
-export const drawHashSecret = (): HashSecret => {
+export function drawHashSecret(): HashSecret {
   const bytes = randomBytes(8);
   return [bytes.readInt32LE(0), bytes.readInt32LE(4)];
-};
+}
 
 const WORD_BYTES = 4;
 /** Rounds after the last word. */
 const FINAL_ROUNDS = 3;
 
 /** 32 bits as a signed integer, which V8 keeps without an object. */
-export const keyedHash = (secret: HashSecret, bytes: Uint8Array): number => {
+export function keyedHash(secret: HashSecret, bytes: Uint8Array): number {
   const words = Math.floor(bytes.length / WORD_BYTES);
   let v0 = secret[0];
   let v1 = secret[1];
@@ -43,20 +43,25 @@ export const keyedHash = (secret: HashSecret, bytes: Uint8Array): number => {
     v0 ^= word;
   }
   return v1 ^ v3;
-};
+}
 
-const rotate = (word: number, bits: number): number => (word << bits) | (word >>> (32 - bits));
+function rotate(word: number, bits: number): number {
+  return (word << bits) | (word >>> (32 - bits));
+}
 
-const wordAt = (bytes: Uint8Array, at: number): number =>
-  (bytes[at] ?? 0) |
-  ((bytes[at + 1] ?? 0) << 8) |
-  ((bytes[at + 2] ?? 0) << 16) |
-  ((bytes[at + 3] ?? 0) << 24);
+function wordAt(bytes: Uint8Array, at: number): number {
+  return (
+    (bytes[at] ?? 0) |
+    ((bytes[at + 1] ?? 0) << 8) |
+    ((bytes[at + 2] ?? 0) << 16) |
+    ((bytes[at + 3] ?? 0) << 24)
+  );
+}
 
 /** What is left after the whole words, and the length. */
-const lastWord = (bytes: Uint8Array): number => {
+function lastWord(bytes: Uint8Array): number {
   let word = bytes.length << 24;
   const rest = bytes.length % WORD_BYTES;
   for (let n = 0; n < rest; n += 1) word |= (bytes[bytes.length - rest + n] ?? 0) << (8 * n);
   return word;
-};
+}

@@ -18,22 +18,24 @@ const LEASE = 2n ** 63n;
 const grant: Command = { type: "grantLease", lease: LEASE, ttlMs: 5000, owner: "me", leasesMax: 9 };
 const revoke: Command = { type: "revokeLease", lease: LEASE };
 
-const withLease = (key: string, lease: bigint | "kept"): Command => {
+function withLease(key: string, lease: bigint | "kept"): Command {
   const command = put(key, "v");
   assert.ok(command.type === "put");
   return { ...command, lease };
-};
+}
 
-const open = (): { readonly engine: MemoryEngine; readonly state: StateMachine } => {
+function open(): { readonly engine: MemoryEngine; readonly state: StateMachine } {
   const engine = new MemoryEngine();
   return { engine, state: StateMachine.open(engine) };
-};
+}
 
-const next = (state: StateMachine, command: Command): Entry =>
-  commandEntry(state.summary.appliedIndex + 1, command);
+function next(state: StateMachine, command: Command): Entry {
+  return commandEntry(state.summary.appliedIndex + 1, command);
+}
 
-const resultOf = (state: StateMachine, command: Command): unknown =>
-  state.apply([next(state, command)], ORIGIN).settled[0]?.result;
+function resultOf(state: StateMachine, command: Command): unknown {
+  return state.apply([next(state, command)], ORIGIN).settled[0]?.result;
+}
 
 test("a revoked lease deletes all of its keys in one revision, and no others", () => {
   const { engine, state } = open();

@@ -6,11 +6,12 @@ import { corrupt, newerVersion } from "../errors.ts";
 
 type Decoded = ReturnType<typeof decodeCommand>;
 
-const decodeEntry = (entry: Entry): Decoded | null =>
-  entry.type === "command" ? decodeFromLog(entry, decodeCommand) : null;
+function decodeEntry(entry: Entry): Decoded | null {
+  return entry.type === "command" ? decodeFromLog(entry, decodeCommand) : null;
+}
 
 /** @throws StorageError CORRUPT, NEWER_VERSION */
-export const decodeFromLog = <T>(entry: Entry, decode: (bytes: Uint8Array) => T): T => {
+export function decodeFromLog<T>(entry: Entry, decode: (bytes: Uint8Array) => T): T {
   try {
     return decode(entry.data);
   } catch (cause) {
@@ -22,7 +23,7 @@ export const decodeFromLog = <T>(entry: Entry, decode: (bytes: Uint8Array) => T)
       cause,
     );
   }
-};
+}
 
 interface DecodedEntry {
   readonly entry: Entry;

@@ -10,7 +10,10 @@ import { StateMachine } from "./state-machine.ts";
 
 const MIB = 1_048_576;
 const EVERYTHING = { start: new Uint8Array(0), end: new Uint8Array(0) };
-const deleteAll = (keysMax: number): Command => ({ type: "deleteRange", ...EVERYTHING, keysMax });
+
+function deleteAll(keysMax: number): Command {
+  return { type: "deleteRange", ...EVERYTHING, keysMax };
+}
 
 /** Remembers the largest read and the largest write since `forget`. */
 class MeasuredEngine extends MemoryEngine {
@@ -35,11 +38,11 @@ class MeasuredEngine extends MemoryEngine {
   }
 }
 
-const open = (): {
+function open(): {
   readonly engine: MeasuredEngine;
   readonly state: StateMachine;
   readonly apply: (...commands: readonly Command[]) => ReturnType<StateMachine["apply"]>;
-} => {
+} {
   const engine = new MeasuredEngine();
   const state = StateMachine.open(engine);
   const apply = (...commands: readonly Command[]): ReturnType<StateMachine["apply"]> => {
@@ -48,9 +51,11 @@ const open = (): {
     return state.apply(entries, ORIGIN);
   };
   return { engine, state, apply };
-};
+}
 
-const keyOf = (n: number): string => `key ${String(n).padStart(6, "0")}`;
+function keyOf(n: number): string {
+  return `key ${String(n).padStart(6, "0")}`;
+}
 
 test("deletes and overwrites neither read nor copy large values, which stay readable", () => {
   const { engine, state, apply } = open();

@@ -55,11 +55,11 @@ import { CurrentSegment, type HistorySegmentWindow } from "../history/segments.t
 import { SupersededRecords } from "../history/superseded-records.ts";
 import {
   BATCHES_KEY,
-  encodeStats,
   encodeSettings,
-  STATS_KEY,
+  encodeStats,
   HISTORY_SIZES_KEY,
   SETTINGS_KEY,
+  STATS_KEY,
   type StateStats,
 } from "../meta.ts";
 import { currentRecords } from "../read/current-records.ts";

@@ -65,8 +65,7 @@ export class PendingIdempotency {
     this.#limits = limits;
     const [row] = engine.getMany([IDEMPOTENCY_KEY]);
     const place = { path: engine.path, key: IDEMPOTENCY_KEY };
-    const stats =
-      row === undefined ? NO_RECORDS : decodeRow(place, row, decodeIdempotencyStats);
+    const stats = row === undefined ? NO_RECORDS : decodeRow(place, row, decodeIdempotencyStats);
     this.#clockMs = stats.clockMs;
     const { index, block } = load(engine, stats, limits);
     this.#index = index;

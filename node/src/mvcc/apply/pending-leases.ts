@@ -159,7 +159,7 @@ export class PendingLeases {
 }
 
 /** No row has their number: there are few enough to count. */
-const countLeases = (engine: Engine): number => {
+function countLeases(engine: Engine): number {
   const rows = engine.iterate({ ...tagRange(TAG_LEASE), values: false });
   try {
     let count = 0;
@@ -168,4 +168,4 @@ const countLeases = (engine: Engine): number => {
   } finally {
     rows.close();
   }
-};
+}

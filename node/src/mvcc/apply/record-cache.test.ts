@@ -9,22 +9,25 @@ import { CACHED_ENTRY_BYTES_MAX, type HashedKey, RecordCache } from "./record-ca
 const RING_BYTES = 4 * CACHED_ENTRY_BYTES_MAX;
 const SECRET = [1, 2] as const;
 
-const keyOf = (text: string): HashedKey => {
+function keyOf(text: string): HashedKey {
   const key = new TextEncoder().encode(text);
   return { key, hash: keyedHash(SECRET, key) };
-};
+}
 
-const recordOf = (revision: number, valueBytes: number): KvRecord => ({
-  modRevision: toRevision(revision),
-  createRevision: toRevision(1),
-  version: 1,
-  lease: 0n,
-  value: new Uint8Array(valueBytes).fill(revision % 256),
-});
+function recordOf(revision: number, valueBytes: number): KvRecord {
+  return {
+    modRevision: toRevision(revision),
+    createRevision: toRevision(1),
+    version: 1,
+    lease: 0n,
+    value: new Uint8Array(valueBytes).fill(revision % 256),
+  };
+}
 
 /** As an object of its own: what the cache gives is a view on its ring. */
-const copyOf = (record: StoredRecord | undefined): StoredRecord | undefined =>
-  record?.value == null ? record : { ...record, value: Uint8Array.from(record.value) };
+function copyOf(record: StoredRecord | undefined): StoredRecord | undefined {
+  return record?.value == null ? record : { ...record, value: Uint8Array.from(record.value) };
+}
 
 test("a record is known from its first set to its deletion", () => {
   const cache = new RecordCache(RING_BYTES);

@@ -8,15 +8,20 @@ import { RecordOverlay } from "./record-overlay.ts";
 
 const CACHE_BYTES = 64 * 1024;
 const SECRET = [1, 2] as const;
-const keyOf = (text: string): Uint8Array => new TextEncoder().encode(text);
 
-const recordOf = (revision: number): KvRecord => ({
-  modRevision: toRevision(revision),
-  createRevision: toRevision(1),
-  version: 1,
-  lease: 0n,
-  value: Uint8Array.of(revision),
-});
+function keyOf(text: string): Uint8Array {
+  return new TextEncoder().encode(text);
+}
+
+function recordOf(revision: number): KvRecord {
+  return {
+    modRevision: toRevision(revision),
+    createRevision: toRevision(1),
+    version: 1,
+    lease: 0n,
+    value: Uint8Array.of(revision),
+  };
+}
 
 /** Two keys with one hash; among a few hundred thousand random ones there are some. */
 function collidingKeys(): readonly [Uint8Array, Uint8Array] {

@@ -96,8 +96,8 @@ export class RecordOverlay {
   }
 }
 
-const isSameKey = (a: Uint8Array, b: Uint8Array): boolean => {
+function isSameKey(a: Uint8Array, b: Uint8Array): boolean {
   if (a.length !== b.length) return false;
   for (let at = 0; at < a.length; at += 1) if (a[at] !== b[at]) return false;
   return true;
-};
+}

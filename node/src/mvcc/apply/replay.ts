@@ -25,7 +25,7 @@ export type NextEntries = (
  * @returns a summary of the resulting state, which is durable
  * @throws StorageError CORRUPT if the state fails a hash check in the log; NEWER_VERSION, DISK_FULL
  */
-export const replay = async (engine: Engine, next: NextEntries): Promise<StateSummary> => {
+export async function replay(engine: Engine, next: NextEntries): Promise<StateSummary> {
   const state = StateMachine.open(engine);
   for (;;) {
     const entries = await next(state.summary);
@@ -39,4 +39,4 @@ export const replay = async (engine: Engine, next: NextEntries): Promise<StateSu
   }
   state.sync();
   return state.summary;
-};
+}

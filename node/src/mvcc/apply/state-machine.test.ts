@@ -17,22 +17,25 @@ import { StorageError } from "../errors.ts";
 import {
   blankStats,
   encodeStats,
-  STATS_KEY,
   HASH_CHECKPOINT_ENTRIES,
   HASH_CHECKPOINTS_MAX,
+  STATS_KEY,
 } from "../meta.ts";
 import { STATE_MACHINE_DEFAULTS, StateMachine } from "./state-machine.ts";
 
-const open = (): { readonly engine: MemoryEngine; readonly state: StateMachine } => {
+function open(): { readonly engine: MemoryEngine; readonly state: StateMachine } {
   const engine = new MemoryEngine();
   return { engine, state: StateMachine.open(engine) };
-};
+}
 
-const entriesUpTo = (from: number, to: number, make: (index: number) => Entry): Entry[] =>
-  Array.from({ length: to - from + 1 }, (_, at) => make(from + at));
+function entriesUpTo(from: number, to: number, make: (index: number) => Entry): Entry[] {
+  return Array.from({ length: to - from + 1 }, (_, at) => make(from + at));
+}
 
-const isCorrupt = (pattern: RegExp) => (error: unknown) =>
-  error instanceof StorageError && error.code === "CORRUPT" && pattern.test(error.message);
+function isCorrupt(pattern: RegExp) {
+  return (error: unknown) =>
+    error instanceof StorageError && error.code === "CORRUPT" && pattern.test(error.message);
+}
 
 test("a blank state is at index 0 and knows no members", () => {
   const { state } = open();
@@ -165,10 +168,7 @@ test("meta data that does not fit the data is corruption, told when the state is
   const spoilt: readonly [RegExp, (engine: MemoryEngine) => void][] = [
     [/does not decode/, (engine) => engine.overwrite(STATS_KEY, Uint8Array.of(1, 2))],
     [/format 9/, (engine) => engine.overwrite(STATS_KEY, Uint8Array.of(9))],
-    [
-      /the last event has revision 2/,
-      (engine) => engine.overwrite(STATS_KEY, encodeStats(stats)),
-    ],
+    [/the last event has revision 2/, (engine) => engine.overwrite(STATS_KEY, encodeStats(stats))],
     [
       /a part of the state is missing: 1 of the 2 batches up to entry 9/,
       (engine) => engine.overwrite(STATS_KEY, encodeStats({ ...stats, batches: 2 })),

@@ -37,12 +37,12 @@ import {
   type ConfigurationState,
   decodeBatches,
   decodeConfigurationRow,
-  decodeStats,
   decodeSettings,
+  decodeStats,
   encodeConfigurationRow,
-  STATS_KEY,
   NO_CONFIGURATION,
   SETTINGS_KEY,
+  STATS_KEY,
   type StateStats,
 } from "../meta.ts";
 import { PrefixUsage } from "../read/prefix-usage.ts";
@@ -339,13 +339,13 @@ export class StateMachine {
 }
 
 /** Null when there is no such row. @throws StorageError CORRUPT, NEWER_VERSION */
-const readMeta = <T>(engine: Engine, key: Uint8Array, decode: (row: Uint8Array) => T): T | null => {
+function readMeta<T>(engine: Engine, key: Uint8Array, decode: (row: Uint8Array) => T): T | null {
   const [row] = engine.getMany([key]);
   return row === undefined ? null : decodeRow({ path: engine.path, key }, row, decode);
-};
+}
 
 /** Data without stats: an import that never ended, or a row that was lost. */
-const assertBlank = (engine: Engine): void => {
+function assertBlank(engine: Engine): void {
   const rows = engine.iterate({ start: Uint8Array.of(0), end: Uint8Array.of(0xff), values: false });
   try {
     if (rows.next(1).length === 0) return;
@@ -353,27 +353,27 @@ const assertBlank = (engine: Engine): void => {
     rows.close();
   }
   throw corrupt(engine.path, "there are rows, but none with the applied index");
-};
+}
 
 /**
  * Proves that the state has every batch up to the applied index. The stats are copied from batch
  * to batch, so they can't show that an earlier one is missing; the row that each batch adds one to
  * can.
  */
-const assertNoGap = (
+function assertNoGap(
   engine: Engine,
   { batches, appliedIndex }: StateStats,
   row: Uint8Array | undefined,
-): void => {
+): void {
   const place = { path: engine.path, key: BATCHES_KEY };
   const found = row === undefined ? 0 : decodeRow(place, row, decodeBatches);
   if (found === batches) return;
   const lost = `${found} of the ${batches} batches up to entry ${appliedIndex} are there`;
   throw corrupt(engine.path, `a part of the state is missing: ${lost}`);
-};
+}
 
 /** The latest event always has the latest revision: one seek that finds mixed or lost files. */
-const assertLastEvent = (engine: Engine, stats: StateStats): void => {
+function assertLastEvent(engine: Engine, stats: StateStats): void {
   const rows = engine.iterate({ ...tagRange(TAG_EVENT), reverse: true, values: false });
   try {
     const [last] = rows.next(1);
@@ -387,4 +387,4 @@ const assertLastEvent = (engine: Engine, stats: StateStats): void => {
   } finally {
     rows.close();
   }
-};
+}

@@ -34,43 +34,48 @@ import type { EngineRange, EngineRow } from "../engine.ts";
 import { historySegmentsAfter } from "./segments.ts";
 
 /** Numbers from `first` to `last`. */
-const numbers = (first: number, last: number): readonly number[] =>
-  Array.from({ length: last - first + 1 }, (_, at) => first + at);
+function numbers(first: number, last: number): readonly number[] {
+  return Array.from({ length: last - first + 1 }, (_, at) => first + at);
+}
 
-const putsOf = (key: string, from: number, to: number): Entry[] =>
-  numbers(from, to).map((index) => commandEntry(index, put(key, `${index}`)));
+function putsOf(key: string, from: number, to: number): Entry[] {
+  return numbers(from, to).map((index) => commandEntry(index, put(key, `${index}`)));
+}
 
-const rowsIn = (engine: MemoryEngine, range: EngineRange): readonly EngineRow[] => {
+function rowsIn(engine: MemoryEngine, range: EngineRange): readonly EngineRow[] {
   const rows = engine.iterate(range);
   const found = rows.next(100_000);
   rows.close();
   return found;
-};
+}
 
 type BlockEvent = ReturnType<typeof decodeEventBlock>[number];
 
 /** The events of each block. */
-const eventBlocks = (engine: MemoryEngine): readonly (readonly BlockEvent[])[] =>
-  rowsIn(engine, tagRange(TAG_EVENT)).map(({ key, value }) => {
+function eventBlocks(engine: MemoryEngine): readonly (readonly BlockEvent[])[] {
+  return rowsIn(engine, tagRange(TAG_EVENT)).map(({ key, value }) => {
     const events = decodeEventBlock(value);
     const { revision, sub } = decodeEventKey(key);
     const { revision: lastRevision, sub: lastSub } = events.at(-1) ?? {};
     assert.deepEqual({ revision, sub }, { revision: lastRevision, sub: lastSub });
     return events;
   });
+}
 
-const eventRevisions = (engine: MemoryEngine): readonly number[] =>
-  eventBlocks(engine).flatMap((events) => events.map(({ revision }) => revision));
+function eventRevisions(engine: MemoryEngine): readonly number[] {
+  return eventBlocks(engine).flatMap((events) => events.map(({ revision }) => revision));
+}
 
 /** Applies entries in portions, each of which makes a batch. */
-const applyIn = (state: StateMachine, portion: number, entries: readonly Entry[]): void => {
+function applyIn(state: StateMachine, portion: number, entries: readonly Entry[]): void {
   for (let from = 0; from < entries.length; from += portion) {
     state.apply(entries.slice(from, from + portion), ORIGIN);
   }
-};
+}
 
-const historyKeys = (engine: MemoryEngine): readonly HistoryPlace[] =>
-  rowsIn(engine, tagRange(TAG_HISTORY)).map(({ key }) => decodeHistoryKey(key));
+function historyKeys(engine: MemoryEngine): readonly HistoryPlace[] {
+  return rowsIn(engine, tagRange(TAG_HISTORY)).map(({ key }) => decodeHistoryKey(key));
+}
 
 test("a compaction is done, or done again, after a crash at any point of it", () => {
   const outcomes = new Set<string>();
@@ -108,7 +113,9 @@ test("a compaction takes the segments that hold nothing it leaves to be read", (
     removed.push({ start, end });
     deleteRange(start, end);
   };
-  const historySegmentsLeft = (): readonly number[] => [...new Set(historyKeys(engine).map(({ segment }) => segment))];
+  const historySegmentsLeft = (): readonly number[] => [
+    ...new Set(historyKeys(engine).map(({ segment }) => segment)),
+  ];
   assert.deepEqual(historySegmentsLeft(), [16, 11, 6, 1]);
   for (const [compactRevision, segments] of [
     [4, [16, 11, 6, 1]],
@@ -234,8 +241,10 @@ test("a history that is never compacted has few segments", () => {
 });
 
 /** Rows of anything but meta data and leases. */
-const countRows = (engine: MemoryEngine): number =>
-  rowsIn(engine, { start: Uint8Array.of(TAG_META + 1), end: Uint8Array.of(TAG_LEASE) }).length;
+function countRows(engine: MemoryEngine): number {
+  return rowsIn(engine, { start: Uint8Array.of(TAG_META + 1), end: Uint8Array.of(TAG_LEASE) })
+    .length;
+}
 
 test("compaction removes everything that no read can reach", async () => {
   const draw = drawFrom(seededRandom(300));

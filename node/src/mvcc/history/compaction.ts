@@ -22,22 +22,24 @@ import type { StateStats } from "../meta.ts";
  * Whether a compaction has something left to remove.
  * @param keepFrom the history from this revision on stays for now
  */
-export const isCompactionPending = ({ stats }: PendingEffects, keepFrom: number): boolean =>
-  stats.removedRevision < removableUpTo(stats, keepFrom);
+export function isCompactionPending({ stats }: PendingEffects, keepFrom: number): boolean {
+  return stats.removedRevision < removableUpTo(stats, keepFrom);
+}
 
-const removableUpTo = (stats: StateStats, keepFrom: number): Revision =>
-  toRevision(Math.max(stats.retainedRevision, Math.min(stats.compactRevision, keepFrom)));
+function removableUpTo(stats: StateStats, keepFrom: number): Revision {
+  return toRevision(Math.max(stats.retainedRevision, Math.min(stats.compactRevision, keepFrom)));
+}
 
 /**
  * One step of removing the events before the compact revision or `keepFrom`, and the segments of the
  * history in which everything was superseded by then; when that is the latest revision, all of the
  * history. Call it with nothing pending, until `isCompactionPending` is false.
  */
-export const removeCompacted = (
+export function removeCompacted(
   engine: Engine,
   effects: PendingEffects,
   { valuesPerStep, keepFrom }: { readonly valuesPerStep: number; readonly keepFrom: number },
-): void => {
+): void {
   const { stats } = effects;
   const { removedRevision } = stats;
   const target = removableUpTo(stats, keepFrom);
@@ -61,10 +63,10 @@ export const removeCompacted = (
   // Last, for a crash: what these stats say is removed is.
   stats.removedRevision = target;
   effects.write({ sync: false });
-};
+}
 
 /** Deletes the next values that were superseded in `segments`. @returns true when none is left */
-const removeValues = (engine: Engine, segments: KeyRange, valuesPerStep: number): boolean => {
+function removeValues(engine: Engine, segments: KeyRange, valuesPerStep: number): boolean {
   const notes = engine.iterate({ ...supersededValueRange(segments), values: false });
   try {
     const batch = engine.createBatch();
@@ -83,4 +85,4 @@ const removeValues = (engine: Engine, segments: KeyRange, valuesPerStep: number)
   } finally {
     notes.close();
   }
-};
+}

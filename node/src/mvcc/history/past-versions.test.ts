@@ -12,15 +12,15 @@ const VERSIONS = 3000;
 /** Rows that a read in the past may ask for. */
 const STEPS_MAX = 40;
 
-const countRows = (engine: Engine, tag: number): number => {
+function countRows(engine: Engine, tag: number): number {
   const rows = engine.iterate(tagRange(tag));
   const { length } = rows.next(2 * VERSIONS);
   rows.close();
   return length;
-};
+}
 
 /** Counts calls of `next` of all walks. */
-const countSteps = (engine: Engine): (() => number) => {
+function countSteps(engine: Engine): () => number {
   let steps = 0;
   const iterate = engine.iterate.bind(engine);
   engine.iterate = (range) => {
@@ -33,7 +33,7 @@ const countSteps = (engine: Engine): (() => number) => {
     return rows;
   };
   return () => steps;
-};
+}
 
 test("a read in the past takes few steps, however often the key was changed", async () => {
   const engine = new MemoryEngine();

@@ -120,21 +120,21 @@ export interface HistorySegmentWindow {
   readonly compactRevision: Revision;
 }
 
-const newestSegment = (engine: Engine): Revision | null => {
+function newestSegment(engine: Engine): Revision | null {
   const rows = engine.iterate({ ...tagRange(TAG_HISTORY), values: false });
   try {
     return nextSegment(engine.path, rows);
   } finally {
     rows.close();
   }
-};
+}
 
 /** The segment of the next row of the history; null behind it. */
-const nextSegment = (path: string, rows: EngineIterator): Revision | null => {
+function nextSegment(path: string, rows: EngineIterator): Revision | null {
   const [row] = rows.next(1);
   if (row === undefined || row.key[0] !== TAG_HISTORY) return null;
   return decodeRow({ path, key: row.key }, row.key, decodeHistoryKey).segment;
-};
+}
 
 /**
  * Segments with something that was superseded after `revision`, newest first: in all but the last
@@ -163,11 +163,11 @@ export function* historySegmentsAfter(
  * Once newer tombstones are gone, a version in such a segment would be read again.
  * @param boundary a segment that began by this revision ended there
  */
-const deadSegments = (
+function deadSegments(
   engine: Engine,
   { revision, compactRevision }: HistorySegmentWindow,
   boundary: Revision,
-): KeyRange | null => {
+): KeyRange | null {
   const rows = engine.iterate({ ...tagRange(TAG_HISTORY), values: false });
   try {
     const segments = [...historySegmentsAfter(engine.path, rows, toRevision(0))];
@@ -183,4 +183,4 @@ const deadSegments = (
   } finally {
     rows.close();
   }
-};
+}

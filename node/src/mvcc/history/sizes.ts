@@ -69,7 +69,9 @@ export class HistorySizes {
   removeCompacted({ revision, compactRevision }: HistorySegmentWindow, boundary: Revision): void {
     const endOf = ({ first }: HistorySegmentSize, at: number): number =>
       this.#segments[at + 1]?.first ?? (first <= boundary ? boundary : revision) + 1;
-    this.#segments = this.#segments.filter((segment, at) => endOf(segment, at) > compactRevision + 1);
+    this.#segments = this.#segments.filter(
+      (segment, at) => endOf(segment, at) > compactRevision + 1,
+    );
     this.#bytesToNote = NOTED_EVERY_BYTES;
   }
 
@@ -101,11 +103,12 @@ export class HistorySizes {
   }
 }
 
-const decodeSizes = (row: Uint8Array): HistorySegmentSize[] => {
+function decodeSizes(row: Uint8Array): HistorySegmentSize[] {
   const reader = new ByteReader(row);
   const version = reader.u8();
   if (version !== FORMAT_VERSION) throw new DecodeError(`history sizes in format ${version}`);
   const segments: HistorySegmentSize[] = [];
-  while (reader.remaining > 0) segments.push({ first: toRevision(reader.u64()), bytes: reader.u64() });
+  while (reader.remaining > 0)
+    segments.push({ first: toRevision(reader.u64()), bytes: reader.u64() });
   return segments;
-};
+}

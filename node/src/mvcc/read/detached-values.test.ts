@@ -22,7 +22,7 @@ const latest: ScanRequest = {
 };
 
 /** A reader of one key whose value is replaced and removed for good before the reader's step. */
-const replacedBefore = (step: number): EngineReader => {
+function replacedBefore(step: number): EngineReader {
   const engine = new MemoryEngine();
   const state = StateMachine.open(engine);
   const replace = (letter: string): void => {
@@ -39,7 +39,7 @@ const replacedBefore = (step: number): EngineReader => {
     if (steps === step) replace("y");
   });
   return readerOf(interleaved);
-};
+}
 
 test("a read whose value is removed under it gives the newer one or reports why", async () => {
   const outcomes = new Set<string>();

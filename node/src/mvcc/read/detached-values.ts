@@ -19,10 +19,10 @@ export const READ_MS_MAX = 10;
  * the disk is slow, only those of the first rows, one at least. A re-encryption may have replaced a
  * value meanwhile, so its length can differ from what its record says.
  */
-export const attachValues = (
+export function attachValues(
   engine: Engine,
   rows: readonly StoredRow[],
-): readonly (KvRecord | undefined)[] => {
+): readonly (KvRecord | undefined)[] {
   const detached = rows.filter(({ record }) => record.value === null);
   const stored = detached.map(({ key, record }) => valueKey(key, record.modRevision));
   const values = engine.getMany(stored, READ_MS_MAX);
@@ -37,17 +37,17 @@ export const attachValues = (
     const { modRevision, createRevision, version, lease } = record;
     return { modRevision, createRevision, version, lease, value };
   });
-};
+}
 
 /** How many of `records`, from the first, have values of `bytesMax` together; at least one. */
-export const countWithin = (
+export function countWithin(
   records: readonly (StoredRecord | undefined)[],
   bytesMax: number,
-): number => {
+): number {
   let bytes = 0;
   const end = records.findIndex((record, at) => {
     bytes += record === undefined ? 0 : valueBytes(record);
     return at > 0 && bytes > bytesMax;
   });
   return end < 0 ? records.length : end;
-};
+}

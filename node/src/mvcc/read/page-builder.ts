@@ -87,7 +87,7 @@ class PageBuilder {
   }
 }
 
-const withoutValue = ({ key, record }: StoredRow): StoredRow => {
+function withoutValue({ key, record }: StoredRow): StoredRow {
   const { modRevision, createRevision, version, lease } = record;
   return { key, record: { modRevision, createRevision, version, lease, value: NO_VALUE } };
-};
+}

@@ -15,8 +15,9 @@ import {
 } from "../../../testing/mvcc/state.ts";
 import { STATE_MACHINE_DEFAULTS, StateMachine } from "../apply/state-machine.ts";
 
-const startsWith = (key: Uint8Array, prefix: Uint8Array): boolean =>
-  Buffer.from(key).subarray(0, prefix.length).equals(prefix);
+function startsWith(key: Uint8Array, prefix: Uint8Array): boolean {
+  return Buffer.from(key).subarray(0, prefix.length).equals(prefix);
+}
 
 async function countAll(engine: MemoryEngine, prefix: Uint8Array): Promise<readonly number[]> {
   const page = await readerOf(engine).scan(EVERYTHING);

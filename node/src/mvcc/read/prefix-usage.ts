@@ -26,17 +26,20 @@ interface Counted {
   bytes: number;
 }
 
-const isUnder = (key: Uint8Array, { prefix }: Counted): boolean => {
+function isUnder(key: Uint8Array, { prefix }: Counted): boolean {
   if (key.length < prefix.length) return false;
   for (let at = 0; at < prefix.length; at += 1) if (key[at] !== prefix[at]) return false;
   return true;
-};
+}
 
-const isRead = (key: Uint8Array, { next }: Counted): boolean =>
-  next === null || Buffer.compare(key, next) < 0;
+function isRead(key: Uint8Array, { next }: Counted): boolean {
+  return next === null || Buffer.compare(key, next) < 0;
+}
 
 /** What a key counts: itself and its encrypted value. */
-const sizeOf = (key: Uint8Array, record: StoredRecord): number => key.length + valueBytes(record);
+function sizeOf(key: Uint8Array, record: StoredRecord): number {
+  return key.length + valueBytes(record);
+}
 
 export class PrefixUsage {
   readonly #engine: Engine;

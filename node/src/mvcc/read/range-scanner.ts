@@ -147,7 +147,9 @@ export class RangeScanner {
     const bounds = { past: past.versions, revision, rowsMax };
     return {
       ...past,
-      cursors: views.map(({ segment, rows }) => new HistoryCursor(path, rows, { segment, ...bounds })),
+      cursors: views.map(
+        ({ segment, rows }) => new HistoryCursor(path, rows, { segment, ...bounds }),
+      ),
     };
   }
 

@@ -11,16 +11,18 @@ import { EngineReader } from "./state-reader.ts";
 
 const QUEUE = { ...EVERYTHING, start: bytes("q/"), end: bytes("q0") };
 
-const show = (result: ScanResult): string =>
-  result.type === "failed"
+function show(result: ScanResult): string {
+  return result.type === "failed"
     ? result.code
     : result.rows
         .map(({ key, record }) => `${Buffer.from(key)}=${Buffer.from(record.value)}`)
         .join(" ");
+}
 
 /** Contenders that join a lock's queue and leave it again. */
-const contenders = (count: number): readonly Command[] =>
-  Array.from({ length: count }, (_, n) => [put(`q/${n}`, ""), remove(`q/${n}`)]).flat();
+function contenders(count: number): readonly Command[] {
+  return Array.from({ length: count }, (_, n) => [put(`q/${n}`, ""), remove(`q/${n}`)]).flat();
+}
 
 test("a compaction at any step of a scan neither hides a deleted key nor ages it", async () => {
   const outcomes = new Set<string>();

@@ -24,11 +24,11 @@ import { READER_DEFAULTS } from "./range-scanner.ts";
 import { EngineReader } from "./state-reader.ts";
 
 /** A response is right if it is what the model says, or the revision left the window meanwhile. */
-const assertRight = (
+function assertRight(
   response: GetResult | ScanResult,
   asked: { readonly revision: Revision; readonly highest: Revision; readonly lowest: Revision },
   expected: () => unknown,
-): void => {
+): void {
   if (response.type !== "failed") {
     const { revision: _told, ...rest } = response;
     assertSame(rest, expected());
@@ -37,7 +37,7 @@ const assertRight = (
   } else {
     assert.ok(asked.revision > asked.highest, `${asked.revision} was there all the time`);
   }
-};
+}
 
 test("reads are right whatever is applied and compacted between their steps", async () => {
   const outcomes = new Set<string>();
@@ -95,13 +95,13 @@ test("reads are right whatever is applied and compacted between their steps", as
 });
 
 /** What the model held, also before its compact revision. */
-const past = (model: ReferenceState, read: () => GetResult | ScanResult): unknown => {
+function past(model: ReferenceState, read: () => GetResult | ScanResult): unknown {
   const { compactRevision } = model;
   model.compactRevision = toRevision(0);
   const { revision: _told, ...rest } = read();
   model.compactRevision = compactRevision;
   return rest;
-};
+}
 
 test("pages named by the first page's revision make one consistent whole", async () => {
   const engine = new MemoryEngine();
@@ -169,7 +169,8 @@ test("a long history of one key costs seeks, not a walk over its versions", asyn
   assert.ok(counting.rowsRead < 300, `${counting.rowsRead} rows read`);
   const before = counting.rowsRead;
   assert.equal(reader.getAt(bytes("b"), middle).type, "found");
-  const what = "the stats, the history segment, two steps back, the nearest newer version, and the version";
+  const what =
+    "the stats, the history segment, two steps back, the nearest newer version, and the version";
   assert.equal(counting.rowsRead - before, 6, what);
 });
 

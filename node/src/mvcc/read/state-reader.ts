@@ -215,8 +215,9 @@ export class EngineReader implements StateReader {
   }
 }
 
-const isWhole = (record: StoredRecord | undefined): record is KvRecord | undefined =>
-  record?.value !== null;
+function isWhole(record: StoredRecord | undefined): record is KvRecord | undefined {
+  return record?.value !== null;
+}
 
 interface PastKey {
   readonly key: Uint8Array;

@@ -75,7 +75,7 @@ export class StateViews {
 }
 
 /** Why a revision can't be read; null if it can. */
-export const windowFailure = (stats: StateStats, revision: Revision): ReadFailure | null => {
+export function windowFailure(stats: StateStats, revision: Revision): ReadFailure | null {
   if (revision > stats.revision) return "REVISION_IN_FUTURE";
   return revision < stats.compactRevision ? "REVISION_COMPACTED" : null;
-};
+}

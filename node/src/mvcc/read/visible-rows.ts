@@ -128,7 +128,7 @@ export class MergedRows implements RowSource {
 }
 
 /** The end sorts behind every key. */
-const compareSteps = (one: StoredRow | null, other: StoredRow | null): number => {
+function compareSteps(one: StoredRow | null, other: StoredRow | null): number {
   if (one === null) return other === null ? 0 : 1;
   return other === null ? -1 : Buffer.compare(one.key, other.key);
-};
+}

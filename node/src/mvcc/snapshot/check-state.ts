@@ -13,10 +13,10 @@ import { allRows } from "./exported-rows.ts";
  * @param onValue is called with each key and its encrypted value; an error ends the check
  * @throws StorageError CORRUPT
  */
-export const checkState = async (
+export async function checkState(
   engine: Engine,
   onValue: (key: Uint8Array, sealed: Uint8Array) => void,
-): Promise<StateSummary> => {
+): Promise<StateSummary> {
   const { summary } = StateMachine.open(engine);
   const rows = allRows(engine, ITERATOR_BATCH_BYTES_MAX);
   let keys = 0;
@@ -36,11 +36,11 @@ export const checkState = async (
   }
   if (keys === summary.keys) return summary;
   throw corrupt(engine.path, `the state has ${keys} keys instead of ${summary.keys}`);
-};
+}
 
-const readValue = (engine: Engine, { key, value }: EngineRow): Uint8Array => {
+function readValue(engine: Engine, { key, value }: EngineRow): Uint8Array {
   const record = decodeRow({ path: engine.path, key }, value, decodeRecord);
   const sealed = record.value ?? engine.getMany([valueKey(key.subarray(1), record.modRevision)])[0];
   if (sealed !== undefined) return sealed;
   throw corrupt(engine.path, `a current value of revision ${record.modRevision} is missing`);
-};
+}

@@ -126,7 +126,7 @@ export class SnapshotExport {
 }
 
 /** What follows the first bytes of `pieces`. Nothing is copied: a value can fill 256 chunks. */
-const withoutFirst = (pieces: readonly Uint8Array[], bytes: number): Uint8Array[] => {
+function withoutFirst(pieces: readonly Uint8Array[], bytes: number): Uint8Array[] {
   let end = 0;
   const cutAt = pieces.findIndex((piece) => {
     end += piece.length;
@@ -134,4 +134,4 @@ const withoutFirst = (pieces: readonly Uint8Array[], bytes: number): Uint8Array[
   });
   const cut = pieces[cutAt];
   return cut === undefined ? [] : [cut.subarray(bytes - end), ...pieces.slice(cutAt + 1)];
-};
+}

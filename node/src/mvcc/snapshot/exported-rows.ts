@@ -37,10 +37,15 @@ export interface ExportedRows {
   close(): void;
 }
 
-const iterateAll = (engine: Engine, batchBytesMax: number): EngineIterator =>
-  engine.iterate({ start: Uint8Array.of(TAG_META), end: Uint8Array.of(TAG_END), batchBytesMax });
+function iterateAll(engine: Engine, batchBytesMax: number): EngineIterator {
+  return engine.iterate({
+    start: Uint8Array.of(TAG_META),
+    end: Uint8Array.of(TAG_END),
+    batchBytesMax,
+  });
+}
 
-export const allRows = (engine: Engine, batchBytesMax: number): ExportedRows => {
+export function allRows(engine: Engine, batchBytesMax: number): ExportedRows {
   const rows = iterateAll(engine, batchBytesMax);
   return {
     next: () => {
@@ -49,7 +54,7 @@ export const allRows = (engine: Engine, batchBytesMax: number): ExportedRows => 
     },
     close: () => rows.close(),
   };
-};
+}
 
 export class RowsWithoutHistory implements ExportedRows {
   readonly #path: string;
@@ -102,10 +107,14 @@ export class RowsWithoutHistory implements ExportedRows {
   }
 }
 
-const isEqual = (one: Uint8Array, other: Uint8Array): boolean => Buffer.compare(one, other) === 0;
+function isEqual(one: Uint8Array, other: Uint8Array): boolean {
+  return Buffer.compare(one, other) === 0;
+}
 
 /** `StateMachine.open` requires that the last event block has the state's revision. */
-const emptyEventBlock = (revision: Revision): EngineRow => ({
-  key: eventKey({ revision, sub: 0 }),
-  value: Uint8Array.of(EVENT_BLOCK_FORMAT),
-});
+function emptyEventBlock(revision: Revision): EngineRow {
+  return {
+    key: eventKey({ revision, sub: 0 }),
+    value: Uint8Array.of(EVENT_BLOCK_FORMAT),
+  };
+}

@@ -35,7 +35,7 @@ export interface Chunk {
   readonly payload: Uint8Array;
 }
 
-export const encodeChunk = (chunk: Chunk): Uint8Array => {
+export function encodeChunk(chunk: Chunk): Uint8Array {
   const { kind, sequence, payload } = chunk;
   const writer = new ByteWriter(CHUNK_HEADER_BYTES + payload.length + CRC_BYTES);
   writer.u32(MAGIC).u8(KIND_NUMBERS[kind]).u32(sequence).bytes(payload);
@@ -43,10 +43,10 @@ export const encodeChunk = (chunk: Chunk): Uint8Array => {
   const body = bytes.subarray(0, bytes.length - CRC_BYTES);
   new DataView(bytes.buffer, bytes.byteOffset + body.length).setUint32(0, crc32(body));
   return bytes;
-};
+}
 
 /** @throws DecodeError when the chunk is damaged, cut or of an unknown version */
-export const decodeChunk = (bytes: Uint8Array): Chunk => {
+export function decodeChunk(bytes: Uint8Array): Chunk {
   if (bytes.length > CHUNK_BYTES_MAX) throw new DecodeError(`a chunk of ${bytes.length} bytes`);
   const reader = new ByteReader(bytes);
   if (reader.u32() !== MAGIC) throw new DecodeError("no chunk of a snapshot of version 1");
@@ -58,14 +58,14 @@ export const decodeChunk = (bytes: Uint8Array): Chunk => {
   const actual = crc32(bytes.subarray(0, bytes.length - CRC_BYTES));
   if (actual !== crc) throw new DecodeError(`chunk ${sequence} has CRC ${actual}, not ${crc}`);
   return { kind, sequence, payload };
-};
+}
 
-const chunkKind = (number: number): ChunkKind => {
+function chunkKind(number: number): ChunkKind {
   if (number === KIND_NUMBERS.header) return "header";
   if (number === KIND_NUMBERS.rows) return "rows";
   if (number === KIND_NUMBERS.trailer) return "trailer";
   throw new DecodeError(`unknown kind of chunk ${number}`);
-};
+}
 
 /** What a snapshot says of itself before its rows. */
 export interface SnapshotHeader {
@@ -78,7 +78,7 @@ export interface SnapshotHeader {
   readonly featureVersion: number;
 }
 
-export const encodeSnapshotHeader = (header: SnapshotHeader): Uint8Array => {
+export function encodeSnapshotHeader(header: SnapshotHeader): Uint8Array {
   const { index, term, configuration, configurationIndex } = header.metadata;
   return new ByteWriter()
     .u32(header.featureVersion)
@@ -91,10 +91,10 @@ export const encodeSnapshotHeader = (header: SnapshotHeader): Uint8Array => {
     .u32(header.hash)
     .bytes(encodeConfiguration(configuration))
     .finish();
-};
+}
 
 /** @throws DecodeError, NewerVersionError when this program can't read the snapshot's rows */
-export const decodeSnapshotHeader = (payload: Uint8Array): SnapshotHeader => {
+export function decodeSnapshotHeader(payload: Uint8Array): SnapshotHeader {
   const reader = new ByteReader(payload);
   const featureVersion = reader.u32();
   checkFeatureVersion(featureVersion);
@@ -109,7 +109,7 @@ export const decodeSnapshotHeader = (payload: Uint8Array): SnapshotHeader => {
   reader.end();
   const metadata = { index, term, configuration, configurationIndex };
   return { metadata, revision, compactRevision, keys, hash, featureVersion };
-};
+}
 
 /** What must have come before the trailer. */
 export interface SnapshotTrailer {
@@ -119,13 +119,14 @@ export interface SnapshotTrailer {
   readonly crc: number;
 }
 
-export const encodeSnapshotTrailer = (trailer: SnapshotTrailer): Uint8Array =>
-  new ByteWriter(20).u64(trailer.rows).u64(trailer.bytes).u32(trailer.crc).finish();
+export function encodeSnapshotTrailer(trailer: SnapshotTrailer): Uint8Array {
+  return new ByteWriter(20).u64(trailer.rows).u64(trailer.bytes).u32(trailer.crc).finish();
+}
 
 /** @throws DecodeError */
-export const decodeSnapshotTrailer = (payload: Uint8Array): SnapshotTrailer => {
+export function decodeSnapshotTrailer(payload: Uint8Array): SnapshotTrailer {
   const reader = new ByteReader(payload);
   const trailer = { rows: reader.u64(), bytes: reader.u64(), crc: reader.u32() };
   reader.end();
   return trailer;
-};
+}

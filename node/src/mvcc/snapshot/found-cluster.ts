@@ -24,10 +24,10 @@ export interface NewCluster {
  * Everything before the new revision counts as compacted; the store removes it when it runs.
  * Durable when it returns. @throws StorageError
  */
-export const foundCluster = (
+export function foundCluster(
   engine: Engine,
   { configuration, revision }: NewCluster,
-): StateSummary => {
+): StateSummary {
   const [row] = engine.getMany([STATS_KEY]);
   if (row === undefined) throw corrupt(engine.path, "there is no state");
   const stats = decodeRow({ path: engine.path, key: STATS_KEY }, row, decodeStats);
@@ -40,4 +40,4 @@ export const foundCluster = (
   batch.put(eventKey({ revision, sub: 0 }), Uint8Array.of(EVENT_BLOCK_FORMAT));
   engine.write(batch, { sync: true });
   return StateMachine.open(engine).summary;
-};
+}

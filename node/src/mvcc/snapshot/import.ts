@@ -107,20 +107,26 @@ export class SnapshotImport {
   }
 }
 
-const isSameMetadata = (one: SnapshotMetadata, other: SnapshotMetadata): boolean =>
-  one.index === other.index &&
-  one.term === other.term &&
-  one.configurationIndex === other.configurationIndex &&
-  Buffer.compare(
-    encodeConfiguration(one.configuration),
-    encodeConfiguration(other.configuration),
-  ) === 0;
+function isSameMetadata(one: SnapshotMetadata, other: SnapshotMetadata): boolean {
+  return (
+    one.index === other.index &&
+    one.term === other.term &&
+    one.configurationIndex === other.configurationIndex &&
+    Buffer.compare(
+      encodeConfiguration(one.configuration),
+      encodeConfiguration(other.configuration),
+    ) === 0
+  );
+}
 
-const isSame = (summary: StateSummary, header: SnapshotHeader): boolean =>
-  summary.appliedIndex === header.metadata.index &&
-  summary.appliedTerm === header.metadata.term &&
-  summary.revision === header.revision &&
-  summary.compactRevision === header.compactRevision &&
-  summary.keys === header.keys &&
-  summary.hash === header.hash &&
-  summary.settings.featureVersion === header.featureVersion;
+function isSame(summary: StateSummary, header: SnapshotHeader): boolean {
+  return (
+    summary.appliedIndex === header.metadata.index &&
+    summary.appliedTerm === header.metadata.term &&
+    summary.revision === header.revision &&
+    summary.compactRevision === header.compactRevision &&
+    summary.keys === header.keys &&
+    summary.hash === header.hash &&
+    summary.settings.featureVersion === header.featureVersion
+  );
+}

@@ -25,7 +25,7 @@ import { CHUNK_BYTES_MAX, decodeChunk, encodeChunk } from "./format.ts";
 import { SnapshotImport } from "./import.ts";
 
 /** A state with members, history, deletions, a compaction half done and a value of many chunks. */
-const makeState = (engine: Engine, entries: number): StateMachine => {
+function makeState(engine: Engine, entries: number): StateMachine {
   const draw = drawFrom(seededRandom(5));
   const state = StateMachine.open(engine);
   state.apply([configurationEntry(1, members(1, 2))], ORIGIN);
@@ -36,16 +36,16 @@ const makeState = (engine: Engine, entries: number): StateMachine => {
   state.apply([commandEntry(entries + 1, put("big", big))], ORIGIN);
   state.removeCompacted();
   return state;
-};
+}
 
-const drain = (source: SnapshotExport): Uint8Array[] => {
+function drain(source: SnapshotExport): Uint8Array[] {
   const chunks: Uint8Array[] = [];
   for (let chunk = source.next(); chunk !== null; chunk = source.next()) chunks.push(chunk);
   source.close();
   return chunks;
-};
+}
 
-const dump = (engine: Engine): string[] => {
+function dump(engine: Engine): string[] {
   const rows = engine.iterate({ start: Uint8Array.of(1), end: Uint8Array.of(0xff) });
   const found: string[] = [];
   for (let batch = rows.next(100); batch.length > 0; batch = rows.next(100)) {
@@ -55,7 +55,7 @@ const dump = (engine: Engine): string[] => {
   }
   rows.close();
   return found;
-};
+}
 
 test("an imported snapshot is the same state, history and all", () => {
   const engine = new MemoryEngine();
@@ -147,10 +147,10 @@ test("the rest of a large value is not copied for each of its chunks", () => {
 });
 
 /** @returns whether the import took all chunks and then verified the whole */
-const isAccepted = (source: SnapshotExport, chunks: readonly Uint8Array[]): boolean => {
+function isAccepted(source: SnapshotExport, chunks: readonly Uint8Array[]): boolean {
   const target = new SnapshotImport(new MemoryEngine(), source.metadata);
   return chunks.every((chunk) => target.write(chunk)) && target.finish() !== null;
-};
+}
 
 test("a chunk that is damaged, missing, twice or out of order is rejected", () => {
   const source = makeState(new MemoryEngine(), 50).exportSnapshot();

@@ -36,11 +36,11 @@ function votes(restore: Partial<RaftRestore>): boolean {
 
 const others = [testMember(2), testMember(3), testMember(4)];
 
-const removalAt = (index: number): Partial<RaftRestore> => {
+function removalAt(index: number): Partial<RaftRestore> {
   const data = encodeConfiguration({ members: others });
   const entry = { index: at(index), term: inTerm(2), type: "configuration", data } as const;
   return { configurationEntries: [entry] };
-};
+}
 
 test("a voter defends its whole log", () => {
   assert.equal(votes({}), false);

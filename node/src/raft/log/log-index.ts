@@ -4,8 +4,22 @@
  */
 import { type LogIndex, type Term, toLogIndex, toTerm } from "../types.ts";
 
-export const indexAfter = (index: LogIndex): LogIndex => toLogIndex(index + 1);
-export const indexBefore = (index: LogIndex): LogIndex => toLogIndex(index - 1);
-export const termAfter = (term: Term): Term => toTerm(term + 1);
-export const lowerIndex = (a: LogIndex, b: LogIndex): LogIndex => (a < b ? a : b);
-export const higherIndex = (a: LogIndex, b: LogIndex): LogIndex => (a > b ? a : b);
+export function indexAfter(index: LogIndex): LogIndex {
+  return toLogIndex(index + 1);
+}
+
+export function indexBefore(index: LogIndex): LogIndex {
+  return toLogIndex(index - 1);
+}
+
+export function termAfter(term: Term): Term {
+  return toTerm(term + 1);
+}
+
+export function lowerIndex(a: LogIndex, b: LogIndex): LogIndex {
+  return a < b ? a : b;
+}
+
+export function higherIndex(a: LogIndex, b: LogIndex): LogIndex {
+  return a > b ? a : b;
+}

@@ -43,8 +43,11 @@ test("an append is bounded in bytes, but never empty when there is something to 
 });
 
 /** Numbers of entries in the appends to `to`. */
-const entriesTo = (to: number, { messages }: Effects): number[] =>
-  messages.flatMap((m) => (m.type === "appendEntries" && m.to === to ? [m.entries.length] : []));
+function entriesTo(to: number, { messages }: Effects): number[] {
+  return messages.flatMap((m) =>
+    m.type === "appendEntries" && m.to === to ? [m.entries.length] : [],
+  );
+}
 
 /** A leader whose followers have its noop, entry 4. */
 function replicatingLeader(): Raft {

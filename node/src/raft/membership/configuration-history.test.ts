@@ -5,9 +5,11 @@ import { at } from "../../../testing/raft/test-entries.ts";
 import { InvariantViolation, toNodeId } from "../index.ts";
 import { ConfigurationHistory } from "./configuration-history.ts";
 
-const voters = (...ids: number[]): { members: ReturnType<typeof testMember>[] } => ({
-  members: ids.map((id) => testMember(id)),
-});
+function voters(...ids: number[]): { members: ReturnType<typeof testMember>[] } {
+  return {
+    members: ids.map((id) => testMember(id)),
+  };
+}
 
 test("the newest configuration is in force, and truncation brings the one before back", () => {
   const history = new ConfigurationHistory(at(1), voters(1, 2, 3));

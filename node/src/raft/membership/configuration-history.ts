@@ -12,11 +12,13 @@ interface Generation {
   readonly voters: readonly NodeId[];
 }
 
-const generation = (index: LogIndex, configuration: Configuration): Generation => ({
-  index,
-  configuration,
-  voters: configuration.members.filter((member) => member.role === "voter").map(({ id }) => id),
-});
+function generation(index: LogIndex, configuration: Configuration): Generation {
+  return {
+    index,
+    configuration,
+    voters: configuration.members.filter((member) => member.role === "voter").map(({ id }) => id),
+  };
+}
 
 export class ConfigurationHistory {
   /** Ascending in index and never empty; the first is applied. */

@@ -7,25 +7,30 @@ import { MEMBER_NAME_LENGTH_MAX, MEMBERS_MAX, planConfiguration } from "./member
 
 const three: Configuration = { members: [testMember(1), testMember(2), testMember(3, "learner")] };
 
-const plan = (change: MembershipChange, current: Configuration = three): string => {
+function plan(change: MembershipChange, current: Configuration = three): string {
   const result = planConfiguration(current, change, at(77));
   if (result.type === "invalid") return result.detail;
   return result.configuration.members
     .map(({ id, role, demoted }) => `${id} ${role}${demoted === true ? " demoted" : ""}`)
     .join(", ");
-};
+}
 
-const addition = (name: string): MembershipChange => ({
-  type: "addLearner",
-  incarnation: testMember(77).incarnation,
-  name,
-  peerAddress: "p:1",
-  clientAddress: "http://c",
-});
-const on = (type: "promote" | "demote" | "remove", id: number): MembershipChange => ({
-  type,
-  nodeId: toNodeId(id),
-});
+function addition(name: string): MembershipChange {
+  return {
+    type: "addLearner",
+    incarnation: testMember(77).incarnation,
+    name,
+    peerAddress: "p:1",
+    clientAddress: "http://c",
+  };
+}
+
+function on(type: "promote" | "demote" | "remove", id: number): MembershipChange {
+  return {
+    type,
+    nodeId: toNodeId(id),
+  };
+}
 
 test("a new member is a learner whose id is the index of its entry", () => {
   assert.equal(plan(addition("x")), "1 voter, 2 voter, 3 learner, 77 learner");

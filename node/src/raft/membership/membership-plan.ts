@@ -13,7 +13,9 @@ export type ConfigurationPlan =
   | { readonly type: "planned"; readonly configuration: Configuration }
   | { readonly type: "invalid"; readonly detail: string };
 
-const invalid = (detail: string): ConfigurationPlan => ({ type: "invalid", detail });
+function invalid(detail: string): ConfigurationPlan {
+  return { type: "invalid", detail };
+}
 
 /** @param index of the entry that will carry the result; the id of a member that it admits. */
 export function planConfiguration(
@@ -81,21 +83,26 @@ function addressFault(change: Addition | Readdressing): string | null {
   return null;
 }
 
-const planned = (members: readonly Member[]): ConfigurationPlan => ({
-  type: "planned",
-  configuration: { members },
-});
+function planned(members: readonly Member[]): ConfigurationPlan {
+  return {
+    type: "planned",
+    configuration: { members },
+  };
+}
 
-const replaced = (current: Configuration, member: Member): ConfigurationPlan =>
-  planned(current.members.map((one) => (one.id === member.id ? member : one)));
+function replaced(current: Configuration, member: Member): ConfigurationPlan {
+  return planned(current.members.map((one) => (one.id === member.id ? member : one)));
+}
 
 function withoutDemotion({ demoted: _, ...member }: Member): Member {
   return member;
 }
 
-const isLastVoter = (current: Configuration, id: NodeId): boolean =>
-  current.members.every((member) => member.role === "learner" || member.id === id);
+function isLastVoter(current: Configuration, id: NodeId): boolean {
+  return current.members.every((member) => member.role === "learner" || member.id === id);
+}
 
 /** The voters of a configuration, ascending. */
-export const votersOf = (configuration: Configuration): readonly NodeId[] =>
-  configuration.members.filter(({ role }) => role === "voter").map(({ id }) => id);
+export function votersOf(configuration: Configuration): readonly NodeId[] {
+  return configuration.members.filter(({ role }) => role === "voter").map(({ id }) => id);
+}

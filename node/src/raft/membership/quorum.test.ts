@@ -4,7 +4,9 @@ import { at } from "../../../testing/raft/test-entries.ts";
 import { type NodeId, toNodeId } from "../index.ts";
 import { hasQuorum, quorumIndex, quorumSize, tallyVotes } from "./quorum.ts";
 
-const ids = (count: number): NodeId[] => Array.from({ length: count }, (_, n) => toNodeId(n + 1));
+function ids(count: number): NodeId[] {
+  return Array.from({ length: count }, (_, n) => toNodeId(n + 1));
+}
 
 test("a quorum is a majority, and any two share a server", () => {
   assert.deepEqual([1, 2, 3, 4, 5, 7].map(quorumSize), [1, 2, 2, 3, 3, 4]);

@@ -2,7 +2,9 @@
 import { type LogIndex, type NodeId, toLogIndex } from "../types.ts";
 
 /** Servers that make a majority of `voters`. */
-export const quorumSize = (voters: number): number => Math.floor(voters / 2) + 1;
+export function quorumSize(voters: number): number {
+  return Math.floor(voters / 2) + 1;
+}
 
 /** Whether a majority of `voters` satisfies `predicate`; false without voters. */
 export function hasQuorum(voters: readonly NodeId[], predicate: (id: NodeId) => boolean): boolean {

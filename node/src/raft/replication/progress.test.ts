@@ -15,8 +15,9 @@ import {
   SNAPSHOT_PAUSE_ELECTION_TIMEOUTS_MAX,
 } from "./progress.ts";
 
-const probing = (nextIndex: number): PeerProgress =>
-  newProgress(toNodeId(2), at(nextIndex), defaultOptions);
+function probing(nextIndex: number): PeerProgress {
+  return newProgress(toNodeId(2), at(nextIndex), defaultOptions);
+}
 
 test("a rejection while probing goes back to the hint, never below what is known to match", () => {
   const peer = probing(10);

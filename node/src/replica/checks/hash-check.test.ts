@@ -7,7 +7,7 @@ import { HashCheck } from "./hash-check.ts";
 
 const members = [1, 2, 3].map((id) => ({ id: node(id), name: `n${id}`, role: "voter" }));
 
-const createBench = () => {
+function createBench() {
   const world = {
     nowMs: 0,
     role: "leader",
@@ -44,7 +44,7 @@ const createBench = () => {
     check.receive(node(from), message);
   };
   return { world, check, report };
-};
+}
 
 const CHECKPOINT = at(1024);
 

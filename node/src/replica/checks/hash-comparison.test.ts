@@ -5,28 +5,30 @@ import type { Configuration } from "../../raft/index.ts";
 import { compareHashes, hasDifference } from "./hash-comparison.ts";
 
 /** Voters 1 to `voters`, then learners. */
-const members = (voters: number, learners = 0): Configuration => ({
-  members: Array.from({ length: voters + learners }, (_, n) => ({
-    id: node(n + 1),
-    incarnation: "" as never,
-    name: `n${n + 1}`,
-    peerAddress: "",
-    clientAddress: "",
-    role: n < voters ? "voter" : "learner",
-  })),
-});
+function members(voters: number, learners = 0): Configuration {
+  return {
+    members: Array.from({ length: voters + learners }, (_, n) => ({
+      id: node(n + 1),
+      incarnation: "" as never,
+      name: `n${n + 1}`,
+      peerAddress: "",
+      clientAddress: "",
+      role: n < voters ? "voter" : "learner",
+    })),
+  };
+}
 
 /** Hashes of members 1, 2, …; null: not reported. Of `copies` no check has confirmed the state. */
-const compare = (
+function compare(
   configuration: Configuration,
   hashes: readonly (number | null)[],
   copies: readonly number[] = [],
-) => {
+) {
   const reports = hashes.flatMap((hash, n) =>
     hash === null ? [] : [[node(n + 1), { hash, isCopy: copies.includes(n + 1) }] as const],
   );
   return compareHashes(configuration, at(1024), new Map(reports));
-};
+}
 
 const cases: readonly (readonly [
   what: string,

@@ -24,11 +24,11 @@ export interface HashComparison {
  * confirmed proves nothing, because a corrupt leader may have sent it. It only counts when all
  * voters reported and nobody differs: then nobody is accused.
  */
-export const compareHashes = (
+export function compareHashes(
   { members }: Configuration,
   index: LogIndex,
   reports: ReadonlyMap<NodeId, HashReport>,
-): HashComparison => {
+): HashComparison {
   const voters = members.filter(({ role }) => role === "voter").map(({ id }) => reports.get(id));
   const proofs = new Map<number, number>();
   for (const report of voters) {
@@ -41,11 +41,13 @@ export const compareHashes = (
     majority: proven ?? (isUnanimous ? (voters[0]?.hash ?? null) : null),
     members: members.map(({ id, name }) => ({ nodeId: id, name, report: reports.get(id) ?? null })),
   };
-};
+}
 
 /** Two of those who reported differ. */
-export const hasDifference = ({ members }: HashComparison): boolean =>
-  countHashes(members.flatMap(({ report }) => report ?? [])) > 1;
+export function hasDifference({ members }: HashComparison): boolean {
+  return countHashes(members.flatMap(({ report }) => report ?? [])) > 1;
+}
 
-const countHashes = (reports: Iterable<HashReport>): number =>
-  new Set([...reports].map(({ hash }) => hash)).size;
+function countHashes(reports: Iterable<HashReport>): number {
+  return new Set([...reports].map(({ hash }) => hash)).size;
+}

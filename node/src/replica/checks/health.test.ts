@@ -6,12 +6,15 @@ import { Standing } from "../standing.ts";
 import { Health } from "./health.ts";
 
 const limits = { healthCheckMs: 100, healthTimeoutMs: 300, learnerGapMax: 5 };
-const raft = (facts: Record<string, unknown> = {}): RaftStatus =>
-  ({ role: "follower", leader: 2, commitIndex: 10, ...facts }) as never as RaftStatus;
-const reason = (health: Health, nowMs: number, facts: Record<string, unknown> = {}): string => {
+
+function raft(facts: Record<string, unknown> = {}): RaftStatus {
+  return { role: "follower", leader: 2, commitIndex: 10, ...facts } as never as RaftStatus;
+}
+
+function reason(health: Health, nowMs: number, facts: Record<string, unknown> = {}): string {
   const appliedIndex = Number(facts["appliedIndex"] ?? 10);
   return health.notReadyReason({ nowMs, raft: raft(facts), appliedIndex });
-};
+}
 
 test("a node is ready while its last linearizable read is recent", () => {
   const health = new Health(limits);
@@ -46,8 +49,9 @@ test("a change of leader is noted once", () => {
   );
 });
 
-const members = (...ids: number[]): RaftStatus["configuration"] =>
-  ({ members: ids.map((id) => ({ id })) }) as never as RaftStatus["configuration"];
+function members(...ids: number[]): RaftStatus["configuration"] {
+  return { members: ids.map((id) => ({ id })) } as never as RaftStatus["configuration"];
+}
 
 test("a member is removed once a committed configuration of its time does without it", () => {
   const standing = new Standing(node(7), new Health(limits));

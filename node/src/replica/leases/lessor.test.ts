@@ -5,12 +5,14 @@ import type { Command } from "../../kv/index.ts";
 import type { LeaseChange } from "../ports.ts";
 import { LeaseKeeper } from "./lessor.ts";
 
-const granted = (lease: bigint, ttlMs: number): LeaseChange => ({
-  type: "granted",
-  lease,
-  ttlMs,
-  grantedAt: 9,
-});
+function granted(lease: bigint, ttlMs: number): LeaseChange {
+  return {
+    type: "granted",
+    lease,
+    ttlMs,
+    grantedAt: 9,
+  };
+}
 
 /** The part of a leader that a keeper sees, in the hands of a test. */
 class Leader {

@@ -7,9 +7,10 @@ import { LeaseRequests } from "./requests.ts";
 
 const status = statusWith({ leader: node(2), role: "follower" });
 
-const requestsOf = (
-  own: "leader" | "follower",
-): { readonly requests: LeaseRequests; readonly sent: PeerMessage[] } => {
+function requestsOf(own: "leader" | "follower"): {
+  readonly requests: LeaseRequests;
+  readonly sent: PeerMessage[];
+} {
   const sent: PeerMessage[] = [];
   const keeper = new LeaseKeeper({
     reader: { lease: () => undefined, leases: () => [] },
@@ -28,7 +29,7 @@ const requestsOf = (
     reaches: () => true,
   });
   return { requests, sent };
-};
+}
 
 test("what comes in one turn goes to the leader in one message", async () => {
   const { requests, sent } = requestsOf("follower");

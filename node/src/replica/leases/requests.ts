@@ -37,11 +37,11 @@ export interface LeaseRequestPorts {
 /** A process that takes longer between two ticks was stopped. */
 const PAUSE_TICKS = 10;
 
-export const createLeases = (
+export function createLeases(
   { options, storage, transport, runtime, takesExpiry }: ReplicaSetup,
   core: Pick<LeaseKeeperPorts, "status" | "confirm" | "propose">,
-): LeaseRequests =>
-  new LeaseRequests({
+): LeaseRequests {
+  return new LeaseRequests({
     requestsMax: options.readsMax,
     origin: options.origin,
     keeper: new LeaseKeeper({
@@ -54,6 +54,7 @@ export const createLeases = (
     send: (to, message) => transport.send(to, message),
     reaches: (peer) => transport.reaches(peer),
   });
+}
 
 export class LeaseRequests implements PendingRequests {
   readonly #ports: LeaseRequestPorts;

@@ -5,17 +5,17 @@ import { LeaseTimers } from "./timers.ts";
 const PAUSE_MS = 1000;
 
 /** Lets time pass in steps of 50 ms. @returns when each lease expired */
-const run = (
+function run(
   timers: LeaseTimers,
   fromMs: number,
   toMs: number,
-): readonly (readonly [bigint, number])[] => {
+): readonly (readonly [bigint, number])[] {
   const expired: [bigint, number][] = [];
   for (let now = fromMs; now <= toMs; now += 50) {
     for (const lease of timers.pass(now, 99)) expired.push([lease, now]);
   }
   return expired;
-};
+}
 
 test("a lease expires after its time to live, not before and hardly later", () => {
   const timers = new LeaseTimers(0, PAUSE_MS);

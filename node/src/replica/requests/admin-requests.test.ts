@@ -23,7 +23,7 @@ const LEADERLESS = statusWith();
 const LEADING = statusWith({ role: "leader", leader: node(1) });
 const FOLLOWING = statusWith({ leader: node(2) });
 
-const createRequests = (options: { origin?: number; isReached?: boolean } = {}) => {
+function createRequests(options: { origin?: number; isReached?: boolean } = {}) {
   const sent: { to: number; message: PeerMessage }[] = [];
   const requests = new AdminRequests({
     requestsMax: 2,
@@ -32,17 +32,17 @@ const createRequests = (options: { origin?: number; isReached?: boolean } = {}) 
     reaches: () => options.isReached ?? true,
   });
   return { requests, sent };
-};
+}
 
 /** Adds a request on the leader and has the core append it at `index`. */
-const appendOnLeader = (requests: AdminRequests, index: number): Promise<unknown> => {
+function appendOnLeader(requests: AdminRequests, index: number): Promise<unknown> {
   const promise = requests.add(remove, 1000);
   const [input] = requests.route(LEADING);
   assert.equal(input?.type, "changeMembership");
   const id = input.type === "changeMembership" ? input.id : -1;
   requests.accepted(appended({ id, index: at(index), term: term(3) }), at(0));
   return promise;
-};
+}
 
 test("a change on the leader is answered when its entry is applied", async () => {
   const { requests } = createRequests();

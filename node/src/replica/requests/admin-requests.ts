@@ -48,10 +48,11 @@ const REPLACED: AdminOutcome = {
   detail: "another leader replaced the change",
 };
 
-const toInput = (id: number, request: AdminRequest): Input =>
-  request.type === "changeMembership"
+function toInput(id: number, request: AdminRequest): Input {
+  return request.type === "changeMembership"
     ? { type: "changeMembership", id, change: request.change }
     : { type: "transferLeadership", id, target: request.target };
+}
 
 export class AdminRequests implements PendingRequests {
   readonly #ports: AdminPorts;

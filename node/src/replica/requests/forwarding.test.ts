@@ -115,12 +115,12 @@ test("what the connection to the leader has no room for waits instead of being l
 });
 
 /** The bytes of a command, changed. */
-const altered = (change: (bytes: Uint8Array) => void): Uint8Array => {
+function altered(change: (bytes: Uint8Array) => void): Uint8Array {
   // Memory of its own, so that a view on all of it is one on the command.
   const bytes = Uint8Array.from(encodeCommand({ origin: 9, sequence: 4, timestampMs: 0 }, command));
   change(bytes);
   return bytes;
-};
+}
 
 test("a leader takes nothing of a forward with a command that it cannot read", () => {
   const good = {

@@ -59,8 +59,9 @@ const clockTicks = 4;
  * Reasons after which the same proposal may be routed again: it was not appended. One that expired
  * in the leader's clock may have been a little early; its own node ends it when its time has come.
  */
-const mayRouteAgain = (reason: ForwardRejection): boolean =>
-  reason === "notLeader" || reason === "leaderNotReady" || reason === "expired";
+function mayRouteAgain(reason: ForwardRejection): boolean {
+  return reason === "notLeader" || reason === "leaderNotReady" || reason === "expired";
+}
 
 interface RejectedGroup {
   readonly to: NodeId;
@@ -68,13 +69,13 @@ interface RejectedGroup {
   readonly sequences: number[];
 }
 
-const groupOf = (
+function groupOf(
   to: NodeId,
   about: { readonly origin: number; readonly term: Term; readonly reason: ForwardRejection },
-): RejectedGroup => {
+): RejectedGroup {
   const sequences: number[] = [];
   return { to, message: { type: "forwardRejected", ...about, sequences }, sequences };
-};
+}
 
 /**
  * What is appended is applied by every replica, and one that cannot read it must end: a damaged or
@@ -97,11 +98,14 @@ function checkForwarded(
  * have all replicas declared corrupt. A leader that was just deposed forwards one, and plans again
  * if it leads again.
  */
-const isInternal = (type: Command["type"]): boolean =>
-  type === "verifyHash" ||
-  type === "changeSettings" ||
-  type === "expireLease" ||
-  type === "checkpointLeases";
+function isInternal(type: Command["type"]): boolean {
+  return (
+    type === "verifyHash" ||
+    type === "changeSettings" ||
+    type === "expireLease" ||
+    type === "checkpointLeases"
+  );
+}
 
 export class Forwarding implements PendingRequests {
   readonly #table: ProposalTable;

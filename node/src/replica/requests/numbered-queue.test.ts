@@ -6,7 +6,9 @@ interface Item {
   readonly name: string;
 }
 
-const item = (name: string): Item => ({ name });
+function item(name: string): Item {
+  return { name };
+}
 
 test("items go out by their numbers, in any order and once", () => {
   const queue = new NumberedQueue<Item>();

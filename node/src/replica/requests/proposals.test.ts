@@ -14,7 +14,11 @@ import { ProposalTable } from "./proposals.ts";
 
 const term = toTerm(1);
 const limits = { proposalsMax: 3, proposalBytesMax: 100 };
-const encode = (sequence: number): Uint8Array => Uint8Array.of(sequence);
+
+function encode(sequence: number): Uint8Array {
+  return Uint8Array.of(sequence);
+}
+
 const result: CommandResult = { type: "put", revision: 7 as Revision, created: true };
 
 test("a proposal is routed once and settled by its sequence", async () => {

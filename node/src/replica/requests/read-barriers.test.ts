@@ -6,12 +6,12 @@ import { requestKind } from "./request-id.ts";
 
 const STATUS = statusWith();
 
-const ask = (reads: ReadBarriers, nowMs: number = 0): number => {
+function ask(reads: ReadBarriers, nowMs: number = 0): number {
   const [input] = reads.route(STATUS, nowMs);
   assert.ok(input?.type === "readIndex");
   assert.equal(requestKind(input.id), "read");
   return input.id;
-};
+}
 
 test("reads of one turn share a barrier and wait until its index is applied", async () => {
   const reads = new ReadBarriers(10);

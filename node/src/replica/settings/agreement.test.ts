@@ -17,11 +17,14 @@ import type { PendingChange } from "./plan.ts";
 const INTERVAL_MS = 500;
 const [k1, k2] = ["k1", "k2"].map((id): SealingKey => ({ id, fingerprint: id }));
 assert.ok(k1 !== undefined && k2 !== undefined);
-const withKey = (activeKey: SealingKey): Announcement => ({
-  featureVersion: FEATURE_VERSION,
-  activeKey,
-  olderKeys: [],
-});
+
+function withKey(activeKey: SealingKey): Announcement {
+  return {
+    featureVersion: FEATURE_VERSION,
+    activeKey,
+    olderKeys: [],
+  };
+}
 
 /** Node 1 of three, and what it does. */
 class World {

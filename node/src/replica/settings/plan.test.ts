@@ -6,15 +6,18 @@ import { toIncarnation } from "../../raft/index.ts";
 import type { Announcement } from "../ports.ts";
 import { needsOfKeys, planSettings, type SettingsPlan } from "./plan.ts";
 
-const key = (id: string, fingerprint = id): SealingKey => ({ id, fingerprint });
+function key(id: string, fingerprint = id): SealingKey {
+  return { id, fingerprint };
+}
+
 const [k1, k2] = [key("k1"), key("k2")];
 const start: ClusterSettings = { featureVersion: 1, sealingKey: k1 };
 
 /** Members n1, n2, …: what each announced, n1 leads; null: nothing yet. */
-const planOf = (
+function planOf(
   told: readonly ([number, SealingKey | null] | null)[],
   settings = start,
-): SettingsPlan => {
+): SettingsPlan {
   const announced = told.flatMap((one, at) => {
     if (one === null) return [];
     const announcement: Announcement = { featureVersion: one[0], activeKey: one[1], olderKeys: [] };
@@ -30,7 +33,7 @@ const planOf = (
   }));
   const own = announced[0]?.[1] ?? { featureVersion: 1, activeKey: null, olderKeys: [] };
   return planSettings({ own, members, announced: new Map(announced), settings });
-};
+}
 
 test("a key can be deleted when every member has announced that it doesn't need it", () => {
   const members = [1, 2, 3].map((id) => ({

@@ -17,22 +17,23 @@ const DONE: Reencryption = {
 };
 
 /** What a leader does that has just ended a re-encryption, but for `changes`. */
-const stepWith = (
+function stepWith(
   reencryption: Reencryption | undefined,
   changes: Partial<ReencryptionFacts> & { readonly compactRevision?: number } = {},
   limits = LIMITS,
-): ReencryptionStep => {
+): ReencryptionStep {
   const { compactRevision = 3, ...facts } = changes;
   const key = { featureVersion: 1, sealingKey: { id: "k2", fingerprint: "f" } };
   const settings: ClusterSettings = reencryption === undefined ? key : { ...key, reencryption };
   const state = { settings, compactRevision: toRevision(compactRevision) };
   const present = { isLeader: true, isReady: true, state, removedRevision: compactRevision };
   return nextStep(limits, { ...present, sealingMs: 60, wallMs: 1500, ...facts });
-};
-const typeOf = (...words: Parameters<typeof stepWith>): string => {
+}
+
+function typeOf(...words: Parameters<typeof stepWith>): string {
   const step = stepWith(...words);
   return step.type === "propose" ? step.command.type : step.type;
-};
+}
 
 test("re-encryption begins once no request can still bring a value with the former key", () => {
   assert.equal(typeOf(undefined, { sealingMs: 59 }), "wait");

@@ -42,7 +42,7 @@ type ReencryptStep = Extract<ReencryptionStep, { readonly type: "reencrypt" }>;
 const WAIT: ReencryptionStep = { type: "wait" };
 
 /** What a node does next, given that it has older keys. */
-export const nextStep = (limits: Limits, facts: ReencryptionFacts): ReencryptionStep => {
+export function nextStep(limits: Limits, facts: ReencryptionFacts): ReencryptionStep {
   const { isLeader, state, wallMs } = facts;
   const { reencryption, sealingKey } = state.settings;
   if (reencryption === undefined) {
@@ -57,7 +57,7 @@ export const nextStep = (limits: Limits, facts: ReencryptionFacts): Reencryption
   if (facts.removedRevision >= revision) return facts.isReady ? { type: "retire" } : WAIT;
   const compacts = isLeader && limits.historyKeptRevisions > 0 && state.compactRevision < revision;
   return compacts ? { type: "propose", command: { type: "compact", revision } } : WAIT;
-};
+}
 
 /** A value that keeps a rotation from going on. */
 export interface UnreadableValue {

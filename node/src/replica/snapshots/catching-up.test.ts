@@ -6,7 +6,7 @@ import { CatchingUp, SILENCE_MS_MAX } from "./catching-up.ts";
 
 const GAP_MAX = 10;
 
-const statusWith = (matchIndex: number, recentActive = true): RaftStatus => {
+function statusWith(matchIndex: number, recentActive = true): RaftStatus {
   const follower: Progress = {
     id: node(2),
     matchIndex: at(matchIndex),
@@ -15,13 +15,13 @@ const statusWith = (matchIndex: number, recentActive = true): RaftStatus => {
     recentActive,
   };
   return { lastIndex: at(100), progress: [follower] } as never as RaftStatus;
-};
+}
 
-const begin = (): CatchingUp => {
+function begin(): CatchingUp {
   const catchingUp = new CatchingUp(GAP_MAX);
   catchingUp.begin(node(2), 0);
   return catchingUp;
-};
+}
 
 test("a follower catches up from its snapshot until it lacks only a few entries", () => {
   const catchingUp = begin();

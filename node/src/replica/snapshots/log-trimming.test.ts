@@ -6,15 +6,17 @@ import { trimTarget } from "./log-trimming.ts";
 
 const limits = { logEntriesKept: 10, logEntriesKeptMax: 100, logTrimEntries: 20 };
 
-const follower = (matchIndex: number, recentActive = true): Progress => ({
-  id: node(2),
-  matchIndex: at(matchIndex),
-  nextIndex: at(matchIndex + 1),
-  state: "replicate",
-  recentActive,
-});
+function follower(matchIndex: number, recentActive = true): Progress {
+  return {
+    id: node(2),
+    matchIndex: at(matchIndex),
+    nextIndex: at(matchIndex + 1),
+    state: "replicate",
+    recentActive,
+  };
+}
 
-const target = (
+function target(
   appliedIndex: number,
   facts: {
     first?: number;
@@ -23,8 +25,8 @@ const target = (
     isCatchingUp?: boolean;
     excess?: number;
   } = {},
-): number | null =>
-  trimTarget(limits, {
+): number | null {
+  return trimTarget(limits, {
     status: {
       firstIndex: at(facts.first ?? 1),
       progress: facts.progress ?? [],
@@ -34,6 +36,7 @@ const target = (
     snapshotInFlight: facts.snapshot === undefined ? null : at(facts.snapshot),
     catchingUp: new Set(facts.isCatchingUp === true ? [node(2)] : []),
   });
+}
 
 test("applied entries are trimmed but for those that are kept", () => {
   assert.equal(target(200), 190);

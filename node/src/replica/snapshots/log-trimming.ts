@@ -25,7 +25,7 @@ export interface TrimFacts {
  * has caught up, however many entries that are, or it would need one snapshot after the other. An
  * oversized log loses its oldest entries whoever needs them.
  */
-export const trimTarget = (limits: TrimLimits, facts: TrimFacts): LogIndex | null => {
+export function trimTarget(limits: TrimLimits, facts: TrimFacts): LogIndex | null {
   const { status, appliedIndex, snapshotInFlight, catchingUp } = facts;
   const excessIndex = Math.min(facts.excessIndex, appliedIndex);
   let target = appliedIndex - limits.logEntriesKept;
@@ -41,4 +41,4 @@ export const trimTarget = (limits: TrimLimits, facts: TrimFacts): LogIndex | nul
   const trimmed = target - (status.firstIndex - 1);
   const isWorthIt = trimmed >= limits.logTrimEntries || excessIndex >= status.firstIndex;
   return isWorthIt ? toLogIndex(target) : null;
-};
+}

@@ -6,12 +6,14 @@ import type { IncomingSnapshot, SnapshotSink, SnapshotSource, StateSummary } fro
 import { SnapshotReceiver } from "./receiver.ts";
 import { SnapshotSender } from "./sender.ts";
 
-const metadata = (index: number): SnapshotMetadata => ({
-  index: at(index),
-  term: term(1),
-  configuration: { members: [] },
-  configurationIndex: at(1),
-});
+function metadata(index: number): SnapshotMetadata {
+  return {
+    index: at(index),
+    term: term(1),
+    configuration: { members: [] },
+    configurationIndex: at(1),
+  };
+}
 
 /** The receiving side with storage and a stream that do what the test says. */
 class Reception {
@@ -119,7 +121,7 @@ test("a newer snapshot takes the place of one under way, but not of one being in
   assert.deepEqual(reception.events, ["abort", "reject 10", "reject 30"]);
 });
 
-const createSender = (streamsMax: number) => {
+function createSender(streamsMax: number) {
   const events: string[] = [];
   const leads = { term: term(3) as Term | null };
   const opening: (() => void)[] = [];
@@ -150,7 +152,7 @@ const createSender = (streamsMax: number) => {
     for (const each of opening.splice(0)) each();
   };
   return { sender, events, leads, open, end: (delivered: boolean) => ends.shift()?.(delivered) };
-};
+}
 
 test("snapshots are streamed a bounded number at a time, one for each follower", () => {
   const { sender, events, open, end } = createSender(1);

@@ -26,17 +26,19 @@ function encodeHeader(identity: NodeIdentity, source: SnapshotSource): Uint8Arra
   return new ByteWriter(1024).raw(magic).u8(backupVersion).text(header).finish();
 }
 
-const frame = (chunk: Uint8Array): Uint8Array =>
-  new ByteWriter(chunk.length + 4).bytes(chunk).finish();
+function frame(chunk: Uint8Array): Uint8Array {
+  return new ByteWriter(chunk.length + 4).bytes(chunk).finish();
+}
 
 /** @throws ApiError OVERLOADED when the state was replaced and had to make room */
-const nextChunk = (source: SnapshotSource): Promise<Uint8Array | null> =>
-  new Promise((resolve, reject) => {
+function nextChunk(source: SnapshotSource): Promise<Uint8Array | null> {
+  return new Promise((resolve, reject) => {
     source.next(resolve, () => {
       const why = "this node received two snapshots from the leader while it sent the backup";
       reject(new ApiError("OVERLOADED", why));
     });
   });
+}
 
 /** The bytes of a backup file. The caller closes `source`. */
 export async function* encodeBackup(

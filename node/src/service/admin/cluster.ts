@@ -1,7 +1,7 @@
 /** Membership and leadership. Every call works on any node: the replica forwards to the leader. */
 import type {
-  AddMemberResponse,
   AddMemberBody,
+  AddMemberResponse,
   ClusterHistory,
   ClusterStatus,
   ClusterWatches,

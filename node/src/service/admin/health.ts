@@ -8,8 +8,9 @@ import type { NodeService } from "../../replica/index.ts";
 const healthPaths = ["/livez", "/readyz", "/startupz"] as const;
 export type HealthPath = (typeof healthPaths)[number];
 
-export const isHealthPath = (path: string): path is HealthPath =>
-  healthPaths.some((one) => one === path);
+export function isHealthPath(path: string): path is HealthPath {
+  return healthPaths.some((one) => one === path);
+}
 
 /** Everything found out, and whether it is good. */
 interface Finding {
@@ -18,7 +19,9 @@ interface Finding {
   readonly checks: readonly HealthCheck[];
 }
 
-const check = (name: string, ok: boolean, detail: string): HealthCheck => ({ name, ok, detail });
+function check(name: string, ok: boolean, detail: string): HealthCheck {
+  return { name, ok, detail };
+}
 
 function findLiveness(node: NodeService): Finding {
   // This code runs, so the event loop turns: there is nothing else that a restart would heal.

@@ -68,11 +68,11 @@ export function findMember(raft: RaftStatus, idOrName: string): Member {
   throw new ApiError("CHANGE_REJECTED", `${shown} could be ${both.join(" or ")}`);
 }
 
-const parsesAsBaseUrl = (text: string): boolean => {
+function parsesAsBaseUrl(text: string): boolean {
   // In a URL, a backslash begins a path as a slash does.
   if (!/^https?:\/\/[^/\\?#@\s]+$/.test(text)) return false;
   return URL.canParse(text);
-};
+}
 
 /** @throws ApiError INVALID_BODY */
 export function checkAddresses(addresses: {

@@ -45,7 +45,7 @@ export function certificatesInUse(
 }
 
 /** Nothing on nodes that don't lead. */
-const rotationOf = (status: ReplicaStatus | undefined): Pick<ValueEncryption, "encryption"> => {
+function rotationOf(status: ReplicaStatus | undefined): Pick<ValueEncryption, "encryption"> {
   if (status === undefined || status.keyNeeds.length === 0) return {};
   const { reencryption } = status.state.settings;
   const reencryptedKeys = reencryption?.keysDone ?? null;
@@ -56,15 +56,17 @@ const rotationOf = (status: ReplicaStatus | undefined): Pick<ValueEncryption, "e
       ? {}
       : { unreadable: { ...keyToJson(unreadable.key), reason: unreadable.reason } };
   return { encryption: { keys, reencryptedKeys, historyRevision, ...stuck } };
-};
+}
 
 /** @param status undefined: the node has no replica */
-export const valueEncryptionOf = (status: ReplicaStatus | undefined): ValueEncryption => ({
-  keys: status?.state.keys ?? 0,
-  sealingKey: status?.state.settings.sealingKey?.id ?? null,
-  pendingChanges: status?.pendingChanges ?? [],
-  ...rotationOf(status),
-});
+export function valueEncryptionOf(status: ReplicaStatus | undefined): ValueEncryption {
+  return {
+    keys: status?.state.keys ?? 0,
+    sealingKey: status?.state.settings.sealingKey?.id ?? null,
+    pendingChanges: status?.pendingChanges ?? [],
+    ...rotationOf(status),
+  };
+}
 
 /** For administrators. @throws ApiError */
 export class Security {

@@ -105,5 +105,6 @@ async function refresh(
 }
 
 /** The cluster, not this node, is the reason: another node may have newer data. */
-const isTemporary = ({ code }: ReplicaError): boolean =>
-  code === "NO_LEADER" || code === "OVERLOADED" || code === "DEADLINE_EXCEEDED";
+function isTemporary({ code }: ReplicaError): boolean {
+  return code === "NO_LEADER" || code === "OVERLOADED" || code === "DEADLINE_EXCEEDED";
+}

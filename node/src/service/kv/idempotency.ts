@@ -35,10 +35,10 @@ export interface Proposed {
 
 const ID_BYTES = 16;
 
-const idOf = (identity: Identity | null, { key }: IdempotentRequest): Buffer => {
+function idOf(identity: Identity | null, { key }: IdempotentRequest): Buffer {
   const name = JSON.stringify([identity?.issuer, identity?.subject, key]);
   return hash("sha256", name, "buffer").subarray(0, ID_BYTES);
-};
+}
 
 export class OnceWriter {
   readonly #sealer: Sealer;

@@ -21,7 +21,10 @@ interface Waiter {
 
 /** A gRPC client sends the time that it has left, so no two of its deadlines are equal. */
 const deadlineStepMs = 100;
-const stepOf = (deadlineMs: number): number => Math.ceil(deadlineMs / deadlineStepMs);
+
+function stepOf(deadlineMs: number): number {
+  return Math.ceil(deadlineMs / deadlineStepMs);
+}
 
 /** Gets with similar deadlines share a barrier, which has the longest of them. */
 interface Batch {

@@ -34,23 +34,23 @@ export interface Footprint {
   readonly writes: readonly KeyRange[];
 }
 
-export const needsOfTransaction = (transaction: ClientTransaction): readonly Need[] => {
+export function needsOfTransaction(transaction: ClientTransaction): readonly Need[] {
   const { reads, writes } = footprintOf(transaction);
   return [
     ...(reads.length === 0 ? [] : [{ verb: "read", ranges: reads } as const]),
     ...(writes.length === 0 ? [] : [{ verb: "write", ranges: writes } as const]),
   ];
-};
+}
 
-const footprintOf = ({ comparisons, success, failure }: ClientTransaction): Footprint => {
+function footprintOf({ comparisons, success, failure }: ClientTransaction): Footprint {
   const parts = [...success, ...failure].map(footprintOfOperation);
   return {
     reads: [...comparisons.map(({ range }) => range), ...parts.flatMap(({ reads }) => reads)],
     writes: parts.flatMap(({ writes }) => writes),
   };
-};
+}
 
-const footprintOfOperation = (operation: ClientOperation): Footprint => {
+function footprintOfOperation(operation: ClientOperation): Footprint {
   switch (operation.type) {
     case "put": {
       const range = { start: operation.key, end: null };
@@ -68,7 +68,7 @@ const footprintOfOperation = (operation: ClientOperation): Footprint => {
     case "reject":
       return { reads: [], writes: [] };
   }
-};
+}
 
 /**
  * Checks sizes and numbers, and that no key can be changed twice.
@@ -146,7 +146,7 @@ interface Changes {
 }
 
 /** Only one branch of a nested transaction runs, so its branches may change the same key. */
-const changesOf = (operation: ClientOperation): Changes => {
+function changesOf(operation: ClientOperation): Changes {
   switch (operation.type) {
     case "put":
       return { puts: [{ start: operation.key, end: null }], deletes: [] };
@@ -163,7 +163,7 @@ const changesOf = (operation: ClientOperation): Changes => {
       };
     }
   }
-};
+}
 
 interface PlacedPut {
   readonly key: Uint8Array;
@@ -209,10 +209,12 @@ function firstFrom(puts: readonly PlacedPut[], key: Uint8Array): number {
 }
 
 /** @param key not before the start of the range */
-const isBeforeEnd = (key: Uint8Array, { start, end }: KeyRange): boolean =>
-  end === null
+function isBeforeEnd(key: Uint8Array, { start, end }: KeyRange): boolean {
+  return end === null
     ? Buffer.compare(key, start) === 0
     : end.length === 0 || Buffer.compare(key, end) < 0;
+}
 
-const duplicate = (): ApiError =>
-  new ApiError("DUPLICATE_KEY", "a key would be changed twice by one transaction");
+function duplicate(): ApiError {
+  return new ApiError("DUPLICATE_KEY", "a key would be changed twice by one transaction");
+}

@@ -37,11 +37,11 @@ export interface ViewPorts {
 
 const noValue = new Uint8Array(0);
 
-export const tooLarge = ({ keysMax, bytesMax }: TransactionLimits): ApiError => {
+export function tooLarge({ keysMax, bytesMax }: TransactionLimits): ApiError {
   const limit = `${keysMax} keys or ${bytesMax} bytes`;
   const why = `the transaction reads more than ${limit}, or changes more than 10000 keys`;
   return new ApiError("RANGE_TOO_LARGE", `${why}; nothing was changed`);
-};
+}
 
 /** Every read throws ApiError REVISION_COMPACTED, OVERLOADED or DEADLINE_EXCEEDED. */
 export class TransactionView implements Disposable {
@@ -158,14 +158,20 @@ export class TransactionView implements Disposable {
 /** Memory of a row beside its key and value. */
 const ROW_BYTES = 256;
 
-const bytesOf = (rows: Rows<KvRecord>["rows"]): number =>
-  rows.reduce((sum, { key, record }) => sum + key.length + record.value.length, 0);
+function bytesOf(rows: Rows<KvRecord>["rows"]): number {
+  return rows.reduce((sum, { key, record }) => sum + key.length + record.value.length, 0);
+}
 
-const compacted = (revision: Revision): ApiError =>
-  new ApiError("REVISION_COMPACTED", "the revision that the transaction reads is compacted", {
-    revision,
-  });
+function compacted(revision: Revision): ApiError {
+  return new ApiError(
+    "REVISION_COMPACTED",
+    "the revision that the transaction reads is compacted",
+    {
+      revision,
+    },
+  );
+}
 
-const missing = (): never => {
+function missing(): never {
   throw new Error("a comparison of values has no result");
-};
+}

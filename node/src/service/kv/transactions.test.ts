@@ -13,45 +13,72 @@ import type {
 } from "./transaction-shape.ts";
 import type { TransactionResult } from "./transactions.ts";
 
-const bytes = (text: string): Uint8Array => Buffer.from(text);
-const one = (key: string) => ({ start: bytes(key), end: null });
-const under = (prefix: string) => ({ start: bytes(`${prefix}/`), end: bytes(`${prefix}0`) });
-const put = (key: string, value: string, returnsPrevious = false): TransactionOperation => ({
-  type: "put",
-  key: bytes(key),
-  value: bytes(value),
-  returnsPrevious,
-});
-const remove = (range: ReturnType<typeof one | typeof under>): TransactionOperation => ({
-  type: "delete",
-  range,
-  returnsPrevious: false,
-});
-const read = (
+function bytes(text: string): Uint8Array {
+  return Buffer.from(text);
+}
+
+function one(key: string) {
+  return { start: bytes(key), end: null };
+}
+
+function under(prefix: string) {
+  return { start: bytes(`${prefix}/`), end: bytes(`${prefix}0`) };
+}
+
+function put(key: string, value: string, returnsPrevious = false): TransactionOperation {
+  return {
+    type: "put",
+    key: bytes(key),
+    value: bytes(value),
+    returnsPrevious,
+  };
+}
+
+function remove(range: ReturnType<typeof one | typeof under>): TransactionOperation {
+  return {
+    type: "delete",
+    range,
+    returnsPrevious: false,
+  };
+}
+
+function read(
   range: ReturnType<typeof one | typeof under>,
   limit: number | null = null,
-): TransactionOperation => ({ type: "range", range, limit, keysOnly: false });
-const txn = (parts: Partial<Transaction>): Transaction => ({
-  comparisons: [],
-  success: [],
-  failure: [],
-  ...parts,
-});
-const version = (key: string, operator: Comparison["operator"], operand: number): Comparison => ({
-  range: one(key),
-  target: "version",
-  operator,
-  operand,
-});
+): TransactionOperation {
+  return { type: "range", range, limit, keysOnly: false };
+}
 
-const valueIs = (key: string, operator: Comparison["operator"], operand: string): Comparison => ({
-  range: one(key),
-  target: "value",
-  operator,
-  operand: bytes(operand),
-});
+function txn(parts: Partial<Transaction>): Transaction {
+  return {
+    comparisons: [],
+    success: [],
+    failure: [],
+    ...parts,
+  };
+}
 
-const asItIs = async (result: TransactionResult): Promise<TransactionResult> => result;
+function version(key: string, operator: Comparison["operator"], operand: number): Comparison {
+  return {
+    range: one(key),
+    target: "version",
+    operator,
+    operand,
+  };
+}
+
+function valueIs(key: string, operator: Comparison["operator"], operand: string): Comparison {
+  return {
+    range: one(key),
+    target: "value",
+    operator,
+    operand: bytes(operand),
+  };
+}
+
+async function asItIs(result: TransactionResult): Promise<TransactionResult> {
+  return result;
+}
 
 interface Store extends AsyncDisposable {
   readonly api: TestApi;
@@ -73,10 +100,11 @@ async function open(...flags: readonly string[]): Promise<Store> {
   };
 }
 
-const show = ({ key, value, metadata }: KeyOfRange): string =>
-  `${Buffer.from(key)}=${Buffer.from(value())}@${metadata.modRevision}v${metadata.version}`;
+function show({ key, value, metadata }: KeyOfRange): string {
+  return `${Buffer.from(key)}=${Buffer.from(value())}@${metadata.modRevision}v${metadata.version}`;
+}
 
-const shown = (result: OperationResult<KeyOfRange> | undefined): unknown => {
+function shown(result: OperationResult<KeyOfRange> | undefined): unknown {
   switch (result?.type) {
     case "put":
       return result.previous === null ? null : show(result.previous);
@@ -87,7 +115,7 @@ const shown = (result: OperationResult<KeyOfRange> | undefined): unknown => {
     default:
       return result?.results.map(shown);
   }
-};
+}
 
 test("a lock is taken once", async () => {
   await using store = await open();

@@ -96,10 +96,12 @@ type Plan =
 const BACKOFF_MS_MAX = 50;
 
 /** The caller with the time that is left. */
-const timed = ({ caller, endsAtMs }: Call): Caller => ({
-  ...caller,
-  deadlineMs: Math.max(1, endsAtMs - performance.now()),
-});
+function timed({ caller, endsAtMs }: Call): Caller {
+  return {
+    ...caller,
+    deadlineMs: Math.max(1, endsAtMs - performance.now()),
+  };
+}
 
 export class Transactions {
   readonly #gate: Gate;
@@ -357,8 +359,9 @@ export class Transactions {
 }
 
 /** A read of a range. It stays out of the log: it would hold up the writer of every replica. */
-const isScan = (operation: TransactionOperation): boolean =>
-  operation.type === "range" && operation.range.end !== null;
+function isScan(operation: TransactionOperation): boolean {
+  return operation.type === "range" && operation.range.end !== null;
+}
 
 const LEASE_DENIED = { type: "reject", code: "LEASE_NOT_FOUND" } as const;
 

@@ -29,6 +29,7 @@ interface ResultTypes {
   readonly batch: "batch";
   readonly compact: "compacted";
 }
+
 const resultTypes: ResultTypes = {
   put: "put",
   delete: "deleted",
@@ -43,12 +44,16 @@ export type ResultOf<T extends WriteType> = Extract<
   { readonly type: ResultTypes[T] }
 >;
 
-export const isResultOf = <T extends WriteType>(
+export function isResultOf<T extends WriteType>(
   type: T,
   result: CommandResult,
-): result is ResultOf<T> => result.type === resultTypes[type];
+): result is ResultOf<T> {
+  return result.type === resultTypes[type];
+}
 
-const one = (key: Uint8Array): KeyRange => ({ start: key, end: null });
+function one(key: Uint8Array): KeyRange {
+  return { start: key, end: null };
+}
 
 /** Everything that a write touches. */
 export function needsOf(write: Write): readonly Need[] {
@@ -73,14 +78,18 @@ export function leasesOf(write: Write): readonly bigint[] {
   return write.type === "batch" ? [...new Set(write.operations.flatMap(leasesOfOne))] : noLeases;
 }
 
-export const leasesOfOne = (operation: PutOperation | DeleteOperation): readonly bigint[] =>
-  operation.type === "put" && typeof operation.lease === "bigint" ? [operation.lease] : noLeases;
+export function leasesOfOne(operation: PutOperation | DeleteOperation): readonly bigint[] {
+  return operation.type === "put" && typeof operation.lease === "bigint"
+    ? [operation.lease]
+    : noLeases;
+}
 
 type Batch = Extract<Write, { readonly type: "batch" }>;
 
 /** The command to propose: its value encrypted, and bound to its key. */
-export const seal = (write: Exclude<Write, Batch>, sealer: Sealer): Command =>
-  write.type === "put" ? { ...write, value: sealer.seal(write.key, write.value) } : write;
+export function seal(write: Exclude<Write, Batch>, sealer: Sealer): Command {
+  return write.type === "put" ? { ...write, value: sealer.seal(write.key, write.value) } : write;
+}
 
 /** The same for all values of a batch. The largest would hold up everything else for too long. */
 export async function sealBatch(batch: Batch, sealer: Sealer, turns: ReadTurns): Promise<Command> {
@@ -124,8 +133,9 @@ export function checkBatchLength(operations: number, { batchOperationsMax }: Lim
   throw batchTooLarge(batchOperationsMax);
 }
 
-export const batchTooLarge = (operationsMax: number): ApiError =>
-  new ApiError("BATCH_TOO_LARGE", `more operations than the limit of ${operationsMax}`);
+export function batchTooLarge(operationsMax: number): ApiError {
+  return new ApiError("BATCH_TOO_LARGE", `more operations than the limit of ${operationsMax}`);
+}
 
 /** @param current CONDITION_FAILED: the key's modRevision, 0 when absent. */
 export function rejectionOf(

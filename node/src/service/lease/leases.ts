@@ -23,14 +23,15 @@ export interface LeaseDetails {
 /** JavaScript clients can take such an ID for a number. */
 const ID_BITS = 53;
 
-const newId = (): bigint => {
+function newId(): bigint {
   const id = BigInt.asUintN(ID_BITS, randomBytes(8).readBigUInt64BE());
   return id === NO_LEASE ? newId() : id;
-};
+}
 
 /** Both parts, so that two issuers can't name the same owner. */
-const ownerOf = ({ identity }: Caller): string =>
-  JSON.stringify([identity?.issuer, identity?.subject]);
+function ownerOf({ identity }: Caller): string {
+  return JSON.stringify([identity?.issuer, identity?.subject]);
+}
 
 const DENIALS: readonly string[] = ["LEASE_NOT_FOUND", "FORBIDDEN"];
 

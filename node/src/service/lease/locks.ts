@@ -315,28 +315,35 @@ export class Locks {
   }
 }
 
-const asItIs = async (page: RangePage): Promise<RangePage> => page;
+async function asItIs(page: RangePage): Promise<RangePage> {
+  return page;
+}
 
-const queueOf = (name: Uint8Array): KeyRange & { readonly end: Uint8Array } => {
+function queueOf(name: Uint8Array): KeyRange & { readonly end: Uint8Array } {
   const start: Uint8Array = Buffer.concat([name, Buffer.from("/")]);
   return { start, end: prefixEnd(start) };
-};
+}
 
 /** A transaction without operations that tests whether an entry still exists. */
-export const ifCreatedAt = ({ key, createRevision: operand }: QueueEntry): ClientTransaction => ({
-  comparisons: [
-    { range: { start: key, end: null }, target: "createRevision", operator: "=", operand },
-  ],
-  success: [],
-  failure: [],
-});
+export function ifCreatedAt({ key, createRevision: operand }: QueueEntry): ClientTransaction {
+  return {
+    comparisons: [
+      { range: { start: key, end: null }, target: "createRevision", operator: "=", operand },
+    ],
+    success: [],
+    failure: [],
+  };
+}
 
 /** The line break keeps these apart from the keys that HTTP clients can send. */
-const idempotent = (name: string): IdempotentRequest => ({
-  key: `lock\n${name}`,
-  asks: "[]",
-  body: noBytes,
-});
+function idempotent(name: string): IdempotentRequest {
+  return {
+    key: `lock\n${name}`,
+    asks: "[]",
+    body: noBytes,
+  };
+}
 
-const removalOf = ({ key, createRevision }: QueueEntry): IdempotentRequest =>
-  idempotent(`${createRevision} ${Buffer.from(key).toString("hex")}`);
+function removalOf({ key, createRevision }: QueueEntry): IdempotentRequest {
+  return idempotent(`${createRevision} ${Buffer.from(key).toString("hex")}`);
+}

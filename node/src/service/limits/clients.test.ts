@@ -16,11 +16,13 @@ function makeClients(requestsInFlightMax = 1_000_000) {
   return { clients, clock, lines };
 }
 
-const identityOf = (subject: string, limits: ClientLimits = {}): Identity => ({
-  issuer: "here",
-  subject,
-  limits,
-});
+function identityOf(subject: string, limits: ClientLimits = {}): Identity {
+  return {
+    issuer: "here",
+    subject,
+    limits,
+  };
+}
 
 /** Sends requests one by one until one is rejected. */
 function countUntilRejected(clients: Clients, identity: Identity): number {
@@ -34,7 +36,7 @@ function countUntilRejected(clients: Clients, identity: Identity): number {
   }
 }
 
-const waitOf = (act: () => unknown): number | undefined => {
+function waitOf(act: () => unknown): number | undefined {
   try {
     act();
   } catch (error) {
@@ -42,7 +44,7 @@ const waitOf = (act: () => unknown): number | undefined => {
     return error.extras.waitMs;
   }
   throw new Error("it was let in");
-};
+}
 
 test("a client sends a second's worth at once, and then as much as its rate allows", () => {
   for (const requestsPerSecond of [1, 3, 7, 10, 300]) {

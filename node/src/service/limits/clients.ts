@@ -170,7 +170,8 @@ export class Clients {
   openWatch(identity: Identity): () => void {
     const client = this.#find(identity);
     const { watches } = client.limits;
-    if (watches !== undefined && client.watches >= watches) throw this.#rejection(client, "watches");
+    if (watches !== undefined && client.watches >= watches)
+      throw this.#rejection(client, "watches");
     client.watches += 1;
     return () => {
       client.watches -= 1;
@@ -305,7 +306,7 @@ export class Clients {
   }
 }
 
-const describe = (client: ClientUsage): LimitedClient => {
+function describe(client: ClientUsage): LimitedClient {
   const { identity, limits, requests, watches, leases } = client;
   const { requestsServed, bytesServed, rejected } = client;
   return {
@@ -313,13 +314,16 @@ const describe = (client: ClientUsage): LimitedClient => {
     issuer: identity.issuer.slice(0, nameCharsMax),
     ...{ limits, requests, watches, leases: leases.size, requestsServed, bytesServed, rejected },
   };
-};
+}
 
 /** The length keeps two issuers from naming the same client. */
-const nameOf = ({ issuer, subject }: Identity): string => `${issuer.length} ${issuer}${subject}`;
+function nameOf({ issuer, subject }: Identity): string {
+  return `${issuer.length} ${issuer}${subject}`;
+}
 
-const endAfter = (endMs: number, nowMs: number, seconds: number): number =>
-  Math.max(endMs, nowMs) + seconds * 1000;
+function endAfter(endMs: number, nowMs: number, seconds: number): number {
+  return Math.max(endMs, nowMs) + seconds * 1000;
+}
 
 const limitWords: Readonly<Record<ClientLimitName, string>> = {
   requestsPerSecond: "requests a second",

@@ -10,8 +10,9 @@ import { ApiError } from "../api-error.ts";
 const COPIES = 4;
 
 /** How many pages of the largest size fit beside the responses that wait to be read. */
-export const pageSlotsFor = ({ responseBytesMax, pageBytesMax }: LimitsConfig): number =>
-  Math.max(1, Math.floor(responseBytesMax / (COPIES * pageBytesMax)));
+export function pageSlotsFor({ responseBytesMax, pageBytesMax }: LimitsConfig): number {
+  return Math.max(1, Math.floor(responseBytesMax / (COPIES * pageBytesMax)));
+}
 
 export class PageSlots {
   #free: number;

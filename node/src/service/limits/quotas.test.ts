@@ -6,13 +6,20 @@ import { ApiError } from "../api-error.ts";
 import { Quotas } from "./quotas.ts";
 import { ReadTurns } from "./read-turns.ts";
 
-const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
-const put = (key: string, value: string) =>
-  ({ type: "put", key: bytes(key), value: bytes(value) }) as const;
-const lone = (key: string, value: string): Command => ({
-  ...put(key, value),
-  condition: { type: "none" },
-});
+function bytes(text: string): Uint8Array {
+  return new TextEncoder().encode(text);
+}
+
+function put(key: string, value: string) {
+  return { type: "put", key: bytes(key), value: bytes(value) } as const;
+}
+
+function lone(key: string, value: string): Command {
+  return {
+    ...put(key, value),
+    condition: { type: "none" },
+  };
+}
 
 /** A store with these values; `usage` is what its meter says. */
 function quotasOver(values: Readonly<Record<string, string>>, usage: PrefixUsage[]) {
@@ -30,8 +37,10 @@ function quotasOver(values: Readonly<Record<string, string>>, usage: PrefixUsage
   return { quotas, hold };
 }
 
-const exceeded = (detail: RegExp) => (error: unknown) =>
-  error instanceof ApiError && error.code === "QUOTA_EXCEEDED" && detail.test(error.message);
+function exceeded(detail: RegExp) {
+  return (error: unknown) =>
+    error instanceof ApiError && error.code === "QUOTA_EXCEEDED" && detail.test(error.message);
+}
 
 test("a write that needs more room than there is gets the stats", async () => {
   const { quotas, hold } = quotasOver({ "a/1": "12" }, [{ keys: 1, bytes: 5 }]);

@@ -35,7 +35,10 @@ type Operation = PutOperation | DeleteOperation;
 
 const none: Amount = { keys: 0, bytes: 0 };
 const noOperations: readonly Operation[] = [];
-const released = (): void => undefined;
+
+function released(): void {
+  return undefined;
+}
 
 /** A command. A transaction can name the keys that it's expected to delete, which make room. */
 export type Proposal = Command & { readonly expectedDeletes?: readonly DeleteOperation[] };
@@ -48,21 +51,25 @@ function operationsOf(command: Proposal): readonly Operation[] {
   return command.type === "put" ? [command] : noOperations;
 }
 
-const isUnder = (prefix: Uint8Array, key: Uint8Array): boolean =>
-  key.length >= prefix.length && prefix.every((byte, at) => key[at] === byte);
+function isUnder(prefix: Uint8Array, key: Uint8Array): boolean {
+  return key.length >= prefix.length && prefix.every((byte, at) => key[at] === byte);
+}
 
-const sum = (amounts: readonly Amount[]): Amount =>
-  amounts.reduce((a, b) => ({ keys: a.keys + b.keys, bytes: a.bytes + b.bytes }), none);
+function sum(amounts: readonly Amount[]): Amount {
+  return amounts.reduce((a, b) => ({ keys: a.keys + b.keys, bytes: a.bytes + b.bytes }), none);
+}
 
 /** What an operation stores, if the key is new. */
-const storedBy = (operation: Operation): Amount =>
-  operation.type === "put"
+function storedBy(operation: Operation): Amount {
+  return operation.type === "put"
     ? { keys: 1, bytes: operation.key.length + operation.value.length }
     : none;
+}
 
 /** What a write may add. Less than nothing always fits. */
-const fits = (growth: number, used: number, quota: number | undefined): boolean =>
-  quota === undefined || growth <= 0 || used + growth <= quota;
+function fits(growth: number, used: number, quota: number | undefined): boolean {
+  return quota === undefined || growth <= 0 || used + growth <= quota;
+}
 
 export class Quotas {
   readonly #meter: UsageMeter;

@@ -2,13 +2,13 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { WatchRoom } from "./watch-room.ts";
 
-const makeClient = () => {
+function makeClient() {
   const client = { destroyed: false, destroy: () => undefined as unknown };
   client.destroy = () => {
     client.destroyed = true;
   };
   return client;
-};
+}
 
 test("room that's needed is taken from clients that have had theirs for the longest", () => {
   const clock = { nowMs: 0 };

@@ -23,12 +23,16 @@ export interface ChangePorts {
  * Strings of bytes sort like the bytes, and are compared many times faster. With a thousand
  * watches, most of the work for a put is to find those that it doesn't concern.
  */
-export const toOrder = (key: Uint8Array): string =>
-  Buffer.from(key.buffer, key.byteOffset, key.length).toString("latin1");
+export function toOrder(key: Uint8Array): string {
+  return Buffer.from(key.buffer, key.byteOffset, key.length).toString("latin1");
+}
 
 /** @param revision the oldest one that is left */
-export const compacted = (revision: Revision): ApiError =>
-  new ApiError("REVISION_COMPACTED", `revisions before ${revision} are compacted`, { revision });
+export function compacted(revision: Revision): ApiError {
+  return new ApiError("REVISION_COMPACTED", `revisions before ${revision} are compacted`, {
+    revision,
+  });
+}
 
 export class Change {
   readonly type: "put" | "delete";
@@ -89,8 +93,10 @@ export class Change {
   }
 }
 
-export const changesOf = (
+export function changesOf(
   { events, upTo }: Extract<EventsResult, { readonly type: "events" }>,
   from: Revision,
   ports: ChangePorts,
-): Changes => ({ from, upTo, list: events.map((event) => new Change(event, ports)) });
+): Changes {
+  return { from, upTo, list: events.map((event) => new Change(event, ports)) };
+}

@@ -5,11 +5,16 @@ import { responseBytesMax } from "../../api/http/ask-member.ts";
 import type { KeyRange } from "../authorization.ts";
 import { groupWatches } from "./watch-groups.ts";
 
-const bytes = (text: string): Uint8Array => Buffer.from(text);
+function bytes(text: string): Uint8Array {
+  return Buffer.from(text);
+}
+
 const flags: KeyRange = { start: bytes("flags/"), end: bytes("flags0") };
 const identity = { subject: "anna", issuer: "kvcluster" };
-const watch = (range: KeyRange, from: number, waitsFrom: number | null = null) =>
-  [{ request: { range }, from, waitsFrom }, identity] as const;
+
+function watch(range: KeyRange, from: number, waitsFrom: number | null = null) {
+  return [{ request: { range }, from, waitsFrom }, identity] as const;
+}
 
 test("watches of a client for the same keys are one group, as far behind as the slowest", () => {
   const one: KeyRange = { start: bytes("flags/"), end: null };

@@ -30,10 +30,10 @@ interface Group {
   behind: number;
 }
 
-const describe = ({ identity, range, watches, behind }: Group): WatchGroup => {
+function describe({ identity, range, watches, behind }: Group): WatchGroup {
   const { subject, issuer } = identity;
   return { subject, issuer, ...describeKeys(range), watches, behind };
-};
+}
 
 /** Equal for watches of one group. As long as the keys, since there are thousands of them. */
 function nameOf({ subject, issuer }: Identity, { start, end }: KeyRange): string {

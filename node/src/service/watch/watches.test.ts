@@ -8,8 +8,14 @@ import type { Service } from "../service.ts";
 import type { Change } from "./changes.ts";
 import type { Watch, WatchPage, WatchRequest } from "./watches.ts";
 
-const bytes = (text: string): Uint8Array => Buffer.from(text);
-const under = (prefix: string) => ({ start: bytes(`${prefix}/`), end: bytes(`${prefix}0`) });
+function bytes(text: string): Uint8Array {
+  return Buffer.from(text);
+}
+
+function under(prefix: string) {
+  return { start: bytes(`${prefix}/`), end: bytes(`${prefix}0`) };
+}
+
 const everything = { start: bytes(""), end: bytes("") };
 
 interface Store extends AsyncDisposable {
@@ -56,7 +62,9 @@ async function show(change: Change): Promise<string> {
   return `${change.revision} ${Buffer.from(change.key)} ${value}${created}${before}`;
 }
 
-const showAll = ({ changes }: WatchPage): Promise<string[]> => Promise.all(changes.map(show));
+function showAll({ changes }: WatchPage): Promise<string[]> {
+  return Promise.all(changes.map(show));
+}
 
 /** Pages until one reaches `revision`. */
 async function readUpTo(watch: Watch, caller: Caller, revision: number): Promise<Change[]> {

@@ -351,10 +351,13 @@ function pick(list: readonly Change[], isWanted: (change: Change) => boolean): r
   return wanted.length === list.length ? list : wanted;
 }
 
-const needsOfWatch = ({ range }: WatchRequest) => [{ verb: "read", ranges: [range] }] as const;
+function needsOfWatch({ range }: WatchRequest) {
+  return [{ verb: "read", ranges: [range] }] as const;
+}
 
-const shuttingDown = (): ApiError =>
-  new ApiError("SHUTTING_DOWN", "this node ends; watch at another one");
+function shuttingDown(): ApiError {
+  return new ApiError("SHUTTING_DOWN", "this node ends; watch at another one");
+}
 
 interface WatchOwner {
   readonly next: (watch: Watch, caller: Caller) => Promise<WatchPage>;

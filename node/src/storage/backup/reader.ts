@@ -66,7 +66,7 @@ class ByteStream {
   }
 }
 
-const readHeader = async (stream: ByteStream): Promise<BackupPart> => {
+async function readHeader(stream: ByteStream): Promise<BackupPart> {
   const start = await stream.take(backupMagic.length + 1);
   if (start.toString("latin1").startsWith(DEVELOPMENT_MAGIC)) {
     throw new BackupError(
@@ -90,7 +90,7 @@ const readHeader = async (stream: ByteStream): Promise<BackupPart> => {
   } catch (cause) {
     throw new BackupError("the header is damaged", { cause });
   }
-};
+}
 
 /** @throws BackupError for a foreign, damaged or incomplete file, possibly only at its end */
 export async function* readBackup(

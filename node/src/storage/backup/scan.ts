@@ -20,10 +20,10 @@ export interface BackupSummary {
  *   that were superseded; what it throws ends the scan
  * @throws BackupError for a foreign, damaged or incomplete file
  */
-export const scanBackup = async (
+export async function scanBackup(
   source: AsyncIterable<Uint8Array>,
   onValue: (key: Uint8Array, sealed: Uint8Array) => void,
-): Promise<BackupSummary> => {
+): Promise<BackupSummary> {
   const decoder = new SnapshotDecoder();
   let fields: Readonly<Record<string, unknown>> = {};
   let keys = 0;
@@ -45,7 +45,7 @@ export const scanBackup = async (
   const text = (name: string): string => String(fields[name] ?? "");
   const about = { clusterId: text("clusterId"), node: text("node"), createdAt: text("createdAt") };
   return { ...about, revision: header.revision, keys };
-};
+}
 
 interface SealedValue {
   readonly key: Uint8Array;
@@ -53,14 +53,14 @@ interface SealedValue {
 }
 
 /** null for a row without a value. @throws DecodeError */
-export const sealedValueOf = ({ key, value }: EngineRow): SealedValue | null => {
+export function sealedValueOf({ key, value }: EngineRow): SealedValue | null {
   if (key[0] === TAG_VALUE) return { key: valueOwner(key), sealed: value };
   if (key[0] !== TAG_KEY) return null;
   const record = decodeRecord(value);
   return record.value === null ? null : { key: key.subarray(1), sealed: record.value };
-};
+}
 
-const decoding = <T>(decode: () => T): T => {
+function decoding<T>(decode: () => T): T {
   try {
     return decode();
   } catch (cause) {
@@ -70,4 +70,4 @@ const decoding = <T>(decode: () => T): T => {
     if (!(cause instanceof DecodeError)) throw cause;
     throw new BackupError(`the backup is damaged: ${cause.message}`, { cause });
   }
-};
+}

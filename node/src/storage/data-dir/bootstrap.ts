@@ -36,11 +36,11 @@ const FIRST_NODE = toNodeId(1);
  * A cluster of one: its log holds one entry, (index 1, term 1), the configuration with this node as
  * the only voter. The node's id is the index of that entry.
  */
-export const bootstrapMember = (
+export function bootstrapMember(
   files: Files,
   root: string,
   { log, ...request }: BootstrapRequest & { readonly log: LogOptions },
-): Identity => {
+): Identity {
   const { clusterId, ...member } = request;
   const identity = {
     clusterId,
@@ -66,14 +66,14 @@ export const bootstrapMember = (
     log,
   });
   return identity;
-};
+}
 
 /** A member with an empty log that waits for the leader. */
-export const joinMember = (
+export function joinMember(
   files: Files,
   root: string,
   { identity, members, log }: JoinRecord & { readonly log: LogOptions },
-): Identity => {
+): Identity {
   createMember(files, root, {
     identity,
     provisional: { members: [...members].sort((a, b) => a.id - b.id) },
@@ -82,4 +82,4 @@ export const joinMember = (
     log,
   });
   return identity;
-};
+}

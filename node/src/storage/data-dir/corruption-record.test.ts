@@ -24,25 +24,30 @@ const VERDICT = CHECKPOINT + 1;
 const entries = putEntries(1, CHECKPOINT);
 const actual = hashAfter(entries, CHECKPOINT);
 const expected = (actual ^ 1) >>> 0;
-const verifyWith = (hash: number): Entry => ({
-  ...putEntry(VERDICT),
-  data: encodeCommand(
-    { origin: ORIGIN, sequence: VERDICT, timestampMs: 1 },
-    { type: "verifyHash", index: CHECKPOINT, hash },
-  ),
-});
+
+function verifyWith(hash: number): Entry {
+  return {
+    ...putEntry(VERDICT),
+    data: encodeCommand(
+      { origin: ORIGIN, sequence: VERDICT, timestampMs: 1 },
+      { type: "verifyHash", index: CHECKPOINT, hash },
+    ),
+  };
+}
+
 const divergence = { index: CHECKPOINT, expected, actual };
 
 /** A store whose next entry to apply convicts it. */
-const beforeVerdict = (
-  seed: number,
-): { readonly disk: SimulatedDisk; readonly store: TestStorage } => {
+function beforeVerdict(seed: number): {
+  readonly disk: SimulatedDisk;
+  readonly store: TestStorage;
+} {
   const disk = newDisk(seed);
   const store = openOn(disk);
   append(store, [...entries.slice(1), verifyWith(expected)]);
   apply(store, CHECKPOINT);
   return { disk, store };
-};
+}
 
 test("no crash loses the verdict together with the entry that would give it again", () => {
   const found = new Set<string>();
@@ -86,12 +91,12 @@ test("a diverged state leaves the node no more, and no snapshot acquits it", () 
   assert.deepEqual(openOn(disk).recovered.divergence, divergence);
 });
 
-const reportAt = (store: TestStorage, index: number): HashReport | null => {
+function reportAt(store: TestStorage, index: number): HashReport | null {
   const reports: (HashReport | null)[] = [];
   store.storage.hashAt(toLogIndex(index), (report) => reports.push(report));
   store.runtime.run();
   return reports[0] ?? null;
-};
+}
 
 test("a replica reports its hash at a checkpoint that it has applied", () => {
   const { store } = beforeVerdict(1);

@@ -31,34 +31,37 @@ const ADDRESSES = { peerAddress: "127.0.0.1:5101", clientAddress: "http://127.0.
 
 const DATA_DIR_MODULE = import.meta.resolve("./data-dir.ts");
 
-const withPath = async (body: (path: string) => unknown): Promise<void> => {
+async function withPath(body: (path: string) => unknown): Promise<void> {
   const parent = await mkdtemp(join(tmpdir(), "kv-directory-"));
   try {
     await body(join(parent, "data"));
   } finally {
     await rm(parent, { recursive: true });
   }
-};
+}
 
-const open = (path: string, onNotice: (text: string) => void = () => undefined): DataDir =>
-  openDataDir(path, { name: "node-1", onNotice });
+function open(path: string, onNotice: (text: string) => void = () => undefined): DataDir {
+  return openDataDir(path, { name: "node-1", onNotice });
+}
 
-const membersWith = (incarnation: Incarnation): readonly Member[] => [
-  { id: toNodeId(9), incarnation, name: "node-1", ...ADDRESSES, role: "learner" },
-  {
-    id: toNodeId(1),
-    incarnation: toIncarnation("0".repeat(32)),
-    name: "node-0",
-    ...ADDRESSES,
-    role: "voter",
-  },
-];
+function membersWith(incarnation: Incarnation): readonly Member[] {
+  return [
+    { id: toNodeId(9), incarnation, name: "node-1", ...ADDRESSES, role: "learner" },
+    {
+      id: toNodeId(1),
+      incarnation: toIncarnation("0".repeat(32)),
+      name: "node-0",
+      ...ADDRESSES,
+      role: "voter",
+    },
+  ];
+}
 
-const bootstrapped = (path: string): void => {
+function bootstrapped(path: string): void {
   const directory = open(path);
   directory.bootstrap(ADDRESSES);
   directory.close();
-};
+}
 
 describe("data directory", () => {
   it("is blank at first, and belongs to a node after bootstrap", async () => {
@@ -263,7 +266,7 @@ describe("the lock of a data directory", () => {
 });
 
 /** Another process that opens the directory, says how that went and stays. */
-const spawnOpener = (path: string): ChildProcessByStdio<null, Readable, null> => {
+function spawnOpener(path: string): ChildProcessByStdio<null, Readable, null> {
   const script = `
     const { openDataDir } = await import(${JSON.stringify(DATA_DIR_MODULE)});
     try {
@@ -276,9 +279,9 @@ const spawnOpener = (path: string): ChildProcessByStdio<null, Readable, null> =>
   return spawn(process.execPath, ["--input-type=module", "--eval", script], {
     stdio: ["ignore", "pipe", "inherit"],
   });
-};
+}
 
-const responseOf = async (child: ChildProcessByStdio<null, Readable, null>): Promise<string> => {
+async function responseOf(child: ChildProcessByStdio<null, Readable, null>): Promise<string> {
   const [chunk] = await once(child.stdout, "data");
   return String(chunk).trim();
-};
+}

@@ -214,7 +214,7 @@ export class DataDir {
  * @throws StorageError LOCKED, FOREIGN_DIRECTORY, WRONG_IDENTITY, UNSUPPORTED_FORMAT, NEWER_VERSION,
  * CORRUPT, IO
  */
-export const openDataDir = (path: string, options: DataDirOptions): DataDir => {
+export function openDataDir(path: string, options: DataDirOptions): DataDir {
   const absolute = resolve(path);
   try {
     mkdirSync(absolute, { recursive: true, mode: 0o700 });
@@ -229,19 +229,22 @@ export const openDataDir = (path: string, options: DataDirOptions): DataDir => {
     lock.release();
     throw error;
   }
-};
+}
 
 /**
  * Reports whether a data directory has a member, without changing it. A directory that no node has
  * created yet is blank.
  * @throws StorageError FOREIGN_DIRECTORY, UNSUPPORTED_FORMAT, NEWER_VERSION, CORRUPT, IO
  */
-export const hasMember = (path: string): boolean => {
+export function hasMember(path: string): boolean {
   if (!readOnlyFiles.exists(path) && readOnlyFiles.exists(dirname(path))) return false;
   const names = readOnlyFiles.list(path);
   if (!names.includes(MEMBER_DIRECTORY)) {
     if (readOnlyFiles.exists(`${path}/data/${MEMBER_DIRECTORY}`)) {
-      throw new StorageError("FOREIGN_DIRECTORY", `${path} isn't a data directory: use ${path}/data`);
+      throw new StorageError(
+        "FOREIGN_DIRECTORY",
+        `${path} isn't a data directory: use ${path}/data`,
+      );
     }
     assertOurs(path);
     return false;
@@ -250,28 +253,28 @@ export const hasMember = (path: string): boolean => {
   if (names.includes(FORMAT_FILE)) assertSupported(path);
   checkFormat(path, names.includes(FORMAT_FILE), true);
   return true;
-};
+}
 
 /** Runs before the lock is taken, so that nothing is written into a foreign or old directory. */
-const assertOurs = (path: string): void => {
+function assertOurs(path: string): void {
   const ours = [...OUR_NAMES, ...IGNORED_NAMES];
   const names = readdirSync(path);
   // First, because a newer program may keep files here that this one doesn't know.
   if (names.includes(FORMAT_FILE)) assertSupported(path);
   const foreign = names.filter((name) => !ours.includes(name));
   if (foreign.length > 0) throw foreignError(path, foreign);
-};
+}
 
-const foreignError = (path: string, names: readonly string[]): StorageError => {
+function foreignError(path: string, names: readonly string[]): StorageError {
   const shown = names.slice(0, NAMES_SHOWN_MAX).join(", ");
   const rest = names.length > NAMES_SHOWN_MAX ? ` and ${names.length - NAMES_SHOWN_MAX} more` : "";
   return new StorageError(
     "FOREIGN_DIRECTORY",
     `${path} is not a data directory of KVCluster: it holds ${shown}${rest}; choose an empty directory`,
   );
-};
+}
 
-const checkFormat = (path: string, hasFormat: boolean, isMember: boolean): void => {
+function checkFormat(path: string, hasFormat: boolean, isMember: boolean): void {
   const file = `${path}/${FORMAT_FILE}`;
   if (!hasFormat && isMember) throw corrupt(file, "the file is missing beside a member's data");
   if (!hasFormat) {
@@ -280,25 +283,27 @@ const checkFormat = (path: string, hasFormat: boolean, isMember: boolean): void 
   }
   const text = readFormat(path);
   if (text !== FORMAT_TEXT) throw corrupt(file, `it says ${JSON.stringify(text.slice(0, 80))}`);
-};
+}
 
 /** Text that no build has written passes: `checkFormat` reports it as damage. */
-const assertSupported = (path: string): void => {
+function assertSupported(path: string): void {
   const text = readFormat(path);
   if (DEVELOPMENT_FORMAT_PATTERN.test(text)) throw developmentFormatError(path);
   const found = Number(FORMAT_PATTERN.exec(text)?.[1] ?? FORMAT);
   if (found === FORMAT) return;
   const file = `${path}/${FORMAT_FILE}`;
   throw unknownFormat({ path: file, what: "data directory format", found, known: FORMAT });
-};
+}
 
-const readFormat = (path: string): string =>
-  new TextDecoder().decode(readWhole(readOnlyFiles, `${path}/${FORMAT_FILE}`));
+function readFormat(path: string): string {
+  return new TextDecoder().decode(readWhole(readOnlyFiles, `${path}/${FORMAT_FILE}`));
+}
 
-const developmentFormatError = (path: string): StorageError =>
-  new StorageError(
+function developmentFormatError(path: string): StorageError {
+  return new StorageError(
     "UNSUPPORTED_FORMAT",
     `${path} was written by a development build whose format this version can't read ` +
       "(UNSUPPORTED_FORMAT). Nothing was changed. Start a new cluster in an empty directory. To " +
       "keep the keys, run `kv export` with the build that wrote them, and then `kv import`",
   );
+}

@@ -22,7 +22,7 @@ export interface DirectoryLock {
 const held = new Set<DatabaseSync>();
 
 /** @throws StorageError LOCKED when another process (or this one) holds it, IO, DISK_FULL */
-export const lockDirectory = (directory: string): DirectoryLock => {
+export function lockDirectory(directory: string): DirectoryLock {
   const path = `${directory}/${LOCK_FILE}`;
   const database = openLockFile(path);
   try {
@@ -37,13 +37,13 @@ export const lockDirectory = (directory: string): DirectoryLock => {
   const owner = `process ${process.pid} on ${hostname()} since ${new Date().toISOString()}`;
   writeFileSync(`${directory}/${LOCK_OWNER_FILE}`, `${owner}\n`, { mode: 0o600 });
   return lock;
-};
+}
 
 /**
  * Takes a shared lock without writing anything. No node can start on the directory meanwhile.
  * @throws StorageError LOCKED if a node is running there, IO
  */
-export const lockForReading = (directory: string): DirectoryLock => {
+export function lockForReading(directory: string): DirectoryLock {
   const path = `${directory}/${LOCK_FILE}`;
   // A node creates the file before anything else, so none is running.
   if (!existsSync(path)) return { release: () => undefined };
@@ -57,18 +57,18 @@ export const lockForReading = (directory: string): DirectoryLock => {
     if (isBusy(cause)) throw lockedError(directory, cause, "stop that node first");
     throw ioError(`lock ${path}`, cause);
   }
-};
+}
 
-const hold = (database: DatabaseSync): DirectoryLock => {
+function hold(database: DatabaseSync): DirectoryLock {
   held.add(database);
   return {
     release: () => {
       if (held.delete(database)) database.close();
     },
   };
-};
+}
 
-const openLockFile = (path: string): DatabaseSync => {
+function openLockFile(path: string): DatabaseSync {
   try {
     // SQLite would make it readable by others. Never opened here while it may be locked: closing
     // any descriptor of a file gives up every POSIX lock that the process has on it.
@@ -77,14 +77,15 @@ const openLockFile = (path: string): DatabaseSync => {
   } catch (cause) {
     throw ioError(`open ${path}`, cause);
   }
-};
+}
 
-const isBusy = (cause: unknown): boolean =>
-  cause instanceof Error && "errcode" in cause && cause.errcode === SQLITE_BUSY;
+function isBusy(cause: unknown): boolean {
+  return cause instanceof Error && "errcode" in cause && cause.errcode === SQLITE_BUSY;
+}
 
-const lockedError = (directory: string, cause: unknown, advice: string): StorageError => {
+function lockedError(directory: string, cause: unknown, advice: string): StorageError {
   const path = `${directory}/${LOCK_OWNER_FILE}`;
   const owner = existsSync(path) ? readFileSync(path, "utf8").trim() : "another process";
   const message = `the data directory ${directory} is in use by ${owner}; ${advice}`;
   return new StorageError("LOCKED", message, { cause });
-};
+}

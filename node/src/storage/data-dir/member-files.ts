@@ -58,28 +58,34 @@ export interface NewMember extends MemberRecord {
   readonly log: LogOptions;
 }
 
-export const logDirectory = (member: string): string => `${member}/log`;
-export const stateName = (number: number): string => `state-${number}`;
-export const stateNumber = (name: string): number | null => {
+export function logDirectory(member: string): string {
+  return `${member}/log`;
+}
+
+export function stateName(number: number): string {
+  return `state-${number}`;
+}
+
+export function stateNumber(name: string): number | null {
   const match = /^state-([1-9]\d{0,14})$/.exec(name);
   return match === null ? null : Number(match[1]);
-};
+}
 
 /** Makes a member in a data directory; whole or not at all, whenever power fails. */
-export const createMember = (files: Files, root: string, made: NewMember): void => {
+export function createMember(files: Files, root: string, made: NewMember): void {
   beginMember(files, root);
   finishMember(files, root, made);
-};
+}
 
 /** @returns an empty directory; the state may be put there before `finishMember` */
-export const beginMember = (files: Files, root: string): string => {
+export function beginMember(files: Files, root: string): string {
   const unfinished = `${root}/${UNFINISHED_MEMBER_DIRECTORY}`;
   files.removeTree(unfinished);
   files.makeDirectory(unfinished);
   return unfinished;
-};
+}
 
-export const finishMember = (files: Files, root: string, made: NewMember): void => {
+export function finishMember(files: Files, root: string, made: NewMember): void {
   const unfinished = `${root}/${UNFINISHED_MEMBER_DIRECTORY}`;
   files.makeDirectory(logDirectory(unfinished));
   const { hardState, identity } = made;
@@ -96,11 +102,11 @@ export const finishMember = (files: Files, root: string, made: NewMember): void 
   files.syncDirectory(unfinished);
   files.rename(unfinished, `${root}/${MEMBER_DIRECTORY}`);
   files.syncDirectory(root);
-};
+}
 
 /** @throws StorageError CORRUPT, UNSUPPORTED_FORMAT or NEWER_VERSION */
-export const readMember = (files: Files, member: string): MemberRecord =>
-  readJson(files, `${member}/identity.json`, (fields) => {
+export function readMember(files: Files, member: string): MemberRecord {
+  return readJson(files, `${member}/identity.json`, (fields) => {
     checkGroup(`${member}/identity.json`, count(fields, "group"));
     return {
       identity: {
@@ -112,10 +118,11 @@ export const readMember = (files: Files, member: string): MemberRecord =>
       provisional: decodeConfiguration(Buffer.from(text(fields, "provisional"), "base64")),
     };
   });
+}
 
 /** @throws StorageError CORRUPT, UNSUPPORTED_FORMAT or NEWER_VERSION */
-export const readCurrent = (files: Files, member: string): CurrentState =>
-  readJson(files, `${member}/CURRENT`, (fields) => {
+export function readCurrent(files: Files, member: string): CurrentState {
+  return readJson(files, `${member}/CURRENT`, (fields) => {
     const state = text(fields, "state");
     if (stateNumber(state) === null) throw new TypeError(`${state} is no name of a state`);
     const { pendingSnapshot } = fields;
@@ -125,13 +132,15 @@ export const readCurrent = (files: Files, member: string): CurrentState =>
     const term = toTerm(count(pendingSnapshot, "term"));
     return { state, pendingSnapshot: { index, term } };
   });
+}
 
 /** The commit point of a snapshot install. */
-export const writeCurrent = (files: Files, member: string, current: CurrentState): void =>
+export function writeCurrent(files: Files, member: string, current: CurrentState): void {
   writeJson(files, `${member}/CURRENT`, { format: FORMAT, ...current });
+}
 
 /** Found in an earlier life; null: never. @throws StorageError CORRUPT or UNSUPPORTED_FORMAT */
-export const readDivergence = (files: Files, member: string): Divergence | null => {
+export function readDivergence(files: Files, member: string): Divergence | null {
   const path = `${member}/DIVERGED`;
   if (!files.exists(path)) return null;
   return readJson(files, path, (fields) => ({
@@ -139,47 +148,52 @@ export const readDivergence = (files: Files, member: string): Divergence | null 
     expected: count(fields, "expected"),
     actual: count(fields, "actual"),
   }));
-};
+}
 
 /** Beside the state, not in it: a snapshot that takes its place must not acquit the node. */
-export const writeDivergence = (files: Files, member: string, divergence: Divergence): void =>
+export function writeDivergence(files: Files, member: string, divergence: Divergence): void {
   writeJson(files, `${member}/DIVERGED`, { format: FORMAT, ...divergence });
+}
 
 /** @throws StorageError CORRUPT or UNSUPPORTED_FORMAT */
-export const readCopiedIndex = (files: Files, member: string): LogIndex | null => {
+export function readCopiedIndex(files: Files, member: string): LogIndex | null {
   const path = `${member}/COPIED`;
   if (!files.exists(path)) return null;
   return readJson(files, path, (fields) => toLogIndex(count(fields, "index")));
-};
+}
 
-export const writeCopiedIndex = (files: Files, member: string, index: LogIndex): void =>
+export function writeCopiedIndex(files: Files, member: string, index: LogIndex): void {
   writeJson(files, `${member}/COPIED`, { format: FORMAT, index });
+}
 
 /** Not synced: a file that comes back after a crash is removed by the next check. */
-export const removeCopiedIndex = (files: Files, member: string): void =>
+export function removeCopiedIndex(files: Files, member: string): void {
   files.unlink(`${member}/COPIED`);
+}
 
 type Fields = Readonly<Record<string, unknown>>;
 
-const isObject = (value: unknown): value is Fields =>
-  typeof value === "object" && value !== null && !Array.isArray(value);
+function isObject(value: unknown): value is Fields {
+  return typeof value === "object" && value !== null && !Array.isArray(value);
+}
 
-const text = (fields: Fields, name: string): string => {
+function text(fields: Fields, name: string): string {
   const value = fields[name];
   if (typeof value !== "string") throw new TypeError(`${name} is no text`);
   return value;
-};
+}
 
-const count = (fields: Fields, name: string): number => {
+function count(fields: Fields, name: string): number {
   const value = fields[name];
   if (typeof value !== "number") throw new TypeError(`${name} is no number`);
   return value;
-};
+}
 
-const writeJson = (files: Files, path: string, value: object): void =>
+function writeJson(files: Files, path: string, value: object): void {
   writeAtomically(files, path, new TextEncoder().encode(`${JSON.stringify(value, null, 2)}\n`));
+}
 
-const readJson = <T>(files: Files, path: string, decode: (fields: Fields) => T): T => {
+function readJson<T>(files: Files, path: string, decode: (fields: Fields) => T): T {
   if (!files.exists(path)) throw corrupt(path, "the file is missing");
   try {
     const value: unknown = JSON.parse(new TextDecoder().decode(readWhole(files, path)));
@@ -191,7 +205,8 @@ const readJson = <T>(files: Files, path: string, decode: (fields: Fields) => T):
     const detail = cause instanceof Error ? cause.message : String(cause);
     throw corrupt(path, `cannot be read: ${detail}`, cause);
   }
-};
+}
 
-const otherFormat = (path: string, found: number): StorageError =>
-  unknownFormat({ path, what: "format", found, known: FORMAT });
+function otherFormat(path: string, found: number): StorageError {
+  return unknownFormat({ path, what: "format", found, known: FORMAT });
+}

@@ -29,12 +29,16 @@ const SOURCE = {
   beforeCommit: () => undefined,
 };
 
-const textOf = (bytes: Uint8Array): string => Buffer.from(bytes).toString();
-const commandEntries = (first: number, commands: readonly Command[]): readonly Entry[] =>
-  commands.map((command, at) => commandEntry(first + at, command));
+function textOf(bytes: Uint8Array): string {
+  return Buffer.from(bytes).toString();
+}
+
+function commandEntries(first: number, commands: readonly Command[]): readonly Entry[] {
+  return commands.map((command, at) => commandEntry(first + at, command));
+}
 
 /** The backup of a store with 17 keys that were written several times. */
-const makeBackup = (...more: readonly Command[]): Buffer => {
+function makeBackup(...more: readonly Command[]): Buffer {
   const state = StateMachine.open(new MemoryEngine());
   state.apply([putEntry(1), ...putEntries(2, ENTRIES, { valueBytes: 9_000 })], ORIGIN);
   state.apply(commandEntries(ENTRIES + 1, more), ORIGIN);
@@ -43,43 +47,45 @@ const makeBackup = (...more: readonly Command[]): Buffer => {
   for (let chunk = snapshot.next(); chunk !== null; chunk = snapshot.next()) out.bytes(chunk);
   const body = out.finish();
   return Buffer.concat([body, encodeBackupEnd({ bytes: body.length, crc: crc32(body) })]);
-};
+}
 
 async function* inPieces(bytes: Uint8Array): AsyncGenerator<Uint8Array, void> {
   for (let at = 0; at < bytes.length; at += 50_000) yield bytes.subarray(at, at + 50_000);
 }
 
-const sourceOf = (bytes: Uint8Array): RestoreSource => ({
-  ...SOURCE,
-  from: { type: "backup", bytes: inPieces(bytes) },
-});
+function sourceOf(bytes: Uint8Array): RestoreSource {
+  return {
+    ...SOURCE,
+    from: { type: "backup", bytes: inPieces(bytes) },
+  };
+}
 
-const withDirectory = async (body: (path: string) => Promise<void>): Promise<void> => {
+async function withDirectory(body: (path: string) => Promise<void>): Promise<void> {
   const parent = await mkdtemp(join(tmpdir(), "kv-restore-"));
   try {
     await body(join(parent, "node-1"));
   } finally {
     await rm(parent, { recursive: true });
   }
-};
+}
 
 /** Opens log and state of a restored node, uses it and closes everything. */
-const useStorage = async (
+async function useStorage(
   path: string,
   body: (opened: OpenedStorage) => Promise<void>,
-): Promise<void> => {
+): Promise<void> {
   const directory = openDataDir(path, { name: "node-1" });
   const listeners = { onFatal: assert.fail, onTiming: () => undefined, onNotice: assert.fail };
   const opened = await openStorage({ directory, origin: ORIGIN, ...listeners });
   await body(opened);
   await opened.close();
   directory.close();
-};
+}
 
-const write = async ({ storage }: OpenedStorage, entry: Entry): Promise<Applied> => {
+async function write({ storage }: OpenedStorage, entry: Entry): Promise<Applied> {
   await new Promise<void>((done) => storage.append({ hardState: null, entries: [entry] }, done));
   return new Promise((done) => storage.apply(toLogIndex(entry.index), done));
-};
+}
 
 test("a restored node is a new cluster whose revisions are ahead of the backup's", async () => {
   await withDirectory(async (path) => {
@@ -203,7 +209,9 @@ test("a restore that a crash interrupted can be repeated, one that succeeded can
     writeFileSync(join(path, "member.new", "state-1", "000004.log"), "half a write");
     const directory = openDataDir(path, { name: "node-1" });
     assert.equal((await directory.restore(sourceOf(makeBackup()))).keys, 17);
-    await assert.rejects(directory.restore(sourceOf(makeBackup())), { code: "ALREADY_BOOTSTRAPPED" });
+    await assert.rejects(directory.restore(sourceOf(makeBackup())), {
+      code: "ALREADY_BOOTSTRAPPED",
+    });
     directory.close();
   });
 });

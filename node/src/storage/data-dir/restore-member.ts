@@ -39,11 +39,11 @@ export interface Restored {
 }
 
 /** @throws BackupError, StorageError: the node is still blank */
-export const restoreMember = async (
+export async function restoreMember(
   root: string,
   request: RestoreRequest,
   source: StateSource,
-): Promise<Restored> => {
+): Promise<Restored> {
   const unfinished = beginMember(realFiles, root);
   try {
     const path = `${unfinished}/${stateName(1)}`;
@@ -69,48 +69,50 @@ export const restoreMember = async (
     realFiles.removeTree(unfinished);
     throw error;
   }
-};
+}
 
 interface FoundedState {
   readonly state: StateSummary;
   readonly salvaged?: SalvagedState;
 }
 
-const fromBackup = async (
+async function fromBackup(
   path: string,
   request: RestoreRequest,
   backup: AsyncIterable<Uint8Array>,
-): Promise<FoundedState> => {
+): Promise<FoundedState> {
   const engine = await RocksEngine.open(path, ROCKS_DEFAULTS);
   try {
     return { state: found(engine, request, await importState(engine, request, backup)) };
   } finally {
     await engine.close();
   }
-};
+}
 
 /** The copy that the log is applied to becomes the new state, so the data is written only once. */
-const fromMember = (
+function fromMember(
   path: string,
   request: RestoreRequest,
   member: StoppedMember,
-): Promise<FoundedState> =>
-  member.salvage(path, async (engine, salvaged) => {
+): Promise<FoundedState> {
+  return member.salvage(path, async (engine, salvaged) => {
     const summary = await checkState(engine, request.onValue);
     return { state: found(engine, request, summary), salvaged };
   });
+}
 
-const found = (engine: RocksEngine, request: RestoreRequest, old: StateSummary): StateSummary =>
-  foundCluster(engine, {
+function found(engine: RocksEngine, request: RestoreRequest, old: StateSummary): StateSummary {
+  return foundCluster(engine, {
     configuration: { members: [onlyMember(request, old.appliedIndex)] },
     revision: toRevision(request.revisionAfter(old.revision)),
   });
+}
 
-const importState = async (
+async function importState(
   engine: RocksEngine,
   request: RestoreRequest,
   backup: AsyncIterable<Uint8Array>,
-): Promise<StateSummary> => {
+): Promise<StateSummary> {
   const state = new SnapshotImport(engine, null, (row) => {
     const value = sealedValueOf(row);
     if (value !== null) request.onValue(value.key, value.sealed);
@@ -122,12 +124,12 @@ const importState = async (
   const summary = state.finish();
   if (summary === null) throw new BackupError("the backup's snapshot is incomplete");
   return summary;
-};
+}
 
 /** As at a bootstrap, its id is the index of the entry that its membership comes from. */
-const onlyMember = (request: BootstrapRequest, index: LogIndex): Member => {
+function onlyMember(request: BootstrapRequest, index: LogIndex): Member {
   if (index === 0) throw new BackupError("the backup is of a node that had no data yet");
   const { incarnation, name, peerAddress, clientAddress } = request;
   const id = toNodeId(index);
   return { id, incarnation, name, peerAddress, clientAddress, role: "voter" };
-};
+}

@@ -19,14 +19,14 @@ import { inspectDataDirectory, StoppedMember } from "./stopped-member.ts";
 const ADDRESSES = { peerAddress: "127.0.0.1:5101", clientAddress: "http://127.0.0.1:5001" };
 const PUTS = putEntries(2, 60, { valueBytes: 3000 });
 
-const temporary = (t: TestContext): string => {
+function temporary(t: TestContext): string {
   const parent = fs.mkdtempSync(join(tmpdir(), "kv-salvage-"));
   t.after(() => fs.rmSync(parent, { recursive: true }));
   return join(parent, "data");
-};
+}
 
 /** A stopped member that has appended each group of entries, and applied up to entry 20. */
-const makeMember = async (t: TestContext, ...groups: (readonly Entry[])[]): Promise<string> => {
+async function makeMember(t: TestContext, ...groups: (readonly Entry[])[]): Promise<string> {
   const path = temporary(t);
   const directory = openDataDir(path, { name: "node-1" });
   directory.bootstrap(ADDRESSES);
@@ -40,17 +40,18 @@ const makeMember = async (t: TestContext, ...groups: (readonly Entry[])[]): Prom
   await close();
   directory.close();
   return path;
-};
+}
 
-const fingerprintOf = (path: string): readonly string[] =>
-  ["", ...fs.readdirSync(path, { recursive: true, encoding: "utf8" }).sort()].map((name) => {
+function fingerprintOf(path: string): readonly string[] {
+  return ["", ...fs.readdirSync(path, { recursive: true, encoding: "utf8" }).sort()].map((name) => {
     const stats = fs.statSync(join(path, name));
     const bytes = stats.isFile() ? fs.readFileSync(join(path, name)) : "";
     return `${name} ${stats.mtimeMs} ${createHash("sha256").update(bytes).digest("hex")}`;
   });
+}
 
 /** Also asserts that the directory is unchanged, whether or not the salvage succeeds. */
-const salvage = async (t: TestContext, path: string) => {
+async function salvage(t: TestContext, path: string) {
   const before = fingerprintOf(path);
   let member: StoppedMember | null = null;
   try {
@@ -64,14 +65,14 @@ const salvage = async (t: TestContext, path: string) => {
     member?.close();
     assert.deepEqual(fingerprintOf(path), before);
   }
-};
+}
 
-const editSegment = (path: string, edit: (bytes: Buffer) => void): void => {
+function editSegment(path: string, edit: (bytes: Buffer) => void): void {
   const [name = ""] = fs.readdirSync(join(path, "member/log"));
   const bytes = fs.readFileSync(join(path, "member/log", name));
   edit(bytes);
   fs.writeFileSync(join(path, "member/log", name), bytes);
-};
+}
 
 test("the whole log is applied, without the entries that a later leader replaced", async (t) => {
   const replacing = putEntries(50, 55, { term: 3 });

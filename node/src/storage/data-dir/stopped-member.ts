@@ -77,7 +77,11 @@ export class StoppedMember {
     const { clusterId, name } = this.identity;
     if (!readOnlyFiles.exists(logDirectory(member))) throw corrupt(member, "the log is missing");
     const options = { ...STORAGE_DEFAULTS, clusterId };
-    const { log, tornBytes } = SegmentedLog.openReadOnly(readOnlyFiles, logDirectory(member), options);
+    const { log, tornBytes } = SegmentedLog.openReadOnly(
+      readOnlyFiles,
+      logDirectory(member),
+      options,
+    );
     this.#log = log;
     const pending = this.#current.pendingSnapshot;
     this.#replacingLog = pending && log.termAt(pending.index) !== pending.term ? pending : null;
@@ -184,7 +188,7 @@ export class StoppedMember {
  * @throws StorageError if the contents can't be determined: LOCKED, FOREIGN_DIRECTORY,
  * UNSUPPORTED_FORMAT, NEWER_VERSION, or IO (missing permissions, for example)
  */
-export const inspectDataDirectory = (path: string): DirectoryContents => {
+export function inspectDataDirectory(path: string): DirectoryContents {
   try {
     const member = StoppedMember.open(path);
     if (member === null) return { state: "blank" };
@@ -194,18 +198,21 @@ export const inspectDataDirectory = (path: string): DirectoryContents => {
     if (!(error instanceof StorageError && isDamage(error))) throw error;
     return { state: "damaged", reason: error.message };
   }
-};
+}
 
 /** The errors with which Linux reports bad sectors and a damaged file system. */
 const MEDIA_ERRORS: readonly unknown[] = ["EIO", "EBADMSG", "EUCLEAN"];
 
-const isDamage = ({ code, cause }: StorageError): boolean =>
-  code === "CORRUPT" ||
-  code === "WRONG_IDENTITY" ||
-  (code === "IO" && MEDIA_ERRORS.includes(Reflect.get(Object(cause), "code")));
+function isDamage({ code, cause }: StorageError): boolean {
+  return (
+    code === "CORRUPT" ||
+    code === "WRONG_IDENTITY" ||
+    (code === "IO" && MEDIA_ERRORS.includes(Reflect.get(Object(cause), "code")))
+  );
+}
 
 /** The copy is durable when this returns. */
-const copyState = async (source: string, target: string): Promise<void> => {
+async function copyState(source: string, target: string): Promise<void> {
   realFiles.makeDirectory(target);
   const buffer = new Uint8Array(COPY_BYTES);
   for (const name of readOnlyFiles.exists(source) ? readOnlyFiles.list(source) : []) {
@@ -218,9 +225,9 @@ const copyState = async (source: string, target: string): Promise<void> => {
     await nextTurn();
   }
   realFiles.syncDirectory(target);
-};
+}
 
-const copyFile = (from: OpenFile, path: string, buffer: Uint8Array): void => {
+function copyFile(from: OpenFile, path: string, buffer: Uint8Array): void {
   const to = realFiles.create(path);
   try {
     for (let offset = 0, count = buffer.length; count === buffer.length; offset += count) {
@@ -231,4 +238,4 @@ const copyFile = (from: OpenFile, path: string, buffer: Uint8Array): void => {
   } finally {
     to.close();
   }
-};
+}

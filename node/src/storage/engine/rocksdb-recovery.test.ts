@@ -9,10 +9,11 @@ import { ROCKS_DEFAULTS, RocksEngine } from "./rocksdb.ts";
 
 const BATCHES = 200;
 
-const keyOf = (index: number): Uint8Array =>
-  new TextEncoder().encode(`entry ${String(index).padStart(6, "0")}`);
+function keyOf(index: number): Uint8Array {
+  return new TextEncoder().encode(`entry ${String(index).padStart(6, "0")}`);
+}
 
-const keysOf = (engine: RocksEngine): number => {
+function keysOf(engine: RocksEngine): number {
   const rows = engine.iterate({ start: Uint8Array.of(0), end: Uint8Array.of(255) });
   let count = 0;
   for (;;) {
@@ -22,10 +23,10 @@ const keysOf = (engine: RocksEngine): number => {
   }
   rows.close();
   return count;
-};
+}
 
 /** Leaves a directory as kill -9 would: everything synced, nothing closed. */
-const writeSynced = async (directory: string, copy: string): Promise<void> => {
+async function writeSynced(directory: string, copy: string): Promise<void> {
   const engine = await RocksEngine.open(directory, ROCKS_DEFAULTS);
   for (let index = 1; index <= BATCHES; index += 1) {
     const batch = engine.createBatch();
@@ -34,9 +35,9 @@ const writeSynced = async (directory: string, copy: string): Promise<void> => {
   }
   await cp(directory, copy, { recursive: true });
   await engine.close();
-};
+}
 
-const flipInTheMiddle = (directory: string): void => {
+function flipInTheMiddle(directory: string): void {
   const sizes = readdirSync(directory)
     .filter((name) => name.endsWith(".log"))
     .map((name) => ({ path: join(directory, name), bytes: readFileSync(join(directory, name)) }))
@@ -46,7 +47,7 @@ const flipInTheMiddle = (directory: string): void => {
   const middle = Math.floor(log.bytes.length / 2);
   log.bytes[middle] = (log.bytes[middle] ?? 0) ^ 0x10;
   writeFileSync(log.path, log.bytes);
-};
+}
 
 describe("RocksDB's write-ahead log, as the binding opens it", () => {
   it("loses every synced write after one flipped bit, and says nothing", async () => {

@@ -9,14 +9,16 @@ const DIRECTORY = "/state";
 const PATH = `${DIRECTORY}/DURABLE`;
 const SEEDS = 300;
 
-const filesOf = (seed: number): SimulatedFiles => {
+function filesOf(seed: number): SimulatedFiles {
   const files = new SimulatedFiles(seededRandom(seed));
   files.makeDirectory(DIRECTORY);
   files.syncDirectory("/");
   return files;
-};
+}
 
-const toNumber = ({ log, bytes }: LogEnd): number => log * 1_000_000 + bytes;
+function toNumber({ log, bytes }: LogEnd): number {
+  return log * 1_000_000 + bytes;
+}
 
 test("a file without records names the start of the log", () => {
   const files = filesOf(1);

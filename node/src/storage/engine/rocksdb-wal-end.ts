@@ -11,7 +11,7 @@
  */
 import { crc32 } from "node:zlib";
 import { ByteReader, ByteWriter } from "../../codec/index.ts";
-import { type Files, directoryOf, type OpenFile } from "../files.ts";
+import { directoryOf, type Files, type OpenFile } from "../files.ts";
 
 /** A place in the write-ahead log. */
 export interface LogEnd {
@@ -79,21 +79,21 @@ export class WalEndFile {
   }
 }
 
-const further = (one: LogEnd, other: LogEnd): LogEnd => {
+function further(one: LogEnd, other: LogEnd): LogEnd {
   const isOther = other.log > one.log || (other.log === one.log && other.bytes > one.bytes);
   return isOther ? other : one;
-};
+}
 
-const encodeEnd = ({ log, bytes }: LogEnd): Uint8Array => {
+function encodeEnd({ log, bytes }: LogEnd): Uint8Array {
   const fields = new ByteWriter(RECORD_BYTES).u8(FORMAT_VERSION).u64(log).u64(bytes).finish();
   return new ByteWriter(RECORD_BYTES).raw(fields).u32(crc32(fields)).finish();
-};
+}
 
 /** @returns null for a record that was never written, or only in part */
-const decodeEnd = (record: Uint8Array): LogEnd | null => {
+function decodeEnd(record: Uint8Array): LogEnd | null {
   const reader = new ByteReader(record);
   const fields = reader.raw(RECORD_BYTES - 4);
   if (reader.u32() !== crc32(fields) || fields[0] !== FORMAT_VERSION) return null;
   const numbers = new ByteReader(fields.subarray(1));
   return { log: numbers.u64(), bytes: numbers.u64() };
-};
+}

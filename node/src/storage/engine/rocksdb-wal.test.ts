@@ -16,21 +16,25 @@ import { RocksWal } from "./rocksdb-wal.ts";
 const SMALL = { ...ROCKS_DEFAULTS, memtableBytes: 256 * 1024 };
 const STATE = "state-1";
 
-const tempDirectory = (context: TestContext): string => {
+function tempDirectory(context: TestContext): string {
   const directory = mkdtempSync(join(tmpdir(), "kvcluster-write-ahead-"));
   context.after(() => rmSync(directory, { recursive: true, force: true }));
   return directory;
-};
+}
 
-const open = (member: string): Promise<Engine> =>
-  new Promise((resolve, reject) => new RocksDirectories(member, SMALL, reject).open(STATE, resolve));
+function open(member: string): Promise<Engine> {
+  return new Promise((resolve, reject) =>
+    new RocksDirectories(member, SMALL, reject).open(STATE, resolve),
+  );
+}
 
-const logsIn = (member: string): readonly { readonly path: string; readonly bytes: number }[] =>
-  readdirSync(join(member, STATE))
+function logsIn(member: string): readonly { readonly path: string; readonly bytes: number }[] {
+  return readdirSync(join(member, STATE))
     .filter((name) => name.endsWith(".log"))
     .sort()
     .map((name) => join(member, STATE, name))
     .map((path) => ({ path, bytes: statSync(path).size }));
+}
 
 /** Applies entries that make no events: only the batches themselves can show what is missing. */
 class Writer {
@@ -68,35 +72,35 @@ class Writer {
 }
 
 /** A copy of the state as the end of the process leaves it. */
-const kill = (member: string): string => {
+function kill(member: string): string {
   const after = join(member, "after");
   cpSync(join(member, STATE), join(after, STATE), { recursive: true });
   return after;
-};
+}
 
 /** As a power cut leaves it that came before the end of the older log was on the disk. */
-const cutPower = (member: string, olderLogBytes: number): string => {
+function cutPower(member: string, olderLogBytes: number): string {
   const after = kill(member);
   const [older, newer] = logsIn(after);
   assert.ok(older !== undefined && newer !== undefined, "the test needs two logs");
   truncateSync(older.path, olderLogBytes);
   return after;
-};
+}
 
 /** Opens the state after a crash. @returns its applied index */
-const appliedIn = async (member: string): Promise<number> => {
+async function appliedIn(member: string): Promise<number> {
   const engine = await open(member);
   try {
     return StateMachine.open(engine).summary.appliedIndex;
   } finally {
     await engine.close();
   }
-};
+}
 
-const withWriter = async (
+async function withWriter(
   context: TestContext,
   body: (writer: Writer, member: string) => Promise<void>,
-): Promise<void> => {
+): Promise<void> {
   const member = tempDirectory(context);
   const engine = await open(member);
   try {
@@ -104,7 +108,7 @@ const withWriter = async (
   } finally {
     await engine.close();
   }
-};
+}
 
 test("a power cut that loses the end of an older log leaves no gap", (context) =>
   withWriter(context, async (writer, member) => {

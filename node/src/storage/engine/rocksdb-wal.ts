@@ -16,20 +16,23 @@ import { type LogEnd, WalEndFile } from "./rocksdb-wal-end.ts";
 export const DURABLE_END_FILE = "DURABLE";
 
 /** RocksDB names its logs by a number that grows, with six digits at least. */
-const numberOf = (name: string): number => Number(/^(\d+)\.log$/.exec(name)?.[1] ?? -1);
+function numberOf(name: string): number {
+  return Number(/^(\d+)\.log$/.exec(name)?.[1] ?? -1);
+}
 
 /** Names of the logs, oldest first. */
-const listLogs = (files: Files, directory: string): readonly string[] =>
-  files
+function listLogs(files: Files, directory: string): readonly string[] {
+  return files
     .list(directory)
     .filter((name) => numberOf(name) >= 0)
     .sort((one, other) => numberOf(one) - numberOf(other));
+}
 
 /**
  * Removes the part of a write-ahead log that may have gaps, whatever ended the process.
  * @param directory of a database that isn't open: call it only while the data directory is locked
  */
-export const removeUnprovenLog = (files: Files, directory: string): void => {
+export function removeUnprovenLog(files: Files, directory: string): void {
   const record = WalEndFile.open(files, join(directory, DURABLE_END_FILE));
   const end = record.read();
   record.close();
@@ -39,9 +42,9 @@ export const removeUnprovenLog = (files: Files, directory: string): void => {
     else if (numberOf(name) === end.log) truncate(files, path, end.bytes);
   }
   files.syncDirectory(directory);
-};
+}
 
-const truncate = (files: Files, path: string, bytes: number): void => {
+function truncate(files: Files, path: string, bytes: number): void {
   const file = files.open(path);
   try {
     if (file.size() <= bytes) return;
@@ -50,7 +53,7 @@ const truncate = (files: Files, path: string, bytes: number): void => {
   } finally {
     file.close();
   }
-};
+}
 
 /** The write-ahead log of a database that this thread has open and writes to. */
 export class RocksWal {
@@ -104,7 +107,7 @@ export class RocksWal {
   }
 }
 
-const syncPath = async (path: string): Promise<void> => {
+async function syncPath(path: string): Promise<void> {
   const handle = await openUnlessRemoved(path);
   if (handle === null) return;
   try {
@@ -114,14 +117,14 @@ const syncPath = async (path: string): Promise<void> => {
   } finally {
     await handle.close();
   }
-};
+}
 
 /** RocksDB removes a log once its rows are durable in a table file. */
-const openUnlessRemoved = async (path: string): Promise<FileHandle | null> => {
+async function openUnlessRemoved(path: string): Promise<FileHandle | null> {
   try {
     return await open(path, "r");
   } catch (cause) {
     if (cause instanceof Error && "code" in cause && cause.code === "ENOENT") return null;
     throw ioError(`open ${path}`, cause);
   }
-};
+}

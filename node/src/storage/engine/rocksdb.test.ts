@@ -9,13 +9,15 @@ import { testEngineContract } from "../../../testing/mvcc/engine-contract.ts";
 import { StorageError } from "../../mvcc/errors.ts";
 import { ROCKS_DEFAULTS, RocksEngine } from "./rocksdb.ts";
 
-const makeDirectory = (): Promise<string> => mkdtemp(join(tmpdir(), "kvcluster-rocksdb-"));
+function makeDirectory(): Promise<string> {
+  return mkdtemp(join(tmpdir(), "kvcluster-rocksdb-"));
+}
 
-const tempDirectory = async (context: TestContext): Promise<string> => {
+async function tempDirectory(context: TestContext): Promise<string> {
   const directory = await makeDirectory();
   context.after(() => rmSync(directory, { recursive: true }));
   return directory;
-};
+}
 
 testEngineContract("rocksdb", async (body) => {
   const directory = await makeDirectory();
@@ -33,10 +35,16 @@ testEngineContract("rocksdb", async (body) => {
 
 const ROWS = 20_000;
 const SMALL = { ...ROCKS_DEFAULTS, memtableBytes: 256 * 1024, cacheBytes: 64 * 1024 };
-const rowKey = (n: number): Uint8Array => Buffer.from(`key ${n.toString().padStart(6, "0")}`);
-const rowValue = (n: number): Uint8Array => Buffer.from(`value of ${n}. `.repeat(8));
 
-const fill = async (directory: string): Promise<void> => {
+function rowKey(n: number): Uint8Array {
+  return Buffer.from(`key ${n.toString().padStart(6, "0")}`);
+}
+
+function rowValue(n: number): Uint8Array {
+  return Buffer.from(`value of ${n}. `.repeat(8));
+}
+
+async function fill(directory: string): Promise<void> {
   const engine = await RocksEngine.open(directory, SMALL);
   const batch = engine.createBatch();
   for (let n = 0; n < ROWS; n += 1) {
@@ -44,7 +52,7 @@ const fill = async (directory: string): Promise<void> => {
     if (n % 100 === 99) engine.write(batch, { sync: false });
   }
   await engine.close();
-};
+}
 
 test("a second opener of the same directory is rejected and told why", async (context) => {
   const directory = await tempDirectory(context);
@@ -99,20 +107,20 @@ test("flipped bytes in a table file are an error that names it, never other data
 });
 
 /** Flips one bit in every second block of the first half: data, not the index at the end. */
-const damage = (path: string): void => {
+function damage(path: string): void {
   const bytes = readFileSync(path);
   for (let at = 1000; at < bytes.length / 2; at += 8 * 1024) bytes[at] = (bytes[at] ?? 0) ^ 0x10;
   writeFileSync(path, bytes);
-};
+}
 
-const assertNamesTable = (error: unknown, tables: readonly string[]): void => {
+function assertNamesTable(error: unknown, tables: readonly string[]): void {
   assert.ok(error instanceof StorageError, String(error));
   assert.equal(error.code, "CORRUPT");
   assert.ok(
     tables.some((name) => error.message.includes(name)),
     error.message,
   );
-};
+}
 
 test("a table file that is missing or cut is found when the directory is opened", async (context) => {
   for (const spoil of [
@@ -174,7 +182,7 @@ test("another thread reads through the handle what this one writes", async (cont
   assert.throws(() => engine.getMany([Uint8Array.of(1)]), /closed/);
 });
 
-const readInThread = (directory: string, handle: bigint): Promise<unknown> => {
+function readInThread(directory: string, handle: bigint): Promise<unknown> {
   const url = new URL("./rocksdb.ts", import.meta.url).href;
   const source = `
     import { parentPort, workerData } from "node:worker_threads";
@@ -193,4 +201,4 @@ const readInThread = (directory: string, handle: bigint): Promise<unknown> => {
     worker.once("error", reject);
     worker.once("exit", () => resolve(response));
   });
-};
+}

@@ -60,11 +60,14 @@ const ONE: Uint8Array = Uint8Array.of(1, 0, 0, 0, 0, 0, 0, 0);
 const SYNC = { sync: true };
 const NO_SYNC = { sync: false };
 
-const codeOf = (cause: unknown): string =>
-  cause instanceof Error && "code" in cause && typeof cause.code === "string" ? cause.code : "";
+function codeOf(cause: unknown): string {
+  return cause instanceof Error && "code" in cause && typeof cause.code === "string"
+    ? cause.code
+    : "";
+}
 
 /** RocksDB names the file in its message wherever it knows it. */
-const toStorageError = (path: string, attempted: string, cause: unknown): StorageError => {
+function toStorageError(path: string, attempted: string, cause: unknown): StorageError {
   const detail = cause instanceof Error ? cause.message : String(cause);
   const code = codeOf(cause);
   if (code === "LEVEL_CORRUPTION" || detail.startsWith("Corruption")) {
@@ -79,10 +82,10 @@ const toStorageError = (path: string, attempted: string, cause: unknown): Storag
     return new StorageError("DISK_FULL", message, { cause });
   }
   return new StorageError("IO", `could not ${attempted} in ${path}: ${detail}`, { cause });
-};
+}
 
-const openDatabase = (context: DatabaseContext, options: object): Promise<void> =>
-  new Promise((resolve, reject) => {
+function openDatabase(context: DatabaseContext, options: object): Promise<void> {
+  return new Promise((resolve, reject) => {
     // Attaching to an open database responds at once and never calls back.
     const columns = binding.db_open(context, options, (error) => {
       if (error) reject(error);
@@ -90,14 +93,16 @@ const openDatabase = (context: DatabaseContext, options: object): Promise<void> 
     });
     if (columns) resolve();
   });
+}
 
-const closeDatabase = (context: DatabaseContext): Promise<void> =>
-  new Promise((resolve, reject) => {
+function closeDatabase(context: DatabaseContext): Promise<void> {
+  return new Promise((resolve, reject) => {
     binding.db_close(context, (error) => {
       if (error) reject(error);
       else resolve();
     });
   });
+}
 
 export class RocksEngine implements Engine {
   readonly path: string;
@@ -361,22 +366,22 @@ class RocksIterator implements EngineIterator {
 }
 
 /** The rows before the first one that wasn't read in time. */
-const untilLate = (
+function untilLate(
   rows: readonly (Uint8Array | undefined | null)[],
-): readonly (Uint8Array | undefined)[] => {
+): readonly (Uint8Array | undefined)[] {
   const inTime: (Uint8Array | undefined)[] = [];
   for (const row of rows) {
     if (row === null) break;
     inTime.push(row);
   }
   return inTime;
-};
+}
 
 /** The binding gives keys and values in turns. */
-const toRows = (flat: readonly (Uint8Array | undefined)[]): readonly EngineRow[] => {
+function toRows(flat: readonly (Uint8Array | undefined)[]): readonly EngineRow[] {
   const rows: EngineRow[] = [];
   for (let at = 0; at < flat.length; at += 2) {
     rows.push({ key: flat[at] ?? EMPTY, value: flat[at + 1] ?? EMPTY });
   }
   return rows;
-};
+}

@@ -23,20 +23,20 @@ const TWO_POW_32 = 0x1_0000_0000;
 export const EMPTY_BLOCK: EntryBlock = { firstIndex: 0, count: 0, bytes: new Uint8Array(0) };
 
 /** Bytes that the entries take in a block. */
-export const packedBytes = (entries: readonly Entry[]): number => {
+export function packedBytes(entries: readonly Entry[]): number {
   let bytes = 0;
   for (const entry of entries) bytes += ENTRY_HEADER_BYTES + entry.data.length;
   return bytes;
-};
+}
 
 /** Packs contiguous entries. @throws RangeError when they are not contiguous */
-export const packEntries = (entries: readonly Entry[]): EntryBlock => {
+export function packEntries(entries: readonly Entry[]): EntryBlock {
   const writer = new ByteWriter(packedBytes(entries));
   writeEntries(writer, entries);
   return { firstIndex: entries[0]?.index ?? 0, count: entries.length, bytes: writer.finish() };
-};
+}
 
-export const writeEntries = (writer: ByteWriter, entries: readonly Entry[]): void => {
+export function writeEntries(writer: ByteWriter, entries: readonly Entry[]): void {
   let expected: number | undefined;
   for (const entry of entries) {
     if (expected !== undefined && entry.index !== expected) {
@@ -45,10 +45,12 @@ export const writeEntries = (writer: ByteWriter, entries: readonly Entry[]): voi
     expected = entry.index + 1;
     writer.u8(TYPES.indexOf(entry.type)).u64(entry.term).bytes(entry.data);
   }
-};
+}
 
 /** Unpacks a block; `data` of the entries are views on its bytes. @throws DecodeError */
-export const unpackEntries = (block: EntryBlock): Entry[] => [...entriesIn([block])];
+export function unpackEntries(block: EntryBlock): Entry[] {
+  return [...entriesIn([block])];
+}
 
 /**
  * The same, entry by entry: small entries take several times as much memory unpacked.
@@ -62,11 +64,11 @@ export function* entriesIn(blocks: readonly EntryBlock[]): Generator<Entry, void
   }
 }
 
-const readEntry = (reader: ByteReader, index: LogIndex): Entry => {
+function readEntry(reader: ByteReader, index: LogIndex): Entry {
   const type = TYPES[reader.u8()];
   if (type === undefined) throw new DecodeError(`entry ${index} has an unknown type`);
   return { index, type, term: toTerm(reader.u64()), data: reader.bytes() };
-};
+}
 
 /** What a walk over a block sees of an entry, without making objects. */
 export interface VisitedEntry {
@@ -84,7 +86,7 @@ export interface VisitedEntry {
  * types or positions are wanted, as in the scan at start.
  * @throws DecodeError when the bytes are not `count` entries
  */
-export const visitEntries = (block: EntryBlock, visit: (entry: VisitedEntry) => void): void => {
+export function visitEntries(block: EntryBlock, visit: (entry: VisitedEntry) => void): void {
   const { bytes } = block;
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   const entry = { index: block.firstIndex, type: 0, term: 0, start: 0, end: 0 };
@@ -102,13 +104,14 @@ export const visitEntries = (block: EntryBlock, visit: (entry: VisitedEntry) => 
     entry.index += 1;
   }
   if (entry.end !== bytes.length) throw new DecodeError("bytes are left after the last entry");
-};
+}
 
-const shortBlock = (index: number): DecodeError =>
-  new DecodeError(`entry ${index} does not fit into its block`);
+function shortBlock(index: number): DecodeError {
+  return new DecodeError(`entry ${index} does not fit into its block`);
+}
 
 /** The part of a block with indexes in [from, to]; a view, not a copy. */
-export const sliceBlock = (block: EntryBlock, from: number, to: number): EntryBlock => {
+export function sliceBlock(block: EntryBlock, from: number, to: number): EntryBlock {
   const last = block.firstIndex + block.count - 1;
   if (from <= block.firstIndex && to >= last) return block;
   let start = block.bytes.length;
@@ -123,13 +126,13 @@ export const sliceBlock = (block: EntryBlock, from: number, to: number): EntryBl
   const count = Math.min(to, last) - firstIndex + 1;
   if (count <= 0) return EMPTY_BLOCK;
   return { firstIndex, count, bytes: block.bytes.subarray(start, end) };
-};
+}
 
 /**
  * The first entries of a block whose data come to at most `bytesMax`, but at least `countMin`.
  * @returns the shorter block, a view
  */
-export const limitBlock = (block: EntryBlock, bytesMax: number, countMin: number): EntryBlock => {
+export function limitBlock(block: EntryBlock, bytesMax: number, countMin: number): EntryBlock {
   let last = block.firstIndex + countMin - 1;
   let bytes = 0;
   visitEntries(block, (entry) => {
@@ -137,4 +140,4 @@ export const limitBlock = (block: EntryBlock, bytesMax: number, countMin: number
     if (bytes <= bytesMax) last = Math.max(last, entry.index);
   });
   return sliceBlock(block, block.firstIndex, last);
-};
+}

@@ -34,24 +34,27 @@ export interface FrameHeader {
 }
 
 /** Bytes of a frame in its file, padding included. */
-export const frameBytes = (payloadBytes: number): number =>
-  Math.ceil((FRAME_HEADER_BYTES + payloadBytes) / FRAME_ALIGNMENT) * FRAME_ALIGNMENT;
+export function frameBytes(payloadBytes: number): number {
+  return Math.ceil((FRAME_HEADER_BYTES + payloadBytes) / FRAME_ALIGNMENT) * FRAME_ALIGNMENT;
+}
 
 /** CRC-32 over chunks as over their concatenation, from the segment's salt. */
-export const payloadCrc = (chunks: readonly Uint8Array[], salt: number): number => {
+export function payloadCrc(chunks: readonly Uint8Array[], salt: number): number {
   let crc = salt;
   for (const chunk of chunks) crc = crc32(chunk, crc);
   return crc;
-};
+}
 
-const setU64 = (view: DataView, at: number, value: number): void => {
+function setU64(view: DataView, at: number, value: number): void {
   view.setUint32(at, Math.floor(value / TWO_POW_32));
   view.setUint32(at + 4, value % TWO_POW_32);
-};
-const getU64 = (view: DataView, at: number): number =>
-  view.getUint32(at) * TWO_POW_32 + view.getUint32(at + 4);
+}
 
-export const encodeFrameHeader = (frame: FrameHeader, salt: number): Uint8Array => {
+function getU64(view: DataView, at: number): number {
+  return view.getUint32(at) * TWO_POW_32 + view.getUint32(at + 4);
+}
+
+export function encodeFrameHeader(frame: FrameHeader, salt: number): Uint8Array {
   const bytes = new Uint8Array(FRAME_HEADER_BYTES);
   const view = new DataView(bytes.buffer);
   view.setUint32(0, MAGIC);
@@ -65,14 +68,14 @@ export const encodeFrameHeader = (frame: FrameHeader, salt: number): Uint8Array 
   setU64(view, 48, frame.hardState.votedFor ?? 0);
   view.setUint32(4, crc32(bytes.subarray(8), salt));
   return bytes;
-};
+}
 
 /** The header at `position` of a segment's bytes; null when there is none that is whole. */
-export const decodeFrameHeader = (
+export function decodeFrameHeader(
   bytes: Uint8Array,
   position: number,
   salt: number,
-): FrameHeader | null => {
+): FrameHeader | null {
   if (position + FRAME_HEADER_BYTES > bytes.length) return null;
   const view = new DataView(bytes.buffer, bytes.byteOffset + position, FRAME_HEADER_BYTES);
   if (view.getUint32(0) !== MAGIC) return null;
@@ -91,4 +94,4 @@ export const decodeFrameHeader = (
       votedFor: votedFor === 0 ? null : toNodeId(votedFor),
     },
   };
-};
+}

@@ -3,9 +3,9 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { seededRandom } from "../../../../tests/seeded-random.test-kit.ts";
 import {
+  DIRECTORY,
   entries,
   entry,
-  DIRECTORY,
   newLog,
   openLog,
   put,
@@ -19,17 +19,18 @@ import { decodeSegmentHeader, SEGMENT_HEADER_BYTES } from "./segment-header.ts";
 
 const ROUNDS = 3000;
 
-const randomBytes = (random: () => number, length: number): Uint8Array =>
-  Uint8Array.from({ length }, () => Math.floor(random() * 256));
+function randomBytes(random: () => number, length: number): Uint8Array {
+  return Uint8Array.from({ length }, () => Math.floor(random() * 256));
+}
 
 /** Some bytes of a valid thing changed, cut off or added. */
-const mutated = (bytes: Uint8Array, random: () => number): Uint8Array => {
+function mutated(bytes: Uint8Array, random: () => number): Uint8Array {
   const cut = bytes.slice(0, random() < 0.3 ? Math.floor(random() * bytes.length) : bytes.length);
   for (let n = Math.floor(random() * 4); n >= 0; n -= 1) {
     if (cut.length > 0) cut[Math.floor(random() * cut.length)] = Math.floor(random() * 256);
   }
   return cut;
-};
+}
 
 describe("fuzz: log decoders", () => {
   it("entry blocks: entries or DecodeError, and the walk agrees with the decoder", () => {

@@ -32,13 +32,18 @@ interface Step {
   readonly after: readonly Model[];
 }
 
-const lastOf = (model: Model): number => model.base + model.list.length;
-const upTo = (model: Model, index: number): Model => ({
-  ...model,
-  list: model.list.slice(0, Math.max(0, index - model.base)),
-});
+function lastOf(model: Model): number {
+  return model.base + model.list.length;
+}
 
-const appendStep = (model: Model, random: () => number): Step => {
+function upTo(model: Model, index: number): Model {
+  return {
+    ...model,
+    list: model.list.slice(0, Math.max(0, index - model.base)),
+  };
+}
+
+function appendStep(model: Model, random: () => number): Step {
   const isConflict = random() < 0.25 && model.list.length > 1;
   const from = isConflict ? lastOf(model) - Math.floor(random() * 3) : lastOf(model) + 1;
   const first = Math.max(from, model.base + 1, model.trimmed + 1);
@@ -54,17 +59,17 @@ const appendStep = (model: Model, random: () => number): Step => {
     act: (log) => log.append(hardState, count === 0 ? [] : [packEntries(list)]),
     after: [{ ...cut, hardState, list: [...cut.list, ...list] }, model, cut],
   };
-};
+}
 
-const trimStep = (model: Model, random: () => number): Step => {
+function trimStep(model: Model, random: () => number): Step {
   const index = model.base + Math.floor(random() * (model.list.length + 1));
   return {
     act: (log) => log.trim(index),
     after: [{ ...model, trimmed: Math.max(model.trimmed, index) }],
   };
-};
+}
 
-const resetStep = (model: Model, random: () => number): Step => {
+function resetStep(model: Model, random: () => number): Step {
   const applied = Math.max(model.base, model.trimmed);
   const base = applied + 1 + Math.floor(random() * (lastOf(model) - applied + 10));
   const baseTerm = model.hardState.currentTerm;
@@ -72,16 +77,16 @@ const resetStep = (model: Model, random: () => number): Step => {
     act: (log) => log.reset(base, baseTerm),
     after: [{ ...model, base, baseTerm, list: [] }, model],
   };
-};
+}
 
-const nextStep = (model: Model, random: () => number): Step => {
+function nextStep(model: Model, random: () => number): Step {
   const choice = random();
   if (choice < 0.85) return appendStep(model, random);
   return choice < 0.95 ? trimStep(model, random) : resetStep(model, random);
-};
+}
 
 /** How the log differs from the model, "" when it does not: what is trimmed may still be there. */
-const difference = (log: SegmentedLog, model: Model): string => {
+function difference(log: SegmentedLog, model: Model): string {
   const bounds = `${log.baseIndex}..${log.lastIndex}`;
   const allowed = `${model.base}-${Math.max(model.base, model.trimmed)}..${lastOf(model)}`;
   const isBounded =
@@ -91,14 +96,14 @@ const difference = (log: SegmentedLog, model: Model): string => {
   const expected = textOf(model.hardState, before, model.list.slice(log.baseIndex - model.base));
   const found = textOf(log.hardState, log.baseTerm, readAll(log));
   return found === expected ? "" : `${found} is not ${expected}`;
-};
+}
 
-const textOf = (hardState: HardState, baseTerm: number, list: readonly Entry[]): string => {
+function textOf(hardState: HardState, baseTerm: number, list: readonly Entry[]): string {
   const rows = list.map(({ index, term, type, data }) => {
     return `${index}:${term}:${type}:${data.length}:${data[0]}:${data.at(-1)}`;
   });
   return [`${hardState.currentTerm}/${hardState.votedFor}`, `base ${baseTerm}`, ...rows].join(" ");
-};
+}
 
 interface Run {
   readonly test: TestLog;
@@ -108,7 +113,7 @@ interface Run {
 }
 
 /** One step, then a check; a crash in it must leave one of the outcomes that it allows. */
-const takeStep = (run: Run): void => {
+function takeStep(run: Run): void {
   const { test, random } = run;
   const step = nextStep(run.model, random);
   if (random() < 0.4) test.files.crashAfter(1 + Math.floor(random() * 6));
@@ -124,10 +129,10 @@ const takeStep = (run: Run): void => {
     if (!(error instanceof SimulatedCrash)) throw error;
     recover(run, step);
   }
-};
+}
 
 /** The power may fail again, and again, while the log is opened. */
-const recover = (run: Run, step: Step): void => {
+function recover(run: Run, step: Step): void {
   const { test, random } = run;
   for (;;) {
     run.crashes += 1;
@@ -143,7 +148,7 @@ const recover = (run: Run, step: Step): void => {
   const found = step.after.find((model) => difference(test.log, model) === "");
   assert.ok(found !== undefined, "a crash leaves the log before or after the step");
   run.model = found;
-};
+}
 
 describe("segmented log against its model", () => {
   it("survives crashes at any operation, thousands of times", () => {

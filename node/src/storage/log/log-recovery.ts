@@ -27,7 +27,7 @@ export interface FoundSegments {
 }
 
 /** @throws StorageError CORRUPT, WRONG_IDENTITY, FOREIGN_DIRECTORY */
-export const findSegments = (files: Files, directory: string, clusterId: ClusterId): FoundSegments => {
+export function findSegments(files: Files, directory: string, clusterId: ClusterId): FoundSegments {
   const leftovers: string[] = [];
   const named: { path: string; sequence: number; firstIndex: number }[] = [];
   for (const name of files.list(directory)) {
@@ -53,9 +53,9 @@ export const findSegments = (files: Files, directory: string, clusterId: Cluster
   const live = found.slice(start);
   checkSequence(directory, live, clusterId);
   return { live, leftovers };
-};
+}
 
-const readHeader = (files: Files, path: string): SegmentHeader => {
+function readHeader(files: Files, path: string): SegmentHeader {
   const file = files.open(path);
   try {
     const bytes = new Uint8Array(SEGMENT_HEADER_BYTES);
@@ -63,13 +63,13 @@ const readHeader = (files: Files, path: string): SegmentHeader => {
   } finally {
     file.close();
   }
-};
+}
 
-const checkSequence = (
+function checkSequence(
   directory: string,
   live: readonly FoundSegment[],
   clusterId: ClusterId,
-): void => {
+): void {
   if (live.length === 0) throw corrupt(directory, "the log has no segment");
   let previous: FoundSegment | undefined;
   for (const segment of live) {
@@ -80,8 +80,11 @@ const checkSequence = (
     }
     if (previous !== undefined && header.sequence !== previous.header.sequence + 1) {
       const missing = previous.header.sequence + 1;
-      throw corrupt(directory, `segment ${missing} is missing between ${previous.path} and ${path}`);
+      throw corrupt(
+        directory,
+        `segment ${missing} is missing between ${previous.path} and ${path}`,
+      );
     }
     previous = segment;
   }
-};
+}

@@ -33,18 +33,18 @@ export interface LogContents {
 }
 
 /** @throws StorageError CORRUPT with file and offset */
-export const scanSegments = (
+export function scanSegments(
   files: Files,
   found: readonly FoundSegment[],
   options: SegmentOptions,
-): LogContents => {
+): LogContents {
   const [first] = found;
   if (first === undefined) throw new Error("a log has at least one segment");
   const scan = new LogScan(files, options, first.header.hardState);
   for (const segment of found) scan.read(segment, segment === found.at(-1));
   const { segments, view, hardState, tornBytes } = scan;
   return { segments, view, hardState, tornBytes };
-};
+}
 
 class LogScan implements LogContents {
   readonly segments: Segment[] = [];

@@ -2,9 +2,9 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import {
+  DIRECTORY,
   entries,
   entry,
-  DIRECTORY,
   lastSegment,
   newLog,
   openLog,
@@ -18,7 +18,9 @@ import { ENTRY_HEADER_BYTES, packEntries } from "./entry-block.ts";
 import { encodeFrameHeader, FRAME_ALIGNMENT, FRAME_HEADER_BYTES, frameBytes } from "./frame.ts";
 import { SEGMENT_HEADER_BYTES } from "./segment-header.ts";
 
-const indexes = (list: readonly { index: number }[]): number[] => list.map(({ index }) => index);
+function indexes(list: readonly { index: number }[]): number[] {
+  return list.map(({ index }) => index);
+}
 
 describe("segmented log", () => {
   it("gives back what was appended, before and after a restart", () => {
@@ -197,14 +199,14 @@ describe("segmented log: rejections", () => {
   });
 });
 
-const threeFrames = (): TestLog => {
+function threeFrames(): TestLog {
   const test = newLog(1);
   put(test.log, entries(1, 2, 1, 700), 1);
   put(test.log, entries(3, 4, 1, 700));
   put(test.log, entries(5, 6, 1, 700));
   test.log.close();
   return test;
-};
+}
 
 describe("damage", () => {
   it("finds every flipped bit in synced frames and names file and offset", () => {

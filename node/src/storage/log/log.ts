@@ -47,7 +47,9 @@ interface WrittenFrame {
 /** Memory holds the place of each frame, in up to 60 MB for so many. */
 const FRAMES_MAX = 1_000_000;
 
-const salt = (random: () => number): number => Math.floor(random() * 0x1_0000_0000);
+function salt(random: () => number): number {
+  return Math.floor(random() * 0x1_0000_0000);
+}
 
 export class SegmentedLog {
   readonly #files: Files;

@@ -38,9 +38,11 @@ export interface SegmentHeader {
   readonly salt: number;
 }
 
-const clusterIdBytes = (clusterId: ClusterId): Uint8Array => Buffer.from(clusterId, "hex");
+function clusterIdBytes(clusterId: ClusterId): Uint8Array {
+  return Buffer.from(clusterId, "hex");
+}
 
-export const encodeSegmentHeader = (header: SegmentHeader): Uint8Array => {
+export function encodeSegmentHeader(header: SegmentHeader): Uint8Array {
   const writer = new ByteWriter(SEGMENT_HEADER_BYTES);
   writer.raw(new TextEncoder().encode(MAGIC)).u16(LOG_FORMAT_VERSION);
   writer
@@ -56,10 +58,10 @@ export const encodeSegmentHeader = (header: SegmentHeader): Uint8Array => {
   writer.raw(new Uint8Array(FIELD_BYTES - writer.length));
   const fields = writer.finish().slice();
   return new ByteWriter(SEGMENT_HEADER_BYTES).raw(fields).u32(crc32(fields)).finish();
-};
+}
 
 /** @throws StorageError CORRUPT, UNSUPPORTED_FORMAT or NEWER_VERSION, naming `path` */
-export const decodeSegmentHeader = (bytes: Uint8Array, path: string): SegmentHeader => {
+export function decodeSegmentHeader(bytes: Uint8Array, path: string): SegmentHeader {
   if (bytes.length < SEGMENT_HEADER_BYTES) {
     throw corrupt(path, `only ${bytes.length} bytes of a ${SEGMENT_HEADER_BYTES} byte header`);
   }
@@ -73,9 +75,9 @@ export const decodeSegmentHeader = (bytes: Uint8Array, path: string): SegmentHea
     if (cause instanceof StorageError) throw cause;
     throw corrupt(`${path} at byte 0`, "the segment header cannot be read", cause);
   }
-};
+}
 
-const decodeFields = (reader: ByteReader, path: string): SegmentHeader => {
+function decodeFields(reader: ByteReader, path: string): SegmentHeader {
   const magic = new TextDecoder("latin1").decode(reader.raw(MAGIC.length));
   if (magic !== MAGIC) throw new DecodeError("not a segment of a KVCluster log");
   const version = reader.u16();
@@ -95,17 +97,18 @@ const decodeFields = (reader: ByteReader, path: string): SegmentHeader => {
   const salt = reader.u32();
   checkGroup(path, reader.u16());
   return { sequence, clusterId, firstIndex, previousTerm, previousEnd, isReset, hardState, salt };
-};
+}
 
 /** `00000000000000000007-00000000000000001234.log`: sorts by sequence. */
-export const segmentName = (sequence: number, firstIndex: number): string =>
-  `${String(sequence).padStart(20, "0")}-${String(firstIndex).padStart(20, "0")}.log`;
+export function segmentName(sequence: number, firstIndex: number): string {
+  return `${String(sequence).padStart(20, "0")}-${String(firstIndex).padStart(20, "0")}.log`;
+}
 
 /** Sequence and first index of a segment's name; null for any other name. */
-export const parseSegmentName = (
+export function parseSegmentName(
   name: string,
-): { readonly sequence: number; readonly firstIndex: number } | null => {
+): { readonly sequence: number; readonly firstIndex: number } | null {
   const match = /^(\d{20})-(\d{20})\.log$/.exec(name);
   if (match === null) return null;
   return { sequence: Number(match[1]), firstIndex: Number(match[2]) };
-};
+}

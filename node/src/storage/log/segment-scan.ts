@@ -33,10 +33,10 @@ export interface SegmentToScan {
 }
 
 /** @throws StorageError CORRUPT with path and offset */
-export const scanSegment = (
+export function scanSegment(
   segment: SegmentToScan,
   onFrame: (header: FrameHeader, payload: Uint8Array) => void,
-): SegmentScan => {
+): SegmentScan {
   const { bytes, path, salt } = segment;
   let position = SEGMENT_HEADER_BYTES;
   let ordinal = 0;
@@ -56,10 +56,10 @@ export const scanSegment = (
     ordinal += 1;
   }
   return { end: position, frames: ordinal, tornBytes: judgeTail(segment, position) };
-};
+}
 
 /** @returns bytes of a write that was cut short at `end`, 0 when nothing follows */
-const judgeTail = (segment: SegmentToScan, end: number): number => {
+function judgeTail(segment: SegmentToScan, end: number): number {
   const { bytes, path, salt } = segment;
   const written = lastWrittenByte(bytes, end);
   if (written < end) return 0;
@@ -82,22 +82,22 @@ const judgeTail = (segment: SegmentToScan, end: number): number => {
     );
   }
   return written + 1 - end;
-};
+}
 
 /** Offset of the last byte that is not zero, at or after `from`; less than `from` when none is. */
-const lastWrittenByte = (bytes: Uint8Array, from: number): number => {
+function lastWrittenByte(bytes: Uint8Array, from: number): number {
   let at = bytes.length - 1;
   while (at >= from && bytes[at] === 0) at -= 1;
   return at;
-};
+}
 
-const isZero = (bytes: Uint8Array, from: number, to: number): boolean => {
+function isZero(bytes: Uint8Array, from: number, to: number): boolean {
   for (let at = from; at < to; at += 1) if (bytes[at] !== 0) return false;
   return true;
-};
+}
 
 /** Whether the part of some sector that lies in [from, to) holds only zeros. */
-const hasZeroSector = (bytes: Uint8Array, from: number, to: number): boolean => {
+function hasZeroSector(bytes: Uint8Array, from: number, to: number): boolean {
   let start = from;
   while (start < to) {
     const end = Math.min(start - (start % SECTOR_BYTES) + SECTOR_BYTES, to);
@@ -105,13 +105,13 @@ const hasZeroSector = (bytes: Uint8Array, from: number, to: number): boolean => 
     start = end;
   }
   return false;
-};
+}
 
 /** Position of a whole frame header at or after `from`; null when there is none. */
-const findFrame = (segment: SegmentToScan, from: number): number | null => {
+function findFrame(segment: SegmentToScan, from: number): number | null {
   const { bytes, salt } = segment;
   for (let at = from; at + FRAME_HEADER_BYTES <= bytes.length; at += FRAME_ALIGNMENT) {
     if (decodeFrameHeader(bytes, at, salt) !== null) return at;
   }
   return null;
-};
+}

@@ -26,16 +26,18 @@ const summary = {
 } as never;
 
 /** A reader whose lists end when the test says so. */
-const readerWith = (page: Promise<ScanResult>): StateReader => ({
-  getMany: () => [],
-  events: () => assert.fail("not used"),
-  getAt: () => assert.fail("not asked for"),
-  scan: () => page,
-  lease: () => assert.fail("not used"),
-  leases: () => assert.fail("not used"),
-  leasedKeys: () => assert.fail("not used"),
-  idempotencyRecord: () => assert.fail("not used"),
-});
+function readerWith(page: Promise<ScanResult>): StateReader {
+  return {
+    getMany: () => [],
+    events: () => assert.fail("not used"),
+    getAt: () => assert.fail("not asked for"),
+    scan: () => page,
+    lease: () => assert.fail("not used"),
+    leases: () => assert.fail("not used"),
+    leasedKeys: () => assert.fail("not used"),
+    idempotencyRecord: () => assert.fail("not used"),
+  };
+}
 
 test("no snapshot is received while a list reads from the state before the last one", async () => {
   const sent: WriterRequest["type"][] = [];

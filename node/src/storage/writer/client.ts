@@ -25,8 +25,8 @@ import type {
   SingleRequest,
   StateAccess,
   StorageGauges,
-  WriterResponse,
   WriterRequest,
+  WriterResponse,
 } from "./messages.ts";
 import { unpackSettled } from "./settled-codec.ts";
 
@@ -327,19 +327,22 @@ export class WriterClient implements Storage, UsageMeter {
 
 const NO_USAGE: readonly PrefixUsage[] = [];
 
-const unpackUsage = (stats: Float64Array): readonly PrefixUsage[] =>
-  Array.from({ length: stats.length / USAGE_STATS }, (_, at) => ({
+function unpackUsage(stats: Float64Array): readonly PrefixUsage[] {
+  return Array.from({ length: stats.length / USAGE_STATS }, (_, at) => ({
     keys: stats[at * USAGE_STATS] ?? 0,
     bytes: stats[at * USAGE_STATS + 1] ?? 0,
   }));
+}
 
-const isResponse = <T extends WriterResponse["type"]>(
+function isResponse<T extends WriterResponse["type"]>(
   response: WriterResponse,
   type: T,
-): response is ResponseOf<T> => response.type === type;
+): response is ResponseOf<T> {
+  return response.type === type;
+}
 
-const take = <T>(queue: T[]): T => {
+function take<T>(queue: T[]): T {
   const first = queue.shift();
   if (first === undefined) throw new Error("the writer thread answered more than it was asked");
   return first;
-};
+}

@@ -8,7 +8,7 @@ import type { SettledCommand } from "../../replica/index.ts";
 
 const COLUMNS = 5;
 
-export const packSettled = (settled: readonly SettledCommand[]): Float64Array<ArrayBuffer> => {
+export function packSettled(settled: readonly SettledCommand[]): Float64Array<ArrayBuffer> {
   const packed = new Float64Array(settled.length * COLUMNS);
   let at = 0;
   for (const { sequence, result } of settled) {
@@ -21,9 +21,9 @@ export const packSettled = (settled: readonly SettledCommand[]): Float64Array<Ar
     at += COLUMNS;
   }
   return packed;
-};
+}
 
-export const unpackSettled = (packed: Float64Array): SettledCommand[] => {
+export function unpackSettled(packed: Float64Array): SettledCommand[] {
   const settled: SettledCommand[] = [];
   for (let at = 0; at < packed.length; at += COLUMNS) {
     const [sequence = 0, type = -1, revision = -1, first = 0, second = 0] = packed.subarray(
@@ -33,4 +33,4 @@ export const unpackSettled = (packed: Float64Array): SettledCommand[] => {
     settled.push({ sequence, result: fromNumbers([type, revision, first, second]) });
   }
   return settled;
-};
+}

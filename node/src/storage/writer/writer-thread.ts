@@ -18,7 +18,7 @@ import { RocksDirectories } from "../engine/rocksdb-directories.ts";
 import { realFiles } from "../files.ts";
 import { LogAndState } from "../log-and-state.ts";
 import type { StorageOptions } from "../options.ts";
-import type { StateAccess, WriterResponse, WriterRequest } from "./messages.ts";
+import type { StateAccess, WriterRequest, WriterResponse } from "./messages.ts";
 import { Writer } from "./writer.ts";
 
 /** What the main thread starts the writer thread with. */
@@ -34,21 +34,21 @@ if (port === null) throw new Error("storage/writer-thread.ts is the entry of a t
 // The main thread is the only one that starts this file, with a WriterThreadSetup.
 const setup: WriterThreadSetup = workerData;
 
-const respond = (message: WriterResponse): void => {
+function respond(message: WriterResponse): void {
   const owned = ownedResponse(message);
   port.postMessage(owned, buffersOf(owned));
-};
+}
 
 /** A chunk may be a view on a pooled buffer, which must not be given away. */
-const ownedResponse = (message: WriterResponse): WriterResponse => {
+function ownedResponse(message: WriterResponse): WriterResponse {
   if (message.type !== "chunk" || !(message.chunk instanceof Uint8Array)) return message;
   const { chunk } = message;
   return chunk.byteLength === chunk.buffer.byteLength
     ? message
     : { type: "chunk", chunk: Uint8Array.from(chunk) };
-};
+}
 
-const buffersOf = (message: WriterResponse): Transferable[] => {
+function buffersOf(message: WriterResponse): Transferable[] {
   switch (message.type) {
     case "applied":
       return [message.settled.buffer];
@@ -59,24 +59,25 @@ const buffersOf = (message: WriterResponse): Transferable[] => {
     default:
       return [];
   }
-};
+}
 
-const toTransfer = (views: readonly Uint8Array[]): Transferable[] =>
-  views.flatMap(({ buffer }) => (buffer instanceof ArrayBuffer ? [buffer] : []));
+function toTransfer(views: readonly Uint8Array[]): Transferable[] {
+  return views.flatMap(({ buffer }) => (buffer instanceof ArrayBuffer ? [buffer] : []));
+}
 
-const access = (engine: Engine): StateAccess => {
+function access(engine: Engine): StateAccess {
   if (!(engine instanceof RocksEngine)) throw new TypeError("not an engine of this thread");
   return { path: engine.path, handle: engine.handle };
-};
+}
 
 let writer: Writer | null = null;
 
-const fail = (error: unknown): void => {
+function fail(error: unknown): void {
   if (writer === null) respond({ type: "fatal", error: toErrorMessage(error) });
   else writer.fail(error);
-};
+}
 
-const serve = (data: LogAndState): void => {
+function serve(data: LogAndState): void {
   const started = new Writer(data, setup.options, {
     respond,
     access,
@@ -94,7 +95,7 @@ const serve = (data: LogAndState): void => {
     }
     started.run();
   });
-};
+}
 
 try {
   const states = new RocksDirectories(`${setup.root}/${MEMBER_DIRECTORY}`, setup.rocks, fail);

@@ -14,10 +14,10 @@ import {
 import { type Entry, toLogIndex, toTerm } from "../../raft/index.ts";
 
 /** Asks for all at once and notes the order of the responses. */
-const orderOf = (
+function orderOf(
   test: TestStorage,
   requests: readonly ({ readonly append: readonly Entry[] } | { readonly apply: number })[],
-): readonly string[] => {
+): readonly string[] {
   const order: string[] = [];
   for (const request of requests) {
     if ("append" in request) {
@@ -34,15 +34,15 @@ const orderOf = (
   }
   test.runtime.run();
   return order;
-};
+}
 
-const started = (): { readonly test: TestStorage; readonly history: readonly Entry[] } => {
+function started(): { readonly test: TestStorage; readonly history: readonly Entry[] } {
   const test = openOn(newDisk(1));
   const history = [putEntry(1), ...putEntries(2, 9)];
   append(test, history.slice(1), 2);
   apply(test, 3);
   return { test, history };
-};
+}
 
 describe("the order of the store", () => {
   it("applies what is durable while the next group is on its way to the disk", () => {

@@ -9,7 +9,7 @@ import { toErrorMessage } from "../../mvcc/index.ts";
 import type { LogIndex } from "../../raft/index.ts";
 import type { StorageExcess } from "../../replica/index.ts";
 import type { LogAndState } from "../log-and-state.ts";
-import type { SingleRequest, StateAccess, WriterResponse, WriterRequest } from "./messages.ts";
+import type { SingleRequest, StateAccess, WriterRequest, WriterResponse } from "./messages.ts";
 import { packSettled } from "./settled-codec.ts";
 
 type Append = Extract<WriterRequest, { readonly type: "append" }>;
@@ -335,17 +335,17 @@ export class Writer {
 }
 
 /** Smallest first index of these appends; infinity when they have no entries. */
-const firstIndexOf = (appends: readonly Append[]): number => {
+function firstIndexOf(appends: readonly Append[]): number {
   let first = Number.POSITIVE_INFINITY;
   for (const { block } of appends) if (block.count > 0) first = Math.min(first, block.firstIndex);
   return first;
-};
+}
 
 /**
  * Takes the appends that fit into one frame: those before the next request that is neither append
  * nor apply, up to one that replaces entries of another, within the limit.
  */
-const takeAppends = (queue: WriterRequest[], bytesMax: number): readonly Append[] => {
+function takeAppends(queue: WriterRequest[], bytesMax: number): readonly Append[] {
   const taken: Append[] = [];
   let bytes = 0;
   let next: number | null = null;
@@ -363,13 +363,13 @@ const takeAppends = (queue: WriterRequest[], bytesMax: number): readonly Append[
   }
   removeFrom(queue, taken);
   return taken;
-};
+}
 
 /**
  * Takes the applies that need none of the entries that are not durable yet: those being synced,
  * from `unsyncedFrom` on, and those that wait in the queue before the apply.
  */
-const takeApplies = (queue: WriterRequest[], unsyncedFrom: number): readonly Apply[] => {
+function takeApplies(queue: WriterRequest[], unsyncedFrom: number): readonly Apply[] {
   const taken: Apply[] = [];
   let limit = unsyncedFrom;
   for (const request of queue) {
@@ -379,10 +379,10 @@ const takeApplies = (queue: WriterRequest[], unsyncedFrom: number): readonly App
   }
   removeFrom(queue, taken);
   return taken;
-};
+}
 
 /** Both lists are in the same order. */
-const removeFrom = (queue: WriterRequest[], taken: readonly WriterRequest[]): void => {
+function removeFrom(queue: WriterRequest[], taken: readonly WriterRequest[]): void {
   if (taken.length === 0) return;
   let next = 0;
   const rest = queue.filter((request) => {
@@ -391,4 +391,4 @@ const removeFrom = (queue: WriterRequest[], taken: readonly WriterRequest[]): vo
     return !isTaken;
   });
   queue.splice(0, queue.length, ...rest);
-};
+}

@@ -90,10 +90,10 @@ test("entries that no log can hold are rejected", () => {
   }
 });
 
-const generator = (seed: number): (() => number) => {
+function generator(seed: number): () => number {
   const random = seededRandom(seed);
   return () => Math.floor(random() * 2 ** 32);
-};
+}
 
 function onlyDecodeError(decode: () => unknown, what: string): void {
   try {

@@ -192,8 +192,13 @@ function readEntry(reader: ByteReader): Entry {
   return entry;
 }
 
-const readTerm = (reader: ByteReader): Term => toTerm(reader.u64());
-const readIndex = (reader: ByteReader): LogIndex => toLogIndex(reader.u64());
+function readTerm(reader: ByteReader): Term {
+  return toTerm(reader.u64());
+}
+
+function readIndex(reader: ByteReader): LogIndex {
+  return toLogIndex(reader.u64());
+}
 
 export function writeBoolean(writer: ByteWriter, value: boolean): void {
   writer.u8(value ? 1 : 0);

@@ -13,11 +13,11 @@ import { SegmentWriter } from "./segment-writer.ts";
 const ROUNDS = 300;
 const direction = { from: toNodeId(3), to: toNodeId(7) };
 
-const encode = (write: (out: SegmentWriter) => void): Uint8Array => {
+function encode(write: (out: SegmentWriter) => void): Uint8Array {
   const out = new SegmentWriter();
   write(out);
   return Uint8Array.from(Buffer.concat(out.finish()));
-};
+}
 
 test("random messages of every type come back as they were sent", () => {
   for (let round = 0; round < ROUNDS; round += 1) {

@@ -225,4 +225,6 @@ export class Connection {
   }
 }
 
-const micros = (ms: number): number => Math.floor(ms * 1000);
+function micros(ms: number): number {
+  return Math.floor(ms * 1000);
+}

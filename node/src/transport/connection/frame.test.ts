@@ -21,7 +21,7 @@ function reader(frameBytesMax: number = 1_000_000) {
   return { frames, frameReader };
 }
 
-const rejects = (bytes: Uint8Array, message: RegExp): void => {
+function rejects(bytes: Uint8Array, message: RegExp): void {
   assert.throws(
     () => reader().frameReader.push(bytes),
     (error: unknown) => {
@@ -30,7 +30,7 @@ const rejects = (bytes: Uint8Array, message: RegExp): void => {
       return true;
     },
   );
-};
+}
 
 test("frames come out whole however the stream is cut", () => {
   const bodies = [new Uint8Array(0), Uint8Array.of(1, 2, 3), new Uint8Array(9_000).fill(5)];

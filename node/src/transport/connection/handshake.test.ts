@@ -26,19 +26,23 @@ import {
   type Purpose,
 } from "./handshake.ts";
 
-const options = (self: number, secret: Uint8Array = SECRET) => ({
-  clusterId: CLUSTER,
-  self: toNodeId(self),
-  incarnation: incarnationOf(self),
-  secrets: [secret],
-  binding: () => new Uint8Array(32).fill(1),
-});
+function options(self: number, secret: Uint8Array = SECRET) {
+  return {
+    clusterId: CLUSTER,
+    self: toNodeId(self),
+    incarnation: incarnationOf(self),
+    secrets: [secret],
+    binding: () => new Uint8Array(32).fill(1),
+  };
+}
 
-const target = (peer: number, purpose: Purpose): DialTarget => ({
-  peer: toNodeId(peer),
-  incarnation: incarnationOf(peer),
-  purpose,
-});
+function target(peer: number, purpose: Purpose): DialTarget {
+  return {
+    peer: toNodeId(peer),
+    incarnation: incarnationOf(peer),
+    purpose,
+  };
+}
 
 function sent(step: HandshakeStep): Uint8Array {
   assert.ok(step.type === "send" || step.type === "proved", step.type);
@@ -177,8 +181,9 @@ test("neither side accepts another incarnation than the one that was admitted", 
   assert.equal(a.transport.reaches(lost.id) || lost.transport.reaches(a.id), false);
 });
 
-const rejectedFor = (peer: TestPeer, reason: string): boolean =>
-  [...peer.transport.stats().rejected].some(([name, count]) => name === reason && count > 0);
+function rejectedFor(peer: TestPeer, reason: string): boolean {
+  return [...peer.transport.stats().rejected].some(([name, count]) => name === reason && count > 0);
+}
 
 test("wrong secret, cluster, node and own id: rejected, counted and told", async (t) => {
   const a = await startPeer(t, 1);
@@ -216,11 +221,17 @@ test("wrong secret, cluster, node and own id: rejected, counted and told", async
   assert.equal(a.received.length, 0);
 });
 
-const connectPlain = async ({ port }: TestPeer): Promise<Socket> => connect(port, "127.0.0.1");
+async function connectPlain({ port }: TestPeer): Promise<Socket> {
+  return connect(port, "127.0.0.1");
+}
 
 /** Connects with the certificate of member 2. */
-const connectTls = async (peer: TestPeer): Promise<Socket> =>
-  (await secureSocketsOf(2)).connect({ host: "127.0.0.1", port: peer.port }, peer.member().name);
+async function connectTls(peer: TestPeer): Promise<Socket> {
+  return (await secureSocketsOf(2)).connect(
+    { host: "127.0.0.1", port: peer.port },
+    peer.member().name,
+  );
+}
 
 /** Waits until the other side has closed. @returns all that it sent */
 async function untilClosed(t: TestContext, socket: Socket): Promise<Buffer> {
@@ -232,8 +243,9 @@ async function untilClosed(t: TestContext, socket: Socket): Promise<Buffer> {
   return Buffer.concat(chunks);
 }
 
-const idle = async (t: TestContext, peer: TestPeer): Promise<Buffer> =>
-  untilClosed(t, await connectPlain(peer));
+async function idle(t: TestContext, peer: TestPeer): Promise<Buffer> {
+  return untilClosed(t, await connectPlain(peer));
+}
 
 const { hello: HELLO } = new DialHandshake(options(2), target(1, "messages"));
 const GARBAGE = Buffer.alloc(100_000, "GET / ");

@@ -152,10 +152,13 @@ function firstOf({ secrets }: HandshakeOptions): Uint8Array {
   return first;
 }
 
-const drawNonce = (options: HandshakeOptions): Uint8Array =>
-  options.nonce?.() ?? randomBytes(NONCE_BYTES);
+function drawNonce(options: HandshakeOptions): Uint8Array {
+  return options.nonce?.() ?? randomBytes(NONCE_BYTES);
+}
 
-const rejected = (reason: RejectionReason): HandshakeStep => ({ type: "rejected", reason });
+function rejected(reason: RejectionReason): HandshakeStep {
+  return { type: "rejected", reason };
+}
 
 /** Gathers exactly the bytes of one message. */
 class FixedBytes {

@@ -49,13 +49,16 @@ export function securedBy(socket: TLSSocket): Secured | null {
 }
 
 /** The same at both ends of a TLS connection, and known to nobody else. */
-export const bindingOf = (socket: TLSSocket): Uint8Array =>
-  socket.exportKeyingMaterial(BINDING_BYTES, BINDING_LABEL, Buffer.alloc(0));
+export function bindingOf(socket: TLSSocket): Uint8Array {
+  return socket.exportKeyingMaterial(BINDING_BYTES, BINDING_LABEL, Buffer.alloc(0));
+}
 
-const rulesOf = ({ cert, key, ca }: PeerCertificate): SecureContextOptions => ({
-  ...withRules({ cert, key, ca }),
-  minVersion: "TLSv1.3",
-});
+function rulesOf({ cert, key, ca }: PeerCertificate): SecureContextOptions {
+  return {
+    ...withRules({ cert, key, ca }),
+    minVersion: "TLSv1.3",
+  };
+}
 
 function findNameFault(names: string | undefined, wanted: PeerName): string | null {
   const name = readPeerName(names);
@@ -178,5 +181,6 @@ export class SecureSockets {
   }
 }
 
-const placeOf = ({ localAddress, remoteAddress, remotePort }: Socket): string =>
-  `${localAddress} ${remoteAddress} ${remotePort}`;
+function placeOf({ localAddress, remoteAddress, remotePort }: Socket): string {
+  return `${localAddress} ${remoteAddress} ${remotePort}`;
+}

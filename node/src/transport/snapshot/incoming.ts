@@ -30,7 +30,9 @@ interface Reading {
 /** `open`: chunks flow. `ended`: the driver has had the last. `over`: answered or broken. */
 type Phase = "open" | "ended" | "over";
 
-const nothing = (): void => undefined;
+function nothing(): void {
+  return undefined;
+}
 
 export class ReceivedSnapshot implements IncomingSnapshot {
   readonly from: NodeId;

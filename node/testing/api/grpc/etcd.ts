@@ -14,8 +14,9 @@ interface Codec<Message> {
 }
 
 /** A message as it's sent. */
-export const frame = (message: Uint8Array): Buffer =>
-  Buffer.concat([prefixOf(message.length), message]);
+export function frame(message: Uint8Array): Buffer {
+  return Buffer.concat([prefixOf(message.length), message]);
+}
 
 /** How a call ended. */
 export interface Ended {

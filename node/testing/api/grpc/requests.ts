@@ -12,68 +12,81 @@ import {
   type WatchRequest,
 } from "@kvcluster/protocol/etcd";
 
-export const bytes = (text: string): Uint8Array => Buffer.from(text);
+export function bytes(text: string): Uint8Array {
+  return Buffer.from(text);
+}
+
 const none = bytes("");
 
-export const rangeOf = (key: string, more: Partial<RangeRequest> = {}): RangeRequest => ({
-  key: bytes(key),
-  rangeEnd: none,
-  limit: 0n,
-  revision: 0n,
-  sortOrder: RangeRequest_SortOrder.NONE,
-  sortTarget: RangeRequest_SortTarget.KEY,
-  serializable: false,
-  keysOnly: false,
-  countOnly: false,
-  minModRevision: 0n,
-  maxModRevision: 0n,
-  minCreateRevision: 0n,
-  maxCreateRevision: 0n,
-  ...more,
-});
+export function rangeOf(key: string, more: Partial<RangeRequest> = {}): RangeRequest {
+  return {
+    key: bytes(key),
+    rangeEnd: none,
+    limit: 0n,
+    revision: 0n,
+    sortOrder: RangeRequest_SortOrder.NONE,
+    sortTarget: RangeRequest_SortTarget.KEY,
+    serializable: false,
+    keysOnly: false,
+    countOnly: false,
+    minModRevision: 0n,
+    maxModRevision: 0n,
+    minCreateRevision: 0n,
+    maxCreateRevision: 0n,
+    ...more,
+  };
+}
 
-export const putOf = (key: string, value: string, more: Partial<PutRequest> = {}): PutRequest => ({
-  key: bytes(key),
-  value: bytes(value),
-  lease: 0n,
-  prevKv: false,
-  ignoreValue: false,
-  ignoreLease: false,
-  ...more,
-});
+export function putOf(key: string, value: string, more: Partial<PutRequest> = {}): PutRequest {
+  return {
+    key: bytes(key),
+    value: bytes(value),
+    lease: 0n,
+    prevKv: false,
+    ignoreValue: false,
+    ignoreLease: false,
+    ...more,
+  };
+}
 
-export const deleteOf = (key: string, rangeEnd = "", prevKv = false): DeleteRangeRequest => ({
-  key: bytes(key),
-  rangeEnd: bytes(rangeEnd),
-  prevKv,
-});
+export function deleteOf(key: string, rangeEnd = "", prevKv = false): DeleteRangeRequest {
+  return {
+    key: bytes(key),
+    rangeEnd: bytes(rangeEnd),
+    prevKv,
+  };
+}
 
 /** Whether the key was last changed at this revision; 0: it doesn't exist. */
-export const changedAt = (key: string, revision: bigint): Compare => ({
-  key: bytes(key),
-  rangeEnd: none,
-  result: Compare_CompareResult.EQUAL,
-  target: Compare_CompareTarget.MOD,
-  targetUnion: { $case: "modRevision", value: revision },
-});
+export function changedAt(key: string, revision: bigint): Compare {
+  return {
+    key: bytes(key),
+    rangeEnd: none,
+    result: Compare_CompareResult.EQUAL,
+    target: Compare_CompareTarget.MOD,
+    targetUnion: { $case: "modRevision", value: revision },
+  };
+}
 
-export const watchOf = (
+export function watchOf(
   key: string,
   rangeEnd: string,
   more: Partial<WatchCreateRequest> = {},
-): WatchRequest => ({
-  requestUnion: {
-    $case: "createRequest",
-    value: {
-      key: bytes(key),
-      rangeEnd: bytes(rangeEnd),
-      startRevision: 0n,
-      progressNotify: false,
-      filters: [],
-      prevKv: false,
-      watchId: 0n,
-      fragment: false,
-      ...more,
+): WatchRequest {
+  return {
+    requestUnion: {
+      $case: "createRequest",
+      value: {
+        key: bytes(key),
+        rangeEnd: bytes(rangeEnd),
+        startRevision: 0n,
+        progressNotify: false,
+        filters: [],
+        prevKv: false,
+        watchId: 0n,
+        fragment: false,
+        ...more,
+      },
     },
-  },
-});
+  };
+}

@@ -34,8 +34,8 @@ export interface TestApi extends AsyncDisposable {
 
 const everything: readonly Grant[] = [{ prefix: "", verbs: ["read", "write", "admin"] }];
 
-const testConfig = (secretFile: string, flags: readonly string[]): Config =>
-  loadConfig({
+function testConfig(secretFile: string, flags: readonly string[]): Config {
+  return loadConfig({
     argv: [
       "--name=node-1",
       "--dataDir=/nowhere",
@@ -56,6 +56,7 @@ const testConfig = (secretFile: string, flags: readonly string[]): Config =>
     env: {},
     readFile: () => "",
   });
+}
 
 function makeLogger(lines: string[]): ReturnType<typeof pino> {
   const sink = new PassThrough();
@@ -64,7 +65,9 @@ function makeLogger(lines: string[]): ReturnType<typeof pino> {
 }
 
 /** A server that is not listening yet. @param flags settings, such as `--limits.keyBytesMax=8` */
-export const makeApi = (...flags: readonly string[]): Promise<TestApi> => makeApiWith(flags, null);
+export function makeApi(...flags: readonly string[]): Promise<TestApi> {
+  return makeApiWith(flags, null);
+}
 
 /** @param certificate null: plain HTTP */
 export async function makeApiWith(
@@ -140,10 +143,10 @@ export async function until(condition: () => boolean): Promise<void> {
 }
 
 /** The problem document of a response. */
-export const problemOf = (response: LightMyRequestResponse): Problem => {
+export function problemOf(response: LightMyRequestResponse): Problem {
   const type = response.headers["content-type"];
   if (type !== "application/problem+json") {
     throw new Error(`${response.statusCode} ${type}: ${response.body}`);
   }
   return response.json();
-};
+}

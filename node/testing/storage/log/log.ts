@@ -17,16 +17,19 @@ export const CLUSTER: ClusterId = toClusterId("0123456789abcdef0123456789abcdef"
 export const DIRECTORY = "/log";
 export const NO_VOTE: HardState = { currentTerm: toTerm(0), votedFor: null };
 
-export const entry = (index: number, term: number, bytes = 20): Entry => ({
-  index: toLogIndex(index),
-  term: toTerm(term),
-  type: index % 10 === 0 ? "configuration" : "command",
-  data: new Uint8Array(bytes).fill((index * 31 + term) % 255 || 1),
-});
+export function entry(index: number, term: number, bytes = 20): Entry {
+  return {
+    index: toLogIndex(index),
+    term: toTerm(term),
+    type: index % 10 === 0 ? "configuration" : "command",
+    data: new Uint8Array(bytes).fill((index * 31 + term) % 255 || 1),
+  };
+}
 
 /** Entries [from, to]; a fourth argument sets the bytes of their data. */
-export const entries = (from: number, to: number, ...[term, bytes]: [number, number?]): Entry[] =>
-  Array.from({ length: to - from + 1 }, (_, n) => entry(from + n, term, bytes ?? 20));
+export function entries(from: number, to: number, ...[term, bytes]: [number, number?]): Entry[] {
+  return Array.from({ length: to - from + 1 }, (_, n) => entry(from + n, term, bytes ?? 20));
+}
 
 export interface TestLog {
   readonly files: SimulatedFiles;
@@ -35,10 +38,10 @@ export interface TestLog {
   log: SegmentedLog;
 }
 
-export const newLog = (
+export function newLog(
   seed: number,
   sizes: { readonly segmentBytes?: number; readonly zeroFillBytes?: number } = {},
-): TestLog => {
+): TestLog {
   const random = seededRandom(seed);
   const files = new SimulatedFiles(random);
   files.makeDirectory(DIRECTORY);
@@ -57,27 +60,31 @@ export const newLog = (
     hardState: NO_VOTE,
   });
   return { files, notices, options, log };
-};
+}
 
-export const openLog = (files: SimulatedFiles, options: LogOptions): SegmentedLog =>
-  SegmentedLog.open(files, DIRECTORY, { ...options, clusterId: CLUSTER });
+export function openLog(files: SimulatedFiles, options: LogOptions): SegmentedLog {
+  return SegmentedLog.open(files, DIRECTORY, { ...options, clusterId: CLUSTER });
+}
 
 /** Opens the same files again, as after a clean stop. */
-export const reopen = (test: TestLog): SegmentedLog => {
+export function reopen(test: TestLog): SegmentedLog {
   test.log.close();
   test.log = openLog(test.files, test.options);
   return test.log;
-};
+}
 
-export const put = (log: SegmentedLog, list: readonly Entry[], term = 0): void =>
+export function put(log: SegmentedLog, list: readonly Entry[], term = 0): void {
   log.append(term === 0 ? null : { currentTerm: toTerm(term), votedFor: null }, [
     packEntries(list),
   ]);
+}
 
-export const readAll = (log: SegmentedLog): Entry[] =>
-  log
+export function readAll(log: SegmentedLog): Entry[] {
+  return log
     .read(log.baseIndex + 1, log.lastIndex, Number.POSITIVE_INFINITY)
     .flatMap((block) => unpackEntries(block));
+}
 
-export const lastSegment = (files: SimulatedFiles): string =>
-  `${DIRECTORY}/${files.list(DIRECTORY).at(-1) ?? ""}`;
+export function lastSegment(files: SimulatedFiles): string {
+  return `${DIRECTORY}/${files.list(DIRECTORY).at(-1) ?? ""}`;
+}

@@ -23,36 +23,71 @@ import type { SnapshotBegin } from "../../../src/transport/snapshot/frames.ts";
 
 /** The same values in every run. */
 const draw = seededRandom(1);
-const random = (below: number): number => Math.floor(draw() * below);
-const pick = <T>(...items: readonly [T, ...T[]]): T => items[random(items.length)] ?? items[0];
-const count = (): number => pick(0, 1, random(1_000), 2 ** 32 + random(9), Number.MAX_SAFE_INTEGER);
-const index = () => toLogIndex(count());
-const term = () => toTerm(count());
-const nodeId = () => toNodeId(1 + random(2 ** 31));
-const flag = () => pick(true, false);
-const text = () => pick("", "a", "näme", "x".repeat(300), `n${random(99)}`);
-const bytes = () => new Uint8Array(pick(0, 1, 5_000)).fill(random(256));
-const incarnation = () =>
-  toIncarnation(
+
+function random(below: number): number {
+  return Math.floor(draw() * below);
+}
+
+function pick<T>(...items: readonly [T, ...T[]]): T {
+  return items[random(items.length)] ?? items[0];
+}
+
+function count(): number {
+  return pick(0, 1, random(1_000), 2 ** 32 + random(9), Number.MAX_SAFE_INTEGER);
+}
+
+function index() {
+  return toLogIndex(count());
+}
+
+function term() {
+  return toTerm(count());
+}
+
+function nodeId() {
+  return toNodeId(1 + random(2 ** 31));
+}
+
+function flag() {
+  return pick(true, false);
+}
+
+function text() {
+  return pick("", "a", "näme", "x".repeat(300), `n${random(99)}`);
+}
+
+function bytes() {
+  return new Uint8Array(pick(0, 1, 5_000)).fill(random(256));
+}
+
+function incarnation() {
+  return toIncarnation(
     random(2 ** 32)
       .toString(16)
       .padStart(32, "0"),
   );
-const list = <T>(make: (at: number) => T): T[] =>
-  Array.from({ length: random(4) }, (_, at) => make(at));
-const reason = () => pick("notLeader", "changeInvalid", "readDropped");
+}
+
+function list<T>(make: (at: number) => T): T[] {
+  return Array.from({ length: random(4) }, (_, at) => make(at));
+}
+
+function reason() {
+  return pick("notLeader", "changeInvalid", "readDropped");
+}
 
 type Makers<T> = { readonly [Field in keyof Required<T>]: () => T[Field] };
 
 /** Every field of the table; an optional one is left out when its maker gives undefined. */
-const make = <T extends object>(makers: Makers<T>): T =>
-  Object.fromEntries(
+function make<T extends object>(makers: Makers<T>): T {
+  return Object.fromEntries(
     Object.entries<() => unknown>(makers)
       .map(([field, value]) => [field, value()] as const)
       .filter(([, value]) => value !== undefined),
   ) as T;
+}
 
-const member = (id: number): Member => {
+function member(id: number): Member {
   const role = pick("voter", "learner");
   return make<Member>({
     id: () => toNodeId(id),
@@ -64,19 +99,22 @@ const member = (id: number): Member => {
     // Only a learner can be demoted.
     demoted: () => (role === "learner" ? pick(true, undefined) : undefined) as true,
   });
-};
+}
 
-const configuration = (): Configuration => ({
-  members: list((at) => member(1 + at * 1_000 + random(999))),
-});
+function configuration(): Configuration {
+  return {
+    members: list((at) => member(1 + at * 1_000 + random(999))),
+  };
+}
 
-const snapshot = (): SnapshotMetadata =>
-  make<SnapshotMetadata>({
+function snapshot(): SnapshotMetadata {
+  return make<SnapshotMetadata>({
     index,
     term,
     configuration,
     configurationIndex: index,
   });
+}
 
 const addresses = { peerAddress: text, clientAddress: text };
 const changes: { readonly [Type in MembershipChange["type"]]: () => object } = {
@@ -134,30 +172,34 @@ const raftBodies: { readonly [Type in Message["type"]]: () => Body<Type> } = {
     make<Body<"readIndexResponse">>({ batch: count, readIndex: () => pick(null, index()) }),
 };
 
-const keysOf = <Key extends string>(table: Readonly<Record<Key, unknown>>): readonly Key[] =>
-  Object.keys(table) as Key[];
+function keysOf<Key extends string>(table: Readonly<Record<Key, unknown>>): readonly Key[] {
+  return Object.keys(table) as Key[];
+}
 
-const everyRaftMessage = (direction: Direction): PeerMessage[] =>
-  keysOf(raftBodies).map((type) => {
+function everyRaftMessage(direction: Direction): PeerMessage[] {
+  return keysOf(raftBodies).map((type) => {
     const message = { type, ...direction, term: term(), ...raftBodies[type]() } as Message;
     return { type: "raft", message };
   });
+}
 
-const everyRequest = (): PeerMessage[] => [
-  ...keysOf(changes).map((type): PeerMessage => {
-    const change = { type, ...changes[type]() } as MembershipChange;
-    return {
+function everyRequest(): PeerMessage[] {
+  return [
+    ...keysOf(changes).map((type): PeerMessage => {
+      const change = { type, ...changes[type]() } as MembershipChange;
+      return {
+        type: "adminRequest",
+        requestId: count(),
+        request: { type: "changeMembership", change },
+      };
+    }),
+    {
       type: "adminRequest",
       requestId: count(),
-      request: { type: "changeMembership", change },
-    };
-  }),
-  {
-    type: "adminRequest",
-    requestId: count(),
-    request: { type: "transferLeadership", target: pick(null, nodeId()) },
-  },
-];
+      request: { type: "transferLeadership", target: pick(null, nodeId()) },
+    },
+  ];
+}
 
 type Rest = Exclude<PeerMessage["type"], "raft" | "adminRequest">;
 const others: { readonly [Type in Rest]: () => PeerMessage } = {
@@ -212,10 +254,14 @@ const others: { readonly [Type in Rest]: () => PeerMessage } = {
 };
 
 /** One message of every type. */
-export const randomMessages = (direction: Direction): readonly PeerMessage[] => [
-  ...everyRaftMessage(direction),
-  ...everyRequest(),
-  ...keysOf(others).map((type) => others[type]()),
-];
+export function randomMessages(direction: Direction): readonly PeerMessage[] {
+  return [
+    ...everyRaftMessage(direction),
+    ...everyRequest(),
+    ...keysOf(others).map((type) => others[type]()),
+  ];
+}
 
-export const randomSnapshotBegin = (): SnapshotBegin => ({ term: term(), metadata: snapshot() });
+export function randomSnapshotBegin(): SnapshotBegin {
+  return { term: term(), metadata: snapshot() };
+}

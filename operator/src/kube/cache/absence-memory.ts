@@ -31,4 +31,6 @@ export class AbsenceMemory {
   }
 }
 
-const keyOf = ({ namespace, name }: ObjectKey): string => `${namespace}/${name}`;
+function keyOf({ namespace, name }: ObjectKey): string {
+  return `${namespace}/${name}`;
+}

@@ -56,22 +56,25 @@ async function start(t: TestContext, watchNamespaces: readonly string[] = []): P
   return { server, clock, caches, changed, stop, ended };
 }
 
-const listAt =
-  (path: string) =>
-  (exchange: Exchange): boolean =>
+function listAt(path: string) {
+  return (exchange: Exchange): boolean =>
     exchange.path === path && exchange.query("watch") === null;
+}
 
-const watchAt =
-  (path: string) =>
-  (exchange: Exchange): boolean =>
+function watchAt(path: string) {
+  return (exchange: Exchange): boolean =>
     exchange.path === path && exchange.query("watch") === "true";
+}
 
-const labelled = (name: string, labels: object): object => ({
-  metadata: { ...Object(wireObject(name, "1")).metadata, labels },
-});
+function labelled(name: string, labels: object): object {
+  return {
+    metadata: { ...Object(wireObject(name, "1")).metadata, labels },
+  };
+}
 
-const child = (name: string, cluster = "store"): object =>
-  labelled(name, { "kvcluster.io/cluster": cluster, "app.kubernetes.io/instance": cluster });
+function child(name: string, cluster = "store"): object {
+  return labelled(name, { "kvcluster.io/cluster": cluster, "app.kubernetes.io/instance": cluster });
+}
 
 type Items = Partial<Record<keyof typeof PLURALS, readonly object[]>>;
 

@@ -195,8 +195,10 @@ export class Caches {
   }
 }
 
-const ownedBy = (
+function ownedBy(
   key: ClusterKey,
   label: string,
   objects: readonly LiveObject[],
-): readonly LiveObject[] => objects.filter((object) => labelOf(object, label) === key.name);
+): readonly LiveObject[] {
+  return objects.filter((object) => labelOf(object, label) === key.name);
+}

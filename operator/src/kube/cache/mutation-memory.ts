@@ -29,4 +29,6 @@ export class MutationMemory {
   }
 }
 
-const keyOf = ({ namespace, name }: ObjectKey): string => `${namespace}/${name}`;
+function keyOf({ namespace, name }: ObjectKey): string {
+  return `${namespace}/${name}`;
+}

@@ -5,8 +5,10 @@ import { resources } from "../client/resources.ts";
 import { OwnWrites } from "./own-writes.ts";
 
 const key = { namespace: "shop", name: "store" };
-const at = (resourceVersion: string, uid = "u1") =>
-  live(resources.kvCluster, "store", { metadata: { resourceVersion, uid } });
+
+function at(resourceVersion: string, uid = "u1") {
+  return live(resources.kvCluster, "store", { metadata: { resourceVersion, uid } });
+}
 
 test("a write is the newest until the watch has brought it or something later", () => {
   const writes = new OwnWrites();

@@ -47,4 +47,6 @@ export class OwnWrites {
   }
 }
 
-const keyOf = ({ namespace, name }: ObjectKey): string => `${namespace}/${name}`;
+function keyOf({ namespace, name }: ObjectKey): string {
+  return `${namespace}/${name}`;
+}

@@ -70,11 +70,12 @@ async function settle(bench: Bench, watch: Exchange, version: string): Promise<v
   }
 }
 
-const namesIn = (store: ObjectStore): readonly string[] =>
-  store
+function namesIn(store: ObjectStore): readonly string[] {
+  return store
     .all()
     .map(({ metadata }) => metadata.name)
     .sort();
+}
 
 test("it lists in pages, then watches from the list's version with bookmarks", async (t) => {
   const bench = await start(t);

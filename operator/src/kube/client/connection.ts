@@ -225,7 +225,9 @@ export class KubeConnection {
   }
 }
 
-const asked = (request: KubeRequest): string => `${request.method} ${request.path}`;
+function asked(request: KubeRequest): string {
+  return `${request.method} ${request.path}`;
+}
 
 function contextOf(server: string, request: KubeRequest): RequestContext {
   const context = new RequestContext(`${server}${request.path}`, request.method);

@@ -10,17 +10,26 @@ export function isRecord(value: unknown): value is JsonRecord {
   return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 
-export const recordOf = (value: unknown): JsonRecord | null => (isRecord(value) ? value : null);
+export function recordOf(value: unknown): JsonRecord | null {
+  return isRecord(value) ? value : null;
+}
 
-export const textOf = (value: unknown): string | null => (typeof value === "string" ? value : null);
+export function textOf(value: unknown): string | null {
+  return typeof value === "string" ? value : null;
+}
 
-export const numberOf = (value: unknown): number | null =>
-  typeof value === "number" && Number.isFinite(value) ? value : null;
+export function numberOf(value: unknown): number | null {
+  return typeof value === "number" && Number.isFinite(value) ? value : null;
+}
 
-export const listOf = (value: unknown): readonly unknown[] => (Array.isArray(value) ? value : []);
+export function listOf(value: unknown): readonly unknown[] {
+  return Array.isArray(value) ? value : [];
+}
 
 /** The records in a list; whatever else is in it is left out. */
-export const recordsOf = (value: unknown): readonly JsonRecord[] => listOf(value).filter(isRecord);
+export function recordsOf(value: unknown): readonly JsonRecord[] {
+  return listOf(value).filter(isRecord);
+}
 
 /** The value at the end of a path of field names; undefined as soon as one is missing. */
 export function at(value: unknown, ...path: readonly string[]): unknown {
@@ -68,8 +77,9 @@ export function decodeObject(
   return freeze(object) as unknown as LiveObject;
 }
 
-export const labelOf = (object: KubeObject, label: string): string | null =>
-  object.metadata.labels?.[label] ?? null;
+export function labelOf(object: KubeObject, label: string): string | null {
+  return object.metadata.labels?.[label] ?? null;
+}
 
 /** Whether an object is owned by the object of that uid. */
 export function isOwnedBy(metadata: unknown, uid: string): boolean {
@@ -77,8 +87,9 @@ export function isOwnedBy(metadata: unknown, uid: string): boolean {
 }
 
 /** Whether a KVCluster of another uid owns it: an earlier one of the same name. */
-export const isOwnedByEarlier = (metadata: unknown, uid: string): boolean =>
-  ownersOf(metadata).some((owner) => owner.kind === "KVCluster" && owner.uid !== uid);
+export function isOwnedByEarlier(metadata: unknown, uid: string): boolean {
+  return ownersOf(metadata).some((owner) => owner.kind === "KVCluster" && owner.uid !== uid);
+}
 
 /** The owner references as they are on the wire, whatever else they hold. */
 export function ownersOf(metadata: unknown): readonly OwnerReference[] {

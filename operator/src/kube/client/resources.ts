@@ -7,11 +7,13 @@ export interface Resource {
   readonly plural: string;
 }
 
-const resource = (apiVersion: string, kind: string, plural: string): Resource => ({
-  apiVersion,
-  kind,
-  plural,
-});
+function resource(apiVersion: string, kind: string, plural: string): Resource {
+  return {
+    apiVersion,
+    kind,
+    plural,
+  };
+}
 
 export const monitoringGroupVersion = "monitoring.coreos.com/v1";
 const certManagerGroupVersion = "cert-manager.io/v1";

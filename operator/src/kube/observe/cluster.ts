@@ -100,8 +100,8 @@ export async function lookAt(
 }
 
 /** Oldest first. One that is being deleted counts as canceled. */
-const restoresOf = ({ metadata }: KVCluster, all: readonly unknown[]): readonly KVRestore[] =>
-  all
+function restoresOf({ metadata }: KVCluster, all: readonly unknown[]): readonly KVRestore[] {
+  return all
     .filter(isKVRestore)
     .filter(({ spec }) => spec.cluster === metadata.name)
     .filter((restore) => restore.metadata.deletionTimestamp === undefined)
@@ -109,6 +109,7 @@ const restoresOf = ({ metadata }: KVCluster, all: readonly unknown[]): readonly 
       ({ metadata: a }, { metadata: b }) =>
         a.creationTimestamp.localeCompare(b.creationTimestamp) || a.name.localeCompare(b.name),
     );
+}
 
 function readCaches({ caches }: LookParts, key: ClusterKey): Raw {
   const children = caches.childrenOf(key);
@@ -144,11 +145,13 @@ async function readAnew(
   return { statefulSet, pods, claims, children, restores };
 }
 
-const isStatefulSet = ({ kind, metadata }: KubeObject, cluster: string): boolean =>
-  kind === resources.statefulSet.kind && metadata.name === childNames(cluster).statefulSet;
+function isStatefulSet({ kind, metadata }: KubeObject, cluster: string): boolean {
+  return kind === resources.statefulSet.kind && metadata.name === childNames(cluster).statefulSet;
+}
 
-const byKindAndName = (children: readonly LiveObject[]): ReadonlyMap<string, KubeObject> =>
-  new Map(children.map((child) => [`${child.kind}/${child.metadata.name}`, child]));
+function byKindAndName(children: readonly LiveObject[]): ReadonlyMap<string, KubeObject> {
+  return new Map(children.map((child) => [`${child.kind}/${child.metadata.name}`, child]));
+}
 
 /** They are others' and so in no cache. By list, which the operator may, and one at a time. */
 async function readConfigMaps(

@@ -23,8 +23,8 @@ const runningStatus = {
   ],
 };
 
-const podWith = (status: object, metadata: object = {}) =>
-  observePod(
+function podWith(status: object, metadata: object = {}) {
+  return observePod(
     "store",
     live(resources.pod, "store-2", {
       metadata: { labels: { "controller-revision-hash": "store-abc" }, ...metadata },
@@ -38,6 +38,7 @@ const podWith = (status: object, metadata: object = {}) =>
       status,
     }),
   );
+}
 
 test("a pod with TLS is observed with the Secret of its certificate", () => {
   const volumes = [{ name: "node-tls", secret: { secretName: "store-certificate" } }];

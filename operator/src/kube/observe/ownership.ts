@@ -7,9 +7,11 @@ import {
 } from "../../model/index.ts";
 import { isOwnedBy, isOwnedByEarlier, type LiveObject } from "../client/decode-json.ts";
 
-export const observeOwnership = (secret: LiveObject, cluster: KVCluster): ObservedOwnership => ({
-  name: secret.metadata.name,
-  isOwned: isOwnedBy(secret.metadata, cluster.metadata.uid),
-  isDoomed: isOwnedByEarlier(secret.metadata, cluster.metadata.uid),
-  lacks: differencesFrom(keptMetadata(cluster, secret), secret),
-});
+export function observeOwnership(secret: LiveObject, cluster: KVCluster): ObservedOwnership {
+  return {
+    name: secret.metadata.name,
+    isOwned: isOwnedBy(secret.metadata, cluster.metadata.uid),
+    isDoomed: isOwnedByEarlier(secret.metadata, cluster.metadata.uid),
+    lacks: differencesFrom(keptMetadata(cluster, secret), secret),
+  };
+}

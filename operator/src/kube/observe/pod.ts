@@ -64,11 +64,13 @@ export function observePod(cluster: string, pod: LiveObject): ObservedPod | null
   };
 }
 
-const named = (containers: unknown): JsonRecord | undefined =>
-  recordsOf(containers).find(({ name }) => name === nodeContainer);
+function named(containers: unknown): JsonRecord | undefined {
+  return recordsOf(containers).find(({ name }) => name === nodeContainer);
+}
 
-const conditionOf = (status: unknown, type: string): JsonRecord | undefined =>
-  recordsOf(at(status, "conditions")).find((condition) => condition["type"] === type);
+function conditionOf(status: unknown, type: string): JsonRecord | undefined {
+  return recordsOf(at(status, "conditions")).find((condition) => condition["type"] === type);
+}
 
 /**
  * `REASON` or `REASON: MESSAGE`: of the pod, of a container that waits or died, of scheduling.

@@ -13,26 +13,34 @@ const pods = [live(resources.pod, "store-0")];
 /** When a new `ManualClock` begins. */
 const SEEN_MS = 1_000_000;
 const START = "2026-01-01T00:00:00Z";
-const at = (seconds: number): string => new Date(Date.parse(START) + seconds * 1000).toISOString();
 
-const outcomeOf = (error: string | null): string =>
-  error === null ? "successful" : `failed error: ${error}`;
+function at(seconds: number): string {
+  return new Date(Date.parse(START) + seconds * 1000).toISOString();
+}
+
+function outcomeOf(error: string | null): string {
+  return error === null ? "successful" : `failed error: ${error}`;
+}
 
 /** As the StatefulSet controller writes it, which still uses the API of before. */
-const event = (pod: string, error: string | null, [first, last]: readonly [number, number]) => ({
-  metadata: {
-    ...{ namespace: "shop", name: `store.${pod}.${first}`, uid: `${first}` },
-    ...{ resourceVersion: "1", creationTimestamp: at(first) },
-  },
-  reason: error === null ? "SuccessfulCreate" : "FailedCreate",
-  note: `create Pod ${pod} in StatefulSet store ${outcomeOf(error)}`,
-  eventTime: null,
-  deprecatedFirstTimestamp: at(first),
-  deprecatedLastTimestamp: at(last),
-});
+function event(pod: string, error: string | null, [first, last]: readonly [number, number]) {
+  return {
+    metadata: {
+      ...{ namespace: "shop", name: `store.${pod}.${first}`, uid: `${first}` },
+      ...{ resourceVersion: "1", creationTimestamp: at(first) },
+    },
+    reason: error === null ? "SuccessfulCreate" : "FailedCreate",
+    note: `create Pod ${pod} in StatefulSet store ${outcomeOf(error)}`,
+    eventTime: null,
+    deprecatedFirstTimestamp: at(first),
+    deprecatedLastTimestamp: at(last),
+  };
+}
 
 /** No Event tells since when: this process has seen it missing for so long. */
-const untold = (seenMs: number): RejectedPod => ({ name: "store-1", why: null, since: seenMs });
+function untold(seenMs: number): RejectedPod {
+  return { name: "store-1", why: null, since: seenMs };
+}
 
 const quota = 'pods "store-1" is forbidden: exceeded quota';
 

@@ -8,19 +8,21 @@ import { observeRecoveryPods, observeRestorePod } from "./restore-pod.ts";
 
 const owner = { apiVersion: "a/v1", kind: "KVCluster", name: "store", uid: clusterUid };
 
-const outcomeOf = (status: object): RestoreOutcome | undefined => {
+function outcomeOf(status: object): RestoreOutcome | undefined {
   const pod = live(resources.pod, "store-restore", {
     metadata: { ownerReferences: [owner] },
     status,
   });
   return observeRestorePod(clusterWith(), [pod])?.outcome;
-};
+}
 
-const ended = (message: string, exitCode = 1): object => ({
-  containerStatuses: [
-    { name: "restore", state: { terminated: { exitCode, reason: "Error", message } } },
-  ],
-});
+function ended(message: string, exitCode = 1): object {
+  return {
+    containerStatuses: [
+      { name: "restore", state: { terminated: { exitCode, reason: "Error", message } } },
+    ],
+  };
+}
 
 test("the program's result is read from its termination message", () => {
   const result = { identity: { clusterId: "abc" }, keys: 7, revision: 9 };

@@ -33,16 +33,17 @@ export function observeRestorePod(
   return pod === undefined ? null : observe(cluster, pod, restoredFrom);
 }
 
-export const observeRecoveryPods = (
+export function observeRecoveryPods(
   cluster: KVCluster,
   pods: readonly LiveObject[],
-): readonly ObservedRecoveryPod[] =>
-  pods.flatMap((pod) => {
+): readonly ObservedRecoveryPod[] {
+  return pods.flatMap((pod) => {
     const subject = pod.metadata.annotations?.[subjectAnnotation];
     if (subject === undefined) return [];
     const deletingUntil = timeOf(pod.metadata.deletionTimestamp);
     return [{ ...observe(cluster, pod, recoveredFrom), subject, deletingUntil }];
   });
+}
 
 /** @param decode turns the termination message of a pod that succeeded into its outcome */
 function observe<Result>(

@@ -83,10 +83,12 @@ export async function renewCertificates(
   });
 }
 
-const toValidity = ({ notBefore, notAfter }: Lifetime): Validity => ({
-  notBefore: new Date(notBefore),
-  notAfter: new Date(notAfter),
-});
+function toValidity({ notBefore, notAfter }: Lifetime): Validity {
+  return {
+    notBefore: new Date(notBefore),
+    notAfter: new Date(notAfter),
+  };
+}
 
 async function makeCa(
   { metadata: { namespace, name } }: KVCluster,

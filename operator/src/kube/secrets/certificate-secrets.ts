@@ -36,15 +36,18 @@ export interface OwnSecrets {
   readonly peers: LiveObject | null;
 }
 
-const foundOf = ({ ca, certificate, peers }: OwnSecrets): readonly LiveObject[] =>
-  [ca, certificate, peers].filter((secret) => secret !== null);
+function foundOf({ ca, certificate, peers }: OwnSecrets): readonly LiveObject[] {
+  return [ca, certificate, peers].filter((secret) => secret !== null);
+}
 
-const textIn = (secret: LiveObject | null, key: string): string =>
-  Buffer.from(textOf(at(secret, "data", key)) ?? "", "base64").toString("utf8");
+function textIn(secret: LiveObject | null, key: string): string {
+  return Buffer.from(textOf(at(secret, "data", key)) ?? "", "base64").toString("utf8");
+}
 
 /** The blocks of a PEM text. */
-const blocksIn = (pem: string): readonly string[] =>
-  pem.match(/-----BEGIN ([A-Z ]+)-----[^-]+-----END \1-----\n?/g) ?? [];
+function blocksIn(pem: string): readonly string[] {
+  return pem.match(/-----BEGIN ([A-Z ]+)-----[^-]+-----END \1-----\n?/g) ?? [];
+}
 
 /** Null for anything that is none, as after an edit by hand: it is issued again. */
 function parse(pem: string): X509Certificate | null {
@@ -56,8 +59,9 @@ function parse(pem: string): X509Certificate | null {
 }
 
 /** Nothing else of the text: a private key in it must not be published. */
-const certificatesIn = (pem: string): readonly X509Certificate[] =>
-  blocksIn(pem).flatMap((one) => parse(one) ?? []);
+function certificatesIn(pem: string): readonly X509Certificate[] {
+  return blocksIn(pem).flatMap((one) => parse(one) ?? []);
+}
 
 /** Whether nodes take a text for CAs. They reject all of it for one part that is none. */
 function areCaCerts(pem: string): boolean {
@@ -84,10 +88,12 @@ export function memberKey({ peers }: OwnSecrets, member: string): { readonly key
   }
 }
 
-const lifetimeOf = ({ validFromDate, validToDate }: X509Certificate): Lifetime => ({
-  notBefore: validFromDate.getTime(),
-  notAfter: validToDate.getTime(),
-});
+function lifetimeOf({ validFromDate, validToDate }: X509Certificate): Lifetime {
+  return {
+    notBefore: validFromDate.getTime(),
+    notAfter: validToDate.getTime(),
+  };
+}
 
 /** A CA with what it takes to publish it and to sign with it. */
 export interface Ca extends ObservedCa {
@@ -122,11 +128,13 @@ function isNamed(certificate: X509Certificate, host: string): boolean {
   return certificate.checkHost(host.replace("*", "any")) !== undefined;
 }
 
-const lackedBy = (certificate: X509Certificate, hosts: readonly string[]): readonly string[] =>
-  hosts.filter((host) => !isNamed(certificate, host));
+function lackedBy(certificate: X509Certificate, hosts: readonly string[]): readonly string[] {
+  return hosts.filter((host) => !isNamed(certificate, host));
+}
 
-const isSignedBy = (certificate: X509Certificate, issuer: X509Certificate): boolean =>
-  certificate.checkIssued(issuer) && certificate.verify(issuer.publicKey);
+function isSignedBy(certificate: X509Certificate, issuer: X509Certificate): boolean {
+  return certificate.checkIssued(issuer) && certificate.verify(issuer.publicKey);
+}
 
 /** Where a certificate is, and what it should name. */
 interface Place {
@@ -221,19 +229,23 @@ async function readUnusedCertificate(
 }
 
 /** One that lost its label counts if we own it: it has to be disowned before it can be retained. */
-const isGenerated = ({ metadata }: KVCluster, secret: LiveObject): boolean =>
-  labelOf(secret, clusterLabel) === metadata.name || isOwnedBy(secret.metadata, metadata.uid);
+function isGenerated({ metadata }: KVCluster, secret: LiveObject): boolean {
+  return (
+    labelOf(secret, clusterLabel) === metadata.name || isOwnedBy(secret.metadata, metadata.uid)
+  );
+}
 
-const readSecret = (
+function readSecret(
   connection: KubeConnection,
   { metadata: { namespace } }: KVCluster,
   name: string,
-): Promise<LiveObject | null> =>
-  readObject(
+): Promise<LiveObject | null> {
+  return readObject(
     connection,
     { resource: resources.secret, key: { namespace, name } },
     { isConcealed: true },
   );
+}
 
 export async function readOwnSecrets(
   connection: KubeConnection,
@@ -250,10 +262,11 @@ export async function readOwnSecrets(
 }
 
 /** `KIND/NAME` */
-export const strangersAmong = ({ metadata }: KVCluster, secrets: OwnSecrets): readonly string[] =>
-  foundOf(secrets)
+export function strangersAmong({ metadata }: KVCluster, secrets: OwnSecrets): readonly string[] {
+  return foundOf(secrets)
     .filter((secret) => labelOf(secret, clusterLabel) !== metadata.name)
     .map((secret) => `${secret.kind}/${secret.metadata.name}`);
+}
 
 /** Whether clients that trust the CAs trust a certificate, with those sent along. */
 function isTrusted(

@@ -6,7 +6,7 @@ import { at, type LiveObject } from "../client/decode-json.ts";
 import { resources } from "../client/resources.ts";
 import { observeSecret, secretBytes, secretObject } from "./generated-secrets.ts";
 
-const make = (contents: CreateSecretAction["contents"], isOwned = false): LiveObject => {
+function make(contents: CreateSecretAction["contents"], isOwned = false): LiveObject {
   const action = {
     type: "createSecret",
     name: "s",
@@ -16,13 +16,15 @@ const make = (contents: CreateSecretAction["contents"], isOwned = false): LiveOb
   } as const;
   const { metadata, ...rest } = secretObject(clusterWith(), action);
   return live(resources.secret, "s", { ...rest, metadata });
-};
+}
 
-const withKey = (key: string, text: string): LiveObject =>
-  live(resources.secret, "s", { data: { [key]: base64(text) } });
+function withKey(key: string, text: string): LiveObject {
+  return live(resources.secret, "s", { data: { [key]: base64(text) } });
+}
 
-const faultOf = (secret: LiveObject, key: string): string | null =>
-  observeSecret(secret, clusterWith(), key).fault;
+function faultOf(secret: LiveObject, key: string): string | null {
+  return observeSecret(secret, clusterWith(), key).fault;
+}
 
 test("each generated Secret is one that nodes can use, and none is like another", () => {
   const cases = [

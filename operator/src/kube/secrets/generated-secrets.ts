@@ -102,11 +102,11 @@ function findFault(secret: LiveObject, key: string): string | null {
   return findShort([bytes], key);
 }
 
-const findShort = (secrets: readonly Uint8Array[], key: string): string | null => {
+function findShort(secrets: readonly Uint8Array[], key: string): string | null {
   const short = secrets.find(({ length }) => length < SECRET_BYTES);
   if (short === undefined) return null;
   return `${key} has ${short.length} bytes, at least ${SECRET_BYTES} are needed`;
-};
+}
 
 /** One secret, or during a rotation the new and the old one, each on a line of its own. */
 function findPeerFault(bytes: Uint8Array, key: string): string | null {

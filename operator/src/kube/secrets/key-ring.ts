@@ -26,9 +26,17 @@ interface KeyRing {
   readonly keys: Readonly<Record<string, string>>;
 }
 
-const newKeyId = (): string => `key-${randomBytes(4).toString("hex")}`;
-const newKey = (): string => randomBytes(KEY_BYTES).toString("base64");
-const write = (ring: KeyRing): string => `${JSON.stringify({ version: 1, ...ring }, null, 2)}\n`;
+function newKeyId(): string {
+  return `key-${randomBytes(4).toString("hex")}`;
+}
+
+function newKey(): string {
+  return randomBytes(KEY_BYTES).toString("base64");
+}
+
+function write(ring: KeyRing): string {
+  return `${JSON.stringify({ version: 1, ...ring }, null, 2)}\n`;
+}
 
 export function generateKeyRing(): string {
   const active = newKeyId();
@@ -128,7 +136,7 @@ export async function changeKeyRing(
   await patchObject(connection, target, { metadata: { resourceVersion }, data });
 }
 
-const keyRingText = ({ data }: LiveObject): string => {
+function keyRingText({ data }: LiveObject): string {
   const encoded = isRecord(data) ? textOf(data[keyRingKey]) : null;
   return Buffer.from(encoded ?? "", "base64").toString("utf8");
-};
+}

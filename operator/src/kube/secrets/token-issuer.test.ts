@@ -42,11 +42,11 @@ async function reading(
   await done;
 }
 
-const kids = ({ issuer }: Bench): unknown => {
+function kids({ issuer }: Bench): unknown {
   const { view } = issuer;
   if (view.type === "unknown") return view.why;
   return Object(JSON.parse(view.jwks)).keys.map((key: { kid: string }) => key.kid);
-};
+}
 
 test("issuer and keys are read from the API server itself", async (t) => {
   const bench = await start(t);

@@ -115,5 +115,8 @@ export class TokenIssuer {
 }
 
 /** The same key in the same words, whatever the order of its fields. */
-const canonical = (key: JsonRecord): string =>
-  JSON.stringify(Object.fromEntries(Object.entries(key).sort(([a], [b]) => (a < b ? -1 : 1))));
+function canonical(key: JsonRecord): string {
+  return JSON.stringify(
+    Object.fromEntries(Object.entries(key).sort(([a], [b]) => (a < b ? -1 : 1))),
+  );
+}

@@ -147,11 +147,13 @@ const claims = Type.Object(
   { description: "Tokens whose claims match." },
 );
 
-const limit = (description: string) =>
-  Type.Optional(Type.Integer({ description, minimum: 1, maximum: 1_000_000_000 }));
+function limit(description: string) {
+  return Type.Optional(Type.Integer({ description, minimum: 1, maximum: 1_000_000_000 }));
+}
 
-const amount = (description: string) =>
-  Type.Integer({ description, minimum: 0, maximum: Number.MAX_SAFE_INTEGER });
+function amount(description: string) {
+  return Type.Integer({ description, minimum: 0, maximum: Number.MAX_SAFE_INTEGER });
+}
 
 const quota = Type.Object(
   {

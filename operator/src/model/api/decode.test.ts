@@ -19,10 +19,10 @@ function decoded(json: unknown): KVCluster {
   return result.cluster;
 }
 
-const faultOf = (json: unknown): string => {
+function faultOf(json: unknown): string {
   const result = decodeKVCluster(json);
   return result.type === "fault" ? result.why : "none";
-};
+}
 
 test("an object of an older CRD gets the defaults that it lacks", () => {
   const { spec } = decoded({ metadata, spec: { replicas: 1 } });

@@ -15,7 +15,9 @@ export type Decoded =
   /** `why` names the field and what is wrong with it. */
   | { readonly type: "fault"; readonly why: string };
 
-const asText = (quantity: Json): Json => (typeof quantity === "number" ? `${quantity}` : quantity);
+function asText(quantity: Json): Json {
+  return typeof quantity === "number" ? `${quantity}` : quantity;
+}
 
 function withTextQuantities(spec: JsonObject): JsonObject {
   const resources = Object.entries(objectIn(spec, "resources")).map(([name, quantities]) => {
@@ -26,8 +28,9 @@ function withTextQuantities(spec: JsonObject): JsonObject {
   return { ...spec, resources: Object.fromEntries(resources) };
 }
 
-const isOneOf = (values: readonly string[], value: unknown): boolean =>
-  typeof value === "string" && values.includes(value);
+function isOneOf(values: readonly string[], value: unknown): boolean {
+  return typeof value === "string" && values.includes(value);
+}
 
 /**
  * A newer operator may have written values that this one doesn't know, before a downgrade. They
@@ -68,8 +71,11 @@ export function decodeKVCluster(json: unknown): Decoded {
   return { type: "fault", why: `${where === "" ? "it" : where} ${first?.message ?? "is wrong"}` };
 }
 
-const isKVCluster = (value: unknown): value is KVCluster => Value.Check(kvClusterSchema, value);
+function isKVCluster(value: unknown): value is KVCluster {
+  return Value.Check(kvClusterSchema, value);
+}
 
 /** False for a KVRestore that only a newer operator understands. */
-export const isKVRestore = (value: unknown): value is KVRestore =>
-  Value.Check(kvRestoreSchema, value);
+export function isKVRestore(value: unknown): value is KVRestore {
+  return Value.Check(kvRestoreSchema, value);
+}

@@ -2,8 +2,8 @@
 import Type, { type TString } from "typebox";
 import { checked, objectName, text } from "./fields.ts";
 
-const hours = (description: string): TString =>
-  text(description, {
+function hours(description: string): TString {
+  return text(description, {
     max: 16,
     rules: [
       {
@@ -14,6 +14,7 @@ const hours = (description: string): TString =>
       },
     ],
   });
+}
 
 export const encryptionSchema = Type.Object(
   {

@@ -26,54 +26,59 @@ interface WithRules {
 }
 
 /** Rules as the schema's keyword. */
-export const checked = (rules: readonly Rule[] | undefined): WithRules =>
-  rules === undefined ? {} : { "x-kubernetes-validations": rules };
+export function checked(rules: readonly Rule[] | undefined): WithRules {
+  return rules === undefined ? {} : { "x-kubernetes-validations": rules };
+}
 
 /** A text of at most `max` characters. */
-export const text = (
+export function text(
   description: string,
   options: Rules & { readonly max: number; readonly min?: number; readonly default?: string },
-): TString =>
-  Type.String({
+): TString {
+  return Type.String({
     description,
     minLength: options.min ?? 1,
     maxLength: options.max,
     ...(options.default === undefined ? {} : { default: options.default }),
     ...checked(options.rules),
   });
+}
 
 /** One of a few words. */
-export const oneOf = <const T extends string>(
+export function oneOf<const T extends string>(
   description: string,
   options: { readonly values: readonly T[]; readonly default?: T },
-): TUnsafe<T> =>
-  Type.Unsafe<T>(
+): TUnsafe<T> {
+  return Type.Unsafe<T>(
     Type.Union(
       options.values.map((value) => Type.Literal(value)),
       { description, ...(options.default === undefined ? {} : { default: options.default }) },
     ),
   );
+}
 
-export const flag = (description: string, preset: boolean): TBoolean =>
-  Type.Boolean({ description, default: preset });
+export function flag(description: string, preset: boolean): TBoolean {
+  return Type.Boolean({ description, default: preset });
+}
 
 /** A whole number within bounds. */
-export const whole = (
+export function whole(
   description: string,
   options: { readonly min: number; readonly max: number; readonly default: number },
-): TInteger =>
-  Type.Integer({
+): TInteger {
+  return Type.Integer({
     description,
     minimum: options.min,
     maximum: options.max,
     default: options.default,
   });
+}
 
 /** A field that tells the items of a list apart. */
 type ListKey = "name" | "type" | "id" | "prefix";
 
 /** A list; `unique`: by value (`set`), or by the field that is named. Otherwise replaced whole. */
-export const list = <T extends TSchema>(
+export function list<T extends TSchema>(
   items: T,
   options: Rules & {
     readonly description: string;
@@ -82,8 +87,8 @@ export const list = <T extends TSchema>(
     readonly default?: readonly never[];
     readonly unique?: "value" | ListKey;
   },
-): TArray<T> =>
-  Type.Array(items, {
+): TArray<T> {
+  return Type.Array(items, {
     description: options.description,
     maxItems: options.max,
     ...(options.min === undefined ? {} : { minItems: options.min }),
@@ -91,6 +96,7 @@ export const list = <T extends TSchema>(
     ...uniqueness(options.unique),
     ...checked(options.rules),
   });
+}
 
 function uniqueness(by: "value" | ListKey | undefined): Readonly<Record<string, unknown>> {
   if (by === undefined) return { "x-kubernetes-list-type": "atomic" };
@@ -99,15 +105,15 @@ function uniqueness(by: "value" | ListKey | undefined): Readonly<Record<string, 
 }
 
 /** Text → text. */
-export const textMap = (
+export function textMap(
   description: string,
   options: Rules & {
     readonly valueMax: number;
     readonly max: number;
     readonly default?: Readonly<Record<string, never>>;
   },
-): TUnsafe<Readonly<Record<string, string>>> =>
-  Type.Unsafe<Readonly<Record<string, string>>>(
+): TUnsafe<Readonly<Record<string, string>>> {
+  return Type.Unsafe<Readonly<Record<string, string>>>(
     Type.Record(Type.String(), Type.String({ maxLength: options.valueMax }), {
       description,
       maxProperties: options.max,
@@ -115,14 +121,16 @@ export const textMap = (
       ...checked(options.rules),
     }),
   );
+}
 
 /** A piece of Kubernetes' own API, handed on as it is; the API server judges it there. */
-export const opaque = (description: string): TUnsafe<Readonly<Record<string, unknown>>> =>
-  Type.Unsafe<Readonly<Record<string, unknown>>>({
+export function opaque(description: string): TUnsafe<Readonly<Record<string, unknown>>> {
+  return Type.Unsafe<Readonly<Record<string, unknown>>>({
     type: "object",
     description,
     "x-kubernetes-preserve-unknown-fields": true,
   });
+}
 
 /** A piece of Kubernetes' API in a list by name: `EnvVar`, `Volume`, `Container`. */
 type NamedPiece = { readonly name: string } & Readonly<Record<string, unknown>>;
@@ -130,17 +138,18 @@ type NamedPiece = { readonly name: string } & Readonly<Record<string, unknown>>;
 /**
  * The same for lists that Kubernetes merges by name. A rule sees the name only.
  */
-export const namedPiece = (description: string, rules?: readonly Rule[]): TUnsafe<NamedPiece> =>
-  Type.Unsafe<NamedPiece>(
+export function namedPiece(description: string, rules?: readonly Rule[]): TUnsafe<NamedPiece> {
+  return Type.Unsafe<NamedPiece>(
     Type.Object(
       { name: text("Its name.", { max: 253 }) },
       { description, "x-kubernetes-preserve-unknown-fields": true, ...checked(rules) },
     ),
   );
+}
 
 /** Quantities by resource name. A bare number (`cpu: 2`) is read as text when it is decoded. */
-export const quantityMap = (description: string): TUnsafe<Readonly<Record<string, string>>> =>
-  Type.Unsafe<Readonly<Record<string, string>>>({
+export function quantityMap(description: string): TUnsafe<Readonly<Record<string, string>>> {
+  return Type.Unsafe<Readonly<Record<string, string>>>({
     type: "object",
     description,
     maxProperties: 16,
@@ -158,14 +167,15 @@ export const quantityMap = (description: string): TUnsafe<Readonly<Record<string
       },
     ]),
   });
+}
 
 const reservedLabels = ["name", "instance", "managed-by"].map(
   (word) => `app.kubernetes.io/${word}`,
 );
 
 /** Labels of a child, over those that the operator sets. */
-export const labels = (description: string): TUnsafe<Readonly<Record<string, string>>> =>
-  textMap(description, {
+export function labels(description: string): TUnsafe<Readonly<Record<string, string>>> {
+  return textMap(description, {
     valueMax: 63,
     max: 32,
     default: {},
@@ -188,10 +198,11 @@ export const labels = (description: string): TUnsafe<Readonly<Record<string, str
       },
     ],
   });
+}
 
 /** Annotations of a child, beside those that the operator sets. */
-export const annotations = (description: string): TUnsafe<Readonly<Record<string, string>>> =>
-  textMap(description, {
+export function annotations(description: string): TUnsafe<Readonly<Record<string, string>>> {
+  return textMap(description, {
     valueMax: 16_384,
     max: 32,
     default: {},
@@ -206,10 +217,11 @@ export const annotations = (description: string): TUnsafe<Readonly<Record<string
       },
     ],
   });
+}
 
 /** The name of a Kubernetes object. */
-export const objectName = (description: string): TString =>
-  text(description, {
+export function objectName(description: string): TString {
+  return text(description, {
     max: 253,
     rules: [
       {
@@ -220,3 +232,4 @@ export const objectName = (description: string): TString =>
       },
     ],
   });
+}

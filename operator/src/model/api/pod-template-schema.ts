@@ -34,11 +34,13 @@ const reservedContainers: Rule = {
 const nameOnly = Type.Object({ name: objectName("Name of a Secret.") });
 
 /** More of what the pods have already: no name twice, and none of the operator's own. */
-const pieces = (
+function pieces(
   each: string,
   reserved: Rule,
   options: { readonly description: string; readonly max: number },
-) => Type.Optional(list(namedPiece(each, [reserved]), { ...options, unique: "name" }));
+) {
+  return Type.Optional(list(namedPiece(each, [reserved]), { ...options, unique: "name" }));
+}
 
 export const podTemplateSchema = Type.Object(
   {

@@ -12,9 +12,13 @@ import { structuralSchema } from "./structural.ts";
 /** Longer texts are truncated. */
 export const volumeMessageCharactersMax = 1_000;
 
-const string = (description: string, max = 253): TString =>
-  Type.String({ description, maxLength: max });
-const count = (description: string): TInteger => Type.Integer({ description, minimum: 0 });
+function string(description: string, max = 253): TString {
+  return Type.String({ description, maxLength: max });
+}
+
+function count(description: string): TInteger {
+  return Type.Integer({ description, minimum: 0 });
+}
 
 const salvage = Type.Object(
   {

@@ -26,19 +26,21 @@ export type SavedStatus = Pick<KVClusterStatus, (typeof savedFields)[number]> & 
 
 type Annotations = Readonly<Record<string, string>>;
 
-const savedPartOf = (status: object): object =>
-  Object.fromEntries(
+function savedPartOf(status: object): object {
+  return Object.fromEntries(
     Object.entries(status).filter(([field]) => savedFields.some((saved) => saved === field)),
   );
+}
 
 /**
  * The annotations that save a KVCluster's status on a claim. There are none until the status has a
  * cluster ID, so a recreated KVCluster can't overwrite the copy before it has read it.
  */
-export const saveStatus = ({ status }: KVCluster): Annotations =>
-  status?.clusterId === undefined
+export function saveStatus({ status }: KVCluster): Annotations {
+  return status?.clusterId === undefined
     ? {}
     : { [savedStatusAnnotation]: canonicalJson(savedPartOf(status)) };
+}
 
 /** Returns null if the annotation is missing or invalid. Ignores the fields of newer versions. */
 export function readSavedStatus(annotations: Annotations = {}): SavedStatus | null {
@@ -52,5 +54,6 @@ export function readSavedStatus(annotations: Annotations = {}): SavedStatus | nu
   }
 }
 
-const isSavedStatus = (value: object): value is SavedStatus =>
-  "clusterId" in value && Value.Check(statusSchema, value);
+function isSavedStatus(value: object): value is SavedStatus {
+  return "clusterId" in value && Value.Check(statusSchema, value);
+}

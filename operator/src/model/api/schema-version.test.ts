@@ -5,8 +5,10 @@ import type { Json } from "./json.ts";
 import { rootStructure } from "./schema.ts";
 import { judgeSchemaVersion, schemaVersion, schemaVersionAnnotation } from "./schema-version.ts";
 
-const judge = (version: string): string | undefined =>
-  judgeSchemaVersion("kvclusters.kvcluster.io", { [schemaVersionAnnotation]: version })?.code;
+function judge(version: string): string | undefined {
+  return judgeSchemaVersion("kvclusters.kvcluster.io", { [schemaVersionAnnotation]: version })
+    ?.code;
+}
 
 test("a CRD of the same or a newer version is good enough", () => {
   assert.equal(judge(String(schemaVersion)), undefined);
@@ -44,10 +46,11 @@ test("a CRD without a version is rejected", () => {
 });
 
 /** The schema but for what people read. */
-const withoutWords = (schema: Json): string =>
-  JSON.stringify(schema, (key, value) =>
+function withoutWords(schema: Json): string {
+  return JSON.stringify(schema, (key, value) =>
     ["description", "message"].includes(key) && typeof value === "string" ? undefined : value,
   );
+}
 
 test("a changed schema has a new version", () => {
   const digest = createHash("sha256")

@@ -9,8 +9,9 @@ import { specSchema } from "./spec-schema.ts";
 import { statusSchema } from "./status-schema.ts";
 import { structuralSchema } from "./structural.ts";
 
-const textRecord = (): TUnsafe<Readonly<Record<string, string>>> =>
-  Type.Unsafe<Readonly<Record<string, string>>>(Type.Record(Type.String(), Type.String()));
+function textRecord(): TUnsafe<Readonly<Record<string, string>>> {
+  return Type.Unsafe<Readonly<Record<string, string>>>(Type.Record(Type.String(), Type.String()));
+}
 
 export const metadataSchema = Type.Object({
   name: Type.String(),

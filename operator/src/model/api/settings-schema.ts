@@ -9,10 +9,12 @@ const mebibyte = 1024 * 1024;
 /** Longest key that `limits.keyBytesMax` can allow. */
 export const keyBytesMaxMax = 8192;
 
-const setting = (
+function setting(
   description: string,
   { min = 0, max }: { readonly min?: number; readonly max: number },
-): TOptional<TInteger> => Type.Optional(Type.Integer({ description, minimum: min, maximum: max }));
+): TOptional<TInteger> {
+  return Type.Optional(Type.Integer({ description, minimum: min, maximum: max }));
+}
 
 export const settingsSchema = Type.Object(
   {

@@ -3,11 +3,17 @@ import Type, { type TInteger, type TString } from "typebox";
 import { list, oneOf } from "./fields.ts";
 import { tlsModes } from "./tls-schema.ts";
 
-const said = (description: string, max = 253): TString =>
-  Type.String({ description, maxLength: max });
-const count = (description: string): TInteger => Type.Integer({ description, minimum: 0 });
-const time = (description: string): TString =>
-  Type.String({ description, format: "date-time", maxLength: 64 });
+function said(description: string, max = 253): TString {
+  return Type.String({ description, maxLength: max });
+}
+
+function count(description: string): TInteger {
+  return Type.Integer({ description, minimum: 0 });
+}
+
+function time(description: string): TString {
+  return Type.String({ description, format: "date-time", maxLength: 64 });
+}
 
 export const conditionTypes = ["Available", "Progressing", "Degraded", "Ready", "Stalled"] as const;
 export const memberRoles = ["leader", "voter", "learner"] as const;

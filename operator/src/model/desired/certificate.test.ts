@@ -48,8 +48,9 @@ test("nodes get the certificate of another issuer by a restart, so it can be pau
   assert.equal(certificateSecretName(same), name);
 });
 
-const faultsOf = (changes: Partial<Observed>): readonly string[] =>
-  certManagerFaults({ ...settled(inputs), ...changes });
+function faultsOf(changes: Partial<Observed>): readonly string[] {
+  return certManagerFaults({ ...settled(inputs), ...changes });
+}
 
 test("what keeps cert-manager from issuing is told", () => {
   const without = { serviceMonitor: false, prometheusRule: false, certificate: false };

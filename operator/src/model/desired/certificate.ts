@@ -9,7 +9,9 @@ import { childMetadata } from "./child-metadata.ts";
 import type { DesiredInputs } from "./inputs.ts";
 import { certificateHosts, certificateSecretName } from "./tls.ts";
 
-const isAddress = (host: string): boolean => /^[\d.]+$|:/.test(host);
+function isAddress(host: string): boolean {
+  return /^[\d.]+$|:/.test(host);
+}
 
 /** As Go writes it, and so cert-manager. */
 function goDuration(text: string): string {
@@ -39,10 +41,12 @@ function namesOf(cluster: KVCluster): object {
   };
 }
 
-const rules = (cluster: KVCluster): object => ({
-  secretName: certificateSecretName(cluster),
-  // It renews it when a third of this is left.
-  duration: goDuration(cluster.spec.tls.certificateLifetime),
-  privateKey: { algorithm: "ECDSA", rotationPolicy: "Always" },
-  usages: ["digital signature", "server auth"],
-});
+function rules(cluster: KVCluster): object {
+  return {
+    secretName: certificateSecretName(cluster),
+    // It renews it when a third of this is left.
+    duration: goDuration(cluster.spec.tls.certificateLifetime),
+    privateKey: { algorithm: "ECDSA", rotationPolicy: "Always" },
+    usages: ["digital signature", "server auth"],
+  };
+}

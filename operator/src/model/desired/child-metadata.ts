@@ -7,14 +7,16 @@ import { keepAnnotations } from "../pruning.ts";
 type Metadata = KubeObject["metadata"];
 
 /** Makes an object go when the KVCluster goes, and tells who reconciles it. */
-export const controllerRef = ({ metadata }: KVCluster): OwnerReference => ({
-  apiVersion: `${apiGroup}/${apiVersion}`,
-  kind: "KVCluster",
-  name: metadata.name,
-  uid: metadata.uid,
-  controller: true,
-  blockOwnerDeletion: true,
-});
+export function controllerRef({ metadata }: KVCluster): OwnerReference {
+  return {
+    apiVersion: `${apiGroup}/${apiVersion}`,
+    kind: "KVCluster",
+    name: metadata.name,
+    uid: metadata.uid,
+    controller: true,
+    blockOwnerDeletion: true,
+  };
+}
 
 /** What a child adds to the metadata of all. Ours win over labels that a user adds. */
 export interface MetadataExtras {
@@ -22,21 +24,24 @@ export interface MetadataExtras {
   readonly annotations?: Readonly<Record<string, string>>;
 }
 
-export const childMetadata = (
+export function childMetadata(
   cluster: KVCluster,
   name: string,
   { labels = {}, annotations = {} }: MetadataExtras = {},
-): Metadata => ({
-  name,
-  namespace: cluster.metadata.namespace,
-  labels: { ...labels, ...childLabels(cluster.metadata.name) },
-  ...(Object.keys(annotations).length === 0 ? {} : { annotations }),
-  ownerReferences: [controllerRef(cluster)],
-});
+): Metadata {
+  return {
+    name,
+    namespace: cluster.metadata.namespace,
+    labels: { ...labels, ...childLabels(cluster.metadata.name) },
+    ...(Object.keys(annotations).length === 0 ? {} : { annotations }),
+    ownerReferences: [controllerRef(cluster)],
+  };
+}
 
 /** Generated Secrets and the CA are deleted with the KVCluster only if its data is. */
-export const isOwnedByRetention = ({ spec }: KVCluster): boolean =>
-  spec.storage.retention.whenDeleted === "Delete";
+export function isOwnedByRetention({ spec }: KVCluster): boolean {
+  return spec.storage.retention.whenDeleted === "Delete";
+}
 
 /** Metadata of an object that outlives the KVCluster if `retention.whenDeleted` is `Retain`. */
 export function retainedMetadata(cluster: KVCluster, name: string): Metadata {

@@ -60,4 +60,6 @@ export function isNeededByPods(cluster: string, child: KubeObject): boolean {
 }
 
 /** The key of an object in `Observed.children`. */
-export const childKey = ({ kind, metadata }: KubeObject): string => `${kind}/${metadata.name}`;
+export function childKey({ kind, metadata }: KubeObject): string {
+  return `${kind}/${metadata.name}`;
+}

@@ -4,7 +4,7 @@ import type { KubeObject } from "../observed.ts";
 import { childMetadata } from "./child-metadata.ts";
 import type { DesiredInputs } from "./inputs.ts";
 
-export const buildClientService = ({ cluster }: DesiredInputs): KubeObject => {
+export function buildClientService({ cluster }: DesiredInputs): KubeObject {
   // What is left has the names of `ServiceSpec`. Consent to plain HTTP is the schema's business.
   const { labels, annotations, allowPlainHttp: _, nodePort, ...spec } = cluster.spec.service;
   const http = { name: "http", port: ports.http, targetPort: "http", protocol: "TCP" };
@@ -26,4 +26,4 @@ export const buildClientService = ({ cluster }: DesiredInputs): KubeObject => {
       ],
     },
   };
-};
+}

@@ -5,14 +5,18 @@ import { differsFrom } from "./difference.ts";
 import { withIntent } from "./intent.ts";
 import { additionsTo } from "./pod/additions.ts";
 
-const thing = (spec: object, others: object = {}): KubeObject => ({
-  apiVersion: "v1",
-  kind: "Thing",
-  metadata: { name: "store", namespace: "shop", ...others },
-  spec,
-});
-const compare = (intent: object, live: object): string | null =>
-  differsFrom(thing(intent), thing(live));
+function thing(spec: object, others: object = {}): KubeObject {
+  return {
+    apiVersion: "v1",
+    kind: "Thing",
+    metadata: { name: "store", namespace: "shop", ...others },
+    spec,
+  };
+}
+
+function compare(intent: object, live: object): string | null {
+  return differsFrom(thing(intent), thing(live));
+}
 
 test("what the API server and others added is no difference", () => {
   const live = thing(

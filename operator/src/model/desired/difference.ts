@@ -51,18 +51,20 @@ function show(value: unknown): string {
   return text.length <= charactersMax ? text : `${text.slice(0, charactersMax - 1)}…`;
 }
 
-const differ = (place: Place, intent: unknown, live: unknown): readonly Difference[] => [
-  { message: `${place.path} is ${show(live)}, wanted ${show(intent)}`, live },
-];
+function differ(place: Place, intent: unknown, live: unknown): readonly Difference[] {
+  return [{ message: `${place.path} is ${show(live)}, wanted ${show(intent)}`, live }];
+}
 
 const quantityFields: ReadonlySet<string> = new Set(["requests", "limits"]);
 
-const step = (place: Place, field: string): Place => ({
-  ...place,
-  path: /^[\w-]+$/.test(field) ? `${place.path}.${field}` : `${place.path}["${field}"]`,
-  field,
-  isQuantity: quantityFields.has(place.field),
-});
+function step(place: Place, field: string): Place {
+  return {
+    ...place,
+    path: /^[\w-]+$/.test(field) ? `${place.path}.${field}` : `${place.path}["${field}"]`,
+    field,
+    isQuantity: quantityFields.has(place.field),
+  };
+}
 
 function compare(intent: unknown, live: unknown, place: Place): readonly Difference[] {
   if (isEmpty(intent, place.field) && isEmpty(live, place.field)) return [];
@@ -126,8 +128,9 @@ function compareMaps(
   });
 }
 
-const isCustomKind = ({ apiVersion }: KubeObject): boolean =>
-  apiVersion.startsWith("monitoring.coreos.com/");
+function isCustomKind({ apiVersion }: KubeObject): boolean {
+  return apiVersion.startsWith("monitoring.coreos.com/");
+}
 
 /** The hash is looked at last: which field differs tells people more. */
 function withoutHash(object: KubeObject): JsonObject {
@@ -159,5 +162,6 @@ export function differencesFrom(intent: KubeObject, live: KubeObject): readonly 
 }
 
 /** The first difference, in words with its path; null: there is none. */
-export const differsFrom = (intent: KubeObject, live: KubeObject): string | null =>
-  differencesFrom(intent, live)[0]?.message ?? null;
+export function differsFrom(intent: KubeObject, live: KubeObject): string | null {
+  return differencesFrom(intent, live)[0]?.message ?? null;
+}

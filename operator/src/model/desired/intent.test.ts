@@ -4,12 +4,14 @@ import { intentAnnotation } from "../names.ts";
 import { intentOf, withIntent } from "./intent.ts";
 import { canonicalJson, hashText, stableHash } from "./stable-hash.ts";
 
-const object = (data: object) => ({
-  apiVersion: "v1",
-  kind: "ConfigMap",
-  metadata: { name: "a", namespace: "b", annotations: { note: "x" } },
-  data,
-});
+function object(data: object) {
+  return {
+    apiVersion: "v1",
+    kind: "ConfigMap",
+    metadata: { name: "a", namespace: "b", annotations: { note: "x" } },
+    data,
+  };
+}
 
 test("the order of keys does not matter, that of items does", () => {
   assert.equal(

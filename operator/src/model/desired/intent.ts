@@ -31,10 +31,12 @@ export function intentOf(object: KubeObject): string {
 }
 
 /** The object with its hash in it: what is applied. */
-export const withIntent = (object: KubeObject): KubeObject => ({
-  ...object,
-  metadata: {
-    ...object.metadata,
-    annotations: { ...object.metadata.annotations, [intentAnnotation]: intentOf(object) },
-  },
-});
+export function withIntent(object: KubeObject): KubeObject {
+  return {
+    ...object,
+    metadata: {
+      ...object.metadata,
+      annotations: { ...object.metadata.annotations, [intentAnnotation]: intentOf(object) },
+    },
+  };
+}

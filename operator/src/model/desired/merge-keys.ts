@@ -21,8 +21,9 @@ const portKeys = [
   ["port", "protocol"],
 ];
 
-const hasAll = (item: unknown, keys: readonly string[]): boolean =>
-  isJsonObject(item) && keys.every((key) => item[key] !== undefined);
+function hasAll(item: unknown, keys: readonly string[]): boolean {
+  return isJsonObject(item) && keys.every((key) => item[key] !== undefined);
+}
 
 /** The fields that tell the items of a list apart; null: the list is taken whole. */
 export function mergeKeys(field: string, items: readonly unknown[]): readonly string[] | null {
@@ -34,5 +35,6 @@ export function mergeKeys(field: string, items: readonly unknown[]): readonly st
 }
 
 /** `name=http`, for messages and to find the same item in another list. */
-export const itemKey = (item: unknown, keys: readonly string[]): string =>
-  isJsonObject(item) ? keys.map((key) => `${key}=${String(item[key])}`).join(",") : "";
+export function itemKey(item: unknown, keys: readonly string[]): string {
+  return isJsonObject(item) ? keys.map((key) => `${key}=${String(item[key])}`).join(",") : "";
+}

@@ -10,7 +10,9 @@ import { childMetadata } from "./child-metadata.ts";
 import type { DesiredInputs } from "./inputs.ts";
 import type { JsonObject } from "./json.ts";
 
-const tcp = (port: number): JsonObject => ({ protocol: "TCP", port });
+function tcp(port: number): JsonObject {
+  return { protocol: "TCP", port };
+}
 
 /** Between the cluster's own pods: for the console, members ask each other as clients do. */
 const ownPorts = [tcp(ports.peer), tcp(ports.http)];
@@ -25,12 +27,14 @@ function clientPeers({ spec }: KVCluster): readonly JsonObject[] | null {
   return spec.service.type === "ClusterIP" ? [everyPod] : null;
 }
 
-const operatorPeer = (defaults: OperatorDefaults): JsonObject => ({
-  namespaceSelector: {
-    matchLabels: { "kubernetes.io/metadata.name": defaults.operatorNamespace },
-  },
-  podSelector: { matchLabels: defaults.operatorLabels },
-});
+function operatorPeer(defaults: OperatorDefaults): JsonObject {
+  return {
+    namespaceSelector: {
+      matchLabels: { "kubernetes.io/metadata.name": defaults.operatorNamespace },
+    },
+    podSelector: { matchLabels: defaults.operatorLabels },
+  };
+}
 
 /** Behind the Service of DNS, pods may listen on another port, which policies see (OpenShift). */
 const dnsPorts = [53, 5353].flatMap((port) => [tcp(port), { protocol: "UDP", port }]);
@@ -41,7 +45,7 @@ function egressRules({ spec }: KVCluster, podSelector: JsonObject): readonly Jso
   return [{ ports: ownPorts, to: [{ podSelector }] }, { ports: dnsPorts }, ...egress];
 }
 
-export const buildNetworkPolicy = ({ cluster, defaults }: DesiredInputs): KubeObject => {
+export function buildNetworkPolicy({ cluster, defaults }: DesiredInputs): KubeObject {
   const podSelector = { matchLabels: selectorLabels(cluster.metadata.name) };
   const clients = clientPeers(cluster);
   const egress = egressRules(cluster, podSelector);
@@ -63,4 +67,4 @@ export const buildNetworkPolicy = ({ cluster, defaults }: DesiredInputs): KubeOb
       ...(egress === null ? {} : { egress }),
     },
   };
-};
+}

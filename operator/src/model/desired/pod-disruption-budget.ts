@@ -29,15 +29,17 @@ export function evictionsMax(voters: number, replicas: number): number | "100%" 
   return voters === replicas ? Math.max(1, spare) : spare;
 }
 
-export const buildPodDisruptionBudget = ({ cluster, voters }: DesiredInputs): KubeObject => ({
-  apiVersion: "policy/v1",
-  kind: "PodDisruptionBudget",
-  metadata: childMetadata(cluster, childNames(cluster.metadata.name).podDisruptionBudget),
-  spec: {
-    selector: { matchLabels: selectorLabels(cluster.metadata.name) },
-    maxUnavailable: evictionsMax(voters, cluster.spec.replicas),
-    // Not AlwaysAllow: nodes that are not ready during an election still hold votes and data, and
-    // evicting them all at once would turn a pause into a lost quorum.
-    unhealthyPodEvictionPolicy: "IfHealthyBudget",
-  },
-});
+export function buildPodDisruptionBudget({ cluster, voters }: DesiredInputs): KubeObject {
+  return {
+    apiVersion: "policy/v1",
+    kind: "PodDisruptionBudget",
+    metadata: childMetadata(cluster, childNames(cluster.metadata.name).podDisruptionBudget),
+    spec: {
+      selector: { matchLabels: selectorLabels(cluster.metadata.name) },
+      maxUnavailable: evictionsMax(voters, cluster.spec.replicas),
+      // Not AlwaysAllow: nodes that are not ready during an election still hold votes and data, and
+      // evicting them all at once would turn a pause into a lost quorum.
+      unhealthyPodEvictionPolicy: "IfHealthyBudget",
+    },
+  };
+}

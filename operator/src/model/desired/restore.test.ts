@@ -23,14 +23,15 @@ const fromVolume: RestoreSpec = {
 };
 const inputs = inputsWith({ storage: { size: "5Gi", storageClassName: "fast" } });
 
-const podOf = (restore: RestoreSpec): { readonly spec: Fields; readonly container: Fields } => {
+function podOf(restore: RestoreSpec): { readonly spec: Fields; readonly container: Fields } {
   const spec = buildRestorePod(inputs, restore)["spec"] as Fields;
   const [only] = spec["containers"] as Fields[];
   return { spec, container: only ?? {} };
-};
+}
 
-const named = (list: unknown, name: string): Fields =>
-  (list as Fields[]).find((one) => one["name"] === name) ?? {};
+function named(list: unknown, name: string): Fields {
+  return (list as Fields[]).find((one) => one["name"] === name) ?? {};
+}
 
 test("the claim is the one that the StatefulSet would make", () => {
   const template = valueAt(childOf(inputs, "StatefulSet/store"), "spec", "volumeClaimTemplates");

@@ -39,7 +39,10 @@ const unusedVolumes: readonly unknown[] = [
   "peer-tls",
   "peer-keys",
 ];
-const isUsed = ({ name }: JsonObject): boolean => !unusedVolumes.includes(name);
+
+function isUsed({ name }: JsonObject): boolean {
+  return !unusedVolumes.includes(name);
+}
 
 const sourceVolume = "backup";
 
@@ -144,33 +147,37 @@ interface VolumeJob {
 const sourceDirectory = paths.dataDir.replace(paths.volume, paths.backup);
 
 // The mount is read-only, but not the claim: a file system may have to replay its journal.
-const readingVolume = ({ pod, claim, subject }: VolumeJob): Pick<ToolPod, VolumeJobField> => ({
-  name: pod,
-  annotations: { [subjectAnnotation]: subject },
-  source: { persistentVolumeClaim: { claimName: claim.name } },
-});
+function readingVolume({ pod, claim, subject }: VolumeJob): Pick<ToolPod, VolumeJobField> {
+  return {
+    name: pod,
+    annotations: { [subjectAnnotation]: subject },
+    source: { persistentVolumeClaim: { claimName: claim.name } },
+  };
+}
 type VolumeJobField = "name" | "annotations" | "source";
 
 /** Reports the last log entry on a member's volume. */
-export const buildInspectionPod = (inputs: DesiredInputs, job: VolumeJob): KubeObject =>
-  buildToolPod(inputs, {
+export function buildInspectionPod(inputs: DesiredInputs, job: VolumeJob): KubeObject {
+  return buildToolPod(inputs, {
     ...readingVolume(job),
     command: "salvage",
     args: [sourceDirectory, "--dry-run"],
     target: null,
   });
+}
 
 /** Applies a member's whole log, and writes the result to a new volume as a new cluster. */
-export const buildSalvagePod = (
+export function buildSalvagePod(
   inputs: DesiredInputs,
   job: VolumeJob & { readonly generation: number },
-): KubeObject =>
-  buildToolPod(inputs, {
+): KubeObject {
+  return buildToolPod(inputs, {
     ...readingVolume(job),
     command: "restore",
     args: ["--salvage", sourceDirectory, "--if-blank"],
     target: claimName(inputs.cluster.metadata.name, 0, job.generation),
   });
+}
 
 /**
  * The user's containers that share a volume with the key service's socket. They run as sidecars, so

@@ -4,11 +4,13 @@ import type { KubeObject } from "../observed.ts";
 import { childMetadata } from "./child-metadata.ts";
 import type { DesiredInputs } from "./inputs.ts";
 
-export const buildServiceAccount = ({ cluster }: DesiredInputs): KubeObject => ({
-  apiVersion: "v1",
-  kind: "ServiceAccount",
-  metadata: childMetadata(cluster, childNames(cluster.metadata.name).serviceAccount, {
-    annotations: cluster.spec.serviceAccount.annotations,
-  }),
-  automountServiceAccountToken: false,
-});
+export function buildServiceAccount({ cluster }: DesiredInputs): KubeObject {
+  return {
+    apiVersion: "v1",
+    kind: "ServiceAccount",
+    metadata: childMetadata(cluster, childNames(cluster.metadata.name).serviceAccount, {
+      annotations: cluster.spec.serviceAccount.annotations,
+    }),
+    automountServiceAccountToken: false,
+  };
+}

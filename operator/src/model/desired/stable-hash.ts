@@ -14,7 +14,9 @@ export function canonicalJson(value: unknown): string {
   return `{${fields.join(",")}}`;
 }
 
-const hex = (word: number): string => (word >>> 0).toString(16).padStart(8, "0");
+function hex(word: number): string {
+  return (word >>> 0).toString(16).padStart(8, "0");
+}
 
 /** Two 32-bit lanes of FNV-1a over UTF-16 units, mixed as MurmurHash3 ends: 16 hex digits. */
 export function hashText(text: string): string {
@@ -35,4 +37,6 @@ function mix(word: number): number {
 }
 
 /** @param value plain JSON */
-export const stableHash = (value: unknown): string => hashText(canonicalJson(value));
+export function stableHash(value: unknown): string {
+  return hashText(canonicalJson(value));
+}

@@ -13,13 +13,17 @@ import { configAnnotation, ownVolumes } from "../names.ts";
 import { shutdownGraceMs } from "./config/node-config.ts";
 import { valueAt } from "./json.ts";
 
-const names = (list: unknown): unknown[] => (list as { name: string }[]).map(({ name }) => name);
-const env = (spec: object): Record<string, unknown> =>
-  Object.fromEntries(
+function names(list: unknown): unknown[] {
+  return (list as { name: string }[]).map(({ name }) => name);
+}
+
+function env(spec: object): Record<string, unknown> {
+  return Object.fromEntries(
     (container(inputsWith(spec))["env"] as { name: string; value?: string }[]).map(
       ({ name, value }) => [name, value],
     ),
   );
+}
 
 test("a new operator restarts no pods of clusters that are as they were", () => {
   const digest = (tls: object): string => {

@@ -12,26 +12,31 @@ import { claimMetadata } from "./kept-metadata.ts";
 import { buildPodTemplate } from "./pod/pod-template.ts";
 import { dataVolumeName } from "./pod/volumes.ts";
 
-const claimOf = (cluster: KVCluster): JsonObject => ({
-  apiVersion: "v1",
-  kind: "PersistentVolumeClaim",
-  metadata: {
-    name: dataVolumeName(cluster),
-    labels: { ...claimMetadata(cluster).labels, ...childLabels(cluster.metadata.name) },
-    annotations: newClaimAnnotations(cluster),
-  },
-  spec: claimSpec(cluster),
-});
+function claimOf(cluster: KVCluster): JsonObject {
+  return {
+    apiVersion: "v1",
+    kind: "PersistentVolumeClaim",
+    metadata: {
+      name: dataVolumeName(cluster),
+      labels: { ...claimMetadata(cluster).labels, ...childLabels(cluster.metadata.name) },
+      annotations: newClaimAnnotations(cluster),
+    },
+    spec: claimSpec(cluster),
+  };
+}
 
 /** The annotations that a claim is created with. */
-export const newClaimAnnotations = (cluster: KVCluster): Readonly<Record<string, string>> => ({
-  ...claimMetadata(cluster).annotations,
-  [classAnnotation]: requestedClassOf(cluster),
-});
+export function newClaimAnnotations(cluster: KVCluster): Readonly<Record<string, string>> {
+  return {
+    ...claimMetadata(cluster).annotations,
+    [classAnnotation]: requestedClassOf(cluster),
+  };
+}
 
 /** The value of `classAnnotation`. Never empty, because that would compare equal to absent. */
-export const requestedClassOf = ({ spec }: KVCluster): string =>
-  (spec.storage.storageClassName ?? "(default)") || "(none)";
+export function requestedClassOf({ spec }: KVCluster): string {
+  return (spec.storage.storageClassName ?? "(default)") || "(none)";
+}
 
 /** Of the volume of each node. */
 export function claimSpec({ spec }: KVCluster): JsonObject {
@@ -44,7 +49,7 @@ export function claimSpec({ spec }: KVCluster): JsonObject {
   };
 }
 
-export const buildStatefulSet = (inputs: DesiredInputs): KubeObject => {
+export function buildStatefulSet(inputs: DesiredInputs): KubeObject {
   const { cluster, replicas } = inputs;
   const names = childNames(cluster.metadata.name);
   return {
@@ -63,4 +68,4 @@ export const buildStatefulSet = (inputs: DesiredInputs): KubeObject => {
       volumeClaimTemplates: [claimOf(cluster)],
     },
   };
-};
+}

@@ -22,15 +22,19 @@ import { valueAt } from "./json.ts";
 import { memberNames, tlsModeOf } from "./tls.ts";
 
 const caCerts = "-----BEGIN CERTIFICATE-----\n";
-const withTls = (tls: object): DesiredInputs => inputsWith({ tls }, { caCerts });
+
+function withTls(tls: object): DesiredInputs {
+  return inputsWith({ tls }, { caCerts });
+}
 
 function environment(inputs: DesiredInputs): Readonly<Record<string, string>> {
   const env = container(inputs)["env"] as { name: string; value: string }[];
   return Object.fromEntries(env.map(({ name, value }) => [name, value]));
 }
 
-const annotation = (inputs: DesiredInputs): unknown =>
-  templateField(inputs, "metadata", "annotations", "kvcluster.io/scheme");
+function annotation(inputs: DesiredInputs): unknown {
+  return templateField(inputs, "metadata", "annotations", "kvcluster.io/scheme");
+}
 
 test("without a mode in the spec, the operator issues the certificate", () => {
   const mode = (spec: object, status?: object): string => tlsModeOf(clusterWith(spec, status));
@@ -206,8 +210,5 @@ test("certificates are renewed when they are due, and the status says when they 
     "Secret store-certificate is being made",
     "Secret store-peer-certificates is being made",
   ]);
-  assert.deepEqual(
-    planCertificates({ ...due, strangers: new Set(["Secret/store-ca"]) }),
-    [],
-  );
+  assert.deepEqual(planCertificates({ ...due, strangers: new Set(["Secret/store-ca"]) }), []);
 });

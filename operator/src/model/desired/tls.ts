@@ -10,17 +10,23 @@ export const clientsCertificate = "clients";
 /** Name of the one that they show instead if somebody else issues it. */
 export const foreignCertificate = "foreign";
 
-export const tlsModeOf = ({ spec }: KVCluster): TlsMode => spec.tls.mode ?? "Operator";
+export function tlsModeOf({ spec }: KVCluster): TlsMode {
+  return spec.tls.mode ?? "Operator";
+}
 
-export const hasTls = (cluster: KVCluster): boolean => tlsModeOf(cluster) !== "Disabled";
+export function hasTls(cluster: KVCluster): boolean {
+  return tlsModeOf(cluster) !== "Disabled";
+}
 
 /** While nodes take both, plain HTTP is what all of them understand: also those not yet rolled. */
-export const schemeOf = (cluster: KVCluster): Scheme =>
-  hasTls(cluster) && !cluster.spec.tls.acceptPlainHttp ? "https" : "http";
+export function schemeOf(cluster: KVCluster): Scheme {
+  return hasTls(cluster) && !cluster.spec.tls.acceptPlainHttp ? "https" : "http";
+}
 
 /** Whether somebody else writes the Secret with the certificate that nodes show to clients. */
-export const hasForeignCertificate = (cluster: KVCluster): boolean =>
-  ["CertManager", "Secret"].includes(tlsModeOf(cluster));
+export function hasForeignCertificate(cluster: KVCluster): boolean {
+  return ["CertManager", "Secret"].includes(tlsModeOf(cluster));
+}
 
 /**
  * The Secret that nodes mount: of the user, of cert-manager or of the operator. Each issuer of
@@ -86,14 +92,14 @@ export function certificateHosts(cluster: KVCluster): readonly string[] {
 export const membersMax = 9;
 
 /** Names of all possible members. Each has a certificate for connections to its peers. */
-export const memberNames = ({ metadata }: KVCluster): readonly string[] =>
-  Array.from({ length: membersMax }, (_, ordinal) => podName(metadata.name, ordinal));
+export function memberNames({ metadata }: KVCluster): readonly string[] {
+  return Array.from({ length: membersMax }, (_, ordinal) => podName(metadata.name, ordinal));
+}
 
 /** What a member's certificate names. Nodes read the URI. */
-export const memberHosts = ({ metadata }: KVCluster, member: string): readonly string[] => [
-  member,
-  `kvcluster://${metadata.namespace}/${metadata.name}/${member}`,
-];
+export function memberHosts({ metadata }: KVCluster, member: string): readonly string[] {
+  return [member, `kvcluster://${metadata.namespace}/${metadata.name}/${member}`];
+}
 
 const peerEnvironment: readonly JsonObject[] = [
   {
@@ -108,10 +114,9 @@ const peerEnvironment: readonly JsonObject[] = [
  * The node's `tls` settings. In its environment, because the file with the others changes under a
  * node that runs: its preStop program would take a port for encrypted that isn't yet.
  */
-export const tlsEnvironment = (cluster: KVCluster): readonly JsonObject[] => [
-  ...clientEnvironment(cluster),
-  ...peerEnvironment,
-];
+export function tlsEnvironment(cluster: KVCluster): readonly JsonObject[] {
+  return [...clientEnvironment(cluster), ...peerEnvironment];
+}
 
 function clientEnvironment(cluster: KVCluster): readonly JsonObject[] {
   if (!hasTls(cluster)) return [];

@@ -35,8 +35,9 @@ function converge(life: Life, mute = 0): void {
   assert.fail(`doesn't converge: ${JSON.stringify(world.cluster.status?.conditions, null, 1)}`);
 }
 
-const claimsOf = ({ world }: Life): readonly string[] =>
-  world.kubernetes.claims.map(({ uid }) => uid);
+function claimsOf({ world }: Life): readonly string[] {
+  return world.kubernetes.claims.map(({ uid }) => uid);
+}
 
 for (const replicas of [1, 2, 3, 5]) {
   test(`a cluster of ${replicas} converges after any bad edit is reverted`, () => {

@@ -93,8 +93,8 @@ function isAsSpecified({ cluster, store, kubernetes }: World): boolean {
   );
 }
 
-const describe = (world: World): string =>
-  JSON.stringify(
+function describe(world: World): string {
+  return JSON.stringify(
     {
       spec: world.cluster.spec.replicas,
       status: world.cluster.status,
@@ -107,6 +107,7 @@ const describe = (world: World): string =>
     null,
     1,
   );
+}
 
 /** `SEED=132 WORLDS=1 node …` replays one world and prints it. */
 const worlds = Number(process.env["WORLDS"] || (isLong ? 2_000 : 300));

@@ -22,10 +22,11 @@ function execute(observed: Observed, actions: readonly Action[]): Observed {
   return { ...observed, children, secrets };
 }
 
-const kinds = (actions: readonly Action[]): readonly string[] =>
-  actions.map((action) =>
+function kinds(actions: readonly Action[]): readonly string[] {
+  return actions.map((action) =>
     action.type === "apply" ? `${action.type} ${action.object.kind}` : action.type,
   );
+}
 
 /** The key ring was made before the store was: it is the one Secret that is not made again. */
 function withKeyRing(observed: Observed): Observed {

@@ -20,8 +20,9 @@ import { tellStory } from "./status/events.ts";
 import { statusOf } from "./status/status.ts";
 import { runSteps } from "./steps/steps.ts";
 
-export const plan = (observed: Observed, defaults: OperatorDefaults): Plan =>
-  createPlanner(planOwnChildren)(observed, defaults);
+export function plan(observed: Observed, defaults: OperatorDefaults): Plan {
+  return createPlanner(planOwnChildren)(observed, defaults);
+}
 
 /** @param planChildren puts the Kubernetes objects right; tests give a simpler one */
 export function createPlanner(
@@ -76,8 +77,9 @@ function imageOf(
   return cluster.spec.image ?? kept ?? defaults.image;
 }
 
-const hasStore = ({ clusterId, inheritedId }: Facts): boolean =>
-  clusterId !== null || inheritedId !== null;
+function hasStore({ clusterId, inheritedId }: Facts): boolean {
+  return clusterId !== null || inheritedId !== null;
+}
 
 /** One that never ran is forgotten when it is taken out of the spec: it may have been a typo. */
 function imageToKeep(image: string, facts: Facts): string {
@@ -88,8 +90,9 @@ function imageToKeep(image: string, facts: Facts): string {
 }
 
 /** Until a changed template has been applied and seen, no pod counts as outdated. */
-const withoutStaleRevision = (facts: Facts, isChanging: boolean): Facts =>
-  isChanging ? { ...facts, updateRevision: null } : facts;
+function withoutStaleRevision(facts: Facts, isChanging: boolean): Facts {
+  return isChanging ? { ...facts, updateRevision: null } : facts;
+}
 
 function requeueOf(actions: readonly Action[], status: Plan["status"]): number {
   if (actions.length > 0) return requeueMs.acted;

@@ -34,23 +34,22 @@ export const apiIssuer: IssuerView & { readonly type: "known" } = {
   jwks: '{"keys":[]}',
 };
 
-export const inputsWith = (
-  spec: object = {},
-  others: Partial<DesiredInputs> = {},
-): DesiredInputs => ({
-  cluster: clusterWith(spec),
-  image: "kvcluster/node:1.0.0",
-  replicas: 3,
-  voters: 3,
-  issuer: apiIssuer,
-  defaults: {
+export function inputsWith(spec: object = {}, others: Partial<DesiredInputs> = {}): DesiredInputs {
+  return {
+    cluster: clusterWith(spec),
     image: "kvcluster/node:1.0.0",
-    operatorNamespace: "kvcluster-system",
-    operatorLabels: { "app.kubernetes.io/name": "kvcluster-operator" },
-  },
-  capabilities: { serviceMonitor: true, prometheusRule: true },
-  ...others,
-});
+    replicas: 3,
+    voters: 3,
+    issuer: apiIssuer,
+    defaults: {
+      image: "kvcluster/node:1.0.0",
+      operatorNamespace: "kvcluster-system",
+      operatorLabels: { "app.kubernetes.io/name": "kvcluster-operator" },
+    },
+    capabilities: { serviceMonitor: true, prometheusRule: true },
+    ...others,
+  };
+}
 
 /** The child of that key among all that are desired. */
 export function childOf(inputs: DesiredInputs, key: string): KubeObject {
@@ -60,8 +59,9 @@ export function childOf(inputs: DesiredInputs, key: string): KubeObject {
 }
 
 /** A field of the pod template. */
-export const templateField = (inputs: DesiredInputs, ...path: readonly string[]): unknown =>
-  valueAt(childOf(inputs, "StatefulSet/store"), "spec", "template", ...path);
+export function templateField(inputs: DesiredInputs, ...path: readonly string[]): unknown {
+  return valueAt(childOf(inputs, "StatefulSet/store"), "spec", "template", ...path);
+}
 
 export type Fields = Record<string, unknown>;
 
@@ -72,7 +72,9 @@ export function container(inputs: DesiredInputs): Fields {
   return containers[0] as Fields;
 }
 
-export const copyOf = <T>(value: T): T => JSON.parse(JSON.stringify(value)) as T;
+export function copyOf<T>(value: T): T {
+  return JSON.parse(JSON.stringify(value)) as T;
+}
 
 /** Everything is there as desired, all Secrets too. */
 export function settled(inputs: DesiredInputs, others: Partial<Observed> = {}): Observed {

@@ -46,6 +46,6 @@ export function told({ operator }: Life): readonly string[] {
   return operator.events.splice(0).map(({ reason, note }) => `${reason}: ${note}`);
 }
 
-export const reasons = (events: readonly string[]): readonly string[] => [
-  ...new Set(events.map((text) => text.slice(0, text.indexOf(":")))),
-];
+export function reasons(events: readonly string[]): readonly string[] {
+  return [...new Set(events.map((text) => text.slice(0, text.indexOf(":"))))];
+}

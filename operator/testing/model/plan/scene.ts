@@ -60,7 +60,9 @@ export interface Scene {
 
 const COMMIT = 100_000;
 
-const range = (count: number): readonly number[] => Array.from({ length: count }, (_, i) => i);
+function range(count: number): readonly number[] {
+  return Array.from({ length: count }, (_, i) => i);
+}
 
 export function observe(scene: Scene): Observed {
   const cluster = makeCluster(scene.spec, scene.status ?? { clusterId: CLUSTER_ID });
@@ -87,23 +89,25 @@ export function observe(scene: Scene): Observed {
   };
 }
 
-const statefulSetOf = (scene: Scene, pods: number): ObservedStatefulSet => ({
-  uid: "uid-set",
-  replicas: pods,
-  generation: 1,
-  observedGeneration: 1,
-  updateRevision: "new",
-  image: "kv:1",
-  claimSize: "1Gi",
-  isDeleting: false,
-  ...scene.statefulSet,
-});
+function statefulSetOf(scene: Scene, pods: number): ObservedStatefulSet {
+  return {
+    uid: "uid-set",
+    replicas: pods,
+    generation: 1,
+    observedGeneration: 1,
+    updateRevision: "new",
+    image: "kv:1",
+    claimSize: "1Gi",
+    isDeleting: false,
+    ...scene.statefulSet,
+  };
+}
 
-export const secretsOf = (
+export function secretsOf(
   cluster: KVCluster,
   { secretChanges = {} }: Pick<Scene, "secretChanges"> = {},
-): ReadonlyMap<string, ObservedSecret> =>
-  new Map(
+): ReadonlyMap<string, ObservedSecret> {
+  return new Map(
     neededSecrets(cluster)
       .filter(({ name }) => secretChanges[name] !== null)
       .map(({ name, key }) => {
@@ -111,8 +115,11 @@ export const secretsOf = (
         return [name, { ...well, ...secretChanges[name] }];
       }),
   );
+}
 
-export const factsIn = (scene: Scene): Facts => factsOf(observe(scene));
+export function factsIn(scene: Scene): Facts {
+  return factsOf(observe(scene));
+}
 
 function podOf(scene: Scene, ordinal: number): ObservedPod {
   const special = scene.nodes?.[ordinal];
@@ -168,9 +175,12 @@ function nodeOf(scene: Scene, ordinal: number, pods: number): NodeView {
   return { ...base, ...alarms, phase: special ?? "serving", isReady, status };
 }
 
-const isHeard = (scene: Scene, ordinal: number): boolean =>
-  [undefined, "draining"].includes(scene.nodes?.[ordinal]) ||
-  scene.heard?.includes(ordinal) === true;
+function isHeard(scene: Scene, ordinal: number): boolean {
+  return (
+    [undefined, "draining"].includes(scene.nodes?.[ordinal]) ||
+    scene.heard?.includes(ordinal) === true
+  );
+}
 
 function statusOf(scene: Scene, ordinal: number, pods: number): ClusterStatus {
   const learners = scene.learners ?? [];

@@ -117,8 +117,9 @@ function leaveAlone(world: World): void {
 }
 
 /** Whether the pod can go without taking too much data along: its claim may wait for that. */
-const isFree = (world: World, pod: SimPod): boolean =>
-  world.kubernetes.claimAt(pod.ordinal)?.isDeleting !== true || isExpendable(world, pod);
+function isFree(world: World, pod: SimPod): boolean {
+  return world.kubernetes.claimAt(pod.ordinal)?.isDeleting !== true || isExpendable(world, pod);
+}
 
 function deletePod(world: World, pod: SimPod): void {
   if (isFree(world, pod)) world.kubernetes.deletePod(pod);
@@ -142,11 +143,11 @@ function startNode({ kubernetes, random }: World): void {
 }
 
 /** Of one voter in a minority only: what is lost for a majority is lost. */
-const isExpendable = (world: World, pod: SimPod): boolean => {
+function isExpendable(world: World, pod: SimPod): boolean {
   const id = world.nodes.diskOf(pod)?.nodeId;
   const isVoter = world.store.voters().some((voter) => voter.id === id);
   return !isVoter || canLoseData(world);
-};
+}
 
 function loseVolume(world: World, pod: SimPod): void {
   if (!isExpendable(world, pod)) return;

@@ -105,8 +105,9 @@ export type BadImage =
   /** The node works, and neither the operator nor clients can reach it. */
   | "hidden";
 
-export const isBad = (pod: SimPod, what: BadImage): boolean =>
-  pod.image.startsWith(what) || pod.defect === what;
+export function isBad(pod: SimPod, what: BadImage): boolean {
+  return pod.image.startsWith(what) || pod.defect === what;
+}
 
 const NAME = "demo";
 const GRACE_MS = 30_000;

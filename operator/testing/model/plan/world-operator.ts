@@ -146,8 +146,9 @@ export class SimOperator {
  * As `reconcile/action-kinds.ts` has it. A StatefulSet applied from a late view could shrink below
  * a member; here it is the only child.
  */
-const isRepair = (action: Action): boolean =>
-  action.type === "apply" && action.object.kind !== "StatefulSet";
+function isRepair(action: Action): boolean {
+  return action.type === "apply" && action.object.kind !== "StatefulSet";
+}
 
 function isSamePod(node: NodeView, cached: KubeView, fresh: KubeView): boolean {
   const before = cached.pods.find(({ name }) => name === node.pod);

@@ -45,8 +45,9 @@ function failedWriteThrough(world: World, pod: SimPod): RegExp | null {
   return leader?.disk?.alarm === "DISK_FULL" ? new RegExp(leader.pod) : null;
 }
 
-const somePods = ({ kubernetes, random }: World): readonly SimPod[] =>
-  random.chance(0.5) ? kubernetes.pods : kubernetes.pods.filter(() => random.chance(0.4));
+function somePods({ kubernetes, random }: World): readonly SimPod[] {
+  return random.chance(0.5) ? kubernetes.pods : kubernetes.pods.filter(() => random.chance(0.4));
+}
 
 /** The pods keep the defect until they are replaced. */
 export function breakPods(world: World, pods: readonly SimPod[], defect: BadImage): void {

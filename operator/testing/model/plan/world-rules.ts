@@ -14,12 +14,14 @@ export interface Scene {
   readonly kubernetes: SimKubernetes;
 }
 
-const diskOf = ({ kubernetes }: Scene, { id }: SimMember): Disk | null =>
-  kubernetes.claims.find(({ disk }) => disk?.nodeId === id)?.disk ?? null;
+function diskOf({ kubernetes }: Scene, { id }: SimMember): Disk | null {
+  return kubernetes.claims.find(({ disk }) => disk?.nodeId === id)?.disk ?? null;
+}
 
 /** Its data exists. A claim that is being deleted still has it, for as long as a pod uses it. */
-const isIntact = (scene: Scene, member: SimMember): boolean =>
-  diskOf(scene, member)?.isCorrupt === false;
+function isIntact(scene: Scene, member: SimMember): boolean {
+  return diskOf(scene, member)?.isCorrupt === false;
+}
 
 /** Faults never take a majority of the data, so whoever did was the operator. */
 export function checkData(scene: Scene): void {
@@ -31,10 +33,11 @@ export function checkData(scene: Scene): void {
 }
 
 /** Its data exists, whatever becomes of its pod. */
-const isLasting = ({ kubernetes }: Scene, { id }: SimMember): boolean =>
-  kubernetes.claims.some(
+function isLasting({ kubernetes }: Scene, { id }: SimMember): boolean {
+  return kubernetes.claims.some(
     ({ disk, isDeleting }) => !isDeleting && disk?.nodeId === id && !disk.isCorrupt,
   );
+}
 
 /** Whether one more voter may lose its data for good without losing the store. */
 export function canLoseData(scene: Scene): boolean {

@@ -31,7 +31,9 @@ export interface Live {
 const CATCH_UP_ENTRIES = 400;
 const PROMOTION_TICKS = 2;
 
-export const quorumOf = (voters: number): number => Math.floor(voters / 2) + 1;
+export function quorumOf(voters: number): number {
+  return Math.floor(voters / 2) + 1;
+}
 
 export class SimStore {
   clusterId: string | null = null;

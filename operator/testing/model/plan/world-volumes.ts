@@ -14,7 +14,9 @@ import type { SimClaim, SimStorageClass } from "./world-kubernetes.ts";
 /** What the storage class does with a larger request. `pending`: it never finishes. */
 export type VolumeGrowth = "done" | "pending" | "rejected";
 
-const isLess = (a: string, b: string): boolean => (compareQuantities(a, b) ?? 0) < 0;
+function isLess(a: string, b: string): boolean {
+  return (compareQuantities(a, b) ?? 0) < 0;
+}
 
 /** Validates and applies a new request as Kubernetes does since 1.32. */
 export function resizeClaim(claim: SimClaim, size: string, growth: VolumeGrowth): void {

@@ -36,9 +36,13 @@ type ActionOf<Type> = Extract<KubeAction, { readonly type: Type }>;
 const LATE_VIEWS_MAX = 60;
 export const STATEFUL_SET = "StatefulSet/demo";
 
-const keyOf = ({ kind, metadata }: KubeObject): string => `${kind}/${metadata.name}`;
-const sizeOf = (claim: unknown): string =>
-  String(at(claim, "spec", "resources", "requests", "storage") ?? "1Gi");
+function keyOf({ kind, metadata }: KubeObject): string {
+  return `${kind}/${metadata.name}`;
+}
+
+function sizeOf(claim: unknown): string {
+  return String(at(claim, "spec", "resources", "requests", "storage") ?? "1Gi");
+}
 
 export class World {
   readonly random: Random;

@@ -7,7 +7,9 @@ export const stage: () => Stage = setStage("operations", {
   prepare: (it) => it.store("kv").create(),
 });
 
-export const store = (): Store => stage().store("kv");
+export function store(): Store {
+  return stage().store("kv");
+}
 
 beforeEach(async () => {
   await store().settles();

@@ -12,17 +12,23 @@ import { stage, store } from "./fixture.ts";
 const directory = mkdtempSync(join(tmpdir(), "kvcluster-plugin-"));
 after(() => rmSync(directory, { recursive: true }));
 // In a clone, a link makes it a plugin.
-symlinkSync(join(import.meta.dirname, "../../../../client/bin/kv.js"), join(directory, "kubectl-kv"));
+symlinkSync(
+  join(import.meta.dirname, "../../../../client/bin/kv.js"),
+  join(directory, "kubectl-kv"),
+);
 
-const withPlugin = (): { env: NodeJS.ProcessEnv } => ({
-  env: { ...process.env, PATH: `${directory}:${process.env["PATH"]}` },
-});
+function withPlugin(): { env: NodeJS.ProcessEnv } {
+  return {
+    env: { ...process.env, PATH: `${directory}:${process.env["PATH"]}` },
+  };
+}
 
-const tryKv = (...words: readonly string[]): Promise<Ran> =>
-  run("kubectl", ["kv", ...words, "-n", store().namespace], {
+function tryKv(...words: readonly string[]): Promise<Ran> {
+  return run("kubectl", ["kv", ...words, "-n", store().namespace], {
     ...withPlugin(),
     timeoutMs: 600_000,
   });
+}
 
 async function kubectlKv(...words: readonly string[]): Promise<string> {
   const { code, stdout, stderr } = await tryKv(...words);
@@ -42,7 +48,10 @@ test("keys, members and a backup, without a port-forward and a secret", async ()
   for (const { name } of members)
     assert.match(status, new RegExp(`^https://${name}\\.\\S+ +${name} `, "m"));
   assert.match(await kubectlKv("check", "kv"), /No problems found/);
-  assert.match(await kubectlKv("backup", "kv", join(directory, "kv.kvsnap")), /bytes, revision \d+/);
+  assert.match(
+    await kubectlKv("backup", "kv", join(directory, "kv.kvsnap")),
+    /bytes, revision \d+/,
+  );
 });
 
 test("a service account has the rights of its policies", async () => {

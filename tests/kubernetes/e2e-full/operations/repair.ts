@@ -8,8 +8,10 @@ import { becomes, NotYet, timed } from "../../harness/waiting.test-kit.ts";
 import { stage, store } from "./fixture.ts";
 
 const REPAIR_MS = 60_000;
-const at = (group: string, resource: string, name: string): string =>
-  `${group}/namespaces/${store().namespace}/${resource}/${name}`;
+
+function at(group: string, resource: string, name: string): string {
+  return `${group}/namespaces/${store().namespace}/${resource}/${name}`;
+}
 
 /** Path of each kind of child and what a careless hand changes in it. */
 function children(): readonly { readonly path: string; readonly edit: object }[] {

@@ -11,7 +11,9 @@ export interface Access {
   readonly app: Shell;
 }
 
-const codeOf = ({ body }: Curled): string => JSON.parse(body).code;
+function codeOf({ body }: Curled): string {
+  return JSON.parse(body).code;
+}
 
 export const ACCESS_CHECKS: Readonly<Record<string, (access: Access) => Promise<void>>> = {
   "curl with the projected token puts, gets and deletes through the Service": async ({ app }) => {

@@ -12,7 +12,7 @@ import { handlersMax, promptFrames, streamsMax, wastedFramesMax } from "./connec
 import { errorCodes, frameTypes, payloadBytesMax, preface, settingIds } from "./frames.ts";
 import { encodeHeaders } from "./hpack.ts";
 import { framesPerBlockMax } from "./request-headers.ts";
-import { Response, controlBytesMax } from "./sender.ts";
+import { controlBytesMax, Response } from "./sender.ts";
 import { streamWindowBytes } from "./stream.ts";
 import { framesPerTurn, Turns, waitingStrangersMax } from "./turns.ts";
 
@@ -21,11 +21,17 @@ const wasteful = "11 too many frames led to no response";
 const fullFrame = Buffer.alloc(payloadBytesMax);
 
 /** Frames for `count` new streams, after the first `used`. */
-const onStreams = (count: number, make: (id: number) => Buffer[], used = 0): Buffer =>
-  Buffer.concat(Array.from({ length: count }, (_, at) => make(2 * (used + at) + 1)).flat());
-const times = (count: number, frame: Buffer): Buffer => onStreams(count, () => [frame]);
-const dataBytesOf = (client: RawClient): number =>
-  client.ofType(frameTypes.data).reduce((sum, { payload }) => sum + payload.length, 0);
+function onStreams(count: number, make: (id: number) => Buffer[], used = 0): Buffer {
+  return Buffer.concat(Array.from({ length: count }, (_, at) => make(2 * (used + at) + 1)).flat());
+}
+
+function times(count: number, frame: Buffer): Buffer {
+  return onStreams(count, () => [frame]);
+}
+
+function dataBytesOf(client: RawClient): number {
+  return client.ofType(frameTypes.data).reduce((sum, { payload }) => sum + payload.length, 0);
+}
 
 test("rapid resets end the connection", async () => {
   const client = await RawClient.connect();
@@ -158,7 +164,11 @@ test("a stream keeps only the headers that its handler reads", async () => {
 });
 
 test("the last bytes of a long response don't keep all of it in memory", () => {
-  const [response, message, sent] = [new Response(1, 0), Buffer.alloc(100_000), Buffer.alloc(100_000)];
+  const [response, message, sent] = [
+    new Response(1, 0),
+    Buffer.alloc(100_000),
+    Buffer.alloc(100_000),
+  ];
   response.append(message);
   response.moveTo(sent, 0, 99_999);
   message.fill(1);

@@ -62,11 +62,13 @@ export class ConnectionError extends Error {
   }
 }
 
-export const protocolError = (message: string): ConnectionError =>
-  new ConnectionError(errorCodes.protocol, message);
+export function protocolError(message: string): ConnectionError {
+  return new ConnectionError(errorCodes.protocol, message);
+}
 
-export const overloaded = (message: string): ConnectionError =>
-  new ConnectionError(errorCodes.enhanceYourCalm, message);
+export function overloaded(message: string): ConnectionError {
+  return new ConnectionError(errorCodes.enhanceYourCalm, message);
+}
 
 export function writeFrameHead(
   target: Buffer,

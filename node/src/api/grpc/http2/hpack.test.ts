@@ -9,7 +9,9 @@ import { encodeHeaders, fieldsMax, HeaderDecoder } from "./hpack.ts";
 import { decodeHuffman } from "./huffman.ts";
 import { Turns } from "./turns.ts";
 
-const hex = (text: string): Buffer => Buffer.from(text, "hex");
+function hex(text: string): Buffer {
+  return Buffer.from(text, "hex");
+}
 
 test("the requests of RFC 7541, C.4 are decoded", () => {
   const decoder = new HeaderDecoder(4096);

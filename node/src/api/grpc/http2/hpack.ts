@@ -20,14 +20,17 @@ const integerShiftMax = 21;
 const validName = /^:?[!#$%&'*+.^_`|~0-9a-z-]+$/;
 const invalidValue = /[\0\r\n]/;
 
-const toField = (name: string, value: string): HeaderField => ({
-  name,
-  value,
-  isValid: validName.test(name) && !invalidValue.test(value),
-});
+function toField(name: string, value: string): HeaderField {
+  return {
+    name,
+    value,
+    isValid: validName.test(name) && !invalidValue.test(value),
+  };
+}
 
-const bytesOf = ({ name, value }: HeaderField): number =>
-  name.length + value.length + fieldOverheadBytes;
+function bytesOf({ name, value }: HeaderField): number {
+  return name.length + value.length + fieldOverheadBytes;
+}
 
 /** Appendix A. */
 const staticTable: readonly HeaderField[] = `:authority|:method=GET|:method=POST|:path=/|
@@ -45,8 +48,9 @@ transfer-encoding|user-agent|vary|via|www-authenticate`
     return toField(name, value);
   });
 
-const invalid = (what: string): ConnectionError =>
-  new ConnectionError(errorCodes.compression, `a header block has ${what}`);
+function invalid(what: string): ConnectionError {
+  return new ConnectionError(errorCodes.compression, `a header block has ${what}`);
+}
 
 /** Decodes the header blocks of one connection, in their order. */
 export class HeaderDecoder {
@@ -154,8 +158,9 @@ export class HeaderDecoder {
   }
 }
 
-export const headersTooLong = (bytesMax: number): ConnectionError =>
-  overloaded(`a request's headers exceed ${bytesMax} bytes (limits.headerBytesMax)`);
+export function headersTooLong(bytesMax: number): ConnectionError {
+  return overloaded(`a request's headers exceed ${bytesMax} bytes (limits.headerBytesMax)`);
+}
 
 function encodeString(text: string): Buffer {
   const length = [Math.min(text.length, 0x7f)];
@@ -170,8 +175,9 @@ const noTable = Buffer.from([0x20]);
 const newName = Buffer.from([0]);
 
 /** The block doesn't depend on a connection's state, so a constant can hold it. */
-export const encodeHeaders = (fields: Readonly<Record<string, string>>): Buffer =>
-  ownCopy(
+export function encodeHeaders(fields: Readonly<Record<string, string>>): Buffer {
+  return ownCopy(
     noTable,
     ...Object.entries(fields).flatMap((field) => [newName, ...field.map(encodeString)]),
   );
+}

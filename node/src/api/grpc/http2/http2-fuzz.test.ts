@@ -60,12 +60,13 @@ async function converse(below: Below) {
   return { client, expected };
 }
 
-const bodyOf = (client: RawClient, id: number | null): Buffer =>
-  Buffer.concat(
+function bodyOf(client: RawClient, id: number | null): Buffer {
+  return Buffer.concat(
     client
       .ofType(frameTypes.data)
       .flatMap(({ streamId, payload }) => (id === null || streamId === id ? payload : [])),
   );
+}
 
 async function checkResponses(below: Below): Promise<void> {
   const { client, expected } = await converse(below);
@@ -113,7 +114,11 @@ async function checkDamage(below: Below): Promise<void> {
 }
 
 for (const [name, check, runs] of [
-  ["answers arrive whole and within the windows, in any interleaving", checkResponses, runsMin / 10],
+  [
+    "answers arrive whole and within the windows, in any interleaving",
+    checkResponses,
+    runsMin / 10,
+  ],
   ["damaged frames end in an orderly way", checkDamage, runsMin],
 ] as const) {
   test(name, async () => {

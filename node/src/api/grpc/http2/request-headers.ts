@@ -101,11 +101,14 @@ const forbiddenNames: ReadonlySet<string> = new Set([
   "upgrade",
 ]);
 
-const isRegular = ({ name, value, isValid }: HeaderField): boolean =>
-  isValid &&
-  name[0] !== ":" &&
-  !forbiddenNames.has(name) &&
-  (name !== "te" || value === "trailers");
+function isRegular({ name, value, isValid }: HeaderField): boolean {
+  return (
+    isValid &&
+    name[0] !== ":" &&
+    !forbiddenNames.has(name) &&
+    (name !== "te" || value === "trailers")
+  );
+}
 
 /** Keeps the pseudo-headers and those in `names`. Returns null for a malformed request. */
 export function toRequestHeaders(
@@ -127,5 +130,6 @@ export function toRequestHeaders(
   return requiredNames.every((name) => headers.get(name)) ? headers : null;
 }
 
-export const areTrailers = ({ endsStream, fields }: HeaderBlock): boolean =>
-  endsStream && fields.every(isRegular);
+export function areTrailers({ endsStream, fields }: HeaderBlock): boolean {
+  return endsStream && fields.every(isRegular);
+}

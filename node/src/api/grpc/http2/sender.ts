@@ -195,7 +195,12 @@ export class Sender {
     let at = start;
     if (headers !== null) at = writeBlock(at, headers, { streamId, flags: 0 });
     response.headers = null;
-    const length = Math.min(response.bytes, response.windowBytes, this.#windowBytes, payloadBytesMax);
+    const length = Math.min(
+      response.bytes,
+      response.windowBytes,
+      this.#windowBytes,
+      payloadBytesMax,
+    );
     if (length > 0) {
       at = writeFrameHead(scratch, at, { type: frameTypes.data, flags: 0, streamId, length });
       response.moveTo(scratch, at, length);

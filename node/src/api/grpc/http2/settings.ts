@@ -43,5 +43,6 @@ export function readInitialWindow(payload: Buffer): number | null {
   return windowBytes;
 }
 
-export const windowTooLarge = (): ConnectionError =>
-  new ConnectionError(errorCodes.flowControl, `a window exceeds ${windowBytesMax} bytes`);
+export function windowTooLarge(): ConnectionError {
+  return new ConnectionError(errorCodes.flowControl, `a window exceeds ${windowBytesMax} bytes`);
+}

@@ -15,8 +15,10 @@ import { createListener, readyEvent } from "./listener.ts";
 const day = validForDays(1);
 const ca = await createCa("Servers", day);
 const clients = await createCa("Clients", day);
-const issue = (from: CertificatePair): Promise<CertificatePair> =>
-  issueCertificate(from, ["127.0.0.1"], day);
+
+function issue(from: CertificatePair): Promise<CertificatePair> {
+  return issueCertificate(from, ["127.0.0.1"], day);
+}
 
 interface Listening extends AsyncDisposable {
   connectPlain(): Promise<Socket>;

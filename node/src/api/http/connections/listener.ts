@@ -28,16 +28,19 @@ export interface ListenerSetup {
  * A connection on which nothing moved for so long is cut: its client reads no response and holds the
  * memory of one, or a backup. Longer than any request may wait for the cluster.
  */
-export const stalledMs = ({ requestMaxMs, bodyMs, keepAliveMs }: TimeoutsConfig): number =>
-  Math.max(requestMaxMs, keepAliveMs) + bodyMs;
+export function stalledMs({ requestMaxMs, bodyMs, keepAliveMs }: TimeoutsConfig): number {
+  return Math.max(requestMaxMs, keepAliveMs) + bodyMs;
+}
 
-const httpOptions = ({ limits, timeouts }: ListenerSetup): ServerOptions => ({
-  maxHeaderSize: limits.headerBytesMax,
-  headersTimeout: timeouts.headersMs,
-  requestTimeout: timeouts.bodyMs,
-  keepAliveTimeout: timeouts.keepAliveMs,
-  connectionsCheckingInterval: Math.min(1000, timeouts.headersMs),
-});
+function httpOptions({ limits, timeouts }: ListenerSetup): ServerOptions {
+  return {
+    maxHeaderSize: limits.headerBytesMax,
+    headersTimeout: timeouts.headersMs,
+    requestTimeout: timeouts.bodyMs,
+    keepAliveTimeout: timeouts.keepAliveMs,
+    connectionsCheckingInterval: Math.min(1000, timeouts.headersMs),
+  };
+}
 
 /**
  * If a request arrives before the previous response has drained, node:http stops reading and pauses
@@ -91,8 +94,9 @@ export function createListener(setup: ListenerSetup, handler: RequestListener): 
 }
 
 /** What a server emits for a connection that is ready for HTTP. */
-export const readyEvent = (server: Server): "connection" | "secureConnection" =>
-  server instanceof TlsServer ? "secureConnection" : "connection";
+export function readyEvent(server: Server): "connection" | "secureConnection" {
+  return server instanceof TlsServer ? "secureConnection" : "connection";
+}
 
 /**
  * Ends a connection whose client needs another certificate. False: nothing is wrong with it, or it
@@ -112,5 +116,6 @@ export function rejectCertificate(server: Server, socket: Socket): boolean {
 }
 
 /** Whether there is no TLS yet, and so no way to respond. */
-export const isShakingHands = (socket: Socket): boolean =>
-  socket instanceof TLSSocket && Reflect.get(socket, "secureConnecting") === true;
+export function isShakingHands(socket: Socket): boolean {
+  return socket instanceof TLSSocket && Reflect.get(socket, "secureConnecting") === true;
+}

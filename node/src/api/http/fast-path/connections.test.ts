@@ -13,17 +13,20 @@ interface Rest {
 }
 
 /** A request as text. Its ID is given, so that equal requests get equal responses. */
-const write = (auth: string, line: string, { body, field }: Rest = {}): string => {
+function write(auth: string, line: string, { body, field }: Rest = {}): string {
   const length = body === undefined ? [] : [`Content-Length: ${body.length}`];
   const more = field === undefined ? length : [...length, field];
   const head = [`${line} HTTP/1.1`, host, auth, "X-Request-Id: test", ...more];
   return `${head.join("\r\n")}\r\n\r\n${body ?? ""}`;
-};
+}
 
-const json = (body: object): Rest => ({
-  body: JSON.stringify(body),
-  field: "Content-Type: application/json",
-});
+function json(body: object): Rest {
+  return {
+    body: JSON.stringify(body),
+    field: "Content-Type: application/json",
+  };
+}
+
 const getOfA = { type: "get", key: "a" };
 const getOfLarge = { type: "get", key: "large" };
 const putOfA = { type: "put", key: "a", value: "MQ==" };

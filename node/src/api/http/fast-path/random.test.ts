@@ -34,20 +34,28 @@ const lastMax = 50;
  * depends on the moment: not while it may still be sending the response to the request.
  */
 const lateRejection = /(?<=HTTP.*)HTTP\/1\.1 400 Bad Request\r\nconnection: close\r\n.*$/s;
-const codesOf = ({ api }: Listening): readonly string[] =>
-  api.finished.filter((code) => code !== "BAD_REQUEST").sort();
 
-const request = (line: string, headers: readonly string[], body = ""): string =>
-  `${[line, host, token, "X-Request-Id: test", ...headers].join("\r\n")}\r\n\r\n${body}`;
+function codesOf({ api }: Listening): readonly string[] {
+  return api.finished.filter((code) => code !== "BAD_REQUEST").sort();
+}
 
-const put = (key: string, body: string, ...headers: readonly string[]): string =>
-  request(`PUT /v1/kv/${key} HTTP/1.1`, [`Content-Length: ${body.length}`, ...headers], body);
+function request(line: string, headers: readonly string[], body = ""): string {
+  return `${[line, host, token, "X-Request-Id: test", ...headers].join("\r\n")}\r\n\r\n${body}`;
+}
 
-const post = (path: string, body: object, ...headers: readonly string[]): string => {
+function put(key: string, body: string, ...headers: readonly string[]): string {
+  return request(
+    `PUT /v1/kv/${key} HTTP/1.1`,
+    [`Content-Length: ${body.length}`, ...headers],
+    body,
+  );
+}
+
+function post(path: string, body: object, ...headers: readonly string[]): string {
   const text = JSON.stringify(body);
   const fields = ["Content-Type: application/json", `Content-Length: ${text.length}`, ...headers];
   return request(`POST /v1/${path} HTTP/1.1`, fields, text);
-};
+}
 
 const putOfTxn = { type: "put", key: "a", value: "MQ==" };
 
@@ -91,7 +99,9 @@ const others: readonly string[] = [
   request("GET /v1/kv?prefix=a HTTP/1.1", []),
 ];
 
-const pick = (draw: Draw, list: readonly string[]): string => list[draw(list.length)] ?? "";
+function pick(draw: Draw, list: readonly string[]): string {
+  return list[draw(list.length)] ?? "";
+}
 
 /** Replaces, removes, repeats or adds a few bytes. */
 function damage(draw: Draw, text: string): string {

@@ -22,8 +22,9 @@ const post = `POST /v1/txn HTTP/1.1\r\nHost: x\r\n${json}\r\n\r\n{}`;
 
 const known = new KnownHeaders();
 
-const read = (text: string): PlainRequest | null =>
-  readPlainRequest(Buffer.from(text, "latin1"), plainHeadBytesMax, known);
+function read(text: string): PlainRequest | null {
+  return readPlainRequest(Buffer.from(text, "latin1"), plainHeadBytesMax, known);
+}
 
 /** A request as both readers describe it. */
 interface Seen {

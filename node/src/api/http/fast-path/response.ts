@@ -22,8 +22,9 @@ function dateNow(): string {
   return date;
 }
 
-const toText = (bytes: Uint8Array): string =>
-  Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString("latin1");
+function toText(bytes: Uint8Array): string {
+  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString("latin1");
+}
 
 /** Has of `ServerResponse` what an exchange uses. */
 export class PlainResponse {

@@ -20,7 +20,8 @@ export function bodyBytesMax(route: Route | null, limits: LimitsConfig): number 
 }
 
 /** The rejection of a longer one. */
-export const tooLong = (route: Route | null, bytesMax: number): ApiError =>
-  route?.body === "value"
+export function tooLong(route: Route | null, bytesMax: number): ApiError {
+  return route?.body === "value"
     ? new ApiError("VALUE_TOO_LARGE", `the value is longer than ${bytesMax} bytes`)
     : new ApiError("BODY_TOO_LARGE", `the body is longer than ${bytesMax} bytes`);
+}

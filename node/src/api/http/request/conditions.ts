@@ -9,8 +9,9 @@ const none: Condition = { type: "none" };
 const absent: Condition = { type: "absent" };
 const exists: Condition = { type: "exists" };
 
-const reject = (header: string, why: string): ApiError =>
-  new ApiError("INVALID_HEADER", `${header}: ${why}`);
+function reject(header: string, why: string): ApiError {
+  return new ApiError("INVALID_HEADER", `${header}: ${why}`);
+}
 
 /** No key has it. */
 const neverRevision = toRevision(0);
@@ -74,11 +75,13 @@ export function readConditions(headers: IncomingHttpHeaders): ReadConditions | n
 }
 
 /** A weak ETag never matches `If-Match` (§13.1.1): it doesn't name exactly these bytes. */
-const matchesStrongly = (list: EtagList, etags: readonly string[]): boolean =>
-  list === "*" || etags.some((etag) => list.includes(etag));
+function matchesStrongly(list: EtagList, etags: readonly string[]): boolean {
+  return list === "*" || etags.some((etag) => list.includes(etag));
+}
 
-const matchesWeakly = (list: EtagList, etags: readonly string[]): boolean =>
-  matchesStrongly(list, etags) || etags.some((etag) => list.includes(`W/${etag}`));
+function matchesWeakly(list: EtagList, etags: readonly string[]): boolean {
+  return matchesStrongly(list, etags) || etags.some((etag) => list.includes(`W/${etag}`));
+}
 
 /** §13.2.2, for a key that exists at `modRevision`. */
 export function evaluateRead(

@@ -15,11 +15,13 @@ export function readStaleLimit(query: Query): StaleLimit | null {
 }
 
 /** null: the newest. @throws ApiError INVALID_PARAMETER */
-export const readRevision = (query: Query): number | null =>
-  query.integer("revision", 1, Number.MAX_SAFE_INTEGER);
+export function readRevision(query: Query): number | null {
+  return query.integer("revision", 1, Number.MAX_SAFE_INTEGER);
+}
 
 const none: readonly string[] = [];
 
 /** @param age null for a linearizable read */
-export const ageHeaders = (age: StateAge | null): readonly string[] =>
-  age === null ? none : [headers.staleness, String(age)];
+export function ageHeaders(age: StateAge | null): readonly string[] {
+  return age === null ? none : [headers.staleness, String(age)];
+}

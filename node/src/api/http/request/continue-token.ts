@@ -35,7 +35,7 @@ export interface ContinuePoint {
   readonly start: Uint8Array;
 }
 
-const digest = (payload: Uint8Array, scope: TokenScope): Uint8Array => {
+function digest(payload: Uint8Array, scope: TokenScope): Uint8Array {
   const list = new ByteWriter().bytes(scope.start).bytes(scope.end);
   if (scope.delimiter !== null) list.bytes(scope.delimiter);
   return createHash("sha256")
@@ -44,7 +44,7 @@ const digest = (payload: Uint8Array, scope: TokenScope): Uint8Array => {
     .update(payload)
     .digest()
     .subarray(0, digestBytes);
-};
+}
 
 /** The token, safe in a URL. */
 export function encodeContinue(point: ContinuePoint, scope: TokenScope): string {
@@ -56,8 +56,9 @@ export function encodeContinue(point: ContinuePoint, scope: TokenScope): string 
   return Buffer.concat([payload, digest(payload, scope)]).toString("base64url");
 }
 
-const reject = (why: string, cause?: unknown): ApiError =>
-  new ApiError("INVALID_CONTINUE", `the continue token ${why}`, { cause });
+function reject(why: string, cause?: unknown): ApiError {
+  return new ApiError("INVALID_CONTINUE", `the continue token ${why}`, { cause });
+}
 
 function decodePayload(payload: Uint8Array): ContinuePoint {
   const reader = new ByteReader(payload);
@@ -69,8 +70,9 @@ function decodePayload(payload: Uint8Array): ContinuePoint {
   return { revision, start };
 }
 
-const isInside = (key: Uint8Array, { start, end }: ListRange): boolean =>
-  Buffer.compare(key, start) > 0 && (end.length === 0 || Buffer.compare(key, end) < 0);
+function isInside(key: Uint8Array, { start, end }: ListRange): boolean {
+  return Buffer.compare(key, start) > 0 && (end.length === 0 || Buffer.compare(key, end) < 0);
+}
 
 /** @throws ApiError INVALID_CONTINUE */
 export function decodeContinue(token: string, scope: TokenScope): ContinuePoint {

@@ -6,10 +6,12 @@ import { makeApi, problemOf } from "../../../../testing/api/http/api.ts";
 
 const KEY = { "idempotency-key": '"8e03978e-40d5-43e8-bc93-6894a57f9324"' };
 
-const once = (request: InjectOptions): InjectOptions => ({
-  ...request,
-  headers: { ...request.headers, ...KEY },
-});
+function once(request: InjectOptions): InjectOptions {
+  return {
+    ...request,
+    headers: { ...request.headers, ...KEY },
+  };
+}
 
 test("each kind of write takes effect once, and its copies get the same response", async () => {
   const requests: readonly InjectOptions[] = [
@@ -114,7 +116,9 @@ test("nobody can foresee the lease of a request, and take its ID first", async (
     await using api = await makeApi();
     await using other = await makeApi();
     const responses = [await api.send(request), await other.send(request)];
-    const [one, two] = responses.map((response) => response.headers[headers.lease] ?? response.json().id);
+    const [one, two] = responses.map(
+      (response) => response.headers[headers.lease] ?? response.json().id,
+    );
     assert.match(one, /^\d+$/);
     assert.notEqual(one, two);
   }

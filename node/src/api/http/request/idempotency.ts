@@ -9,7 +9,9 @@ const keyPattern = /^(?:"([\x20\x21\x23-\x5b\x5d-\x7e]{1,128})"|([\w.:~+/=-]{1,1
 const noKey: Pick<Caller, "idempotency"> = {};
 
 /** A copy of the request may have another deadline. */
-const isPartOfRequest = (parameter: string): boolean => !/^timeout(=|$)/.test(parameter);
+function isPartOfRequest(parameter: string): boolean {
+  return !/^timeout(=|$)/.test(parameter);
+}
 
 /** @throws ApiError INVALID_HEADER */
 export function readIdempotency(

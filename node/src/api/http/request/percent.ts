@@ -4,11 +4,11 @@ const percent = 0x25;
 const plus = 0x2b;
 const space = 0x20;
 
-const hexValue = (code: number): number => {
+function hexValue(code: number): number {
   if (code >= 0x30 && code <= 0x39) return code - 0x30;
   const lower = code | 0x20;
   return lower >= 0x61 && lower <= 0x66 ? lower - 0x57 : -1;
-};
+}
 
 /**
  * The bytes of `text`, which Node gives with one character per byte received. null when a `%` is

@@ -23,8 +23,9 @@ export interface Target {
 }
 
 /** RFC 9112 §3.2.2: a server must take the absolute form of a target too. */
-const originForm = (url: string): string =>
-  url.startsWith("/") ? url : url.replace(/^https?:\/\/[^/?]*/i, "");
+function originForm(url: string): string {
+  return url.startsWith("/") ? url : url.replace(/^https?:\/\/[^/?]*/i, "");
+}
 
 /** The parts of a request target. */
 export function splitTarget(url: string): Target {

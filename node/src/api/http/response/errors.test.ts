@@ -46,20 +46,25 @@ interface Way {
 
 const put: InjectOptions = { method: "PUT", url: "/v1/kv/a", payload: "1" };
 const get: InjectOptions = { url: "/v1/kv/a" };
-const phase =
-  (now: TestApi["node"]["phaseNow"]) =>
-  ({ node }: TestApi): void => {
+
+function phase(now: TestApi["node"]["phaseNow"]) {
+  return ({ node }: TestApi): void => {
     node.phaseNow = now;
   };
-const rejecting =
-  (code: Parameters<TestApi["node"]["memory"]["reject"]>[0]) =>
-  ({ node }: TestApi): void =>
-    node.memory.reject(code);
-const batchOf = (operations: readonly object[]): InjectOptions => ({
-  method: "POST",
-  url: "/v1/batch",
-  payload: { operations },
-});
+}
+
+function rejecting(code: Parameters<TestApi["node"]["memory"]["reject"]>[0]) {
+  return ({ node }: TestApi): void => node.memory.reject(code);
+}
+
+function batchOf(operations: readonly object[]): InjectOptions {
+  return {
+    method: "POST",
+    url: "/v1/batch",
+    payload: { operations },
+  };
+}
+
 const staleJoin = {
   clusterId: "0".repeat(32),
   nodeId: 7,

@@ -5,9 +5,9 @@ import { makeApi } from "../../../../testing/api/http/api.ts";
 import { ReadTurns } from "../../../service/limits/read-turns.ts";
 import { jsonPieces } from "./json-pieces.ts";
 
-const item = (n: number, value: string) => {
+function item(n: number, value: string) {
   return { key: `clé "${n}"`, value, modRevision: n, createRevision: 1, version: 1 };
-};
+}
 
 test("a document in pieces is the same JSON text", async () => {
   for (const count of [0, 1, 300]) {

@@ -24,8 +24,11 @@ const knownCodes: Readonly<Record<string, ErrorCode>> = {
 };
 
 /** Errors of fastify have a status. One below 500 is the client's fault. */
-const isClientFault = (error: unknown): boolean =>
-  codeOf(error).startsWith("FST_ERR_") && Number(Reflect.get(Object(error), "statusCode")) < 500;
+function isClientFault(error: unknown): boolean {
+  return (
+    codeOf(error).startsWith("FST_ERR_") && Number(Reflect.get(Object(error), "statusCode")) < 500
+  );
+}
 
 /** The error as one of the table. @param route null when none was found. */
 export function errorOf(error: unknown, route: Route | null): ApiError {

@@ -37,7 +37,9 @@ async function connectionWith(requests: number): Promise<Connection & Disposable
   return { socket, responses, [Symbol.dispose]: dispose };
 }
 
-const closed = (emitter: EventEmitter): Promise<unknown> => EventEmitter.once(emitter, "close");
+function closed(emitter: EventEmitter): Promise<unknown> {
+  return EventEmitter.once(emitter, "close");
+}
 
 test("large responses have room until they are taken, small ones always", async () => {
   using connection = await connectionWith(2);

@@ -3,12 +3,12 @@ import type { ServerResponse } from "node:http";
 import type { ReadTurns } from "../../../service/index.ts";
 
 /** Writes a piece. Resolves when more may be written, or the client is gone. */
-export const writePiece = async (
+export async function writePiece(
   response: ServerResponse,
   piece: Uint8Array | string,
   turns: ReadTurns,
-): Promise<void> =>
-  await turns.run(() => {
+): Promise<void> {
+  return await turns.run(() => {
     // Without this, Node would write after the turn, which then seems to cost nothing.
     const { socket } = response;
     socket?.cork();
@@ -18,10 +18,11 @@ export const writePiece = async (
     if (!isTaken && !response.destroyed) return drained(response);
     return undefined;
   });
+}
 
 /** Listens at once: the event may come before any promise is resolved. */
-const drained = (response: ServerResponse): Promise<void> =>
-  new Promise((resolve) => {
+function drained(response: ServerResponse): Promise<void> {
+  return new Promise((resolve) => {
     const done = (): void => {
       response.off("drain", done);
       response.off("close", done);
@@ -30,3 +31,4 @@ const drained = (response: ServerResponse): Promise<void> =>
     response.on("drain", done);
     response.on("close", done);
   });
+}

@@ -21,8 +21,9 @@ const policies = [
   },
 ];
 
-const query = (parameters: Readonly<Record<string, string>>): string =>
-  `/v1/access/rules?${new URLSearchParams(parameters)}`;
+function query(parameters: Readonly<Record<string, string>>): string {
+  return `/v1/access/rules?${new URLSearchParams(parameters)}`;
+}
 
 async function rulesOf(
   api: TestApi,
@@ -33,8 +34,9 @@ async function rulesOf(
   return response.json();
 }
 
-const namesOf = ({ policies: found }: AccessRules): readonly string[] =>
-  found.map(({ name, grants }) => `${name} ${grants.map(({ prefix }) => prefix).join("|")}`);
+function namesOf({ policies: found }: AccessRules): readonly string[] {
+  return found.map(({ name, grants }) => `${name} ${grants.map(({ prefix }) => prefix).join("|")}`);
+}
 
 test("rules can be asked for by what they allow, and to whom", async () => {
   using directory = makeDirectory();

@@ -13,7 +13,10 @@ import type { Query } from "../request/query.ts";
 import { type Call, jsonResponse, type Route } from "../route.ts";
 
 const claimsValidator = Compile(claimsSchema);
-const isClaims = (document: unknown): document is Claims => claimsValidator.Check(document);
+
+function isClaims(document: unknown): document is Claims {
+  return claimsValidator.Check(document);
+}
 
 function parseClaims(text: string): unknown {
   try {

@@ -8,11 +8,11 @@ import { makeApi, problemOf, type TestApi, until } from "../../../../testing/api
 
 const url = "/v1/maintenance/snapshot";
 
-const fill = async (api: TestApi, keys: number): Promise<void> => {
+async function fill(api: TestApi, keys: number): Promise<void> {
   for (let i = 0; i < keys; i += 1) {
     await api.send({ method: "PUT", url: `/v1/kv/k${i}`, payload: Buffer.alloc(20_000, i) });
   }
-};
+}
 
 test("a backup is the header, the store's chunks and an end with totals", async () => {
   await using api = await makeApi();

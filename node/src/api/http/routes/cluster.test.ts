@@ -14,9 +14,9 @@ import Value from "typebox/value";
 import { makeApi, problemOf } from "../../../../testing/api/http/api.ts";
 import { blankIncarnation, clusterId } from "../../../../testing/service/memory-node.ts";
 
-const assertMatches = (schema: JsonSchema<unknown>, value: unknown): void => {
+function assertMatches(schema: JsonSchema<unknown>, value: unknown): void {
   assert.deepEqual([...Value.Errors(schema, value)], []);
-};
+}
 
 const learner = {
   incarnation: blankIncarnation,

@@ -1,7 +1,7 @@
 /** Membership and leadership. */
 import {
-  addMemberResponseSchema,
   addMemberBodySchema,
+  addMemberResponseSchema,
   changeResponseSchema,
   clusterStatusSchema,
   joinBodySchema,
@@ -18,11 +18,11 @@ import { memberQuestion } from "../ask-member.ts";
 import { timeoutParameters } from "../parameter-docs.ts";
 import { jsonReader } from "../request/json-body.ts";
 import {
-  type Response,
   type Call,
   jsonResponse,
   type Method,
   type ParameterDoc,
+  type Response,
   type Route,
   type RouteDoc,
 } from "../route.ts";
@@ -32,15 +32,18 @@ const readAddMember = jsonReader(addMemberBodySchema);
 const readMemberAddresses = jsonReader(memberAddressesBodySchema);
 const readTransfer = jsonReader(transferBodySchema, { emptyMeans: {} });
 
-const respondToIdentity = ({ clusterId, nodeId, name }: NodeIdentity): Response =>
-  jsonResponse({ clusterId, nodeId, name });
+function respondToIdentity({ clusterId, nodeId, name }: NodeIdentity): Response {
+  return jsonResponse({ clusterId, nodeId, name });
+}
 
-const memberOf = ({ params }: Call): string => params["id"] ?? "";
+function memberOf({ params }: Call): string {
+  return params["id"] ?? "";
+}
 
-const respondToChange =
-  (type: "promote" | "demote" | "remove") =>
-  async (call: Call): Promise<Response> =>
+function respondToChange(type: "promote" | "demote" | "remove") {
+  return async (call: Call): Promise<Response> =>
     jsonResponse({ index: await call.service.cluster.change(call.caller, memberOf(call), type) });
+}
 
 async function respondToAddresses(call: Call): Promise<Response> {
   const addresses = readMemberAddresses(call);
@@ -103,7 +106,7 @@ interface Definition {
   readonly respond: Route["respond"];
 }
 
-const adminRoute = (definition: Definition): Route => {
+function adminRoute(definition: Definition): Route {
   const { access = "admin", method, path, body, query = [], doc, respond } = definition;
   const own = path.includes("{id}") ? [memberParameter] : [];
   return {
@@ -117,7 +120,7 @@ const adminRoute = (definition: Definition): Route => {
     doc: { ...doc, parameters: [...own, ...(doc.parameters ?? []), ...timeoutParameters] },
     respond,
   };
-};
+}
 
 /** The routes of `/v1/cluster`. */
 export const clusterRoutes: readonly Route[] = [
@@ -136,7 +139,8 @@ export const clusterRoutes: readonly Route[] = [
       summary: "Make a one-member cluster of this blank node",
       responses: { 200: nodeIdentitySchema },
     },
-    respond: async ({ caller, service }) => respondToIdentity(await service.cluster.bootstrap(caller)),
+    respond: async ({ caller, service }) =>
+      respondToIdentity(await service.cluster.bootstrap(caller)),
   }),
   adminRoute({
     method: "POST",

@@ -2,10 +2,13 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { makeApi, problemOf, type TestApi } from "../../../../testing/api/http/api.ts";
 
-const base64 = (text: string): string => Buffer.from(text).toString("base64");
+function base64(text: string): string {
+  return Buffer.from(text).toString("base64");
+}
 
-const batch = (api: TestApi, operations: unknown, headers: Record<string, string> = {}) =>
-  api.send({ method: "POST", url: "/v1/batch", payload: { operations }, headers });
+function batch(api: TestApi, operations: unknown, headers: Record<string, string> = {}) {
+  return api.send({ method: "POST", url: "/v1/batch", payload: { operations }, headers });
+}
 
 test("a batch is one revision, and its keys may be any bytes", async () => {
   await using api = await makeApi();

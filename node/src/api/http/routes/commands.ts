@@ -1,10 +1,10 @@
 /** Commands with a JSON body: batch and compact. */
 import {
   type BatchOperation,
-  batchResponseSchema,
   batchRequestSchema,
-  compactResponseSchema,
+  batchResponseSchema,
   compactRequestSchema,
+  compactResponseSchema,
   headers,
 } from "@kvcluster/protocol";
 import { type DeleteOperation, type PutOperation, toRevision } from "../../../kv/index.ts";
@@ -12,7 +12,7 @@ import { ApiError, batchTooLarge } from "../../../service/index.ts";
 import { timeoutParameters } from "../parameter-docs.ts";
 import { jsonReader } from "../request/json-body.ts";
 import { decodeBase64, keyFromJson } from "../request/key-input.ts";
-import { type Response, type Call, jsonResponse, type Route } from "../route.ts";
+import { type Call, jsonResponse, type Response, type Route } from "../route.ts";
 import { leaseOfPut } from "./leases.ts";
 
 const readBatch = jsonReader(batchRequestSchema);

@@ -76,10 +76,10 @@ test("other files keep for ever, and one of another release is not found", async
 });
 
 /** The path of the largest file, below /console. */
-const largestFile = (): string => {
+function largestFile(): string {
   const names = readdirSync(join(import.meta.dirname, "../../../../../console/dist/files"));
   return `files/${names.find((name) => name.startsWith("code-editor-"))}`;
-};
+}
 
 test("a file is in memory once, however many ask for it", async () => {
   const [first, second] = await Promise.all([0, 1].map(() => askFor(largestFile(), [])));

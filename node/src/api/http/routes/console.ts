@@ -9,7 +9,7 @@ import { gunzip } from "node:zlib";
 import type { SignInIssuer } from "@kvcluster/protocol";
 import { ApiError } from "../../../service/index.ts";
 import { consolePath } from "../request/target.ts";
-import { type Response, type Call, jsonResponse, type Route } from "../route.ts";
+import { type Call, jsonResponse, type Response, type Route } from "../route.ts";
 
 /** `scripts/console-bundle.ts` writes it: beside the bundles of a node, or beside its sources. */
 const directory = join(
@@ -29,8 +29,8 @@ const mediaTypes: Readonly<Record<string, string>> = {
  * The page runs its own files, and talks to the node that it came from and to the issuers that
  * people sign in at: nothing else.
  */
-const contentSecurityPolicy = (issuers: readonly SignInIssuer[]): string =>
-  [
+function contentSecurityPolicy(issuers: readonly SignInIssuer[]): string {
+  return [
     "default-src 'none'",
     "script-src 'self'",
     "style-src 'self'",
@@ -40,6 +40,7 @@ const contentSecurityPolicy = (issuers: readonly SignInIssuer[]): string =>
     "form-action 'none'",
     "frame-ancestors 'none'",
   ].join("; ");
+}
 
 const securityHeaders = [
   "x-content-type-options",

@@ -8,20 +8,22 @@ import type { Route } from "../route.ts";
 
 const probeHeaders = ["content-type", "application/json", "cache-control", "no-store"] as const;
 
-const probe = (path: HealthPath, doc: Route["doc"]): Route => ({
-  method: "GET",
-  path,
-  access: "public",
-  body: "none",
-  mutates: false,
-  query: [],
-  conditions: [],
-  doc,
-  respond: async ({ service }) => {
-    const { status, body } = service.health.check(path, false);
-    return { type: "plain", status, headers: probeHeaders, body };
-  },
-});
+function probe(path: HealthPath, doc: Route["doc"]): Route {
+  return {
+    method: "GET",
+    path,
+    access: "public",
+    body: "none",
+    mutates: false,
+    query: [],
+    conditions: [],
+    doc,
+    respond: async ({ service }) => {
+      const { status, body } = service.health.check(path, false);
+      return { type: "plain", status, headers: probeHeaders, body };
+    },
+  };
+}
 
 export const healthRoutes: readonly Route[] = [
   probe("/livez", {

@@ -14,7 +14,7 @@ import {
 import type { MemberAddress } from "../../../service/index.ts";
 import { memberQuestion } from "../ask-member.ts";
 import { timeoutParameters } from "../parameter-docs.ts";
-import { type Response, type Call, jsonResponse, type ParameterDoc, type Route } from "../route.ts";
+import { type Call, jsonResponse, type ParameterDoc, type Response, type Route } from "../route.ts";
 
 const historyPath = "/v1/cluster/history";
 

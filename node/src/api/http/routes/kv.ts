@@ -19,44 +19,47 @@ import {
 import { ageHeaders, readRevision, readStaleLimit } from "../request/consistency.ts";
 import { keyFromPath } from "../request/key-input.ts";
 import { keyRoutePath } from "../request/target.ts";
-import type { Response, Call, ParameterDoc, PlainResponse, Route } from "../route.ts";
+import type { Call, ParameterDoc, PlainResponse, Response, Route } from "../route.ts";
 import { leaseOfPut } from "./leases.ts";
 
-const valueHeaders = (
+function valueHeaders(
   { metadata }: StoredKey,
   { revision, age }: GetResult,
   clusterId: string | null,
-): string[] => [
-  "content-type",
-  "application/octet-stream",
-  "x-content-type-options",
-  "nosniff",
-  "cache-control",
-  "private, no-cache",
-  "etag",
-  formatEtag(clusterId, metadata.modRevision),
-  headers.revision,
-  String(revision),
-  headers.createRevision,
-  String(metadata.createRevision),
-  headers.version,
-  String(metadata.version),
-  ...(metadata.lease === 0n ? [] : [headers.lease, String(metadata.lease)]),
-  ...ageHeaders(age),
-];
+): string[] {
+  return [
+    "content-type",
+    "application/octet-stream",
+    "x-content-type-options",
+    "nosniff",
+    "cache-control",
+    "private, no-cache",
+    "etag",
+    formatEtag(clusterId, metadata.modRevision),
+    headers.revision,
+    String(revision),
+    headers.createRevision,
+    String(metadata.createRevision),
+    headers.version,
+    String(metadata.version),
+    ...(metadata.lease === 0n ? [] : [headers.lease, String(metadata.lease)]),
+    ...ageHeaders(age),
+  ];
+}
 
-const notFound = (
+function notFound(
   revision: number | null,
   conditions: ReadConditions | null,
   { age }: GetResult,
-): ApiError =>
-  conditions?.ifMatch != null
+): ApiError {
+  return conditions?.ifMatch != null
     ? new ApiError("CONDITION_FAILED", "If-Match: the key does not exist", { revision: 0, age })
     : new ApiError(
         "KEY_NOT_FOUND",
         `the key does not exist${revision === null ? "" : ` at revision ${revision}`}`,
         { age },
       );
+}
 
 async function respondToGet(call: Call): Promise<PlainResponse> {
   const { caller, service, query } = call;

@@ -4,12 +4,17 @@ import { headers } from "@kvcluster/protocol";
 import type { InjectOptions } from "fastify";
 import { makeApi, problemOf } from "../../../../testing/api/http/api.ts";
 
-const grant = (body: object): InjectOptions => ({
-  method: "POST",
-  url: "/v1/leases",
-  payload: body,
-});
-const put = (url: string): InjectOptions => ({ method: "PUT", url: `/v1/kv/${url}`, payload: "1" });
+function grant(body: object): InjectOptions {
+  return {
+    method: "POST",
+    url: "/v1/leases",
+    payload: body,
+  };
+}
+
+function put(url: string): InjectOptions {
+  return { method: "PUT", url: `/v1/kv/${url}`, payload: "1" };
+}
 
 test("a lease is created, used, renewed and ended over HTTP", async () => {
   await using api = await makeApi();

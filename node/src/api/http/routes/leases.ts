@@ -11,7 +11,7 @@ import type { PutOperation } from "../../../kv/index.ts";
 import { ApiError, keyToJson } from "../../../service/index.ts";
 import { timeoutParameters } from "../parameter-docs.ts";
 import { jsonReader } from "../request/json-body.ts";
-import { type Response, type Call, jsonResponse, type ParameterDoc, type Route } from "../route.ts";
+import { type Call, jsonResponse, type ParameterDoc, type Response, type Route } from "../route.ts";
 
 const readRequest = jsonReader(leaseRequestSchema);
 
@@ -19,22 +19,24 @@ const readRequest = jsonReader(leaseRequestSchema);
 const pageMax = 1000;
 
 /** @throws ApiError INVALID_PARAMETER */
-export const leaseFromText = (text: string, where: string): bigint => {
+export function leaseFromText(text: string, where: string): bigint {
   const id = /^\d{1,20}$/.test(text) ? BigInt(text) : 0n;
   if (id > 0n && BigInt.asUintN(64, id) === id) return id;
   throw new ApiError("INVALID_PARAMETER", `${where} must be a lease ID from 1 to 2^64 - 1`);
-};
+}
 
 /** Of a put: absent, an ID, or `kept`. @throws ApiError INVALID_PARAMETER */
-export const leaseOfPut = (
+export function leaseOfPut(
   lease: string | null | undefined,
   where: string,
-): Pick<PutOperation, "lease"> => {
+): Pick<PutOperation, "lease"> {
   if (lease === null || lease === undefined) return {};
   return { lease: lease === "kept" ? lease : leaseFromText(lease, where) };
-};
+}
 
-const leaseOf = ({ params }: Call): bigint => leaseFromText(params["id"] ?? "", "the path");
+function leaseOf({ params }: Call): bigint {
+  return leaseFromText(params["id"] ?? "", "the path");
+}
 
 async function respondToGrant(call: Call): Promise<Response> {
   const { id, ttlMs } = readRequest(call);

@@ -5,7 +5,7 @@ import type { Backup, ReadTurns } from "../../../service/index.ts";
 import { stalenessParameters, timeoutParameters } from "../parameter-docs.ts";
 import { ageHeaders, readStaleLimit } from "../request/consistency.ts";
 import { writePiece } from "../response/write-piece.ts";
-import { type Response, type Call, jsonResponse, type Route } from "../route.ts";
+import { type Call, jsonResponse, type Response, type Route } from "../route.ts";
 
 /**
  * Writes all parts with back-pressure; closes the backup whatever happens.

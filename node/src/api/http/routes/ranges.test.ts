@@ -4,17 +4,19 @@ import type { ListPage } from "@kvcluster/protocol";
 import { makeApi, problemOf, type TestApi } from "../../../../testing/api/http/api.ts";
 import { toClusterId } from "../../../raft/index.ts";
 
-const fill = async (api: TestApi, keys: readonly string[]): Promise<void> => {
+async function fill(api: TestApi, keys: readonly string[]): Promise<void> {
   for (const key of keys) await api.send({ method: "PUT", url: `/v1/kv/${key}`, payload: key });
-};
+}
 
-const list = async (api: TestApi, query: string): Promise<ListPage> => {
+async function list(api: TestApi, query: string): Promise<ListPage> {
   const response = await api.send({ url: `/v1/kv?${query}` });
   assert.equal(response.statusCode, 200, response.body);
   return response.json();
-};
+}
 
-const names = (page: ListPage): (string | undefined)[] => page.items.map(({ key }) => key);
+function names(page: ListPage): (string | undefined)[] {
+  return page.items.map(({ key }) => key);
+}
 
 test("a prefix is listed in key order with base64 values and revisions", async () => {
   await using api = await makeApi();
@@ -77,8 +79,9 @@ test("keysOnly leaves values out, revision lists the past, stale tells its age",
   assert.equal(stale.headers["x-kv-staleness"], "0");
 });
 
-const prefixesOf = (page: ListPage): (string | undefined)[] | undefined =>
-  page.prefixes?.map(({ key, keyBase64 }) => key ?? keyBase64);
+function prefixesOf(page: ListPage): (string | undefined)[] | undefined {
+  return page.prefixes?.map(({ key, keyBase64 }) => key ?? keyBase64);
+}
 
 test("with a delimiter, keys that have it further on are one prefix", async () => {
   await using api = await makeApi();

@@ -19,7 +19,7 @@ import {
 } from "../request/continue-token.ts";
 import type { Query } from "../request/query.ts";
 import { jsonPieces, type Lazy } from "../response/json-pieces.ts";
-import { type Response, type Call, jsonResponse, jsonHeaders, type Route } from "../route.ts";
+import { type Call, jsonHeaders, jsonResponse, type Response, type Route } from "../route.ts";
 
 /** The range that `prefix`, or `start` and `end`, name. @throws ApiError */
 export function readRange(query: Query): ListRange {
@@ -59,11 +59,11 @@ export function toItem({ key, metadata, value }: KeyOfRange, keysOnly: boolean):
 }
 
 /** The key right after `key`. */
-const successor = (key: Uint8Array): Uint8Array => {
+function successor(key: Uint8Array): Uint8Array {
   const next = new Uint8Array(key.length + 1);
   next.set(key);
   return next;
-};
+}
 
 /** Where the page after this one starts; null: this is the last one. */
 function nextPlace({ rows, groups, more }: RangePage): Uint8Array | null {

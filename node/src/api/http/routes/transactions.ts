@@ -8,8 +8,8 @@ import {
   type TransactionRequest,
   type TransactionStep,
   type TransactionStepResult,
-  transactionResponseSchema,
   transactionRequestSchema,
+  transactionResponseSchema,
 } from "@kvcluster/protocol";
 import type { OperationResult } from "../../../kv/index.ts";
 import {
@@ -25,7 +25,7 @@ import { timeoutParameters } from "../parameter-docs.ts";
 import { jsonReader } from "../request/json-body.ts";
 import { decodeBase64, keyFromJson } from "../request/key-input.ts";
 import { jsonPieces, type Lazy } from "../response/json-pieces.ts";
-import { type Response, type Call, jsonHeaders, type Route } from "../route.ts";
+import { type Call, jsonHeaders, type Response, type Route } from "../route.ts";
 import { leaseOfPut } from "./leases.ts";
 import { toItem } from "./ranges.ts";
 
@@ -105,11 +105,13 @@ function toOperation(json: TransactionStep, where: string): ClientOperation {
 }
 
 /** @param where with a full stop, or empty */
-const toTransaction = (json: TransactionRequest, where: string): ClientTransaction => ({
-  comparisons: (json.compare ?? []).map((one, at) => toComparison(one, `${where}compare[${at}]`)),
-  success: (json.success ?? []).map((one, at) => toOperation(one, `${where}success[${at}]`)),
-  failure: (json.failure ?? []).map((one, at) => toOperation(one, `${where}failure[${at}]`)),
-});
+function toTransaction(json: TransactionRequest, where: string): ClientTransaction {
+  return {
+    comparisons: (json.compare ?? []).map((one, at) => toComparison(one, `${where}compare[${at}]`)),
+    success: (json.success ?? []).map((one, at) => toOperation(one, `${where}success[${at}]`)),
+    failure: (json.failure ?? []).map((one, at) => toOperation(one, `${where}failure[${at}]`)),
+  };
+}
 
 function toResult(
   result: OperationResult<KeyOfRange>,

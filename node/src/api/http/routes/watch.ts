@@ -22,7 +22,7 @@ import { readRevision } from "../request/consistency.ts";
 import type { Query } from "../request/query.ts";
 import { errorOf, problemResponse } from "../response/problem.ts";
 import { writePiece } from "../response/write-piece.ts";
-import type { Response, Call, Route } from "../route.ts";
+import type { Call, Response, Route } from "../route.ts";
 import { readRange, toItem } from "./ranges.ts";
 
 /**
@@ -42,8 +42,10 @@ const changeBytes = 512;
 /** Texts that are made at a time: each may need a large value, encrypted and not. */
 const makingMax = 16;
 
-const eventStart = (name: "changes" | "progress", revision: number): string =>
-  `id: ${revision}\nevent: ${name}\ndata: {"revision":${revision},"changes":[`;
+function eventStart(name: "changes" | "progress", revision: number): string {
+  return `id: ${revision}\nevent: ${name}\ndata: {"revision":${revision},"changes":[`;
+}
+
 const eventEnd = "]}\n\n";
 
 function readWatched(query: Query): KeyRange {
@@ -65,9 +67,13 @@ function readFrom(query: Query, given: IncomingHttpHeaders): number | null {
   throw new ApiError("INVALID_HEADER", "Last-Event-ID must be a revision");
 }
 
-const progressOf = (revision: number): string => eventStart("progress", revision) + eventEnd;
+function progressOf(revision: number): string {
+  return eventStart("progress", revision) + eventEnd;
+}
 
-const isItem = (key: KeyOfRange | null): key is KeyOfRange => key !== null;
+function isItem(key: KeyOfRange | null): key is KeyOfRange {
+  return key !== null;
+}
 
 async function describe(change: Change, withPrevious: boolean, turns: ReadTurns): Promise<string> {
   const current = await change.current();

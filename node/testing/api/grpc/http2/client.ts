@@ -22,10 +22,10 @@ export const requestBlock: Buffer = encodeHeaders({
 });
 
 /** Returns a function that encodes frames of one type. */
-export const framesOf =
-  (type: number, flags = 0) =>
-  (streamId: number, payload: Buffer = Buffer.alloc(0)): Buffer =>
+export function framesOf(type: number, flags = 0) {
+  return (streamId: number, payload: Buffer = Buffer.alloc(0)): Buffer =>
     encodeFrame({ type, flags, streamId, payload });
+}
 
 export const frames = {
   request: (streamId: number, block: Buffer = requestBlock): Buffer =>

@@ -10,7 +10,7 @@ import type { DesiredInputs } from "../inputs.ts";
 import { isJsonObject } from "../json.ts";
 import { policyFile } from "./policies.ts";
 
-export const buildAccessConfigMap = (inputs: DesiredInputs): KubeObject => {
+export function buildAccessConfigMap(inputs: DesiredInputs): KubeObject {
   const { cluster, issuer } = inputs;
   const { clientCaCerts } = cluster.spec.etcd;
   const isShared = cluster.spec.auth.serviceAccountTokens && issuer.type === "known";
@@ -26,7 +26,7 @@ export const buildAccessConfigMap = (inputs: DesiredInputs): KubeObject => {
       ...(clientCaCerts === undefined ? {} : { "client-ca-certs.crt": clientCaCerts }),
     },
   };
-};
+}
 
 /**
  * The issuers as they were just found, and as the nodes were last told. Taking one away because its

@@ -13,10 +13,7 @@ import { certificateSecretName, hasTls } from "../tls.ts";
 const key = "ca.crt";
 
 /** None before the first CA is known. */
-export function caConfigMaps({
-  cluster,
-  caCerts = "",
-}: DesiredInputs): readonly KubeObject[] {
+export function caConfigMaps({ cluster, caCerts = "" }: DesiredInputs): readonly KubeObject[] {
   if (caCerts === "") return [];
   return [
     {
@@ -37,8 +34,9 @@ function publishedCaCerts({ cluster, children }: Present): string {
   return typeof text === "string" ? text : "";
 }
 
-const certificatesIn = (pem: string): readonly string[] =>
-  pem.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----\n?/g) ?? [];
+function certificatesIn(pem: string): readonly string[] {
+  return pem.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----\n?/g) ?? [];
+}
 
 /**
  * PEM. When a cluster changes between the operator's certificates and the user's, the former

@@ -5,9 +5,11 @@ import { childMetadata } from "../child-metadata.ts";
 import type { DesiredInputs } from "../inputs.ts";
 import { nodeConfigText } from "./node-config.ts";
 
-export const buildConfigMap = ({ cluster, issuer }: DesiredInputs): KubeObject => ({
-  apiVersion: "v1",
-  kind: "ConfigMap",
-  metadata: childMetadata(cluster, childNames(cluster.metadata.name).configMap),
-  data: { "node.yaml": nodeConfigText(cluster, issuer) },
-});
+export function buildConfigMap({ cluster, issuer }: DesiredInputs): KubeObject {
+  return {
+    apiVersion: "v1",
+    kind: "ConfigMap",
+    metadata: childMetadata(cluster, childNames(cluster.metadata.name).configMap),
+    data: { "node.yaml": nodeConfigText(cluster, issuer) },
+  };
+}

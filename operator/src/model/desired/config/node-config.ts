@@ -16,8 +16,9 @@ const tickMsMax = 50;
 const entriesKeptMaxDefault = 100_000;
 
 /** Where a key or key set of a foreign issuer is mounted, below `paths.issuers`. */
-export const issuerFile = (issuer: IssuerSpec): string =>
-  `${issuer.name}.${issuer.jwks === undefined ? "pem" : "json"}`;
+export function issuerFile(issuer: IssuerSpec): string {
+  return `${issuer.name}.${issuer.jwks === undefined ? "pem" : "json"}`;
+}
 
 interface AuthKey {
   readonly name: string;
@@ -66,15 +67,17 @@ function keysOf(spec: IssuerSpec): Partial<AuthKey> {
 }
 
 /** The schema of the resource keeps the names of our own keys from being taken. */
-const foreignKey = (spec: IssuerSpec): AuthKey => ({
-  name: spec.name,
-  ...keysOf(spec),
-  issuer: spec.issuer,
-  audiences: spec.audiences,
-  ...(spec.consoleClientId === undefined ? {} : { consoleClientId: spec.consoleClientId }),
-  grants: "policies",
-  optional: true,
-});
+function foreignKey(spec: IssuerSpec): AuthKey {
+  return {
+    name: spec.name,
+    ...keysOf(spec),
+    issuer: spec.issuer,
+    audiences: spec.audiences,
+    ...(spec.consoleClientId === undefined ? {} : { consoleClientId: spec.consoleClientId }),
+    grants: "policies",
+    optional: true,
+  };
+}
 
 const bodyBytesDefault = 4 * 1024 * 1024;
 
@@ -128,9 +131,10 @@ export function nodeConfig(cluster: KVCluster, issuer: IssuerView): JsonObject {
 }
 
 /** `node.yaml`. JSON, which is YAML, indented for people. */
-export const nodeConfigText = (cluster: KVCluster, issuer: IssuerView): string =>
-  `# Written by kvcluster-operator; changes here are put back.\n${JSON.stringify(
+export function nodeConfigText(cluster: KVCluster, issuer: IssuerView): string {
+  return `# Written by kvcluster-operator; changes here are put back.\n${JSON.stringify(
     nodeConfig(cluster, issuer),
     null,
     2,
   )}\n`;
+}

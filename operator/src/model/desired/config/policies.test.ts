@@ -14,11 +14,13 @@ import { policyFaults } from "./policy-error.ts";
 const [iss] = apiIssuer.issuers;
 
 /** Claims of a projected token of a service account. */
-const accountOf = (namespace: string, name: string): object => ({
-  iss,
-  sub: `system:serviceaccount:${namespace}:${name}`,
-  "kubernetes.io": { namespace, serviceaccount: { name, uid: "u" } },
-});
+function accountOf(namespace: string, name: string): object {
+  return {
+    iss,
+    sub: `system:serviceaccount:${namespace}:${name}`,
+    "kubernetes.io": { namespace, serviceaccount: { name, uid: "u" } },
+  };
+}
 
 /** The prefixes that the node grants to a token with these claims. */
 function granted(auth: object, claims: object, issuer: IssuerView = apiIssuer): string[] {
@@ -28,9 +30,11 @@ function granted(auth: object, claims: object, issuer: IssuerView = apiIssuer): 
   return grantsOfPolicies(policies, verified).map(({ start }) => Buffer.from(start).toString());
 }
 
-const policy = (whom: object): object => ({
-  policies: [{ name: "p", ...whom, grants: [{ prefix: "p/", verbs: ["read", "write"] }] }],
-});
+function policy(whom: object): object {
+  return {
+    policies: [{ name: "p", ...whom, grants: [{ prefix: "p/", verbs: ["read", "write"] }] }],
+  };
+}
 
 test("a policy for a service account is for that one, in the namespace of the KVCluster", () => {
   const auth = policy({ serviceAccounts: [{ name: "web" }, { name: "job", namespace: "batch" }] });

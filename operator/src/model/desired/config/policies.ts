@@ -11,7 +11,9 @@ type Match = Policy["match"];
 type PolicyInputs = Pick<DesiredInputs, "cluster" | "issuer">;
 
 /** A star at the end of a value matches any rest; in a name it must be a plain star. */
-const literal = (name: string): string => name.replace(/\*$/, "\\*");
+function literal(name: string): string {
+  return name.replace(/\*$/, "\\*");
+}
 
 /** Claims of service accounts (Kubernetes, "Bound service account tokens"). */
 function serviceAccountMatches(

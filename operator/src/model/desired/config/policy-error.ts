@@ -23,8 +23,9 @@ function bytesOf(text: string): number {
 
 const prefixFault = `a prefix is not UTF-8 or has more than ${prefixBytesMax} bytes: shorten it`;
 
-export const hasUsablePrefix = ({ prefix }: { readonly prefix: string }): boolean =>
-  prefix.isWellFormed() && bytesOf(prefix) <= prefixBytesMax;
+export function hasUsablePrefix({ prefix }: { readonly prefix: string }): boolean {
+  return prefix.isWellFormed() && bytesOf(prefix) <= prefixBytesMax;
+}
 
 /** What is wrong with a policy, in words that say what to do; null: nothing. */
 export function policyFault({ grants, claims }: PolicySpec): string | null {
@@ -40,10 +41,12 @@ export function policyFault({ grants, claims }: PolicySpec): string | null {
 }
 
 /** The policies and quotas that are left out, and why. */
-export const policyFaults = ({ spec }: KVCluster): readonly string[] => [
-  ...spec.auth.policies.flatMap((policy) => {
-    const fault = policyFault(policy);
-    return fault === null ? [] : [`policy ${policy.name} is left out: ${fault}`];
-  }),
-  ...(spec.auth.quotas.every(hasUsablePrefix) ? [] : [`a quota is left out: ${prefixFault}`]),
-];
+export function policyFaults({ spec }: KVCluster): readonly string[] {
+  return [
+    ...spec.auth.policies.flatMap((policy) => {
+      const fault = policyFault(policy);
+      return fault === null ? [] : [`policy ${policy.name} is left out: ${fault}`];
+    }),
+    ...(spec.auth.quotas.every(hasUsablePrefix) ? [] : [`a quota is left out: ${prefixFault}`]),
+  ];
+}

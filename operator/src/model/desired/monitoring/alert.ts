@@ -19,35 +19,41 @@ export interface Alert {
 }
 
 /** Where an alert's runbook is, from the root of the repository. */
-export const runbookOf = (alert: string): string => `docs/operations/runbooks/${alert}.md`;
+export function runbookOf(alert: string): string {
+  return `docs/operations/runbooks/${alert}.md`;
+}
 
 /**
  * Only a whole address is a `runbook_url`: receivers make a link of it.
  * @param runbookBaseUrl where the runbooks are published; empty: nowhere
  */
-const runbookAnnotation = (alert: string, runbookBaseUrl: string): JsonObject =>
-  runbookBaseUrl === ""
+function runbookAnnotation(alert: string, runbookBaseUrl: string): JsonObject {
+  return runbookBaseUrl === ""
     ? { runbook: runbookOf(alert) }
     : { runbook_url: `${runbookBaseUrl.replace(/\/+$/, "")}/${alert}.md` };
+}
 
-export const alertingRule = (alert: Alert, runbookBaseUrl: string): JsonObject => ({
-  alert: alert.name,
-  expr: alert.expression,
-  for: alert.after,
-  labels: { severity: alert.severity },
-  annotations: {
-    summary: alert.summary,
-    description: alert.description,
-    ...runbookAnnotation(alert.name, runbookBaseUrl),
-  },
-});
+export function alertingRule(alert: Alert, runbookBaseUrl: string): JsonObject {
+  return {
+    alert: alert.name,
+    expr: alert.expression,
+    for: alert.after,
+    labels: { severity: alert.severity },
+    annotations: {
+      summary: alert.summary,
+      description: alert.description,
+      ...runbookAnnotation(alert.name, runbookBaseUrl),
+    },
+  };
+}
 
 /** The `groups` of a rule file. */
-export const ruleGroups = (
+export function ruleGroups(
   groups: Readonly<Record<string, readonly Alert[]>>,
   runbookBaseUrl = "",
-): readonly Json[] =>
-  Object.entries(groups).map(([name, alerts]) => ({
+): readonly Json[] {
+  return Object.entries(groups).map(([name, alerts]) => ({
     name,
     rules: alerts.map((alert) => alertingRule(alert, runbookBaseUrl)),
   }));
+}

@@ -4,11 +4,16 @@ import type { Alert } from "./alert.ts";
 import { type Series, seriesOf, titleOf } from "./series.ts";
 
 /** Voters that serve; zero, not absent, when there is none. */
-const servingVoters = (of: Series): string =>
-  `(count((${of("kvcluster_ready")} == 1) unless on (pod) ` +
-  `(${of("kvcluster_role", 'role="learner"')} == 1)) or vector(0))`;
+function servingVoters(of: Series): string {
+  return (
+    `(count((${of("kvcluster_ready")} == 1) unless on (pod) ` +
+    `(${of("kvcluster_role", 'role="learner"')} == 1)) or vector(0))`
+  );
+}
 
-const voters = (of: Series): string => `max(${of("kvcluster_members", 'role="voter"')})`;
+function voters(of: Series): string {
+  return `max(${of("kvcluster_members", 'role="voter"')})`;
+}
 
 /** Only for a cluster with a ServiceMonitor of ours: without stats, it would fire forever. */
 export const absenceAlert = "KVClusterAbsent";
@@ -119,8 +124,6 @@ function memberAlerts(cluster: KVCluster): Alert[] {
   ];
 }
 
-export const consensusAlerts = (cluster: KVCluster): readonly Alert[] => [
-  ...leaderAlerts(cluster),
-  quorumAlert(cluster),
-  ...memberAlerts(cluster),
-];
+export function consensusAlerts(cluster: KVCluster): readonly Alert[] {
+  return [...leaderAlerts(cluster), quorumAlert(cluster), ...memberAlerts(cluster)];
+}

@@ -16,24 +16,26 @@ const datasource = { type: "prometheus", uid: "$datasource" };
 const gridWidth = 24;
 const panelHeight = { stat: 4, timeseries: 8 } as const;
 
-const grafanaPanel = (panel: Panel, place: JsonObject): JsonObject => ({
-  type: panel.type,
-  title: panel.title,
-  description: panel.meaning,
-  datasource,
-  gridPos: place,
-  fieldConfig: { defaults: { unit: panel.unit, min: 0 }, overrides: [] },
-  options:
-    panel.type === "stat"
-      ? { reduceOptions: { calcs: ["lastNotNull"] }, textMode: "value_and_name" }
-      : { legend: { displayMode: "list", placement: "bottom" }, tooltip: { mode: "multi" } },
-  targets: panel.queries.map(({ expression, legend }, i) => ({
-    refId: String.fromCharCode("A".charCodeAt(0) + i),
+function grafanaPanel(panel: Panel, place: JsonObject): JsonObject {
+  return {
+    type: panel.type,
+    title: panel.title,
+    description: panel.meaning,
     datasource,
-    expr: expression,
-    legendFormat: legend,
-  })),
-});
+    gridPos: place,
+    fieldConfig: { defaults: { unit: panel.unit, min: 0 }, overrides: [] },
+    options:
+      panel.type === "stat"
+        ? { reduceOptions: { calcs: ["lastNotNull"] }, textMode: "value_and_name" }
+        : { legend: { displayMode: "list", placement: "bottom" }, tooltip: { mode: "multi" } },
+    targets: panel.queries.map(({ expression, legend }, i) => ({
+      refId: String.fromCharCode("A".charCodeAt(0) + i),
+      datasource,
+      expr: expression,
+      legendFormat: legend,
+    })),
+  };
+}
 
 /** A title and below it the row's panels side by side. */
 function placeRow(row: Row, y: number): { readonly panels: JsonObject[]; readonly below: number } {
@@ -73,7 +75,7 @@ export function grafanaDashboard(cluster: KVCluster): JsonObject {
   };
 }
 
-export const buildDashboard = (cluster: KVCluster): KubeObject => {
+export function buildDashboard(cluster: KVCluster): KubeObject {
   const { namespace, name } = cluster.metadata;
   return {
     apiVersion: "v1",
@@ -84,4 +86,4 @@ export const buildDashboard = (cluster: KVCluster): KubeObject => {
     // The sidecar puts the files of all namespaces into one directory.
     data: { [`kvcluster-${namespace}-${name}.json`]: JSON.stringify(grafanaDashboard(cluster)) },
   };
-};
+}

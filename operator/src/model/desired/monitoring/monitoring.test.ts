@@ -30,16 +30,19 @@ const known = new Map(
   ),
 );
 
-const metricsIn = (expression: string): string[] => expression.match(/\bkvcluster_\w+/g) ?? [];
+function metricsIn(expression: string): string[] {
+  return expression.match(/\bkvcluster_\w+/g) ?? [];
+}
 
 /** Matchers `metric{…}` → names of labels matched. */
-const matchersIn = (expression: string): [string, string[]][] =>
-  [...expression.matchAll(/\b(kvcluster_\w+|up)\{([^}]*)\}/g)].map(
+function matchersIn(expression: string): [string, string[]][] {
+  return [...expression.matchAll(/\b(kvcluster_\w+|up)\{([^}]*)\}/g)].map(
     ([, metric = "", inner = ""]) => [
       metric,
       [...inner.matchAll(/(\w+)(?:=~|!~|!=|=)"/g)].map(([, label = ""]) => label),
     ],
   );
+}
 
 test("alerts ask only for metrics and labels that nodes and operator export", () => {
   for (const { name, expression } of alerts) {
@@ -104,14 +107,15 @@ test("alerts and runbooks are the same, and a runbook leads from meaning to miti
   }
 });
 
-const series = (value: Json | undefined): string[] => {
+function series(value: Json | undefined): string[] {
   if (typeof value === "string") return metricsIn(value);
   if (Array.isArray(value)) return value.flatMap((item: Json) => series(item));
   return isJsonObject(value) ? Object.values(value).flatMap(series) : [];
-};
+}
 
-const panelsOf = (dashboard: JsonObject): JsonObject[] =>
-  (Array.isArray(dashboard["panels"]) ? dashboard["panels"] : []).filter(isJsonObject);
+function panelsOf(dashboard: JsonObject): JsonObject[] {
+  return (Array.isArray(dashboard["panels"]) ? dashboard["panels"] : []).filter(isJsonObject);
+}
 
 test("the dashboard asks only for metrics that nodes export, and for one KVCluster", () => {
   const dashboard = grafanaDashboard(cluster);
@@ -173,7 +177,9 @@ test("a KVCluster that is to have no nodes has no alerts", () => {
   assert.deepEqual(buildPrometheusRule(inputsWith({ replicas: 0 }))["spec"], { groups: [] });
 });
 
-const rulesOf = (inputs: DesiredInputs): string => JSON.stringify(clusterRuleGroups(inputs));
+function rulesOf(inputs: DesiredInputs): string {
+  return JSON.stringify(clusterRuleGroups(inputs));
+}
 
 test("the absence of stats is an alert only where the operator has Prometheus scrape", () => {
   const isAlert = (inputs: DesiredInputs): boolean => rulesOf(inputs).includes('"KVClusterAbsent"');

@@ -4,8 +4,9 @@ import { type Alert, ruleGroups } from "./alert.ts";
 
 const named = "{{ $labels.cluster_namespace }}/{{ $labels.cluster }}";
 
-const condition = (type: string): string =>
-  `max by (cluster_namespace, cluster) (kvcluster_operator_cluster_condition{condition="${type}"})`;
+function condition(type: string): string {
+  return `max by (cluster_namespace, cluster) (kvcluster_operator_cluster_condition{condition="${type}"})`;
+}
 
 export const operatorAlerts: readonly Alert[] = [
   {

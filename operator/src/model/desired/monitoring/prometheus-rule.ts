@@ -12,15 +12,18 @@ import { keyAlerts } from "./key-alerts.ts";
 import { storageAlerts } from "./storage-alerts.ts";
 
 /** The alerts of a KVCluster, by group. */
-export const clusterAlerts = (cluster: KVCluster): Readonly<Record<string, readonly Alert[]>> => ({
-  "kvcluster-consensus": consensusAlerts(cluster),
-  "kvcluster-storage": storageAlerts(cluster),
-  "kvcluster-keys": keyAlerts(cluster),
-  "kvcluster-audit": auditAlerts(cluster),
-});
+export function clusterAlerts(cluster: KVCluster): Readonly<Record<string, readonly Alert[]>> {
+  return {
+    "kvcluster-consensus": consensusAlerts(cluster),
+    "kvcluster-storage": storageAlerts(cluster),
+    "kvcluster-keys": keyAlerts(cluster),
+    "kvcluster-audit": auditAlerts(cluster),
+  };
+}
 
-const isScraped = ({ cluster, capabilities }: DesiredInputs): boolean =>
-  cluster.spec.monitoring.serviceMonitor.enabled && capabilities.serviceMonitor;
+function isScraped({ cluster, capabilities }: DesiredInputs): boolean {
+  return cluster.spec.monitoring.serviceMonitor.enabled && capabilities.serviceMonitor;
+}
 
 /** The `groups`; none while the KVCluster is to have no nodes, whose absence is meant. */
 export function clusterRuleGroups(inputs: DesiredInputs): readonly Json[] {

@@ -8,13 +8,14 @@ export const clusterSeriesLabel = "kvcluster";
 export type Series = (metric: string, matchers?: string) => string;
 
 /** Names of namespaces and KVClusters need no escaping: they are DNS labels. */
-export const seriesOf =
-  ({ metadata }: KVCluster): Series =>
-  (metric, matchers = "") => {
+export function seriesOf({ metadata }: KVCluster): Series {
+  return (metric, matchers = "") => {
     const own = `namespace="${metadata.namespace}",${clusterSeriesLabel}="${metadata.name}"`;
     return `${metric}{${own}${matchers === "" ? "" : `,${matchers}`}}`;
   };
+}
 
 /** `NAMESPACE/NAME`, for people. */
-export const titleOf = ({ metadata }: KVCluster): string =>
-  `${metadata.namespace}/${metadata.name}`;
+export function titleOf({ metadata }: KVCluster): string {
+  return `${metadata.namespace}/${metadata.name}`;
+}

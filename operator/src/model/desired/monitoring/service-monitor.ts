@@ -5,7 +5,7 @@ import type { KubeObject } from "../../observed.ts";
 import { childMetadata } from "../child-metadata.ts";
 import { clusterSeriesLabel } from "./series.ts";
 
-export const buildServiceMonitor = (cluster: KVCluster): KubeObject => {
+export function buildServiceMonitor(cluster: KVCluster): KubeObject {
   const { name } = cluster.metadata;
   const { interval, labels } = cluster.spec.monitoring.serviceMonitor;
   return {
@@ -24,4 +24,4 @@ export const buildServiceMonitor = (cluster: KVCluster): KubeObject => {
       ],
     },
   };
-};
+}

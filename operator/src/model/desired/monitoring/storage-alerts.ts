@@ -32,8 +32,9 @@ function diskAlerts(cluster: KVCluster): Alert[] {
   ];
 }
 
-const p99 = (buckets: string): string =>
-  `histogram_quantile(0.99, sum by (pod, le) (rate(${buckets}[5m])))`;
+function p99(buckets: string): string {
+  return `histogram_quantile(0.99, sum by (pod, le) (rate(${buckets}[5m])))`;
+}
 
 function latencyAlerts(cluster: KVCluster): Alert[] {
   const of = seriesOf(cluster);
@@ -73,7 +74,6 @@ function latencyAlerts(cluster: KVCluster): Alert[] {
   ];
 }
 
-export const storageAlerts = (cluster: KVCluster): readonly Alert[] => [
-  ...diskAlerts(cluster),
-  ...latencyAlerts(cluster),
-];
+export function storageAlerts(cluster: KVCluster): readonly Alert[] {
+  return [...diskAlerts(cluster), ...latencyAlerts(cluster)];
+}

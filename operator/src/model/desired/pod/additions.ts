@@ -60,8 +60,9 @@ function removalOf(intent: unknown, live: unknown): unknown {
   return added.length === 0 ? undefined : Object.fromEntries(added.map((name) => [name, null]));
 }
 
-const nest = ([field, ...rest]: Path, value: unknown): JsonObject =>
-  field === undefined ? {} : { [field]: rest.length === 0 ? value : nest(rest, value) };
+function nest([field, ...rest]: Path, value: unknown): JsonObject {
+  return field === undefined ? {} : { [field]: rest.length === 0 ? value : nest(rest, value) };
+}
 
 function merge(a: JsonObject, b: JsonObject): JsonObject {
   const both = Object.entries(b).map(([name, value]) => {

@@ -3,11 +3,15 @@ import { test } from "node:test";
 import { container, inputsWith } from "../../../../testing/model/desired/desired.ts";
 import { mountFaults } from "./mount-error.ts";
 
-const withMount = (mountPath: string) =>
-  inputsWith({ podTemplate: { volumeMounts: [{ name: "scratch", mountPath }] } });
+function withMount(mountPath: string) {
+  return inputsWith({ podTemplate: { volumeMounts: [{ name: "scratch", mountPath }] } });
+}
 
-const pathsIn = (inputs: ReturnType<typeof withMount>): readonly string[] =>
-  (container(inputs)["volumeMounts"] as { mountPath: string }[]).map(({ mountPath }) => mountPath);
+function pathsIn(inputs: ReturnType<typeof withMount>): readonly string[] {
+  return (container(inputs)["volumeMounts"] as { mountPath: string }[]).map(
+    ({ mountPath }) => mountPath,
+  );
+}
 
 test("a mount over the data or the secrets of a node is left out and told", () => {
   const own = pathsIn(inputsWith());

@@ -24,11 +24,12 @@ export function hidesOwn({ mountPath }: NamedPiece): boolean {
 }
 
 /** The mounts that are left out, in words that say what to do. */
-export const mountFaults = ({ spec }: KVCluster): readonly string[] =>
-  (spec.podTemplate.volumeMounts ?? [])
+export function mountFaults({ spec }: KVCluster): readonly string[] {
+  return (spec.podTemplate.volumeMounts ?? [])
     .filter(hidesOwn)
     .map(
       ({ name, mountPath }) =>
         `spec.podTemplate.volumeMounts: ${name} at ${mountPath} would hide files of the node and ` +
         `is left out: mount it outside of ${ownDirectories.join(" and ")}`,
     );
+}

@@ -51,9 +51,11 @@ function environment(cluster: KVCluster, own: readonly JsonObject[]): readonly J
   ];
 }
 
-const get = (path: string): JsonObject => ({
-  httpGet: { path, port: "metrics", scheme: "HTTP" },
-});
+function get(path: string): JsonObject {
+  return {
+    httpGet: { path, port: "metrics", scheme: "HTTP" },
+  };
+}
 
 /**
  * On the metrics port, which responds while the client port is full or drains. Liveness never
@@ -77,29 +79,33 @@ const defaultSecurityContext: JsonObject = {
  * What every container with the node's image has.
  * @param variables its own, beginning with the node's name
  */
-export const baseContainer = (
+export function baseContainer(
   { cluster, image }: DesiredInputs,
   variables: readonly JsonObject[],
-): JsonObject => ({
-  image,
-  imagePullPolicy: cluster.spec.imagePullPolicy,
-  env: environment(cluster, variables),
-  resources: cluster.spec.resources,
-  securityContext: cluster.spec.podTemplate.containerSecurityContext ?? defaultSecurityContext,
-});
+): JsonObject {
+  return {
+    image,
+    imagePullPolicy: cluster.spec.imagePullPolicy,
+    env: environment(cluster, variables),
+    resources: cluster.spec.resources,
+    securityContext: cluster.spec.podTemplate.containerSecurityContext ?? defaultSecurityContext,
+  };
+}
 
-export const buildNodeContainer = (inputs: DesiredInputs): JsonObject => ({
-  name: nodeContainer,
-  ...baseContainer(inputs, [ownName, ...tlsEnvironment(inputs.cluster)]),
-  ports: [
-    { name: "http", containerPort: ports.http, protocol: "TCP" },
-    { name: "peer", containerPort: ports.peer, protocol: "TCP" },
-    { name: "metrics", containerPort: ports.metrics, protocol: "TCP" },
-    ...(inputs.cluster.spec.etcd.enabled
-      ? [{ name: "etcd", containerPort: ports.etcd, protocol: "TCP" }]
-      : []),
-  ],
-  ...probes,
-  lifecycle: { preStop: { exec: { command: preStopCommand } } },
-  volumeMounts: volumeMounts(inputs),
-});
+export function buildNodeContainer(inputs: DesiredInputs): JsonObject {
+  return {
+    name: nodeContainer,
+    ...baseContainer(inputs, [ownName, ...tlsEnvironment(inputs.cluster)]),
+    ports: [
+      { name: "http", containerPort: ports.http, protocol: "TCP" },
+      { name: "peer", containerPort: ports.peer, protocol: "TCP" },
+      { name: "metrics", containerPort: ports.metrics, protocol: "TCP" },
+      ...(inputs.cluster.spec.etcd.enabled
+        ? [{ name: "etcd", containerPort: ports.etcd, protocol: "TCP" }]
+        : []),
+    ],
+    ...probes,
+    lifecycle: { preStop: { exec: { command: preStopCommand } } },
+    volumeMounts: volumeMounts(inputs),
+  };
+}

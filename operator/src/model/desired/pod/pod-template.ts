@@ -40,8 +40,9 @@ const defaultSecurityContext: JsonObject = {
 };
 
 /** Replaced as a whole: platforms that choose the IDs reject some of the fields. */
-export const podSecurityContext = ({ spec }: KVCluster): JsonObject =>
-  spec.podTemplate.securityContext ?? defaultSecurityContext;
+export function podSecurityContext({ spec }: KVCluster): JsonObject {
+  return spec.podTemplate.securityContext ?? defaultSecurityContext;
+}
 
 /** What every pod of ours has, whatever runs in it. */
 export function basePodSpec(cluster: KVCluster): JsonObject {

@@ -22,13 +22,14 @@ function defaultAffinity(name: string): JsonObject {
   };
 }
 
-const defaultConstraints = (name: string): readonly JsonObject[] =>
-  [hostname, zone].map((topologyKey) => ({
+function defaultConstraints(name: string): readonly JsonObject[] {
+  return [hostname, zone].map((topologyKey) => ({
     maxSkew: 1,
     topologyKey,
     whenUnsatisfiable: "ScheduleAnyway",
     labelSelector: { matchLabels: selectorLabels(name) },
   }));
+}
 
 /** The fields of the pod's spec that decide where it runs. */
 export function placement({ metadata, spec }: KVCluster): JsonObject {

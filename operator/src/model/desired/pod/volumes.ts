@@ -18,23 +18,32 @@ import { hidesOwn } from "./mount-error.ts";
 const secretMode = 0o400;
 const plainMode = 0o644;
 
-const directoryOf = (path: string): string => path.slice(0, path.lastIndexOf("/"));
-const fileOf = (path: string): string => path.slice(path.lastIndexOf("/") + 1);
+function directoryOf(path: string): string {
+  return path.slice(0, path.lastIndexOf("/"));
+}
 
-const configMap = (name: string, configMapName: string): JsonObject => ({
-  name,
-  configMap: { name: configMapName, defaultMode: plainMode },
-});
+function fileOf(path: string): string {
+  return path.slice(path.lastIndexOf("/") + 1);
+}
+
+function configMap(name: string, configMapName: string): JsonObject {
+  return {
+    name,
+    configMap: { name: configMapName, defaultMode: plainMode },
+  };
+}
 
 /** Only the keys that the node needs, whatever else is in the Secret. */
-const secret = (name: string, secretName: string, ...files: readonly string[]): JsonObject => ({
-  name,
-  secret: {
-    secretName,
-    defaultMode: secretMode,
-    items: files.map((file) => ({ key: fileOf(file), path: fileOf(file) })),
-  },
-});
+function secret(name: string, secretName: string, ...files: readonly string[]): JsonObject {
+  return {
+    name,
+    secret: {
+      secretName,
+      defaultMode: secretMode,
+      items: files.map((file) => ({ key: fileOf(file), path: fileOf(file) })),
+    },
+  };
+}
 
 const peerTlsName = "peer-tls";
 const peerKeysName = "peer-keys";
@@ -64,8 +73,9 @@ function issuerVolumes({ spec }: KVCluster): readonly JsonObject[] {
 }
 
 /** Name of the Secret with the key ring: the user's own, or the generated one. */
-export const keyRingSecretName = ({ metadata, spec }: KVCluster): string =>
-  spec.encryption.secretName ?? childNames(metadata.name).keyRingSecret;
+export function keyRingSecretName({ metadata, spec }: KVCluster): string {
+  return spec.encryption.secretName ?? childNames(metadata.name).keyRingSecret;
+}
 
 export function volumes({ cluster }: DesiredInputs): readonly JsonObject[] {
   const names = childNames(cluster.metadata.name);
@@ -94,12 +104,14 @@ const peerKeyMount: JsonObject = {
 };
 
 /** Name of the volume with a node's data, which changes with each recovery. */
-export const dataVolumeName = ({ status }: KVCluster): string =>
-  claimTemplateName(status?.volumeGeneration);
+export function dataVolumeName({ status }: KVCluster): string {
+  return claimTemplateName(status?.volumeGeneration);
+}
 
 /** In the spec, the data volume is always called `data`. */
-const toCurrentVolume = (cluster: KVCluster, mount: JsonObject): JsonObject =>
-  mount["name"] === claimTemplate ? { ...mount, name: dataVolumeName(cluster) } : mount;
+function toCurrentVolume(cluster: KVCluster, mount: JsonObject): JsonObject {
+  return mount["name"] === claimTemplate ? { ...mount, name: dataVolumeName(cluster) } : mount;
+}
 
 /** A container of the spec, with its mounts of `data` pointed at the current volume. */
 export function withCurrentVolume(cluster: KVCluster, container: JsonObject): JsonObject {

@@ -102,5 +102,6 @@ export const planOwnChildren: ChildrenPlanner = (observed, defaults, wants) => {
 };
 
 /** Whether the template of the pods may be another one after these actions. */
-export const touchesStatefulSet = (actions: readonly KubeAction[]): boolean =>
-  actions.some((action) => action.type === "apply" && action.object.kind === "StatefulSet");
+export function touchesStatefulSet(actions: readonly KubeAction[]): boolean {
+  return actions.some((action) => action.type === "apply" && action.object.kind === "StatefulSet");
+}

@@ -8,11 +8,12 @@ import type { KubeAction } from "../action.ts";
 import { secretFaults } from "../secrets/secrets.ts";
 import { foreignChildren, planChildren } from "./children.ts";
 
-const plan = (inputs: DesiredInputs, observed: Observed): readonly KubeAction[] =>
-  planChildren(observed, desiredChildren(inputs));
+function plan(inputs: DesiredInputs, observed: Observed): readonly KubeAction[] {
+  return planChildren(observed, desiredChildren(inputs));
+}
 
-const told = (actions: readonly KubeAction[]): readonly string[] =>
-  actions.map((action) => {
+function told(actions: readonly KubeAction[]): readonly string[] {
+  return actions.map((action) => {
     switch (action.type) {
       case "apply":
       case "deleteChild":
@@ -29,6 +30,7 @@ const told = (actions: readonly KubeAction[]): readonly string[] =>
         return action.type;
     }
   });
+}
 
 /** The observation with one child replaced, or taken away by null. */
 function withChild(
@@ -45,22 +47,24 @@ function withChild(
   return { ...observed, children };
 }
 
-const inMetadata =
-  (fields: object) =>
-  (live: KubeObject): KubeObject => ({ ...live, metadata: { ...live.metadata, ...fields } });
+function inMetadata(fields: object) {
+  return (live: KubeObject): KubeObject => ({ ...live, metadata: { ...live.metadata, ...fields } });
+}
 
-const claim = (fields: Partial<ObservedClaim> = {}): ObservedClaim => ({
-  name: "data-store-0",
-  ordinal: 0,
-  uid: "c0",
-  phase: "Bound",
-  requested: "10Gi",
-  capacity: "10Gi",
-  isDeleting: false,
-  isOwned: false,
-  createdAt: 0,
-  ...fields,
-});
+function claim(fields: Partial<ObservedClaim> = {}): ObservedClaim {
+  return {
+    name: "data-store-0",
+    ordinal: 0,
+    uid: "c0",
+    phase: "Bound",
+    requested: "10Gi",
+    capacity: "10Gi",
+    isDeleting: false,
+    isOwned: false,
+    createdAt: 0,
+    ...fields,
+  };
+}
 
 const plain = inputsWith();
 

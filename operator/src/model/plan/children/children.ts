@@ -37,11 +37,13 @@ export function planChildren(
 }
 
 /** The uid of the controller of an object; null when it has none. */
-const controllerOf = ({ metadata }: KubeObject): string | null =>
-  metadata.ownerReferences?.find(({ controller }) => controller === true)?.uid ?? null;
+function controllerOf({ metadata }: KubeObject): string | null {
+  return metadata.ownerReferences?.find(({ controller }) => controller === true)?.uid ?? null;
+}
 
-const isOurs = ({ cluster }: Observed, live: KubeObject): boolean =>
-  controllerOf(live) === cluster.metadata.uid;
+function isOurs({ cluster }: Observed, live: KubeObject): boolean {
+  return controllerOf(live) === cluster.metadata.uid;
+}
 
 /**
  * Children whose names are taken by an object with another controller: `KIND/NAME`. They are left
@@ -58,11 +60,11 @@ export function foreignChildren(
 }
 
 /** Children that aren't as wanted, and won't be, because the API server changes what is applied. */
-export const mutatedChildren = (
+export function mutatedChildren(
   { children, mutations }: Observed,
   desired: readonly KubeObject[],
-): readonly string[] =>
-  desired.flatMap((object) => {
+): readonly string[] {
+  return desired.flatMap((object) => {
     const live = children.get(childKey(object));
     const mutation = mutations.get(childKey(object));
     if (live === undefined || mutation === undefined) return [];
@@ -70,11 +72,15 @@ export const mutatedChildren = (
     const isLasting = differences.length > 0 && isAccepted(mutation, object, differences);
     return isLasting ? [describeMutation(object, mutation)] : [];
   });
+}
 
-const isForeign = (observed: Observed, live: KubeObject): boolean =>
-  controllerOf(live) !== null && !isOurs(observed, live);
+function isForeign(observed: Observed, live: KubeObject): boolean {
+  return controllerOf(live) !== null && !isOurs(observed, live);
+}
 
-const isDeleting = ({ metadata }: KubeObject): boolean => metadata.deletionTimestamp !== undefined;
+function isDeleting({ metadata }: KubeObject): boolean {
+  return metadata.deletionTimestamp !== undefined;
+}
 
 function planChild(observed: Observed, object: KubeObject): readonly KubeAction[] {
   const live = observed.children.get(childKey(object));

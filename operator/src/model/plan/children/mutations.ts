@@ -13,8 +13,9 @@ export interface Mutation {
   readonly differences: readonly Difference[];
 }
 
-const hashOf = ({ metadata }: KubeObject): string | undefined =>
-  metadata.annotations?.[intentAnnotation];
+function hashOf({ metadata }: KubeObject): string | undefined {
+  return metadata.annotations?.[intentAnnotation];
+}
 
 /** @param response the API server's, to an apply of `object`. Null: it changed nothing. */
 export function mutationOf(object: KubeObject, response: KubeObject): Mutation | null {
@@ -23,11 +24,13 @@ export function mutationOf(object: KubeObject, response: KubeObject): Mutation |
 }
 
 /** Whether a live object is only what the API server made of the same intent before. */
-export const isAccepted = (
+export function isAccepted(
   mutation: Mutation | undefined,
   object: KubeObject,
   found: readonly Difference[],
-): boolean => mutation?.intent === hashOf(object) && explains(mutation, found);
+): boolean {
+  return mutation?.intent === hashOf(object) && explains(mutation, found);
+}
 
 /** Whether the API server has responded to an apply or a patch with all of these differences. */
 export function explains(mutation: Mutation | undefined, found: readonly Difference[]): boolean {

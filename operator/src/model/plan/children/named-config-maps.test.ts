@@ -6,20 +6,26 @@ import type { KVClusterSpec } from "../../api/types.ts";
 import { plan } from "../plan.ts";
 import { configMapFaults } from "./named-config-maps.ts";
 
-const issuerOf = (name: string, key: string) => ({
-  name,
-  issuer: `https://${name}`,
-  audiences: ["kv"],
-  jwks: { configMapKeyRef: { name: "tokens", key } },
-});
+function issuerOf(name: string, key: string) {
+  return {
+    name,
+    issuer: `https://${name}`,
+    audiences: ["kv"],
+    jwks: { configMapKeyRef: { name: "tokens", key } },
+  };
+}
+
 const auth: KVClusterSpec["auth"] = {
   ...makeSpec().auth,
   issuers: [issuerOf("dex", "dex.json"), issuerOf("vault", "vault.json")],
 };
-const seen = (configMaps: ReadonlyMap<string, readonly string[]>) => ({
-  ...observe({ spec: { auth } }),
-  configMaps,
-});
+
+function seen(configMaps: ReadonlyMap<string, readonly string[]>) {
+  return {
+    ...observe({ spec: { auth } }),
+    configMaps,
+  };
+}
 
 test("a ConfigMap that the spec names and a key that it lacks are told with what to do", () => {
   assert.deepEqual(configMapFaults(seen(new Map())), [

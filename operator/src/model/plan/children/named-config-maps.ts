@@ -12,17 +12,19 @@ export interface NamedConfigMap {
   readonly issuer: string;
 }
 
-export const namedConfigMaps = ({ spec }: KVCluster): readonly NamedConfigMap[] =>
-  spec.auth.issuers.flatMap((issuer) => {
+export function namedConfigMaps({ spec }: KVCluster): readonly NamedConfigMap[] {
+  return spec.auth.issuers.flatMap((issuer) => {
     const reference = (issuer.publicKey ?? issuer.jwks)?.configMapKeyRef;
     return reference === undefined ? [] : [{ ...reference, issuer: issuer.name }];
   });
+}
 
 /** What is missing, in words that say what to do. */
-export const configMapFaults = ({ cluster, configMaps }: Observed): readonly string[] =>
-  namedConfigMaps(cluster).flatMap(({ name, key, issuer }) => {
+export function configMapFaults({ cluster, configMaps }: Observed): readonly string[] {
+  return namedConfigMaps(cluster).flatMap(({ name, key, issuer }) => {
     const keys = configMaps.get(name);
     const what = `ConfigMap ${name} of issuer ${issuer} in spec.auth.issuers`;
     if (keys === undefined) return [`${what} does not exist: make it, key ${key}`];
     return keys.includes(key) ? [] : [`${what} has no key ${key}: add it`];
   });
+}

@@ -48,40 +48,49 @@ export function planOwnership(observed: Observed): readonly KubeAction[] {
 }
 
 /** Updates the copy of the status on the claims (api/saved-status.ts). */
-export const planSavedStatus = (observed: Observed): readonly KubeAction[] =>
-  observed.claims
+export function planSavedStatus(observed: Observed): readonly KubeAction[] {
+  return observed.claims
     .filter((claim) => !isGoing(claim))
     .filter(({ name, unsaved = [] }) =>
       lacksMetadata(observed, "PersistentVolumeClaim", { name, lacks: unsaved }),
     )
     .map((claim) => patchClaim(observed.cluster, claim));
+}
 
 /** The existing Secrets that the operator generated, including those with certificates. */
-const generatedSecrets = ({
+function generatedSecrets({
   cluster,
   secrets,
   certificates,
-}: Observed): readonly ObservedOwnership[] => [
-  ...neededSecrets(cluster).flatMap(({ name, contents }) =>
-    contents === null ? [] : (secrets.get(name) ?? []),
-  ),
-  ...(certificates?.secrets ?? []),
-];
+}: Observed): readonly ObservedOwnership[] {
+  return [
+    ...neededSecrets(cluster).flatMap(({ name, contents }) =>
+      contents === null ? [] : (secrets.get(name) ?? []),
+    ),
+    ...(certificates?.secrets ?? []),
+  ];
+}
 
 /** An unfinished restore's claim is deleted with the KVCluster, so that the next can start over. */
-const isClaimOwned = (cluster: KVCluster, { isForRestore }: ObservedClaim): boolean =>
-  isOwnedByRetention(cluster) || (isForRestore === true && cluster.status?.clusterId === undefined);
+function isClaimOwned(cluster: KVCluster, { isForRestore }: ObservedClaim): boolean {
+  return (
+    isOwnedByRetention(cluster) ||
+    (isForRestore === true && cluster.status?.clusterId === undefined)
+  );
+}
 
-const patchClaim = (cluster: KVCluster, claim: ObservedClaim): KubeAction => ({
-  type: "setOwned",
-  kind: "PersistentVolumeClaim",
-  name: claim.name,
-  isOwned: isClaimOwned(cluster, claim),
-});
+function patchClaim(cluster: KVCluster, claim: ObservedClaim): KubeAction {
+  return {
+    type: "setOwned",
+    kind: "PersistentVolumeClaim",
+    name: claim.name,
+    isOwned: isClaimOwned(cluster, claim),
+  };
+}
 
 /** Claims whose labels and annotations a webhook changes. */
-export const mutatedClaims = ({ claims, mutations }: Observed): readonly string[] =>
-  claims.flatMap(({ name, lacks = [] }) => {
+export function mutatedClaims({ claims, mutations }: Observed): readonly string[] {
+  return claims.flatMap(({ name, lacks = [] }) => {
     const kind = "PersistentVolumeClaim";
     const mutation = mutations.get(`${kind}/${name}`);
     if (mutation === undefined || lacks.length === 0) return [];
@@ -89,10 +98,13 @@ export const mutatedClaims = ({ claims, mutations }: Observed): readonly string[
       ? [describeMutation({ kind, metadata: { name } }, mutation)]
       : [];
   });
+}
 
 /** A webhook may reject them: it would do so again. */
-const lacksMetadata = (
+function lacksMetadata(
   { mutations }: Observed,
   kind: "PersistentVolumeClaim" | "Secret",
   { name, lacks = [] }: Pick<ObservedClaim, "name" | "lacks">,
-): boolean => lacks.length > 0 && !explains(mutations.get(`${kind}/${name}`), lacks);
+): boolean {
+  return lacks.length > 0 && !explains(mutations.get(`${kind}/${name}`), lacks);
+}

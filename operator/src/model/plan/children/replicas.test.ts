@@ -2,7 +2,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { CLUSTER_ID, factsIn, type Scene } from "../../../../testing/model/plan/scene.ts";
 
-const replicas = (scene: Scene): number => factsIn(scene).replicas;
+function replicas(scene: Scene): number {
+  return factsIn(scene).replicas;
+}
 
 test("as many pods as asked for, and never fewer than hold a member", () => {
   assert.equal(replicas({ spec: { replicas: 5 }, pods: 3 }), 5);

@@ -41,10 +41,13 @@ export function replicasOf(observed: Observed, store: StoreViews, wanted: number
   return Math.max(floor, live, floor > live ? firstFreeClaim(observed.claims) : 0);
 }
 
-const mayHoldData = ({ isUnprovisioned }: ObservedClaim): boolean => isUnprovisioned !== true;
+function mayHoldData({ isUnprovisioned }: ObservedClaim): boolean {
+  return isUnprovisioned !== true;
+}
 
-const rememberedIn = ({ cluster }: Observed): readonly string[] =>
-  (cluster.status?.members ?? []).map(({ name }) => name);
+function rememberedIn({ cluster }: Observed): readonly string[] {
+  return (cluster.status?.members ?? []).map(({ name }) => name);
+}
 
 function namesIn({ leaderView, views }: StoreViews): readonly string[] {
   const told = leaderView === null ? views : [leaderView];
@@ -52,13 +55,15 @@ function namesIn({ leaderView, views }: StoreViews): readonly string[] {
 }
 
 /** Nodes that the store's members needed when they were last known. */
-export const rememberedNodes = (observed: Observed): number =>
-  firstFree(observed, rememberedIn(observed));
+export function rememberedNodes(observed: Observed): number {
+  return firstFree(observed, rememberedIn(observed));
+}
 
 function firstFree({ cluster }: Observed, names: readonly string[]): number {
   const ordinals = names.map((name) => ordinalOf(cluster.metadata.name, name) ?? -1);
   return Math.max(-1, ...ordinals) + 1;
 }
 
-const firstFreeClaim = (claims: readonly ObservedClaim[]): number =>
-  Math.max(-1, ...claims.map(({ ordinal }) => ordinal)) + 1;
+function firstFreeClaim(claims: readonly ObservedClaim[]): number {
+  return Math.max(-1, ...claims.map(({ ordinal }) => ordinal)) + 1;
+}

@@ -33,9 +33,11 @@ export function planRestore(
   return isCurrent ? newClaim : remove("the spec has changed");
 }
 
-const create = (object: KubeObject): KubeAction => ({
-  type: "apply",
-  object,
-  isNew: true,
-  why: "created",
-});
+function create(object: KubeObject): KubeAction {
+  return {
+    type: "apply",
+    object,
+    isNew: true,
+    why: "created",
+  };
+}

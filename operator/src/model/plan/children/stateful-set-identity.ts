@@ -43,10 +43,12 @@ export function keepIdentity({ children }: Observed, object: KubeObject): KubeOb
 }
 
 /** The intent as far as the live object can be changed to it. */
-export const withIdentityOf = (live: KubeObject, intent: KubeObject): KubeObject => ({
-  ...intent,
-  spec: { ...specOf(intent), ...specOf(identityOf(live)) },
-});
+export function withIdentityOf(live: KubeObject, intent: KubeObject): KubeObject {
+  return {
+    ...intent,
+    spec: { ...specOf(intent), ...specOf(identityOf(live)) },
+  };
+}
 
 function identityOf(object: KubeObject): KubeObject {
   const { apiVersion, kind, metadata } = object;
@@ -60,4 +62,6 @@ function identityOf(object: KubeObject): KubeObject {
   };
 }
 
-const specOf = ({ spec }: KubeObject): JsonObject => (isJsonObject(spec) ? spec : {});
+function specOf({ spec }: KubeObject): JsonObject {
+  return isJsonObject(spec) ? spec : {};
+}

@@ -8,14 +8,17 @@ import type { Observed, ObservedClaim } from "../../observed.ts";
 import { compareQuantities } from "../../quantity.ts";
 import { isGoing } from "../facts/store-views.ts";
 
-const isLess = (a: string, b: string): boolean => (compareQuantities(a, b) ?? 0) < 0;
+function isLess(a: string, b: string): boolean {
+  return (compareQuantities(a, b) ?? 0) < 0;
+}
 
 /**
  * What a claim asked for and has. Providers round up, so its volume may have more; a growth that
  * has not happened is only asked for.
  */
-const grantedTo = ({ requested, capacity }: ObservedClaim): string =>
-  capacity !== null && isLess(capacity, requested) ? capacity : requested;
+function grantedTo({ requested, capacity }: ObservedClaim): string {
+  return capacity !== null && isLess(capacity, requested) ? capacity : requested;
+}
 
 /** The claim with the largest volume, if that is larger than the spec says. */
 function findLarger({ cluster, claims }: Observed): ObservedClaim | null {

@@ -9,20 +9,26 @@ import { type Facts, leaderOf } from "./facts.ts";
 import type { Place } from "./instances.ts";
 
 /** Whether the Service sends new connections to this pod. */
-export const isEndpoint = (place: Place | null): boolean =>
-  place?.pod?.isReady === true && place.pod.deletingUntil === null;
+export function isEndpoint(place: Place | null): boolean {
+  return place?.pod?.isReady === true && place.pod.deletingUntil === null;
+}
 
 /** Whether the node itself serves, whatever the other containers of its pod do. */
-export const isNodeReady = (place: Place | null): boolean =>
-  place?.node?.type === "responded" && place.node.isReady;
+export function isNodeReady(place: Place | null): boolean {
+  return place?.node?.type === "responded" && place.node.isReady;
+}
 
-const alarmsOf = (place: Place | null): readonly Alarm[] =>
-  place?.node?.type === "responded" ? (place.node.alarms ?? []) : [];
+function alarmsOf(place: Place | null): readonly Alarm[] {
+  return place?.node?.type === "responded" ? (place.node.alarms ?? []) : [];
+}
 
-export const isAuditBlocked = (place: Place | null): boolean =>
-  alarmsOf(place).some(({ code }) => code === "AUDIT_LOG_BLOCKED");
+export function isAuditBlocked(place: Place | null): boolean {
+  return alarmsOf(place).some(({ code }) => code === "AUDIT_LOG_BLOCKED");
+}
 
-const describeAlarm = (name: string, { message }: Alarm): string => `${name}: ${message}`;
+function describeAlarm(name: string, { message }: Alarm): string {
+  return `${name}: ${message}`;
+}
 
 /** Why every write that stores data is rejected. Returns null if some can succeed. */
 export function whyWritesAreRejected(facts: Facts): string | null {

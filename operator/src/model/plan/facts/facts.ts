@@ -83,7 +83,9 @@ export interface Facts {
   readonly recovery: Recovery | null;
 }
 
-export const quorumOf = (voters: number): number => Math.floor(voters / 2) + 1;
+export function quorumOf(voters: number): number {
+  return Math.floor(voters / 2) + 1;
+}
 
 export function factsOf(observed: Observed): Facts {
   const { cluster, statefulSet } = observed;
@@ -148,25 +150,33 @@ function revisionOf(statefulSet: ObservedStatefulSet | null): string | null {
 }
 
 /** Ordinals that the spec asks for. */
-export const isWanted = ({ spec }: Facts, ordinal: number): boolean => ordinal < spec.replicas;
+export function isWanted({ spec }: Facts, ordinal: number): boolean {
+  return ordinal < spec.replicas;
+}
 
-export const memberAt = ({ members }: Facts, place: Place): MemberFact | null =>
-  members.find(({ name }) => name === place.name) ?? null;
+export function memberAt({ members }: Facts, place: Place): MemberFact | null {
+  return members.find(({ name }) => name === place.name) ?? null;
+}
 
 /** Whether its node would have something else after a restart that it needs. */
-export const isOutdated = (facts: Facts, { pod }: Place): boolean =>
-  facts.updateRevision !== null &&
-  pod !== null &&
-  (pod.revision !== facts.updateRevision || hasFormerKey(facts, pod));
+export function isOutdated(facts: Facts, { pod }: Place): boolean {
+  return (
+    facts.updateRevision !== null &&
+    pod !== null &&
+    (pod.revision !== facts.updateRevision || hasFormerKey(facts, pod))
+  );
+}
 
 function hasFormerKey({ formerKeys }: Facts, { createdAt = 0 }: ObservedPod): boolean {
   if (formerKeys == null) return false;
   return formerKeys.from <= createdAt && createdAt < formerKeys.until;
 }
 
-export const leaderOf = ({ members }: Facts): MemberFact | null =>
-  members.find(({ isLeader }) => isLeader) ?? null;
+export function leaderOf({ members }: Facts): MemberFact | null {
+  return members.find(({ isLeader }) => isLeader) ?? null;
+}
 
 /** `2 of 3 voters are healthy, 2 are needed` */
-export const describeQuorum = ({ voters, healthy, needed }: Quorum): string =>
-  `${healthy} of ${voters} voters are healthy, ${needed} are needed`;
+export function describeQuorum({ voters, healthy, needed }: Quorum): string {
+  return `${healthy} of ${voters} voters are healthy, ${needed} are needed`;
+}

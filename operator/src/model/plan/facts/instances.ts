@@ -80,8 +80,9 @@ export function isFailing({ problem, phase, isReady }: ObservedPod): boolean {
   return LASTING_PROBLEMS.has(reason) || phase === "Failed" || phase === "Succeeded";
 }
 
-export const isUnscheduled = ({ phase, nodeName }: ObservedPod): boolean =>
-  phase === "Pending" && nodeName === null;
+export function isUnscheduled({ phase, nodeName }: ObservedPod): boolean {
+  return phase === "Pending" && nodeName === null;
+}
 
 /**
  * Whether a pod does not get on by itself: it fails, finds no place, or its program has never
@@ -116,5 +117,6 @@ export function describePlace({ name, pod, node, standing }: Place): string {
   return `${name} is not ready${reasons === "" ? "" : `: ${reasons}`}`;
 }
 
-const reasonsOf = (node: NodeView | null): string =>
-  node?.type === "responded" ? node.reasons.join(", ") : "";
+function reasonsOf(node: NodeView | null): string {
+  return node?.type === "responded" ? node.reasons.join(", ") : "";
+}

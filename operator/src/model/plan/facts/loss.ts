@@ -54,19 +54,23 @@ export function hasOversizedClaim({ statefulSet, now }: Facts, { claim }: Place)
 }
 
 /** A class that provisions nothing keeps the pod from starting and reporting that it is blank. */
-const hasUnboundFormerClaim = ({ cluster }: Facts, { claim }: Place): boolean =>
-  claim?.phase === "Pending" &&
-  claim.requestedClass !== undefined &&
-  hasFormerClass(cluster, claim);
+function hasUnboundFormerClaim({ cluster }: Facts, { claim }: Place): boolean {
+  return (
+    claim?.phase === "Pending" &&
+    claim.requestedClass !== undefined &&
+    hasFormerClass(cluster, claim)
+  );
+}
 
 /**
  * A deletion can't be taken back, and Kubernetes finishes it when no pod uses the claim any more.
  * Null: the claim stays.
  */
-export const whyDoomed = ({ claim }: Place): string | null =>
-  claim?.isDeleting === true
+export function whyDoomed({ claim }: Place): string | null {
+  return claim?.isDeleting === true
     ? `volume claim ${claim.name} was deleted, and its data exists only as long as the pod`
     : null;
+}
 
 /** Why the node at this place can't come back by itself; null when it can, or a person must act. */
 export function whyUnreachable({ now }: Facts, { pod, claim, standing }: Place): string | null {

@@ -31,8 +31,11 @@ function hasNoVolume({ now, rejectedPods, places }: Facts, name: string): boolea
   return claim.phase === "Lost" || (claim.isUnprovisioned === true && isOld(claim.createdAt));
 }
 
-const mayFormQuorum = (facts: Facts, voters: readonly Member[]): boolean =>
-  voters.filter((voter) => whyDataIsGone(facts, voter) === null).length >= quorumOf(voters.length);
+function mayFormQuorum(facts: Facts, voters: readonly Member[]): boolean {
+  return (
+    voters.filter((voter) => whyDataIsGone(facts, voter) === null).length >= quorumOf(voters.length)
+  );
+}
 
 /**
  * Without a leader, the member list comes from the status and may be out of date: leaders promote

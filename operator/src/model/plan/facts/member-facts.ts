@@ -53,12 +53,13 @@ export function membersOf(
     .sort((a, b) => (a.ordinal ?? -1) - (b.ordinal ?? -1) || a.nodeId - b.nodeId);
 }
 
-const rememberedMembers = ({ status }: KVCluster): readonly Member[] =>
-  (status?.members ?? []).map(({ name, nodeId, role }) => ({
+function rememberedMembers({ status }: KVCluster): readonly Member[] {
+  return (status?.members ?? []).map(({ name, nodeId, role }) => ({
     id: nodeId,
     name,
     role: role === "learner" ? "learner" : "voter",
   }));
+}
 
 interface Surroundings {
   readonly cluster: KVCluster;

@@ -11,8 +11,9 @@ import type { Problem } from "../status/problem.ts";
 import type { Facts } from "./facts.ts";
 
 /** Why the Service for clients can't reach the pods. Returns null if it can. */
-export const whyUnroutable = (observed: Observed): string | null =>
-  serviceFault(observed, childNames(observed.cluster.metadata.name).clientService);
+export function whyUnroutable(observed: Observed): string | null {
+  return serviceFault(observed, childNames(observed.cluster.metadata.name).clientService);
+}
 
 function serviceFault({ cluster, children }: Observed, name: string): string | null {
   const service = children.get(`Service/${name}`);
@@ -76,10 +77,11 @@ function objectFault(object: KubeObject): string | null {
 }
 
 /** Volume claims that are lost, unbound, or smaller than requested. */
-export const findVolumeProblems = ({ places, replicas }: Facts): readonly Problem[] =>
-  places.flatMap(({ claim, ordinal }) =>
+export function findVolumeProblems({ places, replicas }: Facts): readonly Problem[] {
+  return places.flatMap(({ claim, ordinal }) =>
     claim === null || claim.isDeleting || ordinal >= replicas ? [] : claimProblems(claim),
   );
+}
 
 function claimProblems(claim: ObservedClaim): readonly Problem[] {
   const { name, phase, requested, capacity, resizeError } = claim;

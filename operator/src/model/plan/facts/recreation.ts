@@ -30,8 +30,9 @@ export function withInheritedStatus(observed: Observed): Observed {
 }
 
 /** The last `kubectl rollout restart`. The status remembers it while there is no StatefulSet. */
-export const restartedAtOf = ({
+export function restartedAtOf({
   cluster,
   statefulSet,
-}: Pick<Observed, "cluster" | "statefulSet">): string | undefined =>
-  statefulSet?.restartedAt ?? cluster.status?.restartedAt;
+}: Pick<Observed, "cluster" | "statefulSet">): string | undefined {
+  return statefulSet?.restartedAt ?? cluster.status?.restartedAt;
+}

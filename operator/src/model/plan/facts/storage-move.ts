@@ -27,11 +27,14 @@ export function hasFormerClass(cluster: KVCluster, claim: ObservedClaim): boolea
 }
 
 /** Whether claims that are created now get the class of the spec. */
-export const isTemplateCurrent = ({
+export function isTemplateCurrent({
   cluster,
   statefulSet,
-}: Pick<Observed, "cluster" | "statefulSet">): boolean =>
-  statefulSet?.isDeleting === false && statefulSet.requestedClass === requestedClassOf(cluster);
+}: Pick<Observed, "cluster" | "statefulSet">): boolean {
+  return (
+    statefulSet?.isDeleting === false && statefulSet.requestedClass === requestedClassOf(cluster)
+  );
+}
 
 /** Null if no move is wanted or under way. */
 export function storageMoveOf(
@@ -71,5 +74,6 @@ function canStart(observed: Observed, members: readonly MemberFact[]): boolean {
 }
 
 /** The number of members that a move adds to `spec.replicas`. */
-export const extraMembers = ({ spec }: KVCluster, move: StorageMoveStatus | null): number =>
-  spec.replicas > 0 && move?.extraMember !== undefined ? 1 : 0;
+export function extraMembers({ spec }: KVCluster, move: StorageMoveStatus | null): number {
+  return spec.replicas > 0 && move?.extraMember !== undefined ? 1 : 0;
+}

@@ -24,8 +24,9 @@ export interface StoreViews {
 }
 
 /** Data of a KVCluster of this name that was deleted: they are gone in a moment. */
-export const isGoing = ({ isDeleting, isDoomed }: ObservedClaim): boolean =>
-  isDeleting || isDoomed === true;
+export function isGoing({ isDeleting, isDoomed }: ObservedClaim): boolean {
+  return isDeleting || isDoomed === true;
+}
 
 /** Nodes on claims that stay: an id that goes with its data is none to remember. */
 function lastingOf({ nodes, pods, claims }: Observed): readonly NodeView[] {
@@ -35,8 +36,9 @@ function lastingOf({ nodes, pods, claims }: Observed): readonly NodeView[] {
 }
 
 /** Once a backup is restored the store exists, before any of its nodes runs. */
-const restoredId = ({ restorePod }: Observed): string | null =>
-  restorePod?.outcome.type === "restored" ? restorePod.outcome.clusterId : null;
+function restoredId({ restorePod }: Observed): string | null {
+  return restorePod?.outcome.type === "restored" ? restorePod.outcome.clusterId : null;
+}
 
 export function storeViewsOf(observed: Observed): StoreViews {
   const { cluster, nodes } = observed;
@@ -50,8 +52,9 @@ export function storeViewsOf(observed: Observed): StoreViews {
   return { clusterId, conflict, views, leaderView: findLeaderView(views), newestView };
 }
 
-const byKnowledge = ({ node: a }: ClusterStatus, { node: b }: ClusterStatus): number =>
-  b.commitIndex - a.commitIndex || a.id - b.id;
+function byKnowledge({ node: a }: ClusterStatus, { node: b }: ClusterStatus): number {
+  return b.commitIndex - a.commitIndex || a.id - b.id;
+}
 
 /** A leader of an older term than somebody knows of may have been deposed: it is not believed. */
 function findLeaderView(views: readonly ClusterStatus[]): ClusterStatus | null {

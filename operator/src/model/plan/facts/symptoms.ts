@@ -18,7 +18,9 @@ export interface Grace {
 export const leaderless: Grace = { symptom: "NoLeader", ms: STUCK_AFTER_MS };
 
 /** The node in a pod is ready, and the pod isn't. */
-export const podNotReady = (pod: string): string => `PodNotReady/${pod}`;
+export function podNotReady(pod: string): string {
+  return `PodNotReady/${pod}`;
+}
 
 export interface History {
   /** The status that the KVCluster has now. */
@@ -34,8 +36,9 @@ function firstSeen({ live, now }: History, symptom: string): number {
 }
 
 /** Whether a symptom that is present now has outlasted its grace period. */
-export const hasLasted = (history: History, { symptom, ms }: Grace): boolean =>
-  history.now - firstSeen(history, symptom) >= ms;
+export function hasLasted(history: History, { symptom, ms }: Grace): boolean {
+  return history.now - firstSeen(history, symptom) >= ms;
+}
 
 /** The `symptoms` field of a status in which exactly these symptoms are present. */
 export function recordSymptoms(

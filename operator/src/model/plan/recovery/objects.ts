@@ -34,13 +34,14 @@ export function planRecovery(
 }
 
 /** A pod on a machine that is gone stays Terminating, and keeps its volume attached. */
-const forceStop = ({ pods, recoveryPods, now }: Observed): readonly KubeAction[] =>
-  [...pods, ...recoveryPods]
+function forceStop({ pods, recoveryPods, now }: Observed): readonly KubeAction[] {
+  return [...pods, ...recoveryPods]
     .filter(({ deletingUntil }) => deletingUntil !== null && now > deletingUntil)
     .map(({ name, uid }) => {
       const why = "its kubelet doesn't respond";
       return { type: "deletePod", pod: name, uid, force: true, why };
     });
+}
 
 function planTarget(
   inputs: DesiredInputs,
@@ -92,9 +93,11 @@ function supersedeOldClaims(observed: Observed): readonly KubeAction[] {
     .map(({ name, uid }) => ({ type: "supersedeClaim", claim: name, uid }));
 }
 
-const create = (object: KubeObject): KubeAction => ({
-  type: "apply",
-  object,
-  isNew: true,
-  why: "created",
-});
+function create(object: KubeObject): KubeAction {
+  return {
+    type: "apply",
+    object,
+    isNew: true,
+    why: "created",
+  };
+}

@@ -102,9 +102,12 @@ function admit(facts: Facts, request: KVRestore): Verdict {
 }
 
 /** A silent node may be overloaded, or reject the operator's token after its Secret changed. */
-const isReadyButUnreachable = ({ place }: MemberFact): boolean =>
-  (place?.standing === "unreachable" || place?.standing === "silent") &&
-  place.pod?.isReady === true;
+function isReadyButUnreachable({ place }: MemberFact): boolean {
+  return (
+    (place?.standing === "unreachable" || place?.standing === "silent") &&
+    place.pod?.isReady === true
+  );
+}
 
 /** Time since the operator first saw the request. */
 function pendingMs({ status }: KVRestore, now: number): number {

@@ -117,8 +117,9 @@ function describeNoSurvivor(retained: readonly VolumeReport[]): string {
 }
 
 /** The most up-to-date log first, as in an election (Raft §5.4.1). */
-const byLastEntry = (a: VolumeReport, b: VolumeReport): number =>
-  (b.lastTerm ?? 0) - (a.lastTerm ?? 0) || (b.lastIndex ?? 0) - (a.lastIndex ?? 0);
+function byLastEntry(a: VolumeReport, b: VolumeReport): number {
+  return (b.lastTerm ?? 0) - (a.lastTerm ?? 0) || (b.lastIndex ?? 0) - (a.lastIndex ?? 0);
+}
 
 function outcomeOf({ recoveryPods }: Observed, job: RecoveryJob): RecoveryOutcome {
   const pod = recoveryPods.find(({ name, subject }) => name === job.pod && subject === job.subject);

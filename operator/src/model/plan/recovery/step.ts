@@ -5,8 +5,9 @@ import { conditionOf } from "../status/condition.ts";
 import { event, type StepResult } from "../steps/step.ts";
 import type { Recovery } from "./state.ts";
 
-export const describeRecovery = ({ request, message }: Recovery): string =>
-  `KVRestore ${request.metadata.name}: ${message}`;
+export function describeRecovery({ request, message }: Recovery): string {
+  return `KVRestore ${request.metadata.name}: ${message}`;
+}
 
 export function recoveryResult(recovery: Recovery): Exclude<StepResult, { readonly type: "act" }> {
   const message = describeRecovery(recovery);

@@ -8,7 +8,9 @@
 import type { KVClusterStatus } from "../../api/types.ts";
 import type { Observed, ObservedClaim } from "../../observed.ts";
 
-export const generationOf = ({ generation = 1 }: ObservedClaim): number => generation;
+export function generationOf({ generation = 1 }: ObservedClaim): number {
+  return generation;
+}
 
 /** The lowest generation that can be current, given that this claim exists. */
 function lowerBound(claim: ObservedClaim): number {
@@ -18,16 +20,17 @@ function lowerBound(claim: ObservedClaim): number {
 }
 
 /** The generation whose claims the nodes mount, from 1. */
-export const currentGeneration = ({
+export function currentGeneration({
   cluster,
   statefulSet,
   claims,
-}: Pick<Observed, "cluster" | "statefulSet" | "claims">): number =>
-  Math.max(
+}: Pick<Observed, "cluster" | "statefulSet" | "claims">): number {
+  return Math.max(
     cluster.status?.volumeGeneration ?? 1,
     statefulSet?.volumeGeneration ?? 1,
     ...claims.map(lowerBound),
   );
+}
 
 /**
  * The observation as the planner uses it: `claims` has only the current generation, and the status

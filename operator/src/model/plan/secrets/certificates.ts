@@ -17,14 +17,16 @@ import type { KubeAction } from "../action.ts";
 import { durationMs, type Lifetime, planRenewal, type RenewalWants } from "./renewal.ts";
 
 /** What the operator issues for a cluster. */
-export const renewalWants = (cluster: KVCluster, now: number): RenewalWants => ({
-  now,
-  lifetimeMs: durationMs(cluster.spec.tls.certificateLifetime),
-  names: [
-    ...(needsClientsCertificate(cluster) ? [clientsCertificate] : []),
-    ...memberNames(cluster),
-  ],
-});
+export function renewalWants(cluster: KVCluster, now: number): RenewalWants {
+  return {
+    now,
+    lifetimeMs: durationMs(cluster.spec.tls.certificateLifetime),
+    names: [
+      ...(needsClientsCertificate(cluster) ? [clientsCertificate] : []),
+      ...memberNames(cluster),
+    ],
+  };
+}
 
 export function planCertificates(observed: Observed): readonly KubeAction[] {
   const { cluster, certificates, now, strangers } = observed;
@@ -54,8 +56,9 @@ export function certificateFaults({ cluster, certificates, now }: Observed): rea
   ];
 }
 
-const lifetimeText = ({ notBefore, notAfter }: Lifetime): string =>
-  `from ${formatTime(notBefore)} until ${formatTime(notAfter)} only`;
+function lifetimeText({ notBefore, notAfter }: Lifetime): string {
+  return `from ${formatTime(notBefore)} until ${formatTime(notAfter)} only`;
+}
 
 /** Why cert-manager issues nothing, in words that say what to do. */
 export function certManagerFaults({

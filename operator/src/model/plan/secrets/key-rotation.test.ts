@@ -46,12 +46,16 @@ function observedWith({ spec = encryption, ring = {}, told, status, hours = 0 }:
   return { ...observed, now: NOW + hours * HOUR, nodes: [leading, ...others] };
 }
 
-const actionsFor = (given: Given): readonly string[] =>
-  planKeyRotation(observedWith(given)).map((action) =>
+function actionsFor(given: Given): readonly string[] {
+  return planKeyRotation(observedWith(given)).map((action) =>
     action.type === "deleteKeys" ? `delete ${action.keys.join()}` : action.type,
   );
+}
 
-const at = (hours: number): string => formatTime(NOW + hours * HOUR);
+function at(hours: number): string {
+  return formatTime(NOW + hours * HOUR);
+}
+
 const since = { activeKey: "k1", activeSince: at(0), olderKeys: [] };
 
 test("a key is replaced when it is old enough, and not before", () => {

@@ -15,8 +15,9 @@ import { durationMs } from "./renewal.ts";
 /** Nodes take 256 at most. Somebody who prepares a rotation by hand must have room, too. */
 export const RING_KEYS_MAX = 200;
 
-const keyRingOf = ({ cluster, secrets }: Observed): ObservedKeyRing | null =>
-  secrets.get(keyRingSecretName(cluster))?.keyRing ?? null;
+function keyRingOf({ cluster, secrets }: Observed): ObservedKeyRing | null {
+  return secrets.get(keyRingSecretName(cluster))?.keyRing ?? null;
+}
 
 /** As the leader told; null: it isn't known. */
 function toldKeysOf(observed: Observed): ToldKeys | null {
@@ -29,11 +30,14 @@ function toldKeysOf(observed: Observed): ToldKeys | null {
 }
 
 /** Whether all nodes have said that they don't need a key. */
-const isUnneeded = (told: ToldKeys | null, ring: ObservedKeyRing, id: string): boolean =>
-  told !== null &&
-  told.sealingKey === ring.active &&
-  id !== ring.active &&
-  told.needs.some((key) => key.id === id && key.neededBy.length === 0);
+function isUnneeded(told: ToldKeys | null, ring: ObservedKeyRing, id: string): boolean {
+  return (
+    told !== null &&
+    told.sealingKey === ring.active &&
+    id !== ring.active &&
+    told.needs.some((key) => key.id === id && key.neededBy.length === 0)
+  );
+}
 
 /** What status remembers. Left out without rotation. */
 export function encryptionStatusOf(observed: Observed): EncryptionStatus | undefined {
@@ -61,10 +65,10 @@ function activeSinceOf({ cluster, now }: Observed, ring: ObservedKeyRing): strin
   return formatTime(isFirst ? ring.createdAt : now);
 }
 
-const isDue = (since: string | undefined, duration: string | undefined, now: number): boolean => {
+function isDue(since: string | undefined, duration: string | undefined, now: number): boolean {
   const begin = since === undefined ? null : parseTime(since);
   return begin !== null && duration !== undefined && now - begin >= durationMs(duration);
-};
+}
 
 /** One change at a time, and none while a rotation is under way. */
 export function planKeyRotation(observed: Observed): readonly KubeAction[] {

@@ -10,7 +10,9 @@ const START = Date.UTC(2026, 0, 1);
 const names = ["clients"];
 const nothing: ObservedCertificates = { caCerts: [], caCertsText: "", certificates: [] };
 
-const wanted = (now: number, ms = lifetimeMs): RenewalWants => ({ now, lifetimeMs: ms, names });
+function wanted(now: number, ms = lifetimeMs): RenewalWants {
+  return { now, lifetimeMs: ms, names };
+}
 
 /** What the Secrets hold after the operator has done what was planned. */
 function renew(
@@ -21,8 +23,7 @@ function renew(
   const renewal = planRenewal(state, wants);
   if (renewal === null) return state;
   const { ca, kept, signer, lifetime } = renewal;
-  const added: readonly ObservedCa[] =
-    ca === null ? [] : [{ id: made(), hasKey: true, ...ca }];
+  const added: readonly ObservedCa[] = ca === null ? [] : [{ id: made(), hasKey: true, ...ca }];
   const caCerts = [...added, ...kept];
   const issuer = signer?.id ?? added[0]?.id ?? assert.fail("nobody signs");
   const issued = renewal.names.map((name) => ({ name, ...lifetime, issuer, lacks: [] }));
@@ -81,8 +82,10 @@ for (const trial of ["24h", "5m"]) {
 }
 
 const settled = renew(nothing, wanted(START), () => "first");
-const at = (days: number, state = settled): string | null =>
-  planRenewal(state, { now: START + days * DAY, lifetimeMs, names })?.why ?? null;
+
+function at(days: number, state = settled): string | null {
+  return planRenewal(state, { now: START + days * DAY, lifetimeMs, names })?.why ?? null;
+}
 
 test("a certificate is renewed when it's due, and for no other reason", () => {
   const certificate = settled.certificates[0] ?? assert.fail("there is one");

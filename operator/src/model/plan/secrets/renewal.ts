@@ -4,11 +4,7 @@
  * has a sixth left, so that every client trusts it by then. The old one stays published until it
  * expires.
  */
-import type {
-  ObservedCa,
-  ObservedCertificate,
-  ObservedCertificates,
-} from "../../observed.ts";
+import type { ObservedCa, ObservedCertificate, ObservedCertificates } from "../../observed.ts";
 
 export interface Lifetime {
   /** ms since the epoch. */
@@ -32,10 +28,12 @@ export function durationMs(text: string): number {
   return minutes * 60_000;
 }
 
-const lifetimeFrom = (now: number, ms: number): Lifetime => ({
-  notBefore: now - Math.min(backdatedMsMax, ms * backdatedPart),
-  notAfter: now + ms,
-});
+function lifetimeFrom(now: number, ms: number): Lifetime {
+  return {
+    notBefore: now - Math.min(backdatedMsMax, ms * backdatedPart),
+    notAfter: now + ms,
+  };
+}
 
 /** Their order is that of their beginnings, so it begins after the one before. */
 function successorOf(newest: Lifetime | undefined, { now, lifetimeMs }: RenewalWants): Lifetime {
@@ -43,11 +41,13 @@ function successorOf(newest: Lifetime | undefined, { now, lifetimeMs }: RenewalW
   return { notBefore: Math.max(notBefore, (newest?.notBefore ?? 0) + 1_000), notAfter };
 }
 
-const isPast = ({ notBefore, notAfter }: Lifetime, part: number, now: number): boolean =>
-  now >= notBefore + (notAfter - notBefore) * part;
+function isPast({ notBefore, notAfter }: Lifetime, part: number, now: number): boolean {
+  return now >= notBefore + (notAfter - notBefore) * part;
+}
 
-const isDue = (lifetime: Lifetime, now: number): boolean =>
-  isPast(lifetime, renewedAfter, now) || now >= lifetime.notAfter - deliveryMsMax;
+function isDue(lifetime: Lifetime, now: number): boolean {
+  return isPast(lifetime, renewedAfter, now) || now >= lifetime.notAfter - deliveryMsMax;
+}
 
 export interface Renewal {
   /** Those that stay published, newest first. */

@@ -61,9 +61,12 @@ function downloadSecrets({ spec, status }: KVCluster): readonly NeededSecret[] {
  * Nodes may have begun to store values. The cluster's ID says so later, and a cache later still: a
  * Secret that is deleted right after the start must not be made again.
  */
-const holdsData = ({ cluster, claims }: Observed): boolean =>
-  cluster.status?.clusterId !== undefined ||
-  claims.some((claim) => claim.phase === "Bound" && !isGoing(claim) && claim.isEmpty !== true);
+function holdsData({ cluster, claims }: Observed): boolean {
+  return (
+    cluster.status?.clusterId !== undefined ||
+    claims.some((claim) => claim.phase === "Bound" && !isGoing(claim) && claim.isEmpty !== true)
+  );
+}
 
 /**
  * Whether a Secret of ours must not be made again because the one that is gone is still in use. A
@@ -77,11 +80,13 @@ function isIrreplaceable(observed: Observed, contents: Contents | null): boolean
   return contents === "peerSecret" && holdsData(observed);
 }
 
-const isStranger = ({ strangers }: Observed, name: string): boolean =>
-  strangers.has(`Secret/${name}`);
+function isStranger({ strangers }: Observed, name: string): boolean {
+  return strangers.has(`Secret/${name}`);
+}
 
-const isToBeRestored = ({ spec, status }: KVCluster): boolean =>
-  spec.bootstrap.restore !== undefined && status?.clusterId === undefined;
+function isToBeRestored({ spec, status }: KVCluster): boolean {
+  return spec.bootstrap.restore !== undefined && status?.clusterId === undefined;
+}
 
 export function planSecrets(observed: Observed): readonly KubeAction[] {
   const { cluster, secrets } = observed;

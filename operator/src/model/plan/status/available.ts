@@ -12,11 +12,13 @@ import type { AvailableReason } from "./reasons.ts";
 
 type Availability = Finding<AvailableReason>;
 
-const unavailable = (reason: AvailableReason, message: string): Availability => ({
-  status: "False",
-  reason,
-  message,
-});
+function unavailable(reason: AvailableReason, message: string): Availability {
+  return {
+    status: "False",
+    reason,
+    message,
+  };
+}
 
 export function findAvailable(facts: Facts, children: ChildrenPlan): Availability {
   const { spec, clusterId, conflictingIds, leaderView, quorum, restore } = facts;
@@ -56,8 +58,9 @@ function findUnserved(facts: Facts, { whyUnroutable }: ChildrenPlan): Availabili
 }
 
 /** Whether only a recovery or a backup can bring the store back. */
-export const isBeyondRepair = ({ reason }: Availability): boolean =>
-  reason === "RecoveryRequired" || reason === "DataLost";
+export function isBeyondRepair({ reason }: Availability): boolean {
+  return reason === "RecoveryRequired" || reason === "DataLost";
+}
 
 /** Whether a majority of the voters runs, and the operator still knows no leader. */
 export function isLeaderless({ leaderView, members, quorum }: Facts): boolean {
@@ -82,7 +85,9 @@ export function isDataLost({ clusterId, places, replicas, spec }: Facts): boolea
   return blank.length >= replicas && places.every(({ pod, standing }) => isNothing(pod, standing));
 }
 
-const isNothing = (pod: unknown, standing: string): boolean => pod === null || standing === "blank";
+function isNothing(pod: unknown, standing: string): boolean {
+  return pod === null || standing === "blank";
+}
 
 function findWithoutLeader(facts: Facts): Availability {
   const { needed } = facts.quorum;
@@ -99,7 +104,8 @@ function findWithoutLeader(facts: Facts): Availability {
     return { status: "Unknown", reason: "StoreUnreachable", message };
   }
   const away = voters.filter(({ takesPart }) => !takesPart).map(describeMember);
-  const message = voters.length === 0 ? "no node has responded yet" : `${count}; ${away.join("; ")}`;
+  const message =
+    voters.length === 0 ? "no node has responded yet" : `${count}; ${away.join("; ")}`;
   // Nodes that start for the first time, or after a hibernation, have lost nothing.
   const before = conditionOf(facts.cluster.status, "Available")?.reason;
   const isStarting = before !== undefined && STARTS.has(before);
@@ -114,8 +120,9 @@ const STARTS: ReadonlySet<string> = new Set<AvailableReason>([
   "WaitingForNodes",
 ]);
 
-const describeMember = ({ place, name }: MemberFact): string =>
-  place === null ? `pod ${name} does not exist` : describePlace(place);
+function describeMember({ place, name }: MemberFact): string {
+  return place === null ? `pod ${name} does not exist` : describePlace(place);
+}
 
 function showPods({ cluster: { metadata } }: Facts): string {
   const labels = Object.entries(selectorLabels(metadata.name)).map(([k, v]) => `${k}=${v}`);

@@ -25,7 +25,9 @@ export function toCondition(
   };
 }
 
-export const conditionOf = (
+export function conditionOf(
   status: KVClusterStatus | undefined,
   type: Condition["type"],
-): Condition | null => status?.conditions?.find((condition) => condition.type === type) ?? null;
+): Condition | null {
+  return status?.conditions?.find((condition) => condition.type === type) ?? null;
+}

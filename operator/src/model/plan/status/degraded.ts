@@ -29,12 +29,13 @@ export function findDegraded(problems: readonly Problem[]): Finding<DegradedReas
 }
 
 /** What another message says as well is left out. */
-const withoutRepeats = (messages: readonly string[]): readonly string[] =>
-  messages.filter(
+function withoutRepeats(messages: readonly string[]): readonly string[] {
+  return messages.filter(
     (message, i) =>
       messages.indexOf(message) === i &&
       !messages.some((other) => other !== message && other.includes(message)),
   );
+}
 
 /** All problems, including those in their grace period, most severe first. */
 export function findProblems(facts: Facts, sources: DegradedSources): readonly Problem[] {
@@ -83,21 +84,23 @@ function findForeign({ places, conflictingIds, clusterId }: Facts): readonly Pro
 }
 
 /** A downgrade went too far. The data is whole, so nothing of it may be replaced. */
-const findIncompatible = (facts: Facts): readonly Problem[] =>
-  facts.places
+function findIncompatible(facts: Facts): readonly Problem[] {
+  return facts.places
     .filter(({ standing }) => standing === "incompatible")
     .map((place) => ({
       reason: "MemberIncompatible",
       message: describePlace(place),
       ...stallOf(facts, place, stallsAfterMs.rejected),
     }));
+}
 
 /** A mistaken `kubectl delete pvc`: nothing is lost yet, and deleting a pod would lose it. */
-const findDoomed = (facts: Facts): readonly Problem[] =>
-  facts.places.flatMap((place): readonly Problem[] => {
+function findDoomed(facts: Facts): readonly Problem[] {
+  return facts.places.flatMap((place): readonly Problem[] => {
     const why = place.pod === null || memberAt(facts, place) === null ? null : whyDoomed(place);
     return why === null ? [] : [{ reason: "ClaimDeleted", message: `${place.name}: ${why}` }];
   });
+}
 
 /** Members that will be replaced, or would be if they were allowed to. */
 function findSickMembers(facts: Facts): readonly Problem[] {
@@ -112,8 +115,8 @@ function findSickMembers(facts: Facts): readonly Problem[] {
 }
 
 /** Nothing but the StatefulSet's Events tells why these pods don't exist, and some are dropped. */
-const findRejected = ({ rejectedPods, now }: Facts): readonly Problem[] =>
-  rejectedPods
+function findRejected({ rejectedPods, now }: Facts): readonly Problem[] {
+  return rejectedPods
     .filter(({ since }) => now - since > DEGRADED_AFTER_MS)
     .map(({ name, why }) => ({
       reason: "PodFailing",
@@ -123,6 +126,7 @@ const findRejected = ({ rejectedPods, now }: Facts): readonly Problem[] =>
           : `pod ${name} is rejected by the API server: ${why}`,
       stallsAfterMs: why === null ? stallsAfterMs.slow : stallsAfterMs.rejected,
     }));
+}
 
 /** Events of blocked steps that are reasons here, too. */
 const BLOCKED = ["RestoreFailed", "ReplacementBraked", "RollFailing"] as const;

@@ -76,8 +76,9 @@ function tellMembers(
   return [...events, ...gone, ...(isNewLeader ? [event("LeaderChanged", note)] : [])];
 }
 
-const countVoters = (members: readonly MemberStatus[]): number =>
-  members.filter(({ role }) => role !== "learner").length;
+function countVoters(members: readonly MemberStatus[]): number {
+  return members.filter(({ role }) => role !== "learner").length;
+}
 
 interface MemberNews {
   /** Entries that it is behind; null when the leader did not tell. */

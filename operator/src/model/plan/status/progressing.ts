@@ -18,8 +18,9 @@ export function findProgressing(facts: Facts, sources: DegradedSources): Progres
 }
 
 /** What a mutating webhook changed is as its owner wants it: told, and no fault. */
-export const describeMutated = (mutated: readonly string[]): string =>
-  `changed by a mutating webhook: ${mutated.join(", ")}`;
+export function describeMutated(mutated: readonly string[]): string {
+  return `changed by a mutating webhook: ${mutated.join(", ")}`;
+}
 
 function findProgress(facts: Facts, { available, outcome, children }: DegradedSources): Progress {
   const { act, pending } = outcome;

@@ -16,7 +16,9 @@ function rowsUnder(heading: string): readonly (readonly string[])[] {
   return rows.slice(2).map((row) => row.split("|").map((cell) => cell.trim()));
 }
 
-const nameIn = (cell: string | undefined): string => (cell ?? "").replaceAll("`", "");
+function nameIn(cell: string | undefined): string {
+  return (cell ?? "").replaceAll("`", "");
+}
 
 test("each reason of a condition is explained, and no other", () => {
   for (const [type, reasons] of Object.entries(conditionReasons)) {

@@ -92,5 +92,6 @@ export function withFailedAction(
 }
 
 /** Most steps are blocked by members that are down, and a machine takes minutes to reboot. */
-const patienceWith = (event: EventReason): number =>
-  event === "RestoreFailed" ? stallsAfterMs.rejected : stallsAfterMs.slow;
+function patienceWith(event: EventReason): number {
+  return event === "RestoreFailed" ? stallsAfterMs.rejected : stallsAfterMs.slow;
+}

@@ -24,16 +24,21 @@ function given(type: Condition["type"], reason: string, status: Condition["statu
   return { type, status, reason, message: "", observedGeneration: 1, lastTransitionTime };
 }
 
-const before = (condition: Condition): KVClusterStatus => ({
-  clusterId: CLUSTER_ID,
-  conditions: [condition],
-});
+function before(condition: Condition): KVClusterStatus {
+  return {
+    clusterId: CLUSTER_ID,
+    conditions: [condition],
+  };
+}
 
-const all = (what: "blank" | "unreachable"): NonNullable<Scene["nodes"]> => ({
-  0: what,
-  1: what,
-  2: what,
-});
+function all(what: "blank" | "unreachable"): NonNullable<Scene["nodes"]> {
+  return {
+    0: what,
+    1: what,
+    2: what,
+  };
+}
+
 const members = [0, 1, 2].map(
   (i) => ({ name: `demo-${i}`, nodeId: 10 + i, role: "voter", health: "healthy" }) as const,
 );

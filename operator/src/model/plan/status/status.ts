@@ -68,10 +68,12 @@ export function statusOf(facts: Facts, sources: StatusSources): KVClusterStatus 
 }
 
 /** `withCurrentGeneration` has brought these fields up to date. */
-const lineageOf = ({ recoveredFrom, volumeGeneration }: KVClusterStatus): KVClusterStatus => ({
-  ...(recoveredFrom === undefined ? {} : { recoveredFrom }),
-  ...(volumeGeneration === undefined ? {} : { volumeGeneration }),
-});
+function lineageOf({ recoveredFrom, volumeGeneration }: KVClusterStatus): KVClusterStatus {
+  return {
+    ...(recoveredFrom === undefined ? {} : { recoveredFrom }),
+    ...(volumeGeneration === undefined ? {} : { volumeGeneration }),
+  };
+}
 
 function conditionsOf(
   facts: Facts,
@@ -109,14 +111,17 @@ function conditionsOf(
   };
 }
 
-const blockedOf = ({ pending }: StepsOutcome): readonly string[] => [
-  ...new Set(pending.flatMap((result) => (result.type === "blocked" ? [result.event] : []))),
-];
+function blockedOf({ pending }: StepsOutcome): readonly string[] {
+  return [
+    ...new Set(pending.flatMap((result) => (result.type === "blocked" ? [result.event] : []))),
+  ];
+}
 
-const mutatedOf = ({ mutated }: ChildrenPlan): readonly string[] =>
-  mutated
+function mutatedOf({ mutated }: ChildrenPlan): readonly string[] {
+  return mutated
     .slice(0, statusLimits.mutated)
     .map((text) => text.slice(0, statusLimits.mutatedCharacters));
+}
 
 function toMemberStatus({ cluster }: Facts, member: MemberFact): MemberStatus {
   const { name, nodeId, isVoter, isLeader, health, place } = member;

@@ -19,14 +19,18 @@ import { event, type Step, type StepResult } from "./step.ts";
 
 const reason = "MovingVolumes";
 
-const wait = (message: string): StepResult => ({ type: "wait", reason, message });
+function wait(message: string): StepResult {
+  return { type: "wait", reason, message };
+}
 
-const blocked = (message: string): StepResult => ({
-  type: "blocked",
-  reason: "MoveBlocked",
-  message,
-  event: "MoveBlocked",
-});
+function blocked(message: string): StepResult {
+  return {
+    type: "blocked",
+    reason: "MoveBlocked",
+    message,
+    event: "MoveBlocked",
+  };
+}
 
 export const moveVolumes: Step = (facts) => {
   const { cluster, storageMove, leaderView } = facts;

@@ -42,7 +42,10 @@ test("a blank node is not discarded, nor one whose claim waits for its first nod
   assert.equal(respond(removedNodes, { voters: [0, 1], nodes: { 2: "blank" } }), null);
   const podChanges = { 2: { isReady: false, isMachineSilent: true } } as const;
   const scene = { voters: [0, 1], nodes: { 2: "unreachable" }, podChanges } as const;
-  assert.equal(respond(removedNodes, { ...scene, claimChanges: { 2: { phase: "Pending" } } }), null);
+  assert.equal(
+    respond(removedNodes, { ...scene, claimChanges: { 2: { phase: "Pending" } } }),
+    null,
+  );
   assert.deepEqual(respond(removedNodes, scene), both);
 });
 

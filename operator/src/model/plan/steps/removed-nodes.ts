@@ -43,5 +43,6 @@ function whyDiscarded(facts: Facts, place: Place): string | null {
   return why === null || !isLasting(facts, place) ? null : why;
 }
 
-const isLasting = ({ now, spec }: Facts, { pod }: Place): boolean =>
-  pod !== null && now - pod.readySince >= spec.repair.replaceAfterSeconds * 1000;
+function isLasting({ now, spec }: Facts, { pod }: Place): boolean {
+  return pod !== null && now - pod.readySince >= spec.repair.replaceAfterSeconds * 1000;
+}

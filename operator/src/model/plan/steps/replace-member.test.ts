@@ -14,16 +14,19 @@ const silent = { isReady: false, isMachineSilent: true } as const;
 const gone = { 2: { isReady: false, deletingUntil: NOW - 1, readySince: LONG_AGO } };
 
 /** The status of a store whose members have been seen missing for so long. */
-const missingFor = (seconds: number, seenAt = NOW, members = 5): KVClusterStatus => ({
-  clusterId: CLUSTER_ID,
-  members: Array.from({ length: members }, (_, i) => ({
-    name: `demo-${i}`,
-    nodeId: 10 + i,
-    role: "voter",
-    health: "unreachable",
-    missing: { seconds, seenAt: formatTime(seenAt) },
-  })),
-});
+function missingFor(seconds: number, seenAt = NOW, members = 5): KVClusterStatus {
+  return {
+    clusterId: CLUSTER_ID,
+    members: Array.from({ length: members }, (_, i) => ({
+      name: `demo-${i}`,
+      nodeId: 10 + i,
+      role: "voter",
+      health: "unreachable",
+      missing: { seconds, seenAt: formatTime(seenAt) },
+    })),
+  };
+}
+
 const status = missingFor(60);
 
 test("a learner that no node is goes at once, whatever the brakes say", () => {

@@ -45,10 +45,13 @@ interface LostMember {
 }
 
 /** Learners first: without them no majority changes. Then those whose data is gone anyway. */
-const byCost = (a: LostMember, b: LostMember): number =>
-  Number(a.member.isVoter) - Number(b.member.isVoter) ||
-  Number(a.loss.data !== "gone") - Number(b.loss.data !== "gone") ||
-  Number(a.member.isLeader) - Number(b.member.isLeader);
+function byCost(a: LostMember, b: LostMember): number {
+  return (
+    Number(a.member.isVoter) - Number(b.member.isVoter) ||
+    Number(a.loss.data !== "gone") - Number(b.loss.data !== "gone") ||
+    Number(a.member.isLeader) - Number(b.member.isLeader)
+  );
+}
 
 function brake(facts: Facts, { member, loss, why }: LostMember): StepResult | null {
   const blocked = (because: string): StepResult => ({

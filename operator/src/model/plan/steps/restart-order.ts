@@ -14,7 +14,9 @@ import {
 } from "../limits.ts";
 
 /** The member counts toward a quorum and serves, even if its pod isn't ready. */
-const isSound = ({ isCaughtUp, place }: MemberFact): boolean => isCaughtUp && isNodeReady(place);
+function isSound({ isCaughtUp, place }: MemberFact): boolean {
+  return isCaughtUp && isNodeReady(place);
+}
 
 /** Sound, or the operator can't reach it while the leader reports that it is caught up. */
 function isReliable(member: MemberFact): boolean {
@@ -24,22 +26,30 @@ function isReliable(member: MemberFact): boolean {
   return isStaying && isHeard && lag !== null && lag <= CAUGHT_UP_LAG_MAX;
 }
 
-const isSteady = (member: MemberFact): boolean => isSound(member) && isEndpoint(member.place);
+function isSteady(member: MemberFact): boolean {
+  return isSound(member) && isEndpoint(member.place);
+}
 
-const isUnreadyFor = ({ now }: Facts, place: Place | null, ms: number): boolean =>
-  place?.pod != null && !place.pod.isReady && now - place.pod.readySince > ms;
+function isUnreadyFor({ now }: Facts, place: Place | null, ms: number): boolean {
+  return place?.pod != null && !place.pod.isReady && now - place.pod.readySince > ms;
+}
 
 /** Its pod gets no clients, and that isn't just the aftermath of an election. */
-export const isOutOfService = (facts: Facts, { place }: MemberFact): boolean =>
-  (place?.pod != null && isFailing(place.pod)) || isUnreadyFor(facts, place, DEGRADED_AFTER_MS);
+export function isOutOfService(facts: Facts, { place }: MemberFact): boolean {
+  return (
+    (place?.pod != null && isFailing(place.pod)) || isUnreadyFor(facts, place, DEGRADED_AFTER_MS)
+  );
+}
 
 /** By its own report, or else by its readiness probe. */
-const serves = (place: Place | null): boolean =>
-  place?.node?.type === "responded" ? isNodeReady(place) : isEndpoint(place);
+function serves(place: Place | null): boolean {
+  return place?.node?.type === "responded" ? isNodeReady(place) : isEndpoint(place);
+}
 
 /** Such a member isn't part of any working quorum. */
-const knowsNoLeader = ({ place }: MemberFact): boolean =>
-  place?.node?.type === "responded" && place.node.status?.leader === null;
+function knowsNoLeader({ place }: MemberFact): boolean {
+  return place?.node?.type === "responded" && place.node.status?.leader === null;
+}
 
 /** The less a member contributes, the lower its rank. */
 function rankOf(facts: Facts, member: MemberFact): number {
@@ -55,10 +65,11 @@ function rankOf(facts: Facts, member: MemberFact): number {
 }
 
 /** Impaired members first, then followers by descending ordinal, and a working leader last. */
-export const inRestartOrder = (facts: Facts, members: readonly MemberFact[]): MemberFact[] =>
-  members.toSorted(
+export function inRestartOrder(facts: Facts, members: readonly MemberFact[]): MemberFact[] {
+  return members.toSorted(
     (a, b) => rankOf(facts, a) - rankOf(facts, b) || (b.ordinal ?? 0) - (a.ordinal ?? 0),
   );
+}
 
 /**
  * The member that has to recover before `next` restarts. Returns null if there is none.
@@ -86,12 +97,14 @@ export function findAwaited(
 }
 
 /** A learner has no vote, and the old revision of the leader may be what holds it back. */
-const isSlowLearner = (facts: Facts, { isVoter, takesPart, place }: MemberFact): boolean =>
-  !isVoter && takesPart && isUnreadyFor(facts, place, ROLL_READY_WITHIN_MS);
+function isSlowLearner(facts: Facts, { isVoter, takesPart, place }: MemberFact): boolean {
+  return !isVoter && takesPart && isUnreadyFor(facts, place, ROLL_READY_WITHIN_MS);
+}
 
 /** It has been down for longer than a restart takes. */
-const isLongGone = (facts: Facts, { place }: MemberFact): boolean =>
-  isUnreadyFor(facts, place, STUCK_AFTER_MS);
+function isLongGone(facts: Facts, { place }: MemberFact): boolean {
+  return isUnreadyFor(facts, place, STUCK_AFTER_MS);
+}
 
 /**
  * Like `findAwaited`, when the operator has known no leader for a long time. Either the store works

@@ -24,36 +24,41 @@ const restored: RestoreOutcome = {
   ...{ keys: 5, revision: 1_000_000 },
 };
 
-const planFor = (scene: Scene): Plan => plan(observe(scene), defaults);
+function planFor(scene: Scene): Plan {
+  return plan(observe(scene), defaults);
+}
 
 /** Made objects of the kinds that decide about data, and deletions. */
-const actionsFor = (scene: Scene): readonly string[] =>
-  planFor(scene).actions.flatMap((action) => {
+function actionsFor(scene: Scene): readonly string[] {
+  return planFor(scene).actions.flatMap((action) => {
     if (action.type === "deletePod") return [`delete ${action.pod}`];
     if (action.type !== "apply") return action.type === "bootstrap" ? ["bootstrap"] : [];
     const { kind, metadata } = action.object;
     const isTold = ["PersistentVolumeClaim", "Pod", "StatefulSet"].includes(kind);
     return isTold ? [`${kind} ${metadata.name}`] : [];
   });
+}
 
-const intentOfPod = (scene: Scene): string => {
+function intentOfPod(scene: Scene): string {
   const made = planFor(scene).actions.flatMap((action) =>
     action.type === "apply" && action.object.kind === "Pod" ? [action.object.metadata] : [],
   );
   return made[0]?.annotations?.[intentAnnotation] ?? assert.fail("no pod is made");
-};
+}
 
-const podWith = (outcome: RestoreOutcome): ObservedRestorePod => ({
-  ...{ name: "demo-restore", uid: "uid-restore", intent: intentOfPod(first) },
-  ...{ isLeaving: false, outcome },
-});
+function podWith(outcome: RestoreOutcome): ObservedRestorePod {
+  return {
+    ...{ name: "demo-restore", uid: "uid-restore", intent: intentOfPod(first) },
+    ...{ isLeaving: false, outcome },
+  };
+}
 
-const reasonsFor = (scene: Scene): readonly (string | undefined)[] => {
+function reasonsFor(scene: Scene): readonly (string | undefined)[] {
   const { status } = planFor(scene);
   return (["Available", "Progressing", "Degraded"] as const).map(
     (type) => conditionOf(status, type)?.reason,
   );
-};
+}
 
 test("the backup is restored into the first volume before there are nodes", () => {
   assert.deepEqual(actionsFor(first), ["PersistentVolumeClaim data-demo-0", "Pod demo-restore"]);

@@ -117,7 +117,9 @@ test("nothing restarts while another member is away, lags, is not ready or is go
 
 test("members that lag don't wait for each other, as long as a quorum is caught up", () => {
   const scene = { lag: { 1: 5_000, 2: 5_000 }, podChanges: allOld };
-  assert.deepEqual(respond(rollingUpdate, { ...scene, spec: { replicas: 5 } }), ["evictPod demo-2"]);
+  assert.deepEqual(respond(rollingUpdate, { ...scene, spec: { replicas: 5 } }), [
+    "evictPod demo-2",
+  ]);
   assert.match(String(respond(rollingUpdate, scene)), /waits: demo-1 is up to/);
 });
 
@@ -191,7 +193,10 @@ test("a paused roll waits and says so", () => {
 });
 
 test("without a leader, or before the controller knows the revision, nothing restarts", () => {
-  assert.match(String(respond(rollingUpdate, { leader: null, podChanges: allOld })), /for a leader/);
+  assert.match(
+    String(respond(rollingUpdate, { leader: null, podChanges: allOld })),
+    /for a leader/,
+  );
   const statefulSet = { generation: 2, observedGeneration: 1 };
   assert.equal(respond(rollingUpdate, { statefulSet, podChanges: allOld }), null);
 });

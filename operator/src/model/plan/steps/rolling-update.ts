@@ -62,18 +62,20 @@ export const rollingUpdate: Step = (facts) => {
     : restart(facts, next, task);
 };
 
-const awaitedBy = (
+function awaitedBy(
   facts: Facts,
   next: MemberFact,
   outdated: readonly MemberFact[],
-): MemberFact | null =>
-  facts.leaderView === null
+): MemberFact | null {
+  return facts.leaderView === null
     ? findAwaitedWithoutLeader(facts, next, outdated)
     : findAwaited(facts, next, outdated);
+}
 
 /** Above `replicas` the StatefulSet removes it anyway. */
-const isToStay = ({ replicas }: Facts, { pod, ordinal }: Place): boolean =>
-  ordinal < replicas && pod?.deletingUntil === null;
+function isToStay({ replicas }: Facts, { pod, ordinal }: Place): boolean {
+  return ordinal < replicas && pod?.deletingUntil === null;
+}
 
 /** With too few others, a new revision that doesn't start would take the store down. */
 function whyIndispensable(facts: Facts, member: MemberFact): string | null {

@@ -7,7 +7,9 @@ import { scaleDown } from "./scale-down.ts";
 
 const to3 = { spec: { replicas: 3 }, pods: 5 };
 /** Its pod has not been ready since then. */
-const notReady = (readySince: number) => ({ isReady: false, readySince });
+function notReady(readySince: number) {
+  return { isReady: false, readySince };
+}
 
 test("the node of the highest ordinal leaves the Service first, then its member is removed", () => {
   const since = (readySince: number) =>

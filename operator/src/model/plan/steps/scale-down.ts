@@ -49,7 +49,9 @@ function hasLastingData({ place, isGhost }: MemberFact): boolean {
   return isWhole && whyDoomed(place) === null && place.standing !== "corrupt";
 }
 
-const isDoomed = ({ place }: MemberFact): boolean => place !== null && whyDoomed(place) !== null;
+function isDoomed({ place }: MemberFact): boolean {
+  return place !== null && whyDoomed(place) !== null;
+}
 
 function rejection(facts: Facts, member: MemberFact, task: string): StepResult {
   const rest = facts.members.filter(({ nodeId }) => nodeId !== member.nodeId);

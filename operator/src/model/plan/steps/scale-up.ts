@@ -39,11 +39,13 @@ export const scaleUp: Step = (facts) => {
 };
 
 /** A member on a claim that is being deleted would lose its data at the next restart. */
-const isReadyToJoin = ({ standing, pod, claim }: Place): boolean =>
-  standing === "blank" && pod?.deletingUntil === null && claim?.isDeleting === false;
+function isReadyToJoin({ standing, pod, claim }: Place): boolean {
+  return standing === "blank" && pod?.deletingUntil === null && claim?.isDeleting === false;
+}
 
-const isWantedMember = ({ spec }: Facts, { ordinal }: MemberFact): boolean =>
-  ordinal !== null && ordinal < spec.replicas;
+function isWantedMember({ spec }: Facts, { ordinal }: MemberFact): boolean {
+  return ordinal !== null && ordinal < spec.replicas;
+}
 
 function missingNames({ spec, cluster, members }: Facts): readonly string[] {
   return Array.from({ length: spec.replicas }, (_, i) => `${cluster.metadata.name}-${i}`).filter(

@@ -26,8 +26,10 @@ export type StepResult =
 /** One step: a pure function of the facts. Null: there is nothing to do for it. */
 export type Step = (facts: Facts) => StepResult | null;
 
-export const event = (reason: EventReason, note: string): EventIntent => ({
-  type: eventReasons[reason],
-  reason,
-  note,
-});
+export function event(reason: EventReason, note: string): EventIntent {
+  return {
+    type: eventReasons[reason],
+    reason,
+    note,
+  };
+}

@@ -62,11 +62,14 @@ function isBeyondHarm(facts: Facts, { pod, standing }: Place): boolean {
 }
 
 /** Its pod is all that keeps the data of a member: the volume claim is being deleted. */
-const isLastHold = (facts: Facts, place: Place): boolean =>
-  whyDoomed(place) !== null &&
-  place.standing !== "blank" &&
-  place.standing !== "removed" &&
-  (facts.leaderView === null || memberAt(facts, place) !== null);
+function isLastHold(facts: Facts, place: Place): boolean {
+  return (
+    whyDoomed(place) !== null &&
+    place.standing !== "blank" &&
+    place.standing !== "removed" &&
+    (facts.leaderView === null || memberAt(facts, place) !== null)
+  );
+}
 
 /** With a quorum, the members are replaced one at a time. */
 function keep({ leaderView }: Facts, kept: readonly Place[]): StepResult | null {
@@ -78,12 +81,15 @@ function keep({ leaderView }: Facts, kept: readonly Place[]): StepResult | null 
 }
 
 /** A member runs no better with the new revision: it would take down whoever gets it next. */
-const isFailedCure = (facts: Facts, place: Place): boolean =>
-  !isOutdated(facts, place) &&
-  memberAt(facts, place) !== null &&
-  place.pod !== null &&
-  place.standing === "unreachable" &&
-  isStuck(place.pod, facts.now);
+function isFailedCure(facts: Facts, place: Place): boolean {
+  return (
+    !isOutdated(facts, place) &&
+    memberAt(facts, place) !== null &&
+    place.pod !== null &&
+    place.standing === "unreachable" &&
+    isStuck(place.pod, facts.now)
+  );
+}
 
 function uncured(stuck: readonly Place[], failing: Place): StepResult {
   const pods = `pods of an old revision don't run: ${stuck.map(describePlace).join("; ")}`;
@@ -96,5 +102,6 @@ function uncured(stuck: readonly Place[], failing: Place): StepResult {
   };
 }
 
-const whyDeleted = (place: Place): string =>
-  `${describePlace(place)}; its revision ${place.pod?.revision ?? ""} is an old one`;
+function whyDeleted(place: Place): string {
+  return `${describePlace(place)}; its revision ${place.pod?.revision ?? ""} is an old one`;
+}

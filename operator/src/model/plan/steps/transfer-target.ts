@@ -11,11 +11,14 @@ export function transferTarget(facts: Facts): MemberFact | null {
 }
 
 /** The same, or one that a scale-down will remove: the leader itself is to come back. */
-export const substituteLeader = (facts: Facts): MemberFact | null =>
-  transferTarget(facts) ?? ableVoters(facts)[0] ?? null;
+export function substituteLeader(facts: Facts): MemberFact | null {
+  return transferTarget(facts) ?? ableVoters(facts)[0] ?? null;
+}
 
-const ableVoters = ({ members }: Facts): readonly MemberFact[] =>
-  members.filter(({ isVoter, isLeader, isCaughtUp }) => isVoter && !isLeader && isCaughtUp);
+function ableVoters({ members }: Facts): readonly MemberFact[] {
+  return members.filter(({ isVoter, isLeader, isCaughtUp }) => isVoter && !isLeader && isCaughtUp);
+}
 
-const isOld = (facts: Facts, { place }: MemberFact): boolean =>
-  place !== null && isOutdated(facts, place);
+function isOld(facts: Facts, { place }: MemberFact): boolean {
+  return place !== null && isOutdated(facts, place);
+}
