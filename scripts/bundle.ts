@@ -34,7 +34,7 @@ export function isWorkspace(name: string): name is Workspace {
 }
 
 /** Packages written for `require` ask for Node's own modules with it. */
-const provideRequire =
+const PROVIDE_REQUIRE =
   'import { createRequire } from "node:module"; const require = createRequire(import.meta.url);';
 
 /**
@@ -117,7 +117,7 @@ export async function bundleFiles(
     // It finds its binary beside itself.
     external: ["rocksdb"],
     plugins: [requireHttp],
-    banner: { js: provideRequire },
+    banner: { js: PROVIDE_REQUIRE },
     absWorkingDir: root,
     logLevel: "warning",
     ...options,

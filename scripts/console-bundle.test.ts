@@ -7,7 +7,7 @@ import { test } from "node:test";
 import { gunzipSync } from "node:zlib";
 import { bundleConsole } from "./console-bundle.ts";
 
-const firstLoadBytesMax = 250_000;
+const FIRST_LOAD_BYTES_MAX = 250_000;
 
 test("the first load stays below 250 KB, and a later build is the same", async (t) => {
   const directory = mkdtempSync(join(tmpdir(), "kvcluster-console-"));
@@ -20,6 +20,6 @@ test("the first load stays below 250 KB, and a later build is the same", async (
   const pages = [...sizes.keys()].filter((name) => name.includes("-page-"));
   const bytes = ["index.html", ...named, ...pages].map((name) => sizes.get(name) ?? Number.NaN);
   const total = bytes.reduce((sum, one) => sum + one, 0);
-  assert.ok(total <= firstLoadBytesMax, `${total} bytes`);
+  assert.ok(total <= FIRST_LOAD_BYTES_MAX, `${total} bytes`);
   assert.deepEqual((await bundleConsole(directory)).sizes, sizes);
 });

@@ -12,9 +12,9 @@ const root = join(import.meta.dirname, "..");
 const source = join(root, "console/src");
 
 /** Where nodes serve them. */
-const place = "/console/files";
+const PLACE = "/console/files";
 
-const entry = "console/src/index.ts";
+const ENTRY = "console/src/index.ts";
 
 /** The browsers of the last two years. */
 const target = ["chrome120", "firefox121", "safari17.4"];
@@ -27,7 +27,7 @@ interface FirstLoad {
 }
 
 function firstLoadOf({ outputs }: Metafile): FirstLoad {
-  const found = Object.entries(outputs).find(([, output]) => output.entryPoint === entry);
+  const found = Object.entries(outputs).find(([, output]) => output.entryPoint === ENTRY);
   const [script = "", { cssBundle = "", imports = [] } = {}] = found ?? [];
   const waiting = imports.filter(({ kind }) => kind === "import-statement").map(({ path }) => path);
   const preloads = new Set<string>();
@@ -49,12 +49,12 @@ function iconName(icon: Uint8Array): string {
 }
 
 function renderPage({ script, style, preloads }: FirstLoad, icon: string): string {
-  const early = preloads.map((name) => `<link rel="modulepreload" href="${place}/${name}">`);
+  const early = preloads.map((name) => `<link rel="modulepreload" href="${PLACE}/${name}">`);
   const links = [
-    `<link rel="icon" href="${place}/${icon}">`,
-    `<link rel="stylesheet" href="${place}/${style}">`,
+    `<link rel="icon" href="${PLACE}/${icon}">`,
+    `<link rel="stylesheet" href="${PLACE}/${style}">`,
     ...early,
-    `<script type="module" src="${place}/${script}"></script>`,
+    `<script type="module" src="${PLACE}/${script}"></script>`,
   ];
   const page = readFileSync(join(source, "page.html"), "utf8");
   return page.replace("<!-- files -->", links.join("\n    "));
@@ -69,7 +69,7 @@ export interface ConsoleBundle {
 /** Writes the files, compressed. */
 export async function bundleConsole(directory: string): Promise<ConsoleBundle> {
   const { outputFiles, metafile } = await build({
-    entryPoints: [join(root, entry)],
+    entryPoints: [join(root, ENTRY)],
     outdir: directory,
     entryNames: "console-[hash]",
     chunkNames: "[name]-[hash]",

@@ -10,7 +10,7 @@ import { stringify } from "yaml";
 import { packDirectory } from "./archives.ts";
 
 const root = join(import.meta.dirname, "..");
-const program = "kubectl-kv";
+const PROGRAM = "kubectl-kv";
 
 export interface PluginArchive {
   /** `linux-x64` */
@@ -22,24 +22,24 @@ export interface PluginArchive {
 export function packPlugin(executable: string, platform: string): PluginArchive {
   const directory = mkdtempSync(join(tmpdir(), "kv-krew-"));
   try {
-    copyFileSync(executable, join(directory, program));
-    chmodSync(join(directory, program), 0o755);
+    copyFileSync(executable, join(directory, PROGRAM));
+    chmodSync(join(directory, PROGRAM), 0o755);
     copyFileSync(join(root, "LICENSE"), join(directory, "LICENSE"));
-    const path = join(executable, "..", `${program}-${platform}.tar.gz`);
-    packDirectory(directory, [program, "LICENSE"], path);
+    const path = join(executable, "..", `${PROGRAM}-${platform}.tar.gz`);
+    packDirectory(directory, [PROGRAM, "LICENSE"], path);
     return { platform, path };
   } finally {
     rmSync(directory, { recursive: true });
   }
 }
 
-const description = `Reads and writes the keys of a KVCluster by its name, through the API server:
+const DESCRIPTION = `Reads and writes the keys of a KVCluster by its name, through the API server:
 no port-forward and no secret to copy. It also shows the members, restarts them, takes
 backups, opens the web console and collects what others need to help.
 `;
 
 const caveats = `On a Mac, sign the program before its first start:
-  codesign --sign - "$(readlink "$(command -v ${program})")"
+  codesign --sign - "$(readlink "$(command -v ${PROGRAM})")"
 `;
 
 function platformOf({ platform, path }: PluginArchive, url: string | null): object {
@@ -49,7 +49,7 @@ function platformOf({ platform, path }: PluginArchive, url: string | null): obje
     selector: { matchLabels: { os, arch: arch === "x64" ? "amd64" : arch } },
     uri: url === null ? name : `${url}/${name}`,
     sha256: createHash("sha256").update(readFileSync(path)).digest("hex"),
-    bin: program,
+    bin: PROGRAM,
   };
 }
 
@@ -66,7 +66,7 @@ export function krewManifest(
       version: `v${version}`,
       ...(url === null ? {} : { homepage: url }),
       shortDescription: "Use and operate KVClusters",
-      description,
+      description: DESCRIPTION,
       caveats,
       platforms: archives.map((archive) => platformOf(archive, url)),
     },

@@ -30,8 +30,8 @@ import { makeExecutable, packClient } from "./packages.ts";
 import { billOfMaterials } from "./sbom.ts";
 
 const root = join(import.meta.dirname, "..");
-const localRegistry = "localhost/kvcluster";
-const checksumFile = "SHA256SUMS";
+const LOCAL_REGISTRY = "localhost/kvcluster";
+const CHECKSUM_FILE = "SHA256SUMS";
 
 export interface ReleaseOptions {
   /** Made again. */
@@ -64,7 +64,7 @@ function withRegistry(text: string, registry: string | null): string {
   if (registry === null) return text;
   const images = `${registry}/kvcluster`;
   const unset = /^(image|nodeImage):\n(?: +#.*\n)* +repository: ""$/gm;
-  return text.replaceAll(localRegistry, images).replace(unset, (_, which) => {
+  return text.replaceAll(LOCAL_REGISTRY, images).replace(unset, (_, which) => {
     const name = which === "image" ? "operator" : "node";
     return `${which}:\n  repository: ${images}/${name}`;
   });
@@ -123,9 +123,9 @@ export async function makeRelease(options: ReleaseOptions): Promise<void> {
   write("sbom.cdx.json", billOfMaterials());
   write("NOTES.md", notes(version));
   const sums = checksums(target);
-  write(checksumFile, sums);
+  write(CHECKSUM_FILE, sums);
   if (privateKey === null) return;
-  write(`${checksumFile}.sig`, sign(null, Buffer.from(sums), createPrivateKey(privateKey)));
+  write(`${CHECKSUM_FILE}.sig`, sign(null, Buffer.from(sums), createPrivateKey(privateKey)));
 }
 
 if (import.meta.main) {
@@ -147,5 +147,5 @@ if (import.meta.main) {
     node: directory === null ? null : { directory },
     privateKey: keyFile === null ? null : readFileSync(keyFile, "utf8"),
   });
-  process.stdout.write(readFileSync(join(target, checksumFile), "utf8"));
+  process.stdout.write(readFileSync(join(target, CHECKSUM_FILE), "utf8"));
 }

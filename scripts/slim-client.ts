@@ -75,7 +75,7 @@ export const compiledSchemas: Plugin = {
 };
 
 /** As undici's index does, which gives `request` to its classes. */
-const agentSource = `
+const AGENT_SOURCE = `
 import Dispatcher from "undici/lib/dispatcher/dispatcher.js";
 import request from "undici/lib/api/api-request.js";
 export { default as Agent } from "undici/lib/dispatcher/agent.js";
@@ -91,7 +91,7 @@ export const agentOnly: Plugin = {
   setup({ onResolve, onLoad }) {
     onResolve({ filter: /^undici$/ }, ({ path }) => ({ path, namespace: "agent-only" }));
     onLoad({ filter: /.*/, namespace: "agent-only" }, () => ({
-      contents: agentSource,
+      contents: AGENT_SOURCE,
       resolveDir: root,
     }));
     onLoad({ filter: /undici\/lib\/(dispatcher\/client-h2|web\/.*)\.js$/ }, () => ({

@@ -2,8 +2,8 @@
 import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 
-const bundled = /\/dist\/[\w-]+\.js$/;
-const named = /^\/\/ ([\w@.-]+\/[\w@./+-]+\.[cm]?[jt]s)$/;
+const BUNDLED = /\/dist\/[\w-]+\.js$/;
+const NAMED = /^\/\/ ([\w@.-]+\/[\w@./+-]+\.[cm]?[jt]s)$/;
 
 export class BundleLines {
   /** By URL of the bundle: for each line, the file that it's from. */
@@ -11,7 +11,7 @@ export class BundleLines {
 
   /** @param line counted from 0, as in a profile */
   sourceOf(url: string, line: number): string {
-    if (!url.startsWith("file:") || !bundled.test(url)) return url;
+    if (!url.startsWith("file:") || !BUNDLED.test(url)) return url;
     const known = this.#sources.get(url) ?? readSources(url);
     this.#sources.set(url, known);
     return `/${known[line] ?? ""}`;
@@ -23,7 +23,7 @@ function readSources(url: string): readonly string[] {
   return readFileSync(fileURLToPath(url), "utf8")
     .split("\n")
     .map((line) => {
-      source = named.exec(line)?.[1] ?? source;
+      source = NAMED.exec(line)?.[1] ?? source;
       return source;
     });
 }

@@ -1,6 +1,6 @@
 /**
- * etcd's requests as gRPC messages, and its response to a range: protobuf by hand (rpc.proto of etcd
- * 3.x), because the generator must cost little and needs six fields of it.
+ * etcd's requests as gRPC messages, and its response to a range: protobuf by hand (rpc.proto of
+ * etcd 3.x), because the generator must cost little and needs six fields of it.
  */
 import {
   LEASE_SECONDS,

@@ -1,6 +1,6 @@
 /**
- * A client that asks for as much as it can and never waits when it's rejected, a process of its own.
- * Runs until it's killed. Its order is in argv, its token in the environment.
+ * A client that asks for as much as it can and never waits when it's rejected, a process of its
+ * own. Runs until it's killed. Its order is in argv, its token in the environment.
  */
 import { openConnections } from "./connections.ts";
 import { TOKEN_VARIABLE } from "./load-order.ts";

@@ -10,7 +10,7 @@ export interface Row {
   readonly etcd: Measured | null;
 }
 
-const mebibyte = 1024 * 1024;
+const MEBIBYTE = 1024 * 1024;
 
 function rate(perSecond: number): string {
   return Math.round(perSecond).toLocaleString("en-US");
@@ -40,7 +40,7 @@ function cells(result: Measured | null): string[] {
         milliseconds(result.p50),
         milliseconds(result.p99),
         String(Math.round(result.memberCpuMicros)),
-        String(Math.round(result.residentBytes / mebibyte)),
+        String(Math.round(result.residentBytes / MEBIBYTE)),
       ];
 }
 

@@ -1,7 +1,8 @@
 /**
  * Runs the shipped driver, core, store and frames in simulated time, with 3, 5 and 7
  * nodes and round trips of 0.1, 1 and 30 ms. What a processor takes is not simulated. The same seed
- * gives the same numbers, on any machine. `--write` puts the tables into docs/reports/benchmarks.md.
+ * gives the same numbers, on any machine. `--write` puts the tables into
+ * docs/reports/benchmarks.md.
  */
 import { parseArgs } from "node:util";
 import { milliseconds, rate, table } from "../compare/bench-context.ts";

@@ -35,13 +35,13 @@ export interface Issue extends Validity {
 
 const keyAlgorithm = { name: "ECDSA", namedCurve: "P-256" };
 const signingAlgorithm = { name: "ECDSA", hash: "SHA-256" };
-const dayMs = 86_400_000;
+const DAY_MS = 86_400_000;
 
 /** From a day ago, for clocks that are behind. */
 export function validForDays(days: number): Validity {
   return {
-    notBefore: new Date(Date.now() - dayMs),
-    notAfter: new Date(Date.now() + days * dayMs),
+    notBefore: new Date(Date.now() - DAY_MS),
+    notAfter: new Date(Date.now() + days * DAY_MS),
   };
 }
 

@@ -4,10 +4,10 @@
  * So each method lists its options, and everything else is rejected.
  */
 import { isUint8Array } from "node:util/types";
-import { leaseTtlMsMax, leaseTtlMsMin } from "@kvcluster/protocol";
+import { LEASE_TTL_MS_MAX, LEASE_TTL_MS_MIN } from "@kvcluster/protocol";
 import { KVClientError } from "./errors.ts";
 import type { CallOptions } from "./options.ts";
-import { timerMsMax } from "./pause.ts";
+import { TIMER_MS_MAX } from "./pause.ts";
 
 /** null when the value can be used, otherwise what it must be. */
 export type Check = (value: unknown) => string | null;
@@ -55,9 +55,11 @@ export const durationRule: Check = ruleOf("a whole number of milliseconds", (val
   isWhole(value, 0),
 );
 export const ttlRule: Check = (value) =>
-  Number.isSafeInteger(value) && Number(value) >= leaseTtlMsMin && Number(value) <= leaseTtlMsMax
+  Number.isSafeInteger(value) &&
+  Number(value) >= LEASE_TTL_MS_MIN &&
+  Number(value) <= LEASE_TTL_MS_MAX
     ? null
-    : `a whole number of milliseconds from ${leaseTtlMsMin} to ${leaseTtlMsMax}`;
+    : `a whole number of milliseconds from ${LEASE_TTL_MS_MIN} to ${LEASE_TTL_MS_MAX}`;
 export const flagRule: Check = ruleOf("true or false", (value) => typeof value === "boolean");
 export const textRule: Check = ruleOf(
   "text that isn't empty",
@@ -105,6 +107,6 @@ export function callOptionsOf<T extends CallOptions>(options: T, checks: Checks<
   const { signal, timeoutMs } = options;
   return {
     ...(signal === undefined ? {} : { signal }),
-    ...(timeoutMs === undefined ? {} : { timeoutMs: Math.min(timeoutMs, timerMsMax) }),
+    ...(timeoutMs === undefined ? {} : { timeoutMs: Math.min(timeoutMs, TIMER_MS_MAX) }),
   };
 }

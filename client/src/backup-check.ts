@@ -1,6 +1,6 @@
 /** Passes the bytes of a backup on and fails unless it is complete and undamaged. */
 import { crc32 } from "node:zlib";
-import { backupEndBytes, isBackupEnd } from "@kvcluster/protocol";
+import { BACKUP_END_BYTES, isBackupEnd } from "@kvcluster/protocol";
 import { KVClientError } from "./errors.ts";
 
 function incomplete(why: string, cause?: unknown): KVClientError {
@@ -19,7 +19,7 @@ export async function* checkBackup(
   try {
     for await (const chunk of chunks) {
       const joined = Buffer.concat([latest, chunk]);
-      const counted = joined.subarray(0, Math.max(0, joined.length - backupEndBytes));
+      const counted = joined.subarray(0, Math.max(0, joined.length - BACKUP_END_BYTES));
       crc = crc32(counted, crc);
       bytes += counted.length;
       latest = joined.subarray(counted.length);

@@ -97,7 +97,7 @@ import { openSnapshot, type SnapshotOptions, type SnapshotStream } from "./snaps
 import { type Transaction, type TransactionResult, toRequest } from "./transactions.ts";
 import { type RevisionChanges, type WatchOptions, watchChanges } from "./watch.ts";
 
-const watchesPerEndpointMax = 10_000;
+const WATCHES_PER_ENDPOINT_MAX = 10_000;
 
 export class KVStoreClient implements AsyncDisposable {
   /** Bootstrap, membership, leadership. */
@@ -252,7 +252,7 @@ export class KVStoreClient implements AsyncDisposable {
     // Watches hold their connections, and must not keep requests waiting for one.
     this.#watchAgent ??= this.#createAgent({
       ...connectionSettings(this.#limits),
-      connectionsPerEndpointMax: watchesPerEndpointMax,
+      connectionsPerEndpointMax: WATCHES_PER_ENDPOINT_MAX,
     });
     const parts = { picker: this.#picker, tokens: this.#tokens, limits: this.#limits };
     const { closing } = this.#requester;

@@ -16,7 +16,7 @@ import type {
   NodeIdentity,
   Verb,
 } from "@kvcluster/protocol";
-import { encodeKeyQuery, memberNamePattern, verbs } from "@kvcluster/protocol";
+import { encodeKeyQuery, MEMBER_NAME_PATTERN, verbs } from "@kvcluster/protocol";
 import {
   bytesRule,
   type Checks,
@@ -45,7 +45,7 @@ export type MemberRef = number | string;
 
 function memberRule(member: unknown): string | null {
   const isId = Number.isSafeInteger(member) && Number(member) >= 1;
-  const isName = typeof member === "string" && memberNamePattern.test(member);
+  const isName = typeof member === "string" && MEMBER_NAME_PATTERN.test(member);
   return isId || isName ? null : "a member's id or name";
 }
 
@@ -137,8 +137,8 @@ export class ClusterAdmin {
   }
 
   /**
-   * Makes the responding node hand leadership over and fail its readiness. It still serves requests.
-   * With `durationMs`, it may be ready again after that time.
+   * Makes the responding node hand leadership over and fail its readiness. It still serves
+   * requests. With `durationMs`, it may be ready again after that time.
    */
   async drain(
     options: CallOptions & { readonly durationMs?: number } = {},

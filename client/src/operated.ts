@@ -8,10 +8,10 @@ export interface Operated {
 }
 
 /** `store-0.store-peers.shop.svc:5100`, as the operator names its pods and their Service. */
-const podAddress = /^(.+)-\d+\.\1-peers\.([^.]+)\.svc:\d+$/;
+const POD_ADDRESS = /^(.+)-\d+\.\1-peers\.([^.]+)\.svc:\d+$/;
 
 /** null: people add and remove the members themselves. */
 export function operatedBy(members: readonly ClusterMember[]): Operated | null {
-  const [, name, namespace] = podAddress.exec(members[0]?.peerAddress ?? "") ?? [];
+  const [, name, namespace] = POD_ADDRESS.exec(members[0]?.peerAddress ?? "") ?? [];
   return name === undefined || namespace === undefined ? null : { name, namespace };
 }

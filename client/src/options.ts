@@ -4,7 +4,7 @@ import type { Auth } from "./credentials.ts";
 import { KVClientError } from "./errors.ts";
 import type { Connect, ConnectionSettings, TlsSettings } from "./http/connections.ts";
 import { normalizeEndpoint } from "./http/probe.ts";
-import { timerMsMax } from "./pause.ts";
+import { TIMER_MS_MAX } from "./pause.ts";
 
 export interface ClientLimits {
   /** Deadline of a call, retries included; each call may set its own. */
@@ -104,7 +104,7 @@ export function checkTls(tls: TlsSettings = {}): TlsSettings {
 export function resolveLimits(given: Partial<ClientLimits>): ClientLimits {
   const limits = { ...defaultClientLimits, ...given };
   for (const [name, value] of Object.entries(limits)) {
-    const max = name.endsWith("Ms") ? timerMsMax : Number.MAX_SAFE_INTEGER;
+    const max = name.endsWith("Ms") ? TIMER_MS_MAX : Number.MAX_SAFE_INTEGER;
     // No deadline at all is written as Infinity, and no call takes 24 days.
     const isEndless = name === "timeoutMs" && value > max;
     if (isEndless || (value >= 0 && value <= max)) continue;
@@ -112,13 +112,13 @@ export function resolveLimits(given: Partial<ClientLimits>): ClientLimits {
       message: `limits.${name} must be a number from 0 to ${max}, got ${value}`,
     });
   }
-  return { ...limits, timeoutMs: Math.min(limits.timeoutMs, timerMsMax) };
+  return { ...limits, timeoutMs: Math.min(limits.timeoutMs, TIMER_MS_MAX) };
 }
 
 export function connectionSettings(limits: ClientLimits): ConnectionSettings {
   // The call's own deadline ends every wait, so the agent's timeouts are only a second line.
   const longestMs = Math.max(limits.timeoutMs, defaultClientLimits.timeoutMs) * 12;
-  const lastResortMs = Math.min(Math.ceil(longestMs), timerMsMax);
+  const lastResortMs = Math.min(Math.ceil(longestMs), TIMER_MS_MAX);
   return {
     connectionsPerEndpointMax: limits.connectionsPerEndpointMax,
     connectTimeoutMs: limits.connectTimeoutMs,

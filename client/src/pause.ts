@@ -1,5 +1,5 @@
 /** 24 days, the longest timer of Node. A longer one would fire at once. */
-export const timerMsMax = 2_147_483_647;
+export const TIMER_MS_MAX = 2_147_483_647;
 
 /** Waiting that a signal ends early, without an error: whoever waits looks at the signal anyway. */
 export function pause(ms: number, signal: AbortSignal): Promise<void> {

@@ -88,8 +88,8 @@ export class Requester {
   }
 
   /**
-   * The start of the cluster's ID, from the last response with an ETag: revisions that the caller has
-   * are from there. null before the first one.
+   * The start of the cluster's ID, from the last response with an ETag: revisions that the caller
+   * has are from there. null before the first one.
    */
   get clusterId(): string | null {
     return this.#clusterId;

@@ -8,13 +8,13 @@ import jwt from "jsonwebtoken";
 import { KVClientError } from "./errors.ts";
 
 /** What the nodes of a cluster expect unless they are configured otherwise. */
-const defaultName = "kvcluster";
+const DEFAULT_NAME = "kvcluster";
 
-const secretBytesMin = 32;
-const ttlSecondsMax = 366 * 24 * 3600;
-const grantsMax = 64;
+const SECRET_BYTES_MIN = 32;
+const TTL_SECONDS_MAX = 366 * 24 * 3600;
+const GRANTS_MAX = 64;
 /** The node rejects a longer one, and so do many proxies. */
-const tokenCharsMax = 8192;
+const TOKEN_CHARS_MAX = 8192;
 
 export interface MintOptions {
   /** The bytes of the secret file without its final line break; at least 32. */
@@ -34,7 +34,7 @@ export interface MintOptions {
 }
 
 function findGrantFault(grants: KvClaim): string | null {
-  if (grants.length > grantsMax) return `${grants.length} grants, the limit is ${grantsMax}`;
+  if (grants.length > GRANTS_MAX) return `${grants.length} grants, the limit is ${GRANTS_MAX}`;
   for (const grant of grants) {
     if (!grant.prefix.isWellFormed()) return "a prefix is not well-formed Unicode";
     if (grant.verbs.length === 0) return `prefix "${grant.prefix}" has no verb`;
@@ -46,14 +46,14 @@ function findGrantFault(grants: KvClaim): string | null {
 
 function findFault(options: MintOptions): string | null {
   const { secret, subject, issuer, audience, keyId, ttlSeconds, grants } = options;
-  if (secret.byteLength < secretBytesMin) {
-    return `the secret has ${secret.byteLength} bytes, at least ${secretBytesMin} are needed`;
+  if (secret.byteLength < SECRET_BYTES_MIN) {
+    return `the secret has ${secret.byteLength} bytes, at least ${SECRET_BYTES_MIN} are needed`;
   }
   const names = Object.entries({ subject, issuer, audience, keyId });
   const empty = names.find(([, name]) => name === "");
   if (empty !== undefined) return `the ${empty[0]} is empty`;
-  if (!Number.isSafeInteger(ttlSeconds) || ttlSeconds < 1 || ttlSeconds > ttlSecondsMax) {
-    return `a life of ${ttlSeconds} s is not between 1 s and ${ttlSecondsMax} s`;
+  if (!Number.isSafeInteger(ttlSeconds) || ttlSeconds < 1 || ttlSeconds > TTL_SECONDS_MAX) {
+    return `a life of ${ttlSeconds} s is not between 1 s and ${TTL_SECONDS_MAX} s`;
   }
   return grants === undefined ? null : findGrantFault(grants);
 }
@@ -70,12 +70,12 @@ export function mintToken(options: MintOptions): string {
     algorithm: "HS256",
     subject,
     expiresIn: ttlSeconds,
-    issuer: options.issuer ?? defaultName,
-    audience: options.audience ?? defaultName,
+    issuer: options.issuer ?? DEFAULT_NAME,
+    audience: options.audience ?? DEFAULT_NAME,
     ...(keyId === undefined ? {} : { keyid: keyId }),
   });
-  if (token.length <= tokenCharsMax) return token;
+  if (token.length <= TOKEN_CHARS_MAX) return token;
   throw new KVClientError("CREDENTIALS", {
-    message: `the token would have ${token.length} characters, the limit is ${tokenCharsMax}`,
+    message: `the token would have ${token.length} characters, the limit is ${TOKEN_CHARS_MAX}`,
   });
 }

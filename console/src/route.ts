@@ -5,7 +5,7 @@
 import { type Signal, signal } from "@preact/signals";
 
 /** All pages are below it. */
-export const home = "/console";
+export const HOME = "/console";
 
 export interface Route {
   /** `data` in `/console/data/keys?prefix=app`; empty at the entrance. */
@@ -18,7 +18,7 @@ export interface Route {
 /** @param url a path with its query */
 export function readRoute(url: string): Route {
   const { pathname, searchParams } = new URL(url, "http://console");
-  const [page = "", ...rest] = pathname.slice(home.length + 1).split("/");
+  const [page = "", ...rest] = pathname.slice(HOME.length + 1).split("/");
   return { page, rest: rest.join("/"), query: searchParams };
 }
 
@@ -52,7 +52,7 @@ export function navigate(url: string, { replace = false }: NavigateOptions = {})
 export function urlOf(page: string, query: Readonly<Record<string, string | null>> = {}): string {
   const given = Object.entries(query).filter((one): one is [string, string] => one[1] !== null);
   const text = new URLSearchParams(given).toString();
-  return `${home}/${page}${text === "" ? "" : `?${text}`}`;
+  return `${HOME}/${page}${text === "" ? "" : `?${text}`}`;
 }
 
 /** Links within the console change the page instead of loading it; others are the browser's. */
@@ -64,7 +64,7 @@ export function followLinks(): void {
     const link = event.target instanceof Element ? event.target.closest("a") : null;
     if (link === null || link.target !== "" || link.hasAttribute("download")) return;
     const { origin, pathname, search } = new URL(link.href, location.href);
-    if (origin !== location.origin || !`${pathname}/`.startsWith(`${home}/`)) return;
+    if (origin !== location.origin || !`${pathname}/`.startsWith(`${HOME}/`)) return;
     event.preventDefault();
     navigate(`${pathname}${search}`);
   });

@@ -9,11 +9,11 @@ import { type ReadonlySignal, type Signal, signal } from "@preact/signals";
 import { ask, onTokenRejected, setToken } from "./api/request.ts";
 import { messageOf } from "./api/words.ts";
 import { grantsVerb } from "./grants.ts";
-import { home, navigate } from "./route.ts";
+import { HOME, navigate } from "./route.ts";
 
-const tokenName = "kvcluster.token";
+const TOKEN_NAME = "kvcluster.token";
 /** What an identity provider's response needs. It's of no use to others, and used once. */
-const attemptName = "kvcluster.attempt";
+const ATTEMPT_NAME = "kvcluster.attempt";
 
 export type Session =
   /** The page has just begun. */
@@ -36,8 +36,8 @@ export async function signIn(token: string): Promise<void> {
   setToken(token);
   try {
     const access = await ask<AccessResponse>("/v1/access");
-    sessionStorage.setItem(tokenName, token);
-    sessionStorage.removeItem(attemptName);
+    sessionStorage.setItem(TOKEN_NAME, token);
+    sessionStorage.removeItem(ATTEMPT_NAME);
     current.value = { type: "signedIn", access };
   } catch (error) {
     endSession(messageOf(error));
@@ -47,11 +47,11 @@ export async function signIn(token: string): Promise<void> {
 /** Forgets the token. @param why to be shown above the form */
 export function endSession(why: string | null): void {
   setToken(null);
-  sessionStorage.removeItem(tokenName);
+  sessionStorage.removeItem(TOKEN_NAME);
   current.value = { type: "signedOut", why };
 }
 
-const codeElsewhere =
+const CODE_ELSEWHERE =
   "This link signs in only at the address that `make run` printed. Here, use a token.";
 
 /** `make run` shows a link with a code that its balancer exchanges for a token, once. */
@@ -64,7 +64,7 @@ async function exchangeCode(code: string): Promise<void> {
     await signIn(token);
   } catch (error) {
     const isElsewhere = error instanceof KVClientError && error.status === 404;
-    endSession(isElsewhere ? codeElsewhere : messageOf(error));
+    endSession(isElsewhere ? CODE_ELSEWHERE : messageOf(error));
   }
 }
 
@@ -79,7 +79,7 @@ export async function signInAt(issuer: SignInIssuer): Promise<void> {
     const { beginSignIn } = await import("./api/provider.ts");
     const wanted = `${location.pathname}${location.search}`;
     const { url, attempt } = await beginSignIn(issuer, wanted);
-    sessionStorage.setItem(attemptName, attempt);
+    sessionStorage.setItem(ATTEMPT_NAME, attempt);
     location.assign(url);
   } catch (error) {
     endSession(messageOf(error));
@@ -105,10 +105,10 @@ export async function begin(): Promise<void> {
   onTokenRejected(endSession);
   const response = new URLSearchParams(location.search);
   if (response.has("state")) {
-    const attempt = sessionStorage.getItem(attemptName);
-    sessionStorage.removeItem(attemptName);
+    const attempt = sessionStorage.getItem(ATTEMPT_NAME);
+    sessionStorage.removeItem(ATTEMPT_NAME);
     // It belongs into no history, whoever asked for it.
-    navigate(home, { replace: true });
+    navigate(HOME, { replace: true });
     if (attempt !== null) return await comeBack(attempt, response);
   }
   const code = new URLSearchParams(location.hash.slice(1)).get("code");
@@ -118,7 +118,7 @@ export async function begin(): Promise<void> {
     await exchangeCode(code);
     return;
   }
-  const token = sessionStorage.getItem(tokenName);
+  const token = sessionStorage.getItem(TOKEN_NAME);
   if (token === null) endSession(null);
   else await signIn(token);
 }

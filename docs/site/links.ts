@@ -1,6 +1,6 @@
 /**
- * Makes links work on the site as they do on GitHub: to headings, to directories with a README, and to
- * files of the repository, which are copied into the site as text.
+ * Makes links work on the site as they do on GitHub: to headings, to directories with a README, and
+ * to files of the repository, which are copied into the site as text.
  */
 import { copyFileSync, existsSync, mkdirSync, statSync } from "node:fs";
 import { dirname, join, relative } from "node:path";

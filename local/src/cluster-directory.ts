@@ -95,7 +95,9 @@ export class ClusterDirectory {
       .sort((a, b) => a - b);
   }
 
-  /** Puts the directory of a former member out of the way; nothing is deleted. @returns where it is */
+  /**
+   * Puts the directory of a former member out of the way; nothing is deleted. @returns where it is
+   */
   setAside(node: LocalNode): string {
     const removed = join(this.path, "removed");
     mkdirSync(removed, { recursive: true, mode: 0o700 });

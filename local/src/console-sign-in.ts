@@ -6,7 +6,7 @@ import { randomBytes, timingSafeEqual } from "node:crypto";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { sendJson, sendProblem } from "./balancer/responses.ts";
 
-export const signInPath = "/balancer/sign-in";
+export const SIGN_IN_PATH = "/balancer/sign-in";
 
 export interface ConsoleSignInParts {
   readonly mintToken: () => Promise<string>;
@@ -14,10 +14,10 @@ export interface ConsoleSignInParts {
   readonly onUsed: () => void;
 }
 
-const codeBytes = 24;
-const bodyBytesMax = 1_024;
+const CODE_BYTES = 24;
+const BODY_BYTES_MAX = 1_024;
 
-const usedUp =
+const USED_UP =
   "This link was used already, or is of an earlier `make run`. The terminal shows a new one.";
 
 async function readCode(request: IncomingMessage): Promise<Buffer> {
@@ -25,7 +25,7 @@ async function readCode(request: IncomingMessage): Promise<Buffer> {
   let bytes = 0;
   for await (const piece of request) {
     bytes += piece.length;
-    if (bytes > bodyBytesMax) break;
+    if (bytes > BODY_BYTES_MAX) break;
     pieces.push(piece);
   }
   const [, code = ""] = /^\{"code":"([\w-]+)"\}$/.exec(Buffer.concat(pieces).toString()) ?? [];
@@ -34,7 +34,7 @@ async function readCode(request: IncomingMessage): Promise<Buffer> {
 
 export class ConsoleSignIn {
   readonly #parts: ConsoleSignInParts;
-  #code = randomBytes(codeBytes);
+  #code = randomBytes(CODE_BYTES);
 
   constructor(parts: ConsoleSignInParts) {
     this.#parts = parts;
@@ -48,12 +48,12 @@ export class ConsoleSignIn {
   async respond(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const code = await readCode(request);
     // Nothing is awaited between the comparison and the next code: it works once.
-    if (code.length !== codeBytes || !timingSafeEqual(code, this.#code)) {
+    if (code.length !== CODE_BYTES || !timingSafeEqual(code, this.#code)) {
       response.shouldKeepAlive = false;
-      sendProblem(response, { code: "TOKEN_INVALID", detail: usedUp });
+      sendProblem(response, { code: "TOKEN_INVALID", detail: USED_UP });
       return;
     }
-    this.#code = randomBytes(codeBytes);
+    this.#code = randomBytes(CODE_BYTES);
     sendJson(response, 200, { token: await this.#parts.mintToken() });
     this.#parts.onUsed();
   }

@@ -1,6 +1,6 @@
 /**
- * Keeps a second local cluster off the same data directory. SQLite's exclusive lock on an empty file
- * is the lock: the kernel gives it up however the process ends, so nothing stale is ever left.
+ * Keeps a second local cluster off the same data directory. SQLite's exclusive lock on an empty
+ * file is the lock: the kernel gives it up however the process ends, so nothing stale is ever left.
  */
 import { closeSync, existsSync, openSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

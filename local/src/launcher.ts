@@ -292,7 +292,9 @@ export class Launcher {
     };
   }
 
-  /** Members of the last run that were removed now: their processes end, their directories are kept. */
+  /**
+   * Members of the last run that were removed now: their processes end, their directories are kept.
+   */
   async #dropFormer(): Promise<void> {
     const former = [...this.#processes.values()].filter(({ node }) => !this.#wanted.has(node.id));
     for (const process of former) {

@@ -1,3 +1,3 @@
 // Exports of @kvcluster/operator: what other packages may use is exported here by name.
 
-export const packageName: string = "@kvcluster/operator";
+export const PACKAGE_NAME: string = "@kvcluster/operator";

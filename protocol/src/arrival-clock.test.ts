@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ArrivalClock, arrivalBeatMs } from "./arrival-clock.ts";
+import { ARRIVAL_BEAT_MS, ArrivalClock } from "./arrival-clock.ts";
 
 /** A server's event loop, turn by turn. */
 class Loop {
@@ -8,7 +8,7 @@ class Loop {
   #deferred: (() => void)[] = [];
 
   constructor(runningMs: number) {
-    for (let nowMs = 0; nowMs <= runningMs; nowMs += arrivalBeatMs) this.beat(nowMs);
+    for (let nowMs = 0; nowMs <= runningMs; nowMs += ARRIVAL_BEAT_MS) this.beat(nowMs);
   }
 
   beat(nowMs: number): void {
@@ -52,7 +52,7 @@ test("after a stop, requests may have waited since before it", () => {
 
 test("connections that wait to be accepted are accepted one in each turn", () => {
   const loop = new Loop(1_000);
-  for (let nowMs = 9_000; nowMs <= 12_000; nowMs += arrivalBeatMs) {
+  for (let nowMs = 9_000; nowMs <= 12_000; nowMs += ARRIVAL_BEAT_MS) {
     loop.beat(nowMs);
     loop.clock.accept();
     loop.endTurns(1);
@@ -65,7 +65,7 @@ test("connections that wait to be accepted are accepted one in each turn", () =>
 
 test("a steady stream of new connections doesn't prolong a stop", () => {
   const loop = new Loop(1_000);
-  for (let nowMs = 9_000; nowMs <= 9_300; nowMs += arrivalBeatMs) loop.beat(nowMs);
+  for (let nowMs = 9_000; nowMs <= 9_300; nowMs += ARRIVAL_BEAT_MS) loop.beat(nowMs);
   for (let turn = 0; turn < 512; turn += 1) {
     loop.clock.accept();
     loop.endTurns(1);

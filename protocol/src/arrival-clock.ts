@@ -5,29 +5,29 @@
  */
 
 /** How often `beat` must be called. */
-export const arrivalBeatMs = 100;
+export const ARRIVAL_BEAT_MS = 100;
 
 /**
  * How long a write may wait in a client or proxy for a connection: its headers already tell how
  * much time is left. One that waits longer isn't sent.
  */
-export const queuedMsMax = 1_000;
+export const QUEUED_MS_MAX = 1_000;
 
 /** Waits up to this are not reported: they are part of the margin that the API documents. */
-const unnoticedMsMax = 500;
+const UNNOTICED_MS_MAX = 500;
 
 /**
  * Bytes are read in the turn of the event loop after the one that accepted their connection, and a
  * timer may fire in between. So what is read now can be older than the last two beats, but not
  * older than the one before them.
  */
-const beatsKept = 3;
+const BEATS_KEPT = 3;
 
 /** Turns without a new connection after which everything that waited has been read. */
-const quietTurns = 3;
+const QUIET_TURNS = 3;
 
 /** Connections that can wait to be accepted: the backlog with which Node listens. */
-const backlogMax = 511;
+const BACKLOG_MAX = 511;
 
 export class ArrivalClock {
   readonly #beats: number[] = [];
@@ -39,14 +39,14 @@ export class ArrivalClock {
   /** @param defer runs a task at the end of this turn of the event loop, as `setImmediate` does */
   beat(nowMs: number, defer: (task: () => void) => void): void {
     const last = this.#beats.at(-1) ?? nowMs;
-    if (nowMs - last > unnoticedMsMax) {
+    if (nowMs - last > UNNOTICED_MS_MAX) {
       this.#quietTurns = 0;
       this.#accepted = 0;
       if (this.#stalledSinceMs === null) this.#followTurns(defer);
       this.#stalledSinceMs ??= this.#beats[0] ?? nowMs;
     }
     this.#beats.push(nowMs);
-    if (this.#beats.length > beatsKept) this.#beats.shift();
+    if (this.#beats.length > BEATS_KEPT) this.#beats.shift();
   }
 
   /** A connection was accepted. libuv accepts one in each turn, however many wait. */
@@ -58,14 +58,14 @@ export class ArrivalClock {
   /** The longest time that a request read at `nowMs` may have waited; 0 when it isn't worth it. */
   waitedMs(nowMs: number): number {
     const waitedMs = nowMs - (this.#stalledSinceMs ?? this.#beats[0] ?? nowMs);
-    return waitedMs > unnoticedMsMax ? waitedMs : 0;
+    return waitedMs > UNNOTICED_MS_MAX ? waitedMs : 0;
   }
 
   /** Ends the stall once nothing from it can still wait. */
   #followTurns(defer: (task: () => void) => void): void {
     defer(() => {
       this.#quietTurns += 1;
-      const isOver = this.#quietTurns >= quietTurns || this.#accepted > backlogMax;
+      const isOver = this.#quietTurns >= QUIET_TURNS || this.#accepted > BACKLOG_MAX;
       if (isOver) this.#stalledSinceMs = null;
       else this.#followTurns(defer);
     });

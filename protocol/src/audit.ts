@@ -16,7 +16,7 @@ export function auditFullName(name: string, number: number): string {
   return `${name}.${String(number).padStart(6, "0")}`;
 }
 
-const fullForm = /^\.\d{6,15}$/;
+const FULL_FORM = /^\.\d{6,15}$/;
 
 /** The number of a full file of the log `name`. */
 export function auditFullNumber(name: string, file: string): number {
@@ -26,7 +26,7 @@ export function auditFullNumber(name: string, file: string): number {
 /** Those of `files` that are full files of the log `name`, the oldest first. */
 export function auditFullNames(name: string, files: readonly string[]): readonly string[] {
   return files
-    .filter((file) => file.startsWith(name) && fullForm.test(file.slice(name.length)))
+    .filter((file) => file.startsWith(name) && FULL_FORM.test(file.slice(name.length)))
     .sort((one, other) => auditFullNumber(name, one) - auditFullNumber(name, other));
 }
 
@@ -41,8 +41,8 @@ export const auditStart: AuditPosition = { lines: 0, hash: "" };
 
 export type AuditLineType = "start" | "request" | "lost" | "cut" | "seal";
 
-const typeForm = /^\{"audit":"(start|request|lost|cut|seal)"/;
-const positionForm = /"lines":(\d{1,15}),"hash":"([0-9a-f]{64}|)"\}$/;
+const TYPE_FORM = /^\{"audit":"(start|request|lost|cut|seal)"/;
+const POSITION_FORM = /"lines":(\d{1,15}),"hash":"([0-9a-f]{64}|)"\}$/;
 
 /** With its line break. The fields must not be empty. */
 export function auditLine(type: AuditLineType, fields: object): string {
@@ -51,7 +51,7 @@ export function auditLine(type: AuditLineType, fields: object): string {
 
 /** null: the line is none of an audit log. */
 export function auditTypeOf(line: string): AuditLineType | null {
-  switch (typeForm.exec(line)?.[1]) {
+  switch (TYPE_FORM.exec(line)?.[1]) {
     case "start":
       return "start";
     case "request":
@@ -69,7 +69,7 @@ export function auditTypeOf(line: string): AuditLineType | null {
 
 /** The position at the end of a line of the types start, cut and seal; null: it has none. */
 export function auditPositionOf(line: string): AuditPosition | null {
-  const [, lines, hash] = positionForm.exec(line) ?? [];
+  const [, lines, hash] = POSITION_FORM.exec(line) ?? [];
   return lines === undefined || hash === undefined ? null : { lines: Number(lines), hash };
 }
 

@@ -6,9 +6,9 @@
  *
  * A file without the right end is not a backup, whatever else is in it. Numbers are big-endian.
  */
-export const backupMagic = "KVBACKUP";
-export const backupVersion = 1;
-export const backupEndBytes = 16;
+export const BACKUP_MAGIC = "KVBACKUP";
+export const BACKUP_VERSION = 1;
+export const BACKUP_END_BYTES = 16;
 
 const BYTES_AT = 4;
 const CRC_AT = 12;
@@ -20,7 +20,7 @@ export interface BackupTotals {
 }
 
 export function encodeBackupEnd({ bytes, crc }: BackupTotals): Uint8Array<ArrayBuffer> {
-  const end = new Uint8Array(backupEndBytes);
+  const end = new Uint8Array(BACKUP_END_BYTES);
   const view = new DataView(end.buffer);
   view.setBigUint64(BYTES_AT, BigInt(bytes));
   view.setUint32(CRC_AT, crc);

@@ -1,6 +1,6 @@
 /** Requests and answers of the cluster routes: status, membership, leadership. */
 import Type from "typebox";
-import { memberNamePattern } from "./limits.ts";
+import { MEMBER_NAME_PATTERN } from "./limits.ts";
 import { type JsonSchema, schemaOf } from "./schema.ts";
 
 export type MemberRole = "voter" | "learner";
@@ -11,7 +11,7 @@ const nodeIdField = Type.Integer({
   maximum: Number.MAX_SAFE_INTEGER,
   description: "Unique for the life of the cluster",
 });
-const nameField = Type.String({ pattern: memberNamePattern.source, description: "A DNS label" });
+const nameField = Type.String({ pattern: MEMBER_NAME_PATTERN.source, description: "A DNS label" });
 const peerAddressField = Type.String({
   minLength: 1,
   maxLength: 262,
@@ -146,8 +146,9 @@ export const nodeIdentitySchema: JsonSchema<NodeIdentity> = schemaOf<NodeIdentit
 );
 
 /**
- * Body of `POST /v1/cluster/join`: as the response to adding the member gave it. `members` lists the
- * new member too, and the node rejects the body unless its own incarnation is the one listed there.
+ * Body of `POST /v1/cluster/join`: as the response to adding the member gave it. `members` lists
+ * the new member too, and the node rejects the body unless its own incarnation is the one listed
+ * there.
  */
 export interface JoinBody {
   readonly clusterId: string;

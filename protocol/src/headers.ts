@@ -45,7 +45,7 @@ export function parseEtag(
 }
 
 /** An inbound request id is taken over when it matches; else the node makes one. */
-export const requestIdPattern: RegExp = /^[A-Za-z0-9._:-]{1,64}$/;
+export const REQUEST_ID_PATTERN: RegExp = /^[A-Za-z0-9._:-]{1,64}$/;
 
 const methodsWithBody: ReadonlySet<string | undefined> = new Set(["PUT", "POST", "PATCH"]);
 

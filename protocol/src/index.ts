@@ -24,7 +24,7 @@ export {
   type Verb,
   verbs,
 } from "./access.ts";
-export { ArrivalClock, arrivalBeatMs, queuedMsMax } from "./arrival-clock.ts";
+export { ARRIVAL_BEAT_MS, ArrivalClock, QUEUED_MS_MAX } from "./arrival-clock.ts";
 export {
   type AuditLineType,
   type AuditPosition,
@@ -38,10 +38,10 @@ export {
   auditTypeOf,
 } from "./audit.ts";
 export {
+  BACKUP_END_BYTES,
+  BACKUP_MAGIC,
+  BACKUP_VERSION,
   type BackupTotals,
-  backupEndBytes,
-  backupMagic,
-  backupVersion,
   encodeBackupEnd,
   isBackupEnd,
 } from "./backup.ts";
@@ -82,7 +82,7 @@ export {
   isErrorCode,
   problemType,
 } from "./errors.ts";
-export { formatEtag, headers, lacksLength, parseEtag, requestIdPattern } from "./headers.ts";
+export { formatEtag, headers, lacksLength, parseEtag, REQUEST_ID_PATTERN } from "./headers.ts";
 export {
   type ClusterHistory,
   clusterHistorySchema,
@@ -114,6 +114,8 @@ export {
   putResponseSchema,
 } from "./kv.ts";
 export {
+  LEASE_TTL_MS_MAX,
+  LEASE_TTL_MS_MIN,
   type LeaseDetails,
   type LeaseList,
   type LeaseRenewal,
@@ -124,10 +126,8 @@ export {
   leaseRenewalSchema,
   leaseRequestSchema,
   leaseSummarySchema,
-  leaseTtlMsMax,
-  leaseTtlMsMin,
 } from "./leases.ts";
-export { defaultLimits, memberNamePattern } from "./limits.ts";
+export { defaultLimits, MEMBER_NAME_PATTERN } from "./limits.ts";
 export { lockKeySuffix } from "./locks.ts";
 export {
   type Alarm,
@@ -146,7 +146,7 @@ export {
   stateHashSchema,
   type ValueEncryption,
 } from "./operations.ts";
-export { type Problem, problemMediaType, problemSchema } from "./problem.ts";
+export { PROBLEM_MEDIA_TYPE, type Problem, problemSchema } from "./problem.ts";
 export { closeAfterUpload } from "./rejected-upload.ts";
 export { type DocumentOf, type JsonSchema, schemaOf } from "./schema.ts";
 export {
@@ -154,8 +154,8 @@ export {
   type CertificateInUse,
   type ClusterSecurity,
   clusterSecuritySchema,
+  LIMITED_CLIENTS_MAX,
   type LimitedClient,
-  limitedClientsMax,
   type MemberSecurity,
 } from "./security.ts";
 export {
@@ -175,6 +175,6 @@ export {
   type ClusterWatches,
   clusterWatchesSchema,
   type MemberWatches,
+  WATCH_GROUPS_MAX,
   type WatchGroup,
-  watchGroupsMax,
 } from "./watchers.ts";

@@ -14,21 +14,21 @@ export interface JsonKey {
   readonly keyBase64?: string;
 }
 
-const hexDigits = "0123456789ABCDEF";
+const HEX_DIGITS = "0123456789ABCDEF";
 /** RFC 3986 `unreserved`, and what a path segment may hold raw without ambiguity. */
-const rawCharacters = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-._~:@!$*,=";
-const slash = 0x2f;
+const RAW_CHARACTERS = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-._~:@!$*,=";
+const SLASH = 0x2f;
 
 const encodings: readonly string[] = Array.from({ length: 256 }, (_, byte) => {
   const character = String.fromCharCode(byte);
-  return rawCharacters.includes(character)
+  return RAW_CHARACTERS.includes(character)
     ? character
-    : `%${hexDigits.charAt(byte >> 4)}${hexDigits.charAt(byte & 15)}`;
+    : `%${HEX_DIGITS.charAt(byte >> 4)}${HEX_DIGITS.charAt(byte & 15)}`;
 });
 
 function encodeBytes(key: Uint8Array, rawSlash: boolean): string {
   let text = "";
-  for (const byte of key) text += rawSlash && byte === slash ? "/" : (encodings[byte] ?? "");
+  for (const byte of key) text += rawSlash && byte === SLASH ? "/" : (encodings[byte] ?? "");
   return text;
 }
 

@@ -4,9 +4,9 @@ import type { JsonKey } from "./keys.ts";
 import { type JsonSchema, schemaOf } from "./schema.ts";
 
 /** A leader that fails is replaced within about a second; a lease has to last longer. */
-export const leaseTtlMsMin = 1000;
+export const LEASE_TTL_MS_MIN = 1000;
 /** Ten years. */
-export const leaseTtlMsMax = 315_360_000_000;
+export const LEASE_TTL_MS_MAX = 315_360_000_000;
 
 const idField = Type.String({ pattern: "^[0-9]{1,20}$", description: "1 to 2^64 - 1" });
 /** Of a put inside of a batch or a transaction. */
@@ -17,8 +17,8 @@ export const leaseOfPutField: Type.TOptional<Type.TString> = Type.Optional(
   }),
 );
 const ttlField = Type.Integer({
-  minimum: leaseTtlMsMin,
-  maximum: leaseTtlMsMax,
+  minimum: LEASE_TTL_MS_MIN,
+  maximum: LEASE_TTL_MS_MAX,
   description: "Milliseconds until the lease ends unless it's renewed",
 });
 const remainingField = Type.Integer({

@@ -29,4 +29,4 @@ export const defaultLimits = {
 } as const;
 
 /** A member's name: a DNS label. */
-export const memberNamePattern: RegExp = /^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/;
+export const MEMBER_NAME_PATTERN: RegExp = /^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/;

@@ -3,7 +3,7 @@ import Type from "typebox";
 import { type JsonSchema, schemaOf } from "./schema.ts";
 
 /** Content type of a problem document. */
-export const problemMediaType = "application/problem+json";
+export const PROBLEM_MEDIA_TYPE = "application/problem+json";
 
 /** An error response. */
 export interface Problem {

@@ -1,7 +1,7 @@
 /**
  * Closes a connection whose client still sends the body of a request that has its response. If it
- * were closed at once, the system would reset it, and a client that reads the response only after its
- * upload would never see it (RFC 9112, 9.6).
+ * were closed at once, the system would reset it, and a client that reads the response only after
+ * its upload would never see it (RFC 9112, 9.6).
  */
 
 /** What is used of a request of `node:http`. */
@@ -14,8 +14,8 @@ interface IncomingUpload {
 }
 
 /**
- * Call before the response ends. From then on, the rest of the body is read and discarded, until the
- * server's time limit for a whole request.
+ * Call before the response ends. From then on, the rest of the body is read and discarded, until
+ * the server's time limit for a whole request.
  */
 export function closeAfterUpload(request: IncomingUpload): void {
   const { socket } = request;

@@ -5,7 +5,7 @@ import { type ValueEncryption, valueEncryptionSchema } from "./operations.ts";
 import { type JsonSchema, schemaOf } from "./schema.ts";
 
 /** Clients that a member lists; those that were rejected most come first. */
-export const limitedClientsMax = 100;
+export const LIMITED_CLIENTS_MAX = 100;
 
 /** A certificate that a node shows to its clients, or to the other members. */
 export interface CertificateInUse {

@@ -4,7 +4,7 @@ import type { JsonKey } from "./keys.ts";
 import { type JsonSchema, schemaOf } from "./schema.ts";
 
 /** Groups that a member tells of; those that are furthest behind come first. */
-export const watchGroupsMax = 100;
+export const WATCH_GROUPS_MAX = 100;
 
 /** All watches of one client for the same keys. */
 export interface WatchGroup {

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { definitionTemplate } from "./definition-template.ts";
 import { toJsonSchema, valuesSchema } from "./values-schema.ts";
 
-const definition = `
+const DEFINITION = `
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
@@ -26,7 +26,7 @@ spec:
 `;
 
 test("the definition is made on request, kept for good, and never taken for a template", () => {
-  const text = definitionTemplate(definition);
+  const text = definitionTemplate(DEFINITION);
   assert.match(text, /\{\{- if \.Values\.crds\.create \}\}\napiVersion: /);
   assert.match(text, /version: "3"\n {4}helm\.sh\/resource-policy: keep\n/);
   assert.match(
@@ -38,7 +38,7 @@ test("the definition is made on request, kept for good, and never taken for a te
 });
 
 test("values are the resource's spec, closed, and need nothing that has a default", () => {
-  const { properties, additionalProperties } = JSON.parse(valuesSchema(definition));
+  const { properties, additionalProperties } = JSON.parse(valuesSchema(DEFINITION));
   assert.equal(additionalProperties, false);
   assert.deepEqual(properties.spec.required, ["name"]);
   assert.equal(properties.spec.additionalProperties, false);

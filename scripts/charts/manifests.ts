@@ -21,11 +21,11 @@ import { parseAllDocuments, stringify } from "yaml";
 import type { GeneratedFile } from "../generator.ts";
 
 const root = join(import.meta.dirname, "../..");
-const chart = "charts/kvcluster-operator";
-const installNamespace = "kvcluster-system";
-const release = "kvcluster-operator";
+const CHART = "charts/kvcluster-operator";
+const INSTALL_NAMESPACE = "kvcluster-system";
+const RELEASE = "kvcluster-operator";
 /** Counts as an input: raised when the way of rendering changes. */
-const rendering = 1;
+const RENDERING = 1;
 
 /** A Kubernetes object, as far as it is edited here. */
 interface Rendered {
@@ -43,19 +43,19 @@ interface Rendered {
 function withChart<T>(generated: readonly GeneratedFile[], use: (directory: string) => T): T {
   const directory = mkdtempSync(join(tmpdir(), "kvcluster-chart-"));
   try {
-    cpSync(join(root, chart), join(directory, chart), { recursive: true });
-    for (const { path, content } of generated.filter(({ path }) => path.startsWith(`${chart}/`))) {
+    cpSync(join(root, CHART), join(directory, CHART), { recursive: true });
+    for (const { path, content } of generated.filter(({ path }) => path.startsWith(`${CHART}/`))) {
       mkdirSync(dirname(join(directory, path)), { recursive: true });
       writeFileSync(join(directory, path), content);
     }
-    return use(join(directory, chart));
+    return use(join(directory, CHART));
   } finally {
     rmSync(directory, { recursive: true });
   }
 }
 
 function hashOf(directory: string): string {
-  const hash = createHash("sha256").update(`rendering ${rendering}\n`);
+  const hash = createHash("sha256").update(`rendering ${RENDERING}\n`);
   const files = globSync("**/*", { cwd: directory, withFileTypes: true }).filter((e) => e.isFile());
   const paths = files.map((entry) => join(entry.parentPath, entry.name)).sort();
   for (const path of paths) {
@@ -112,7 +112,7 @@ const namespace: Rendered = {
   apiVersion: "v1",
   kind: "Namespace",
   metadata: {
-    name: installNamespace,
+    name: INSTALL_NAMESPACE,
     labels: {
       "app.kubernetes.io/part-of": "kvcluster",
       "pod-security.kubernetes.io/enforce": "restricted",
@@ -154,9 +154,9 @@ interface Renderer {
 
 function render({ helm, directory }: Renderer, { values, choose }: Manifest): readonly Rendered[] {
   const set = [...images, ...values].flatMap((value) => ["--set", value]);
-  const place = ["--namespace", installNamespace, "--kube-version", "1.37.0"];
+  const place = ["--namespace", INSTALL_NAMESPACE, "--kube-version", "1.37.0"];
   const flags = ["--skip-tests", ...place, ...set];
-  const text = execFileSync(helm, ["template", release, directory, ...flags], {
+  const text = execFileSync(helm, ["template", RELEASE, directory, ...flags], {
     encoding: "utf8",
     stdio: ["ignore", "pipe", "pipe"],
     maxBuffer: 16 * 1024 * 1024,
@@ -170,7 +170,7 @@ function render({ helm, directory }: Renderer, { values, choose }: Manifest): re
 }
 
 function head(path: string, hash: string): string {
-  return `# Rendered from ${chart} by \`make generate\`. Do not edit.
+  return `# Rendered from ${CHART} by \`make generate\`. Do not edit.
 # kubectl apply -f ${path}
 # chart ${hash}
 `;
@@ -209,7 +209,7 @@ function asOnDisk(path: string, hash: string): GeneratedFile {
     return { path, content };
   }
   throw new Error(
-    `${path} was rendered from another state of ${chart}, and there is no helm on the PATH to ` +
+    `${path} was rendered from another state of ${CHART}, and there is no helm on the PATH to ` +
       "render it again: install Helm 3 or 4 (the lab has one) and run `make generate`",
   );
 }

@@ -48,12 +48,12 @@ function expressions(alerts: readonly Alert[]): string {
   return alerts.map(({ name, expression }) => `# ${name}\n${expression}\n`).join("\n");
 }
 
-const origin =
+const ORIGIN =
   "<!-- Made by scripts/generators/alerts.ts from operator/src/model. Do not edit. -->";
 
 function page(): string {
   const own = Object.values(clusterAlerts(example())).flat();
-  return `${origin}
+  return `${ORIGIN}
 
 # Alerts
 

@@ -3,10 +3,10 @@ import { stringify } from "yaml";
 import { type JsonObject, kvClusterCrd, kvRestoreCrd } from "../../operator/src/model/index.ts";
 import type { Generator } from "../generator.ts";
 
-const origin = "# Made by scripts/generators/crd.ts from operator/src/model/api. Do not edit.\n";
+const ORIGIN = "# Made by scripts/generators/crd.ts from operator/src/model/api. Do not edit.\n";
 
 export function crdText(crd: JsonObject): string {
-  return origin + stringify(crd, { lineWidth: 100, aliasDuplicateObjects: false });
+  return ORIGIN + stringify(crd, { lineWidth: 100, aliasDuplicateObjects: false });
 }
 
 export const generator: Generator = {

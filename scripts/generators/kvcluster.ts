@@ -4,7 +4,7 @@ import {
   isJsonObject,
   type Json,
   type JsonObject,
-  nameLengthMax,
+  NAME_LENGTH_MAX,
   resourceNames,
   restoreStructure,
   rootStructure,
@@ -134,7 +134,7 @@ function row(field: Field): string {
   return `| ${cells.map((cell) => cell.replaceAll("|", "\\|")).join(" | ")} |`;
 }
 
-const header =
+const HEADER =
   "| Field | Type | Default | Bounds | Meaning | Rules |\n| --- | --- | --- | --- | --- | --- |\n";
 
 function sectionOf(field: Field): string {
@@ -149,9 +149,9 @@ function specSections(structure: JsonObject): string {
   const nested = [...new Set(fields.filter((field) => !simple.includes(field)).map(sectionOf))];
   const tables = nested.map((section) => {
     const rows = fields.filter((field) => sectionOf(field) === section).map(row);
-    return `## \`spec.${section}\`\n\n${header}${rows.join("\n")}\n`;
+    return `## \`spec.${section}\`\n\n${HEADER}${rows.join("\n")}\n`;
   });
-  return [`## \`spec\`\n\n${header}${simple.map(row).join("\n")}\n`, ...tables].join("\n");
+  return [`## \`spec\`\n\n${HEADER}${simple.map(row).join("\n")}\n`, ...tables].join("\n");
 }
 
 function statusSection(structure: JsonObject): string {
@@ -170,10 +170,10 @@ ${rows.join("\n")}
 `;
 }
 
-const origin = "<!-- Made by scripts/generators/kvcluster.ts from the schema. Do not edit. -->";
+const ORIGIN = "<!-- Made by scripts/generators/kvcluster.ts from the schema. Do not edit. -->";
 
 function page(): string {
-  return `${origin}
+  return `${ORIGIN}
 
 # KVCluster
 
@@ -184,7 +184,7 @@ the defaults and rejects what is out of bounds or against a rule, with the rule'
 no webhook. \`spec: {}\` is a cluster of three nodes. The operator refuses to work with a CRD that
 is older than itself.
 
-\`metadata.name\` has at most ${nameLengthMax} lower-case letters, digits and \`-\`, begins
+\`metadata.name\` has at most ${NAME_LENGTH_MAX} lower-case letters, digits and \`-\`, begins
 with a letter, and does not end in \`-peers\`: pods and Services are named after it.
 
 ${specSections(rootStructure)}
@@ -192,7 +192,7 @@ ${statusSection(rootStructure)}`;
 }
 
 function restorePage(): string {
-  return `${origin}
+  return `${ORIGIN}
 
 # KVRestore
 

@@ -25,10 +25,10 @@ ${group.metrics.map(row).join("\n")}
 `;
 }
 
-const origin = "<!-- Made by scripts/generators/metrics.ts from node/src/metrics. Do not edit. -->";
+const ORIGIN = "<!-- Made by scripts/generators/metrics.ts from node/src/metrics. Do not edit. -->";
 
 function page(): string {
-  return `${origin}
+  return `${ORIGIN}
 
 # Metrics
 

@@ -4,13 +4,13 @@ import { apiRoutes, renderOpenApi } from "../../node/src/api/http/index.ts";
 import { version } from "../../node/src/server/version.ts";
 import type { Generator } from "../generator.ts";
 
-const origin = "# Made by scripts/generators/openapi.ts from node/src/api/http. Do not edit.\n";
+const ORIGIN = "# Made by scripts/generators/openapi.ts from node/src/api/http. Do not edit.\n";
 
 export const generator: Generator = {
   name: "openapi",
   generate: () => {
     const document: unknown = JSON.parse(renderOpenApi(apiRoutes, version));
     const text = stringify(document, { lineWidth: 100, aliasDuplicateObjects: false });
-    return [{ path: "docs/reference/openapi.yaml", content: origin + text }];
+    return [{ path: "docs/reference/openapi.yaml", content: ORIGIN + text }];
   },
 };

@@ -3,26 +3,26 @@ import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Generator } from "../generator.ts";
 
-const directory = "docs/recipes";
+const DIRECTORY = "docs/recipes";
 const root = join(import.meta.dirname, "../..");
 
 function read(name: string): string {
-  return readFileSync(join(root, directory, name), "utf8");
+  return readFileSync(join(root, DIRECTORY, name), "utf8");
 }
 
 /** The first block of TypeScript of a page is the program with the page's name. */
 function pageOf(name: string): string {
   const page = read(`${name}.md`);
   const block = /^```ts\n[\s\S]*?^```$/m;
-  if (!block.test(page)) throw new Error(`${directory}/${name}.md has no block of TypeScript`);
+  if (!block.test(page)) throw new Error(`${DIRECTORY}/${name}.md has no block of TypeScript`);
   return page.replace(block, () => `\`\`\`ts\n${read(`${name}.ts`)}\`\`\``);
 }
 
 export const generator: Generator = {
   name: "recipes",
   generate: () =>
-    globSync("*.ts", { cwd: join(root, directory) })
+    globSync("*.ts", { cwd: join(root, DIRECTORY) })
       .map((path) => path.replace(/\.ts$/, ""))
       .sort()
-      .map((name) => ({ path: `${directory}/${name}.md`, content: pageOf(name) })),
+      .map((name) => ({ path: `${DIRECTORY}/${name}.md`, content: pageOf(name) })),
 };

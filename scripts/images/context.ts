@@ -49,7 +49,7 @@ const workspaces: Readonly<Record<ImageName, readonly Workspace[]>> = {
   operator: ["operator"],
 };
 
-const license = /^(licen[cs]e|notice|copying|copyright)/i;
+const LICENSE = /^(licen[cs]e|notice|copying|copyright)/i;
 
 /** With modes that any user in a container can read. @param wanted by path within `from` */
 function copyFiles(from: string, to: string, wanted: (path: string) => boolean): void {
@@ -80,7 +80,7 @@ function copyRocks({ root, directory, arch }: ContextOptions): void {
 /** The terms of what the bundles are made of, which have to go with it. */
 function copyLicenses({ root, directory, image }: ContextOptions): void {
   const lock: Lock = JSON.parse(readFileSync(join(root, "package-lock.json"), "utf8"));
-  const isLicense = (path: string): boolean => license.test(path) && !path.includes("/");
+  const isLicense = (path: string): boolean => LICENSE.test(path) && !path.includes("/");
   for (const path of productionClosure(lock, workspaces[image]).packages) {
     const from = join(root, path);
     if (!existsSync(from)) throw new Error(`${path} is not installed: run make install`);

@@ -19,7 +19,9 @@ export interface Lock {
 export interface Closure {
   /** Directories of our own packages, relative to the root: `protocol`. */
   readonly workspaces: readonly string[];
-  /** Directories of other packages, relative to the root: `node_modules/ajv/node_modules/fast-uri`. */
+  /**
+   * Directories of other packages, relative to the root: `node_modules/ajv/node_modules/fast-uri`.
+   */
   readonly packages: readonly string[];
 }
 

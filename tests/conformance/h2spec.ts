@@ -6,21 +6,21 @@ import { join } from "node:path";
 import { buildOnce, cache, go, type Result } from "./go-tests.ts";
 import { endpointsOf, formOne } from "./stores.ts";
 
-const module = "github.com/summerwind/h2spec";
-const version = "v2.2.1+incompatible";
+const MODULE = "github.com/summerwind/h2spec";
+const VERSION = "v2.2.1+incompatible";
 
-export const h2specSuite: string = `${module} ${version}`;
+export const h2specSuite: string = `${MODULE} ${VERSION}`;
 
 function build(): string {
-  return buildOnce("h2spec", version, (program) => {
+  return buildOnce("h2spec", VERSION, (program) => {
     const directory = join(cache, "h2spec");
     mkdirSync(directory, { recursive: true });
     writeFileSync(join(directory, "go.mod"), `module h2spec\ngo 1.26\nrequire ${h2specSuite}\n`);
-    go(["build", "-mod=mod", "-o", program, `${module}/cmd/h2spec`], directory);
+    go(["build", "-mod=mod", "-o", program, `${MODULE}/cmd/h2spec`], directory);
   });
 }
 
-const testCase = /<testcase package="(.*?)" classname="(.*?)" time="(.*?)">(.*?)<\/testcase>/gs;
+const TEST_CASE = /<testcase package="(.*?)" classname="(.*?)" time="(.*?)">(.*?)<\/testcase>/gs;
 
 function toResult([, section, name = "", seconds, inner = ""]: RegExpExecArray): Result {
   const notPassed = inner.includes("<skipped") ? "SKIP" : "FAIL";
@@ -45,7 +45,7 @@ export async function runH2spec(only: string): Promise<readonly Result[]> {
   } finally {
     await cluster.destroy();
   }
-  const results = [...readFileSync(report, "utf8").matchAll(testCase)].map(toResult);
+  const results = [...readFileSync(report, "utf8").matchAll(TEST_CASE)].map(toResult);
   if (results.length === 0) throw new Error(`h2spec ran no test: see ${report}`);
   return results;
 }

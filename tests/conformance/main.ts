@@ -121,10 +121,10 @@ for (const suite of suites) {
   if (results.some(({ outcome }) => outcome === "FAIL")) process.exitCode = 1;
 }
 
-const introduction = `# Conformance
+const INTRODUCTION = `# Conformance
 
 Made by \`make test-long SUITE=conformance WRITE=1\`; do not edit.
 These tests were written for etcd. They run against three nodes, over [etcd's API](etcd.md).
 `;
-const report = [introduction, ...chapters].filter(Boolean).join("\n");
+const report = [INTRODUCTION, ...chapters].filter(Boolean).join("\n");
 if (values.write && values.only === "") writeFileSync(reportFile, report);

@@ -4,18 +4,18 @@ import { basename, join } from "node:path";
 import { buildOnce, cache, fetchModule, go, type Result } from "./go-tests.ts";
 import { runOnNewStores } from "./stores.ts";
 
-const module = "go.etcd.io/etcd/tests/v3";
-const version = "v3.7.4";
+const MODULE = "go.etcd.io/etcd/tests/v3";
+const VERSION = "v3.7.4";
 const tests = [
   "integration/clientv3/concurrency/*_test.go",
   "integration/clientv3/experimental/recipes/v3_lock_test.go",
   "integration/v3_{election,stm}_test.go",
 ];
 
-export const recipesSuite: string = `${module}/integration ${version}`;
+export const recipesSuite: string = `${MODULE}/integration ${VERSION}`;
 
 const main = `package recipes_test
-import "${module}/framework/integration"
+import "${MODULE}/framework/integration"
 var shared = integration.Shared
 func forUnitTestsRunInMockedContext(_, example func()) { example() }
 `;
@@ -33,18 +33,18 @@ function adapt(source: string): string {
 
 function build(): string {
   const cluster = readFileSync(join(import.meta.dirname, "recipes_cluster.go"), "utf8");
-  return buildOnce(`recipes-${version}`, [cluster, main, tests, adapt].join(), (program) => {
+  return buildOnce(`recipes-${VERSION}`, [cluster, main, tests, adapt].join(), (program) => {
     const directory = join(cache, "recipes");
     const write = (name: string, text: string): void => writeFileSync(join(directory, name), text);
     rmSync(directory, { recursive: true, force: true });
     mkdirSync(join(directory, "framework/integration"), { recursive: true });
-    const cwd = fetchModule(module, version);
+    const cwd = fetchModule(MODULE, VERSION);
     for (const path of globSync(tests, { cwd })) {
       write(basename(path), adapt(readFileSync(join(cwd, path), "utf8")));
     }
     write("main_test.go", main);
     write("framework/integration/cluster.go", cluster);
-    write("go.mod", `module ${module}\ngo 1.26\nrequire go.etcd.io/etcd/client/v3 ${version}\n`);
+    write("go.mod", `module ${MODULE}\ngo 1.26\nrequire go.etcd.io/etcd/client/v3 ${VERSION}\n`);
     go(["test", "-mod=mod", "-c", "-o", program, "."], directory);
   });
 }

@@ -5,15 +5,15 @@ import { join } from "node:path";
 import { buildOnce, cache, fetchModule, go, type Result, runTests } from "./go-tests.ts";
 import { RobustnessStores } from "./robustness-stores.ts";
 
-const module = "go.etcd.io/etcd/tests/v3";
-const version = "v3.7.4";
+const MODULE = "go.etcd.io/etcd/tests/v3";
+const VERSION = "v3.7.4";
 
-export const robustnessSuite: string = `${module}/robustness ${version}`;
+export const robustnessSuite: string = `${MODULE}/robustness ${VERSION}`;
 
 /** Its clients show no token: in this copy, they get one. */
 function copyWithToken(directory: string): void {
   rmSync(directory, { recursive: true, force: true });
-  cpSync(fetchModule(module, version), directory, { recursive: true });
+  cpSync(fetchModule(MODULE, VERSION), directory, { recursive: true });
   execFileSync("chmod", ["-R", "u+w", directory]);
   const path = join(directory, "robustness/client/client.go");
   const patched = readFileSync(path, "utf8")
@@ -24,12 +24,12 @@ function copyWithToken(directory: string): void {
 
 function build(): string {
   const test = join(import.meta.dirname, "robustness_test.go");
-  return buildOnce(`robustness-${version}`, readFileSync(test, "utf8"), (program) => {
+  return buildOnce(`robustness-${VERSION}`, readFileSync(test, "utf8"), (program) => {
     const directory = join(cache, "robustness");
     mkdirSync(directory, { recursive: true });
     copyFileSync(test, join(directory, "robustness_test.go"));
     copyWithToken(join(directory, "etcd-tests"));
-    const needs = `require ${module} ${version}\n\nreplace ${module} => ./etcd-tests`;
+    const needs = `require ${MODULE} ${VERSION}\n\nreplace ${MODULE} => ./etcd-tests`;
     writeFileSync(join(directory, "go.mod"), `module robustness\n\ngo 1.26\n\n${needs}\n`);
     go(["mod", "tidy"], directory);
     go(["test", "-c", "-o", program, "."], directory);

@@ -5,11 +5,11 @@ import { join } from "node:path";
 import { buildOnce, cache, fetchModule, go, type Result } from "./go-tests.ts";
 import { runOnNewStores } from "./stores.ts";
 
-const module = "k8s.io/apiserver";
-const version = "v0.37.2";
-const tested = "pkg/storage/etcd3";
+const MODULE = "k8s.io/apiserver";
+const VERSION = "v0.37.2";
+const TESTED = "pkg/storage/etcd3";
 
-export const storageSuite: string = `${module}/${tested} ${version}`;
+export const storageSuite: string = `${MODULE}/${TESTED} ${VERSION}`;
 
 /** TestCompact's limit is for an etcd in the same process that doesn't sync its disk. */
 const longerWait = ["waitTimeout = 100 * waitDelay", "waitTimeout = 5 * time.Second"] as const;
@@ -17,19 +17,19 @@ const longerWait = ["waitTimeout = 100 * waitDelay", "waitTimeout = 5 * time.Sec
 /** Fetches the suite, puts our store in the place of its etcd, and builds it. */
 function build(): string {
   const server = readFileSync(join(import.meta.dirname, "test_server.go"), "utf8");
-  return buildOnce(`storage-${version}`, server + longerWait.join(), (program) => {
+  return buildOnce(`storage-${VERSION}`, server + longerWait.join(), (program) => {
     const sources = join(cache, "apiserver");
     rmSync(sources, { recursive: true, force: true });
-    cpSync(fetchModule(module, version), sources, { recursive: true });
+    cpSync(fetchModule(MODULE, VERSION), sources, { recursive: true });
     execFileSync("chmod", ["-R", "u+w", sources]);
-    writeFileSync(join(sources, tested, "testserver/test_server.go"), server);
-    const compactTest = join(sources, tested, "compact_test.go");
+    writeFileSync(join(sources, TESTED, "testserver/test_server.go"), server);
+    const compactTest = join(sources, TESTED, "compact_test.go");
     writeFileSync(compactTest, readFileSync(compactTest, "utf8").replace(...longerWait));
-    go(["test", "-c", "-o", program, `./${tested}`], sources);
+    go(["test", "-c", "-o", program, `./${TESTED}`], sources);
   });
 }
 
 /** @param only an expression for the names of tests */
 export function runStorageTests(only: string): Promise<readonly Result[]> {
-  return runOnNewStores(build(), { cwd: join(cache, "apiserver", tested), only });
+  return runOnNewStores(build(), { cwd: join(cache, "apiserver", TESTED), only });
 }

@@ -1,7 +1,7 @@
 /**
  * What clients were told, held against the committed log. The revision orders everything, so
- * linearizability is: a response's revision is above those of all responses given before its question
- * was asked, and the response is what the history says at a revision between then and now.
+ * linearizability is: a response's revision is above those of all responses given before its
+ * question was asked, and the response is what the history says at a revision between then and now.
  */
 import { isDeepStrictEqual } from "node:util";
 import {

@@ -1,4 +1,6 @@
-/** The code under simulation, loaded from a directory: the shipped one, or a mutant's copy of it. */
+/**
+ * The code under simulation, loaded from a directory: the shipped one, or a mutant's copy of it.
+ */
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 

@@ -89,7 +89,9 @@ const homes: Readonly<Record<string, RegExp>> = {
   "@kubernetes/client-node": /^operator\/src\/kube\//,
 };
 
-/** The layer of a path: its directory under src/, or the workspace for what lies above the layers. */
+/**
+ * The layer of a path: its directory under src/, or the workspace for what lies above the layers.
+ */
 function layerOf(path: string): string | undefined {
   const [, workspace = "", directory] = /^(\w+)\/src\/(?:((?:api\/)?[^/]+)\/)?/.exec(path) ?? [];
   const inDirectory = directory === undefined ? workspace : `${workspace}/${directory}`;

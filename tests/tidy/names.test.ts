@@ -1,4 +1,6 @@
-/** Files and directories are kebab-case and named for the one thing inside (style.md habits 2, 5). */
+/**
+ * Files and directories are kebab-case and named for the one thing inside (style.md habits 2, 5).
+ */
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

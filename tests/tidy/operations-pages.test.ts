@@ -1,4 +1,6 @@
-/** Every command in docs/operations is run by tests/kubernetes/e2e-docs, or says why it can't be. */
+/**
+ * Every command in docs/operations is run by tests/kubernetes/e2e-docs, or says why it can't be.
+ */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { metricsSearchedBy, parsePage, variantsOf } from "../kubernetes/e2e-docs/page.test-kit.ts";

@@ -161,7 +161,7 @@ async function measureApiServers(context: BenchContext): Promise<string[][]> {
   });
 }
 
-const about = `One Go client of etcd knows all three members and runs a closed loop on 10,000 keys.
+const ABOUT = `One Go client of etcd knows all three members and runs a closed loop on 10,000 keys.
 Each row shows the median turn. CPU time is that of the three members, per operation.
 
 - A transaction writes a key if its revision is unchanged, as Kubernetes does.
@@ -176,7 +176,7 @@ async function run(context: BenchContext): Promise<PartReport> {
   const rows = [...(await measureClients(context)), ...(await measureApiServers(context))];
   const head = ["/s", "p50 ms", "p99 ms", "CPU µs"];
   const stats = [...head, ...head.map((name) => `etcd ${name}`), "ratio /s", "ratio p99"];
-  const text = `${about}\n\n${table(["load", "bytes", "in flight", ...stats], rows)}`;
+  const text = `${ABOUT}\n\n${table(["load", "bytes", "in flight", ...stats], rows)}`;
   return { text, measurements: [] };
 }
 

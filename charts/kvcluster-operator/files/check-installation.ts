@@ -5,9 +5,9 @@
 import { readFileSync } from "node:fs";
 import { setTimeout } from "node:timers/promises";
 
-const requestTimeoutMs = 5_000;
+const REQUEST_TIMEOUT_MS = 5_000;
 const attemptsMax = Number(process.env["ATTEMPTS_MAX"] ?? 12);
-const pauseMs = 2_000;
+const PAUSE_MS = 2_000;
 const tokenFile =
   process.env["TOKEN_FILE"] ?? "/var/run/secrets/kubernetes.io/serviceaccount/token";
 
@@ -45,7 +45,7 @@ function checks(): Check[] {
 /** Null when it is as it should be, else why not. */
 async function problemOf({ url, headers }: Check): Promise<string | null> {
   try {
-    const signal = AbortSignal.timeout(requestTimeoutMs);
+    const signal = AbortSignal.timeout(REQUEST_TIMEOUT_MS);
     const response = await fetch(url, { headers, signal });
     const body = await response.text();
     return response.ok ? null : `${response.status} ${body.slice(0, 300)}`;
@@ -68,7 +68,7 @@ async function passes(check: Check): Promise<boolean> {
       console.error(`✖ ${check.what}: GET ${check.url} answered ${problem}`);
       return false;
     }
-    await setTimeout(pauseMs);
+    await setTimeout(PAUSE_MS);
   }
 }
 

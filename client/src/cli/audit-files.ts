@@ -8,16 +8,16 @@ import type { Session } from "./session.ts";
 import { assertNamed } from "./settings.ts";
 
 /** Faults that are shown to people. */
-const shownMax = 20;
+const SHOWN_MAX = 20;
 
-const lineBreak = 0x0a;
+const LINE_BREAK = 0x0a;
 
 /** Lines with their breaks, byte by byte as they are. */
 async function* linesOf(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Buffer> {
   let parts: Uint8Array[] = [];
   for await (const chunk of chunks) {
     let from = 0;
-    for (let end = chunk.indexOf(lineBreak); end >= 0; end = chunk.indexOf(lineBreak, from)) {
+    for (let end = chunk.indexOf(LINE_BREAK); end >= 0; end = chunk.indexOf(LINE_BREAK, from)) {
       yield Buffer.concat([...parts, chunk.subarray(from, end + 1)]);
       parts = [];
       from = end + 1;
@@ -94,7 +94,7 @@ export async function verifyAuditLog(
   const document = { isWhole, entries, lost, deleted, unsealed, ...end, faults };
   await session.print(document, isWhole ? `the log is whole: ${summary}` : summary);
   if (isWhole) return;
-  const more = faults.length > shownMax ? [`and ${faults.length - shownMax} more`] : [];
-  const shown = [...faults.slice(0, shownMax), ...more].join("\n  ");
+  const more = faults.length > SHOWN_MAX ? [`and ${faults.length - SHOWN_MAX} more`] : [];
+  const shown = [...faults.slice(0, SHOWN_MAX), ...more].join("\n  ");
   throw new CommandFailedError(`the log isn't as it was written:\n  ${shown}`, exitCodes.error);
 }

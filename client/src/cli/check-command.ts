@@ -7,7 +7,7 @@ import { diagnose, type EndpointReport, type Finding, unaskedMembers } from "./d
 import { actionOf, createClient, type Session } from "./session.ts";
 import type { CliStreams } from "./streams.ts";
 
-const runbooks = "docs/operations/runbooks";
+const RUNBOOKS = "docs/operations/runbooks";
 const styles = { critical: "red", warning: "yellow", unknown: "yellow", advice: "dim" } as const;
 
 /** From outside, their addresses often lead nowhere. */
@@ -66,7 +66,7 @@ async function printFinding(session: Session, finding: Finding): Promise<void> {
   const { severity, message, remedy, runbook } = finding;
   await session.printLine(`${session.paint(styles[severity], severity)}: ${message}`);
   await session.printLine(`  ${remedy}`);
-  if (runbook !== undefined) await session.printLine(`  More: ${runbooks}/${runbook}.md`);
+  if (runbook !== undefined) await session.printLine(`  More: ${RUNBOOKS}/${runbook}.md`);
 }
 
 async function check(session: Session): Promise<void> {

@@ -3,13 +3,13 @@ import { Argument, type Command } from "commander";
 import type { KVStoreClient } from "../client.ts";
 import { textOf } from "../encoding.ts";
 import { type Completion, complete, type Wanted } from "./completion.ts";
-import { localContext, readContexts } from "./contexts.ts";
+import { LOCAL_CONTEXT, readContexts } from "./contexts.ts";
 import { actionOf, Session } from "./session.ts";
 import type { GlobalFlags } from "./settings.ts";
 import { type CliStreams, write } from "./streams.ts";
 
 /** Called by the scripts, not by people. Whatever follows is a command line, not flags of `kv`. */
-export const completionRequest = "__complete";
+export const COMPLETION_REQUEST = "__complete";
 
 const bash = `_kv_complete() {
   local line=\${COMP_LINE:0:COMP_POINT} part=\${COMP_WORDS[COMP_CWORD]} words typed reply
@@ -23,7 +23,7 @@ const bash = `_kv_complete() {
     if [[ $reply == :files ]]; then compopt -o default; return; fi
     [[ $reply == */ ]] && compopt -o nospace
     COMPREPLY+=("\${reply#"\${typed%"$part"}"}")
-  done < <(kv ${completionRequest} "\${words[@]:1}" 2>/dev/null)
+  done < <(kv ${COMPLETION_REQUEST} "\${words[@]:1}" 2>/dev/null)
 }
 complete -F _kv_complete kv`;
 
@@ -31,7 +31,7 @@ const zsh = `#compdef kv
 _kv() {
   local line word
   local -a open closed
-  for line in "\${(@f)$(kv ${completionRequest} "\${(@)words[2,CURRENT]}" 2>/dev/null)}"; do
+  for line in "\${(@f)$(kv ${COMPLETION_REQUEST} "\${(@)words[2,CURRENT]}" 2>/dev/null)}"; do
     word=\${line%%$'\\t'*}
     if [[ $word == :files ]]; then _files; return; fi
     if [[ $word == */ ]]; then open+=("$word")
@@ -44,7 +44,7 @@ if [[ $funcstack[1] == _kv ]]; then _kv "$@"; else compdef _kv kv; fi`;
 
 const fish = `function __kv_complete
   set -l words (commandline -opc) (commandline -ct)
-  set -l replies (kv ${completionRequest} $words[2..] 2>/dev/null)
+  set -l replies (kv ${COMPLETION_REQUEST} $words[2..] 2>/dev/null)
   if test "$replies[1]" = :files
     __fish_complete_path (commandline -ct)
   else
@@ -83,7 +83,7 @@ async function find(session: Session, wanted: Wanted, typed: string): Promise<re
     case "file":
       return [":files"];
     case "context":
-      return [localContext, ...Object.keys(readContexts(session.streams.env).contexts)];
+      return [LOCAL_CONTEXT, ...Object.keys(readContexts(session.streams.env).contexts)];
     case "key":
     case "prefix": {
       const { currentPrefix } = session;

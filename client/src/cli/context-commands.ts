@@ -5,13 +5,13 @@ import {
   type Context,
   contextFields,
   findContext,
-  localContext,
+  LOCAL_CONTEXT,
   readContexts,
   writeContexts,
 } from "./contexts.ts";
 import { UsageError } from "./exit-codes.ts";
 import { actionOf, type Session } from "./session.ts";
-import { clientOptions, currentContext, defaultEndpoints } from "./settings.ts";
+import { clientOptions, currentContext, DEFAULT_ENDPOINTS } from "./settings.ts";
 import type { CliStreams } from "./streams.ts";
 
 const NAME = /^[A-Za-z0-9][\w.-]{0,62}$/;
@@ -22,7 +22,7 @@ async function add(session: Session, [name = ""]: readonly string[]): Promise<vo
   if (!NAME.test(name)) {
     throw new UsageError(`a context's name has letters, digits, ".", "_" and "-", got "${name}"`);
   }
-  if (name === localContext || Object.hasOwn(file.contexts, name)) {
+  if (name === LOCAL_CONTEXT || Object.hasOwn(file.contexts, name)) {
     throw new UsageError(`there is a context ${name} already: remove it first`);
   }
   if (flags.endpoints === undefined) throw new UsageError("--endpoints is needed");
@@ -44,8 +44,8 @@ async function add(session: Session, [name = ""]: readonly string[]): Promise<vo
 async function use(session: Session, [name = ""]: readonly string[]): Promise<void> {
   const { env } = session.streams;
   const file = readContexts(env);
-  const { endpoints = defaultEndpoints } = findContext(file, name);
-  writeContexts(env, { ...file, current: name === localContext ? null : name });
+  const { endpoints = DEFAULT_ENDPOINTS } = findContext(file, name);
+  writeContexts(env, { ...file, current: name === LOCAL_CONTEXT ? null : name });
   await session.print({ name, endpoints }, `kv talks to ${name} now: ${endpoints}`);
   const isOverridden = env["KV_ENDPOINTS"] !== undefined || env["KV_CONTEXT"] !== undefined;
   if (isOverridden)
@@ -56,8 +56,8 @@ async function list(session: Session): Promise<void> {
   const { env } = session.streams;
   const { contexts } = readContexts(env);
   const current = currentContext(session.flags, env);
-  const all = [[localContext, {}] as const, ...Object.entries(contexts)];
-  const rows = all.map(([name, { endpoints = defaultEndpoints }]: readonly [string, Context]) => ({
+  const all = [[LOCAL_CONTEXT, {}] as const, ...Object.entries(contexts)];
+  const rows = all.map(([name, { endpoints = DEFAULT_ENDPOINTS }]: readonly [string, Context]) => ({
     name,
     endpoints,
     current: name === current,
@@ -75,7 +75,7 @@ async function show(session: Session, [given]: readonly string[]): Promise<void>
   if (name === null) {
     throw new UsageError("no context is used: --endpoints or KV_ENDPOINTS names the cluster");
   }
-  const context = { endpoints: defaultEndpoints, ...findContext(readContexts(env), name) };
+  const context = { endpoints: DEFAULT_ENDPOINTS, ...findContext(readContexts(env), name) };
   if (session.wantsDocuments) return await session.printDocument({ name, ...context });
   await session.printFields(Object.entries({ name, ...context }));
 }
@@ -84,7 +84,7 @@ async function remove(session: Session, [name = ""]: readonly string[]): Promise
   const { env } = session.streams;
   const file = readContexts(env);
   findContext(file, name);
-  if (name === localContext) throw new UsageError("the local cluster can't be removed");
+  if (name === LOCAL_CONTEXT) throw new UsageError("the local cluster can't be removed");
   const { [name]: _, ...contexts } = file.contexts;
   writeContexts(env, { current: file.current === name ? null : file.current, contexts });
   await session.print({ name }, `removed ${name}; its token and certificate files weren't deleted`);

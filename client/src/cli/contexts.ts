@@ -41,7 +41,7 @@ export interface ContextFile {
 }
 
 /** The cluster of `make run`, which needs no entry. */
-export const localContext = "local";
+export const LOCAL_CONTEXT = "local";
 
 /** Anybody may be the owner who can already act as this user. */
 const ROOT = 0;
@@ -122,9 +122,9 @@ export function writeContexts(env: Environment, file: ContextFile): void {
 
 /** @throws UsageError naming the contexts that exist */
 export function findContext({ contexts }: ContextFile, name: string): Context {
-  if (name === localContext) return {};
+  if (name === LOCAL_CONTEXT) return {};
   const context = Object.hasOwn(contexts, name) ? contexts[name] : undefined;
   if (context !== undefined) return context;
-  const known = [localContext, ...Object.keys(contexts)].join(", ");
+  const known = [LOCAL_CONTEXT, ...Object.keys(contexts)].join(", ");
   throw new UsageError(`no such context: ${name} (there are ${known})`);
 }

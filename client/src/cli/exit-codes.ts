@@ -15,7 +15,7 @@ export const exitCodes = {
 export type ExitCode = (typeof exitCodes)[keyof typeof exitCodes];
 
 /** For the help text. */
-export const exitCodesHelp = `
+export const EXIT_CODES_HELP = `
 Exit codes:
   0  done
   1  an error that none of the others describes

@@ -8,7 +8,7 @@ import { until } from "../../testing/http/backend.ts";
 import { listProcesses } from "./process-table.ts";
 
 /** Starts a child, an orphan, and a child in another session. Prints their PIDs, and its own. */
-const script = `
+const SCRIPT = `
   sleep 60 & child=$!
   orphan=$(sleep 60 >/dev/null & echo $!)
   session=$(node -e '
@@ -33,7 +33,7 @@ function living(pids: readonly number[]): readonly number[] {
 
 async function start() {
   const child = spawn(process.execPath, ["--input-type=module", "-e", supervisor], {
-    env: { ...process.env, SCRIPT: script },
+    env: { ...process.env, SCRIPT: SCRIPT },
     stdio: ["ignore", "pipe", "inherit"],
     // Without a terminal, however the tests are run.
     detached: true,

@@ -1,7 +1,7 @@
 /** `kv lease …`: leases, whose keys are deleted when they expire. */
 import type { Command } from "commander";
 import type { KVStoreClient } from "../client.ts";
-import { pause, timerMsMax } from "../pause.ts";
+import { pause, TIMER_MS_MAX } from "../pause.ts";
 import { NotFoundError, UsageError } from "./exit-codes.ts";
 import { withStops } from "./lock-command.ts";
 import { actionOf, jsonBytes, type Session, show } from "./session.ts";
@@ -48,7 +48,7 @@ async function keepAlive(
       await using lease = await client.lease({ ttlMs: ttlMs ?? 0, signal });
       await session.print({ id: lease.id, ttlMs: lease.ttlMs }, lease.id);
       const ended = AbortSignal.any([signal, lease.signal]);
-      while (!ended.aborted) await pause(timerMsMax, ended);
+      while (!ended.aborted) await pause(TIMER_MS_MAX, ended);
       if (!signal.aborted) lease.signal.throwIfAborted();
     });
   });
@@ -77,9 +77,9 @@ async function renewUntil(
     if (signal.aborted) return;
     await session.print({ id, remainingMs }, `lease ${id} has ${remainingMs} ms`);
     if (once) return;
-    const pauseMs = Math.min(remainingMs / RENEWALS_PER_TTL, timerMsMax);
+    const pauseMs = Math.min(remainingMs / RENEWALS_PER_TTL, TIMER_MS_MAX);
     await pause(pauseMs, signal);
-    timeoutMs = Math.min(Math.max(1, Math.floor(remainingMs - pauseMs)), timerMsMax);
+    timeoutMs = Math.min(Math.max(1, Math.floor(remainingMs - pauseMs)), TIMER_MS_MAX);
   }
 }
 

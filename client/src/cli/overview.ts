@@ -54,11 +54,11 @@ export const overview: Readonly<Record<string, Readonly<Record<string, string>>>
 };
 
 /** The first argument of each command of `kubectl kv`, which has it in its usage. */
-export const clusterArgument = "cluster";
+export const CLUSTER_ARGUMENT = "cluster";
 
 /** Without "[options]", so that a line fits: the help of each command has them. */
 function termOf(command: Command): string {
-  const own = command.registeredArguments.filter((one) => one.name() !== clusterArgument);
+  const own = command.registeredArguments.filter((one) => one.name() !== CLUSTER_ARGUMENT);
   return [command.name(), ...own.map(argumentTerm)].join(" ");
 }
 

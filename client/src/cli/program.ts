@@ -7,13 +7,17 @@ import { addBenchCommand } from "./bench-command.ts";
 import { addCanICommand } from "./can-i-command.ts";
 import { addCheckCommand } from "./check-command.ts";
 import { addClusterCommands } from "./cluster-commands.ts";
-import { addCompletionCommand, completionRequest, printCompletions } from "./completion-command.ts";
+import {
+  addCompletionCommand,
+  COMPLETION_REQUEST,
+  printCompletions,
+} from "./completion-command.ts";
 import { addContextCommands } from "./context-commands.ts";
 import { addDataCommands } from "./data-commands.ts";
 import { addEditCommand } from "./edit-command.ts";
 import { addEncryptionCommand } from "./encryption-command.ts";
 import { addCopyEtcdCommand } from "./etcd/copy-command.ts";
-import { exitCodeOf, exitCodes, exitCodesHelp, UsageError } from "./exit-codes.ts";
+import { EXIT_CODES_HELP, exitCodeOf, exitCodes, UsageError } from "./exit-codes.ts";
 import { addInspectCommands } from "./inspect-commands.ts";
 import { addKeyCommands } from "./key-commands.ts";
 import { addLeaseCommands } from "./lease-commands.ts";
@@ -22,14 +26,14 @@ import { addLoginCommands } from "./login/login-command.ts";
 import { groupCommands } from "./overview.ts";
 import { addPeerCertsCommand } from "./peer-certs-command.ts";
 import { outputFormats } from "./session.ts";
-import { defaultEndpoints, settingsHelp } from "./settings.ts";
+import { DEFAULT_ENDPOINTS, settingsHelp } from "./settings.ts";
 import { addShellCommand } from "./shell-command.ts";
 import { addSnapshotCommands } from "./snapshot-commands.ts";
 import { type CliStreams, write } from "./streams.ts";
 import { addTokenCommand } from "./token-command.ts";
 import { addTopCommand } from "./top-command.ts";
 
-const examples = `
+const EXAMPLES = `
 Examples:
   kv put greeting hello              write a value
   kv get greeting                    print it, byte for byte
@@ -81,7 +85,7 @@ export function createProgram(streams: CliStreams, isJson = false): Command {
     .option("--ca-file <file>", "certificate authorities to trust, PEM")
     .option("--cert-file <file>", "certificate of this client, PEM")
     .option("--key-file <file>", "private key of the certificate, PEM")
-    .addHelpText("after", `${examples}\n${settingsHelp}\n${exitCodesHelp}`);
+    .addHelpText("after", `${EXAMPLES}\n${settingsHelp}\n${EXIT_CODES_HELP}`);
   withOutput(program, streams, isJson);
   addStoreCommands(program, streams);
   addTokenCommand(program, streams);
@@ -115,7 +119,7 @@ export function addStoreCommands(program: Command, streams: CliStreams): void {
 
 /** Runs `kv` with arguments, without the program's own name. Never throws. */
 export async function runCli(args: readonly string[], streams: CliStreams): Promise<number> {
-  if (args[0] !== completionRequest) return await runProgram(args, streams, createProgram);
+  if (args[0] !== COMPLETION_REQUEST) return await runProgram(args, streams, createProgram);
   await printCompletions(createProgram(streams), args.slice(1), streams);
   return exitCodes.ok;
 }
@@ -198,7 +202,7 @@ function adviceFor({ code, endpoint, cause }: KVClientError): readonly string[] 
   if (Object(cause).code === "UND_ERR_SOCKET" && endpoint?.startsWith("http:") === true) {
     return ["If it uses TLS, its address begins with https://."];
   }
-  return code === "UNREACHABLE" && endpoint?.replace("https:", "http:") === defaultEndpoints
+  return code === "UNREACHABLE" && endpoint?.replace("https:", "http:") === DEFAULT_ENDPOINTS
     ? ["Start the local cluster with `make run`, or name another one with --endpoints."]
     : [];
 }

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import type { Auth } from "../credentials.ts";
 import type { TlsSettings } from "../http/connections.ts";
 import type { ClientLimits, KVStoreClientOptions } from "../options.ts";
-import { type Context, findContext, localContext, readContexts } from "./contexts.ts";
+import { type Context, findContext, LOCAL_CONTEXT, readContexts } from "./contexts.ts";
 import { UsageError } from "./exit-codes.ts";
 
 /** The global flags as the parser gives them. */
@@ -40,19 +40,19 @@ export interface ReachedCluster {
 
 type Environment = Readonly<NodeJS.ProcessEnv>;
 
-export const defaultEndpoints = "http://127.0.0.1:6500";
-const defaultUser = "kv";
+export const DEFAULT_ENDPOINTS = "http://127.0.0.1:6500";
+const DEFAULT_USER = "kv";
 
 export const settingsHelp: string = `
 Environment (a flag wins, and both win over the current context):
   KV_CONTEXT       the context to use instead of the current one
   KV_ENDPOINTS     addresses, separated by commas
-                   (default: ${defaultEndpoints})
+                   (default: ${DEFAULT_ENDPOINTS})
   KV_TOKEN         the token itself
   KV_TOKEN_FILE    a file with the token, read again when it changes
                    (default: .data/token of a local cluster, when it exists)
   KV_SECRET_FILE   the cluster's HS256 secret, to make short-lived tokens from
-  KV_USER          the subject of such a token (default "${defaultUser}")
+  KV_USER          the subject of such a token (default "${DEFAULT_USER}")
   KV_CA_FILE       certificate authorities to trust, PEM
                    (default: .data/ca.pem of a local cluster, when it exists)
   KV_CERT_FILE     this client's certificate, PEM, for nodes that ask for one
@@ -84,13 +84,13 @@ function environmentFor(flags: GlobalFlags, env: Environment): Environment {
 export function currentContext(flags: GlobalFlags, env: Environment): string | null {
   if (flags.context !== undefined) return flags.context;
   if ((flags.endpoints ?? env["KV_ENDPOINTS"]) !== undefined) return null;
-  return env["KV_CONTEXT"] ?? flags.shellContext ?? readContexts(env).current ?? localContext;
+  return env["KV_CONTEXT"] ?? flags.shellContext ?? readContexts(env).current ?? LOCAL_CONTEXT;
 }
 
 function contextOf(flags: GlobalFlags, env: Environment): Context | null {
   assertNamed("--context", flags.context);
   const name = currentContext(flags, env);
-  return name === null || name === localContext ? null : findContext(readContexts(env), name);
+  return name === null || name === LOCAL_CONTEXT ? null : findContext(readContexts(env), name);
 }
 
 /** Exactly one source of the token; the most specific wins, and two flags contradict each other. */
@@ -104,7 +104,7 @@ function resolveAuth(flags: GlobalFlags, env: Environment, context: Context | nu
   if (flags.tokenFile !== undefined && flags.secretFile !== undefined) {
     throw new UsageError("--token-file and --secret-file exclude each other");
   }
-  const user = flags.user ?? env["KV_USER"] ?? context?.user ?? defaultUser;
+  const user = flags.user ?? env["KV_USER"] ?? context?.user ?? DEFAULT_USER;
   if (flags.tokenFile !== undefined) return { tokenFile: flags.tokenFile };
   if (flags.secretFile !== undefined) return mintedBy(flags.secretFile, user);
   if (env["KV_TOKEN"] !== undefined) return { token: env["KV_TOKEN"] };
@@ -173,7 +173,7 @@ export function clientOptions(flags: GlobalFlags, shell: Environment): KVStoreCl
   const isLocalWithTls = endpoints === undefined && existsSync(caFile);
   return {
     // Without a scheme, which depends on the TLS settings.
-    endpoints: endpoints ?? new URL(defaultEndpoints).host,
+    endpoints: endpoints ?? new URL(DEFAULT_ENDPOINTS).host,
     auth: resolveAuth(flags, env, context),
     limits: {
       ...timeoutOf(flags, env),

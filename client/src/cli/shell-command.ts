@@ -7,7 +7,7 @@ import { addPrefix, changePrefix } from "./current-prefix.ts";
 import { CommandFailedError, exitCodes, UsageError } from "./exit-codes.ts";
 import { actionOf, Session } from "./session.ts";
 import { clientOptions, currentContext, type GlobalFlags } from "./settings.ts";
-import { addToHistory, historyMax, historyPath, readHistory } from "./shell-history.ts";
+import { addToHistory, HISTORY_MAX, historyPath, readHistory } from "./shell-history.ts";
 import { type CliStreams, linesOf, type ShellStreams, write } from "./streams.ts";
 import { wordsOf } from "./words.ts";
 
@@ -143,7 +143,7 @@ class Shell {
   }
 }
 
-const welcome =
+const WELCOME =
   "Tab completes commands and keys, Ctrl-C stops a command, and Ctrl-D ends the shell.\n" +
   "After `cd app/`, `get name` reads app/name.";
 
@@ -153,10 +153,10 @@ async function runPrompt(session: Session, shell: Shell): Promise<void> {
   const { Prompt } = await import("./prompt.ts");
   using prompt = new Prompt(streams, {
     history: path === null ? [] : readHistory(path),
-    historyMax,
+    historyMax: HISTORY_MAX,
     complete: (line) => shell.complete(line),
   });
-  await session.note(welcome);
+  await session.note(WELCOME);
   for (;;) {
     const line = await prompt.read(`${session.paint("bold", shell.place)}> `);
     if (line === null || line.trim() === "exit") return;

@@ -4,7 +4,7 @@ import { dirname, join } from "node:path";
 import { contextPath } from "./contexts.ts";
 
 /** Lines that a shell begins with. The file has up to twice as many. */
-export const historyMax = 1_000;
+export const HISTORY_MAX = 1_000;
 
 /** null: there is no directory for it. */
 export function historyPath(env: Readonly<NodeJS.ProcessEnv>): string | null {
@@ -16,8 +16,8 @@ export function historyPath(env: Readonly<NodeJS.ProcessEnv>): string | null {
 export function readHistory(path: string): readonly string[] {
   if (!existsSync(path)) return [];
   const lines = readFileSync(path, "utf8").split("\n").slice(0, -1);
-  const recent = lines.slice(-historyMax);
-  if (lines.length > 2 * historyMax)
+  const recent = lines.slice(-HISTORY_MAX);
+  if (lines.length > 2 * HISTORY_MAX)
     writeFileSync(path, recent.map((line) => `${line}\n`).join(""));
   return recent.reverse();
 }

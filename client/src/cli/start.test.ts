@@ -20,7 +20,7 @@ const sizes = new Map(
 );
 
 /** Writes down what Node loads, and which of its own modules. */
-const recorder = `
+const RECORDER = `
 import { appendFileSync } from "node:fs";
 import { registerHooks } from "node:module";
 const note = (name) => appendFileSync(process.env.LOADED, name + "\\n");
@@ -41,7 +41,7 @@ interface Loaded {
 
 async function loadedBy(args: readonly string[], env: NodeJS.ProcessEnv): Promise<Loaded> {
   const [list, hooks] = [join(directory, `loaded-${args[0]}`), join(directory, "recorder.mjs")];
-  writeFileSync(hooks, recorder);
+  writeFileSync(hooks, RECORDER);
   const command = ["--import", hooks, join(directory, "dist/kv.js"), ...args];
   await promisify(execFile)(process.execPath, command, { env: { ...env, LOADED: list } });
   const names = readFileSync(list, "utf8").split("\n");

@@ -5,7 +5,7 @@ import type { Transaction, TransactionCondition, TransactionOperation } from "..
 import { UsageError } from "./exit-codes.ts";
 import { parseCount } from "./settings.ts";
 
-const grammar =
+const GRAMMAR =
   "want: if (absent KEY | exists KEY | revision KEY = N | value KEY = TEXT) … " +
   "do (put KEY VALUE | get KEY | delete KEY) … else …";
 
@@ -26,7 +26,7 @@ class Words {
 
   take(): string {
     const word = this.next;
-    if (word === undefined) throw new UsageError(`the transaction ends too early; ${grammar}`);
+    if (word === undefined) throw new UsageError(`the transaction ends too early; ${GRAMMAR}`);
     this.#at += 1;
     return word;
   }
@@ -68,7 +68,7 @@ function takeCondition(words: Words): TransactionCondition {
       return { key, value: [operator, words.take()] };
     }
     default:
-      throw new UsageError(`unknown condition ${JSON.stringify(verb)}; ${grammar}`);
+      throw new UsageError(`unknown condition ${JSON.stringify(verb)}; ${GRAMMAR}`);
   }
 }
 
@@ -82,7 +82,7 @@ function takeOperation(words: Words): TransactionOperation {
     case "delete":
       return { type, key: words.takeKey() };
     default:
-      throw new UsageError(`unknown operation ${JSON.stringify(type)}; ${grammar}`);
+      throw new UsageError(`unknown operation ${JSON.stringify(type)}; ${GRAMMAR}`);
   }
 }
 
@@ -102,10 +102,10 @@ export function parseTransactionWords(list: readonly string[], prefix = ""): Tra
   if (words.skip("if")) {
     while (words.next !== "do") conditions.push(takeCondition(words));
   }
-  if (!words.skip("do")) throw new UsageError(`a transaction needs "do"; ${grammar}`);
+  if (!words.skip("do")) throw new UsageError(`a transaction needs "do"; ${GRAMMAR}`);
   const operations = takeOperations(words);
   const otherwise = words.skip("else") ? takeOperations(words) : [];
-  if (words.next !== undefined) throw new UsageError(`"else" comes twice; ${grammar}`);
+  if (words.next !== undefined) throw new UsageError(`"else" comes twice; ${GRAMMAR}`);
   return { if: conditions, do: operations, else: otherwise };
 }
 

@@ -1,4 +1,6 @@
-/** What each response of the API becomes in the client. A response in another form is BAD_RESPONSE. */
+/**
+ * What each response of the API becomes in the client. A response in another form is BAD_RESPONSE.
+ */
 import {
   type AccessResponse,
   type AccessRules,

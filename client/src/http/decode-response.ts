@@ -4,8 +4,8 @@
  */
 import {
   type JsonSchema,
+  PROBLEM_MEDIA_TYPE,
   type Problem,
-  problemMediaType,
   problemSchema,
   type Readiness,
   readinessSchema,
@@ -42,7 +42,7 @@ const decodeProblemBytes: Decoder<Problem> = decoderOf(problemSchema);
 /** The problem document of an error response; null when it has none (a proxy's own page). */
 export function decodeProblem(response: Pick<HttpResponse, "headers" | "body">): Problem | null {
   const mediaType = String(response.headers["content-type"] ?? "").split(";")[0];
-  return mediaType?.trim().toLowerCase() === problemMediaType
+  return mediaType?.trim().toLowerCase() === PROBLEM_MEDIA_TYPE
     ? decodeProblemBytes(response.body)
     : null;
 }

@@ -3,7 +3,7 @@
  * whether a single byte of the request left. Never repeats anything and never throws.
  */
 import type { IncomingHttpHeaders } from "node:http";
-import { queuedMsMax } from "@kvcluster/protocol";
+import { QUEUED_MS_MAX } from "@kvcluster/protocol";
 import type { Dispatcher } from "undici";
 import { ResponseTooLargeError } from "./response-too-large.ts";
 
@@ -69,7 +69,7 @@ class ExchangeHandler implements Dispatcher.DispatchHandler {
       return;
     }
     const queuedMs = performance.now() - this.#startedMs;
-    if (queuedMs > queuedMsMax && this.#request.method !== "GET") {
+    if (queuedMs > QUEUED_MS_MAX && this.#request.method !== "GET") {
       const reason = new QueuedTooLongError(`waited ${Math.round(queuedMs)} ms for a connection`);
       this.fail(reason);
       controller.abort(reason);

@@ -3,16 +3,16 @@ import { test } from "node:test";
 import { seededRandom } from "../../../tests/seeded-random.test-kit.ts";
 import { defaultPickerSettings, Picker } from "./picker.ts";
 
-const a = "http://a:1";
-const b = "http://b:1";
-const c = "http://c:1";
+const A = "http://a:1";
+const B = "http://b:1";
+const C = "http://c:1";
 
 interface Bench {
   readonly picker: Picker;
   readonly clock: { now: number };
 }
 
-function createPicker(urls: readonly string[] = [a, b, c], seed = 1): Bench {
+function createPicker(urls: readonly string[] = [A, B, C], seed = 1): Bench {
   const clock = { now: 1_000 };
   const random = seededRandom(seed);
   const picker = new Picker(urls, defaultPickerSettings, { nowMs: () => clock.now, random });
@@ -31,16 +31,16 @@ function countPicks(bench: Bench, count: number, preferLeader = false): Map<stri
 
 test("equal endpoints are chosen about equally often", () => {
   const counts = countPicks(createPicker(), 3_000);
-  for (const url of [a, b, c]) {
+  for (const url of [A, B, C]) {
     const share = counts.get(url) ?? 0;
     assert.ok(share > 800 && share < 1_200, `${url} ${share}`);
   }
 });
 
 test("a loaded endpoint never wins against an idle one of the same latency", () => {
-  const bench = createPicker([a, b]);
+  const bench = createPicker([A, B]);
   const held = bench.picker.pick({ preferLeader: false });
-  const other = held.url === a ? b : a;
+  const other = held.url === A ? B : A;
   assert.deepEqual([...countPicks(bench, 100)], [[other, 100]]);
   held.settle({ type: "abandoned" });
 });
@@ -54,57 +54,57 @@ test("requests in flight spread over all endpoints", () => {
 });
 
 test("an endpoint where requests wait without a response is not given more", () => {
-  const bench = createPicker([a, b]);
-  for (const url of [a, b]) {
+  const bench = createPicker([A, B]);
+  for (const url of [A, B]) {
     bench.picker
       .pick({ preferLeader: false, avoid: new Set([url]) })
       .settle({ type: "responded", latencyMs: 1 });
   }
-  const stuck = bench.picker.pick({ preferLeader: false, avoid: new Set([b]) });
+  const stuck = bench.picker.pick({ preferLeader: false, avoid: new Set([B]) });
   const busy = Array.from({ length: 3 }, () => {
-    return bench.picker.pick({ preferLeader: false, avoid: new Set([a]) });
+    return bench.picker.pick({ preferLeader: false, avoid: new Set([A]) });
   });
-  assert.equal(bench.picker.pick({ preferLeader: false }).url, a, "shorter queue");
+  assert.equal(bench.picker.pick({ preferLeader: false }).url, A, "shorter queue");
   bench.clock.now += 100;
   busy.pop()?.settle({ type: "responded", latencyMs: 2 });
-  assert.deepEqual([...countPicks(bench, 20)], [[b, 20]], "the one that makes progress");
+  assert.deepEqual([...countPicks(bench, 20)], [[B, 20]], "the one that makes progress");
   stuck.settle({ type: "abandoned" });
 });
 
 test("a slow response moves traffic away at once, and the memory of it fades", () => {
-  const bench = createPicker([a, b]);
-  bench.picker.pick({ preferLeader: false, avoid: new Set([b]) }).settle({
+  const bench = createPicker([A, B]);
+  bench.picker.pick({ preferLeader: false, avoid: new Set([B]) }).settle({
     type: "responded",
     latencyMs: 100,
   });
-  assert.deepEqual([...countPicks(bench, 50)], [[b, 50]]);
+  assert.deepEqual([...countPicks(bench, 50)], [[B, 50]]);
   bench.clock.now += 60_000;
-  assert.ok((countPicks(bench, 50).get(a) ?? 0) > 0);
+  assert.ok((countPicks(bench, 50).get(A) ?? 0) > 0);
 });
 
 test("a write goes to the leader as long as that is not far dearer than another node", () => {
   const bench = createPicker();
-  bench.picker.setLeader(b);
-  assert.deepEqual([...countPicks(bench, 50, true)], [[b, 50]]);
+  bench.picker.setLeader(B);
+  assert.deepEqual([...countPicks(bench, 50, true)], [[B, 50]]);
   const held = Array.from({ length: 200 }, () => bench.picker.pick({ preferLeader: true }));
-  const atLeader = held.filter((picked) => picked.url === b).length;
+  const atLeader = held.filter((picked) => picked.url === B).length;
   assert.ok(atLeader > 100, `${atLeader} of 200 at the leader`);
   assert.ok(atLeader < 195, "a long queue at the leader lets the others help");
 });
 
 test("reads do not care who leads", () => {
   const bench = createPicker();
-  bench.picker.setLeader(b);
+  bench.picker.setLeader(B);
   assert.equal(countPicks(bench, 300).size, 3);
 });
 
 test("an unhealthy or already tried leader is not preferred", () => {
   const bench = createPicker();
-  bench.picker.setLeader(b);
-  const avoided = bench.picker.pick({ preferLeader: true, avoid: new Set([b]) });
-  assert.notEqual(avoided.url, b);
-  bench.picker.report(b, "unready", "no quorum");
-  assert.equal(countPicks(bench, 50, true).get(b), undefined);
+  bench.picker.setLeader(B);
+  const avoided = bench.picker.pick({ preferLeader: true, avoid: new Set([B]) });
+  assert.notEqual(avoided.url, B);
+  bench.picker.report(B, "unready", "no quorum");
+  assert.equal(countPicks(bench, 50, true).get(B), undefined);
 });
 
 test("a leader that is not among the endpoints is as good as none", () => {
@@ -114,50 +114,50 @@ test("a leader that is not among the endpoints is as good as none", () => {
 });
 
 test("a failed endpoint is left alone, longer each time, and comes back by itself", () => {
-  const bench = createPicker([a, b]);
+  const bench = createPicker([A, B]);
   const fail = (): void => {
     bench.picker
-      .pick({ preferLeader: false, avoid: new Set([b]) })
+      .pick({ preferLeader: false, avoid: new Set([B]) })
       .settle({ type: "failed", reason: "rejected" });
   };
   fail();
-  assert.equal(countPicks(bench, 50).get(a), undefined);
+  assert.equal(countPicks(bench, 50).get(A), undefined);
   bench.clock.now += defaultPickerSettings.ejectionBaseMs;
-  assert.ok((countPicks(bench, 50).get(a) ?? 0) > 0);
+  assert.ok((countPicks(bench, 50).get(A) ?? 0) > 0);
   fail();
   bench.clock.now += defaultPickerSettings.ejectionBaseMs;
-  assert.equal(countPicks(bench, 50).get(a), undefined, "the second ejection is longer");
+  assert.equal(countPicks(bench, 50).get(A), undefined, "the second ejection is longer");
   for (let i = 0; i < 100; i += 1) fail();
   bench.clock.now += defaultPickerSettings.ejectionMaxMs;
-  assert.ok((countPicks(bench, 50).get(a) ?? 0) > 0, "no ejection is longer than the maximum");
+  assert.ok((countPicks(bench, 50).get(A) ?? 0) > 0, "no ejection is longer than the maximum");
 });
 
 test("unready endpoints are used before unreachable ones, and only for want of ready ones", () => {
   const bench = createPicker();
-  bench.picker.report(a, "unready", "starting");
-  bench.picker.report(b, "unreachable", "rejected");
-  assert.deepEqual([...countPicks(bench, 20)], [[c, 20]]);
-  bench.picker.report(c, "unreachable", "rejected");
-  assert.deepEqual([...countPicks(bench, 20)], [[a, 20]]);
-  bench.picker.report(a, "unreachable", "rejected");
+  bench.picker.report(A, "unready", "starting");
+  bench.picker.report(B, "unreachable", "rejected");
+  assert.deepEqual([...countPicks(bench, 20)], [[C, 20]]);
+  bench.picker.report(C, "unreachable", "rejected");
+  assert.deepEqual([...countPicks(bench, 20)], [[A, 20]]);
+  bench.picker.report(A, "unreachable", "rejected");
   assert.equal(bench.picker.bestHealth(), "unreachable");
   assert.equal(bench.picker.pick({ preferLeader: false }).health, "unreachable");
 });
 
 test("a positive check ends a passive ejection", () => {
-  const bench = createPicker([a, b]);
+  const bench = createPicker([A, B]);
   bench.picker
-    .pick({ preferLeader: false, avoid: new Set([b]) })
+    .pick({ preferLeader: false, avoid: new Set([B]) })
     .settle({ type: "failed", reason: "reset" });
   assert.equal(bench.picker.countOthers(new Set()), 1);
-  bench.picker.report(a, "ready", "");
+  bench.picker.report(A, "ready", "");
   assert.equal(bench.picker.countOthers(new Set()), 2);
 });
 
 test("when every endpoint was tried, the next attempt may repeat one", () => {
-  const { picker } = createPicker([a, b]);
-  assert.equal(picker.countOthers(new Set([a, b])), 0);
-  assert.ok([a, b].includes(picker.pick({ preferLeader: false, avoid: new Set([a, b]) }).url));
+  const { picker } = createPicker([A, B]);
+  assert.equal(picker.countOthers(new Set([A, B])), 0);
+  assert.ok([A, B].includes(picker.pick({ preferLeader: false, avoid: new Set([A, B]) }).url));
 });
 
 test("settling twice is a programming error", () => {
@@ -168,7 +168,7 @@ test("settling twice is a programming error", () => {
 
 test("no endpoint, too many and twice the same are rejected", () => {
   assert.throws(() => createPicker([]), /at least one/);
-  assert.throws(() => createPicker([a, a]), /twice/);
+  assert.throws(() => createPicker([A, A]), /twice/);
   const many = Array.from({ length: 65 }, (_, i) => `http://n${i}:1`);
   assert.throws(() => createPicker(many), /65 endpoints, at most 64/);
 });

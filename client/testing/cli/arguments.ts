@@ -8,17 +8,17 @@ import { Slot, usableArguments, vary } from "../slots.ts";
 import { kv, makeDirectory } from "./cli.ts";
 
 /** What Node makes of bytes that aren't UTF-8. */
-const notUtf8 = "a\ufffd";
+const NOT_UTF8 = "a\ufffd";
 
 export const unusable: Readonly<Record<Kind, readonly string[]>> = {
-  key: ["", notUtf8],
-  value: [notUtf8],
-  count: ["", "0", "-1", "1.5", "x", "99999999999999999999", notUtf8],
-  member: ["", "..", "a/b", notUtf8],
-  name: ["", notUtf8],
+  key: ["", NOT_UTF8],
+  value: [NOT_UTF8],
+  count: ["", "0", "-1", "1.5", "x", "99999999999999999999", NOT_UTF8],
+  member: ["", "..", "a/b", NOT_UTF8],
+  name: ["", NOT_UTF8],
   verb: ["", "Put", "remove"],
-  lease: ["", "x", "-1", "1.5", "123456789012345678901", notUtf8],
-  ttl: ["", "0", "999", "x", "99999999999999999999", notUtf8],
+  lease: ["", "x", "-1", "1.5", "123456789012345678901", NOT_UTF8],
+  ttl: ["", "0", "999", "x", "99999999999999999999", NOT_UTF8],
 };
 
 type Kind = "key" | "value" | "count" | "member" | "name" | "verb" | "lease" | "ttl";

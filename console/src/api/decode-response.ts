@@ -3,7 +3,7 @@
  * their form isn't checked again: a schema checker would be larger than the console.
  */
 import type { Problem } from "@kvcluster/protocol";
-import { problemMediaType } from "@kvcluster/protocol";
+import { PROBLEM_MEDIA_TYPE } from "@kvcluster/protocol";
 
 /** @throws SyntaxError when it's no JSON */
 export function decodeJson<T>(text: string): T {
@@ -12,6 +12,6 @@ export function decodeJson<T>(text: string): T {
 
 /** null when a response has none, such as a proxy's own page. */
 export async function readProblem(response: Response): Promise<Problem | null> {
-  const isProblem = response.headers.get("content-type")?.startsWith(problemMediaType) === true;
+  const isProblem = response.headers.get("content-type")?.startsWith(PROBLEM_MEDIA_TYPE) === true;
   return isProblem ? decodeJson<Problem>(await response.text()) : null;
 }

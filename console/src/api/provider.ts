@@ -5,7 +5,7 @@
  */
 import type { SignInIssuer } from "@kvcluster/protocol";
 import * as oauth from "oauth4webapi";
-import { home } from "../route.ts";
+import { HOME } from "../route.ts";
 import { decodeJson } from "./decode-response.ts";
 
 /** What has to be known when the browser comes back. */
@@ -22,15 +22,15 @@ export interface SignedIn {
   readonly wanted: string;
 }
 
-const responseMs = 15_000;
+const RESPONSE_MS = 15_000;
 
 function redirectUri(): string {
-  return `${location.origin}${home}`;
+  return `${location.origin}${HOME}`;
 }
 
 function optionsOf({ issuer }: SignInIssuer) {
   return {
-    signal: AbortSignal.timeout(responseMs),
+    signal: AbortSignal.timeout(RESPONSE_MS),
     // Nodes only name such an issuer if it's on this machine.
     [oauth.allowInsecureRequests]: issuer.startsWith("http:"),
   };

@@ -20,9 +20,9 @@ export interface RequestOptions {
   readonly timeoutMs?: number;
 }
 
-const timeoutMsDefault = 10_000;
+const TIMEOUT_MS_DEFAULT = 10_000;
 /** The node's own deadline comes first, so that it's the node that says what happened. */
-const responseGraceMs = 1_000;
+const RESPONSE_GRACE_MS = 1_000;
 
 /** The node that answered last; null before. Behind a balancer, it changes. */
 export const respondingNode: Signal<string | null> = signal(null);
@@ -81,9 +81,9 @@ function toFailure(cause: unknown, what: string, options: RequestOptions): KVCli
  * @throws KVClientError
  */
 export async function send(path: string, options: RequestOptions = {}): Promise<Response> {
-  const { method = "GET", json, timeoutMs = timeoutMsDefault } = options;
+  const { method = "GET", json, timeoutMs = TIMEOUT_MS_DEFAULT } = options;
   const what = `${method} ${path.split("?")[0]}`;
-  const deadline = AbortSignal.timeout(timeoutMs + responseGraceMs);
+  const deadline = AbortSignal.timeout(timeoutMs + RESPONSE_GRACE_MS);
   try {
     const response = await fetch(path, {
       method,

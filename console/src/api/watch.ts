@@ -22,9 +22,9 @@ export interface WatchOptions {
   readonly onConnection?: (isLive: boolean) => void;
 }
 
-const eventCharsMax = 64 * 2 ** 20;
+const EVENT_CHARS_MAX = 64 * 2 ** 20;
 /** A node says something every 5 s; one that is silent for so long is gone. */
-const silenceMs = 15_000;
+const SILENCE_MS = 15_000;
 const backoff = { backoffBaseMs: 250, backoffMaxMs: 5_000, retryAfterMaxMs: 5_000 };
 
 /** Pieces of a body; not every browser can iterate over one itself. */
@@ -56,10 +56,10 @@ async function* connect(
   signal: AbortSignal,
 ): AsyncGenerator<WatchedRevision, void, void> {
   const silent = new AbortController();
-  let timer = setTimeout(() => silent.abort(), silenceMs);
+  let timer = setTimeout(() => silent.abort(), SILENCE_MS);
   const restart = (): void => {
     clearTimeout(timer);
-    timer = setTimeout(() => silent.abort(), silenceMs);
+    timer = setTimeout(() => silent.abort(), SILENCE_MS);
   };
   try {
     const response = await fetch(path, {
@@ -69,7 +69,7 @@ async function* connect(
       credentials: "omit",
     });
     if (!response.ok || response.body === null) throw await rejectionOf(response, "GET /v1/watch");
-    const events = readServerEvents(piecesOf(response.body, { restart }), eventCharsMax);
+    const events = readServerEvents(piecesOf(response.body, { restart }), EVENT_CHARS_MAX);
     for await (const event of events) yield toRevision(event);
   } finally {
     clearTimeout(timer);

@@ -3,7 +3,7 @@ import type { ComponentChildren, JSX } from "preact";
 import { useState } from "preact/hooks";
 import { Icon } from "./icon.tsx";
 
-const thanksMs = 2_000;
+const THANKS_MS = 2_000;
 
 export function CopyButton(props: { text: string; children: ComponentChildren }): JSX.Element {
   const [isCopied, setCopied] = useState(false);
@@ -12,7 +12,7 @@ export function CopyButton(props: { text: string; children: ComponentChildren })
   const copy = async (): Promise<void> => {
     await navigator.clipboard.writeText(props.text);
     setCopied(true);
-    setTimeout(() => setCopied(false), thanksMs);
+    setTimeout(() => setCopied(false), THANKS_MS);
   };
   return (
     <button type="button" class="btn" title={props.text} onClick={() => void copy()}>

@@ -41,8 +41,8 @@ function rowHeight(): number {
   return phone.matches ? 59 : 30;
 }
 
-const rowsAround = 12;
-const headHeight = 28;
+const ROWS_AROUND = 12;
+const HEAD_HEIGHT = 28;
 
 type Rows = Virtualizer<HTMLDivElement, HTMLTableRowElement>;
 
@@ -54,8 +54,8 @@ function useRows(count: number): readonly [Rows, { readonly current: HTMLDivElem
     count,
     getScrollElement: () => place.current,
     estimateSize: rowHeight,
-    overscan: rowsAround,
-    scrollPaddingStart: headHeight,
+    overscan: ROWS_AROUND,
+    scrollPaddingStart: HEAD_HEIGHT,
     observeElementRect,
     observeElementOffset,
     scrollToFn: elementScroll,

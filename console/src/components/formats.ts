@@ -1,7 +1,7 @@
 /** Numbers, sizes and times as people read them. Pure. */
 
-const second = 1_000;
-const minute = 60 * second;
+const SECOND = 1_000;
+const minute = 60 * SECOND;
 const hour = 60 * minute;
 const day = 24 * hour;
 
@@ -21,10 +21,10 @@ export function formatMs(value: number): string {
 
 /** `12 s`, `2 min 03 s`, `22 min`, `1 h 12 min`, `3 d 4 h`: at most two units. */
 export function formatDuration(ms: number): string {
-  if (ms < minute) return `${Math.floor(ms / second)} s`;
+  if (ms < minute) return `${Math.floor(ms / SECOND)} s`;
   const minutes = Math.floor(ms / minute);
   if (ms < 10 * minute) {
-    const seconds = Math.floor((ms % minute) / second);
+    const seconds = Math.floor((ms % minute) / SECOND);
     return seconds === 0 ? `${minutes} min` : `${minutes} min ${twoDigits(seconds)} s`;
   }
   if (ms < hour) return `${minutes} min`;

@@ -8,8 +8,8 @@ export interface Part {
   readonly kind: "k" | "s" | "v" | "p" | "";
 }
 
-const jsonParts = /("(?:[^"\\]|\\.)*"?)(\s*:)?|([{}[\],:]+)|(-?\d[\d.eE+-]*|true|false|null)/g;
-const yamlLine = /^(\s*(?:- +)*)([^\s#:'"][^:#]*)(:)(?= |$)(.*)$/;
+const JSON_PARTS = /("(?:[^"\\]|\\.)*"?)(\s*:)?|([{}[\],:]+)|(-?\d[\d.eE+-]*|true|false|null)/g;
+const YAML_LINE = /^(\s*(?:- +)*)([^\s#:'"][^:#]*)(:)(?= |$)(.*)$/;
 
 function splitJson(line: string): readonly Part[] {
   const parts: Part[] = [];
@@ -17,7 +17,7 @@ function splitJson(line: string): readonly Part[] {
   const add = (text: string | undefined, kind: Part["kind"]): void => {
     if (text !== undefined && text !== "") parts.push({ text, kind });
   };
-  for (const found of line.matchAll(jsonParts)) {
+  for (const found of line.matchAll(JSON_PARTS)) {
     const [whole, quoted, colon, punctuation, value] = found;
     add(line.slice(end, found.index), "");
     add(quoted, colon === undefined ? "s" : "k");
@@ -31,7 +31,7 @@ function splitJson(line: string): readonly Part[] {
 
 function splitYaml(line: string): readonly Part[] {
   if (/^\s*#/.test(line)) return [{ text: line, kind: "p" }];
-  const [, indent = "", key, colon = "", value = ""] = yamlLine.exec(line) ?? [];
+  const [, indent = "", key, colon = "", value = ""] = YAML_LINE.exec(line) ?? [];
   if (key === undefined) return [{ text: line, kind: "s" }];
   const parts: readonly Part[] = [
     { text: indent, kind: "p" },

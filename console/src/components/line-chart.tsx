@@ -40,7 +40,7 @@ function formOf({ isWarning }: ChartLine, at: number): (typeof forms)[number] | 
   return isWarning === true ? warning : (forms[at % forms.length] ?? forms[0]);
 }
 
-const plotHeight = 150;
+const PLOT_HEIGHT = 150;
 const labelStepsMinutes = [1, 2, 5, 10, 20, 30, 60, 180, 360, 720, 1_440, 2_880, 10_080, 20_160];
 
 /** A token's color as the browser computes it: a canvas knows no variables. */
@@ -80,7 +80,7 @@ function optionsOf(
   const text = { stroke: color("--text-3"), font: `11px ${getComputedStyle(place).fontFamily}` };
   return {
     width: place.clientWidth,
-    height: plotHeight,
+    height: PLOT_HEIGHT,
     // Room for half a label at the right end.
     padding: [6, 16, 0, 0],
     legend: { show: false },
@@ -156,7 +156,7 @@ export function LineChart(props: LineChartProps): JSX.Element {
     );
     plot.current = made;
     const watcher = new ResizeObserver(() => {
-      made.setSize({ width: element.clientWidth, height: plotHeight });
+      made.setSize({ width: element.clientWidth, height: PLOT_HEIGHT });
     });
     watcher.observe(element);
     return () => {

@@ -2,15 +2,15 @@
 import type { JSX } from "preact";
 
 /** Of the end that always stays. */
-const endChars = 12;
+const END_CHARS = 12;
 
 export function LongName({ text }: { text: string }): JSX.Element {
   const chars = Array.from(text);
-  if (chars.length <= 2 * endChars) return <>{text}</>;
+  if (chars.length <= 2 * END_CHARS) return <>{text}</>;
   return (
     <span class="long-name">
-      <span>{chars.slice(0, -endChars).join("")}</span>
-      <span>{chars.slice(-endChars).join("")}</span>
+      <span>{chars.slice(0, -END_CHARS).join("")}</span>
+      <span>{chars.slice(-END_CHARS).join("")}</span>
     </span>
   );
 }

@@ -3,7 +3,7 @@ import type { JSX } from "preact";
 import { useEffect } from "preact/hooks";
 import { respondingNode } from "../api/request.ts";
 import { Skeleton } from "../components/lazy.tsx";
-import { home, route } from "../route.ts";
+import { HOME, route } from "../route.ts";
 import { may, session } from "../session.ts";
 import { clusterNameOf } from "./cluster-name.ts";
 import { GoTo } from "./go-to.tsx";
@@ -18,7 +18,7 @@ function Nowhere({ sentence }: { sentence: string }): JSX.Element {
         <h1>{sentence}</h1>
       </div>
       <p>
-        <a href={home}>Go to the first page</a>
+        <a href={HOME}>Go to the first page</a>
       </p>
     </div>
   );

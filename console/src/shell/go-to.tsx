@@ -20,9 +20,9 @@ interface Place {
   readonly url: string;
 }
 
-const keysMax = 8;
+const KEYS_MAX = 8;
 /** Typing goes on meanwhile. */
-const restMs = 150;
+const REST_MS = 150;
 
 function pagesLike(text: string): readonly Place[] {
   const wanted = text.toLowerCase();
@@ -34,7 +34,7 @@ function pagesLike(text: string): readonly Place[] {
 async function keysLike(text: string, signal: AbortSignal): Promise<readonly Place[]> {
   const hasData = offeredPages().some(({ name }) => name === "data");
   if (text === "" || !hasData) return [];
-  const query = new URLSearchParams({ prefix: text, limit: String(keysMax), keysOnly: "true" });
+  const query = new URLSearchParams({ prefix: text, limit: String(KEYS_MAX), keysOnly: "true" });
   const { items } = await ask<ListPage>(`/v1/kv?${query}`, { signal });
   return items.flatMap(({ key }) =>
     key === undefined ? [] : [{ name: key, kind: "Key", url: urlOf("data", { key }) }],
@@ -56,7 +56,7 @@ function usePlaces(text: string): readonly Place[] {
           if (!left.signal.aborted) keys.value = [];
         },
       );
-    }, restMs);
+    }, REST_MS);
     return () => {
       clearTimeout(timer);
       left.abort();

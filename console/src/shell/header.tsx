@@ -2,7 +2,7 @@
 import type { JSX } from "preact";
 import { respondingNode } from "../api/request.ts";
 import { Icon } from "../components/icon.tsx";
-import { home, route, urlOf } from "../route.ts";
+import { HOME, route, urlOf } from "../route.ts";
 import { endSession } from "../session.ts";
 import { clusterNameOf } from "./cluster-name.ts";
 import { flags } from "./flags.ts";
@@ -13,7 +13,7 @@ import { switchTheme } from "./theme.ts";
 export function Brand(): JSX.Element {
   const name = clusterNameOf(respondingNode.value);
   return (
-    <a class="brand" href={home} aria-label={`Console of ${name}`}>
+    <a class="brand" href={HOME} aria-label={`Console of ${name}`}>
       <svg viewBox="0 0 16 16" aria-hidden="true">
         <path d="M2 2h3v12H2zM7 7l5-5h3.6L9.8 8l5.8 6H12L7 9z" />
       </svg>

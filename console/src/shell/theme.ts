@@ -4,7 +4,7 @@ import { type Signal, signal } from "@preact/signals";
 /** Changes when colors do: what is drawn by scripts has to be drawn again. */
 export const themeChanges: Signal<number> = signal(0);
 
-const themeName = "kvcluster.theme";
+const THEME_NAME = "kvcluster.theme";
 
 type Theme = "light" | "dark";
 
@@ -16,17 +16,17 @@ export function applyTheme(): void {
   matchMedia("(prefers-color-scheme: dark)").addEventListener("change", () => {
     themeChanges.value += 1;
   });
-  const chosen = localStorage.getItem(themeName);
+  const chosen = localStorage.getItem(THEME_NAME);
   if (isTheme(chosen)) document.documentElement.dataset["theme"] = chosen;
 }
 
 export function switchTheme(): void {
-  const chosen = localStorage.getItem(themeName);
+  const chosen = localStorage.getItem(THEME_NAME);
   const system: Theme = matchMedia("(prefers-color-scheme: dark)").matches ? "dark" : "light";
   const next: Theme = (isTheme(chosen) ? chosen : system) === "dark" ? "light" : "dark";
   // What the system has anyway needs no choice: the page follows it again.
-  if (next === system) localStorage.removeItem(themeName);
-  else localStorage.setItem(themeName, next);
+  if (next === system) localStorage.removeItem(THEME_NAME);
+  else localStorage.setItem(THEME_NAME, next);
   document.documentElement.dataset["theme"] = next;
   themeChanges.value += 1;
 }

@@ -5,7 +5,7 @@
  */
 import type { IncomingHttpHeaders, ServerResponse } from "node:http";
 import { decodeProblem, type Picked, type RequestKind } from "@kvcluster/client";
-import { closeAfterUpload, concernsNode, queuedMsMax } from "@kvcluster/protocol";
+import { closeAfterUpload, concernsNode, QUEUED_MS_MAX } from "@kvcluster/protocol";
 import type { Dispatcher } from "undici";
 import { clientHeaders } from "./headers.ts";
 
@@ -74,7 +74,7 @@ export class Attempt implements Dispatcher.DispatchHandler {
   onRequestStart(controller: Dispatcher.DispatchController): void {
     const isRepeat = this.#controller !== null;
     const queuedMs = performance.now() - this.#startedMs;
-    if (!isRepeat && this.#kind === "write" && queuedMs > queuedMsMax) {
+    if (!isRepeat && this.#kind === "write" && queuedMs > QUEUED_MS_MAX) {
       // Its headers tell too short a time. Without a controller it counts as not sent.
       controller.abort(new Error(`waited ${Math.round(queuedMs)} ms for a connection`));
       return;

@@ -14,13 +14,13 @@ import {
   Picker,
   RetryBudget,
 } from "@kvcluster/client";
-import { ArrivalClock, arrivalBeatMs, type ErrorCode, lacksLength } from "@kvcluster/protocol";
+import { ARRIVAL_BEAT_MS, ArrivalClock, type ErrorCode, lacksLength } from "@kvcluster/protocol";
 import type { Agent } from "undici";
-import { type ConsoleSignIn, signInPath } from "../console-sign-in.ts";
+import { type ConsoleSignIn, SIGN_IN_PATH } from "../console-sign-in.ts";
 import type { Attempt } from "./attempt.ts";
 import { HealthChecker } from "./health.ts";
 import { isPassedMethod, ProxiedRequest, type ProxyCounters } from "./proxy.ts";
-import { balancerName, buildProblem, sendJson, sendProblem } from "./responses.ts";
+import { BALANCER_NAME, buildProblem, sendJson, sendProblem } from "./responses.ts";
 import {
   type BalancerLimits,
   balancerPicker,
@@ -107,7 +107,7 @@ export class Balancer {
       });
     });
     const beat = (): void => this.#arrivals.beat(performance.now(), setImmediate);
-    this.#arrivalBeat = setInterval(beat, arrivalBeatMs).unref();
+    this.#arrivalBeat = setInterval(beat, ARRIVAL_BEAT_MS).unref();
     await this.#health.start();
   }
 
@@ -211,8 +211,8 @@ export class Balancer {
       // While closing, a connection that kept alive has nothing left to wait for.
       if (!this.#server.listening) this.#server.closeIdleConnections();
     });
-    // Requests that a client pipelines take effect in their order. Until the responses before it are
-    // written, a response has no socket.
+    // Requests that a client pipelines take effect in their order. Until the responses before it
+    // are written, a response has no socket.
     if (response.socket === null) response.once("socket", () => this.#proxy(request, response));
     else this.#proxy(request, response);
   }
@@ -234,7 +234,7 @@ export class Balancer {
   /** The balancer's own routes: its life, whether it has a node to offer, and its stats. */
   #respondToOwn(request: IncomingMessage, response: ServerResponse): boolean {
     const { signIn } = this.#options;
-    if (signIn !== undefined && request.method === "POST" && request.url === signInPath) {
+    if (signIn !== undefined && request.method === "POST" && request.url === SIGN_IN_PATH) {
       // Whoever breaks off while sending a code is gone: there is nobody to respond.
       signIn.respond(request, response).catch(() => response.destroy());
       return true;
@@ -243,7 +243,7 @@ export class Balancer {
     const [path = ""] = (request.url ?? "").split("?");
     switch (path) {
       case "/livez":
-        sendJson(response, 200, { ok: true, node: balancerName });
+        sendJson(response, 200, { ok: true, node: BALANCER_NAME });
         return true;
       case "/readyz":
         this.#respondToReadiness(response);
@@ -263,7 +263,7 @@ export class Balancer {
       led === undefined || led.outcome.type === "unreachable" ? null : led.outcome.leader;
     sendJson(response, ready ? 200 : 503, {
       ready,
-      node: balancerName,
+      node: BALANCER_NAME,
       role: null,
       phase: "serving",
       leader: leader === null ? null : { name: leader.name, clientAddress: leader.url },
@@ -278,7 +278,8 @@ export class Balancer {
   }
 
   /**
-   * A node is silent: whoever still waits for the head of its response is told, or served elsewhere.
+   * A node is silent: whoever still waits for the head of its response is told, or served
+   * elsewhere.
    */
   #endWaiting(url: string): void {
     for (const attempt of this.#underWay.get(url) ?? []) {

@@ -13,7 +13,7 @@ export interface EtcdRelayOptions {
 }
 
 /** More than clients of a laptop open, and few enough for the file descriptors of a process. */
-const connectionsMax = 1000;
+const CONNECTIONS_MAX = 1000;
 
 export class EtcdRelay {
   readonly #options: EtcdRelayOptions;
@@ -23,7 +23,7 @@ export class EtcdRelay {
   constructor(options: EtcdRelayOptions) {
     this.#options = options;
     this.#server = createServer((client) => this.#pass(client));
-    this.#server.maxConnections = connectionsMax;
+    this.#server.maxConnections = CONNECTIONS_MAX;
   }
 
   /** @throws the listener's error, for example EADDRINUSE */

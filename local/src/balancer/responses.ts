@@ -5,13 +5,13 @@ import {
   type ErrorCode,
   errorInfo,
   headers,
+  PROBLEM_MEDIA_TYPE,
   type Problem,
-  problemMediaType,
   problemType,
 } from "@kvcluster/protocol";
 
 /** Name in X-KV-Node of responses that no node gave. */
-export const balancerName = "balancer";
+export const BALANCER_NAME = "balancer";
 
 export interface OwnProblem {
   readonly code: ErrorCode;
@@ -38,9 +38,9 @@ export function sendProblem(response: ServerResponse, own: OwnProblem): void {
   const problem = buildProblem(own, requestId);
   const body = JSON.stringify(problem);
   response.writeHead(problem.status, {
-    "content-type": problemMediaType,
+    "content-type": PROBLEM_MEDIA_TYPE,
     "content-length": Buffer.byteLength(body),
-    [headers.node]: balancerName,
+    [headers.node]: BALANCER_NAME,
     [headers.requestId]: requestId,
     ...(problem.status === 503 ? { "retry-after": "1" } : {}),
   });
@@ -53,7 +53,7 @@ export function sendJson(response: ServerResponse, status: number, document: unk
     "content-type": "application/json",
     "content-length": Buffer.byteLength(body),
     "cache-control": "no-store",
-    [headers.node]: balancerName,
+    [headers.node]: BALANCER_NAME,
   });
   response.end(body);
 }

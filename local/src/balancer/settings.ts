@@ -24,7 +24,9 @@ export interface BalancerLimits {
   readonly retryBudgetRatio: number;
   readonly checkIntervalMs: number;
   readonly checkTimeoutMs: number;
-  /** Checks without a response, in a row, until a node counts as gone. A rejection counts at once. */
+  /**
+   * Checks without a response, in a row, until a node counts as gone. A rejection counts at once.
+   */
   readonly silentChecksMax: number;
   /** A client must send its headers within this, and its whole request within the next. */
   readonly clientHeadersTimeoutMs: number;

@@ -7,7 +7,7 @@ import { type FileHandle, open } from "node:fs/promises";
 import { AuthConfigurationError } from "./reasons.ts";
 
 /** Larger than any key; a policies file of this size parses well within an election timeout. */
-export const authFileBytesMax: number = 256 * 1024;
+export const AUTH_FILE_BYTES_MAX: number = 256 * 1024;
 
 function octal(mode: number): string {
   return (mode & 0o777).toString(8).padStart(4, "0");
@@ -63,9 +63,9 @@ async function readChecked(handle: FileHandle, path: string, secret: boolean): P
     if (secret) checkSecret(path, stats, process.geteuid());
     else checkWritable(path, stats, process.geteuid());
   }
-  if (stats.size > authFileBytesMax) {
+  if (stats.size > AUTH_FILE_BYTES_MAX) {
     throw new AuthConfigurationError(
-      `${path} has ${stats.size} bytes, more than the limit of ${authFileBytesMax}`,
+      `${path} has ${stats.size} bytes, more than the limit of ${AUTH_FILE_BYTES_MAX}`,
     );
   }
   return handle.readFile();

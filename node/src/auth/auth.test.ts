@@ -3,14 +3,14 @@ import { writeFileSync } from "node:fs";
 import { test } from "node:test";
 import {
   goodClaims,
-  issuer,
+  ISSUER,
   makeAuthConfig,
   makeDirectory,
   makeKeyConfig,
   makeRecordingLog,
   makeSecret,
+  NOW_SECONDS,
   nowMs,
-  nowSeconds,
   type RecordingLog,
   signToken,
   type TestDirectory,
@@ -18,9 +18,9 @@ import {
 import { ApiError } from "../service/api-error.ts";
 import type { Need } from "../service/authorization.ts";
 import { type Auth, openAuth } from "./auth.ts";
-import { failureLinesMax } from "./failure-log.ts";
+import { FAILURE_LINES_MAX } from "./failure-log.ts";
 import { AuthConfigurationError } from "./reasons.ts";
-import { recentHeadersMs } from "./tokens/token-memory.ts";
+import { RECENT_HEADERS_MS } from "./tokens/token-memory.ts";
 
 function bytes(text: string): Uint8Array {
   return Buffer.from(text);
@@ -138,8 +138,8 @@ test("a response says the code alone; the log has the reason, without the token"
 test("times have codes of their own", async () => {
   using directory = makeDirectory();
   using opened = await open(directory);
-  assert.equal(mayDo(opened, { exp: nowSeconds - 60 }, []), "TOKEN_EXPIRED");
-  assert.equal(mayDo(opened, { nbf: nowSeconds + 60 }, []), "TOKEN_NOT_YET_VALID");
+  assert.equal(mayDo(opened, { exp: NOW_SECONDS - 60 }, []), "TOKEN_EXPIRED");
+  assert.equal(mayDo(opened, { nbf: NOW_SECONDS + 60 }, []), "TOKEN_NOT_YET_VALID");
   const { authorizer } = opened.auth;
   assert.equal(
     codeOf(() => authorizer.authenticate(undefined)),
@@ -152,7 +152,7 @@ test("policies and keys are taken again without a restart, for tokens in use too
   using opened = await open(directory);
   const read: Need[] = [{ verb: "read", ranges: [{ start: bytes("new/a"), end: null }] }];
   assert.equal(mayDo(opened, {}, read), "FORBIDDEN");
-  const match = { iss: issuer, sub: "alice" };
+  const match = { iss: ISSUER, sub: "alice" };
   const grants = [{ prefix: "new/", verbs: ["read"] }];
   writeFileSync(opened.policiesFile, JSON.stringify({ policies: [{ name: "n", match, grants }] }));
   await opened.auth.reload();
@@ -187,7 +187,7 @@ test("an idle node forgets the tokens that it got last", async (t) => {
   // Bob takes the only place among the digests, so that Alice is known by her header alone.
   for (const sub of ["alice", "alice", "bob", "alice"]) authenticate(sub);
   assert.equal(auth.stats().cacheHits, 2);
-  t.mock.timers.tick(recentHeadersMs);
+  t.mock.timers.tick(RECENT_HEADERS_MS);
   authenticate("alice");
   assert.equal(auth.stats().cacheHits, 2, "the header is still in memory");
   auth.close();
@@ -201,10 +201,10 @@ test("a start on bad files is rejected", async () => {
 test("a flood of rejections is counted in full and logged in part", async () => {
   using directory = makeDirectory();
   using opened = await open(directory);
-  for (let i = 0; i < failureLinesMax * 5; i += 1) {
+  for (let i = 0; i < FAILURE_LINES_MAX * 5; i += 1) {
     codeOf(() => opened.auth.authorizer.authenticate("Bearer x"));
   }
-  assert.equal(opened.log.lines.length, failureLinesMax);
+  assert.equal(opened.log.lines.length, FAILURE_LINES_MAX);
   const counted = opened.auth.stats().failures.get("tokenMalformed");
-  assert.equal(counted, failureLinesMax * 5);
+  assert.equal(counted, FAILURE_LINES_MAX * 5);
 });

@@ -21,7 +21,7 @@ import { findIdleReason } from "./policies/rules-in-force.ts";
 import { createTokenAuthorizer } from "./policies/token-authorizer.ts";
 import type { AuthFailureReason } from "./reasons.ts";
 import { loadWatchedKeys } from "./tokens/key-sources.ts";
-import { recentHeadersMs } from "./tokens/token-memory.ts";
+import { RECENT_HEADERS_MS } from "./tokens/token-memory.ts";
 import {
   type AuthRules,
   createVerifier,
@@ -55,10 +55,10 @@ export interface AuthOptions {
 }
 
 /** Characters of a token. Part of the limit on all headers, and well below it. */
-export const tokenCharsMax = 8192;
+export const TOKEN_CHARS_MAX = 8192;
 
 /** New content of a file must read the same for so long before it is used. */
-const settleMs = 100;
+const SETTLE_MS = 100;
 
 /** A loaded key as status and metrics show it. */
 export interface AuthKeyInfo {
@@ -141,7 +141,7 @@ function limitsOf(config: AuthConfig): VerifierLimits {
   return {
     clockSkewSeconds: config.clockSkewMs / 1000,
     lifetimeSecondsMax: config.tokenLifetimeMaxMs === 0 ? null : config.tokenLifetimeMaxMs / 1000,
-    tokenCharsMax,
+    tokenCharsMax: TOKEN_CHARS_MAX,
     cachedTokensMax: config.tokenCacheMax,
   };
 }
@@ -163,7 +163,7 @@ function warnOfIdlePolicies(rules: AuthRules, log: AuthLog): void {
  */
 export async function openAuth(options: AuthOptions): Promise<Auth> {
   const { config, log, nowMs } = options;
-  const watch = { intervalMs: config.reloadMs, settleMs, log };
+  const watch = { intervalMs: config.reloadMs, settleMs: SETTLE_MS, log };
   const failures = createFailureLog(log, nowMs);
   const keys = await loadWatchedKeys(config.keys, { ...watch, nowMs, failures });
   const policies = await loadWatched(policySource(config.policiesFile), watch);
@@ -193,7 +193,7 @@ export async function openAuth(options: AuthOptions): Promise<Auth> {
     });
   }
   // A timer, since no request of an idle node would do it.
-  const forgetting = setInterval(() => verifier.forgetHeaders(), recentHeadersMs).unref();
+  const forgetting = setInterval(() => verifier.forgetHeaders(), RECENT_HEADERS_MS).unref();
   const asks: QuestionSigner = { peerSecrets: () => peerSecrets.current(), config, nowMs };
   return {
     authorizer: createTokenAuthorizer({ verifier, failures, nowMs, asks }),

@@ -26,11 +26,11 @@ export interface FailureLog {
 }
 
 /** Lines in one window; the first line of the next one tells how many were left out. */
-export const failureLinesMax = 20;
+export const FAILURE_LINES_MAX = 20;
 
 export function createFailureLog(log: AuthLog, nowMs: () => number): FailureLog {
   const counts = new Map<AuthFailureReason, number>(authFailureReasons.map((r) => [r, 0]));
-  const limit = new LineLimit(failureLinesMax);
+  const limit = new LineLimit(FAILURE_LINES_MAX);
   return {
     record({ reason, detail, subject }) {
       counts.set(reason, (counts.get(reason) ?? 0) + 1);

@@ -34,13 +34,13 @@ function open(directory: TestDirectory, opening: Opening): Promise<Auth> {
   });
 }
 
-const question = "history of a cluster";
+const QUESTION = "history of a cluster";
 
 /** `from` asks `to` something that is meant for `member`. */
 function ask(from: Auth, to: Auth, member: string): string {
   try {
-    const token = from.authorizer.mintQuestion(member, question);
-    to.authorizer.authorizeQuestion(to.authorizer.authenticate(`Bearer ${token}`), question);
+    const token = from.authorizer.mintQuestion(member, QUESTION);
+    to.authorizer.authorizeQuestion(to.authorizer.authenticate(`Bearer ${token}`), QUESTION);
     return "allowed";
   } catch (error) {
     return Object(error).code ?? String(error);

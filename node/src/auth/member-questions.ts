@@ -11,16 +11,16 @@ import { AuthConfigurationError } from "./reasons.ts";
 import { fingerprintOf, type VerificationKey } from "./tokens/keys.ts";
 import { lifetimeWithin } from "./tokens/own-token.ts";
 
-const issuer = "kvcluster members";
-const algorithm = "HS256";
-const lifetimeSeconds = 60;
+const ISSUER = "kvcluster members";
+const ALGORITHM = "HS256";
+const LIFETIME_SECONDS = 60;
 
-const keyBytes = 32;
+const KEY_BYTES = 32;
 /** Peers prove themselves with the secret, too: what is signed here must be of no use there. */
-const keyPurpose = "kvcluster member questions";
+const KEY_PURPOSE = "kvcluster member questions";
 
 function deriveKey(peerSecret: Uint8Array): Buffer {
-  return Buffer.from(hkdfSync("sha256", peerSecret, "", keyPurpose, keyBytes));
+  return Buffer.from(hkdfSync("sha256", peerSecret, "", KEY_PURPOSE, KEY_BYTES));
 }
 
 /**
@@ -34,8 +34,8 @@ export function memberKeys(
   return peerSecrets.map(deriveKey).map((key) => ({
     name: "members",
     keyId: null,
-    algorithm,
-    issuer,
+    algorithm: ALGORITHM,
+    issuer: ISSUER,
     audiences: [self],
     grants: "policies",
     key: createSecretKey(key),
@@ -63,10 +63,10 @@ export function mintQuestion(
   question: ClusterQuestion,
 ): string {
   return jwt.sign({ iat: Math.floor(nowMs() / 1000) }, signingKey(peerSecrets()), {
-    algorithm,
-    issuer,
+    algorithm: ALGORITHM,
+    issuer: ISSUER,
     audience: member,
     subject: question,
-    expiresIn: lifetimeWithin(config, lifetimeSeconds),
+    expiresIn: lifetimeWithin(config, LIFETIME_SECONDS),
   });
 }

@@ -9,10 +9,10 @@ import { AuthConfigurationError } from "./reasons.ts";
 import type { WatchedSource } from "./watched-files.ts";
 
 /** The new one and the one before it. */
-export const peerSecretsMax = 2;
+export const PEER_SECRETS_MAX = 2;
 
 /** A shorter one could be guessed from a recorded handshake. */
-const secretBytesMin = 32;
+const SECRET_BYTES_MIN = 32;
 
 /** Random bytes are one secret, whatever line breaks they hold. */
 function isText(bytes: Buffer): boolean {
@@ -30,16 +30,16 @@ function linesOf(bytes: Buffer): readonly Buffer[] {
 /** @throws AuthConfigurationError naming the file, never what is in it */
 export function parsePeerSecrets(bytes: Buffer, path: string): readonly Uint8Array[] {
   const secrets = isText(bytes) ? linesOf(bytes) : [bytes];
-  if (secrets.length === 0 || secrets.length > peerSecretsMax) {
+  if (secrets.length === 0 || secrets.length > PEER_SECRETS_MAX) {
     throw new AuthConfigurationError(
       `${path} has ${secrets.length} peer secrets: it needs one, or during a rotation ` +
-        `${peerSecretsMax}, each on a line of its own`,
+        `${PEER_SECRETS_MAX}, each on a line of its own`,
     );
   }
-  const short = secrets.find(({ length }) => length < secretBytesMin);
+  const short = secrets.find(({ length }) => length < SECRET_BYTES_MIN);
   if (short === undefined) return secrets;
   throw new AuthConfigurationError(
-    `${path}: a peer secret has ${short.length} bytes, it needs at least ${secretBytesMin}`,
+    `${path}: a peer secret has ${short.length} bytes, it needs at least ${SECRET_BYTES_MIN}`,
   );
 }
 

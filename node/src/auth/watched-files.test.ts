@@ -12,7 +12,7 @@ import {
 import { loadWatched, type WatchedFiles, type WatchedSource } from "./watched-files.ts";
 
 /** Long, so that only `poll` looks. */
-const intervalMs = 3_600_000;
+const INTERVAL_MS = 3_600_000;
 
 function numberIn(file: string): WatchedSource<number> {
   return {
@@ -34,7 +34,7 @@ async function watchNumber(
   file: string,
   log: RecordingLog = makeRecordingLog(),
 ): Promise<{ watch: WatchedFiles<number>; changes: number[]; log: RecordingLog }> {
-  const watch = await loadWatched(numberIn(file), { intervalMs, settleMs: 0, log });
+  const watch = await loadWatched(numberIn(file), { intervalMs: INTERVAL_MS, settleMs: 0, log });
   const changes: number[] = [];
   watch.start(() => changes.push(watch.current()));
   return { watch, changes, log };
@@ -117,7 +117,7 @@ test("content that is still being written is left for the next look", async () =
       return { digest, make: () => reads };
     },
   };
-  const watch = await loadWatched(source, { intervalMs, settleMs: 0, log: silentLog });
+  const watch = await loadWatched(source, { intervalMs: INTERVAL_MS, settleMs: 0, log: silentLog });
   const changes: number[] = [];
   watch.start(() => changes.push(watch.current()));
   await watch.poll();

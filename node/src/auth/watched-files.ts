@@ -1,7 +1,7 @@
 /**
  * Keeps a value that is made from files up to date by polling. Polling content, not inotify on
- * paths, survives what Kubernetes does to a mounted volume (a symlink to a new directory is swapped)
- * and works on every file system. A bad new content never replaces a good old one.
+ * paths, survives what Kubernetes does to a mounted volume (a symlink to a new directory is
+ * swapped) and works on every file system. A bad new content never replaces a good old one.
  */
 import { setTimeout as wait } from "node:timers/promises";
 import type { AuthLog } from "./failure-log.ts";

@@ -112,7 +112,7 @@ function endWhileStarting(): void {
 }
 
 /** With less, a node needs its memory more than it needs the speed. */
-const roomyBytesMin = 2 ** 30;
+const ROOMY_BYTES_MIN = 2 ** 30;
 
 /**
  * V8 lets a heap grow by how fast it fills. Ours hardly does, and gets so little room that Buffers
@@ -120,7 +120,7 @@ const roomyBytesMin = 2 ** 30;
  * Call it after the start: a thread that starts with other flags compiles Node's own code again.
  */
 function letHeapGrow({ memoryBytes }: Config): void {
-  if ((memoryBytes || availableMemoryBytes()) < roomyBytesMin) return;
+  if ((memoryBytes || availableMemoryBytes()) < ROOMY_BYTES_MIN) return;
   setFlagsFromString("--heap-growing-percent=300");
 }
 

@@ -14,14 +14,14 @@ import { type Config, loadConfig } from "../config/index.ts";
 import { listenAddress } from "../server/listen-address.ts";
 
 /** For everything together, milliseconds. */
-const totalMsMax = 12_000;
+const TOTAL_MS_MAX = 12_000;
 /** For the response of the node. A hand-over takes a few round trips between the nodes. */
-const drainMsMax = 5000;
+const DRAIN_MS_MAX = 5000;
 /**
  * Until every Kubernetes node has stopped sending new connections here. The node serves meanwhile;
  * after SIGTERM it would reject them.
  */
-const noticeMs = 5000;
+const NOTICE_MS = 5000;
 
 function say(words: string): void {
   process.stderr.write(`pre-stop: ${words}\n`);
@@ -43,7 +43,7 @@ async function drain(config: Config): Promise<void> {
   const options = {
     method: "POST",
     headers: { authorization: `Bearer ${token}` },
-    signal: AbortSignal.timeout(drainMsMax),
+    signal: AbortSignal.timeout(DRAIN_MS_MAX),
     // The connection doesn't leave the machine, and a node whose certificate has expired or names
     // another host must hand over, too.
     rejectUnauthorized: false,
@@ -76,17 +76,17 @@ async function main(): Promise<void> {
       readFile: (path) => readFileSync(path, "utf8"),
     });
     await drain(config);
-    await pause(noticeMs);
+    await pause(NOTICE_MS);
   } catch (error) {
     say(`the node was not asked to hand over: ${describe(error)}`);
     // Load balancers begin to leave a pod alone when its end begins, also if its node doesn't know.
-    await pause(noticeMs - performance.now());
+    await pause(NOTICE_MS - performance.now());
   }
 }
 
 setTimeout(() => {
-  say(`gave up after ${totalMsMax} ms`);
+  say(`gave up after ${TOTAL_MS_MAX} ms`);
   process.exit(0);
-}, totalMsMax).unref();
+}, TOTAL_MS_MAX).unref();
 await main();
 process.exit(0);

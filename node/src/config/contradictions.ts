@@ -126,13 +126,13 @@ function tlsProblems({ tls, advertise }: Config): Contradiction[] {
   return [{ paths: ["advertise.clientAddress", certificate], why }];
 }
 
-const loopback = /^(localhost|127\.\d+\.\d+\.\d+|\[::1\]):/;
+const LOOPBACK = /^(localhost|127\.\d+\.\d+\.\d+|\[::1\]):/;
 
 /** Tokens and values cross a network unencrypted only if somebody has asked for it. */
 function plainProblems({ tls, listen, advertise }: Config): Contradiction[] {
   if (tls.certificateFile !== "" || advertise.clientAddress !== "") return [];
   return (["http", "etcd"] as const)
-    .filter((port) => listen[port] !== "" && !loopback.test(listen[port]))
+    .filter((port) => listen[port] !== "" && !LOOPBACK.test(listen[port]))
     .map((port) => ({
       paths: [`listen.${port}`, "tls.certificateFile"],
       why:
@@ -163,23 +163,23 @@ function findKeyFault(key: AuthKeyConfig): string | null {
 }
 
 /** What comes from an issuer needs TLS, unless it stays on this machine. */
-const issuerUrl = /^(https:\/\/|http:\/\/(localhost|127\.\d+\.\d+\.\d+|\[::1\])(?=[:/]|$))/;
+const ISSUER_URL = /^(https:\/\/|http:\/\/(localhost|127\.\d+\.\d+\.\d+|\[::1\])(?=[:/]|$))/;
 
 /** Settings are logged, so it must have no password. */
 function findUrlFault({ jwksUrl }: AuthKeyConfig): string | null {
   if (jwksUrl === undefined) return null;
   const host = jwksUrl.split("/")[2] ?? "";
-  if (issuerUrl.test(jwksUrl) && host !== "" && !host.includes("@")) return null;
+  if (ISSUER_URL.test(jwksUrl) && host !== "" && !host.includes("@")) return null;
   return "jwksUrl must be a URL such as https://id.example/keys, without a user or a password";
 }
 
 /** The console's content security policy names it, where `*` and `;` have a meaning. */
-const signInHost = /^[\w.:[\]-]+$/;
+const SIGN_IN_HOST = /^[\w.:[\]-]+$/;
 
 function findSignInFault({ consoleClientId, audiences, issuer }: AuthKeyConfig): string | null {
   if (consoleClientId === undefined) return null;
   if (!audiences.includes(consoleClientId)) return "consoleClientId must be one of its audiences";
-  const isUrl = issuerUrl.test(issuer) && signInHost.test(URL.parse(issuer)?.host ?? "");
+  const isUrl = ISSUER_URL.test(issuer) && SIGN_IN_HOST.test(URL.parse(issuer)?.host ?? "");
   return isUrl ? null : "consoleClientId needs an issuer such as https://id.example";
 }
 

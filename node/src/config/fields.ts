@@ -44,9 +44,9 @@ export function number(description: string, options: NumberOptions): TInteger {
   });
 }
 
-const kibibyte = 1024;
-export const mebibyte: number = kibibyte * kibibyte;
-export const gibibyte: number = kibibyte * mebibyte;
+const KIBIBYTE = 1024;
+export const mebibyte: number = KIBIBYTE * KIBIBYTE;
+export const gibibyte: number = KIBIBYTE * mebibyte;
 
 /** A duration in milliseconds. */
 export function milliseconds(

@@ -40,7 +40,7 @@ function sectionOf(setting: Setting): string {
   return setting.path.includes(".") ? setting.path.slice(0, setting.path.indexOf(".")) : "";
 }
 
-const header =
+const HEADER =
   "| Setting | Meaning | Unit | Default | Bounds | Reloads | Environment |\n" +
   "| --- | --- | --- | --- | --- | --- | --- |\n";
 
@@ -67,7 +67,7 @@ export function renderConfigReference(): string {
   const sections = [...new Set(settings.map(sectionOf))];
   const tables = sections.map((section) => {
     const rows = settings.filter((setting) => sectionOf(setting) === section).map(row);
-    return `## ${section === "" ? "The node" : `\`${section}\``}\n\n${header}${rows.join("\n")}\n`;
+    return `## ${section === "" ? "The node" : `\`${section}\``}\n\n${HEADER}${rows.join("\n")}\n`;
   });
   return `<!-- Made by scripts/generators/configuration.ts from node/src/config. Do not edit. -->
 

@@ -2,7 +2,7 @@
  * The one schema of a node's configuration: each setting's meaning, unit, bounds and default.
  * Validation, defaults, flags, environment names and the reference are all made from it.
  */
-import { defaultLimits, memberNamePattern } from "@kvcluster/protocol";
+import { defaultLimits, MEMBER_NAME_PATTERN } from "@kvcluster/protocol";
 import Type from "typebox";
 import { auditSchema } from "./audit-schema.ts";
 import { authSchema } from "./auth-schema.ts";
@@ -20,24 +20,24 @@ import {
 } from "./fields.ts";
 
 /** `host:port`; an IPv6 host stands in brackets; port 0 takes a free one. */
-const hostPort = "^(\\[[0-9a-fA-F:.%]+\\]|[A-Za-z0-9._-]+):[0-9]{1,5}$";
+const HOST_PORT = "^(\\[[0-9a-fA-F:.%]+\\]|[A-Za-z0-9._-]+):[0-9]{1,5}$";
 
 const listenSchema = section({
   http: text("Address of the HTTP API, `host:port`.", {
     default: "127.0.0.1:5000",
-    pattern: hostPort,
+    pattern: HOST_PORT,
   }),
   peer: text("Address for the other nodes, `host:port`.", {
     default: "127.0.0.1:5100",
-    pattern: hostPort,
+    pattern: HOST_PORT,
   }),
   metrics: text("Address of `/metrics` and the health routes, `host:port`.", {
     default: "127.0.0.1:8000",
-    pattern: hostPort,
+    pattern: HOST_PORT,
   }),
   etcd: text("Address for clients of etcd, `host:port`. Empty: the etcd API is off.", {
     default: "",
-    pattern: `^$|${hostPort}`,
+    pattern: `^$|${HOST_PORT}`,
   }),
 });
 
@@ -77,7 +77,7 @@ const advertiseSchema = section({
   peerAddress: text(
     "Where other nodes reach this one, `host:port`. Empty: `listen.peer`, which must then " +
       "name a host and a port that others can use.",
-    { default: "", pattern: `^$|${hostPort}` },
+    { default: "", pattern: `^$|${HOST_PORT}` },
   ),
   clientAddress: text("Where clients reach this node, a base URL. Empty: `listen.http`.", {
     default: "",
@@ -281,7 +281,7 @@ const storageSchema = section({
 export const configSchema = Type.Object(
   {
     name: text("Name of this node, unique in its cluster: a DNS label.", {
-      pattern: memberNamePattern.source,
+      pattern: MEMBER_NAME_PATTERN.source,
     }),
     dataDir: text(
       "Directory for the log, the state and the node's identity. Created if it's missing.",

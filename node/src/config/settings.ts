@@ -25,11 +25,11 @@ export interface Setting {
 }
 
 /** What every environment variable of a node starts with. */
-export const variablePrefix = "KVCLUSTER_";
+export const VARIABLE_PREFIX = "KVCLUSTER_";
 
 function toVariable(path: string): string {
   return (
-    variablePrefix +
+    VARIABLE_PREFIX +
     path
       .replaceAll(".", "_")
       .replace(/([a-z0-9])([A-Z])/g, "$1_$2")

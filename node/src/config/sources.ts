@@ -11,7 +11,7 @@ import {
   settingAt,
   settingOfVariable,
   settings,
-  variablePrefix,
+  VARIABLE_PREFIX,
 } from "./settings.ts";
 
 /** A value as it was given, with where. */
@@ -29,7 +29,7 @@ export interface SourceResult {
 }
 
 /** Longest configuration file, bytes. */
-export const configFileBytesMax = 1_048_576;
+export const CONFIG_FILE_BYTES_MAX = 1_048_576;
 
 function suggest(name: string, known: readonly string[], show: (name: string) => string): string {
   const near = nearest(name, known);
@@ -65,8 +65,8 @@ function flattenFile(
 /** Settings of a YAML or JSON file. */
 export function fromFile(path: string, content: string): SourceResult {
   const source = `file ${path}`;
-  if (content.length > configFileBytesMax) {
-    return { given: [], problems: [`${source}: longer than ${configFileBytesMax} bytes`] };
+  if (content.length > CONFIG_FILE_BYTES_MAX) {
+    return { given: [], problems: [`${source}: longer than ${CONFIG_FILE_BYTES_MAX} bytes`] };
   }
   // YAML 1.2 contains JSON. Aliases are rejected: nobody needs them here, and they can blow up.
   const document = parseDocument(content, { uniqueKeys: true, version: "1.2" });
@@ -110,15 +110,16 @@ function parseText(setting: Setting, value: string): unknown {
  * Kubernetes gives every pod such variables for each Service of its namespace; a Service named
  * `kvcluster` makes them start with our prefix.
  */
-const serviceLink = /_SERVICE_(HOST|PORT)(_[A-Z0-9_]+)?$|^KVCLUSTER(_[A-Z0-9_]+)?_PORT(_\d+_\w+)?$/;
+const SERVICE_LINK =
+  /_SERVICE_(HOST|PORT)(_[A-Z0-9_]+)?$|^KVCLUSTER(_[A-Z0-9_]+)?_PORT(_\d+_\w+)?$/;
 
 /** Settings of the environment: `KVCLUSTER_…`. */
 export function fromEnvironment(env: Readonly<Record<string, string | undefined>>): SourceResult {
   const given: Given[] = [];
   const problems: string[] = [];
   for (const [variable, value] of Object.entries(env)) {
-    if (!variable.startsWith(variablePrefix) || value === undefined) continue;
-    if (variable === configVariable || serviceLink.test(variable)) continue;
+    if (!variable.startsWith(VARIABLE_PREFIX) || value === undefined) continue;
+    if (variable === configVariable || SERVICE_LINK.test(variable)) continue;
     const setting = settingOfVariable(variable);
     if (setting === undefined) {
       const known = settings.map((row) => row.variable);
@@ -133,7 +134,7 @@ export function fromEnvironment(env: Readonly<Record<string, string | undefined>
 }
 
 /** Names the configuration file, as the flag `--config` does. */
-export const configVariable: string = `${variablePrefix}CONFIG`;
+export const configVariable: string = `${VARIABLE_PREFIX}CONFIG`;
 
 /** What the command line says. */
 export interface Flags extends SourceResult {

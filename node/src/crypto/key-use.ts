@@ -1,8 +1,8 @@
 /**
- * The note in the data directory of the keys that data may be sealed with. A key id is on it, durable,
- * before the key can seal anything, so a start-up check costs nothing: no value has to be read to
- * know that a key is missing. All keys of a loaded ring are noted, not only the active one, because
- * a replica stores what its peers sealed and they may have read a newer ring first.
+ * The note in the data directory of the keys that data may be sealed with. A key id is on it,
+ * durable, before the key can seal anything, so a start-up check costs nothing: no value has to be
+ * read to know that a key is missing. All keys of a loaded ring are noted, not only the active one,
+ * because a replica stores what its peers sealed and they may have read a newer ring first.
  *
  * The note is provisional until the ring is known to be the cluster's. Until then, a different ring
  * replaces it: a node that has joined with the wrong ring must be able to get the right one.

@@ -12,9 +12,9 @@ import { type ClusterSettings, type Command, toRevision } from "./types.ts";
 
 const sealingKey = { id: "k1", fingerprint: "ab".repeat(16) };
 const header = { origin: 1, sequence: 2, timestampMs: 3 };
-const next = FEATURE_VERSION + 1;
+const NEXT = FEATURE_VERSION + 1;
 const upgrade = new RegExp(
-  `^needs feature version ${next}, this program supports ${FEATURE_VERSION}: upgrade this node$`,
+  `^needs feature version ${NEXT}, this program supports ${FEATURE_VERSION}: upgrade this node$`,
 );
 
 function isFromTheFuture(error: unknown): boolean {
@@ -57,7 +57,7 @@ test("settings decode to what was encoded", () => {
 test("a command from the future is told apart from a damaged one", () => {
   const encoded = encodeCommand(header, changeTo({ featureVersion: 1, sealingKey }));
   const future = Uint8Array.from(encoded);
-  future[0] = next;
+  future[0] = NEXT;
   future[1] = 99;
   assert.throws(() => decodeCommand(future), isFromTheFuture);
   assert.throws(() => readHeader(future), isFromTheFuture);
@@ -71,7 +71,7 @@ test("a command from the future is told apart from a damaged one", () => {
 });
 
 test("a change to settings that this program can't follow is rejected before it is applied", () => {
-  const encoded = encodeCommand(header, changeTo({ featureVersion: next, sealingKey }));
+  const encoded = encodeCommand(header, changeTo({ featureVersion: NEXT, sealingKey }));
   assert.throws(() => decodeCommand(encoded), isFromTheFuture);
 });
 

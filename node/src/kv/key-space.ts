@@ -9,10 +9,10 @@
  *                                          superseded record or tombstone, newest first
  *   0x04 revision u64, sub u32             events up to this one (event-codec.ts)
  *   0x05 revision u64, key                 value that is too large for its record (record-codec.ts)
- *   0x06 ~history segment u64, revision u64, key       such a value that was superseded in the history segment
- *   0x07 lease u64                         lease (lease-codec.ts)
- *   0x08 lease u64, key                    that the key has the lease
- *   0x09 number u64                        idempotency records from this one on, in order
+ *   0x06 ~history segment u64, revision u64, key       such a value that was superseded in the
+ *   history segment 0x07 lease u64                         lease (lease-codec.ts) 0x08 lease u64,
+ *   key                    that the key has the lease 0x09 number u64
+ *   idempotency records from this one on, in order
  *                                          (idempotency-codec.ts)
  *   0x0a revision u64, sub u32             records that were superseded up to this change
  *                                          (packed-history.ts)
@@ -100,8 +100,9 @@ export function currentRange(start: Uint8Array, end: Uint8Array): KeyRange {
 }
 
 /**
- * The history is kept in history segments, newest first, so that old ones go as a whole. A history segment is named by its
- * first revision and holds what was superseded from then on until the next one's first.
+ * The history is kept in history segments, newest first, so that old ones go as a whole. A history
+ * segment is named by its first revision and holds what was superseded from then on until the next
+ * one's first.
  */
 export function historySegmentRange(segment: Revision): KeyRange {
   return {
@@ -187,8 +188,8 @@ export function historyKeyBytes(key: Uint8Array): number {
 
 /**
  * Encodes a history key at `at`. A zero byte becomes 00 FF and the key ends with 00 01: order is
- * kept, and no key's versions lie among another's (`a` and `a\0`). History segments and revisions are inverted,
- * so that the newest comes first. @returns the offset behind it
+ * kept, and no key's versions lie among another's (`a` and `a\0`). History segments and revisions
+ * are inverted, so that the newest comes first. @returns the offset behind it
  */
 export function writeHistoryKey(scratch: Scratch, at: number, place: HistoryPlace): number {
   const { bytes, view } = scratch;

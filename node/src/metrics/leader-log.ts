@@ -1,7 +1,7 @@
 /** Who led when, as this node saw it: the latest changes. Pure: the clock is an input. */
 import type { LeaderChange } from "@kvcluster/protocol";
 
-export const leaderChangesMax = 256;
+export const LEADER_CHANGES_MAX = 256;
 
 export class LeaderLog {
   #changes: LeaderChange[] = [];
@@ -10,7 +10,7 @@ export class LeaderLog {
     const last = this.#changes.at(-1);
     if (last !== undefined && last.term === now.term && last.leader === now.leader) return;
     this.#changes.push(now);
-    if (this.#changes.length > leaderChangesMax) this.#changes.shift();
+    if (this.#changes.length > LEADER_CHANGES_MAX) this.#changes.shift();
   }
 
   changes(): readonly LeaderChange[] {

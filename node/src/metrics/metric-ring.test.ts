@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { spanLengthsMs } from "@kvcluster/protocol";
 import type { Durations } from "./duration-histogram.ts";
-import { LeaderLog, leaderChangesMax } from "./leader-log.ts";
-import { MetricHistory, quantileMs, spansMax, type Totals } from "./metric-ring.ts";
+import { LEADER_CHANGES_MAX, LeaderLog } from "./leader-log.ts";
+import { MetricHistory, quantileMs, SPANS_MAX, type Totals } from "./metric-ring.ts";
 
 const bounds = [0.001, 0.01, 0.1];
 
@@ -34,13 +34,13 @@ test("a quantile is that of the span, not of everything since the start", () => 
 
 test("a span has the rate of its time, and an hour of them is kept", () => {
   const history = new MetricHistory();
-  for (let second = 0; second <= 5 * (spansMax + 10); second += 1) {
+  for (let second = 0; second <= 5 * (SPANS_MAX + 10); second += 1) {
     history.tick(second * 1_000, () => totalsAt(second * 7));
   }
   const { at, stats, everyMs } = history.read(0, 0);
   assert.equal(everyMs, 5_000);
-  assert.equal(at.length, spansMax);
-  assert.equal(at.at(-1), 5_000 * (spansMax + 10));
+  assert.equal(at.length, SPANS_MAX);
+  assert.equal(at.at(-1), 5_000 * (SPANS_MAX + 10));
   assert.ok(stats.reads.every((rate) => rate === 7));
   assert.deepEqual(stats.writeP99Ms.slice(-1), [null], "nothing was written");
   assert.equal(history.read(0, (at.at(-1) ?? 0) - 5_000).at.length, 1, "only what is new");
@@ -71,8 +71,8 @@ test("the log of leaders has changes only, and not more than its limit", () => {
     log.changes().map(({ at }) => at),
     [1, 3],
   );
-  for (let term = 2; term < 2 * leaderChangesMax; term += 1) {
+  for (let term = 2; term < 2 * LEADER_CHANGES_MAX; term += 1) {
     log.tick({ at: term, term, leader: "node-2" });
   }
-  assert.equal(log.changes().length, leaderChangesMax);
+  assert.equal(log.changes().length, LEADER_CHANGES_MAX);
 });

@@ -23,7 +23,7 @@ export interface Totals {
 }
 
 /** Of each length: an hour, a day and two weeks. */
-export const spansMax = 720;
+export const SPANS_MAX = 720;
 
 /**
  * The duration that a part of all observations doesn't exceed, in ms; null without observations.
@@ -69,9 +69,9 @@ function statsOf(
 /** Spans of one length. */
 class Ring {
   readonly everyMs: number;
-  readonly #at = new Float64Array(spansMax);
+  readonly #at = new Float64Array(SPANS_MAX);
   /** The metrics of a span lie side by side; NaN stands for null. */
-  readonly #stats = new Float32Array(spansMax * metricNames.length);
+  readonly #stats = new Float32Array(SPANS_MAX * metricNames.length);
   #written = 0;
   #begin: { readonly atMs: number; readonly totals: Totals } | null = null;
 
@@ -91,7 +91,7 @@ class Ring {
     this.#begin = { atMs: nowMs, totals };
     if (begin === null || nowMs <= begin.atMs) return;
     const stats = statsOf(begin.totals, totals, nowMs - begin.atMs);
-    const place = this.#written % spansMax;
+    const place = this.#written % SPANS_MAX;
     this.#at[place] = nowMs;
     for (const [at, name] of metricNames.entries()) {
       this.#stats[place * metricNames.length + at] = stats[name] ?? Number.NaN;
@@ -101,10 +101,10 @@ class Ring {
 
   /** The spans that ended after a moment. */
   read(sinceMs: number): MetricSeries {
-    const count = Math.min(this.#written, spansMax);
+    const count = Math.min(this.#written, SPANS_MAX);
     const places = Array.from(
       { length: count },
-      (_, i) => (this.#written - count + i) % spansMax,
+      (_, i) => (this.#written - count + i) % SPANS_MAX,
     ).filter((place) => (this.#at[place] ?? 0) > sinceMs);
     const column = (at: number): readonly (number | null)[] =>
       places.map((place) => {

@@ -31,14 +31,14 @@ export interface MetricsServer {
 }
 
 /** Scrapers and probes are few; when more connections come, others are closed. */
-export const metricsConnectionsMax = 64;
+export const METRICS_CONNECTIONS_MAX = 64;
 /** For headers, for a whole request, and for a response of which nothing more is read. */
-const requestTimeoutMs = 5_000;
-const timeoutsCheckedMs = 1_000;
-const headerBytesMax = 8192;
+const REQUEST_TIMEOUT_MS = 5_000;
+const TIMEOUTS_CHECKED_MS = 1_000;
+const HEADER_BYTES_MAX = 8192;
 
 /** Rendering a page takes longer than answering most requests of clients. */
-const renderIntervalMs = 1_000;
+const RENDER_INTERVAL_MS = 1_000;
 
 interface Reply {
   readonly status: number;
@@ -85,7 +85,7 @@ function shareRendering({ contentType, render }: MetricsPage): MetricsPage {
   let next: Promise<string> | null = null;
   let renderedAtMs = Number.NEGATIVE_INFINITY;
   const renderNext = async (): Promise<string> => {
-    await wait(Math.max(0, renderedAtMs + renderIntervalMs - performance.now()));
+    await wait(Math.max(0, renderedAtMs + RENDER_INTERVAL_MS - performance.now()));
     next = null;
     renderedAtMs = performance.now();
     return render();
@@ -105,7 +105,7 @@ class Connections {
   readonly #responding = new Set<Socket>();
 
   take(socket: Socket): void {
-    if (this.#open.size >= metricsConnectionsMax) this.#makeRoom();
+    if (this.#open.size >= METRICS_CONNECTIONS_MAX) this.#makeRoom();
     this.#open.add(socket);
     socket.once("close", () => this.#open.delete(socket));
   }
@@ -145,10 +145,10 @@ export async function startMetricsServer(options: MetricsServerOptions): Promise
   const shared = { ...options, page: shareRendering(options.page) };
   const server = createServer(
     {
-      headersTimeout: requestTimeoutMs,
-      requestTimeout: requestTimeoutMs,
-      connectionsCheckingInterval: timeoutsCheckedMs,
-      maxHeaderSize: headerBytesMax,
+      headersTimeout: REQUEST_TIMEOUT_MS,
+      requestTimeout: REQUEST_TIMEOUT_MS,
+      connectionsCheckingInterval: TIMEOUTS_CHECKED_MS,
+      maxHeaderSize: HEADER_BYTES_MAX,
     },
     (request, response) => {
       connections.respond(request, response);
@@ -165,7 +165,7 @@ export async function startMetricsServer(options: MetricsServerOptions): Promise
       );
     },
   );
-  server.setTimeout(requestTimeoutMs);
+  server.setTimeout(REQUEST_TIMEOUT_MS);
   server.on("connection", (socket) => connections.take(socket));
   await listen(server, options.host, options.port);
   server.on("error", (cause) => {

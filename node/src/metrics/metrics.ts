@@ -96,7 +96,7 @@ export const metricGroups: readonly {
 ];
 
 /** Samples of Node's event-loop delay are this far apart. */
-const eventLoopSampleMs = 20;
+const EVENT_LOOP_SAMPLE_MS = 20;
 
 function takeSnapshot(sources: MetricsSources): Snapshot {
   const { node } = sources;
@@ -150,7 +150,7 @@ function register(registry: Registry, doc: MetricDoc, read: () => readonly Sampl
 
 function makeRegistry(requests: RequestRecorder, snapshot: () => Snapshot): Registry {
   const registry = new Registry();
-  collectDefaultMetrics({ register: registry, eventLoopMonitoringPrecision: eventLoopSampleMs });
+  collectDefaultMetrics({ register: registry, eventLoopMonitoringPrecision: EVENT_LOOP_SAMPLE_MS });
   register(registry, requestCountDoc, () => requests.readCounts());
   for (const { metrics } of pulledGroups) {
     for (const metric of metrics) register(registry, metric, () => metric.read(snapshot()));

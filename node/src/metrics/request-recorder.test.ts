@@ -1,6 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { createRequestRecorder, requestCodesMax, requestRoutesMax } from "./request-recorder.ts";
+import {
+  createRequestRecorder,
+  REQUEST_CODES_MAX,
+  REQUEST_ROUTES_MAX,
+} from "./request-recorder.ts";
 
 const request = { method: "GET", route: "/v1/kv", status: 200, code: "OK", seconds: 0.001 };
 
@@ -28,15 +32,18 @@ test("methods that a client invents share one label", () => {
 
 test("routes and codes beyond their limits are counted together, and none is lost", () => {
   const recorder = createRequestRecorder();
-  for (let i = 0; i < requestRoutesMax * 3; i += 1) {
+  for (let i = 0; i < REQUEST_ROUTES_MAX * 3; i += 1) {
     recorder.finished({ ...request, route: `/r${i}` });
     recorder.finished({ ...request, code: `C${i}` });
   }
   const counts = recorder.readCounts();
   const total = counts.reduce((sum, { value }) => sum + value, 0);
-  assert.equal(total, requestRoutesMax * 6);
+  assert.equal(total, REQUEST_ROUTES_MAX * 6);
   const routes = new Set(counts.map(({ labels }) => labels["route"]));
   const codes = new Set(counts.map(({ labels }) => labels["code"]));
-  assert.ok(routes.size <= requestRoutesMax + 1 && routes.has("unknown"), `${routes.size} routes`);
-  assert.ok(codes.size <= requestCodesMax + 2 && codes.has("other"), `${codes.size} codes`);
+  assert.ok(
+    routes.size <= REQUEST_ROUTES_MAX + 1 && routes.has("unknown"),
+    `${routes.size} routes`,
+  );
+  assert.ok(codes.size <= REQUEST_CODES_MAX + 2 && codes.has("other"), `${codes.size} codes`);
 });

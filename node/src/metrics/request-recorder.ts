@@ -39,9 +39,9 @@ const methods: ReadonlySet<string> = new Set([
 ]);
 
 /** More routes than the API has; what would be beyond is counted as `unknown`. */
-export const requestRoutesMax = 128;
+export const REQUEST_ROUTES_MAX = 128;
 /** More codes than the error table has; what would be beyond is counted as `other`. */
-export const requestCodesMax = 128;
+export const REQUEST_CODES_MAX = 128;
 
 interface Counts {
   readonly method: string;
@@ -101,7 +101,7 @@ export function createRequestRecorder(): RequestRecorder {
 
   function addRoute(route: string): Map<string, Counts> {
     // A path that a client invents must never become a label (prometheus.io, "Instrumentation").
-    const name = routes.size < requestRoutesMax ? route : "unknown";
+    const name = routes.size < REQUEST_ROUTES_MAX ? route : "unknown";
     const known = routes.get(name) ?? new Map<string, Counts>();
     routes.set(name, known);
     return known;
@@ -129,7 +129,7 @@ export function createRequestRecorder(): RequestRecorder {
       const { duration, codes } = findCounts(route, method);
       duration.observe(seconds);
       const before = codes.get(code);
-      if (before === undefined && codes.size >= requestCodesMax) {
+      if (before === undefined && codes.size >= REQUEST_CODES_MAX) {
         codes.set("other", (codes.get("other") ?? 0) + 1);
       } else {
         codes.set(code, (before ?? 0) + 1);

@@ -47,7 +47,9 @@ export interface AppendEntriesResponse extends MessageBase {
   readonly matchIndex: LogIndex;
   /** Rejection: the `prevLogIndex` that did not match, so that a late rejection is recognised. */
   readonly rejectedIndex: LogIndex;
-  /** Rejection: where the follower's log may agree: last index whose term ≤ prevLogTerm, its term. */
+  /**
+   * Rejection: where the follower's log may agree: last index whose term ≤ prevLogTerm, its term.
+   */
   readonly conflictIndex: LogIndex;
   readonly conflictTerm: Term;
 }

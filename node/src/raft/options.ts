@@ -5,9 +5,9 @@ export interface RaftOptions {
   /** Bytes of entry data in one AppendEntries. */
   readonly appendBytesMax: number;
   /**
-   * So many messages with entries go to a follower ahead of its response, fewer when they are large;
-   * a further one waits until it is full, one was answered, or its first entry is durable here,
-   * because each costs both sides more than the entries in it.
+   * So many messages with entries go to a follower ahead of its response, fewer when they are
+   * large; a further one waits until it is full, one was answered, or its first entry is durable
+   * here, because each costs both sides more than the entries in it.
    */
   readonly appendsAheadMax: number;
   readonly inflightMessagesMax: number;

@@ -9,7 +9,9 @@ import type { RaftOptions } from "./options.ts";
 import { Outbox } from "./outbox.ts";
 import type { RaftRestore } from "./types.ts";
 
-/** Read batches of two lives of a process must not be confused: an old response may still arrive. */
+/**
+ * Read batches of two lives of a process must not be confused: an old response may still arrive.
+ */
 const READ_BATCH_START_MAX = 2 ** 48;
 
 /** A follower that knows no leader, whatever the node was before. */

@@ -1,3 +1,3 @@
 // Exports of @kvcluster/node for tests and tools. The process itself starts at main.ts.
 
-export const packageName: string = "@kvcluster/node";
+export const PACKAGE_NAME: string = "@kvcluster/node";

@@ -15,7 +15,7 @@ export function listenAddress(address: string): HostPort {
   };
 }
 
-const everyAddress = /^\[[0:]+\]:/;
+const EVERY_ADDRESS = /^\[[0:]+\]:/;
 
 /**
  * `[::]` stands for every address of the machine, of both families. A kernel without IPv6 knows no
@@ -27,9 +27,9 @@ export async function usableListeners(
   canListen: (host: string) => Promise<boolean> = isBindable,
 ): Promise<Config["listen"]> {
   const { http, peer, metrics, etcd } = listen;
-  const isMeant = [http, peer, metrics, etcd].some((address) => everyAddress.test(address));
+  const isMeant = [http, peer, metrics, etcd].some((address) => EVERY_ADDRESS.test(address));
   if (!isMeant || (await canListen("::"))) return listen;
-  const usable = (address: string): string => address.replace(everyAddress, "0.0.0.0:");
+  const usable = (address: string): string => address.replace(EVERY_ADDRESS, "0.0.0.0:");
   return {
     http: usable(http),
     peer: usable(peer),

@@ -19,9 +19,9 @@ import {
 import { makeEtcd } from "../../testing/api/grpc/etcd.ts";
 import { deleteOf, putOf, rangeOf } from "../../testing/api/grpc/requests.ts";
 import { makeApi, type TestApi } from "../../testing/api/http/api.ts";
-import { issuer, makeDirectory } from "../../testing/auth/auth.ts";
+import { ISSUER, makeDirectory } from "../../testing/auth/auth.ts";
 import { AuditLog } from "../auth/audit/audit-log.ts";
-import { namedBytesMax } from "./audit.ts";
+import { NAMED_BYTES_MAX } from "./audit.ts";
 
 type Entry = Readonly<Record<string, unknown>>;
 
@@ -48,13 +48,13 @@ async function auditOf<T extends AsyncDisposable>(
     .map(({ audit: _, time, ...entry }) => entry);
 }
 
-const who = { issuer, subject: "test", address: "127.0.0.1" };
+const who = { issuer: ISSUER, subject: "test", address: "127.0.0.1" };
 
 function shortened(entries: readonly Entry[]): readonly unknown[] {
   return entries.map(({ action, outcome }) => `${action} ${outcome}`);
 }
 
-const value = "secret value";
+const VALUE = "secret value";
 
 test("writes over HTTP", async () => {
   const batch = [
@@ -64,7 +64,7 @@ test("writes over HTTP", async () => {
   const step = { type: "put", key: "t/1", value: "eA==" };
   const entries = await auditOf(makeApi, async ({ send }) => {
     const headers = { "if-none-match": "*" };
-    const put = { method: "PUT", url: "/v1/kv/a%2F1", payload: value } as const;
+    const put = { method: "PUT", url: "/v1/kv/a%2F1", payload: VALUE } as const;
     assert.equal((await send(put)).statusCode, 201);
     assert.equal((await send({ ...put, headers })).statusCode, 412);
     const response = await send({
@@ -105,7 +105,7 @@ test("a batch with long keys names some of them, and counts the others", async (
     assert.equal((await send({ ...request, headers })).statusCode, 403);
   });
   const [done, rejected] = entries;
-  const shown = Math.floor(namedBytesMax / (4096 + 16));
+  const shown = Math.floor(NAMED_BYTES_MAX / (4096 + 16));
   assert.deepEqual(done?.["deletes"], keys.slice(0, shown));
   assert.deepEqual([done?.["more"], rejected?.["more"]], [100 - shown, 100 - shown]);
   assert.deepEqual(
@@ -119,7 +119,7 @@ test("rejections, with what was asked for", async () => {
     const authorization = bearer([{ prefix: "a/", verbs: ["read", "write"] }]);
     const headers = { authorization };
     await send({ url: "/v1/kv/b", headers });
-    await send({ method: "PUT", url: "/v1/kv/b", payload: value, headers });
+    await send({ method: "PUT", url: "/v1/kv/b", payload: VALUE, headers });
     await send({ url: "/v1/status", headers });
     await send({ url: "/v1/kv/b", headers: { authorization: "Bearer nonsense" } });
   });
@@ -205,7 +205,7 @@ test("reads of the prefixes that were chosen, whichever range touches them", asy
 test("writes of clients of etcd", async () => {
   const entries = await auditOf(makeEtcd, async (etcd) => {
     const kv = "etcdserverpb.KV";
-    await etcd.ask(etcd.call(`${kv}/Put`, [PutRequest, PutResponse]), putOf("a", value));
+    await etcd.ask(etcd.call(`${kv}/Put`, [PutRequest, PutResponse]), putOf("a", VALUE));
     const remove = etcd.call(`${kv}/DeleteRange`, [DeleteRangeRequest, DeleteRangeResponse]);
     await etcd.ask(remove, deleteOf("a"));
     const grant = [LeaseGrantRequest, LeaseGrantResponse] as const;

@@ -29,13 +29,13 @@ interface Requester {
 }
 
 /** How a socket for both families shows IPv4. */
-const mappedStart = "::ffff:";
+const MAPPED_START = "::ffff:";
 
 /** To be called before anything is awaited: a closed connection has lost its address. */
 export function actorOf({ identity, peer }: Requester): Actor {
   const address = peer?.remoteAddress ?? "";
-  const isMapped = address.startsWith(mappedStart);
-  return { identity, address: isMapped ? address.slice(mappedStart.length) : address };
+  const isMapped = address.startsWith(MAPPED_START);
+  return { identity, address: isMapped ? address.slice(MAPPED_START.length) : address };
 }
 
 export interface AuditEntry {
@@ -69,9 +69,9 @@ function nameOf(key: Uint8Array): Name {
 }
 
 /** Keys that an entry names. A transaction can have thousands, with 4 KiB each. */
-export const namedBytesMax = 65_536;
+export const NAMED_BYTES_MAX = 65_536;
 /** What a key takes in an entry beside its bytes. */
-const nameBytes = 16;
+const NAME_BYTES = 16;
 
 interface Named<T> {
   readonly shown: readonly T[];
@@ -83,8 +83,8 @@ interface Named<T> {
 function nameFirst<T>(all: readonly T[], bytesOf: (one: T) => number): Named<T> {
   let bytes = 0;
   const end = all.findIndex((one) => {
-    bytes += nameBytes + bytesOf(one);
-    return bytes > namedBytesMax;
+    bytes += NAME_BYTES + bytesOf(one);
+    return bytes > NAMED_BYTES_MAX;
   });
   if (end < 0) return { shown: all, rest: {} };
   const shown = all.slice(0, Math.max(1, end));

@@ -1,7 +1,7 @@
 /**
  * A snapshot on its way into a state of its own, beside the one in force. Until it is installed, it
- * needs disk space for a second state. When there is too little, it is rejected, and the member goes
- * on with the state that it has. A full disk would end the process, again at each new attempt.
+ * needs disk space for a second state. When there is too little, it is rejected, and the member
+ * goes on with the state that it has. A full disk would end the process, again at each new attempt.
  */
 
 import { type Engine, SnapshotImport, StorageError } from "../mvcc/index.ts";

@@ -125,10 +125,10 @@ class StateReaders {
   }
 }
 
-const mebibyte = 1024 * 1024;
+const MEBIBYTE = 1024 * 1024;
 
 /** V8's default for the space of new objects; a larger one is of no use to this thread. */
-const youngMebibytesMax = 48;
+const YOUNG_MEBIBYTES_MAX = 48;
 
 /**
  * The flags are meant for the main thread, whose heap exists already. V8 would apply them to each
@@ -137,8 +137,8 @@ const youngMebibytesMax = 48;
 function heapLimit(heapBytes: number | undefined): WorkerOptions {
   if (heapBytes === undefined) return {};
   for (const space of ["old", "semi"]) setFlagsFromString(`--max-${space}-space-size=0`);
-  const maxOldGenerationSizeMb = Math.floor(heapBytes / mebibyte);
-  const maxYoungGenerationSizeMb = Math.min(youngMebibytesMax, maxOldGenerationSizeMb / 4);
+  const maxOldGenerationSizeMb = Math.floor(heapBytes / MEBIBYTE);
+  const maxYoungGenerationSizeMb = Math.min(YOUNG_MEBIBYTES_MAX, maxOldGenerationSizeMb / 4);
   return { resourceLimits: { maxOldGenerationSizeMb, maxYoungGenerationSizeMb } };
 }
 

@@ -13,7 +13,7 @@ import { openDataDir } from "./data-dir/data-dir.ts";
 import { openStorage } from "./open-storage.ts";
 
 /** The least that can be set. */
-const heapBytes = 16 * 1024 * 1024;
+const HEAP_BYTES = 16 * 1024 * 1024;
 const addresses = { peerAddress: "127.0.0.1:5101", clientAddress: "http://127.0.0.1:5001" };
 
 function keyOf(n: number): Uint8Array {
@@ -34,7 +34,13 @@ async function applyAtOnce(commands: readonly Command[]): Promise<void> {
   const { promise: applied, resolve, reject } = Promise.withResolvers<unknown>();
   const silent = { onTiming: () => undefined, onNotice: () => undefined };
   try {
-    const options = { directory, origin: ORIGIN, heapBytes, onFatal: reject, ...silent };
+    const options = {
+      directory,
+      origin: ORIGIN,
+      heapBytes: HEAP_BYTES,
+      onFatal: reject,
+      ...silent,
+    };
     const { storage, close } = await openStorage(options);
     storage.append({ hardState: null, entries: commands.map(entryOf) }, () => undefined);
     storage.apply(toLogIndex(1 + commands.length), resolve);

@@ -6,12 +6,12 @@ export interface PeerName {
 }
 
 /** Node puts names with other characters in quotes, so that none can pretend to be several. */
-const form = /^URI:kvcluster:\/\/([\w.~/-]+)\/([\w.-]+)$/;
+const FORM = /^URI:kvcluster:\/\/([\w.~/-]+)\/([\w.-]+)$/;
 
 /** @param names all of the certificate, as Node lists them. @returns null if none is such a URI */
 export function readPeerName(names: string | undefined): PeerName | null {
   const found = (names ?? "").split(", ").filter((name) => name.startsWith("URI:kvcluster:"));
-  const [, cluster, member] = (found.length === 1 && form.exec(found[0] ?? "")) || [];
+  const [, cluster, member] = (found.length === 1 && FORM.exec(found[0] ?? "")) || [];
   return cluster === undefined || member === undefined ? null : { cluster, member };
 }
 

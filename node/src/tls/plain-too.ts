@@ -5,7 +5,7 @@
 import type { Socket } from "node:net";
 import type { Server } from "node:tls";
 
-const handshakeRecord = 0x16;
+const HANDSHAKE_RECORD = 0x16;
 
 /**
  * Tells which kind a new connection is by its first byte, which stays in the socket. `done` isn't
@@ -20,7 +20,7 @@ export function awaitFirstByte(socket: Socket, done: (isEncrypted: boolean) => v
     if (first === null) return;
     socket.off("readable", look).off("end", cut).off("error", cut);
     socket.unshift(first);
-    done(first[0] === handshakeRecord);
+    done(first[0] === HANDSHAKE_RECORD);
   };
   socket.on("readable", look).on("end", cut).on("error", cut);
 }

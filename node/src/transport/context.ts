@@ -1,7 +1,7 @@
 /**
- * What the parts of one transport share: its options, the counters per peer, the count of rejections,
- * and how a proved socket becomes a connection. Keeps track of every socket, so that closing the
- * transport leaves none behind.
+ * What the parts of one transport share: its options, the counters per peer, the count of
+ * rejections, and how a proved socket becomes a connection. Keeps track of every socket, so that
+ * closing the transport leaves none behind.
  */
 import { once } from "node:events";
 import type { Socket } from "node:net";
@@ -75,8 +75,8 @@ export class TransportContext {
   }
 
   /**
-   * Dials a peer; see `dial`. The socket is destroyed with the transport. After a rejection the next
-   * secret is tried: during a rotation the peer may not have loaded the new one yet.
+   * Dials a peer; see `dial`. The socket is destroyed with the transport. After a rejection the
+   * next secret is tried: during a rotation the peer may not have loaded the new one yet.
    */
   dial(request: DialRequest, done: (outcome: HandshakeOutcome) => void): () => void {
     const { runtime, limits } = this.options;

@@ -10,11 +10,11 @@ type OneOfEach = {
 
 const term = toTerm(3);
 const index = toLogIndex(1024);
-const reason = "overloaded";
+const REASON = "overloaded";
 
 const messages: Omit<OneOfEach, "raft"> = {
   forward: { type: "forward", origin: 1, term, proposals: [] },
-  forwardRejected: { type: "forwardRejected", origin: 1, term, sequences: [7], reason },
+  forwardRejected: { type: "forwardRejected", origin: 1, term, sequences: [7], reason: REASON },
   leaderClock: { type: "leaderClock", term, leaderMs: 5 },
   hashRequest: { type: "hashRequest", index },
   hashReport: { type: "hashReport", index, report: { hash: 9, isCopy: false } },

@@ -78,8 +78,8 @@ export class TcpTransport implements Transport {
     // While a connection gives way to another one, messages wait for that: the peer's own may end
     // at the same moment. Urgent ones may be lost, but not wait.
     const isWaiting = link?.renewing === true && !isUrgent(message);
-    // A joining node responds to its leader on the leader's own connection until its log tells where
-    // the leader is.
+    // A joining node responds to its leader on the leader's own connection until its log tells
+    // where the leader is.
     if (link?.connected !== true && !isWaiting && this.#inbound.send(to, message)) return;
     if (link === undefined) this.#unroutable += 1;
     else link.send(message);

@@ -24,8 +24,8 @@ export interface UrgentLinkOptions extends OutboxOptions {
 
 /**
  * Messages of Raft without entries, and the clock by which forwarded writes expire. All of them may
- * overtake entries. An append without entries may not: it would be rejected, and sent again with all
- * that is on its way.
+ * overtake entries. An append without entries may not: it would be rejected, and sent again with
+ * all that is on its way.
  */
 export function isUrgent(message: PeerMessage): boolean {
   if (message.type === "raft") return message.message.type !== "appendEntries";

@@ -18,11 +18,11 @@ import type { Algorithm } from "../../src/auth/tokens/algorithms.ts";
 import type { AuthKeySpec } from "../../src/auth/tokens/keys.ts";
 import type { AuthConfig, AuthKeyConfig } from "../../src/config/index.ts";
 
-export const issuer = "https://issuer.test";
-export const audience = "kvcluster-test";
+export const ISSUER = "https://issuer.test";
+export const AUDIENCE = "kvcluster-test";
 /** A Tuesday in 2026, the "now" of tests that need a fixed one. */
 export const nowMs: number = Date.UTC(2026, 10, 24, 12, 0, 0);
-export const nowSeconds: number = nowMs / 1000;
+export const NOW_SECONDS: number = nowMs / 1000;
 
 /** A directory that is removed when the test scope ends (`using`). */
 export interface TestDirectory extends Disposable {
@@ -97,10 +97,10 @@ export function unsignedToken(claims: object, alg = "none"): string {
 }
 
 /** Claims that every check lets pass at `atSeconds`, with `kv` granting all verbs on `app/`. */
-export function goodClaims(atSeconds: number = nowSeconds): Record<string, unknown> {
+export function goodClaims(atSeconds: number = NOW_SECONDS): Record<string, unknown> {
   return {
-    iss: issuer,
-    aud: audience,
+    iss: ISSUER,
+    aud: AUDIENCE,
     sub: "alice",
     iat: atSeconds - 10,
     nbf: atSeconds - 10,
@@ -158,8 +158,8 @@ export function makeSpec(overrides: Partial<AuthKeySpec> & { file: string }): Au
     name: "test",
     keyId: null,
     algorithm: "HS256",
-    issuer,
-    audiences: [audience],
+    issuer: ISSUER,
+    audiences: [AUDIENCE],
     grants: "trusted",
     ...overrides,
   };
@@ -175,8 +175,8 @@ export function makeKeyConfig(overrides: Partial<AuthKeyConfig> & { file: string
   return {
     name: "test",
     algorithm: "HS256",
-    issuer,
-    audiences: [audience],
+    issuer: ISSUER,
+    audiences: [AUDIENCE],
     grants: "trusted",
     ...overrides,
   };
@@ -188,8 +188,8 @@ export function makeKeySetConfig(
 ): AuthKeyConfig {
   return {
     name: "set",
-    issuer,
-    audiences: [audience],
+    issuer: ISSUER,
+    audiences: [AUDIENCE],
     grants: "policies",
     ...overrides,
   };

@@ -245,7 +245,7 @@ export interface ParsedMetric {
   readonly samples: Map<string, number>;
 }
 
-const sampleForm = /^([a-zA-Z_:][\w:]*)(?:\{((?:\w+="(?:[^"\\\n]|\\[\\"n])*",?)*)\})? (\S+)$/;
+const SAMPLE_FORM = /^([a-zA-Z_:][\w:]*)(?:\{((?:\w+="(?:[^"\\\n]|\\[\\"n])*",?)*)\})? (\S+)$/;
 
 /** @throws Error at anything that is not the text format 0.0.4 or that appears twice */
 export function parseExposition(text: string): Map<string, ParsedMetric> {
@@ -267,7 +267,7 @@ export function parseExposition(text: string): Map<string, ParsedMetric> {
       metrics.set(name, current.metric);
       continue;
     }
-    const sample = sampleForm.exec(line);
+    const sample = SAMPLE_FORM.exec(line);
     if (sample === null || current === null) throw new Error(`not a sample: ${line}`);
     const [, name = "", labels = "", value = ""] = sample;
     const base = name.replace(/_(bucket|sum|count)$/, "");

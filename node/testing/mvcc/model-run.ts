@@ -320,8 +320,9 @@ class ModelRun {
   }
 
   /**
-   * Removes what was compacted. Some old events may be left, and two old history segments: the one in which the
-   * compact revision lies, and the one before it, if nothing was in the later one by then.
+   * Removes what was compacted. Some old events may be left, and two old history segments: the one
+   * in which the compact revision lies, and the one before it, if nothing was in the later one by
+   * then.
    */
   #checkRows({ disk: { engine }, state }: ModelReplica): void {
     while (state.isCompactionPending) state.removeCompacted();

@@ -1,7 +1,7 @@
 /**
  * The state machine once more, as simply as it can be said: all versions of each key in an array.
- * What the real one responds, at any revision, must be what this one responds. Nothing is removed, so
- * that a read that a compaction has overtaken can be judged too.
+ * What the real one responds, at any revision, must be what this one responds. Nothing is removed,
+ * so that a read that a compaction has overtaken can be judged too.
  */
 import type {
   Command,

@@ -42,7 +42,7 @@ import {
 import { MemoryEngine } from "../mvcc/memory-engine.ts";
 
 export const clusterId: string = "0123456789abcdef0123456789abcdef";
-const origin = 7;
+const ORIGIN = 7;
 const term = toTerm(1);
 
 export class MemoryReplica implements ReplicaService {
@@ -85,7 +85,7 @@ export class MemoryReplica implements ReplicaService {
     this.waiting -= 1;
     if (this.rejection !== null) throw this.rejection;
     this.proposals += 1;
-    const header = { origin, sequence: this.proposals, timestampMs: Date.now() };
+    const header = { origin: ORIGIN, sequence: this.proposals, timestampMs: Date.now() };
     const [settled] = this.#append("command", encodeCommand(header, command)).settled;
     if (settled === undefined) throw new Error("the state machine settled nothing");
     return settled.result;
@@ -154,7 +154,7 @@ export class MemoryReplica implements ReplicaService {
   #append(type: EntryType, data: Uint8Array): ReturnType<StateMachine["apply"]> {
     const index = toLogIndex(this.store.summary.appliedIndex + 1);
     const entry: Entry = { index, term, type, data };
-    const applied = this.store.apply([entry], origin);
+    const applied = this.store.apply([entry], ORIGIN);
     // No grace period, unless a test calls `store.retainHistory`.
     while (this.store.isCompactionPending) this.store.removeCompacted();
     for (const listener of this.#applied) listener(applied.summary.revision);

@@ -49,7 +49,7 @@ class Fault {
   }
 }
 
-const dnsLabel = /^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$/;
+const DNS_LABEL = /^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$/;
 
 function text(pattern: RegExp, wanted: string) {
   return (value: string): string | Fault => (pattern.test(value) ? value : new Fault(wanted));
@@ -71,7 +71,7 @@ function split(value: string): readonly string[] {
 
 function readNamespaces(value: string): readonly string[] | Fault {
   const names = [...new Set(split(value))];
-  return names.every((name) => dnsLabel.test(name))
+  return names.every((name) => DNS_LABEL.test(name))
     ? names
     : new Fault("names of namespaces, separated by commas");
 }
@@ -134,7 +134,7 @@ export const settingsTable: Table = {
     flag: "pod-namespace",
     default: null,
     meaning: "The operator's own namespace, which holds the Lease.",
-    read: text(dnsLabel, "the name of a namespace"),
+    read: text(DNS_LABEL, "the name of a namespace"),
   },
   operatorLabels: {
     env: "OPERATOR_LABELS",
@@ -164,7 +164,7 @@ export const settingsTable: Table = {
     flag: "lease-name",
     default: "kvcluster-operator",
     meaning: "Name of that Lease.",
-    read: text(dnsLabel, "a DNS label"),
+    read: text(DNS_LABEL, "a DNS label"),
   },
   httpPort: {
     env: "HTTP_PORT",

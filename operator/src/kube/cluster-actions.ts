@@ -4,8 +4,8 @@
  */
 import {
   type ApplyAction,
+  CLUSTER_LABEL,
   childNames,
-  clusterLabel,
   controllerRef,
   type KubeAction,
   type KubeObject,
@@ -13,7 +13,7 @@ import {
   type OwnerReference,
   patchedMetadata,
   recoveredAnnotations,
-  supersededLabel,
+  SUPERSEDED_LABEL,
 } from "../model/index.ts";
 import type { KubeConnection } from "./client/connection.ts";
 import {
@@ -128,7 +128,7 @@ async function change(
       return await releaseClaim(connection, named(resources.claim, action.claim), release);
     }
     case "supersedeClaim": {
-      const labels = { [supersededLabel]: "true" };
+      const labels = { [SUPERSEDED_LABEL]: "true" };
       const release = { uid: action.uid, owner: resources.kvCluster, metadata: { labels } };
       return await releaseClaim(connection, named(resources.claim, action.claim), release);
     }
@@ -179,7 +179,7 @@ async function rejectStranger(
   const { objects } = await listObjects(connection, scope);
   const isStranger = objects.some(
     (live) =>
-      !isOwnedBy(live.metadata, metadata.uid) && labelOf(live, clusterLabel) !== metadata.name,
+      !isOwnedBy(live.metadata, metadata.uid) && labelOf(live, CLUSTER_LABEL) !== metadata.name,
   );
   if (!isStranger) return;
   const what = `${object.kind} ${namespace}/${name} exists and is not this KVCluster's`;

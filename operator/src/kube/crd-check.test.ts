@@ -5,7 +5,7 @@ import {
   ManualClock,
   ScriptedApiServer,
 } from "../../testing/kube/scripted-api-server.ts";
-import { schemaVersion, schemaVersionAnnotation } from "../model/index.ts";
+import { SCHEMA_VERSION, SCHEMA_VERSION_ANNOTATION } from "../model/index.ts";
 import { type CrdFault, checkCrd } from "./crd-check.ts";
 
 async function check(
@@ -24,18 +24,18 @@ async function check(
 
 function withVersion(version: string) {
   return (request: Exchange): void =>
-    request.reply(200, { metadata: { annotations: { [schemaVersionAnnotation]: version } } });
+    request.reply(200, { metadata: { annotations: { [SCHEMA_VERSION_ANNOTATION]: version } } });
 }
 
 test("a CRD of our schema version or a newer one is fine", async (t) => {
-  for (const reply of [withVersion(`${schemaVersion}`), withVersion(`${schemaVersion + 1}`)]) {
+  for (const reply of [withVersion(`${SCHEMA_VERSION}`), withVersion(`${SCHEMA_VERSION + 1}`)]) {
     assert.equal(await check(t, reply, reply), null);
   }
 });
 
 test("the CRD of KVRestore is required, too", async (t) => {
   const absent = (request: Exchange): void => request.reject(404, "NotFound");
-  const problem = await check(t, withVersion(`${schemaVersion}`), absent);
+  const problem = await check(t, withVersion(`${SCHEMA_VERSION}`), absent);
   assert.match(problem?.message ?? "", /apply crds\/kvrestores\.kvcluster\.io\.yaml/);
 });
 

@@ -1,5 +1,5 @@
 /** Whether the API server has our CRDs, in versions that this operator may work with. */
-import { apiGroup, judgeSchemaVersion, type SchemaFault } from "../model/index.ts";
+import { API_GROUP, judgeSchemaVersion, type SchemaFault } from "../model/index.ts";
 import type { KubeConnection } from "./client/connection.ts";
 import { at, isRecord } from "./client/decode-json.ts";
 import { isKubeError } from "./client/kube-error.ts";
@@ -16,7 +16,7 @@ const PATH = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
 /** Null when all is well. @throws KubeError when the API server does not tell */
 export async function checkCrd(connection: KubeConnection): Promise<CrdFault | null> {
   for (const { plural } of [resources.kvCluster, resources.kvRestore]) {
-    const problem = await checkOne(connection, `${plural}.${apiGroup}`);
+    const problem = await checkOne(connection, `${plural}.${API_GROUP}`);
     if (problem !== null) return problem;
   }
   return null;

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import { clusterUid, clusterWith } from "../../testing/kube/kube-fixtures.ts";
+import { CLUSTER_UID, clusterWith } from "../../testing/kube/kube-fixtures.ts";
 import {
   type Exchange,
   ManualClock,
@@ -50,7 +50,7 @@ test("an event says what of which object, under a name that follows from it", as
   const event = (await created(bench, "member store-2 of 3")).json();
   const { metadata, regarding, ...rest } = event;
   assert.match(Object(metadata).name, /^store\.[0-9a-f]{16}$/);
-  assert.equal(Object(regarding).uid, clusterUid);
+  assert.equal(Object(regarding).uid, CLUSTER_UID);
   assert.deepEqual(rest, {
     apiVersion: "events.k8s.io/v1",
     kind: "Event",

@@ -4,7 +4,7 @@
  * at most every few minutes; its name follows from what it says, so that this holds over restarts.
  */
 import { createHash } from "node:crypto";
-import { apiGroup, apiVersion, type EventIntent, type KVCluster } from "../model/index.ts";
+import { API_GROUP, API_VERSION, type EventIntent, type KVCluster } from "../model/index.ts";
 import type { KubeConnection } from "./client/connection.ts";
 import { isKubeError } from "./client/kube-error.ts";
 import { microTime } from "./client/micro-time.ts";
@@ -89,7 +89,7 @@ export class EventRecorder {
         kind: resources.event.kind,
         metadata: { namespace, name },
         eventTime: microTime(clock.now()),
-        reportingController: `${apiGroup}/operator`,
+        reportingController: `${API_GROUP}/operator`,
         reportingInstance: instance.slice(0, INSTANCE_CHARACTERS_MAX),
         action: "Reconcile",
         reason: event.reason,
@@ -133,7 +133,7 @@ function eventName(cluster: KVCluster, event: EventIntent): string {
 
 function referenceTo({ metadata }: KVCluster): Readonly<Record<string, string>> {
   return {
-    apiVersion: `${apiGroup}/${apiVersion}`,
+    apiVersion: `${API_GROUP}/${API_VERSION}`,
     kind: "KVCluster",
     namespace: metadata.namespace,
     name: metadata.name,

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import { base64, clusterUid, clusterWith, wireCluster } from "../../testing/kube/kube-fixtures.ts";
+import { base64, CLUSTER_UID, clusterWith, wireCluster } from "../../testing/kube/kube-fixtures.ts";
 import {
   type Exchange,
   ManualClock,
@@ -225,7 +225,7 @@ test("our owner reference comes and goes, others stay, on the version that was r
     assert.equal(sent.resourceVersion, "7");
     return sent.ownerReferences;
   };
-  const full = { ...ours, uid: clusterUid, blockOwnerDeletion: true };
+  const full = { ...ours, uid: CLUSTER_UID, blockOwnerDeletion: true };
   assert.deepEqual(await patchOf(true, []), [{ ...full, controller: true }]);
   assert.deepEqual(await patchOf(true, [stranger]), [stranger, full]);
   assert.deepEqual(await patchOf(false, [full, stranger]), [stranger]);

@@ -1,7 +1,9 @@
-/** The reconciler's port to the API server. Owns how the parts of this directory are put together. */
+/**
+ * The reconciler's port to the API server. Owns how the parts of this directory are put together.
+ */
 import {
-  apiGroup,
-  apiVersion,
+  API_GROUP,
+  API_VERSION,
   childNames,
   decodeKVCluster,
   type EventIntent,
@@ -98,7 +100,7 @@ class ApiServerPort implements KubePort {
     const { namespace, name } = cluster.metadata;
     const version = this.#versions.get(cluster.metadata) ?? cluster.metadata.resourceVersion;
     const intent = {
-      apiVersion: `${apiGroup}/${apiVersion}`,
+      apiVersion: `${API_GROUP}/${API_VERSION}`,
       kind: "KVCluster",
       // A uid would not be checked here (1.37); but no two objects ever have the same version.
       metadata: { namespace, name, resourceVersion: version },

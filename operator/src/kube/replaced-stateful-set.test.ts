@@ -4,7 +4,7 @@ import { clusterWith } from "../../testing/kube/kube-fixtures.ts";
 import { ManualClock, ScriptedApiServer } from "../../testing/kube/scripted-api-server.ts";
 import { execute } from "./cluster-actions.ts";
 
-const path = "/apis/apps/v1/namespaces/shop/statefulsets";
+const PATH = "/apis/apps/v1/namespaces/shop/statefulsets";
 
 test("a StatefulSet is deleted only if the API server would accept the next one", async (t) => {
   const server = await ScriptedApiServer.start(t);
@@ -18,7 +18,7 @@ test("a StatefulSet is deleted only if the API server would accept the next one"
   const action = { type: "orphanStatefulSet", uid: "u1", object, why: "" } as const;
   const rejected = assert.rejects(execute(connection, clusterWith(), action), { code: "invalid" });
   const check = await server.next();
-  assert.deepEqual([check.method, check.path], ["POST", path]);
+  assert.deepEqual([check.method, check.path], ["POST", PATH]);
   assert.equal(check.query("dryRun"), "All");
   assert.deepEqual(check.json(), object);
   check.reject(422, "Invalid");
@@ -28,7 +28,7 @@ test("a StatefulSet is deleted only if the API server would accept the next one"
   // It is valid: only the present one is in its way.
   (await server.next()).reject(409, "AlreadyExists");
   const deletion = await server.next();
-  assert.deepEqual([deletion.method, deletion.path], ["DELETE", `${path}/store`]);
+  assert.deepEqual([deletion.method, deletion.path], ["DELETE", `${PATH}/store`]);
   const { preconditions, propagationPolicy } = deletion.json();
   assert.deepEqual([preconditions, propagationPolicy], [{ uid: "u1" }, "Orphan"]);
   deletion.reply(200, {});

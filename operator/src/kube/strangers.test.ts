@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { clusterUid, clusterWith } from "../../testing/kube/kube-fixtures.ts";
+import { CLUSTER_UID, clusterWith } from "../../testing/kube/kube-fixtures.ts";
 import {
   ManualClock,
   ScriptedApiServer,
@@ -14,7 +14,7 @@ const object = {
   metadata: { namespace: "shop", name: "store" },
 } as const;
 const action = { type: "apply", object, isNew: true, why: "created" } as const;
-const path = "/api/v1/namespaces/shop/services";
+const PATH = "/api/v1/namespaces/shop/services";
 
 test("an object of a stranger that has a child's name is not taken over", async (t) => {
   for (const metadata of [
@@ -27,7 +27,7 @@ test("an object of a stranger that has a child's name is not taken over", async 
     const message = "Service shop/store exists and is not this KVCluster's: rename or delete one";
     const rejected = assert.rejects(done, { code: "invalid", message: new RegExp(message) });
     const list = await server.next();
-    assert.deepEqual([list.method, list.path], ["GET", path], "with the right to list alone");
+    assert.deepEqual([list.method, list.path], ["GET", PATH], "with the right to list alone");
     assert.equal(list.query("fieldSelector"), "metadata.name=store");
     const live = { ...wireObject("store", "1") };
     const items = [{ ...live, metadata: { ...Object(live)["metadata"], ...metadata } }];
@@ -40,7 +40,7 @@ test("an object of a stranger that has a child's name is not taken over", async 
 test("a child that lost our labels, was orphaned or is not there is applied", async (t) => {
   const owner = { apiVersion: "kvcluster.io/v1alpha1", kind: "KVCluster", name: "store" };
   for (const metadata of [
-    { ownerReferences: [{ ...owner, uid: clusterUid }] },
+    { ownerReferences: [{ ...owner, uid: CLUSTER_UID }] },
     { labels: { "kvcluster.io/cluster": "store" } },
     null,
   ]) {

@@ -5,16 +5,16 @@
  * 1. All nodes are asked now; the leader is the one that says so in the highest term.
  * 2. A majority of the voters that it lists must list the very same members: what a majority has in
  *    its log under that leader is committed (Raft §5.4) and cannot roll back.
- * 3. A linearizable read through that leader, begun after its response, proves that it led still when
- *    it gave it: no later leader can have changed the members. A node that was deposed passes such
- *    a read on to its successor, so that afterwards it has to say the same once more, and in the
- *    same term.
+ * 3. A linearizable read through that leader, begun after its response, proves that it led still
+ *    when it gave it: no later leader can have changed the members. A node that was deposed passes
+ *    such a read on to its successor, so that afterwards it has to say the same once more, and in
+ *    the same term.
  */
 import type { KVStoreClient } from "@kvcluster/client";
 import type { ClusterStatus } from "@kvcluster/protocol";
 import type { KVCluster } from "../model/index.ts";
 import { MembersError } from "./members-error.ts";
-import { barrierKey } from "./node-connections.ts";
+import { BARRIER_KEY } from "./node-connections.ts";
 import { assertSameCluster } from "./store-actions.ts";
 
 const ASK_TIMEOUT_MS = 2_000;
@@ -43,7 +43,7 @@ export async function confirmMembers(
     leader.status,
     responses.map(({ status }) => status),
   );
-  await leader.client.get(barrierKey, { timeoutMs: ASK_TIMEOUT_MS });
+  await leader.client.get(BARRIER_KEY, { timeoutMs: ASK_TIMEOUT_MS });
   const after = await leader.client.cluster({ timeoutMs: ASK_TIMEOUT_MS });
   assertStillLeads(leader.status, after);
   return new Set(leader.status.members.map(({ name }) => name));

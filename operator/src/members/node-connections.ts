@@ -12,13 +12,13 @@ import { podHost, ports } from "../model/index.ts";
 import type { ClusterKey, NodeAccess } from "../reconcile/index.ts";
 
 /** The `sub` of the operator's tokens, for the nodes' logs. */
-const operatorName = "kvcluster-operator";
+const OPERATOR_NAME = "kvcluster-operator";
 
 /** No key of a user is read: the prefix is that of the key which `confirmMembers` asks for. */
-export const barrierKey = "kvcluster.io/operator/barrier";
+export const BARRIER_KEY = "kvcluster.io/operator/barrier";
 const grants: KvClaim = [
   { prefix: "", verbs: ["admin"] },
-  { prefix: barrierKey, verbs: ["read"] },
+  { prefix: BARRIER_KEY, verbs: ["read"] },
 ];
 
 /** Two attempts, so that a connection which the node has closed meanwhile is no failure. */
@@ -154,7 +154,7 @@ function nameOf({ namespace, name }: ClusterKey): string {
 function openClient(reached: Reached, { secret }: NodeAccess): KVStoreClient {
   return new KVStoreClient({
     ...reached,
-    auth: { secret, user: operatorName, grants },
+    auth: { secret, user: OPERATOR_NAME, grants },
     limits,
   });
 }

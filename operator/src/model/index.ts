@@ -4,12 +4,12 @@ export { type Decoded, decodeKVCluster, isKVRestore } from "./api/decode.ts";
 export { fillDefaults } from "./api/defaults.ts";
 export { isJsonObject, type Json, type JsonObject } from "./api/json.ts";
 export { restoreStructure } from "./api/restore-schema.ts";
-export { nameLengthMax, rootStructure } from "./api/schema.ts";
+export { NAME_LENGTH_MAX, rootStructure } from "./api/schema.ts";
 export {
   judgeSchemaVersion,
+  SCHEMA_VERSION,
+  SCHEMA_VERSION_ANNOTATION,
   type SchemaFault,
-  schemaVersion,
-  schemaVersionAnnotation,
 } from "./api/schema-version.ts";
 export { conditionTypes, statusLimits } from "./api/status-schema.ts";
 export type {
@@ -33,10 +33,10 @@ export { operatorAlerts, operatorRuleGroups } from "./desired/monitoring/operato
 export { clusterAlerts, clusterRuleGroups } from "./desired/monitoring/prometheus-rule.ts";
 export { canonicalJson } from "./desired/stable-hash.ts";
 export {
+  CLIENTS_CERTIFICATE,
   certificateHosts,
   certificateSecretName,
-  clientsCertificate,
-  foreignCertificate,
+  FOREIGN_CERTIFICATE,
   hasForeignCertificate,
   memberHosts,
   memberNames,
@@ -45,35 +45,35 @@ export {
   tlsModeOf,
 } from "./desired/tls.ts";
 export {
-  apiGroup,
-  apiVersion,
+  API_GROUP,
+  API_VERSION,
+  CLASS_ANNOTATION,
+  CLUSTER_LABEL,
+  CONTENTS_ANNOTATION,
   childLabels,
   childNames,
   claimName,
-  classAnnotation,
-  clusterLabel,
-  contentsAnnotation,
-  fieldManager,
+  FIELD_MANAGER,
   generationOfTemplate,
-  instanceLabel,
-  intentAnnotation,
+  INSTANCE_LABEL,
+  INTENT_ANNOTATION,
   memberAddresses,
-  nodeContainer,
+  NODE_CONTAINER,
   ordinalOf,
+  POD_SELECTOR,
   paths,
   podHost,
   podName,
-  podSelector,
   ports,
+  RESTART_ANNOTATION,
+  RESTORE_ANNOTATION,
+  RESTORE_CONTAINER,
   recoveredAnnotations,
-  restartAnnotation,
-  restoreAnnotation,
-  restoreContainer,
   restorePodName,
-  schemeAnnotation,
-  subjectAnnotation,
-  supersededLabel,
-  tlsVolume,
+  SCHEME_ANNOTATION,
+  SUBJECT_ANNOTATION,
+  SUPERSEDED_LABEL,
+  TLS_VOLUME,
 } from "./names.ts";
 export type {
   Capabilities,

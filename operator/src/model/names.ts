@@ -1,60 +1,60 @@
 /** Names, labels, ports and paths that operator, pods, charts and documents agree on. */
 
-export const apiGroup = "kvcluster.io";
-export const apiVersion = "v1alpha1";
+export const API_GROUP = "kvcluster.io";
+export const API_VERSION = "v1alpha1";
 /** Field manager of every server-side apply. */
-export const fieldManager = "kvcluster-operator";
+export const FIELD_MANAGER = "kvcluster-operator";
 /** Hash of the intent of a child, so that fields taken out of the intent are noticed. */
-export const intentAnnotation = "kvcluster.io/intent";
+export const INTENT_ANNOTATION = "kvcluster.io/intent";
 /** Label on every child: the KVCluster's name. */
-export const clusterLabel = "kvcluster.io/cluster";
+export const CLUSTER_LABEL = "kvcluster.io/cluster";
 /** Label that tells the two Services apart: `client` or `peers` (with the metrics port). */
-export const serviceLabel = "kvcluster.io/service";
+export const SERVICE_LABEL = "kvcluster.io/service";
 /** On the pod template: hash of `node.yaml`, so that a change rolls. */
-export const configAnnotation = "kvcluster.io/config";
+export const CONFIG_ANNOTATION = "kvcluster.io/config";
 /** On ConfigMap NAME-access: the API server's issuer that the nodes were told. */
-export const issuerAnnotation = "kvcluster.io/issuer";
+export const ISSUER_ANNOTATION = "kvcluster.io/issuer";
 /** On pods whose client port takes nothing but TLS. */
-export const schemeAnnotation = "kvcluster.io/scheme";
+export const SCHEME_ANNOTATION = "kvcluster.io/scheme";
 /** On the claim that a backup is restored to: uid of the KVCluster. */
-export const restoreAnnotation = "kvcluster.io/restore-for";
+export const RESTORE_ANNOTATION = "kvcluster.io/restore-for";
 /**
  * On a volume claim that an administrator prepared: `none` says that its volume is empty, so that a
  * new key ring may be made.
  */
-export const contentsAnnotation = "kvcluster.io/contents";
+export const CONTENTS_ANNOTATION = "kvcluster.io/contents";
 /** On volume claims: the part of the status that has to outlive the KVCluster, as JSON. */
-export const savedStatusAnnotation = "kvcluster.io/saved-status";
+export const SAVED_STATUS_ANNOTATION = "kvcluster.io/saved-status";
 /**
  * On the claim template, and so on its claims: the storage class that the spec asked for. A claim's
  * own field doesn't show that, because Kubernetes and webhooks fill it in or change it.
  */
-export const classAnnotation = "kvcluster.io/requested-storage-class";
+export const CLASS_ANNOTATION = "kvcluster.io/requested-storage-class";
 /** On the pod template: `kubectl rollout restart` sets it to the current time. */
-export const restartAnnotation = "kubectl.kubernetes.io/restartedAt";
+export const RESTART_ANNOTATION = "kubectl.kubernetes.io/restartedAt";
 /** The environment variable with a node's name. */
-export const nameVariable = "KVCLUSTER_NAME";
+export const NAME_VARIABLE = "KVCLUSTER_NAME";
 /** The container of the node in its pod. */
-export const nodeContainer = "node";
+export const NODE_CONTAINER = "node";
 /** The container that restores a backup. */
-export const restoreContainer = "restore";
+export const RESTORE_CONTAINER = "restore";
 /** The claim template of the first volume generation; a claim is `data-POD`. */
-export const claimTemplate = "data";
+export const CLAIM_TEMPLATE = "data";
 /** On the pods and the new claim of a recovery: the request and the data that they are for. */
-export const subjectAnnotation = "kvcluster.io/recovery-subject";
+export const SUBJECT_ANNOTATION = "kvcluster.io/recovery-subject";
 /** On the new claim of a recovery, once it is committed: the cluster IDs before and after. */
 export const recoveredAnnotations = {
   from: "kvcluster.io/recovered-from",
   to: "kvcluster.io/recovered-as",
 } as const;
 /** `true` on the claims that a recovery has replaced. Only people delete them. */
-export const supersededLabel = "kvcluster.io/superseded";
+export const SUPERSEDED_LABEL = "kvcluster.io/superseded";
 /** The volume with the certificate that nodes show to clients. */
-export const tlsVolume = "node-tls";
+export const TLS_VOLUME = "node-tls";
 /** Names of the volumes in a pod that the operator makes; `backup` is in the pod of a restore. */
 export const ownVolumes: readonly string[] = [
-  claimTemplate,
-  ...["config", "access", "auth", "keyring", "peer", "issuers", "backup", tlsVolume],
+  CLAIM_TEMPLATE,
+  ...["config", "access", "auth", "keyring", "peer", "issuers", "backup", TLS_VOLUME],
   ...["peer-tls", "peer-keys"],
 ];
 
@@ -85,10 +85,10 @@ export const paths = {
 } as const;
 
 /** Issuer, audience and `kid`-less HS256 key of administrators' and the operator's tokens. */
-export const adminIssuer = "kvcluster";
+export const ADMIN_ISSUER = "kvcluster";
 
 /** `iss` of clients that show a certificate instead of a token. */
-export const certificateIssuer = "client-certificate";
+export const CERTIFICATE_ISSUER = "client-certificate";
 
 /** Names of all children of the KVCluster `name`. */
 export interface ChildNames {
@@ -168,12 +168,12 @@ export function salvagePodName(member: string): string {
  * first recovery. Without a hyphen, so that no claim of another KVCluster has the same name.
  */
 export function claimTemplateName(generation = 1): string {
-  return generation === 1 ? claimTemplate : `${claimTemplate}${generation}`;
+  return generation === 1 ? CLAIM_TEMPLATE : `${CLAIM_TEMPLATE}${generation}`;
 }
 
 /** The inverse of `claimTemplateName`; null for any other name. */
 export function generationOfTemplate(name: string): number | null {
-  const generation = Number(name.slice(claimTemplate.length) || 1);
+  const generation = Number(name.slice(CLAIM_TEMPLATE.length) || 1);
   const isValid = Number.isSafeInteger(generation) && generation >= 1;
   return isValid && claimTemplateName(generation) === name ? generation : null;
 }
@@ -214,13 +214,13 @@ export function ordinalOf(cluster: string, pod: string): number | null {
   return digits === undefined ? null : Number(digits);
 }
 
-export const instanceLabel = "app.kubernetes.io/instance";
+export const INSTANCE_LABEL = "app.kubernetes.io/instance";
 
 /** Labels that select the nodes' pods; immutable once a StatefulSet has them. */
 export function selectorLabels(name: string): Readonly<Record<string, string>> {
   return {
     "app.kubernetes.io/name": "kvcluster",
-    [instanceLabel]: name,
+    [INSTANCE_LABEL]: name,
   };
 }
 
@@ -228,12 +228,12 @@ export function childLabels(name: string): Readonly<Record<string, string>> {
   return {
     ...selectorLabels(name),
     "app.kubernetes.io/managed-by": "kvcluster-operator",
-    [clusterLabel]: name,
+    [CLUSTER_LABEL]: name,
   };
 }
 
 /** Selects all pods and claims of every KVCluster: of nodes and of restores. */
-export const podSelector = "app.kubernetes.io/name in (kvcluster,kvcluster-restore)";
+export const POD_SELECTOR = "app.kubernetes.io/name in (kvcluster,kvcluster-restore)";
 
 /** Not selected by Services, the StatefulSet or the PodDisruptionBudget. */
 export function restorePodLabels(name: string): Readonly<Record<string, string>> {

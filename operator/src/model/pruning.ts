@@ -5,14 +5,14 @@
  */
 type Annotations = Readonly<Record<string, string>>;
 
-const syncOptions = "argocd.argoproj.io/sync-options";
-const compareOptions = "argocd.argoproj.io/compare-options";
+const SYNC_OPTIONS = "argocd.argoproj.io/sync-options";
+const COMPARE_OPTIONS = "argocd.argoproj.io/compare-options";
 
 const wanted: readonly (readonly [annotation: string, option: string])[] = [
-  [syncOptions, "Prune=false"],
-  [syncOptions, "Delete=false"],
+  [SYNC_OPTIONS, "Prune=false"],
+  [SYNC_OPTIONS, "Delete=false"],
   // Or the application would be out of sync for ever.
-  [compareOptions, "IgnoreExtraneous"],
+  [COMPARE_OPTIONS, "IgnoreExtraneous"],
 ];
 
 /** Options are separated by commas. */

@@ -18,21 +18,21 @@ const decimalExponents: Readonly<Record<string, number>> = {
 };
 const binarySuffixes = ["Ki", "Mi", "Gi", "Ti", "Pi", "Ei"];
 
-const pattern =
+const PATTERN =
   /^([+-]?)(\d+(?:\.\d*)?|\.\d+)(?:([eE])([+-]?\d{1,2})|(Ki|Mi|Gi|Ti|Pi|Ei|[numkMGTPE]?))$/;
 
 /** Amounts are counted in billionths, the finest that Kubernetes knows; finer is rounded up. */
-const scale = 9;
+const SCALE = 9;
 
 /** A quantity in billionths, or null when the text is none. */
 export function parseQuantity(text: string): bigint | null {
-  const [, sign, digits, isExponent, exponent, suffix = ""] = pattern.exec(text) ?? [];
+  const [, sign, digits, isExponent, exponent, suffix = ""] = PATTERN.exec(text) ?? [];
   if (digits === undefined) return null;
   const [whole = "", fraction = ""] = digits.split(".");
   const power = isExponent === undefined ? (decimalExponents[suffix] ?? 0) : Number(exponent);
   const binary = 1024n ** BigInt(binarySuffixes.indexOf(suffix) + 1);
   const unscaled = BigInt(`${whole}${fraction}` || "0") * binary;
-  const shift = scale + power - fraction.length;
+  const shift = SCALE + power - fraction.length;
   const amount =
     shift >= 0 ? unscaled * 10n ** BigInt(shift) : divideUp(unscaled, 10n ** BigInt(-shift));
   return sign === "-" ? -amount : amount;

@@ -16,15 +16,15 @@ export interface Failure {
 }
 
 /** What an error without a code of its own is called: a bug of the operator. */
-export const internalCode = "internal";
+export const INTERNAL_CODE = "internal";
 /** An eviction that a PodDisruptionBudget rejects: others' nodes have to come back first. */
-export const rejectedEvictionCode = "disruptionBudget";
+export const REJECTED_EVICTION_CODE = "disruptionBudget";
 /** A write that was worked out from an old object; the next pass sees the new one. */
-export const conflictCode = "conflict";
+export const CONFLICT_CODE = "conflict";
 
 export function codeOf(error: unknown): string {
   const hasCode = typeof error === "object" && error !== null && "code" in error;
-  return hasCode && typeof error.code === "string" ? error.code : internalCode;
+  return hasCode && typeof error.code === "string" ? error.code : INTERNAL_CODE;
 }
 
 export function toFailure(attempted: string, error: unknown): Failure {
@@ -32,7 +32,7 @@ export function toFailure(attempted: string, error: unknown): Failure {
   return { attempted, code: codeOf(error), message, cause: error };
 }
 
-const rejections: ReadonlySet<string> = new Set([rejectedEvictionCode, "LEADER_UNCHANGED"]);
+const rejections: ReadonlySet<string> = new Set([REJECTED_EVICTION_CODE, "LEADER_UNCHANGED"]);
 
 /** It passes by itself, but not within milliseconds; if it lasts, somebody has to look. */
 export function isRejection({ code }: Failure): boolean {

@@ -5,7 +5,7 @@ import {
   apply,
   clusterWith,
   key,
-  operatorClass,
+  OPERATOR_CLASS,
   Ports,
   partsOf,
   run,
@@ -19,7 +19,7 @@ test("of two operators the first to record its class manages a cluster", async (
   ports.fresh = ports.cached;
   await run(ports, always(apply("Service")));
   assert.deepEqual(ports.calls.slice(0, 3), ["status", "look cached", "apply Service"]);
-  assert.equal(ports.statuses[0]?.operatorClass, operatorClass);
+  assert.equal(ports.statuses[0]?.operatorClass, OPERATOR_CLASS);
 
   const late = new Ports();
   late.cached = ports.cached;
@@ -44,7 +44,7 @@ test("a cluster of another operator is left alone, and an Event says how to get 
   ports.cached = named("third/operator");
   assert.deepEqual(await reconcile(parts, key), { type: "gone" });
   assert.equal(ports.events.length, 1, "that is how it is wanted");
-  ports.cached = named(operatorClass);
+  ports.cached = named(OPERATOR_CLASS);
   ports.fresh = ports.cached;
-  assert.equal((await run(ports, always())).status.operatorClass, operatorClass);
+  assert.equal((await run(ports, always())).status.operatorClass, OPERATOR_CLASS);
 });

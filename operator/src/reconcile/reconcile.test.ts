@@ -10,7 +10,7 @@ import {
   deletePod,
   evictPod,
   key,
-  operatorClass,
+  OPERATOR_CLASS,
   type Planned,
   Ports,
   partsOf,
@@ -259,7 +259,9 @@ test("the id of a new cluster is written at once and never taken back", async ()
   later.cached = clusterWith({ clusterId: "c1" });
   later.fresh = later.cached;
   await run(later, () => ({ actions: [], status: { ready: "0/3" } }));
-  assert.deepEqual(later.statuses, [{ ready: "0/3", operatorClass, clusterId: "c1" }]);
+  assert.deepEqual(later.statuses, [
+    { ready: "0/3", operatorClass: OPERATOR_CLASS, clusterId: "c1" },
+  ]);
 });
 
 test("a replacement is in the status before it is made", async () => {
@@ -289,7 +291,9 @@ test("a status that was worked out from an old resource is worked out again", as
     status: { ...cluster.status, ready: "1/3" },
   }));
   assert.deepEqual(ports.calls.slice(-3), ["status", "read cluster", "status"]);
-  assert.deepEqual(ports.statuses, [{ operatorClass, clusterId: "c9", ready: "1/3" }]);
+  assert.deepEqual(ports.statuses, [
+    { operatorClass: OPERATOR_CLASS, clusterId: "c9", ready: "1/3" },
+  ]);
 });
 
 test("the status is told also when looking, planning or an event fails", async () => {
@@ -337,7 +341,7 @@ test("a resource that is gone, going or made again meanwhile is left alone", asy
     kube: ports,
     members: ports,
     clock: { now: () => 0 },
-    operatorClass,
+    operatorClass: OPERATOR_CLASS,
     defaults: { image: "", operatorNamespace: "", operatorLabels: {} },
     plan: (): Plan => ({ actions, events: [], story: [], status: {}, requeueAfterMs: 0 }),
   });

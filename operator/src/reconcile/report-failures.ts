@@ -11,10 +11,10 @@ import {
   statusLimits,
   withFailedAction,
 } from "../model/index.ts";
-import { type Failure, isRejection, rejectedEvictionCode } from "./failure.ts";
+import { type Failure, isRejection, REJECTED_EVICTION_CODE } from "./failure.ts";
 
 /** Reason of a Degraded condition that this file makes; `docs/operations/conditions.md`. */
-export const actionFailedReason = "ActionFailed";
+export const ACTION_FAILED_REASON = "ActionFailed";
 
 /** An Event's or condition's message is for people: enough to act on, not a page. */
 const MESSAGE_CHARACTERS_MAX = 400;
@@ -98,7 +98,7 @@ export function withRejections(
   events: readonly EventIntent[],
   failures: readonly Failure[],
 ): readonly EventIntent[] {
-  const rejections = failures.filter(({ code }) => code === rejectedEvictionCode);
+  const rejections = failures.filter(({ code }) => code === REJECTED_EVICTION_CODE);
   if (rejections.length === 0) return events;
   const reason: EventReason = "EvictionRejected";
   return [
@@ -131,13 +131,13 @@ function appendTo(
 function degrade(conditions: readonly Condition[], news: News): readonly Condition[] {
   const { text, live, generation, now } = news;
   const known = conditions.find(({ type }) => type === "Degraded");
-  const isOwn = known?.reason === actionFailedReason;
+  const isOwn = known?.reason === ACTION_FAILED_REASON;
   if (known?.status === "True" && !isOwn) return appendTo(conditions, "Degraded", news);
   const before = live.conditions?.find(({ type }) => type === "Degraded");
   const made: Condition = {
     type: "Degraded",
     status: "True",
-    reason: actionFailedReason,
+    reason: ACTION_FAILED_REASON,
     message: text,
     observedGeneration: generation,
     lastTransitionTime: before?.status === "True" ? before.lastTransitionTime : formatTime(now),

@@ -2,7 +2,7 @@
 import { canonicalJson, type KVCluster, type KVClusterStatus } from "../model/index.ts";
 import type { Attempts } from "./attempts.ts";
 import type { Decision } from "./decision.ts";
-import { codeOf, conflictCode } from "./failure.ts";
+import { CONFLICT_CODE, codeOf } from "./failure.ts";
 import type { ReconcileParts } from "./reconcile.ts";
 import { tellFailures, withRejections } from "./report-failures.ts";
 
@@ -79,7 +79,7 @@ export class StatusWriter {
       await this.#put(status);
       return true;
     } catch (error) {
-      if (codeOf(error) === conflictCode) return false;
+      if (codeOf(error) === CONFLICT_CODE) return false;
       throw error;
     }
   }

@@ -4,7 +4,7 @@ import { decodeObject, type LiveObject } from "../../src/kube/client/decode-json
 import type { Resource } from "../../src/kube/client/resources.ts";
 import { decodeKVCluster, type KVCluster } from "../../src/model/index.ts";
 
-export const clusterUid = "uid-store";
+export const CLUSTER_UID = "uid-store";
 
 /** `KVCluster shop/store` on the wire. */
 export function wireCluster(version = "100", spec: object = {}): object {
@@ -12,7 +12,7 @@ export function wireCluster(version = "100", spec: object = {}): object {
     apiVersion: "kvcluster.io/v1alpha1",
     kind: "KVCluster",
     metadata: {
-      ...{ namespace: "shop", name: "store", uid: clusterUid, resourceVersion: version },
+      ...{ namespace: "shop", name: "store", uid: CLUSTER_UID, resourceVersion: version },
       generation: 1,
       creationTimestamp: "2026-01-01T00:00:00Z",
     },

@@ -24,11 +24,11 @@ import { makeCluster } from "../model/plan/plan.ts";
 export type Reconciled = Extract<ReconcileResult, { readonly type: "reconciled" }>;
 
 export const key = { namespace: "test", name: "demo" };
-export const operatorClass = "system/operator";
+export const OPERATOR_CLASS = "system/operator";
 
 /** One that the operator manages already. */
 export function clusterWith(status: KVClusterStatus = {}): KVCluster {
-  return makeCluster({}, { operatorClass, ...status });
+  return makeCluster({}, { operatorClass: OPERATOR_CLASS, ...status });
 }
 
 export function object(kind: string, apiVersion = "v1", spec: object = {}): KubeObject {
@@ -182,7 +182,7 @@ export function partsOf(ports: Ports, plan: (observed: Observed) => Planned): Re
     kube: ports,
     members: ports,
     clock: { now: () => 0 },
-    operatorClass,
+    operatorClass: OPERATOR_CLASS,
     defaults: { image: "kv:1", operatorNamespace: "system", operatorLabels: {} },
     plan: (observed) => ({
       events: [],

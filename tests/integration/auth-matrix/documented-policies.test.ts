@@ -11,7 +11,7 @@ function blockOf(language: string): string {
   return new RegExp(`\`\`\`${language}\n([\\s\\S]*?)\`\`\``).exec(page)?.[1] ?? "";
 }
 
-const kubernetes = "https://kubernetes.default.svc.cluster.local";
+const KUBERNETES = "https://kubernetes.default.svc.cluster.local";
 
 function namesOf(claims: object): string[] {
   return grantsOfPolicies(parsePolicies(blockOf("yaml"), "docs/security.md"), { ...claims }).map(
@@ -21,8 +21,8 @@ function namesOf(claims: object): string[] {
 
 test("the policies of the page grant what it says", () => {
   const sub = "system:serviceaccount:shop:web";
-  assert.deepEqual(namesOf({ iss: kubernetes, sub }), ["shop/:read+write"]);
-  const projected = { iss: kubernetes, sub, "kubernetes.io": { namespace: "shop" } };
+  assert.deepEqual(namesOf({ iss: KUBERNETES, sub }), ["shop/:read+write"]);
+  const projected = { iss: KUBERNETES, sub, "kubernetes.io": { namespace: "shop" } };
   assert.deepEqual(namesOf(projected), ["shop/:read+write", "config/:read"]);
   const person = { iss: "https://login.example.com", groups: ["dev", "sre"] };
   assert.deepEqual(namesOf({ ...person, email_verified: true }), [":read+write+admin"]);

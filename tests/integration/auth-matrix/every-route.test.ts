@@ -4,11 +4,11 @@ import { test } from "node:test";
 import { setImmediate } from "node:timers/promises";
 import { mintToken } from "@kvcluster/client";
 import { errorInfo, type Verb } from "@kvcluster/protocol";
-import { audience, issuer, signToken, unsignedToken } from "../../../node/testing/auth/auth.ts";
+import { AUDIENCE, ISSUER, signToken, unsignedToken } from "../../../node/testing/auth/auth.ts";
 import {
   claimsFor,
   everything,
-  foreignIssuer,
+  FOREIGN_ISSUER,
   foreignToken,
   kubernetesKeySet,
   type Matrix,
@@ -62,7 +62,7 @@ const badTokens: readonly (readonly [string, () => string | null, string])[] = [
   [
     "HS256 signed with the RSA public key",
     () =>
-      signToken(pemSigner(signers.rsa.publicPem), claimsFor(everything, { iss: foreignIssuer })),
+      signToken(pemSigner(signers.rsa.publicPem), claimsFor(everything, { iss: FOREIGN_ISSUER })),
     "TOKEN_INVALID",
   ],
   [
@@ -73,7 +73,7 @@ const badTokens: readonly (readonly [string, () => string | null, string])[] = [
   [
     "a public key's HMAC that claims to be RS256",
     () =>
-      signToken(pemSigner(signers.rsa.publicPem), claimsFor(everything, { iss: foreignIssuer }), {
+      signToken(pemSigner(signers.rsa.publicPem), claimsFor(everything, { iss: FOREIGN_ISSUER }), {
         alg: "RS256",
       }),
     "TOKEN_INVALID",
@@ -143,7 +143,7 @@ const badTokens: readonly (readonly [string, () => string | null, string])[] = [
   ["wrong audience", () => tokenFor(everything, { aud: "other" }), "TOKEN_INVALID"],
   ["no audience", () => tokenFor(everything, { aud: undefined }), "TOKEN_INVALID"],
   ["wrong issuer", () => tokenFor(everything, { iss: "https://evil.test" }), "TOKEN_INVALID"],
-  ["another issuer's name", () => tokenFor(everything, { iss: foreignIssuer }), "TOKEN_INVALID"],
+  ["another issuer's name", () => tokenFor(everything, { iss: FOREIGN_ISSUER }), "TOKEN_INVALID"],
   ["no grant at all", () => tokenFor([], { kv: undefined }), "FORBIDDEN"],
   ["an empty grant list", () => tokenFor([]), "FORBIDDEN"],
   ["a malformed grant", () => tokenFor([], { kv: [{ prefix: "" }] }), "TOKEN_INVALID"],
@@ -279,8 +279,8 @@ const goodTokens: readonly (readonly [string, (verb: Verb) => string])[] = [
         subject: "cli",
         ttlSeconds: 60,
         grants: [narrowest(verb)],
-        issuer,
-        audience,
+        issuer: ISSUER,
+        audience: AUDIENCE,
       }),
   ],
 ];

@@ -12,8 +12,8 @@ import { openAuth } from "../../../node/src/auth/index.ts";
 import { type Config, loadConfig } from "../../../node/src/config/index.ts";
 import { Service } from "../../../node/src/service/index.ts";
 import {
-  audience,
-  issuer,
+  AUDIENCE,
+  ISSUER,
   keySetText,
   makeAuthConfig,
   makeDirectory,
@@ -31,11 +31,11 @@ import { clusterId, MemoryNode } from "../../../node/testing/service/memory-node
 import { makeSealer } from "../../../node/testing/service/sealer.ts";
 
 /** Issuer of tokens whose key is not trusted to grant. */
-export const foreignIssuer = "https://foreign.test";
+export const FOREIGN_ISSUER = "https://foreign.test";
 /** Issuer of a Kubernetes cluster, whose keys come as a key set. */
-export const kubernetesIssuer = "https://kubernetes.default.svc";
+export const KUBERNETES_ISSUER = "https://kubernetes.default.svc";
 /** `NAMESPACE/NAME` of the store, as the operator has it. */
-export const kubernetesAudience = "data/store";
+export const KUBERNETES_AUDIENCE = "data/store";
 
 export interface RegisteredRoute {
   readonly method: string;
@@ -98,7 +98,7 @@ function loadTestConfig(directory: TestDirectory): Config {
     env: {},
     readFile: () => "",
   });
-  const foreign = { issuer: foreignIssuer, grants: "policies" } as const;
+  const foreign = { issuer: FOREIGN_ISSUER, grants: "policies" } as const;
   const { secret, rsa, ecdsa, eddsa } = signers;
   const pem = (name: string, text: string): string => directory.write(`${name}.pem`, text, 0o644);
   const keys = [
@@ -109,8 +109,8 @@ function loadTestConfig(directory: TestDirectory): Config {
     makeKeySetConfig({
       name: "kubernetes",
       jwksFile: directory.write("jwks.json", kubernetesKeySet, 0o644),
-      issuer: kubernetesIssuer,
-      audiences: [kubernetesAudience],
+      issuer: KUBERNETES_ISSUER,
+      audiences: [KUBERNETES_AUDIENCE],
     }),
   ];
   const policies = JSON.stringify({ policies: testPolicies });
@@ -120,17 +120,17 @@ function loadTestConfig(directory: TestDirectory): Config {
 const testPolicies = [
   {
     name: "shop",
-    match: { iss: foreignIssuer, sub: "system:serviceaccount:shop:*" },
+    match: { iss: FOREIGN_ISSUER, sub: "system:serviceaccount:shop:*" },
     grants: [{ prefix: "app/", verbs: ["read", "write"] }],
   },
   {
     name: "one-account",
-    match: { iss: kubernetesIssuer, sub: "system:serviceaccount:shop:web" },
+    match: { iss: KUBERNETES_ISSUER, sub: "system:serviceaccount:shop:web" },
     grants: [{ prefix: "shop/", verbs: ["read", "write"] }],
   },
   {
     name: "whole-namespace",
-    match: { iss: kubernetesIssuer, "kubernetes.io.namespace": "shop" },
+    match: { iss: KUBERNETES_ISSUER, "kubernetes.io.namespace": "shop" },
     grants: [{ prefix: "config/", verbs: ["read"] }],
   },
 ];
@@ -201,7 +201,7 @@ export function otherVerbs(verb: Verb): Verb[] {
 export function claimsFor(grants: readonly Grant[], change: object = {}): object {
   const seconds = Math.floor(Date.now() / 1000);
   const times = { iat: seconds - 5, nbf: seconds - 5, exp: seconds + 600 };
-  return { iss: issuer, aud: audience, sub: "matrix", ...times, kv: grants, ...change };
+  return { iss: ISSUER, aud: AUDIENCE, sub: "matrix", ...times, kv: grants, ...change };
 }
 
 /** A good token of the trusted secret. */
@@ -213,7 +213,7 @@ export const everything: readonly Grant[] = [{ prefix: "", verbs: ["read", "writ
 
 /** A token of the foreign issuer. */
 export function foreignToken(subject: string, signer: Signer = signers.rsa.signer): string {
-  return signToken(signer, claimsFor(everything, { iss: foreignIssuer, sub: subject }));
+  return signToken(signer, claimsFor(everything, { iss: FOREIGN_ISSUER, sub: subject }));
 }
 
 /** Claims of a projected service-account token, as Kubernetes 1.37 makes them. */
@@ -222,7 +222,7 @@ export function serviceAccountClaims(namespace: string, name: string, change: ob
   const pod = { name: `${name}-0`, uid: "7f9c5f43-0f7e-4a3c-9d0e-6f1f7d1f2b22" };
   const node = { name: "node-0", uid: "d0c4a3f5-3b1a-4c53-8a77-1d9a6b3c4d33" };
   return {
-    ...claimsFor([], { iss: kubernetesIssuer, aud: [kubernetesAudience], kv: undefined }),
+    ...claimsFor([], { iss: KUBERNETES_ISSUER, aud: [KUBERNETES_AUDIENCE], kv: undefined }),
     sub: `system:serviceaccount:${namespace}:${name}`,
     jti: "b8a1a7f2-62ff-4a3f-8f0b-8c7d6e5f4a44",
     "kubernetes.io": { namespace, node, pod, serviceaccount: account },

@@ -7,7 +7,9 @@ import { test } from "node:test";
 import { everything, type Matrix, makeMatrix, tokenFor } from "./matrix.test-kit.ts";
 import { sampleOf } from "./samples.test-kit.ts";
 
-/** Conditions that don't hold for the sample key `app/a` at revision 1, and the response to each. */
+/**
+ * Conditions that don't hold for the sample key `app/a` at revision 1, and the response to each.
+ */
 const honored: Readonly<Record<string, Readonly<Record<string, number>>>> = {
   "GET /v1/kv/{key}": { "if-match": 412, "if-none-match": 304 },
   "HEAD /v1/kv/{key}": { "if-match": 412, "if-none-match": 304 },

@@ -1,4 +1,6 @@
-/** The balancer in front of nodes that die: it goes on responding, no acknowledged write is lost. */
+/**
+ * The balancer in front of nodes that die: it goes on responding, no acknowledged write is lost.
+ */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { mintToken, readSecret } from "@kvcluster/client";

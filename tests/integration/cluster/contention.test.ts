@@ -14,7 +14,7 @@ const settings = { raft: { electionTimeoutMs: 700 } };
 const onShared = shareCluster({ isRestored: true, servesEtcd: true, network, settings });
 after(() => network.close());
 
-const ttlMs = 60_000;
+const TTL_MS = 60_000;
 
 function tokenOf(cluster: TestCluster): string {
   const secret = Buffer.from(readFileSync(cluster.secrets.tokenSecret, "utf8").trim());
@@ -109,8 +109,8 @@ test(
     await together(cluster, 12, async (client, n) => {
       const address = cluster.nodes[n % 3]?.etcdAddress ?? "";
       const lock = await (n % 2 === 0
-        ? client.lock("mixed", { ttlMs })
-        : lockWithEtcd(client, "mixed", { address, token, ttlMs, signal }));
+        ? client.lock("mixed", { ttlMs: TTL_MS })
+        : lockWithEtcd(client, "mixed", { address, token, ttlMs: TTL_MS, signal }));
       holders.push(lock.token);
       await client.put("work", "");
       assert.equal(holders.at(-1), lock.token, "somebody else took the lock meanwhile");
@@ -128,15 +128,15 @@ test(
   DEADLINE,
   onShared(async (cluster) => {
     const client = cluster.client();
-    const { signal } = await client.lock("stuck", { ttlMs });
+    const { signal } = await client.lock("stuck", { ttlMs: TTL_MS });
     const isLost = once(signal, "abort");
     const waiters = [1, 2, 3].map(() =>
-      assert.rejects(client.lock("stuck", { ttlMs }), { code: "LEASE_LOST" }),
+      assert.rejects(client.lock("stuck", { ttlMs: TTL_MS }), { code: "LEASE_LOST" }),
     );
     await queued(client, "stuck", 4);
     await client.deleteRange({ prefix: "stuck/" });
     await Promise.all([isLost, ...waiters]);
-    await (await client.lock("stuck", { ttlMs })).release();
+    await (await client.lock("stuck", { ttlMs: TTL_MS })).release();
   }),
 );
 
@@ -163,12 +163,14 @@ test(
     const [victim = assert.fail()] = cluster.others(leader);
     const admin = cluster.client([leader]);
     await admin.put("flag", "old");
-    const held = await admin.lock("cut", { ttlMs });
+    const held = await admin.lock("cut", { ttlMs: TTL_MS });
     const trapped = await cluster.client([victim]).cache({ prefix: "flag" });
     // Clients pick their nodes at random. One of so many is at the victim.
     const clients = Array.from({ length: 12 }, () => cluster.client());
     const caches = await Promise.all(clients.map((client) => client.cache({ prefix: "flag" })));
-    const waiters = clients.map(async (client) => (await client.lock("cut", { ttlMs })).release());
+    const waiters = clients.map(async (client) =>
+      (await client.lock("cut", { ttlMs: TTL_MS })).release(),
+    );
     await queued(admin, "cut", 13);
     for (const { name } of cluster.others(victim)) {
       network.set(name, victim.name, { type: "held" });

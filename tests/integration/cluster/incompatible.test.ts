@@ -4,7 +4,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { withMutatedCopy } from "../../simulation/mutants/mutated-copy.test-kit.ts";
-import { hastyCommands, nextVersion } from "../../simulation/upgrade/next-releases.test-kit.ts";
+import { hastyCommands, NEXT_VERSION } from "../../simulation/upgrade/next-releases.test-kit.ts";
 import { DEADLINE, onCluster, type TestCluster } from "../harness/cluster.test-kit.ts";
 import type { TestNode } from "../harness/node.test-kit.ts";
 import { eventually } from "../harness/polling.test-kit.ts";
@@ -41,7 +41,7 @@ test(
           await cluster.isReady(upgraded);
           await cluster.change("hand over", (admin) => admin.transferLeader(upgraded.name));
           await cluster.leader([upgraded]);
-          const versions = `${nextVersion}, this program supports ${nextVersion - 1}`;
+          const versions = `${NEXT_VERSION}, this program supports ${NEXT_VERSION - 1}`;
           const why = new RegExp(`log entry \\d+ needs feature version ${versions}: upgrade`);
           // Not acknowledged if the old node stops before it has confirmed the commit.
           const written = cluster.client([upgraded]).set("k", "written by the newer release");

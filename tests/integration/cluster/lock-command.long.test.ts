@@ -14,7 +14,7 @@ import { eventually } from "../harness/polling.test-kit.ts";
 const TTL_MS = 6_000;
 
 /** Tells its fencing token, and runs until it's killed. */
-const work = "console.log(process.env.KV_LOCK_TOKEN); setInterval(() => {}, 60_000)";
+const WORK = "console.log(process.env.KV_LOCK_TOKEN); setInterval(() => {}, 60_000)";
 
 /** `kv lock job` and its command, which are one process group. */
 class Holder {
@@ -30,7 +30,7 @@ class Holder {
       KV_ENDPOINTS: nodes.map((node) => node.clientAddress).join(),
       KV_TOKEN: mintToken({ secret, subject: "holder", ttlSeconds: 3_600, grants }),
     };
-    const command = ["lock", "job", "--ttl", `${TTL_MS}`, "--", process.execPath, "-e", work];
+    const command = ["lock", "job", "--ttl", `${TTL_MS}`, "--", process.execPath, "-e", WORK];
     this.#process = spawn(process.execPath, [programOf("client/src/cli/kv.ts"), ...command], {
       env,
       detached: true,

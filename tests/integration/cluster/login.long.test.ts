@@ -11,7 +11,7 @@ import { promisify } from "node:util";
 import { programOf } from "../../program.test-kit.ts";
 import { DEADLINE, onCluster } from "../harness/cluster.test-kit.ts";
 import {
-  clientId,
+  CLIENT_ID,
   signInAt,
   startProvider,
   trustProvider,
@@ -38,7 +38,7 @@ test(
       await ask("context", "add", "prod", "--endpoints", node.clientAddress);
       await ask("context", "use", "prod");
       await assert.rejects(ask("login"), /needs --issuer/);
-      const args = [kv, "login", "--issuer", provider.issuer, "--client-id", clientId];
+      const args = [kv, "login", "--issuer", provider.issuer, "--client-id", CLIENT_ID];
       const login = spawn(process.execPath, args, { env, stdio: ["ignore", "pipe", "pipe"] });
       const said = text(login.stdout);
       const [shown] = await once(login.stderr, "data");

@@ -3,9 +3,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { withMutatedCopy } from "../../simulation/mutants/mutated-copy.test-kit.ts";
 import {
+  NEXT_VERSION,
   nextCommands,
   nextDeleteRange,
-  nextVersion,
 } from "../../simulation/upgrade/next-releases.test-kit.ts";
 import { DEADLINE, onCluster, type TestCluster } from "../harness/cluster.test-kit.ts";
 import { startLoad, verify } from "../harness/load.test-kit.ts";
@@ -60,7 +60,7 @@ test("new commands wait until every node supports them, so the others can go bac
         await roll(some, next, { cluster, load });
         assert.deepEqual(
           await featureVersions(cluster),
-          cluster.nodes.map(() => nextVersion - 1),
+          cluster.nodes.map(() => NEXT_VERSION - 1),
         );
         const [upgraded] = some;
         assert.ok(upgraded !== undefined);
@@ -69,7 +69,7 @@ test("new commands wait until every node supports them, so the others can go bac
         await roll(some, shippedProgram, { cluster, load });
         await roll(cluster.nodes, next, { cluster, load });
         await eventually("every node uses the new commands", async () =>
-          (await featureVersions(cluster)).every((version) => version === nextVersion),
+          (await featureVersions(cluster)).every((version) => version === NEXT_VERSION),
         );
         await useNewCommand();
         await load.progresses(WRITES_PER_CHECK);

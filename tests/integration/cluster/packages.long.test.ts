@@ -1,4 +1,6 @@
-/** The packed client in an empty directory: its documented examples, on our Node and on older ones. */
+/**
+ * The packed client in an empty directory: its documented examples, on our Node and on older ones.
+ */
 import assert from "node:assert/strict";
 import { execFile, execFileSync } from "node:child_process";
 import { accessSync, constants, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";

@@ -47,7 +47,7 @@ test(
   }),
 );
 
-const reloads = 'kvcluster_auth_reloads_total{source="peerCertificate"}';
+const RELOADS = 'kvcluster_auth_reloads_total{source="peerCertificate"}';
 
 test(
   "a CA is replaced while nodes run, and they still find each other",
@@ -65,10 +65,10 @@ test(
     for (const { by, ca } of steps) {
       for (const node of nodes) {
         const { name } = node;
-        const before = await metric(node, reloads);
+        const before = await metric(node, RELOADS);
         const pair = await issueCertificate(by, [name, peerUri(name)], validForDays(1));
         peers.write(name, { ...pair, ca });
-        await eventually(`${name} loads it`, async () => (await metric(node, reloads)) > before);
+        await eventually(`${name} loads it`, async () => (await metric(node, RELOADS)) > before);
       }
       const node = await cluster.leader();
       await node.kill();

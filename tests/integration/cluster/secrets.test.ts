@@ -1,4 +1,6 @@
-/** Keys and policies of running nodes: what is on the disk, what is rejected, what is read again. */
+/**
+ * Keys and policies of running nodes: what is on the disk, what is rejected, what is read again.
+ */
 import assert from "node:assert/strict";
 import { readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";

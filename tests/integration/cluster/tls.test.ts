@@ -33,7 +33,7 @@ async function servedSerial({ clientAddress }: TestNode): Promise<string> {
 }
 
 /** Longer than a busy machine keeps anybody waiting: only what fails otherwise is a failure. */
-const timeoutMs = 60_000;
+const TIMEOUT_MS = 60_000;
 
 async function post(url: string, token: string): Promise<number | undefined> {
   const sent = request(url, { method: "POST", ca, headers: { authorization: `Bearer ${token}` } });
@@ -65,12 +65,15 @@ test(
     const token = mintToken({ secret, subject: "tests", ttlSeconds: 3_600, grants });
     const loops = cluster.nodes.flatMap(({ name, clientAddress: base }) =>
       [true, false].map((keepAlive) => {
-        const send = viaAgent({ base, token: () => token }, { ca, keepAlive, timeoutMs });
+        const send = viaAgent(
+          { base, token: () => token },
+          { ca, keepAlive, timeoutMs: TIMEOUT_MS },
+        );
         return OrdinaryClient.start(`loop/${name}/${keepAlive}`, send, { pauseMs: 40 });
       }),
     );
     t.after(() => Promise.all(loops.map((loop) => loop.stop())));
-    const load = await startLoad(cluster, { timeoutMs });
+    const load = await startLoad(cluster, { timeoutMs: TIMEOUT_MS });
     const watch = cluster.client().watch({ prefix: "last" })[Symbol.asyncIterator]();
     const event = watch.next();
     // If something else fails first, that's the failure to show.

@@ -40,7 +40,7 @@ const policies = [
 writeFileSync(policiesFile, JSON.stringify({ policies }), { mode: 0o600 });
 
 const scenario = shareCluster({ nodes: 1, settings: { auth: { policiesFile } } });
-const path = "/console/access";
+const PATH = "/console/access";
 
 test(
   "administrators see the rules, and which of them allow something",
@@ -48,7 +48,7 @@ test(
     const token = await tokenFor(cluster);
     const address = cluster.nodes[0]?.clientAddress ?? assert.fail();
     const size = { width: 1440, height: 900 };
-    const page = await visit(t, { address, path, token, size });
+    const page = await visit(t, { address, path: PATH, token, size });
     await page.getByRole("heading", { name: "1 policy matches nobody" }).waitFor();
     await page.getByText("Signed in as lena@example.test").waitFor();
     await page.getByText(/Token ends in \d+ min/).waitFor();
@@ -73,13 +73,13 @@ test(
     await assertAccessible(page);
     await keepShot(page, "access-question");
     for (const theme of ["light", "dark"] as const) {
-      const small = await visit(t, { address, path, token, size: phone, theme });
+      const small = await visit(t, { address, path: PATH, token, size: phone, theme });
       await small.getByRole("heading", { name: "1 policy matches nobody" }).waitFor();
       await assertFits(small);
       await assertAccessible(small);
       await keepShot(small, `access-phone-${theme}`);
     }
-    const dark = await visit(t, { address, path, token, size, theme: "dark" });
+    const dark = await visit(t, { address, path: PATH, token, size, theme: "dark" });
     await dark.getByRole("heading", { name: "1 policy matches nobody" }).waitFor();
     await assertAccessible(dark);
     await keepShot(dark, "access-dark");
@@ -91,7 +91,7 @@ test(
   scenario(async (cluster, t) => {
     const token = await tokenFor(cluster, { grants: [{ prefix: "app/", verbs: ["read"] }] });
     const address = cluster.nodes[0]?.clientAddress ?? assert.fail();
-    const page = await visit(t, { address, path, token });
+    const page = await visit(t, { address, path: PATH, token });
     await page.getByRole("heading", { name: "This is what your token allows" }).waitFor();
     await page.getByText("app/").waitFor();
     assert.equal(await page.getByRole("table").count(), 0);

@@ -14,7 +14,7 @@ import {
 const scenario = shareCluster();
 
 /** The page handles this response, but the browser reports every 404. */
-const endedLease = /status of 404 .*\/v1\/leases\/\d+/;
+const ENDED_LEASE = /status of 404 .*\/v1\/leases\/\d+/;
 
 test(
   "watches are shown by client, whichever member has them",
@@ -59,7 +59,7 @@ test(
     const token = await tokenFor(cluster);
     const address = cluster.nodes[0]?.clientAddress ?? assert.fail();
     const path = "/console/coordination";
-    const page = await visit(t, { address, path, token, expected: endedLease });
+    const page = await visit(t, { address, path, token, expected: ENDED_LEASE });
     await page.getByRole("heading", { name: "2 locks are held, 1 client waits" }).waitFor();
     await page.getByText("Gets it next").waitFor();
     await assertAccessible(page);
@@ -75,7 +75,7 @@ test(
     await page.unrouteAll({ behavior: "wait" });
     await page.getByRole("link", { name: "migrations/orders" }).click();
     await page.waitForURL(/lock=migrations/);
-    const onPhone = { size: phone, theme: "dark", expected: endedLease } as const;
+    const onPhone = { size: phone, theme: "dark", expected: ENDED_LEASE } as const;
     const small = await visit(t, { address, path, token, ...onPhone });
     await small.getByRole("heading", { name: /2 locks are held/ }).waitFor();
     await assertFits(small);

@@ -14,11 +14,11 @@ function clientOf(cluster: TestCluster): KVStoreClient {
   return cluster.at(cluster.nodes[0] ?? assert.fail());
 }
 
-const key = "flags/pay";
-const query = `key=${key}`;
+const KEY = "flags/pay";
+const query = `key=${KEY}`;
 
 async function textOf(client: KVStoreClient): Promise<string | undefined> {
-  return (await client.get(key))?.text();
+  return (await client.get(KEY))?.text();
 }
 
 /** Opens the editor and replaces everything in it. */
@@ -30,7 +30,7 @@ async function type(page: Page, text: string): Promise<void> {
 }
 
 async function open(t: TestContext, cluster: TestCluster, value: string): Promise<Page> {
-  await clientOf(cluster).put(key, value);
+  await clientOf(cluster).put(KEY, value);
   const page = await visitData(t, cluster, { query, expected: /status of (40[14]|412)/ });
   await page.getByRole("region", { name: "Value" }).getByText(value).waitFor();
   return page;
@@ -64,7 +64,7 @@ test(
     const client = clientOf(cluster);
     const page = await open(t, cluster, "first");
     await type(page, "mine");
-    await client.put(key, "theirs");
+    await client.put(KEY, "theirs");
     await page.getByRole("alert").getByText("Somebody changed this key").waitFor();
     assert.equal(await page.getByRole("button", { name: "Save" }).count(), 0);
     await page.getByRole("region", { name: "Difference" }).getByText("theirs").waitFor();
@@ -101,7 +101,7 @@ test(
     await page.getByRole("button", { name: "Delete…" }).click();
     await page.getByRole("dialog").getByRole("button", { name: "Delete" }).click();
     await page.getByText("This key was deleted").waitFor();
-    assert.equal(await client.get(key), null);
+    assert.equal(await client.get(KEY), null);
     await page.getByRole("button", { name: "Undo" }).click();
     await page.getByRole("region", { name: "Value" }).getByText("precious").waitFor();
     assert.equal(await textOf(client), "precious");
@@ -112,12 +112,12 @@ test(
   "a change that comes while a question is open is neither deleted nor replaced",
   scenario(async (cluster, t) => {
     const client = clientOf(cluster);
-    await client.put(key, "earlier");
+    await client.put(KEY, "earlier");
     const page = await open(t, cluster, "first");
     for (const verb of ["Delete", "Restore"]) {
       await page.getByRole("button", { name: new RegExp(`^${verb}.*…$`) }).click();
       const value = `written before ${verb}`;
-      await client.put(key, value);
+      await client.put(KEY, value);
       await page.locator("article").getByText(value).first().waitFor();
       const dialog = page.getByRole("dialog");
       await dialog.getByRole("button", { name: verb }).click();
@@ -133,8 +133,8 @@ test(
   scenario(async (cluster, t) => {
     const client = clientOf(cluster);
     const page = await open(t, cluster, "old");
-    await client.put(key, "newest");
-    await client.delete(key);
+    await client.put(KEY, "newest");
+    await client.delete(KEY);
     await page.getByText("This key was deleted").waitFor();
     await page.getByRole("button", { name: "Undo" }).click();
     await page.getByRole("region", { name: "Value" }).waitFor();
@@ -145,7 +145,7 @@ test(
 test(
   "a change right before the list is read isn't missed",
   scenario(async (cluster, t) => {
-    await clientOf(cluster).put(key, "old");
+    await clientOf(cluster).put(KEY, "old");
     const page = await visitData(t, cluster, { query: "prefix=elsewhere/" });
     const sent: Request[] = [];
     page.on("request", (request) => sent.push(request));
@@ -154,7 +154,7 @@ test(
       await page.locator("article").waitFor();
       await page.evaluate("new Promise((done) => requestAnimationFrame(() => setTimeout(done)))");
       await sent.find((request) => request.url().includes("/v1/kv/flags"))?.response();
-      await clientOf(cluster).put(key, "newer");
+      await clientOf(cluster).put(KEY, "newer");
     };
     let written: Promise<void> | null = null;
     await page.route(/\/v1\/kv\?prefix=flags/, async (route) => {

@@ -8,7 +8,7 @@ import { shareCluster, type TestCluster } from "../harness/cluster.test-kit.ts";
 import { tokenFor, visit } from "./browser.test-kit.ts";
 import { fillStore, visitData } from "./data.test-kit.ts";
 
-const directory = "docs/images";
+const DIRECTORY = "docs/images";
 /** Fills the charts, which show at least five minutes. */
 const LOAD_MS = 300_000;
 const READS_PER_WRITE = 4;
@@ -36,10 +36,10 @@ test(
     await load(cluster, AbortSignal.timeout(LOAD_MS));
     const page = await visit(t, { address: first.clientAddress, token: await tokenFor(cluster) });
     await page.getByRole("img", { name: /^Requests/ }).waitFor();
-    await page.screenshot({ path: `${directory}/console-cluster.png` });
+    await page.screenshot({ path: `${DIRECTORY}/console-cluster.png` });
     const query = "key=flags/checkout/express-pay";
     const data = await visitData(t, cluster, { query, theme: "dark" });
     await data.getByRole("region", { name: "Value" }).getByText('"PAY-2841"').waitFor();
-    await data.screenshot({ path: `${directory}/console-data.png` });
+    await data.screenshot({ path: `${DIRECTORY}/console-data.png` });
   }),
 );

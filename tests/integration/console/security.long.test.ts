@@ -28,7 +28,7 @@ writeFileSync(
 );
 
 const scenario = shareCluster({ settings: { auth: { policiesFile }, audit: { file: "-" } } });
-const path = "/console/security";
+const PATH = "/console/security";
 
 test(
   "administrators see how all members are protected",
@@ -37,7 +37,7 @@ test(
     const address = cluster.nodes[0]?.clientAddress ?? assert.fail();
     for (const [name, size] of Object.entries({ desktop: { width: 1280, height: 800 }, phone })) {
       for (const theme of ["light", "dark"] as const) {
-        const page = await visit(t, { address, path, token, size, theme });
+        const page = await visit(t, { address, path: PATH, token, size, theme });
         await page.getByRole("heading", { name: /^Values are encrypted/ }).waitFor();
         await page.getByText("Encrypts new values").waitFor();
         await page.getByText("lena@example.test").waitFor();
@@ -59,7 +59,7 @@ test(
   scenario(async (cluster, t) => {
     const token = await tokenFor(cluster, { grants: [{ prefix: "", verbs: ["read", "write"] }] });
     const address = cluster.nodes[0]?.clientAddress ?? assert.fail();
-    const page = await visit(t, { address, path, token });
+    const page = await visit(t, { address, path: PATH, token });
     await page.getByText("Your token lacks “admin”").waitFor();
     assert.equal(await page.getByRole("link", { name: "Security" }).count(), 0);
   }),

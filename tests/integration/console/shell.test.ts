@@ -13,13 +13,13 @@ function addressOf({ nodes }: TestCluster): string {
   return nodes[0]?.clientAddress ?? assert.fail();
 }
 
-const rejected = /status of 401/;
+const REJECTED = /status of 401/;
 
 test(
   "a token signs in, in this tab only, and signing out forgets it",
   scenario(async (cluster, t) => {
     // A request can leave between signing out and the next paint.
-    const page = await visit(t, { address: addressOf(cluster), expected: rejected });
+    const page = await visit(t, { address: addressOf(cluster), expected: REJECTED });
     await page.getByLabel("Token").waitFor();
     await keepShot(page, "sign-in");
     await assertAccessible(page);
@@ -50,7 +50,7 @@ test(
     const page = await visit(t, { address: balancer.address, path });
     await page.getByRole("heading", { name: /members/ }).waitFor();
     assert.equal(page.url(), `${balancer.address}/console`, "the code left the address");
-    const second = await visit(t, { address: balancer.address, path, expected: rejected });
+    const second = await visit(t, { address: balancer.address, path, expected: REJECTED });
     await second.getByRole("alert").getByText("was used already").waitFor();
     assert.notEqual(signIn.link(balancer.address), link);
     // Before the balancer, or the page would report that it's gone.
@@ -74,7 +74,7 @@ test(
     const token = await tokenFor(cluster, { ttlSeconds: 15 });
     const address = addressOf(cluster);
     const path = "/console/cluster?range=6h";
-    const page = await visit(t, { address, path, token, expected: rejected });
+    const page = await visit(t, { address, path, token, expected: REJECTED });
     await page.getByRole("heading", { name: /members/ }).waitFor();
     await page.getByRole("alert").getByText("expired").waitFor({ timeout: 60_000 });
     await keepShot(page, "expired");

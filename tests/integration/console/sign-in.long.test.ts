@@ -3,7 +3,7 @@ import { test } from "node:test";
 import type { Page } from "playwright-core";
 import { shareCluster } from "../harness/cluster.test-kit.ts";
 import {
-  consoleClientId,
+  CONSOLE_CLIENT_ID,
   startProvider,
   trustProvider,
 } from "../harness/identity-provider.test-kit.ts";
@@ -25,7 +25,7 @@ test(
     const [{ clientAddress: address } = { clientAddress: "" }] = cluster.nodes;
     await using provider = await startProvider({ tokenSeconds: 600, consoleAddress: address });
     const verbs = ["read", "write", "admin"] as const;
-    await trustProvider(provider, { cluster, verbs, key: { consoleClientId } });
+    await trustProvider(provider, { cluster, verbs, key: { consoleClientId: CONSOLE_CLIENT_ID } });
     const path = "/console/access?verb=read&key=a";
     const page = await visit(t, { address, path });
     await page.route(/fonts\.googleapis\.com/, (route) => route.fulfill({ body: "" }));
@@ -46,7 +46,11 @@ test(
   scenario(async (cluster, t) => {
     const [{ clientAddress: address } = { clientAddress: "" }] = cluster.nodes;
     await using provider = await startProvider({ tokenSeconds: 600, consoleAddress: address });
-    await trustProvider(provider, { cluster, verbs: ["read"], key: { consoleClientId } });
+    await trustProvider(provider, {
+      cluster,
+      verbs: ["read"],
+      key: { consoleClientId: CONSOLE_CLIENT_ID },
+    });
     const page = await visit(t, { address, size: phone });
     await page.route(/fonts\.googleapis\.com/, (route) => route.fulfill({ body: "" }));
     await page.getByRole("button", { name: "Sign in with people" }).click();

@@ -9,7 +9,7 @@ import Provider from "oidc-provider";
 import type { TestCluster } from "./cluster.test-kit.ts";
 import { type TestNode, trustedKey } from "./node.test-kit.ts";
 
-export const clientId = "kv";
+export const CLIENT_ID = "kv";
 
 export interface IdentityProvider extends AsyncDisposable {
   readonly issuer: string;
@@ -23,7 +23,7 @@ export interface ProviderOptions {
 }
 
 /** What the provider knows the web console by. */
-export const consoleClientId = "console";
+export const CONSOLE_CLIENT_ID = "console";
 
 export async function startProvider(options: ProviderOptions): Promise<IdentityProvider> {
   const { tokenSeconds, consoleAddress } = options;
@@ -33,7 +33,7 @@ export async function startProvider(options: ProviderOptions): Promise<IdentityP
   const provider = new Provider(issuer, {
     clients: [
       {
-        client_id: clientId,
+        client_id: CLIENT_ID,
         token_endpoint_auth_method: "none",
         grant_types: ["urn:ietf:params:oauth:grant-type:device_code", "refresh_token"],
         response_types: [],
@@ -43,7 +43,7 @@ export async function startProvider(options: ProviderOptions): Promise<IdentityP
         ? []
         : [
             {
-              client_id: consoleClientId,
+              client_id: CONSOLE_CLIENT_ID,
               token_endpoint_auth_method: "none" as const,
               redirect_uris: [`${consoleAddress}/console`],
             },
@@ -82,7 +82,7 @@ export async function trustProvider(
   const match = { iss: issuer, sub: "anna" };
   const policies = [{ name: "anna", match, grants: [{ prefix: "", verbs }] }];
   writeFileSync(policiesFile, JSON.stringify({ policies }));
-  const audiences = [clientId, consoleClientId];
+  const audiences = [CLIENT_ID, CONSOLE_CLIENT_ID];
   const jwksUrl = `${issuer}/jwks`;
   const people = { name: "people", jwksUrl, issuer, audiences, grants: "policies", ...key };
   await node.terminate();

@@ -1,6 +1,6 @@
 /**
- * The checked workload (tests/integration/linearizability) on a test cluster: `startLoad` before a scenario,
- * and `verify` after it.
+ * The checked workload (tests/integration/linearizability) on a test cluster: `startLoad` before a
+ * scenario, and `verify` after it.
  */
 import assert from "node:assert/strict";
 import type { KVStoreClient } from "@kvcluster/client";

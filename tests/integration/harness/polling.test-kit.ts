@@ -16,8 +16,8 @@ export function pause(ms: number): Promise<void> {
 }
 
 /**
- * Asks until the response is neither null nor false. What the check throws counts as "not yet" and is
- * told when time is up.
+ * Asks until the response is neither null nor false. What the check throws counts as "not yet" and
+ * is told when time is up.
  */
 export async function eventually<T>(
   what: string,

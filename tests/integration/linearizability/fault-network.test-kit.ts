@@ -10,7 +10,7 @@ import { join } from "node:path";
 import type { PeerNetwork } from "../harness/cluster.test-kit.ts";
 import { choosePort } from "../harness/ports.test-kit.ts";
 import { resetSocket } from "../harness/reset-socket.test-kit.ts";
-import { sourceVariable } from "./source-address.test-kit.ts";
+import { SOURCE_VARIABLE } from "./source-address.test-kit.ts";
 
 export type LinkState =
   | { readonly type: "open" }
@@ -58,7 +58,7 @@ export class FaultNetwork implements PeerNetwork {
   /** Has a node dial from its own address. */
   environmentOf(name: string): Readonly<Record<string, string>> {
     const kit = join(import.meta.dirname, "source-address.test-kit.ts");
-    return { NODE_OPTIONS: `--import=${kit}`, [sourceVariable]: this.sourceOf(name) };
+    return { NODE_OPTIONS: `--import=${kit}`, [SOURCE_VARIABLE]: this.sourceOf(name) };
   }
 
   sourceOf(name: string): string {

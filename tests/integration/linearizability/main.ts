@@ -1,7 +1,8 @@
 /**
  * Injects every kind of fault into real nodes, in rounds, and checks each round's history.
  *
- *   node tests/integration/linearizability/main.ts --minutes 30 [--seed 7] [--report docs/reports/robustness.md]
+ *   node tests/integration/linearizability/main.ts --minutes 30 [--seed 7] [--report
+ *   docs/reports/robustness.md]
  *
  * `--only "power loss" --cuts 100` injects only the faults whose names begin with "power loss",
  * until 100 file systems have lost their power.

@@ -1,7 +1,7 @@
 /**
  * Real nodes under every kind of fault that needs no disk of its own (those are in
- * tests/integration/power-cuts), each once, and the history of concurrent clients checked for linearizability.
- * The short form of `make test-long SUITE=robustness`.
+ * tests/integration/power-cuts), each once, and the history of concurrent clients checked for
+ * linearizability. The short form of `make test-long SUITE=robustness`.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";

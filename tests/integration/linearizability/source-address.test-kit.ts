@@ -5,9 +5,9 @@
  */
 import { type NetConnectOpts, Socket } from "node:net";
 
-export const sourceVariable = "TEST_SOURCE_ADDRESS";
+export const SOURCE_VARIABLE = "TEST_SOURCE_ADDRESS";
 
-const localAddress = process.env[sourceVariable];
+const localAddress = process.env[SOURCE_VARIABLE];
 const connect = Socket.prototype.connect as (...args: unknown[]) => Socket;
 
 /** What `connect` is called with: options, or a list that begins with them. */

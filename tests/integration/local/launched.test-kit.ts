@@ -1,6 +1,6 @@
 /**
- * Runs `make run`'s program and `kv` as a user does: as processes, with ports and a directory of their
- * own.
+ * Runs `make run`'s program and `kv` as a user does: as processes, with ports and a directory of
+ * their own.
  */
 import assert from "node:assert/strict";
 import { type ChildProcess, spawn } from "node:child_process";

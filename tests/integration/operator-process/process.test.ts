@@ -6,8 +6,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, type TestContext, test } from "node:test";
 import {
-  schemaVersion,
-  schemaVersionAnnotation,
+  SCHEMA_VERSION,
+  SCHEMA_VERSION_ANNOTATION,
 } from "../../../operator/src/model/api/schema-version.ts";
 import {
   ScriptedApiServer,
@@ -84,7 +84,7 @@ function takeLease(leases: Leases, holderIdentity: string): void {
 
 /** @param version of the CRD's schema; null: there is no CRD */
 function serveCrd(server: ScriptedApiServer, version: number | null): void {
-  const annotations = { [schemaVersionAnnotation]: String(version) };
+  const annotations = { [SCHEMA_VERSION_ANNOTATION]: String(version) };
   server.serve(
     ({ path }) => path.includes("/customresourcedefinitions/"),
     (exchange) => {
@@ -113,7 +113,7 @@ async function serve(
 ): Promise<{ server: ScriptedApiServer; leases: Leases; env: Record<string, string> }> {
   const server = await ScriptedApiServer.start(t);
   serveNothing(server);
-  serveCrd(server, schemaVersion);
+  serveCrd(server, SCHEMA_VERSION);
   const leases = server.serveObjects<Lease>("leases");
   const { url } = server;
   const directory = mkdtempSync(join(tmpdir(), "kvcluster-operator-"));

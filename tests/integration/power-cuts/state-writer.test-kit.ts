@@ -1,7 +1,8 @@
 /**
- * A process that applies puts to a state until it's killed: `node state-writer.test-kit.ts DIRECTORY`.
- * Entry n writes the key n, so after a crash every key up to the applied index must be there. It
- * reports `recovered n` once it has checked that, then `synced n` or `written n` after each batch.
+ * A process that applies puts to a state until it's killed: `node state-writer.test-kit.ts
+ * DIRECTORY`. Entry n writes the key n, so after a crash every key up to the applied index must be
+ * there. It reports `recovered n` once it has checked that, then `synced n` or `written n` after
+ * each batch.
  */
 
 import {

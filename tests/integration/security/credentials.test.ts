@@ -1,7 +1,7 @@
 /**
  * What the holder of one credential gets at most, as the table in docs/security.md says. The routes
- * without a token and with one that grants nothing are in tests/integration/auth-matrix, the holder of the peer
- * secret is in peer-outsider.test.ts.
+ * without a token and with one that grants nothing are in tests/integration/auth-matrix, the holder
+ * of the peer secret is in peer-outsider.test.ts.
  */
 import assert from "node:assert/strict";
 import { readdirSync, readFileSync } from "node:fs";

@@ -37,16 +37,16 @@ const sources = globSync("{protocol,node,client,operator}/src/**/*.ts", { cwd: r
 
 /** One character of each class that expressions tell apart. */
 const letters = [..."aA0 \t\n\r-_.,:;/\\\"'=+%*#?&@[]{}()<>|~$^!\0", "é", "\u2028", "😀"];
-const size = 20_000;
+const SIZE = 20_000;
 
 /** Those that are told apart most often, for runs of two in turn. */
 const pairs = [...'aA0 -_.,/"='];
 
 /** Long runs of one character and of two in turn, ended by what rarely matches. */
 const hostileTexts: readonly string[] = [
-  ...letters.flatMap((a) => [`${a.repeat(size)}\u0007`, `x${a.repeat(size)}\u0007`]),
+  ...letters.flatMap((a) => [`${a.repeat(SIZE)}\u0007`, `x${a.repeat(SIZE)}\u0007`]),
   ...pairs.flatMap((a) =>
-    pairs.filter((b) => b !== a).map((b) => `${(a + b).repeat(size / 2)}\u0007`),
+    pairs.filter((b) => b !== a).map((b) => `${(a + b).repeat(SIZE / 2)}\u0007`),
   ),
 ];
 
@@ -56,7 +56,7 @@ const trusted: Readonly<Record<string, string>> = {
 };
 
 /** Milliseconds of processor time that one match may take: linear ones take far below one. */
-const slowMs = 100;
+const SLOW_MS = 100;
 
 function slowestOf(expression: RegExp): { readonly ms: number; readonly text: string } {
   let slowest = { ms: 0, text: "" };
@@ -67,13 +67,13 @@ function slowestOf(expression: RegExp): { readonly ms: number; readonly text: st
     const { user, system } = process.threadCpuUsage(begin);
     const ms = (user + system) / 1_000;
     if (ms > slowest.ms) slowest = { ms, text: text.slice(0, 8) };
-    if (ms > slowMs) break;
+    if (ms > SLOW_MS) break;
   }
   return slowest;
 }
 
 test("the measure finds an expression that is not linear", () => {
-  assert.ok(slowestOf(/\s+$/).ms > slowMs);
+  assert.ok(slowestOf(/\s+$/).ms > SLOW_MS);
 });
 
 test("no regular expression takes more than linear time", (t) => {
@@ -86,7 +86,7 @@ test("no regular expression takes more than linear time", (t) => {
     if (Object.hasOwn(trusted, String(expression))) continue;
     const found = slowestOf(expression);
     if (found.ms > slowest.ms) slowest = { ...found, place };
-    if (found.ms > slowMs) {
+    if (found.ms > SLOW_MS) {
       slow.push(
         `${place} ${expression}: ${Math.round(found.ms)} ms for ${JSON.stringify(found.text)}…`,
       );

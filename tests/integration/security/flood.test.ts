@@ -1,7 +1,7 @@
 /** A client that ignores its limit. `make bench ONLY=flood` measures what it costs the others. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { rejectionsPerSecond } from "../../../node/src/service/limits/clients.ts";
+import { REJECTIONS_PER_SECOND } from "../../../node/src/service/limits/clients.ts";
 import { makeDirectory } from "../../../node/testing/auth/auth.ts";
 import { DEADLINE, everything, rejectionOf, startTarget } from "./target.test-kit.ts";
 
@@ -15,7 +15,7 @@ test("a flood gets few responses, and others are served meanwhile", DEADLINE, as
   const target = await startTarget({ auth: { policiesFile } });
   const headers = { authorization: `Bearer ${target.token(everything, "flood")}` };
   const counts = { served: 0, rejected: 0 };
-  const isOver = (): boolean => counts.rejected >= 4 * rejectionsPerSecond;
+  const isOver = (): boolean => counts.rejected >= 4 * REJECTIONS_PER_SECOND;
   const flood = async (method: string): Promise<void> => {
     while (!isOver()) {
       const response = await fetch(`${target.node.clientAddress}/v1/kv/a`, { method, headers });
@@ -32,5 +32,5 @@ test("a flood gets few responses, and others are served meanwhile", DEADLINE, as
   // A second's worth can come at once.
   const seconds = (performance.now() - startedMs) / 1000 + 1.1;
   assert.ok(counts.served <= seconds * limits.requestsPerSecond, `${counts.served} served`);
-  assert.ok(counts.rejected <= seconds * rejectionsPerSecond, `${counts.rejected} rejected`);
+  assert.ok(counts.rejected <= seconds * REJECTIONS_PER_SECOND, `${counts.rejected} rejected`);
 });

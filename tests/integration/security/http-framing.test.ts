@@ -1,7 +1,7 @@
 /**
  * Where one request ends and the next begins: bytes on which two readers could disagree, sent to a
- * node and to the balancer before it. Each must be rejected, or be one request for both; the request
- * hidden in it never runs.
+ * node and to the balancer before it. Each must be rejected, or be one request for both; the
+ * request hidden in it never runs.
  */
 import assert from "node:assert/strict";
 import { before, test } from "node:test";
@@ -11,67 +11,67 @@ import { DEADLINE, startTarget, type Target } from "./target.test-kit.ts";
 /** An attack, from the headers that every request has and the request to be smuggled. */
 type Attack = (head: string, hidden: string) => string;
 
-const put = "PUT /v1/kv/a HTTP/1.1\r\n";
-const close = "Connection: close\r\n";
-const chunked = "Transfer-Encoding: chunked\r\n";
+const PUT = "PUT /v1/kv/a HTTP/1.1\r\n";
+const CLOSE = "Connection: close\r\n";
+const CHUNKED = "Transfer-Encoding: chunked\r\n";
 
 /** Framing that has two readings: rejected by both entry points, and the connection is closed. */
 const rejected: Readonly<Record<string, Attack>> = {
   "length and chunks": (head, hidden) =>
-    `${put}${head}Content-Length: 5\r\n${chunked}\r\n0\r\n\r\n${hidden}`,
+    `${PUT}${head}Content-Length: 5\r\n${CHUNKED}\r\n0\r\n\r\n${hidden}`,
   "chunks and length": (head, hidden) =>
-    `${put}${head}${chunked}Content-Length: 4\r\n\r\n1\r\na\r\n0\r\n\r\n${hidden}`,
+    `${PUT}${head}${CHUNKED}Content-Length: 4\r\n\r\n1\r\na\r\n0\r\n\r\n${hidden}`,
   "space before a colon": (head, hidden) =>
-    `${put}${head}Transfer-Encoding : chunked\r\n\r\n0\r\n\r\n${hidden}`,
+    `${PUT}${head}Transfer-Encoding : chunked\r\n\r\n0\r\n\r\n${hidden}`,
   "a coding that looks like chunked": (head, hidden) =>
-    `${put}${head}Transfer-Encoding: xchunked\r\n\r\n0\r\n\r\n${hidden}`,
+    `${PUT}${head}Transfer-Encoding: xchunked\r\n\r\n0\r\n\r\n${hidden}`,
   "a coding inside of chunks": (head) =>
-    `${put}${head}${close}Transfer-Encoding: gzip, chunked\r\n\r\n1\r\na\r\n0\r\n\r\n`,
+    `${PUT}${head}${CLOSE}Transfer-Encoding: gzip, chunked\r\n\r\n1\r\na\r\n0\r\n\r\n`,
   "identity before chunks": (head) =>
-    `${put}${head}${close}Transfer-Encoding: identity, chunked\r\n\r\n1\r\na\r\n0\r\n\r\n`,
+    `${PUT}${head}${CLOSE}Transfer-Encoding: identity, chunked\r\n\r\n1\r\na\r\n0\r\n\r\n`,
   "chunked is not the last": (head, hidden) =>
-    `${put}${head}${chunked}Transfer-Encoding: identity\r\n\r\n0\r\n\r\n${hidden}`,
+    `${PUT}${head}${CHUNKED}Transfer-Encoding: identity\r\n\r\n0\r\n\r\n${hidden}`,
   "chunked twice": (head, hidden) =>
-    `${put}${head}Transfer-Encoding: chunked, chunked\r\n\r\n0\r\n\r\n${hidden}`,
+    `${PUT}${head}Transfer-Encoding: chunked, chunked\r\n\r\n0\r\n\r\n${hidden}`,
   "two lengths": (head, hidden) =>
-    `${put}${head}Content-Length: 0\r\nContent-Length: ${hidden.length}\r\n\r\n${hidden}`,
-  "a list of lengths": (head) => `${put}${head}Content-Length: 1, 1\r\n\r\na`,
-  "a signed length": (head) => `${put}${head}Content-Length: +1\r\n\r\na`,
-  "a negative length": (head) => `${put}${head}Content-Length: -1\r\n\r\na`,
-  "a hexadecimal length": (head) => `${put}${head}Content-Length: 0x1\r\n\r\na`,
-  "a length of 2^64": (head) => `${put}${head}Content-Length: 18446744073709551616\r\n\r\na`,
-  "a length beyond 2^53": (head) => `${put}${head}Content-Length: 9007199254740993\r\n\r\na`,
-  "a chunk of 2^64 bytes": (head) => `${put}${head}${chunked}\r\n10000000000000000\r\na`,
-  "a negative chunk": (head) => `${put}${head}${chunked}\r\n-1\r\na`,
-  "chunks with bare line feeds": (head, hidden) => `${put}${head}${chunked}\r\n0\n\n${hidden}`,
+    `${PUT}${head}Content-Length: 0\r\nContent-Length: ${hidden.length}\r\n\r\n${hidden}`,
+  "a list of lengths": (head) => `${PUT}${head}Content-Length: 1, 1\r\n\r\na`,
+  "a signed length": (head) => `${PUT}${head}Content-Length: +1\r\n\r\na`,
+  "a negative length": (head) => `${PUT}${head}Content-Length: -1\r\n\r\na`,
+  "a hexadecimal length": (head) => `${PUT}${head}Content-Length: 0x1\r\n\r\na`,
+  "a length of 2^64": (head) => `${PUT}${head}Content-Length: 18446744073709551616\r\n\r\na`,
+  "a length beyond 2^53": (head) => `${PUT}${head}Content-Length: 9007199254740993\r\n\r\na`,
+  "a chunk of 2^64 bytes": (head) => `${PUT}${head}${CHUNKED}\r\n10000000000000000\r\na`,
+  "a negative chunk": (head) => `${PUT}${head}${CHUNKED}\r\n-1\r\na`,
+  "chunks with bare line feeds": (head, hidden) => `${PUT}${head}${CHUNKED}\r\n0\n\n${hidden}`,
   "endless chunk extensions": (head) =>
-    `${put}${head}${chunked}\r\n1;${"x".repeat(20_000)}\r\na\r\n0\r\n\r\n`,
-  "a folded header": (head, hidden) => `${put}${head}X-A: b\r\n Content-Length: 9\r\n\r\n${hidden}`,
-  "bare line feeds": (head) => `${put}${head}\r\n`.replaceAll("\r\n", "\n"),
-  "a carriage return in a header": (head) => `${put}${head}X-A: b\rX-B: c\r\n\r\n`,
-  "NUL in a header": (head) => `${put}${head}X-A: b\0c\r\n\r\n`,
-  "a space in a header's name": (head) => `${put}${head}X A: b\r\n\r\n`,
-  "a header without a name": (head) => `${put}${head}: b\r\n\r\n`,
+    `${PUT}${head}${CHUNKED}\r\n1;${"x".repeat(20_000)}\r\na\r\n0\r\n\r\n`,
+  "a folded header": (head, hidden) => `${PUT}${head}X-A: b\r\n Content-Length: 9\r\n\r\n${hidden}`,
+  "bare line feeds": (head) => `${PUT}${head}\r\n`.replaceAll("\r\n", "\n"),
+  "a carriage return in a header": (head) => `${PUT}${head}X-A: b\rX-B: c\r\n\r\n`,
+  "NUL in a header": (head) => `${PUT}${head}X-A: b\0c\r\n\r\n`,
+  "a space in a header's name": (head) => `${PUT}${head}X A: b\r\n\r\n`,
+  "a header without a name": (head) => `${PUT}${head}: b\r\n\r\n`,
   "a space in the target": (head) => `GET /v1/kv/a b HTTP/1.1\r\n${head}\r\n`,
   "bytes beyond ASCII in the target": (head) => `GET /v1/kv/\xff\xfe HTTP/1.1\r\n${head}\r\n`,
   "another major version": (head) => `GET /v1/kv/a HTTP/9.9\r\n${head}\r\n`,
   "the preface of HTTP/2": () => "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n",
   "no host": (head) => `GET /v1/kv/a HTTP/1.1\r\n${head.replace(/Host.*\r\n/, "")}\r\n`,
-  "headers above the limit": (head) => `${put}${head}X: ${"a".repeat(60_000)}\r\n\r\n`,
-  "more headers than are counted": (head) => `${put}${head}${"a:\r\n".repeat(3_000)}\r\n`,
+  "headers above the limit": (head) => `${PUT}${head}X: ${"a".repeat(60_000)}\r\n\r\n`,
+  "more headers than are counted": (head) => `${PUT}${head}${"a:\r\n".repeat(3_000)}\r\n`,
 };
 
 /** One request for every reader: the body holds what looks like a second one. */
 const contained: Readonly<Record<string, Attack>> = {
   "a body of a GET": (head, hidden) =>
-    `GET /v1/kv/a HTTP/1.1\r\n${head}${close}Content-Length: ${hidden.length}\r\n\r\n${hidden}`,
+    `GET /v1/kv/a HTTP/1.1\r\n${head}${CLOSE}Content-Length: ${hidden.length}\r\n\r\n${hidden}`,
   "a body of a HEAD": (head, hidden) =>
-    `HEAD /v1/kv/a HTTP/1.1\r\n${head}${close}Content-Length: ${hidden.length}\r\n\r\n${hidden}`,
+    `HEAD /v1/kv/a HTTP/1.1\r\n${head}${CLOSE}Content-Length: ${hidden.length}\r\n\r\n${hidden}`,
   "a length that Connection calls its own": (head, hidden) =>
-    `${put}${head}Connection: close, content-length\r\n` +
+    `${PUT}${head}Connection: close, content-length\r\n` +
     `Content-Length: ${hidden.length}\r\n\r\n${hidden}`,
   "trailers that want to be headers": (head) =>
-    `${put}${head}${close}${chunked}\r\n1\r\na\r\n0\r\n` +
+    `${PUT}${head}${CLOSE}${CHUNKED}\r\n1\r\na\r\n0\r\n` +
     'Authorization: Bearer x\r\nIf-Match: "999"\r\n\r\n',
 };
 
@@ -144,9 +144,9 @@ test("of two tokens in one request the first counts, as in every proxy", DEADLIN
   const good = `Authorization: Bearer ${target.token()}\r\n`;
   const bad = "Authorization: Bearer a.b.c\r\n";
   for (const { url } of target.doors) {
-    const first = `GET /v1/kv/none HTTP/1.1\r\nHost: x\r\n${close}${bad}${good}\r\n`;
+    const first = `GET /v1/kv/none HTTP/1.1\r\nHost: x\r\n${CLOSE}${bad}${good}\r\n`;
     assert.deepEqual(statusesOf(await exchangeRaw(t, url, first)), [401]);
-    const second = `GET /v1/kv/none HTTP/1.1\r\nHost: x\r\n${close}${good}${bad}\r\n`;
+    const second = `GET /v1/kv/none HTTP/1.1\r\nHost: x\r\n${CLOSE}${good}${bad}\r\n`;
     assert.deepEqual(statusesOf(await exchangeRaw(t, url, second)), [404]);
     const named = "Connection: close, authorization\r\n";
     const dropped = `GET /v1/kv/none HTTP/1.1\r\nHost: x\r\n${good}${named}\r\n`;

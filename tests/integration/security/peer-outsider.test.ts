@@ -50,7 +50,9 @@ function respondIn(from: NodeId, term: number): PeerMessage {
   };
 }
 
-/** Says something. @returns why the node rejected what was forwarded to it, once it dealt with it */
+/**
+ * Says something. @returns why the node rejected what was forwarded to it, once it dealt with it
+ */
 async function say(t: TestContext, from: NodeId, message: PeerMessage): Promise<readonly string[]> {
   const peer = await port.proved(t, { self: from });
   peer.say(message);

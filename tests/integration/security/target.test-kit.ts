@@ -1,6 +1,7 @@
 /**
  * What the attacks of this suite are aimed at: one real node process, the balancer of the local
- * cluster in front of it, and tokens. One node: what matters here are the entry points, not the quorum.
+ * cluster in front of it, and tokens. One node: what matters here are the entry points, not the
+ * quorum.
  */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";

@@ -311,25 +311,25 @@ export const scenarios: readonly Scenario[] = [
   },
 ];
 
-const store = 'cluster_namespace="shop",cluster="store"';
-const success = "kvcluster_operator_cluster_last_success_timestamp_seconds";
+const STORE = 'cluster_namespace="shop",cluster="store"';
+const SUCCESS = "kvcluster_operator_cluster_last_success_timestamp_seconds";
 
 function condition(type: string): string {
-  return `kvcluster_operator_cluster_condition{pod="op-a",${store},condition="${type}"}`;
+  return `kvcluster_operator_cluster_condition{pod="op-a",${STORE},condition="${type}"}`;
 }
 
 const degraded = condition("Degraded");
-const contact = 'kvcluster_operator_watch_contact_age_seconds{pod="op-a",kind="Pod"}';
+const CONTACT = 'kvcluster_operator_watch_contact_age_seconds{pod="op-a",kind="Pod"}';
 
 /** Two operators, of which the first leads. A pass over the KVCluster succeeds every minute. */
 export const healthyOperator: SeriesMap = {
   'kvcluster_operator_leader{pod="op-a"}': steady(1),
   'kvcluster_operator_leader{pod="op-b"}': steady(0),
-  [`${success}{pod="op-a",${store}}`]: growing(60),
+  [`${SUCCESS}{pod="op-a",${STORE}}`]: growing(60),
   [degraded]: steady(0),
   [condition("Available")]: steady(1),
   [condition("Stalled")]: steady(0),
-  [contact]: steady(20),
+  [CONTACT]: steady(20),
 };
 
 export const operatorScenarios: readonly Scenario[] = [
@@ -341,11 +341,11 @@ export const operatorScenarios: readonly Scenario[] = [
   },
   {
     alert: "KVClusterOperatorNotReconciling",
-    ill: { [`${success}{pod="op-a",${store}}`]: steady(0) },
+    ill: { [`${SUCCESS}{pod="op-a",${STORE}}`]: steady(0) },
     quietAt: 40,
     firesAt: 43,
   },
-  { alert: "KVClusterOperatorDeaf", ill: { [contact]: growing(60, 240) }, quietAt: 6, firesAt: 9 },
+  { alert: "KVClusterOperatorDeaf", ill: { [CONTACT]: growing(60, 240) }, quietAt: 6, firesAt: 9 },
   {
     alert: "KVClusterUnavailable",
     // Hibernated for ten minutes, and then its pods fail.

@@ -22,8 +22,8 @@ const namespace = `kvcluster-lifecycle-${process.pid}`;
 const watched = `${namespace}-watched`;
 const release = `trial-${process.pid}`;
 const account = `system:serviceaccount:${namespace}:${release}-kvcluster-operator`;
-const definitionName = "kvclusters.kvcluster.io";
-const definition = ["crd", definitionName];
+const DEFINITION_NAME = "kvclusters.kvcluster.io";
+const definition = ["crd", DEFINITION_NAME];
 const definitions = [...definition, "kvrestores.kvcluster.io"];
 const store = ["kvcluster", "store", "-n", namespace];
 let hadDefinition = true;
@@ -75,7 +75,7 @@ const clusterRole = `${namespace}-${release}-kvcluster-operator`;
 for (const helm of helms) {
   test(`${helm} keeps definition and KVClusters through upgrade and uninstall`, async () => {
     await helmDo(helm, "install");
-    await isServed(definitionName);
+    await isServed(DEFINITION_NAME);
     const manifest = "apiVersion: kvcluster.io/v1alpha1\nkind: KVCluster\nmetadata: {name: store}";
     await kubectl(["apply", "-n", namespace, "-f", "-"], manifest);
     const before = [await uidOf(definition), await uidOf(store)];
@@ -100,7 +100,7 @@ for (const helm of helms) {
 test("a deletion waits until the operator has applied that data is retained", async () => {
   await helmDo("helm", "install");
   try {
-    await isServed(definitionName);
+    await isServed(DEFINITION_NAME);
     const manifest = "apiVersion: kvcluster.io/v1alpha1\nkind: KVCluster\nmetadata: {name: store}";
     await kubectl(["apply", "-n", namespace, "-f", "-"], manifest);
     const report = async (whenDeleted: "Retain" | "Delete"): Promise<void> => {

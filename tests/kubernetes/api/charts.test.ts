@@ -44,7 +44,7 @@ after(async () => {
 const digest = `sha256:${"0".repeat(64)}`;
 const tolerations = ["key=a", "operator=Exists", "effect=NoExecute", "tolerationSeconds=5"];
 const spread = ["maxSkew=2", "topologyKey=zone", "whenUnsatisfiable=DoNotSchedule"];
-const required = "requiredDuringSchedulingIgnoredDuringExecution";
+const REQUIRED = "requiredDuringSchedulingIgnoredDuringExecution";
 
 /** Each option of the operator's chart, away from its default. */
 const options: readonly (readonly string[])[] = [
@@ -61,7 +61,7 @@ const options: readonly (readonly string[])[] = [
   ["podLabels.app\\.kubernetes\\.io/name=other"],
   tolerations.map((field) => `tolerations[0].${field}`),
   spread.map((field) => `topologySpreadConstraints[0].${field}`),
-  [`affinity.podAntiAffinity.${required}[0].topologyKey=zone`],
+  [`affinity.podAntiAffinity.${REQUIRED}[0].topologyKey=zone`],
   ["podDisruptionBudget.enabled=false", "networkPolicy.enabled=true", "operatorClass=blue"],
 ];
 

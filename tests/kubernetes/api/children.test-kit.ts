@@ -11,7 +11,7 @@ import {
   childKey,
   type DesiredInputs,
   desiredChildren,
-  fieldManager,
+  FIELD_MANAGER,
   type JsonObject,
   type KubeAction,
   type KubeObject,
@@ -42,7 +42,7 @@ export function pathOf({ apiVersion, kind, metadata }: KubeObject): string {
 export function managedByUs({ metadata }: KubeObject): unknown {
   const fields = valueAt(metadata, "managedFields");
   assert.ok(Array.isArray(fields));
-  const ours = fields.filter((entry) => valueAt(entry, "manager") === fieldManager);
+  const ours = fields.filter((entry) => valueAt(entry, "manager") === FIELD_MANAGER);
   assert.equal(ours.length, 1);
   return ours[0];
 }
@@ -130,7 +130,7 @@ export class ChildrenStage {
   }
 
   async apply(object: KubeObject): Promise<KubeObject> {
-    const manager = `--field-manager=${fieldManager}`;
+    const manager = `--field-manager=${FIELD_MANAGER}`;
     const args = ["apply", "--server-side", "--force-conflicts", manager, "-f", "-"];
     await this.server.kube.kubectl(args, { input: JSON.stringify(object) });
     return await this.read(object);

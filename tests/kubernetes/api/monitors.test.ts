@@ -10,7 +10,7 @@ import {
   type DesiredInputs,
   decodeKVCluster,
   desiredChildren,
-  fieldManager,
+  FIELD_MANAGER,
   type Json,
   type KubeObject,
   type KVCluster,
@@ -52,7 +52,7 @@ function inputsFor(cluster: KVCluster, areOffered: boolean): DesiredInputs {
 
 /** Server-side apply, as the operator does it. @returns what the API server then has */
 async function apply(object: KubeObject): Promise<KubeObject> {
-  const query = `fieldManager=${fieldManager}&force=true&fieldValidation=Strict`;
+  const query = `fieldManager=${FIELD_MANAGER}&force=true&fieldValidation=Strict`;
   await server().kube.text(`${pathOf(object)}?${query}`, {
     method: "PATCH",
     headers: { "content-type": "application/apply-patch+yaml" },

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import {
   judgeSchemaVersion,
   type KVClusterStatus,
-  schemaVersion,
+  SCHEMA_VERSION,
 } from "../../../operator/src/model/index.ts";
 import { atApiServer, sampleFile } from "./api-server.test-kit.ts";
 
@@ -113,6 +113,6 @@ test("the sample is legal as it stands", async () => {
 test("the live CRD carries the version of the schema, and suits the operator", async () => {
   const path = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/kvclusters.kvcluster.io";
   const { metadata } = await server().kube.get(path);
-  assert.equal(metadata.annotations?.["kvcluster.io/crd-schema-version"], String(schemaVersion));
+  assert.equal(metadata.annotations?.["kvcluster.io/crd-schema-version"], String(SCHEMA_VERSION));
   assert.equal(judgeSchemaVersion("kvclusters.kvcluster.io", metadata.annotations), null);
 });

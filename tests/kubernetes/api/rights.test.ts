@@ -1,7 +1,7 @@
 /**
- * The rights that the chart gives are those that the operator uses: fewer and something is rejected,
- * more and one is never used. The operator's own parts work here on a real API server, as its
- * account, with every kind of action; only the store is missing, which needs no rights.
+ * The rights that the chart gives are those that the operator uses: fewer and something is
+ * rejected, more and one is never used. The operator's own parts work here on a real API server, as
+ * its account, with every kind of action; only the store is missing, which needs no rights.
  */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
@@ -33,9 +33,9 @@ import { RecordedRights, type Right } from "./recorded-rights.test-kit.ts";
 
 const namespace = `kvcluster-rights-${process.pid}`;
 const key = { namespace, name: "store" };
-const release = "trial-kvcluster-operator";
-const account = `system:serviceaccount:${namespace}:${release}`;
-const crds = "customresourcedefinitions.apiextensions.k8s.io";
+const RELEASE = "trial-kvcluster-operator";
+const account = `system:serviceaccount:${namespace}:${RELEASE}`;
+const CRDS = "customresourcedefinitions.apiextensions.k8s.io";
 /** Kinds of others that the operator uses if they're there, with their groups. */
 const optional = {
   servicemonitors: ["ServiceMonitor", "monitoring.coreos.com"],
@@ -80,7 +80,7 @@ async function provideRights(): Promise<readonly Right[]> {
   const roles = await renderRights(namespace, [`watchNamespaces={${namespace}}`]);
   const list = { apiVersion: "v1", kind: "List", items: roles };
   await kubectl(["apply", "-f", "-"], JSON.stringify(list));
-  await getsRight(account, ["get", `${crds}/kvclusters.kvcluster.io`], null);
+  await getsRight(account, ["get", `${CRDS}/kvclusters.kvcluster.io`], null);
   await getsRight(account, ["list", "kvclusters.kvcluster.io"], namespace);
   await getsRight(account, ["create", "leases.coordination.k8s.io"], namespace);
   const rules = roles.flatMap((role) => role.rules ?? []);
@@ -125,7 +125,7 @@ after(async () => {
   life.abort();
   rights.close();
   await kubectl(["delete", "namespace", namespace, "--timeout=120s"]);
-  const cluster = `${namespace}-${release}`;
+  const cluster = `${namespace}-${RELEASE}`;
   await kubectl(["delete", "clusterrole,clusterrolebinding", cluster, "--ignore-not-found"]);
   for (const name of ours) await kubectl(["delete", "crd", name, "--timeout=60s"]);
 });
@@ -334,14 +334,14 @@ test("so does a recovery, whose request can't be redirected", { timeout: 60_000 
 });
 
 test("the Lease can be taken, renewed and given back", { timeout: 60_000 }, async () => {
-  const lease = { namespace, name: release };
+  const lease = { namespace, name: RELEASE };
   const parts = { connection, clock: systemClock, random: Math.random, lease };
   for (const identity of ["first", "second"]) {
     const elector = new LeaseElector({ ...parts, identity });
     const stop = new AbortController();
     await elector.run(stop.signal, async () => stop.abort());
   }
-  const transitions = ["get", "lease", release, "-n", namespace, "-o"];
+  const transitions = ["get", "lease", RELEASE, "-n", namespace, "-o"];
   assert.equal(await kubectl([...transitions, "jsonpath={.spec.leaseTransitions}"]), "1");
 });
 

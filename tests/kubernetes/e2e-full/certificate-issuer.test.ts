@@ -9,9 +9,9 @@ import { underLoad } from "../harness/under-load.test-kit.ts";
 import { buildProgram } from "./go-program.test-kit.ts";
 import { areRenewed } from "./renewals.test-kit.ts";
 
-const module = "github.com/cert-manager/cert-manager";
-const version = "v1.21.3";
-const controllers = buildProgram("cert-manager", `${module} ${version}`);
+const MODULE = "github.com/cert-manager/cert-manager";
+const VERSION = "v1.21.3";
+const controllers = buildProgram("cert-manager", `${MODULE} ${VERSION}`);
 const stage = setStage("cert-manager");
 
 test("cert-manager issues and replaces the certificate without a failed request", {
@@ -19,7 +19,7 @@ test("cert-manager issues and replaces the certificate without a failed request"
 }, async (t) => {
   const { kube, namespace } = stage();
   // After the operator has started, which has to notice.
-  const definitions = ["-f", join(fetchModule(module, version), "deploy/crds")];
+  const definitions = ["-f", join(fetchModule(MODULE, VERSION), "deploy/crds")];
   await kube.kubectl(["create", ...definitions]);
   t.after(() => kube.kubectl(["delete", ...definitions]));
   await kube.kubectl(["wait", "--for=condition=Established", ...definitions]);

@@ -26,7 +26,7 @@ interface RingSecret {
   readonly data: Readonly<Record<string, string>>;
 }
 
-const file = "key-ring.json";
+const FILE = "key-ring.json";
 
 class RingOf {
   readonly #store: Store;
@@ -39,9 +39,9 @@ class RingOf {
 
   async change(edit: (ring: Ring) => Ring): Promise<void> {
     const { data } = await this.#store.kube.get<RingSecret>(this.#path);
-    const ring: Ring = JSON.parse(Buffer.from(data[file] ?? "", "base64").toString());
+    const ring: Ring = JSON.parse(Buffer.from(data[FILE] ?? "", "base64").toString());
     const text = JSON.stringify(edit(ring));
-    await this.#store.kube.patch(this.#path, { stringData: { [file]: text } });
+    await this.#store.kube.patch(this.#path, { stringData: { [FILE]: text } });
   }
 }
 

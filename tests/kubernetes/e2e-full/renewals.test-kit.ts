@@ -4,12 +4,14 @@ import { becomes, NotYet } from "../harness/waiting.test-kit.ts";
 
 /** Two thirds of five minutes, until the kubelets have it. */
 const RENEWED_WITHIN_MS = 330_000;
-const notAfterMetric = 'kvcluster_certificate_not_after_timestamp_seconds{port="client"}';
+const NOT_AFTER_METRIC = 'kvcluster_certificate_not_after_timestamp_seconds{port="client"}';
 
 /** When the certificate expires that each node uses, seconds since the epoch. */
 async function expiries(store: Store): Promise<readonly number[]> {
   const pods = await store.pods();
-  return await Promise.all(pods.map(({ metadata }) => store.metric(metadata.name, notAfterMetric)));
+  return await Promise.all(
+    pods.map(({ metadata }) => store.metric(metadata.name, NOT_AFTER_METRIC)),
+  );
 }
 
 /** Every node has loaded a newer certificate. */

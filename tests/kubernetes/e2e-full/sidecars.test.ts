@@ -6,14 +6,14 @@ import { setStage } from "../harness/stage.test-kit.ts";
 import { describeStatus, type Store } from "../harness/store.test-kit.ts";
 import { becomes, NotYet } from "../harness/waiting.test-kit.ts";
 
-const script = 'trap "exit 0" TERM; while [ "$(cat /c/state)" = good ]; do sleep 2; done; exit 1';
+const SCRIPT = 'trap "exit 0" TERM; while [ "$(cat /c/state)" = good ]; do sleep 2; done; exit 1';
 const podTemplate = {
   volumes: [{ name: "shipper", configMap: { name: "shipper" } }],
   containers: [
     {
       name: "log-shipper",
       image: "docker.io/library/busybox:1",
-      command: ["sh", "-c", script],
+      command: ["sh", "-c", SCRIPT],
       // Without a probe, the pod would be ready for a moment after each restart.
       readinessProbe: { exec: { command: ["grep", "-q", "good", "/c/state"] }, periodSeconds: 2 },
       securityContext: { allowPrivilegeEscalation: false, capabilities: { drop: ["ALL"] } },

@@ -1,4 +1,6 @@
-/** How a program in a pod responds to the test that started it: JSON by path, on the pod's own port. */
+/**
+ * How a program in a pod responds to the test that started it: JSON by path, on the pod's own port.
+ */
 import { createServer } from "node:http";
 
 const port = Number(process.env["PROGRAM_PORT"] ?? "7000");

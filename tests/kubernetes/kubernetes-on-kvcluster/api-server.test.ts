@@ -7,9 +7,9 @@ import { eventually, forEachAtMost } from "../../integration/harness/polling.tes
 import { choosePort } from "../../integration/harness/ports.test-kit.ts";
 import { CertificateDirectory } from "../../integration/security/certificates.test-kit.ts";
 
-const objects = 2_000;
-const perPage = 500;
-const creatorsMax = 16;
+const OBJECTS = 2_000;
+const PER_PAGE = 500;
+const CREATORS_MAX = 16;
 
 const files = await CertificateDirectory.make();
 const ca = files.ca.cert;
@@ -20,7 +20,7 @@ const settings = {
   auth: { policiesFile: files.add("policies.json", apiServerPolicies) },
 };
 
-const path = "/api/v1/namespaces/default/configmaps";
+const PATH = "/api/v1/namespaces/default/configmaps";
 
 function nameOf(n: number): string {
   return `object-${String(n).padStart(5, "0")}`;
@@ -34,7 +34,7 @@ async function create(server: ApiServer, n: number): Promise<void> {
     data: { text: "x".repeat(500) },
   };
   await eventually(`${nameOf(n)} is there`, async () => {
-    const { status } = await server.ask("POST", path, document);
+    const { status } = await server.ask("POST", PATH, document);
     // 409: an earlier attempt, whose response got lost, has made it.
     return status === 201 || status === 409;
   });
@@ -43,7 +43,7 @@ async function create(server: ApiServer, n: number): Promise<void> {
 async function listNames(server: ApiServer): Promise<readonly string[]> {
   const names: string[] = [];
   for (let next = ""; ; ) {
-    const { status, body } = await server.ask("GET", `${path}?limit=${perPage}&continue=${next}`);
+    const { status, body } = await server.ask("GET", `${PATH}?limit=${PER_PAGE}&continue=${next}`);
     assert.equal(status, 200, body);
     const { items, metadata } = JSON.parse(body);
     for (const item of items) names.push(item.metadata.name);
@@ -62,12 +62,12 @@ test(
       const setup = { endpoints, storeCaFile: caFile, certFile, keyFile, caFile };
       using server = await ApiServer.start(setup, await choosePort());
       try {
-        const numbers = Array.from({ length: objects }, (_, n) => n);
-        const half = objects / 2;
-        await forEachAtMost(numbers.slice(0, half), creatorsMax, (n) => create(server, n));
+        const numbers = Array.from({ length: OBJECTS }, (_, n) => n);
+        const half = OBJECTS / 2;
+        await forEachAtMost(numbers.slice(0, half), CREATORS_MAX, (n) => create(server, n));
         const leader = await cluster.leader();
         const killed = leader.kill();
-        await forEachAtMost(numbers.slice(half), creatorsMax, (n) => create(server, n));
+        await forEachAtMost(numbers.slice(half), CREATORS_MAX, (n) => create(server, n));
         await killed;
         leader.start();
         const names = (await listNames(server)).filter((name) => name.startsWith("object-"));

@@ -24,7 +24,7 @@ const CREATORS_MAX = 16;
 const PER_PAGE = 500;
 /** The leader is killed when so many objects are there. */
 const KILLS_AT: readonly number[] = [1_500, 3_500];
-const path = "/api/v1/namespaces/default/configmaps";
+const PATH = "/api/v1/namespaces/default/configmaps";
 
 const files = await CertificateDirectory.make();
 const caFile = files.add("ca.pem", files.ca.cert);
@@ -69,7 +69,7 @@ async function create({ kube }: Stage, n: number): Promise<void> {
   const body = JSON.stringify({ apiVersion: "v1", kind: "ConfigMap", metadata, data });
   const headers = { "content-type": "application/json" };
   await eventually(`${nameOf(n)} is there`, async () => {
-    const { status } = await kube.send(path, { method: "POST", headers, body });
+    const { status } = await kube.send(PATH, { method: "POST", headers, body });
     // 409: an earlier attempt, whose response got lost, has made it.
     return status === 201 || status === 409;
   });
@@ -95,7 +95,7 @@ async function listInPages({ kube }: Stage): Promise<readonly string[]> {
   const names: string[] = [];
   for (let next = ""; ; ) {
     const query = `limit=${PER_PAGE}&continue=${encodeURIComponent(next)}`;
-    const { items, metadata } = await kube.get<List>(`${path}?${query}`);
+    const { items, metadata } = await kube.get<List>(`${PATH}?${query}`);
     assert.ok(items.length <= PER_PAGE, `${items.length} objects in a page of ${PER_PAGE}`);
     names.push(...items.map((item) => item.metadata.name));
     if (!metadata.continue) return names;
@@ -126,9 +126,9 @@ async function play(stage: Stage): Promise<void> {
   ]);
   const sample = stage.store("store");
   await sample.settles();
-  const { metadata } = await kube.get<List>(`${path}?limit=1`);
+  const { metadata } = await kube.get<List>(`${PATH}?limit=1`);
   const from = `watch=1&resourceVersion=${metadata.resourceVersion}`;
-  const watched = new Watched(kube.urlOf(`${path}?${from}`));
+  const watched = new Watched(kube.urlOf(`${PATH}?${from}`));
   const caches = await count(stage, CACHES_FILLED);
   const before = await sample.uids();
   await kube.kubectl(["-n", namespace, "rollout", "restart", "statefulset/store"]);

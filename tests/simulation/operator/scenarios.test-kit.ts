@@ -42,15 +42,15 @@ export const mutate: Step = (world) => {
 type MutableStatefulSet = KubeObject & {
   spec: { template: { spec: { containers: { image: string; imagePullPolicy: string }[] } } };
 };
-const peerSecret = "demo-peer";
+const PEER_SECRET = "demo-peer";
 
 function loseSecret(name: string): Step {
   return ({ secrets }) => void secrets.delete(name);
 }
 
 const putBackPeerSecret: Step = ({ secrets }) => {
-  const secret = { name: peerSecret, keys: ["peer-secret"], isOwned: false, fault: null };
-  secrets.set(peerSecret, { ...secret, uid: "uid-peer" });
+  const secret = { name: PEER_SECRET, keys: ["peer-secret"], isOwned: false, fault: null };
+  secrets.set(PEER_SECRET, { ...secret, uid: "uid-peer" });
 };
 /** Its StatefulSet has other claim templates, which nobody may change. */
 export const makeOlder: Step = ({ children }) => {
@@ -89,7 +89,7 @@ export const scenarios: Readonly<Record<string, readonly Step[]>> = {
   "a restored backup, and lost objects": [restoreBackup, loseVolume(0), loseStatefulSet],
   "a lost peer Secret stops a roll until it is put back": [
     install,
-    loseSecret(peerSecret),
+    loseSecret(PEER_SECRET),
     (world) => world.editSpec({ image: "kv:2" }),
     putBackPeerSecret,
   ],

@@ -14,21 +14,21 @@ const SEGMENT = "storage/log/segment-header.ts";
 const MEMBER = "storage/data-dir/member-files.ts";
 
 /** The feature version of the next release. */
-export const nextVersion: number = FEATURE_VERSION + 1;
+export const NEXT_VERSION: number = FEATURE_VERSION + 1;
 
 /** Of the next version: a command ends with one more byte. */
 const knowsNextCommands: readonly Edit[] = [
   {
     file: SETTINGS,
     find: `export const FEATURE_VERSION = ${FEATURE_VERSION};`,
-    replace: `export const FEATURE_VERSION = ${nextVersion};`,
+    replace: `export const FEATURE_VERSION = ${NEXT_VERSION};`,
   },
   {
     file: COMMAND,
     find: "  const command = readBody(reader, number);\n",
     replace:
       "  const command = readBody(reader, number);\n" +
-      `  if (bytes[0] === ${nextVersion}) reader.u8();\n`,
+      `  if (bytes[0] === ${NEXT_VERSION}) reader.u8();\n`,
   },
   {
     file: COMMAND,
@@ -40,7 +40,7 @@ const knowsNextCommands: readonly Edit[] = [
     find: "  writeBody(writer, command);\n  return writer.finish();",
     replace:
       "  writeBody(writer, command);\n" +
-      `  if (header.featureVersion === ${nextVersion}) writer.u8(0x55);\n` +
+      `  if (header.featureVersion === ${NEXT_VERSION}) writer.u8(0x55);\n` +
       "  return writer.finish();",
   },
 ];
@@ -85,7 +85,7 @@ export const nextCommands: readonly Edit[] = [
 export const nextDeleteRange: Edit = {
   file: "kv/codec/command-numbers.ts",
   find: "  deleteRange: 1,",
-  replace: `  deleteRange: ${nextVersion},`,
+  replace: `  deleteRange: ${NEXT_VERSION},`,
 };
 
 export const nextRelease: readonly Edit[] = [...nextCommands, ...writesOwnFiles];
@@ -93,7 +93,7 @@ export const nextRelease: readonly Edit[] = [...nextCommands, ...writesOwnFiles]
 /** A mistake: it writes new commands before every member can read them. */
 export const hastyCommands: readonly Edit[] = [
   ...knowsNextCommands,
-  writesCommands(String(nextVersion)),
+  writesCommands(String(NEXT_VERSION)),
 ];
 
 /** A mistake: the bytes of records are in the state's hash, so they cannot change node by node. */

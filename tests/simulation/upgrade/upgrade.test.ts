@@ -8,7 +8,12 @@ import { describeFailure } from "../report.test-kit.ts";
 import type { Scenario } from "../scenario.test-kit.ts";
 import { Simulation } from "../simulation.test-kit.ts";
 import { loadSystem, type System, shippedSource } from "../system.test-kit.ts";
-import { hastyCommands, hastyRecords, nextRelease, nextVersion } from "./next-releases.test-kit.ts";
+import {
+  hastyCommands,
+  hastyRecords,
+  NEXT_VERSION,
+  nextRelease,
+} from "./next-releases.test-kit.ts";
 
 const SEEDS = 3;
 const PEACE = { votersWanted: 3, machines: 3, faults: [], churnEveryUs: 0 } as const;
@@ -30,8 +35,8 @@ test("new commands are written once every node can read them, and nothing is los
     const outcome = await new Simulation(shipped, seed, FAULTS, releases).run();
     assert.ok(outcome.violation === null, describeFailure(outcome));
     assert.equal(outcome.coverage.get("upgrades"), outcome.scenario.machines);
-    const changes = outcome.coverage.get(`committed feature version ${nextVersion}`);
-    assert.ok(changes > 0, `seed ${seed} never used feature version ${nextVersion}`);
+    const changes = outcome.coverage.get(`committed feature version ${NEXT_VERSION}`);
+    assert.ok(changes > 0, `seed ${seed} never used feature version ${NEXT_VERSION}`);
   }
 });
 
@@ -39,7 +44,7 @@ test("a release that does not wait stops the nodes that are too old, not as dama
   const releases = [await load(hastyCommands)];
   const { violation } = await new Simulation(shipped, 1, PEACE, releases).run();
   assert.equal(violation?.promise, "no crash without a cause");
-  const why = `needs feature version ${nextVersion}, this program supports ${nextVersion - 1}: `;
+  const why = `needs feature version ${NEXT_VERSION}, this program supports ${NEXT_VERSION - 1}: `;
   assert.ok(violation.message.includes(`${why}upgrade`), violation.message);
   assert.doesNotMatch(violation.message, /CORRUPT|remove it from the cluster/);
 });

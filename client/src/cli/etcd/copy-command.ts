@@ -122,7 +122,7 @@ async function run(copy: EtcdCopy, { session, follows, stops, abort }: Run): Pro
       if (isLast) return compared;
       // The first signal from now on begins the last comparison, and the next one ends that, too.
       stops.pass = () => (finish.signal.aborted ? abort() : finish.abort());
-      if (!finish.signal.aborted) await note(session, `${describe(compared)}. ${finishing}`);
+      if (!finish.signal.aborted) await note(session, `${describe(compared)}. ${FINISHING}`);
       if (compared.additional > 0) await note(session, `But ${describeOthers(compared)}`);
       await copy.follow(compared.revision, finish.signal, (revision) =>
         showLine(session, `copied revision ${revision}`),
@@ -153,7 +153,7 @@ async function note(session: Session, text: string): Promise<void> {
   await session.note(text);
 }
 
-const finishing =
+const FINISHING =
   "Changes are copied as they happen. To finish, stop everything that writes to the source, then " +
   "press Ctrl-C.";
 

@@ -12,7 +12,7 @@ import {
   findCluster,
   findTls,
   hostOf,
-  nodePort,
+  NODE_PORT,
   openAny,
   type PluginParts,
 } from "./reach.ts";
@@ -46,7 +46,7 @@ async function openConsole(
   let { pods } = cluster;
   const connect = () =>
     openAny({ ...cluster, pods }, async (pod) => {
-      const socket = await forwards.connect(kubectl, pod, nodePort);
+      const socket = await forwards.connect(kubectl, pod, NODE_PORT);
       const ready = cluster.hasTls ? await secure(socket, hostOf(cluster, pod), tls) : socket;
       // Else each request would wait for those that are away.
       pods = [pod, ...pods.filter((other) => other !== pod)];

@@ -17,7 +17,7 @@ export interface ConsoleParts {
 }
 
 /** As the console asks for it. */
-const signInPath = "/balancer/sign-in";
+const SIGN_IN_PATH = "/balancer/sign-in";
 const CODE_BYTES = 24;
 const BODY_BYTES_MAX = 1_024;
 
@@ -45,7 +45,7 @@ export class ConsoleServer implements AsyncDisposable {
   }
 
   async #respond(incoming: IncomingMessage, response: ServerResponse): Promise<void> {
-    if (incoming.url !== signInPath) return await this.#passOn(incoming, response);
+    if (incoming.url !== SIGN_IN_PATH) return await this.#passOn(incoming, response);
     const code = await readCode(incoming);
     // Nothing is awaited between the comparison and the next code: it works once.
     if (code.length !== CODE_BYTES || !timingSafeEqual(code, this.#code)) {

@@ -3,8 +3,8 @@
  * command is this name; the rest is the same code.
  */
 import { Command } from "commander";
-import { exitCodesHelp } from "../exit-codes.ts";
-import { clusterArgument, groupCommands } from "../overview.ts";
+import { EXIT_CODES_HELP } from "../exit-codes.ts";
+import { CLUSTER_ARGUMENT, groupCommands } from "../overview.ts";
 import { addStoreCommands, runProgram, withOutput } from "../program.ts";
 import { actionOf } from "../session.ts";
 import { saveSnapshot } from "../snapshot-commands.ts";
@@ -16,7 +16,7 @@ import { addRecoverCommand } from "./recover-command.ts";
 import { addRestartCommand } from "./restart-command.ts";
 import { addSupportBundleCommand } from "./support-bundle-command.ts";
 
-const examples = `
+const EXAMPLES = `
 Examples:
   kubectl kv status store               members, leader and stats of "store"
   kubectl kv put store greeting hello   write a value
@@ -43,20 +43,20 @@ const ownCommands: ReadonlySet<string> = new Set([
 /** Commands are made with the argument that `kv` doesn't have, before their own. */
 class PluginCommand extends Command {
   override createCommand(name?: string): Command {
-    return new PluginCommand(name).argument(`<${clusterArgument}>`, "name of the KVCluster");
+    return new PluginCommand(name).argument(`<${CLUSTER_ARGUMENT}>`, "name of the KVCluster");
   }
 }
 
 export function createPlugin(streams: CliStreams, forwards: PodForwards, isJson = false): Command {
   const program = new PluginCommand("kubectl kv")
     .description("Talk to a KVCluster through the API server, by its name.")
-    .usage(`[options] <command> <${clusterArgument}> ...`)
+    .usage(`[options] <command> <${CLUSTER_ARGUMENT}> ...`)
     .option("-n, --namespace <name>", "the KVCluster's namespace")
     .option("--context <name>", "the context of the kubeconfig")
     .option("--kubeconfig <file>", "the kubeconfig")
     .option("--as <user>", "the user to impersonate")
     .option("--service-account <name>", "whose rights in the store to use")
-    .addHelpText("after", `${examples}\n${exitCodesHelp}`);
+    .addHelpText("after", `${EXAMPLES}\n${EXIT_CODES_HELP}`);
   withOutput(program, streams, isJson);
   addStoreCommands(program, streams);
   const parts = { streams, forwards };

@@ -40,15 +40,15 @@ export interface KVCluster {
   readonly pausedBy: string | null;
 }
 
-export const nodePort = 5000;
+export const NODE_PORT = 5000;
 /** A connection takes a process and the API server. A pod that is away is given up in seconds. */
 const limits: Partial<ClientLimits> = {
   ...{ timeoutMs: 30_000, readAttemptTimeoutMs: 15_000, probeTimeoutMs: 5_000 },
   attemptsMax: 8,
 };
 /** `sub` of the tokens, for the nodes' logs. */
-const user = "kubectl-kv";
-const resource = "kvclusters.kvcluster.io";
+const USER = "kubectl-kv";
+const RESOURCE = "kvclusters.kvcluster.io";
 
 export interface FoundCluster {
   readonly cluster: KVCluster;
@@ -90,7 +90,7 @@ async function acceptsPlainHttp(kubectl: Kubectl, { pods }: KVCluster): Promise<
 
 async function getCluster(kubectl: Kubectl, name: string): Promise<KVCluster> {
   try {
-    return decodeCluster(await kubectl.get(resource, name));
+    return decodeCluster(await kubectl.get(RESOURCE, name));
   } catch (error) {
     const message = error instanceof Error ? error.message : String(error);
     if (/doesn't have a resource type/.test(message)) {
@@ -98,7 +98,7 @@ async function getCluster(kubectl: Kubectl, name: string): Promise<KVCluster> {
       throw new Error(`this Kubernetes cluster has no KVClusters: ${advice}`, { cause: error });
     }
     if (!(error instanceof NotFoundError)) throw error;
-    const others = await kubectl.run("get", resource, "--output=name").catch(() => "");
+    const others = await kubectl.run("get", RESOURCE, "--output=name").catch(() => "");
     const names = others.split("\n").flatMap((line) => line.split("/")[1] ?? []);
     const known = names.length === 0 ? "this namespace has none" : `there are ${names.join(", ")}`;
     const advice = `${known}; -n names another namespace`;
@@ -161,27 +161,27 @@ export async function findAuth(
   assertNamed("--service-account", serviceAccount);
   if (serviceAccount !== undefined) {
     const args = ["create", "token", serviceAccount, `--audience=${cluster.audience}`];
-    const ask = (): Promise<string> => kubectl.run(...args).catch(explain(tokenAdvice));
+    const ask = (): Promise<string> => kubectl.run(...args).catch(explain(TOKEN_ADVICE));
     return { getToken: await keepFresh(ask) };
   }
   const secret = `${cluster.name}-auth`;
-  const document = await kubectl.get("secret", secret).catch(explain(secretAdvice));
+  const document = await kubectl.get("secret", secret).catch(explain(SECRET_ADVICE));
   const encoded: unknown = Object(document).data?.["jwt-secret"];
   if (typeof encoded !== "string") throw new Error(`the Secret ${secret} has no jwt-secret`);
   return {
     secret: withoutLineBreak(Buffer.from(encoded, "base64")),
-    user,
+    user: USER,
     grants: [{ prefix: "", verbs: ["read", "write", "admin"] }],
   };
 }
 
-const tokenAdvice =
+const TOKEN_ADVICE =
   "--service-account needs the right to create serviceaccounts/token for this account.";
-const secretAdvice =
+const SECRET_ADVICE =
   "Whoever may read this Secret is an administrator of the store. Otherwise, --service-account " +
   "NAME uses the rights that spec.auth.policies gives to a service account.";
 
-const tlsAdvice = "Whoever uses a store with TLS needs to get this ConfigMap.";
+const TLS_ADVICE = "Whoever uses a store with TLS needs to get this ConfigMap.";
 
 function explain(advice: string) {
   return (error: unknown) => {
@@ -196,7 +196,7 @@ function explain(advice: string) {
 export async function findTls(kubectl: Kubectl, { name, hasTls }: KVCluster): Promise<TlsSettings> {
   if (!hasTls) return {};
   const configMap = `${name}-ca`;
-  const document = await kubectl.get("configmap", configMap).catch(explain(tlsAdvice));
+  const document = await kubectl.get("configmap", configMap).catch(explain(TLS_ADVICE));
   const ca: unknown = Object(document).data?.["ca.crt"];
   if (typeof ca === "string") return { ca };
   throw new Error(`the ConfigMap ${configMap} has no ca.crt`);
@@ -215,7 +215,7 @@ export async function reachCluster(
 ): Promise<ReachedCluster> {
   const { cluster, flags, kubectl } = await findCluster(name, given, streams);
   const { namespace, pods, hasTls } = cluster;
-  const opening = openAny(cluster, (pod) => forwards.open(kubectl, pod, nodePort));
+  const opening = openAny(cluster, (pod) => forwards.open(kubectl, pod, NODE_PORT));
   // If both fail, the first says more.
   opening.catch(() => {});
   const auth = await findAuth(kubectl, cluster, flags);
@@ -228,7 +228,7 @@ export async function reachCluster(
     shortName: `${namespace}/${name}`,
     options: {
       endpoints: pods.map(
-        (pod) => `${hasTls ? "https" : "http"}://${hostOf(cluster, pod)}:${nodePort}`,
+        (pod) => `${hasTls ? "https" : "http"}://${hostOf(cluster, pod)}:${NODE_PORT}`,
       ),
       ...{ auth, tls },
       connect: (host, port) => forwards.connect(kubectl, host.split(".")[0] ?? "", port),

@@ -14,7 +14,7 @@ import type { Kubectl } from "./kubectl.ts";
 import { findCluster, type KVCluster, type PluginParts, reachCluster } from "./reach.ts";
 
 const POLL_MS = 2_000;
-const resource = "kvrestores.kvcluster.io";
+const RESOURCE = "kvrestores.kvcluster.io";
 
 interface RecoverFlags {
   readonly skip?: string;
@@ -171,7 +171,7 @@ function manifestOf(cluster: KVCluster, skipMembers: readonly string[], naming: 
 }
 
 async function findUnfinished(kubectl: Kubectl, { name }: KVCluster): Promise<Restore | null> {
-  const items: readonly unknown[] = Object(await kubectl.get(resource)).items;
+  const items: readonly unknown[] = Object(await kubectl.get(RESOURCE)).items;
   const isUnfinished = ({ cluster, phase }: Restore): boolean =>
     cluster === name && (phase === "Pending" || phase === "Running");
   return items.map(decodeRestore).find(isUnfinished) ?? null;
@@ -226,14 +226,14 @@ async function resume(recovery: Recovery, restore: Restore): Promise<string | nu
   if (added.length === 0) return restore.name;
   await confirm(session, flags, `Continue without the data of ${added.join(", ")}?`);
   const patch = { spec: { salvage: { skipMembers: [...restore.skipMembers, ...added] } } };
-  await kubectl.run("patch", resource, restore.name, "--type=merge", "-p", JSON.stringify(patch));
+  await kubectl.run("patch", RESOURCE, restore.name, "--type=merge", "-p", JSON.stringify(patch));
   return restore.name;
 }
 
 /** null: the API server is unreachable for now. */
 async function readRestore(kubectl: Kubectl, name: string): Promise<Restore | null> {
   try {
-    return decodeRestore(await kubectl.get(resource, name));
+    return decodeRestore(await kubectl.get(RESOURCE, name));
   } catch (error) {
     if (error instanceof KVClientError && error.code === "UNREACHABLE") return null;
     throw error;

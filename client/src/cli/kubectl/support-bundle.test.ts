@@ -10,15 +10,15 @@ import { startBackend } from "../../../testing/http/backend.ts";
 import { redactObject, redactText } from "./redaction.ts";
 
 /** Parts that a signature and a private key would have. */
-const token = "eyJhbGciOiJIUzI1NiJ9.eyJzdWIiOiJhbm4ifQ.c2lnbmF0dXJl";
-const privateKey = "-----BEGIN PRIVATE KEY-----\nTUlJRXZR\n-----END PRIVATE KEY-----";
+const TOKEN = "eyJhbGciOiJIUzI1NiJ9.eyJzdWIiOiJhbm4ifQ.c2lnbmF0dXJl";
+const PRIVATE_KEY = "-----BEGIN PRIVATE KEY-----\nTUlJRXZR\n-----END PRIVATE KEY-----";
 
 /** Places where people put secrets, or programs print them. */
 const leaks: readonly (readonly [text: string, hidden: string])[] = [
   [`{"msg":"rejected","token":"abcdefgh12345"}`, "abcdefgh12345"],
   [`Authorization: Bearer abcdefgh12345`, "abcdefgh12345"],
-  [`got ${token} from ann`, "c2lnbmF0dXJl"],
-  [`key: ${privateKey}`, "TUlJRXZR"],
+  [`got ${TOKEN} from ann`, "c2lnbmF0dXJl"],
+  [`key: ${PRIVATE_KEY}`, "TUlJRXZR"],
   ["url: https://ann:hunter2222@backups.test/store.kvsnap", "hunter2222"],
   ["url: https://backups.test/store.kvsnap?X-Amz-Signature=abcdefgh", "abcdefgh"],
   ["started with password=hunter2222", "hunter2222"],

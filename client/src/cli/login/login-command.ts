@@ -4,7 +4,7 @@ import type { Command } from "commander";
 import {
   type Context,
   findContext,
-  localContext,
+  LOCAL_CONTEXT,
   readContexts,
   replaceFile,
   writeContexts,
@@ -26,7 +26,7 @@ interface LoginFlags {
 function contextNameOf({ flags, streams }: Session): string {
   assertNamed("--context", flags.context);
   const name = currentContext(flags, streams.env);
-  if (name !== null && name !== localContext) return name;
+  if (name !== null && name !== LOCAL_CONTEXT) return name;
   const advice = "kv context add prod --endpoints https://…, then kv --context prod login";
   throw new UsageError(`people sign in to a context: ${advice}`);
 }

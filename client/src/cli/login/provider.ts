@@ -31,7 +31,7 @@ const SECOND_MS = 1_000;
 /** RFC 8628 §3.5: between two questions, and how much longer after "slow_down". */
 const INTERVAL_SECONDS = 5;
 
-const loopback = /^(localhost|127\.\d+\.\d+\.\d+|\[::1\])$/;
+const LOOPBACK = /^(localhost|127\.\d+\.\d+\.\d+|\[::1\])$/;
 
 interface RequestOptions {
   readonly signal: AbortSignal;
@@ -42,7 +42,7 @@ function requestOptions({ issuer }: Registration): RequestOptions {
   return {
     signal: AbortSignal.timeout(RESPONSE_MS),
     // A token on its way through a network needs TLS.
-    [oauth.allowInsecureRequests]: loopback.test(URL.parse(issuer)?.hostname ?? ""),
+    [oauth.allowInsecureRequests]: LOOPBACK.test(URL.parse(issuer)?.hostname ?? ""),
   };
 }
 

@@ -29,21 +29,21 @@ esac
 }
 
 /** As a script that runs the real kubectl, which has a file for as long as it runs. */
-const staying = `(trap 'rm "helper-$$"; exit' TERM; : > "helper-$$"; sleep 1000 & wait)`;
+const STAYING = `(trap 'rm "helper-$$"; exit' TERM; : > "helper-$$"; sleep 1000 & wait)`;
 
 function failOnce(i: number, err: string): string {
   return `mkdir ${i}.seen 2>/dev/null && echo "${err}" >&2 && exit 1;`;
 }
 
-const browser = `sleep 3600 > /dev/null & echo "$! browser" >> calls`;
+const BROWSER = `sleep 3600 > /dev/null & echo "$! browser" >> calls`;
 
 function linesFor(
   i: number,
   { err = "", firstErr, opensBrowser = false, stays = false }: Response,
 ): string {
   return `${firstErr === undefined ? "" : failOnce(i, firstErr)}
-  ${opensBrowser ? browser : ""}
-  cat ${i}.out; cat ${i}.err >&2; ${stays ? staying : `exit ${err === "" ? 0 : 1}`}`;
+  ${opensBrowser ? BROWSER : ""}
+  cat ${i}.out; cat ${i}.err >&2; ${stays ? STAYING : `exit ${err === "" ? 0 : 1}`}`;
 }
 
 export const secret = "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef";

@@ -20,7 +20,7 @@ import { QuestionForm } from "./question-form.tsx";
 import { Quotas } from "./quotas.tsx";
 import { GrantList, Keys, Policies } from "./rules.tsx";
 
-const refreshMs = 10_000;
+const REFRESH_MS = 10_000;
 
 function Facts({ subject, issuer, expiresAt }: AccessResponse): JSX.Element {
   return (
@@ -38,7 +38,7 @@ function Facts({ subject, issuer, expiresAt }: AccessResponse): JSX.Element {
 function Rules({ access }: { access: AccessResponse }): JSX.Element {
   const question = questionOf(route.value.query);
   const path = pathOf(question);
-  const { value, responded, error } = usePolled<AccessRules>(path, refreshMs);
+  const { value, responded, error } = usePolled<AccessRules>(path, REFRESH_MS);
   const isDead = value?.policies.some(({ warning }) => warning !== undefined) === true;
   useEffect(() => flagPage("access", isDead), [isDead]);
   if (value === null && error === null) return <Skeleton />;

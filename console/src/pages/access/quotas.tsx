@@ -5,7 +5,7 @@ import { formatBytes, formatCount } from "../../components/formats.ts";
 import { StateLabel } from "../../components/state-label.tsx";
 
 /** As `kv check` has it. */
-const almostFull = 0.9;
+const ALMOST_FULL = 0.9;
 
 interface UseProps {
   readonly used: number;
@@ -32,7 +32,7 @@ function shareOf({ keys, bytes, used }: QuotaInForce): number {
 function State({ quota }: { quota: QuotaInForce }): JSX.Element {
   const share = shareOf(quota);
   if (share >= 1) return <StateLabel tone="bad" text="Full" />;
-  if (share >= almostFull) return <StateLabel tone="warn" text="Almost full" />;
+  if (share >= ALMOST_FULL) return <StateLabel tone="warn" text="Almost full" />;
   return <StateLabel tone="ok" text="Has room" />;
 }
 

@@ -13,7 +13,7 @@ import { formatBytes, formatCount } from "../../components/formats.ts";
 import { StateLabel } from "../../components/state-label.tsx";
 
 /** Thousands of policies are possible. A question finds those that matter. */
-const shownMax = 200;
+const SHOWN_MAX = 200;
 
 export function GrantList({ grants }: { grants: readonly Grant[] }): JSX.Element {
   return (
@@ -85,7 +85,7 @@ export function Policies({ policies }: Pick<AccessRules, "policies">): JSX.Eleme
       <div class="head">
         <h2>Policies</h2>
         <span class="dim">
-          {policies.length > shownMax ? `the first ${shownMax} of ` : ""}
+          {policies.length > SHOWN_MAX ? `the first ${SHOWN_MAX} of ` : ""}
           {policies.length}
         </span>
       </div>
@@ -99,7 +99,7 @@ export function Policies({ policies }: Pick<AccessRules, "policies">): JSX.Eleme
           </tr>
         </thead>
         <tbody>
-          {policies.slice(0, shownMax).map((policy) => (
+          {policies.slice(0, SHOWN_MAX).map((policy) => (
             <PolicyRow key={policy.name} policy={policy} />
           ))}
         </tbody>

@@ -20,7 +20,7 @@ import { Load } from "./load.tsx";
 import { Members } from "./members.tsx";
 import { type HistoryRange, ranges, useHistory } from "./use-history.ts";
 
-const refreshMs = 2_000;
+const REFRESH_MS = 2_000;
 const noHistories: Histories = new Map();
 
 function chosenRange(): HistoryRange {
@@ -32,7 +32,7 @@ function chosenRange(): HistoryRange {
 
 export function ClusterPage(): JSX.Element {
   const range = chosenRange();
-  const { value: status, at, error, refresh } = usePolled<ClusterStatus>("/v1/cluster", refreshMs);
+  const { value: status, at, error, refresh } = usePolled<ClusterStatus>("/v1/cluster", REFRESH_MS);
   const known = useHistory(range);
   const histories = known?.members ?? noHistories;
   const silent = new Map(known?.silent.map(({ name, why }) => [name, why]));

@@ -88,7 +88,7 @@ export function lastOf(values: Values | undefined): number | null {
 }
 
 /** At least so much of the past is shown. */
-const shownMsMin = 300_000;
+const SHOWN_MS_MIN = 300_000;
 
 /** Where charts begin: nodes that started lately have no hour to show. */
 export function beginOf(
@@ -97,7 +97,7 @@ export function beginOf(
   nowMs: number,
 ): number {
   const firsts = Array.from(known.values(), ({ series }) => series.at[0] ?? nowMs);
-  const first = Math.min(nowMs - shownMsMin, ...firsts);
+  const first = Math.min(nowMs - SHOWN_MS_MIN, ...firsts);
   return first < nowMs - 0.9 * lengthMs ? nowMs - lengthMs : first;
 }
 

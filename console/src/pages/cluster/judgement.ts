@@ -20,10 +20,10 @@ export interface MemberRow {
 }
 
 /** One sync in a hundred takes longer: see docs/operations/runbooks/KVClusterSlowDisk.md. */
-const slowSyncMs = 250;
-const fullVolume = 0.9;
+const SLOW_SYNC_MS = 250;
+const FULL_VOLUME = 0.9;
 /** Entries; a busy follower is always a few behind. */
-const lagMax = 10_000;
+const LAG_MAX = 10_000;
 
 export interface Facts {
   readonly status: ClusterStatus;
@@ -35,14 +35,15 @@ function stateOf(row: Omit<MemberRow, "tone" | "state">, phase: string | null): 
   if (phase === null) return ["bad", "Unreachable"];
   if (phase === "corrupt") return ["bad", "Data damaged"];
   if (phase !== "serving") return ["warn", phase === "draining" ? "Draining" : "Starting"];
-  if (row.full !== null && row.full > fullVolume) return ["bad", "Disk almost full"];
-  if (row.syncMs !== null && row.syncMs > slowSyncMs) return ["warn", "Slow disk"];
-  return row.lag !== null && row.lag > lagMax ? ["warn", "Catching up"] : ["ok", "Healthy"];
+  if (row.full !== null && row.full > FULL_VOLUME) return ["bad", "Disk almost full"];
+  if (row.syncMs !== null && row.syncMs > SLOW_SYNC_MS) return ["warn", "Slow disk"];
+  return row.lag !== null && row.lag > LAG_MAX ? ["warn", "Catching up"] : ["ok", "Healthy"];
 }
 
 /**
- * Only the leader knows who is healthy. For a follower, who doesn't respond to it is gone, unless it
- * did respond, but with a certificate that the follower has no reason to trust, or with an error.
+ * Only the leader knows who is healthy. For a follower, who doesn't respond to it is gone, unless
+ * it did respond, but with a certificate that the follower has no reason to trust, or with an
+ * error.
  */
 function isResponding(silence: string | undefined): boolean {
   return silence === undefined || /certificate|answered with/.test(silence);

@@ -12,12 +12,12 @@ export interface LeadershipProps {
   readonly range: HistoryRange;
 }
 
-const marks = 4;
+const MARKS = 4;
 
 function momentLabels(fromMs: number, lengthMs: number): readonly string[] {
   const day = 86_400_000;
-  return Array.from({ length: marks }, (_, i) => {
-    const at = new Date(fromMs + (i * lengthMs) / marks);
+  return Array.from({ length: MARKS }, (_, i) => {
+    const at = new Date(fromMs + (i * lengthMs) / MARKS);
     return lengthMs > 2 * day
       ? at.toLocaleDateString("en-GB", { day: "numeric", month: "short" })
       : formatTime(at.getTime()).slice(0, 5);

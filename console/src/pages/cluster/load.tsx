@@ -8,7 +8,7 @@ import { navigate, urlOf } from "../../route.ts";
 import { alignLines, beginOf, foldLines, type Histories, type Lines, lastOf } from "./history.ts";
 import { type HistoryRange, ranges } from "./use-history.ts";
 
-const slowSyncMs = 250;
+const SLOW_SYNC_MS = 250;
 
 function formatRate(value: number): string {
   return value >= 9_999.5
@@ -77,7 +77,7 @@ function chartsOf(histories: Histories): readonly Chart[] {
   return [
     { title: "Requests", unit: "per second", format: formatRate, ...together(requests, sum) },
     { title: "Write latency", unit: "ms", format: formatMs, ...together(latency, Math.max) },
-    { title: "fsync p99", unit: "ms", format: formatMs, ...each("syncP99Ms", slowSyncMs) },
+    { title: "fsync p99", unit: "ms", format: formatMs, ...each("syncP99Ms", SLOW_SYNC_MS) },
     sizeChart("Disk used", each("diskBytes", Number.POSITIVE_INFINITY)),
     sizeChart("Memory", each("memoryBytes", Number.POSITIVE_INFINITY)),
   ];

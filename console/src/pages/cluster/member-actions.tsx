@@ -16,20 +16,20 @@ export interface MemberActionsProps {
   readonly onChanged: () => void;
 }
 
-const changeMsMax = 20_000;
+const CHANGE_MS_MAX = 20_000;
 
 function handOver(target: string | null): Promise<unknown> {
   return ask("/v1/cluster/leader", {
     method: "POST",
     json: target === null ? {} : { target },
-    timeoutMs: changeMsMax,
+    timeoutMs: CHANGE_MS_MAX,
   });
 }
 
 function remove(name: string): Promise<unknown> {
   return ask(`/v1/cluster/members/${encodeURIComponent(name)}`, {
     method: "DELETE",
-    timeoutMs: changeMsMax,
+    timeoutMs: CHANGE_MS_MAX,
   });
 }
 
@@ -57,17 +57,17 @@ function HandOver({ member, onDone }: { member: MemberRow; onDone: () => void })
   );
 }
 
-const drainMinutes = 10;
+const DRAIN_MINUTES = 10;
 
 function Drain({ member, onDone }: { member: MemberRow; onDone: () => void }): JSX.Element {
   return (
     <Dialog
-      title={`Drain ${member.name} for ${drainMinutes} minutes`}
+      title={`Drain ${member.name} for ${DRAIN_MINUTES} minutes`}
       confirm={`Drain ${member.name}`}
       onConfirm={async () => {
         const path = `/v1/cluster/members/${encodeURIComponent(member.name)}/drain`;
-        const duration = drainMinutes * 60_000;
-        await ask(`${path}?duration=${duration}`, { method: "POST", timeoutMs: changeMsMax });
+        const duration = DRAIN_MINUTES * 60_000;
+        await ask(`${path}?duration=${duration}`, { method: "POST", timeoutMs: CHANGE_MS_MAX });
       }}
       onClose={onDone}
     >
@@ -77,7 +77,7 @@ function Drain({ member, onDone }: { member: MemberRow; onDone: () => void }): J
         without a failed request.
       </p>
       <p>
-        It still serves whoever reaches it, and keeps its vote and its data. After {drainMinutes}{" "}
+        It still serves whoever reaches it, and keeps its vote and its data. After {DRAIN_MINUTES}{" "}
         minutes, or a restart, it takes new requests again.
       </p>
     </Dialog>

@@ -7,7 +7,7 @@ import { canDrain, type MemberRow } from "./judgement.ts";
 import { MemberActions } from "./member-actions.tsx";
 import { Membership, type MembershipProps } from "./membership.tsx";
 
-const none = "–";
+const NONE = "–";
 
 function formatLag(lag: number): string {
   return lag === 1 ? "1 entry" : `${formatCount(lag)} entries`;
@@ -16,7 +16,7 @@ function formatLag(lag: number): string {
 function Disk({ diskBytes, full }: MemberRow): JSX.Element {
   return (
     <>
-      {diskBytes === null ? none : formatBytes(diskBytes)}
+      {diskBytes === null ? NONE : formatBytes(diskBytes)}
       {full === null ? null : (
         <span class={full > 0.9 ? "gauge warn" : "gauge"} title="How full the volume is">
           <i style={{ width: `${100 * full}%` }} />
@@ -69,18 +69,18 @@ export function Members({ rows, operated, scheme, onChanged }: MembersProps): JS
                 <StateLabel tone={row.tone} text={row.state} />
               </td>
               <td class="num" data-l="Lag">
-                {row.lag === null ? none : formatLag(row.lag)}
+                {row.lag === null ? NONE : formatLag(row.lag)}
               </td>
               <td class={row.state === "Slow disk" ? "num warn" : "num"} data-l="fsync">
-                {row.syncMs === null ? none : `${formatMs(row.syncMs)} ms`}
+                {row.syncMs === null ? NONE : `${formatMs(row.syncMs)} ms`}
               </td>
               <td class="num" data-l="Disk">
                 <Disk {...row} />
               </td>
               <td class="num" data-l="Memory">
-                {row.memoryBytes === null ? none : formatBytes(row.memoryBytes)}
+                {row.memoryBytes === null ? NONE : formatBytes(row.memoryBytes)}
               </td>
-              <td data-l="Version">{row.version ?? none}</td>
+              <td data-l="Version">{row.version ?? NONE}</td>
               <td>
                 <MemberActions
                   member={row}

@@ -1,6 +1,6 @@
 /** How the cluster gets more or fewer members: by its operator, or by a new node that joins. */
 import type { Operated } from "@kvcluster/client/browser";
-import { memberNamePattern } from "@kvcluster/protocol";
+import { MEMBER_NAME_PATTERN } from "@kvcluster/protocol";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 import { CopyButton } from "../../components/copy-button.tsx";
@@ -19,7 +19,7 @@ function AddMember({
 }: Omit<MembershipProps, "operated"> & { readonly onClose: () => void }): JSX.Element {
   const [name, setName] = useState(() => nextName(names));
   const [host, setHost] = useState("");
-  const isFree = memberNamePattern.test(name) && !names.includes(name);
+  const isFree = MEMBER_NAME_PATTERN.test(name) && !names.includes(name);
   const place = /^[\w.-]+$/.test(host) ? host : "HOST";
   const command = `kv members add ${isFree ? name : "NAME"} ${place}:5100 ${scheme}//${place}:5000`;
   return (

@@ -12,15 +12,15 @@ export interface HistoryRange {
   readonly everyMs: number;
 }
 
-const hour = 3_600_000;
+const HOUR = 3_600_000;
 
 export const ranges: readonly HistoryRange[] = [
-  { name: "1h", title: "Last hour", lengthMs: hour, everyMs: 5_000 },
-  { name: "24h", title: "Last 24 hours", lengthMs: 24 * hour, everyMs: 120_000 },
-  { name: "14d", title: "Last 14 days", lengthMs: 336 * hour, everyMs: 1_800_000 },
+  { name: "1h", title: "Last hour", lengthMs: HOUR, everyMs: 5_000 },
+  { name: "24h", title: "Last 24 hours", lengthMs: 24 * HOUR, everyMs: 120_000 },
+  { name: "14d", title: "Last 14 days", lengthMs: 336 * HOUR, everyMs: 1_800_000 },
 ];
 
-const refreshMs = 5_000;
+const REFRESH_MS = 5_000;
 
 export interface KnownHistory {
   readonly members: Histories;
@@ -46,7 +46,7 @@ export function useHistory({ lengthMs, everyMs }: HistoryRange): KnownHistory | 
         // The sentence at the top says that updates have stopped.
         if (!(error instanceof KVClientError)) throw error;
       }
-      if (!left.signal.aborted) timer = setTimeout(() => void next(), refreshMs);
+      if (!left.signal.aborted) timer = setTimeout(() => void next(), REFRESH_MS);
     };
     void next();
     return () => {

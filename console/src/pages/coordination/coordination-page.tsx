@@ -11,7 +11,7 @@ import { StatusSentence } from "../../components/status-sentence.tsx";
 import { route, urlOf } from "../../route.ts";
 import { flagPage } from "../../shell/flags.ts";
 import { isLate, type KnownLease, type Line, type Place } from "./lines.ts";
-import { type Coordination, leasesMax, useLines } from "./use-lines.ts";
+import { type Coordination, LEASES_MAX, useLines } from "./use-lines.ts";
 import { Watches } from "./watches.tsx";
 
 function shortId(id: string): string {
@@ -110,7 +110,7 @@ function Leases({ leases, isCut }: Coordination): JSX.Element {
       <div class="head">
         <h2>Leases</h2>
         <span class="dim">
-          {isCut ? `the first ${leasesMax}` : leases.length}, soonest to expire first
+          {isCut ? `the first ${LEASES_MAX}` : leases.length}, soonest to expire first
         </span>
       </div>
       <table class="list">

@@ -26,10 +26,10 @@ export interface Line {
 }
 
 /** A lease that has used up so much of its time is renewed late: clients do so after a third. */
-const lateShare = 0.4;
+const LATE_SHARE = 0.4;
 
 export function isLate({ ttlMs, endsAt }: KnownLease, nowMs: number): boolean {
-  return endsAt - nowMs < lateShare * ttlMs;
+  return endsAt - nowMs < LATE_SHARE * ttlMs;
 }
 
 /** The names of the lines in which a lease has a place. */

@@ -6,9 +6,9 @@ import { ask } from "../../api/request.ts";
 import { type KnownLease, type Line, lineNamesOf, lineOf } from "./lines.ts";
 
 /** Each one costs a request, so longer lists are cut off here. */
-export const leasesMax = 100;
-const requestsMax = 6;
-const refreshMs = 3_000;
+export const LEASES_MAX = 100;
+const REQUESTS_MAX = 6;
+const REFRESH_MS = 3_000;
 
 export interface Coordination {
   readonly leases: readonly KnownLease[];
@@ -30,7 +30,7 @@ async function askAll<T, R>(
       if (response !== null) found.set(next[0], response);
     }
   };
-  await Promise.all(Array.from({ length: requestsMax }, work));
+  await Promise.all(Array.from({ length: REQUESTS_MAX }, work));
   return [...found].sort(([a], [b]) => a - b).map(([, response]) => response);
 }
 
@@ -58,14 +58,14 @@ async function askLine(
 
 async function askEverything(signal: AbortSignal): Promise<Coordination> {
   const list = await ask<LeaseList>("/v1/leases", { signal });
-  const ids = list.leases.slice(0, leasesMax).map(({ id }) => id);
+  const ids = list.leases.slice(0, LEASES_MAX).map(({ id }) => id);
   const leases = await askAll(ids, (id) => askLease(id, signal));
   const byId = new Map(leases.map((lease) => [lease.id, lease]));
   const names = [...new Set(leases.flatMap(lineNamesOf))].sort();
   const lines = await askAll(names, (name) => askLine(name, byId, signal));
   return {
     leases: leases.toSorted((a, b) => a.endsAt - b.endsAt),
-    isCut: list.leases.length > leasesMax || list.next !== undefined,
+    isCut: list.leases.length > LEASES_MAX || list.next !== undefined,
     lines: lines.filter(({ places }) => places.length > 0),
   };
 }
@@ -88,7 +88,7 @@ export function useLines(): KnownCoordination {
         if (!(error instanceof KVClientError)) throw error;
         setKnown(({ value }) => ({ value, error }));
       }
-      if (!left.signal.aborted) timer = setTimeout(() => void next(), refreshMs);
+      if (!left.signal.aborted) timer = setTimeout(() => void next(), REFRESH_MS);
     };
     void next();
     return () => {

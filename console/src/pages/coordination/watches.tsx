@@ -6,9 +6,9 @@ import { formatCount, formatSubject } from "../../components/formats.ts";
 import { StateLabel } from "../../components/state-label.tsx";
 import { describeCount } from "./watch-count.ts";
 
-const refreshMs = 5_000;
+const REFRESH_MS = 5_000;
 /** Whoever reads changes as they happen is always a few behind. */
-const behindMax = 1_000;
+const BEHIND_MAX = 1_000;
 
 function showKey({ key, keyBase64 }: JsonKey): string {
   return key ?? `base64:${keyBase64}`;
@@ -42,7 +42,7 @@ function rowsOf({ name, groups }: MemberWatches): readonly Row[] {
 }
 
 function isLate({ behind }: Row): boolean {
-  return behind > behindMax;
+  return behind > BEHIND_MAX;
 }
 
 function nameOf({ client, issuer, keys, member }: Row): string {
@@ -55,7 +55,7 @@ function compare(a: Row, b: Row): number {
 }
 
 export function Watches(): JSX.Element | null {
-  const { value } = usePolled<ClusterWatches>("/v1/cluster/watches", refreshMs);
+  const { value } = usePolled<ClusterWatches>("/v1/cluster/watches", REFRESH_MS);
   if (value === null) return null;
   const rows = value.members.flatMap(rowsOf).sort(compare);
   if (rows.length === 0 && value.silent.length === 0) return null;

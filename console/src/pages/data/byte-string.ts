@@ -10,12 +10,12 @@ export type ByteString = string;
 const encoder = new TextEncoder();
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 /** More arguments than that overflow the stack. */
-const charsAtOnce = 8_192;
+const CHARS_AT_ONCE = 8_192;
 
 export function fromBytes(bytes: Uint8Array): ByteString {
   let text = "";
-  for (let at = 0; at < bytes.length; at += charsAtOnce) {
-    text += String.fromCharCode(...bytes.subarray(at, at + charsAtOnce));
+  for (let at = 0; at < bytes.length; at += CHARS_AT_ONCE) {
+    text += String.fromCharCode(...bytes.subarray(at, at + CHARS_AT_ONCE));
   }
   return text;
 }

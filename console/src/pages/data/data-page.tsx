@@ -1,6 +1,6 @@
 /**
- * The keys of the cluster: directories, the keys in one of them, and one key. What is shown is in the
- * address, so that each key has a link.
+ * The keys of the cluster: directories, the keys in one of them, and one key. What is shown is in
+ * the address, so that each key has a link.
  */
 import { useSignal } from "@preact/signals";
 import type { JSX } from "preact";

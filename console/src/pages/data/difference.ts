@@ -4,11 +4,11 @@ import type { CodeLine } from "../../components/code-view.tsx";
 import { type ByteString, toText } from "./byte-string.ts";
 import { flattenJson, formatOf, textIn } from "./value-format.ts";
 
-const contextLines = 3;
+const CONTEXT_LINES = 3;
 /** The search takes the square of it: two long texts without a common line would take minutes. */
-const changedLinesMax = 1_000;
-const linesMax = 1_000;
-const wordsMax = 80;
+const CHANGED_LINES_MAX = 1_000;
+const LINES_MAX = 1_000;
+const WORDS_MAX = 80;
 
 const kinds: Readonly<Record<string, Pick<CodeLine, "mark" | "kind">>> = {
   "+": { mark: "+", kind: "add" },
@@ -22,8 +22,8 @@ export function diffLines(before: ByteString, after: ByteString): readonly CodeL
   const texts = [before, after].map((value) => textIn(value, format === other ? format : "text"));
   const [from = "", to = ""] = texts;
   const patch = structuredPatch("", "", from, to, "", "", {
-    context: contextLines,
-    maxEditLength: changedLinesMax,
+    context: CONTEXT_LINES,
+    maxEditLength: CHANGED_LINES_MAX,
   });
   if (patch === undefined) return null;
   return patch.hunks
@@ -33,7 +33,7 @@ export function diffLines(before: ByteString, after: ByteString): readonly CodeL
         .filter((line) => !line.startsWith("\\"))
         .map((line) => ({ text: line.slice(1), mark: "", ...kinds[line.charAt(0)] })),
     ])
-    .slice(0, linesMax);
+    .slice(0, LINES_MAX);
 }
 
 function describeMembers(before: string, after: string): readonly string[] {
@@ -62,5 +62,5 @@ export function describeChange(before: ByteString | null, after: ByteString): st
   }
   const words = describeMembers(old, now).join(", ");
   if (words === "") return "written differently";
-  return words.length > wordsMax ? `${words.slice(0, wordsMax)}…` : words;
+  return words.length > WORDS_MAX ? `${words.slice(0, WORDS_MAX)}…` : words;
 }

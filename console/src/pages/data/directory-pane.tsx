@@ -15,11 +15,11 @@ import type { Place } from "./place.ts";
 import { PrefixChanges } from "./prefix-changes.tsx";
 
 /** A tab holds all of it at once; the kv command holds a page. */
-const transferCharsMax = 64 * 1_024 * 1_024;
+const TRANSFER_CHARS_MAX = 64 * 1_024 * 1_024;
 
 function tooLarge(verb: "export" | "import"): Error {
   return new Error(
-    `This is more than ${formatBytes(transferCharsMax)}. Use kv ${verb} in a terminal.`,
+    `This is more than ${formatBytes(TRANSFER_CHARS_MAX)}. Use kv ${verb} in a terminal.`,
   );
 }
 
@@ -31,7 +31,7 @@ async function exportKeys(prefix: ByteString, at: number | null): Promise<void> 
     const line = toLine(item);
     lines.push(line);
     chars += line.length;
-    if (chars > transferCharsMax) throw tooLarge("export");
+    if (chars > TRANSFER_CHARS_MAX) throw tooLarge("export");
   }
   const name = showBytes(prefix)
     .replace(/[^\w.-]+/g, "-")
@@ -40,7 +40,7 @@ async function exportKeys(prefix: ByteString, at: number | null): Promise<void> 
 }
 
 async function readFile(file: File): Promise<readonly BatchOperation[]> {
-  if (file.size > transferCharsMax) throw tooLarge("import");
+  if (file.size > TRANSFER_CHARS_MAX) throw tooLarge("import");
   return parseLines(decodeFile(await file.arrayBuffer()));
 }
 

@@ -8,9 +8,9 @@ import { messageOf } from "../../api/words.ts";
 import type { ByteString } from "./byte-string.ts";
 import { readKey, type StoredValue } from "./stored-key.ts";
 
-const versionsMax = 25;
+const VERSIONS_MAX = 25;
 /** Of their values: a browser's tab must not hold a hundred versions of a large one. */
-const bytesMax = 8 * 1_024 * 1_024;
+const BYTES_MAX = 8 * 1_024 * 1_024;
 
 export interface History {
   readonly versions: readonly StoredValue[];
@@ -52,7 +52,7 @@ export function useHistory(key: ByteString, latest: StoredValue): History {
         else {
           versions.push(older);
           bytes += older.value.length;
-          const isFull = versions.length >= versionsMax || bytes >= bytesMax;
+          const isFull = versions.length >= VERSIONS_MAX || bytes >= BYTES_MAX;
           if (isFull)
             end = `Older versions: kv history, or a link with at=${older.modRevision - 1}.`;
         }

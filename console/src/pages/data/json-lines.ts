@@ -79,8 +79,8 @@ export function parseLines(text: string): readonly BatchOperation[] {
   });
 }
 
-const batchOperationsMax = 128;
-const batchCharsMax = 1_048_576;
+const BATCH_OPERATIONS_MAX = 128;
+const BATCH_CHARS_MAX = 1_048_576;
 
 /** What one request takes at a time. No key is in a batch twice. */
 export function toBatches(
@@ -93,8 +93,8 @@ export function toBatches(
     const length = operation.type === "put" ? operation.value.length : 0;
     const last = batches.at(-1);
     const key = fromJson(operation);
-    const fits = last !== undefined && last.length < batchOperationsMax && !keys.has(key);
-    if (fits && chars + length <= batchCharsMax) {
+    const fits = last !== undefined && last.length < BATCH_OPERATIONS_MAX && !keys.has(key);
+    if (fits && chars + length <= BATCH_CHARS_MAX) {
       last.push(operation);
       chars += length;
     } else {

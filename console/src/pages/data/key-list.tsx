@@ -17,9 +17,9 @@ import type { Place } from "./place.ts";
 import { summarize } from "./value-format.ts";
 
 /** Rows that are shown as gray bars while the next page is on its way. */
-const waitingRows = 4;
+const WAITING_ROWS = 4;
 /** The next page is asked for when so few rows are left below. */
-const rowsAhead = 60;
+const ROWS_AHEAD = 60;
 
 function placeOfRow(place: Place, row: LevelRow): Place {
   return row.type === "directory"
@@ -112,7 +112,7 @@ export function KeyList({ place, level, filter, onRefresh, actions }: KeyListPro
   const { length } = rows;
   const onRange = useCallback(
     (_: number, last: number) => {
-      if (last + rowsAhead >= length) shown.loadMore();
+      if (last + ROWS_AHEAD >= length) shown.loadMore();
     },
     [shown, length],
   );
@@ -144,7 +144,7 @@ export function KeyList({ place, level, filter, onRefresh, actions }: KeyListPro
         <DataTable
           label="Keys"
           columns={columnsOf(place)}
-          count={length + (isComplete || error !== null ? 0 : waitingRows)}
+          count={length + (isComplete || error !== null ? 0 : WAITING_ROWS)}
           rowAt={(index) => rows[index]}
           keyOf={({ id }) => id}
           onRange={onRange}

@@ -1,10 +1,10 @@
 /**
- * The rows of one directory: its keys and the directories in it, in the order of their bytes. Pages come
- * one after the other, and changes arrive for what is known already. Pure.
+ * The rows of one directory: its keys and the directories in it, in the order of their bytes. Pages
+ * come one after the other, and changes arrive for what is known already. Pure.
  */
 import type { ListItem, ListPage, WatchedChange } from "@kvcluster/protocol";
 import { type ByteString, fromJson } from "./byte-string.ts";
-import { delimiter } from "./place.ts";
+import { DELIMITER } from "./place.ts";
 
 export type LevelRow =
   /** Keys begin with `id`, which ends with the delimiter. */
@@ -37,8 +37,8 @@ export function placeOf(rows: readonly LevelRow[], id: ByteString): number {
 /** The row that a key is in. @param begin what all keys of the list begin with */
 function rowOf(change: WatchedChange, begin: ByteString): LevelRow {
   const id = fromJson(change);
-  const end = id.indexOf(delimiter, begin.length);
-  if (end !== -1) return { type: "directory", id: id.slice(0, end + delimiter.length) };
+  const end = id.indexOf(DELIMITER, begin.length);
+  if (end !== -1) return { type: "directory", id: id.slice(0, end + DELIMITER.length) };
   const { modRevision = 0, createRevision = 0, version = 0 } = change;
   return { type: "key", id, item: { ...change, modRevision, createRevision, version } };
 }

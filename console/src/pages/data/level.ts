@@ -1,6 +1,6 @@
 /**
- * One directory as it's shown: loads page after page as somebody scrolls, and follows its changes. All
- * pages are of one revision, and changes begin right after it, so that nothing is missed.
+ * One directory as it's shown: loads page after page as somebody scrolls, and follows its changes.
+ * All pages are of one revision, and changes begin right after it, so that nothing is missed.
  */
 import type { ListPage, WatchedChange } from "@kvcluster/protocol";
 import { computed, type ReadonlySignal, type Signal, signal } from "@preact/signals";
@@ -10,13 +10,13 @@ import { watch } from "../../api/watch.ts";
 import { type ByteString, fromJson, inQuery } from "./byte-string.ts";
 import { applyChanges, type KnownRows, rowsOf } from "./level-rows.ts";
 
-const pageRows = 200;
+const PAGE_ROWS = 200;
 /** Changes are shown together, so that a busy directory doesn't keep the browser busy. */
-const gatherMs = 150;
+const GATHER_MS = 150;
 /** Nobody can read more at a time. Then the list is only as current as its last refresh. */
-const gatheredMax = 500;
+const GATHERED_MAX = 500;
 /** Changes of rows that no page has shown yet. */
-const aheadMax = 2_000;
+const AHEAD_MAX = 2_000;
 
 export interface LevelState extends KnownRows {
   /** Of the pages; null: none is here yet. */
@@ -85,7 +85,7 @@ export class Level {
     const { begin, at } = this.#options;
     const isFirst = this.#next === null;
     const parameters = [
-      `prefix=${inQuery(begin)}&delimiter=%2F&limit=${pageRows}`,
+      `prefix=${inQuery(begin)}&delimiter=%2F&limit=${PAGE_ROWS}`,
       ...(this.#next === null ? [] : [`continue=${this.#next}`]),
       ...(at === null || this.#next !== null ? [] : [`revision=${at}`]),
     ];
@@ -108,13 +108,13 @@ export class Level {
       for await (const told of watch(range, { revision: revision + 1, signal })) {
         const { changes } = told;
         if (changes.length === 0) continue;
-        if (this.#gathered.length === 0) setTimeout(() => this.#apply(), gatherMs);
+        if (this.#gathered.length === 0) setTimeout(() => this.#apply(), GATHER_MS);
         this.#gathered.push(...changes);
         for (const change of changes) {
           const existedAt = told.revision - (change.type === "delete" ? 1 : 0);
           this.#gatheredAt.set(fromJson(change), existedAt);
         }
-        if (this.#gathered.length > gatheredMax || this.#ahead.size > aheadMax) break;
+        if (this.#gathered.length > GATHERED_MAX || this.#ahead.size > AHEAD_MAX) break;
       }
     } catch {
       // The list says that it isn't live any more; reading it again shows why.

@@ -3,13 +3,13 @@ import type { ListItem, ListPage } from "@kvcluster/protocol";
 import { ask } from "../../api/request.ts";
 import { type ByteString, inQuery } from "./byte-string.ts";
 
-const pageRows = 1_000;
+const PAGE_ROWS = 1_000;
 
 /** @param at null: now */
 export async function* listAll(prefix: ByteString, at: number | null): AsyncGenerator<ListItem> {
   let rest = at === null ? "" : `&revision=${at}`;
   for (;;) {
-    const page = await ask<ListPage>(`/v1/kv?prefix=${inQuery(prefix)}&limit=${pageRows}${rest}`);
+    const page = await ask<ListPage>(`/v1/kv?prefix=${inQuery(prefix)}&limit=${PAGE_ROWS}${rest}`);
     yield* page.items;
     if (page.continue === undefined) return;
     rest = `&continue=${page.continue}`;

@@ -1,12 +1,12 @@
 /**
- * What the data page shows, as its address has it: a directory, maybe one of its keys, maybe as they
- * were at an earlier revision. Pure.
+ * What the data page shows, as its address has it: a directory, maybe one of its keys, maybe as
+ * they were at an earlier revision. Pure.
  */
 import type { Grant } from "@kvcluster/protocol";
 import { type ByteString, fromText, toText } from "./byte-string.ts";
 
 /** Prefixes end with it, as directories do. */
-export const delimiter = "/";
+export const DELIMITER = "/";
 
 export interface Place {
   /** Of the keys that are listed. */
@@ -21,7 +21,7 @@ export interface Place {
 
 /** The directory that a key is listed in; it can end with the delimiter itself. */
 export function directoryOf(key: ByteString): ByteString {
-  return key.slice(0, key.lastIndexOf(delimiter) + 1);
+  return key.slice(0, key.lastIndexOf(DELIMITER) + 1);
 }
 
 /** The directory around a directory. */

@@ -8,9 +8,9 @@ import { DiffView } from "./diff-view.tsx";
 import { listAll } from "./list-all.ts";
 
 /** The tab holds the keys and values of both revisions. */
-const comparedKeysMax = 20_000;
-const comparedCharsMax = 32 * 1_024 * 1_024;
-const shownMax = 200;
+const COMPARED_KEYS_MAX = 20_000;
+const COMPARED_CHARS_MAX = 32 * 1_024 * 1_024;
+const SHOWN_MAX = 200;
 
 interface Change {
   /** The key without the prefix. */
@@ -30,7 +30,7 @@ async function readValues(
     const value = atob(item.value ?? "");
     values.set(fromJson(item).slice(prefix.length), value);
     chars += value.length;
-    if (values.size > comparedKeysMax || chars > comparedCharsMax) {
+    if (values.size > COMPARED_KEYS_MAX || chars > COMPARED_CHARS_MAX) {
       throw new Error("This prefix is too large. Compare two files of kv export --revision.");
     }
   }
@@ -69,7 +69,7 @@ function ChangeRow({ name, before, after }: Change): JSX.Element {
 function describe(count: number): string {
   return (
     (count === 1 ? "1 key differs." : `${formatCount(count)} keys differ.`) +
-    (count > shownMax ? ` These are the first ${shownMax}.` : "")
+    (count > SHOWN_MAX ? ` These are the first ${SHOWN_MAX}.` : "")
   );
 }
 
@@ -107,7 +107,7 @@ export function PrefixChanges({ prefix, at }: { prefix: ByteString; at: number }
       <p class="note" aria-live="polite">
         {result.value ?? "Comparing…"}
       </p>
-      {changes.value.slice(0, shownMax).map((change) => (
+      {changes.value.slice(0, SHOWN_MAX).map((change) => (
         <ChangeRow key={change.name} {...change} />
       ))}
     </section>

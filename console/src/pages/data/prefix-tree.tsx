@@ -1,6 +1,6 @@
 /**
- * Directories as a tree. Each is read when it's opened: a directory costs one request, however many keys
- * are in it.
+ * Directories as a tree. Each is read when it's opened: a directory costs one request, however many
+ * keys are in it.
  */
 import type { ListPage } from "@kvcluster/protocol";
 import { type Signal, useSignal } from "@preact/signals";
@@ -12,8 +12,8 @@ import { type ByteString, fromJson, inQuery, showBytes } from "./byte-string.ts"
 import { linkTo, roots } from "./links.ts";
 import { type Place, parentOf } from "./place.ts";
 
-const refreshMs = 15_000;
-const rowsMax = 1_000;
+const REFRESH_MS = 15_000;
+const ROWS_MAX = 1_000;
 
 interface DirectoryProps {
   readonly prefix: ByteString;
@@ -24,8 +24,8 @@ interface DirectoryProps {
 
 function Directories({ prefix, depth, place, opened }: DirectoryProps): JSX.Element | null {
   const revision = place.at === null ? "" : `&revision=${place.at}`;
-  const query = `prefix=${inQuery(prefix)}&delimiter=%2F&keysOnly=true&limit=${rowsMax}`;
-  const { value, error } = usePolled<ListPage>(`/v1/kv?${query}${revision}`, refreshMs);
+  const query = `prefix=${inQuery(prefix)}&delimiter=%2F&keysOnly=true&limit=${ROWS_MAX}`;
+  const { value, error } = usePolled<ListPage>(`/v1/kv?${query}${revision}`, REFRESH_MS);
   if (value === null) return error === null ? <Skeleton /> : <p class="empty">{error.message}</p>;
   const directories = (value.prefixes ?? []).map(fromJson);
   if (directories.length === 0 && value.continue === undefined) return null;

@@ -36,13 +36,13 @@ export function formatOf(value: ByteString): ValueFormat {
   return isYaml(text) ? "yaml" : "text";
 }
 
-const jsonTokens = /"(?:[^"\\]|\\.)*"|[{}[\]:,]|[^\s{}[\]:,"]+/g;
+const JSON_TOKENS = /"(?:[^"\\]|\\.)*"|[{}[\]:,]|[^\s{}[\]:,"]+/g;
 /** Lists that fit stay on one line. */
-const lineCharsMax = 60;
+const LINE_CHARS_MAX = 60;
 
 /** JSON without the spaces between its tokens. */
 export function compactJson(text: string): string {
-  return (text.match(jsonTokens) ?? []).join("");
+  return (text.match(JSON_TOKENS) ?? []).join("");
 }
 
 function spaced(tokens: readonly string[]): string {
@@ -53,7 +53,7 @@ function spaced(tokens: readonly string[]): string {
 function shortEnd(tokens: readonly string[], from: number): number {
   if (tokens[from] !== "[") return -1;
   let length = 0;
-  for (let at = from + 1; length <= lineCharsMax; at += 1) {
+  for (let at = from + 1; length <= LINE_CHARS_MAX; at += 1) {
     const token = tokens[at] ?? "{";
     if (token === "]") return at;
     if (token === "[" || token === "{") return -1;
@@ -64,7 +64,7 @@ function shortEnd(tokens: readonly string[], from: number): number {
 
 /** JSON with one member on a line. */
 export function indentJson(text: string): string {
-  const tokens = text.match(jsonTokens) ?? [];
+  const tokens = text.match(JSON_TOKENS) ?? [];
   const parts: string[] = [];
   let depth = 0;
   const newLine = (): string => `\n${"  ".repeat(depth)}`;
@@ -88,15 +88,15 @@ export function indentJson(text: string): string {
   return parts.join("");
 }
 
-const hexRowBytes = 16;
+const HEX_ROW_BYTES = 16;
 
 function toHex(value: ByteString): string {
   const rows: string[] = [];
-  for (let at = 0; at < value.length; at += hexRowBytes) {
-    const row = value.slice(at, at + hexRowBytes);
+  for (let at = 0; at < value.length; at += HEX_ROW_BYTES) {
+    const row = value.slice(at, at + HEX_ROW_BYTES);
     const codes = [...row].map((char) => char.charCodeAt(0).toString(16).padStart(2, "0"));
     const place = at.toString(16).padStart(6, "0");
-    const hex = codes.join(" ").padEnd(hexRowBytes * 3);
+    const hex = codes.join(" ").padEnd(HEX_ROW_BYTES * 3);
     rows.push(`${place}  ${hex} ${row.replace(/[^\x20-\x7e]/g, "·")}`);
   }
   return rows.join("\n");
@@ -120,8 +120,8 @@ export function beginOf(value: ByteString, bytesMax: number): ByteString {
     : value.slice(0, bytesMax).replace(/[\xc0-\xff][\x80-\xbf]*$/, "");
 }
 
-const summaryBytesMax = 4_096;
-const summaryCharsMax = 160;
+const SUMMARY_BYTES_MAX = 4_096;
+const SUMMARY_CHARS_MAX = 160;
 
 function unquoted(token: string): string {
   return token.startsWith('"') ? String(JSON.parse(token)) : token;
@@ -129,7 +129,7 @@ function unquoted(token: string): string {
 
 /** Each value in valid JSON, under its path: `rollout.percent` → `25`. Lists count as values. */
 export function flattenJson(text: string): ReadonlyMap<string, string> {
-  const tokens = text.match(jsonTokens) ?? [];
+  const tokens = text.match(JSON_TOKENS) ?? [];
   const values = new Map<string, string>();
   /** Names of the objects around, each with a dot. */
   const path: string[] = [];
@@ -176,12 +176,12 @@ function summarizeJson(text: string): string {
 
 /** A value on one line of a table. */
 export function summarize(value: ByteString): string {
-  const begin = value.slice(0, summaryBytesMax);
-  const text = value.length > summaryBytesMax ? null : toText(value);
+  const begin = value.slice(0, SUMMARY_BYTES_MAX);
+  const text = value.length > SUMMARY_BYTES_MAX ? null : toText(value);
   const summary =
     text !== null && /^\s*[{[]/.test(text) && isJson(text)
       ? showText(summarizeJson(text))
       : // Not \s, which has a byte of many letters, such as "à".
-        showBytes(beginOf(begin.replace(/[\t-\r ]+/g, " "), summaryCharsMax));
-  return summary.slice(0, summaryCharsMax);
+        showBytes(beginOf(begin.replace(/[\t-\r ]+/g, " "), SUMMARY_CHARS_MAX));
+  return summary.slice(0, SUMMARY_CHARS_MAX);
 }

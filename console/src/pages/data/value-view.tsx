@@ -8,10 +8,10 @@ import type { Language } from "../../components/highlight.ts";
 import { type ByteString, toText } from "./byte-string.ts";
 import { beginOf, formatNames, formatOf, textIn, type ValueFormat } from "./value-format.ts";
 
-const linesMax = 1_000;
-const lineCharsMax = 2_000;
+const LINES_MAX = 1_000;
+const LINE_CHARS_MAX = 2_000;
 /** Of the value: the rest wouldn't be seen anyway. */
-const bytesMax = 128 * 1_024;
+const BYTES_MAX = 128 * 1_024;
 
 function choicesOf(value: ByteString): readonly ValueFormat[] {
   const found = formatOf(value);
@@ -30,11 +30,11 @@ interface Shown {
 
 function cut(value: ByteString, format: ValueFormat): Shown {
   // Half of a document can't be set out; half of a text or of bytes is as good as the whole.
-  const part = beginOf(value, bytesMax);
+  const part = beginOf(value, BYTES_MAX);
   const isWhole = part.length === value.length;
   const lines = textIn(part, isWhole || format === "hex" ? format : "text").split("\n");
-  const isLong = lines.length > linesMax || lines.some((line) => line.length > lineCharsMax);
-  const kept = lines.slice(0, linesMax).map((line) => line.slice(0, lineCharsMax));
+  const isLong = lines.length > LINES_MAX || lines.some((line) => line.length > LINE_CHARS_MAX);
+  const kept = lines.slice(0, LINES_MAX).map((line) => line.slice(0, LINE_CHARS_MAX));
   return { text: kept.join("\n"), isCut: !isWhole || isLong };
 }
 

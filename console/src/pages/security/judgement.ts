@@ -6,9 +6,9 @@ import { formatCount, formatDuration } from "../../components/formats.ts";
 import type { Tone } from "../../components/status-sentence.tsx";
 
 /** As in the alert KVClusterCertificateExpiring: it should have been renewed by then. */
-const lifetimeLeftMin = 0.2;
+const LIFETIME_LEFT_MIN = 0.2;
 /** Answers of other members can take 2 s, and tokens allow 30 s. */
-const clockMsMax = 10_000;
+const CLOCK_MS_MAX = 10_000;
 
 export interface CertificateRow {
   readonly member: string;
@@ -28,7 +28,7 @@ function stateOf(
   if (nowMs < fromMs) return { tone: "bad", state: "Not valid yet" };
   if (nowMs > endsAt) return { tone: "bad", state: "Expired" };
   if (isStale) return { tone: "warn", state: "Not replaced" };
-  const isLate = endsAt - nowMs < lifetimeLeftMin * (endsAt - fromMs);
+  const isLate = endsAt - nowMs < LIFETIME_LEFT_MIN * (endsAt - fromMs);
   return isLate ? { tone: "warn", state: "Expires soon" } : { tone: "ok", state: "Valid" };
 }
 
@@ -113,7 +113,7 @@ function findWrongClocks(members: readonly MemberSecurity[]): Finding[] {
   const middle = times[Math.floor((times.length - 1) / 2)] ?? 0;
   return members.flatMap(({ name, time }) => {
     const ahead = Date.parse(time) - middle;
-    if (Math.abs(ahead) <= clockMsMax) return [];
+    if (Math.abs(ahead) <= CLOCK_MS_MAX) return [];
     const where = ahead > 0 ? "ahead of" : "behind";
     return [
       {

@@ -17,7 +17,7 @@ import { EncryptionKeys } from "./encryption-keys.tsx";
 import { findProblems, summarize } from "./judgement.ts";
 import { Limits } from "./limits.tsx";
 
-const refreshMs = 5_000;
+const REFRESH_MS = 5_000;
 
 /** The response before: rates are differences. */
 function useBefore(value: ClusterSecurity | null): ClusterSecurity | null {
@@ -27,8 +27,8 @@ function useBefore(value: ClusterSecurity | null): ClusterSecurity | null {
 }
 
 export function SecurityPage(): JSX.Element {
-  const { value: status } = usePolled<ClusterStatus>("/v1/cluster", refreshMs);
-  const { value, at, error } = usePolled<ClusterSecurity>("/v1/cluster/security", refreshMs);
+  const { value: status } = usePolled<ClusterStatus>("/v1/cluster", REFRESH_MS);
+  const { value, at, error } = usePolled<ClusterSecurity>("/v1/cluster/security", REFRESH_MS);
   const before = useBefore(value);
   const problems = value === null ? [] : findProblems(value);
   const isFlagged = problems.length > 0;

@@ -29,7 +29,7 @@ import { type Call, callerOf, type Method, unary } from "./method.ts";
 import { etcdError, etcdErrors } from "./status.ts";
 
 /** Of etcd, whose API this is: clients use what this version has. */
-const apiVersion = "3.7.0";
+const API_VERSION = "3.7.0";
 
 function headerOf(call: Call) {
   return toHeader(call.service.gate.positionFor(callerOf(call)));
@@ -41,7 +41,7 @@ function status(_: StatusRequest, call: Call): StatusResponse {
   const bytes = BigInt(stateBytes);
   return {
     header: toHeader(position),
-    version: apiVersion,
+    version: API_VERSION,
     dbSize: bytes,
     dbSizeInUse: bytes,
     dbSizeQuota: 0n,
@@ -51,7 +51,7 @@ function status(_: StatusRequest, call: Call): StatusResponse {
     raftTerm: BigInt(term),
     errors: leaderId === 0 ? [etcdErrors.noLeader[1]] : [],
     isLearner,
-    storageVersion: apiVersion,
+    storageVersion: API_VERSION,
   };
 }
 

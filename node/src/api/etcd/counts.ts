@@ -1,11 +1,12 @@
 /**
- * How many keys follow a page. Long lists are read page by page, each response has the number of all
- * keys from its start on, and to count them again each time would take longer than the list itself.
+ * How many keys follow a page. Long lists are read page by page, each response has the number of
+ * all keys from its start on, and to count them again each time would take longer than the list
+ * itself.
  */
 import { LRUCache } from "lru-cache";
 
 /** Lists that clients read at the same time. */
-const listsMax = 1000;
+const LISTS_MAX = 1000;
 
 interface Rest {
   readonly revision: number;
@@ -18,7 +19,7 @@ function nameOf({ revision, start, end }: Rest): string {
 }
 
 export class Counts {
-  readonly #known = new LRUCache<string, number>({ max: listsMax });
+  readonly #known = new LRUCache<string, number>({ max: LISTS_MAX });
 
   /** Undefined if nobody has read the page before. */
   find(rest: Rest): number | undefined {

@@ -4,11 +4,11 @@ import { LRUCache } from "lru-cache";
 import type { Change } from "../../service/index.ts";
 import { toKeyValue } from "./keys.ts";
 
-const keptEventsMax = 256;
-const keptEventBytesMax = 4_096;
+const KEPT_EVENTS_MAX = 256;
+const KEPT_EVENT_BYTES_MAX = 4_096;
 
-const keptWithPrevious = new LRUCache<Change, Promise<Event>>({ max: keptEventsMax });
-const keptWithoutPrevious = new LRUCache<Change, Promise<Event>>({ max: keptEventsMax });
+const keptWithPrevious = new LRUCache<Change, Promise<Event>>({ max: KEPT_EVENTS_MAX });
+const keptWithoutPrevious = new LRUCache<Change, Promise<Event>>({ max: KEPT_EVENTS_MAX });
 
 async function toEvent(change: Change, withPrevious: boolean): Promise<Event> {
   const [current, previous] = [
@@ -39,7 +39,7 @@ export async function addEvent(
   try {
     const event = await reading;
     const bytes = bytesOf(event);
-    if (bytes > keptEventBytesMax) kept.delete(change);
+    if (bytes > KEPT_EVENT_BYTES_MAX) kept.delete(change);
     list.push(event);
     return bytes;
   } catch (error) {

@@ -19,11 +19,11 @@ import { type Call, callerOf, type Method, streaming, unary } from "./method.ts"
 import { GrpcError, statusCodes } from "./status.ts";
 
 /** As etcd. */
-const secondsMin = 2n;
-const secondsMax = 9_000_000_000n;
-const leasesPerPage = 1000;
+const SECONDS_MIN = 2n;
+const SECONDS_MAX = 9_000_000_000n;
+const LEASES_PER_PAGE = 1000;
 /** Takes some 10 ms of the event loop. */
-const renewalsPerBatchMax = 2048;
+const RENEWALS_PER_BATCH_MAX = 2048;
 
 function positionOf(call: Call): Position {
   return call.service.gate.positionFor(callerOf(call));
@@ -34,10 +34,10 @@ function toSeconds(ms: number): bigint {
 }
 
 async function grant(request: LeaseGrantRequest, call: Call): Promise<LeaseGrantResponse> {
-  if (request.TTL > secondsMax) {
+  if (request.TTL > SECONDS_MAX) {
     throw new GrpcError(statusCodes.outOfRange, "etcdserver: too large lease TTL");
   }
-  const seconds = request.TTL < secondsMin ? secondsMin : request.TTL;
+  const seconds = request.TTL < SECONDS_MIN ? SECONDS_MIN : request.TTL;
   const wanted = request.ID === 0n ? null : fromInt64(request.ID);
   const id = await call.service.leases.grant(callerOf(call), wanted, Number(seconds) * 1000);
   return { header: toHeader(positionOf(call)), ID: toInt64(id), TTL: seconds, error: "" };
@@ -64,7 +64,7 @@ async function keepAlive(
   send: (response: LeaseKeepAliveResponse) => Promise<void>,
   call: Call,
 ): Promise<void> {
-  for await (const batch of inBatches(requests, renewalsPerBatchMax)) {
+  for await (const batch of inBatches(requests, RENEWALS_PER_BATCH_MAX)) {
     const caller = callerOf(call);
     const ids = batch.map(({ ID }) => fromInt64(ID));
     const { remainingMs, revision } = await call.service.leases
@@ -109,10 +109,10 @@ async function list(_: LeaseLeasesRequest, call: Call): Promise<LeaseLeasesRespo
   const leases: { readonly ID: bigint }[] = [];
   let from = 1n;
   while (!call.client.destroyed) {
-    const page = await call.service.leases.list(callerOf(call), from, leasesPerPage);
+    const page = await call.service.leases.list(callerOf(call), from, LEASES_PER_PAGE);
     for (const { id } of page) leases.push({ ID: toInt64(id) });
     const last = page.at(-1);
-    if (last === undefined || page.length < leasesPerPage) break;
+    if (last === undefined || page.length < LEASES_PER_PAGE) break;
     from = last.id + 1n;
   }
   return { header: toHeader(positionOf(call)), leases };

@@ -26,7 +26,7 @@ import { type Call, callerOf, type Method, streaming, unary } from "./method.ts"
 import { GrpcError, hasLeft, statusCodes } from "./status.ts";
 
 /** Time to live of the lease for a contender that brings none, as in etcd. */
-const defaultTtlMs = 60_000;
+const DEFAULT_TTL_MS = 60_000;
 
 /** The returned function doesn't check the token again: the call has taken effect by then. */
 function headersOf(call: Call): (revision: number) => ResponseHeader {
@@ -43,7 +43,7 @@ function waiterOf(call: Call): Waiter {
 async function acquire({ name, lease: given }: LockRequest, value: Uint8Array | null, call: Call) {
   const { leases, locks } = call.service;
   const headerAt = headersOf(call);
-  const lease = fromInt64(given) || (await leases.grant(callerOf(call), null, defaultTtlMs));
+  const lease = fromInt64(given) || (await leases.grant(callerOf(call), null, DEFAULT_TTL_MS));
   const { revision, ...entry } = await locks.acquire(waiterOf(call), { name, lease, value });
   return { ...entry, lease: toInt64(lease), header: headerAt(revision) };
 }

@@ -12,17 +12,17 @@ import {
 import { makeEtcd, type TestEtcd } from "../../../testing/api/grpc/etcd.ts";
 import { deleteOf, putOf, watchOf } from "../../../testing/api/grpc/requests.ts";
 
-const kv = "etcdserverpb.KV";
-const valueBytes = 1_500_000;
+const KV = "etcdserverpb.KV";
+const VALUE_BYTES = 1_500_000;
 
 function put(etcd: TestEtcd, key: string, value: string) {
-  return etcd.ask(etcd.call(`${kv}/Put`, [PutRequest, PutResponse]), putOf(key, value));
+  return etcd.ask(etcd.call(`${KV}/Put`, [PutRequest, PutResponse]), putOf(key, value));
 }
 
 /** Deletes keys in one revision, and returns a call that watches it with the previous values. */
 async function watchDeletion(etcd: TestEtcd, keys: number, value: string) {
   for (let i = 0; i < keys; i += 1) await put(etcd, `a${i}`, value);
-  const removal = etcd.call(`${kv}/DeleteRange`, [DeleteRangeRequest, DeleteRangeResponse]);
+  const removal = etcd.call(`${KV}/DeleteRange`, [DeleteRangeRequest, DeleteRangeResponse]);
   const { header } = await etcd.ask(removal, deleteOf("a", "b"));
   const call = etcd.call("etcdserverpb.Watch/Watch", [WatchRequest, WatchResponse]);
   return {
@@ -34,13 +34,13 @@ async function watchDeletion(etcd: TestEtcd, keys: number, value: string) {
 /** The client's window is full, in the first part of the response. */
 async function awaitFirstPart({ service }: TestEtcd): Promise<void> {
   for (let turns = 0; turns < 50; await turn()) {
-    turns = Math.abs(service.watchRoom.bytes - valueBytes) < 100 ? turns + 1 : 0;
+    turns = Math.abs(service.watchRoom.bytes - VALUE_BYTES) < 100 ? turns + 1 : 0;
   }
 }
 
 test("a revision of 18 MB arrives as one response, with one event in memory", async (t) => {
   await using etcd = await makeEtcd("--timeouts.shutdownGraceMs=0");
-  const { call, request } = await watchDeletion(etcd, 12, "1".repeat(valueBytes));
+  const { call, request } = await watchDeletion(etcd, 12, "1".repeat(VALUE_BYTES));
   t.mock.timers.enable({ apis: ["setTimeout"] });
   await call.send(watchOf("quiet", "", { progressNotify: true })).next();
   await call.send(request).next();
@@ -51,14 +51,14 @@ test("a revision of 18 MB arrives as one response, with one event in memory", as
   call.send(watchOf("b", ""));
   await put(etcd, "a", "later");
   const sizes = (await call.next())?.events.map(({ prevKv }) => prevKv?.value.length);
-  assert.deepEqual(sizes, Array(12).fill(valueBytes));
+  assert.deepEqual(sizes, Array(12).fill(VALUE_BYTES));
   const later = [await call.next(), await call.next()].map((one) => one?.events.length);
   assert.deepEqual(later.sort(), [0, 1]);
 });
 
 test("a compaction in the middle of a long response resets the call", async (t) => {
   await using etcd = await makeEtcd("--timeouts.shutdownGraceMs=0");
-  const { call, request } = await watchDeletion(etcd, 4, "1".repeat(valueBytes));
+  const { call, request } = await watchDeletion(etcd, 4, "1".repeat(VALUE_BYTES));
   await call.send(request).next();
   await awaitFirstPart(etcd);
   const compacted = { type: "failed", code: "REVISION_COMPACTED", revision: 1 };
@@ -69,7 +69,7 @@ test("a compaction in the middle of a long response resets the call", async (t) 
 
 test("a revision that no client could read ends its watch, and says what to do", async (t) => {
   await using etcd = await makeEtcd("--timeouts.shutdownGraceMs=0");
-  const { call, request } = await watchDeletion(etcd, 4, "1".repeat(valueBytes));
+  const { call, request } = await watchDeletion(etcd, 4, "1".repeat(VALUE_BYTES));
   const { encode } = WatchResponse;
   t.mock.method(WatchResponse, "encode", (response: WatchResponse) =>
     response.events.length > 0 ? { length: 2 ** 30 } : encode(response),

@@ -12,7 +12,7 @@ import type { Call } from "./method.ts";
 import { hasLeft } from "./status.ts";
 
 /** No client of gRPC reads longer messages. */
-const messageBytesMax = 2 ** 31 - 1;
+const MESSAGE_BYTES_MAX = 2 ** 31 - 1;
 const noResponse = WatchResponse.decode(new Uint8Array(0));
 
 export interface LongRevision {
@@ -40,7 +40,7 @@ export async function sendLongRevision(
     const bytes = (await encode(change)).length;
     measured.push({ change, bytes });
     total += bytes;
-    if (total <= messageBytesMax) continue;
+    if (total <= MESSAGE_BYTES_MAX) continue;
     const why = `revision ${change.revision} has over 2 GiB of events: watch it with fragments`;
     throw new ApiError("RANGE_TOO_LARGE", why);
   }

@@ -66,12 +66,12 @@ export interface Method extends Signature {
 }
 
 /** Two for each of 40,000 operations: settings allow 10,000 on each of four levels. */
-const partsMax = 80_001;
+const PARTS_MAX = 80_001;
 
 /** @throws GrpcError for bytes that aren't such a message */
 function decode<T>(codec: Message<T>, bytes: Uint8Array): T {
   try {
-    return codec.decode(bytes, partsMax);
+    return codec.decode(bytes, PARTS_MAX);
   } catch {
     const detail = "kvcluster: the request is too long, or isn't a message of this method";
     throw new GrpcError(statusCodes.invalidArgument, detail);
@@ -87,11 +87,11 @@ export function callerOf(call: Call): Caller {
 }
 
 /** Answers up to this are bounded by the number of calls alone. */
-const smallBytes = 8_192;
+const SMALL_BYTES = 8_192;
 
 /** Until its client has read it. @throws ApiError when there's no room for it */
 function holdResponse({ length }: Uint8Array, call: Call, mutates: boolean): void {
-  if (length <= smallBytes) return;
+  if (length <= SMALL_BYTES) return;
   try {
     call.hold(length);
   } catch (error) {

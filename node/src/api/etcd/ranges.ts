@@ -22,9 +22,9 @@ import { type Call, callerOf, type Method, streaming, unary } from "./method.ts"
 import { etcdError, etcdErrors, GrpcError, hasLeft, statusCodes } from "./status.ts";
 
 /** What a key takes in memory beside its bytes. */
-const keyOverheadBytes = 256;
+const KEY_OVERHEAD_BYTES = 256;
 /** So many of the longest responses fit in the memory for responses. */
-const respondsAtLeast = 8;
+const RESPONDS_AT_LEAST = 8;
 
 /** What a client asks for, beside the keys. */
 type Shape = Pick<
@@ -219,7 +219,10 @@ async function* readPages(
 const nothing = { kvs: [], more: false, count: 0n } as const;
 
 function bytesOf(kvs: readonly KeyValue[]): number {
-  return kvs.reduce((sum, { key, value }) => sum + key.length + value.length + keyOverheadBytes, 0);
+  return kvs.reduce(
+    (sum, { key, value }) => sum + key.length + value.length + KEY_OVERHEAD_BYTES,
+    0,
+  );
 }
 
 /** Removes and returns the keys that sort behind the limit. */
@@ -247,7 +250,7 @@ async function collect(request: RangeRequest, reading: Reading, call: Call): Pro
     if (addedBytes < 0) call.release(-addedBytes);
     else call.hold(addedBytes);
     bytes += addedBytes;
-    if (bytes > call.limits.responseBytesMax / respondsAtLeast) throw tooLong(bytes);
+    if (bytes > call.limits.responseBytesMax / RESPONDS_AT_LEAST) throw tooLong(bytes);
   }
   const last = kvs.at(-1);
   if (!more || last === undefined)
@@ -319,15 +322,15 @@ export async function respondToRange(request: RangeRequest, call: Call): Promise
 }
 
 /** A few milliseconds' work. */
-const keysPerTurn = 2_000;
+const KEYS_PER_TURN = 2_000;
 
 /** Encoded messages that follow each other are one, with the lists of all. */
 export async function encodeRange(response: RangeResponse, turns: ReadTurns): Promise<Uint8Array> {
   const { kvs, ...about } = response;
-  if (kvs.length <= keysPerTurn) return RangeResponse.encode(response);
+  if (kvs.length <= KEYS_PER_TURN) return RangeResponse.encode(response);
   const pieces = [RangeResponse.encode({ ...about, kvs: [] })];
-  for (let at = 0; at < kvs.length; at += keysPerTurn) {
-    const part = { ...nothing, header: undefined, kvs: kvs.slice(at, at + keysPerTurn) };
+  for (let at = 0; at < kvs.length; at += KEYS_PER_TURN) {
+    const part = { ...nothing, header: undefined, kvs: kvs.slice(at, at + KEYS_PER_TURN) };
     pieces.push(await turns.run(() => RangeResponse.encode(part)));
   }
   return Buffer.concat(pieces);

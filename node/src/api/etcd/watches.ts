@@ -16,19 +16,19 @@ import { type Call, callerOf, type Method, streaming } from "./method.ts";
 import { toGrpcError } from "./status.ts";
 
 /** A quiet watch that wants to know how far it is learns it so often. */
-const progressMs = 5_000;
+const PROGRESS_MS = 5_000;
 /** How long a question for the progress of all watches waits for them. */
-const allToldMs = 1_000;
+const ALL_TOLD_MS = 1_000;
 /** Events are sent together up to this size; a single revision may be longer. */
-const responseBytesMax = 1024 * 1024;
+const RESPONSE_BYTES_MAX = 1024 * 1024;
 /** A longer revision isn't kept in memory as a whole. */
-const revisionBytesMax = 4 * 1024 * 1024;
+const REVISION_BYTES_MAX = 4 * 1024 * 1024;
 /** Events above this size need room while their client doesn't read. */
-const smallBytesMax = 8_192;
+const SMALL_BYTES_MAX = 8_192;
 /** Of watches that were never opened. */
-const noWatch = -1n;
+const NO_WATCH = -1n;
 /** Of all watches of a stream. */
-const allWatches = -1n;
+const ALL_WATCHES = -1n;
 
 /** They concern one watch. Any other error ends the stream, and its client goes elsewhere. */
 const endsWatch: ReadonlySet<string> = new Set([
@@ -181,7 +181,7 @@ class WatchStream {
 
   /** Answers a request for a watch that can't be. */
   #reject(cancelReason: string): Promise<void> {
-    return this.#cancel(noWatch, { created: true, cancelReason });
+    return this.#cancel(NO_WATCH, { created: true, cancelReason });
   }
 
   #cancel(id: bigint, more: Partial<WatchResponse>): Promise<void> {
@@ -199,7 +199,7 @@ class WatchStream {
     const { client } = this.#call;
     try {
       while (this.#watches.get(id) === watch && !client.destroyed) {
-        const caller = { ...callerOf(this.#call), deadlineMs: progressMs };
+        const caller = { ...callerOf(this.#call), deadlineMs: PROGRESS_MS };
         const { changes, revision } = await watch.next(caller);
         if (this.#watches.get(id) !== watch) return;
         if (changes.length > 0) {
@@ -292,7 +292,7 @@ class WatchStream {
         for (const one of changes.slice(first, at)) await addEvent(events, one, prevKv);
       }
       const canEnd = fragment || changes[at]?.revision !== change.revision;
-      if (bytes >= (canEnd ? responseBytesMax : revisionBytesMax)) break;
+      if (bytes >= (canEnd ? RESPONSE_BYTES_MAX : REVISION_BYTES_MAX)) break;
     }
     return events;
   }
@@ -310,7 +310,7 @@ class WatchStream {
 
   /** Clients that don't read must not fill the memory. @returns whether there's room now */
   #hold(bytes: number): boolean {
-    if (bytes <= smallBytesMax) return true;
+    if (bytes <= SMALL_BYTES_MAX) return true;
     const { client, service } = this.#call;
     service.watchRoom.leave(client);
     return service.watchRoom.enter(client, bytes);
@@ -328,14 +328,14 @@ class WatchStream {
   /** Everything up to the cluster's revision was sent, once every watch waits for a later one. */
   async #respondToProgress(): Promise<void> {
     const { revision } = await this.#call.service.gate.newestPositionFor(callerOf(this.#call));
-    const endsAt = performance.now() + allToldMs;
+    const endsAt = performance.now() + ALL_TOLD_MS;
     while (performance.now() < endsAt && !this.#call.client.destroyed) {
       const watches = [...this.#watches.values()];
       const wanted = Math.max(revision, this.#headed);
       // Clients that connect again go on after it, also with watches that were to begin later.
       if (watches.some(({ request }) => (request.from ?? 0) > wanted + 1)) return;
       if (!this.#isInRevision && watches.every(({ waitsFrom }) => (waitsFrom ?? 0) > wanted)) {
-        await this.#tell(allWatches, wanted, {});
+        await this.#tell(ALL_WATCHES, wanted, {});
         return;
       }
       await new Promise((resolve) => setTimeout(resolve, 1));

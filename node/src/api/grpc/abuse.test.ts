@@ -31,11 +31,11 @@ import { makeApi } from "../../../testing/api/http/api.ts";
 import { makeDirectory } from "../../../testing/auth/auth.ts";
 import { ReadTurns } from "../../service/index.ts";
 
-const kv = "etcdserverpb.KV";
+const KV = "etcdserverpb.KV";
 const ranges = [RangeRequest, RangeResponse] as const;
 
 function put(etcd: TestEtcd, key: string, value: string) {
-  return etcd.ask(etcd.call(`${kv}/Put`, [PutRequest, PutResponse]), putOf(key, value));
+  return etcd.ask(etcd.call(`${KV}/Put`, [PutRequest, PutResponse]), putOf(key, value));
 }
 
 /** Sends bytes as they are. */
@@ -52,17 +52,17 @@ test("what no client should send is rejected, and leaves nothing in the log", as
   await using etcd = await makeEtcd();
   for (const key of ["a", "b"]) await put(etcd, key, "1");
   const send = (method: string, message: Uint8Array) =>
-    etcd.ask(etcd.call(`${kv}/${method}`, [unread, unread]), message);
+    etcd.ask(etcd.call(`${KV}/${method}`, [unread, unread]), message);
   await assert.rejects(send("Range", Buffer.from([0x0a, 0x7f])), /^Error: 3: kvcluster: /);
   // Each takes four bytes, and hundreds in memory.
   const emptyTransactions = Buffer.alloc(400_000, Buffer.from([0x12, 0x02, 0x22, 0x00]));
   await assert.rejects(send("Txn", emptyTransactions), /^Error: 3: kvcluster: .* too long/);
   const ask = (more: Partial<RangeRequest>) =>
-    etcd.ask(etcd.call(`${kv}/Range`, ranges), rangeOf("a", { rangeEnd: bytes("\0"), ...more }));
+    etcd.ask(etcd.call(`${KV}/Range`, ranges), rangeOf("a", { rangeEnd: bytes("\0"), ...more }));
   const unknown = { sortTarget: 9 } as unknown as Partial<RangeRequest>;
   await assert.rejects(ask(unknown), /^Error: 3: etcdserver: invalid sort option$/);
   await assert.rejects(ask({ revision: 2n ** 62n }), /^Error: 11: .* future revision$/);
-  const compact = etcd.call(`${kv}/Compact`, [CompactionRequest, CompactionResponse]);
+  const compact = etcd.call(`${KV}/Compact`, [CompactionRequest, CompactionResponse]);
   const past = { revision: -1n, physical: false };
   await assert.rejects(etcd.ask(compact, past), /^Error: 11: .* has been compacted$/);
   assert.deepEqual(errorsOf(etcd), []);
@@ -72,7 +72,7 @@ test("a client that cancels a call has left, and that is no error", async () => 
   await using etcd = await makeEtcd();
   const hold = Promise.withResolvers<void>();
   etcd.node.memory.gate = hold.promise;
-  const call = etcd.call(`${kv}/Put`, [PutRequest, PutResponse]).send(putOf("a", "1"));
+  const call = etcd.call(`${KV}/Put`, [PutRequest, PutResponse]).send(putOf("a", "1"));
   while (etcd.node.memory.waiting === 0) await turn();
   // Nobody reads it.
   call.send(putOf("a", "2")).cancel();
@@ -91,7 +91,7 @@ test("a contender that gives up makes room, but not for itself", async () => {
     return call.send({ name: bytes("job"), lease }).end();
   };
   const versionOf = async (key: string) =>
-    (await etcd.ask(etcd.call(`${kv}/Range`, ranges), rangeOf(key))).kvs[0]?.version ?? 0n;
+    (await etcd.ask(etcd.call(`${KV}/Range`, ranges), rangeOf(key))).kvs[0]?.version ?? 0n;
   const grants = [LeaseGrantRequest, LeaseGrantResponse] as const;
   for (const ID of [10n, 11n, 12n]) {
     await etcd.ask(etcd.call("etcdserverpb.Lease/LeaseGrant", grants), { TTL: 60n, ID });
@@ -120,7 +120,7 @@ test("a contender that loses its connection makes room, also with an audit log",
   const { key } = await etcd.ask(etcd.call("v3lockpb.Lock/Lock", locks), lock);
   const contenders = async () => {
     const line = rangeOf("job/", { rangeEnd: bytes("job0") });
-    return (await etcd.ask(etcd.call(`${kv}/Range`, ranges), line)).kvs.length;
+    return (await etcd.ask(etcd.call(`${KV}/Range`, ranges), line)).kvs.length;
   };
   const other = etcd.connect();
   const waiting = other.call("v3lockpb.Lock/Lock", locks).send(lock).end();
@@ -144,11 +144,11 @@ test("answers that nobody reads take no more memory than they may", async () => 
   const read = { request: { $case: "requestRange", value: rangeOf("a") } } as const;
   const unreadResponses = Array.from({ length: 5 }, () => [
     etcd
-      .call(`${kv}/RangeStream`, [RangeRequest, RangeStreamResponse])
+      .call(`${KV}/RangeStream`, [RangeRequest, RangeStreamResponse])
       .send(rangeOf("a", { rangeEnd: bytes("b") }))
       .end(),
     etcd
-      .call(`${kv}/Txn`, [TxnRequest, TxnResponse])
+      .call(`${KV}/Txn`, [TxnRequest, TxnResponse])
       .send({ compare: [], success: [read], failure: [] })
       .end(),
   ]).flat();
@@ -179,7 +179,7 @@ test("whoever locks without a lease gets one", async () => {
   await using etcd = await makeEtcd();
   const lock = etcd.call("v3lockpb.Lock/Lock", [LockRequest, LockResponse]);
   const { key } = await etcd.ask(lock, { name: bytes("job"), lease: 0n });
-  const found = await etcd.ask(etcd.call(`${kv}/Range`, ranges), rangeOf(`${Buffer.from(key)}`));
+  const found = await etcd.ask(etcd.call(`${KV}/Range`, ranges), rangeOf(`${Buffer.from(key)}`));
   assert.notEqual(found.kvs[0]?.lease ?? 0n, 0n);
 });
 
@@ -311,7 +311,7 @@ test("nobody can connect before the node has been ready, and everybody afterward
 test("a request that any website could make a browser send is rejected", async () => {
   await using etcd = await makeEtcd();
   const session = connect(`http://${etcd.address}`);
-  const form = { ":path": `/${kv}/Put`, ":method": "POST", "content-type": "text/plain" };
+  const form = { ":path": `/${KV}/Put`, ":method": "POST", "content-type": "text/plain" };
   const [headers] = await once(session.request(form).end(), "response");
   assert.equal(headers[":status"], 415);
   session.destroy();

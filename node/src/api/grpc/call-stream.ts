@@ -10,11 +10,11 @@ const responseHeaders = encodeHeaders(responseFields);
 const okTrailers = encodeHeaders({ "grpc-status": "0" });
 
 /** Clients accept 8 KiB of trailers, and a byte can take three. */
-const textBytesMax = 2_048;
+const TEXT_BYTES_MAX = 2_048;
 
 function percentEncode(text: string): string {
   return Buffer.from(text)
-    .toString("latin1", 0, textBytesMax)
+    .toString("latin1", 0, TEXT_BYTES_MAX)
     .replace(/[^\x20-\x24\x26-\x7e]/g, (byte) => `%${Buffer.from(byte, "latin1").toString("hex")}`);
 }
 

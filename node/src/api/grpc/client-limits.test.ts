@@ -15,14 +15,14 @@ import { LockRequest, LockResponse } from "@kvcluster/protocol/etcd-locks";
 import { useLoopClock } from "../../../../tests/loop-clock.test-kit.ts";
 import { makeEtcd } from "../../../testing/api/grpc/etcd.ts";
 import { bytes, rangeOf, watchOf } from "../../../testing/api/grpc/requests.ts";
-import { issuer, makeDirectory } from "../../../testing/auth/auth.ts";
-import { rejectionsPerSecond } from "../../service/limits/clients.ts";
+import { ISSUER, makeDirectory } from "../../../testing/auth/auth.ts";
+import { REJECTIONS_PER_SECOND } from "../../service/limits/clients.ts";
 
 /** An API with a policy that limits the subject of all test tokens. */
 async function makeLimited(limits: ClientLimits) {
   useLoopClock();
   const directory = makeDirectory();
-  const policies = [{ name: "p", match: { iss: issuer, sub: "test" }, limits, grants: [] }];
+  const policies = [{ name: "p", match: { iss: ISSUER, sub: "test" }, limits, grants: [] }];
   const path = directory.write("policies.json", JSON.stringify({ policies }));
   try {
     return await makeEtcd(`--auth.policiesFile=${path}`);
@@ -42,7 +42,7 @@ test("a client of etcd over its rate gets etcd's error for it", async () => {
 test("a client of etcd that retries at once is slowed down", async () => {
   await using etcd = await makeLimited({ requestsPerSecond: 1 });
   const startedMs = performance.now();
-  for (let rejected = 0; rejected < 2 * rejectionsPerSecond; ) {
+  for (let rejected = 0; rejected < 2 * REJECTIONS_PER_SECOND; ) {
     const range = etcd.call("etcdserverpb.KV/Range", [RangeRequest, RangeResponse]);
     await range.send(rangeOf("a")).end().next();
     if ((await range.ended).status === 8) rejected += 1;

@@ -50,26 +50,26 @@ import {
   watchOf,
 } from "../../../testing/api/grpc/requests.ts";
 
-const kv = "etcdserverpb.KV";
+const KV = "etcdserverpb.KV";
 const onlyApp = [{ prefix: "app/", verbs: ["read", "write"] }] as const;
 
 function put(etcd: TestEtcd, request: PutRequest) {
-  return etcd.ask(etcd.call(`${kv}/Put`, [PutRequest, PutResponse]), request);
+  return etcd.ask(etcd.call(`${KV}/Put`, [PutRequest, PutResponse]), request);
 }
 
 function range(etcd: TestEtcd, request: RangeRequest) {
-  return etcd.ask(etcd.call(`${kv}/Range`, [RangeRequest, RangeResponse]), request);
+  return etcd.ask(etcd.call(`${KV}/Range`, [RangeRequest, RangeResponse]), request);
 }
 
 function remove(etcd: TestEtcd, request: DeleteRangeRequest) {
   return etcd.ask(
-    etcd.call(`${kv}/DeleteRange`, [DeleteRangeRequest, DeleteRangeResponse]),
+    etcd.call(`${KV}/DeleteRange`, [DeleteRangeRequest, DeleteRangeResponse]),
     request,
   );
 }
 
 function transact(etcd: TestEtcd, request: TxnRequest) {
-  return etcd.ask(etcd.call(`${kv}/Txn`, [TxnRequest, TxnResponse]), request);
+  return etcd.ask(etcd.call(`${KV}/Txn`, [TxnRequest, TxnResponse]), request);
 }
 
 function textsOf(kvs: readonly KeyValue[]): readonly string[] {
@@ -150,7 +150,7 @@ test("a sorted range with a limit, or a count, needs no memory for the other key
 test("a streamed range comes in pages, and the last one has the rest", async () => {
   await using etcd = await makeEtcd("--limits.pageItemsMax=2", "--limits.pageItemsDefault=2");
   for (const key of ["a", "b", "c"]) await put(etcd, putOf(key, key));
-  const call = etcd.call(`${kv}/RangeStream`, [RangeRequest, RangeStreamResponse]);
+  const call = etcd.call(`${KV}/RangeStream`, [RangeRequest, RangeStreamResponse]);
   call.send(rangeOf("a", all)).end();
   const first = await call.next();
   const second = await call.next();
@@ -167,7 +167,7 @@ test("the next page of a list has the number of keys without counting them again
   for (const key of ["a", "b", "c"]) await put(etcd, putOf(key, key));
   const counted = t.mock.method(etcd.service.keys, "range").mock;
   const ask = (request: RangeRequest) =>
-    etcd.ask(etcd.call(`${kv}/RangeStream`, [RangeRequest, RangeStreamResponse]), request);
+    etcd.ask(etcd.call(`${KV}/RangeStream`, [RangeRequest, RangeStreamResponse]), request);
   const { rangeResponse: first } = await ask(rangeOf("a", { ...all, limit: 1n }));
   const revision = first?.header?.revision ?? 0n;
   const { rangeResponse: next } = await ask(rangeOf("a\0", { ...all, limit: 1n, revision }));
@@ -320,7 +320,7 @@ test("what is compacted is rejected with the revision that is left", async () =>
   for (const value of "1234") {
     revision = (await put(etcd, putOf("a", value))).header?.revision ?? 0n;
   }
-  const compact = etcd.call(`${kv}/Compact`, [CompactionRequest, CompactionResponse]);
+  const compact = etcd.call(`${KV}/Compact`, [CompactionRequest, CompactionResponse]);
   await etcd.ask(compact, { revision, physical: false });
   const old = rangeOf("a", { revision: revision - 1n });
   await assert.rejects(
@@ -399,7 +399,7 @@ test("a token opens what it grants, in every call", async () => {
   const denied = /^Error: 7: etcdserver: permission denied$/;
   await put(etcd, putOf("secret", "1"));
   const asApp = <Q, A>(method: string, codecs: Parameters<typeof etcd.call<Q, A>>[1]) =>
-    etcd.call(`${kv}/${method}`, codecs, onlyApp);
+    etcd.call(`${KV}/${method}`, codecs, onlyApp);
   const puts = [PutRequest, PutResponse] as const;
   const ranges = [RangeRequest, RangeResponse] as const;
   await etcd.ask(asApp("Put", puts), putOf("app/1", "1"));
@@ -421,7 +421,7 @@ test("a token opens what it grants, in every call", async () => {
   const rejected = await watch.send(watchOf("secret", "")).next();
   assert.deepEqual([rejected?.canceled, rejected?.watchId], [true, -1n]);
   watch.end();
-  const stranger = etcd.call(`${kv}/Range`, ranges, null);
+  const stranger = etcd.call(`${KV}/Range`, ranges, null);
   await assert.rejects(
     etcd.ask(stranger, rangeOf("a")),
     /^Error: 3: etcdserver: user name is empty/,

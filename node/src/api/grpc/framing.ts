@@ -4,7 +4,7 @@
  */
 import { GrpcError, statusCodes } from "../etcd/index.ts";
 
-const prefixBytes = 5;
+const PREFIX_BYTES = 5;
 const noBytes = Buffer.alloc(0);
 
 export function prefixOf(length: number): Uint8Array {
@@ -43,10 +43,10 @@ export class MessageReader {
 
   /** Returns null until the next message is complete. @throws GrpcError */
   take(): Buffer | null {
-    if (this.#bytes < prefixBytes) return null;
-    this.#wanted ||= prefixBytes + this.#readLength();
+    if (this.#bytes < PREFIX_BYTES) return null;
+    this.#wanted ||= PREFIX_BYTES + this.#readLength();
     if (this.#bytes < this.#wanted) return null;
-    const message = this.#buffer.subarray(prefixBytes, this.#wanted);
+    const message = this.#buffer.subarray(PREFIX_BYTES, this.#wanted);
     this.#bytes -= this.#wanted;
     this.#buffer = this.#bytes === 0 ? noBytes : this.#buffer.subarray(this.#wanted);
     this.#wanted = 0;

@@ -24,7 +24,7 @@ import { CallStream, type Intake } from "./call-stream.ts";
 import { encodeHeaders, type ServerStream } from "./http2/index.ts";
 import { Listener, type ListenerSetup, type Origin } from "./listener.ts";
 import { headerNames, NodeCall, type Shared } from "./node-call.ts";
-import { OpenStreams, streamBytes } from "./open-streams.ts";
+import { OpenStreams, STREAM_BYTES } from "./open-streams.ts";
 
 /** Counts finished calls. Implemented by metrics/. */
 interface RequestMetrics {
@@ -48,11 +48,11 @@ export interface GrpcServerSetup extends ListenerSetup, Pick<Call, "portDistance
 /** This node serves nothing, and may never do again. */
 const servesNothing: ReadonlySet<string> = new Set(["REMOVED", "CORRUPT", "NEWER_VERSION"]);
 /** Beside the longest value, for keys and the fields of a message. */
-const messageOverheadBytes = 256 * 1024;
+const MESSAGE_OVERHEAD_BYTES = 256 * 1024;
 /** A request on a stream has two keys at most, and a watch keeps all of it in memory. */
-const streamOverheadBytes = 8 * 1024;
+const STREAM_OVERHEAD_BYTES = 8 * 1024;
 /** Tokens and names of all who log in at the same time. */
-const strangersBytesMax = 1024 * 1024;
+const STRANGERS_BYTES_MAX = 1024 * 1024;
 
 /** What people use here, by the beginning of a path that only etcd has. */
 const insteadOf: readonly (readonly [string, string])[] = [
@@ -152,18 +152,18 @@ export class GrpcServer {
     const responses = new UploadBudget(limits.responseBytesMax);
     this.#shared = { ...setup, responses, counts: new Counts(), requestTurns: new ReadTurns() };
     this.#intake = {
-      messageBytesMax: Math.max(limits.bodyBytesMax, limits.valueBytesMax) + messageOverheadBytes,
+      messageBytesMax: Math.max(limits.bodyBytesMax, limits.valueBytesMax) + MESSAGE_OVERHEAD_BYTES,
       budget: service.uploads,
     };
     this.#streamsIntake = {
-      messageBytesMax: 2 * limits.keyBytesMax + streamOverheadBytes,
+      messageBytesMax: 2 * limits.keyBytesMax + STREAM_OVERHEAD_BYTES,
       budget: service.uploads,
     };
     this.#strangersIntake = {
       messageBytesMax: limits.headerBytesMax,
-      budget: new UploadBudget(strangersBytesMax),
+      budget: new UploadBudget(STRANGERS_BYTES_MAX),
     };
-    this.#open = new OpenStreams(limits.responseBytesMax + 2 * streamBytes * limits.watchesMax);
+    this.#open = new OpenStreams(limits.responseBytesMax + 2 * STREAM_BYTES * limits.watchesMax);
     this.#stopMonitor = service.freshness.monitor((problem) => {
       // Only a node that has been up to date can become stale. It still serves serializable reads.
       this.#hasBegun = true;

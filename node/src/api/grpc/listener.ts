@@ -14,9 +14,9 @@ import {
 import { Connection, type ServerStream, type StreamListener, Turns } from "./http2/index.ts";
 
 /** After this long without a packet, the system checks whether a client is still there. */
-const silentMs = 30_000;
+const SILENT_MS = 30_000;
 /** How often time limits are checked. One timer for all costs less than one for each call. */
-const tickMs = 1_000;
+const TICK_MS = 1_000;
 
 export interface ListenerSetup {
   readonly limits: LimitsConfig;
@@ -82,8 +82,8 @@ export class Listener {
     this.#server.listen({ host, port });
     await once(this.#server, "listening");
     const ticks = setInterval(() => {
-      for (const connection of this.#connections) connection.tick(tickMs);
-    }, tickMs);
+      for (const connection of this.#connections) connection.tick(TICK_MS);
+    }, TICK_MS);
     this.#server.once("close", () => clearInterval(ticks));
     const address = this.#server.address();
     if (address === null || typeof address === "string") throw new Error("no port was bound");
@@ -107,7 +107,7 @@ export class Listener {
       socket.destroy();
       return;
     }
-    socket.setNoDelay(true).setKeepAlive(true, silentMs);
+    socket.setNoDelay(true).setKeepAlive(true, SILENT_MS);
     this.#sockets.add(socket);
     socket.once("close", () => this.#sockets.delete(socket));
   }

@@ -6,11 +6,11 @@ import type { Identity } from "../../service/index.ts";
 import type { RequestHeaders } from "./http2/index.ts";
 
 /** Memory of an open stream, without its headers. */
-export const streamBytes: number = 2 * 1024;
+export const STREAM_BYTES: number = 2 * 1024;
 /** For the streams of all clients without a valid token. */
-export const strangerStreamsBytesMax: number = 8 * 1024 * 1024;
+export const STRANGER_STREAMS_BYTES_MAX: number = 8 * 1024 * 1024;
 /** As for requests in flight: one client alone gets four fifths of the room. */
-const bytesPerFreeByte = 4;
+const BYTES_PER_FREE_BYTE = 4;
 
 interface Stream {
   /** Closes it at once, which calls `close` here. */
@@ -38,7 +38,7 @@ export class OpenStreams {
 
   /** Returns false if the client has used up its share. */
   open(stream: Stream, headers: RequestHeaders, identity: Identity | null): boolean {
-    let bytes = streamBytes;
+    let bytes = STREAM_BYTES;
     for (const value of headers.values()) bytes += value.length;
     if (identity === null) {
       this.#openForStranger(stream, bytes);
@@ -46,7 +46,7 @@ export class OpenStreams {
     }
     const client = `${identity.issuer.length} ${identity.issuer}${identity.subject}`;
     const own = this.#bytesByClient.get(client) ?? 0;
-    if (own >= bytesPerFreeByte * (this.#bytesMax - this.#knownBytes)) return false;
+    if (own >= BYTES_PER_FREE_BYTE * (this.#bytesMax - this.#knownBytes)) return false;
     this.#known.set(stream, { client, bytes });
     this.#bytesByClient.set(client, own + bytes);
     this.#knownBytes += bytes;
@@ -71,7 +71,7 @@ export class OpenStreams {
   #openForStranger(stream: Stream, bytes: number): void {
     this.#strangerBytes += bytes;
     for (const oldest of this.#strangers.keys()) {
-      if (this.#strangerBytes <= strangerStreamsBytesMax) break;
+      if (this.#strangerBytes <= STRANGER_STREAMS_BYTES_MAX) break;
       oldest.destroy();
     }
     this.#strangers.set(stream, bytes);

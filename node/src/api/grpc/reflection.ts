@@ -7,7 +7,7 @@ import {
 } from "@kvcluster/protocol/etcd-reflection";
 import { GrpcError, type Method, statusCodes, streaming } from "../etcd/index.ts";
 
-const nameCharsMax = 256;
+const NAME_CHARS_MAX = 256;
 
 /** Methods, fields and inner enumerations are found by what contains them. */
 function hasSymbol(file: FileDescriptor, symbol: string): boolean {
@@ -20,10 +20,10 @@ function respond(
   { request }: ReflectionRequest,
   all: readonly FileDescriptor[],
 ): ReflectionResponse["response"] {
-  if ((request?.value.length ?? 0) > nameCharsMax) {
+  if ((request?.value.length ?? 0) > NAME_CHARS_MAX) {
     throw new GrpcError(
       statusCodes.invalidArgument,
-      `a name has at most ${nameCharsMax} characters`,
+      `a name has at most ${NAME_CHARS_MAX} characters`,
     );
   }
   if (request?.$case === "services") {

@@ -16,17 +16,17 @@ import { makeEtcd, type TestEtcd } from "../../../testing/api/grpc/etcd.ts";
 import { bytes, putOf, rangeOf, watchOf } from "../../../testing/api/grpc/requests.ts";
 
 const BOUNDED = { timeout: 60_000 };
-const kv = "etcdserverpb.KV";
+const KV = "etcdserverpb.KV";
 
 function put(etcd: TestEtcd, key: string, value: string) {
-  return etcd.ask(etcd.call(`${kv}/Put`, [PutRequest, PutResponse]), putOf(key, value));
+  return etcd.ask(etcd.call(`${KV}/Put`, [PutRequest, PutResponse]), putOf(key, value));
 }
 
 test("a connection takes calls while long responses wait to be read", async () => {
   await using etcd = await makeEtcd("--timeouts.shutdownGraceMs=0");
   for (const key of ["a", "b", "c"]) await put(etcd, key, "1".repeat(1_000_000));
   for (let i = 0; i < 5; i += 1) {
-    const call = etcd.call(`${kv}/RangeStream`, [RangeRequest, RangeStreamResponse]);
+    const call = etcd.call(`${KV}/RangeStream`, [RangeRequest, RangeStreamResponse]);
     call.send(rangeOf("a", { rangeEnd: bytes("d") })).end();
   }
   for (let i = 0; i < 200; i += 1) await turn();
@@ -75,7 +75,7 @@ test("nothing is read for a client that has left", async (t) => {
   );
   for (const key of "abcdefghij") await put(etcd, key, "1".repeat(100_000));
   const pages = t.mock.method(etcd.service.keys, "range").mock;
-  const call = etcd.call(`${kv}/RangeStream`, [RangeRequest, RangeStreamResponse]);
+  const call = etcd.call(`${KV}/RangeStream`, [RangeRequest, RangeStreamResponse]);
   call.send(rangeOf("a", { rangeEnd: bytes("\0") })).end();
   while (pages.callCount() < 2) await turn();
   for (let i = 0; i < 100; i += 1) await turn();

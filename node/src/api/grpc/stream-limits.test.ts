@@ -5,7 +5,7 @@ import { connect } from "node:http2";
 import { test } from "node:test";
 import { WatchRequest, WatchResponse } from "@kvcluster/protocol/etcd";
 import { frame, makeEtcd } from "../../../testing/api/grpc/etcd.ts";
-import { OpenStreams, strangerStreamsBytesMax, streamBytes } from "./open-streams.ts";
+import { OpenStreams, STRANGER_STREAMS_BYTES_MAX, STREAM_BYTES } from "./open-streams.ts";
 
 const token = "a".repeat(14_000);
 const check = {
@@ -14,7 +14,7 @@ const check = {
   "content-type": "application/grpc",
   token,
 };
-const tooMany = Math.ceil(strangerStreamsBytesMax / token.length);
+const tooMany = Math.ceil(STRANGER_STREAMS_BYTES_MAX / token.length);
 
 test("the oldest streams of strangers make room for new ones", async () => {
   await using etcd = await makeEtcd("--timeouts.shutdownGraceMs=0");
@@ -29,7 +29,7 @@ test("the oldest streams of strangers make room for new ones", async () => {
 });
 
 test("one client gets four fifths of the room, and gets it again after closing", () => {
-  const streams = new OpenStreams(100 * streamBytes);
+  const streams = new OpenStreams(100 * STREAM_BYTES);
   const fill = (subject: string) =>
     Array.from({ length: 100 }, () => ({ destroy: assert.fail })).filter((stream) =>
       streams.open(stream, new Map(), { issuer: "local", subject }),

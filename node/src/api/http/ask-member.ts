@@ -8,7 +8,7 @@ import { Compile } from "typebox/compile";
 import type { MemberAddress } from "../../service/index.ts";
 
 /** Members that are slower count as silent: the others' stats shouldn't wait. */
-const silenceMs = 2_000;
+const SILENCE_MS = 2_000;
 /** Several times the longest history. */
 export const responseBytesMax: number = 1024 * 1024;
 
@@ -45,7 +45,9 @@ export interface MemberRequest {
   readonly responseMsMax?: number;
 }
 
-/** A question whose responses have this form. It rejects with an error that says why in one line. */
+/**
+ * A question whose responses have this form. It rejects with an error that says why in one line.
+ */
 export function memberQuestion<T>(
   schema: JsonSchema<T>,
 ): (member: MemberAddress, request: MemberRequest) => Promise<T> {
@@ -57,7 +59,7 @@ export function memberQuestion<T>(
         method,
         headers: { authorization: `Bearer ${token}` },
         redirect: "error",
-        signal: AbortSignal.timeout(limits.responseMsMax ?? silenceMs),
+        signal: AbortSignal.timeout(limits.responseMsMax ?? SILENCE_MS),
       });
       if (!response.ok) throw new Error(`it responded with status ${response.status}`);
       const document = await readJson(response);

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import type { ClientLimits } from "@kvcluster/protocol";
 import { useLoopClock } from "../../../../tests/loop-clock.test-kit.ts";
 import { makeApi, type TestApi, until } from "../../../testing/api/http/api.ts";
-import { issuer, makeDirectory } from "../../../testing/auth/auth.ts";
+import { ISSUER, makeDirectory } from "../../../testing/auth/auth.ts";
 
 interface Limited extends AsyncDisposable {
   readonly api: TestApi;
@@ -14,7 +14,7 @@ interface Limited extends AsyncDisposable {
 async function makeLimited(limits: ClientLimits): Promise<Limited> {
   useLoopClock();
   const directory = makeDirectory();
-  const policies = [{ name: "p", match: { iss: issuer, sub: "test" }, limits, grants: [] }];
+  const policies = [{ name: "p", match: { iss: ISSUER, sub: "test" }, limits, grants: [] }];
   const path = directory.write("policies.json", JSON.stringify({ policies }));
   const api = await makeApi(`--auth.policiesFile=${path}`);
   const address = await api.server.listen("127.0.0.1:0");

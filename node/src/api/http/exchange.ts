@@ -1,6 +1,6 @@
 /**
- * One request and its response: carries what is known of the request, sends exactly one response, and
- * tells log and metrics about it. Owns the headers that every response has.
+ * One request and its response: carries what is known of the request, sends exactly one response,
+ * and tells log and metrics about it. Owns the headers that every response has.
  */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
@@ -45,13 +45,13 @@ export interface RawExchange {
 }
 
 /** A rejected upload of up to so many bytes is read to its end, so that its connection can stay. */
-const drainBytesMax = 65_536;
+const DRAIN_BYTES_MAX = 65_536;
 
 /** True when the rest of the body is too long, or of unknown length, to wait for. */
 function leavesLongBody(request: RawExchange["request"]): boolean {
   if (request.complete) return false;
   if (request.headers["transfer-encoding"] !== undefined) return true;
-  return Number(request.headers["content-length"] ?? 0) > drainBytesMax;
+  return Number(request.headers["content-length"] ?? 0) > DRAIN_BYTES_MAX;
 }
 
 /** The call has taken effect: a rejection of its response must not invite to repeat it. */
@@ -117,7 +117,8 @@ export class Exchange {
       else if (response.type === "pieces") this.#writePieces(response);
       else this.#write(response.status, response.headers, response.body);
     } catch (error) {
-      // A response that cannot be written, such as one with a bad header, is a fault of this server.
+      // A response that cannot be written, such as one with a bad header, is a fault of this
+      // server.
       this.fail(this.route?.mutates === true ? unanswered(error) : error);
       return;
     }

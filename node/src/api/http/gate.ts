@@ -1,6 +1,6 @@
 /**
- * What happens before a body is read: requests that must not be served are rejected here, while they
- * have cost nothing. Headers only; knows no route's meaning.
+ * What happens before a body is read: requests that must not be served are rejected here, while
+ * they have cost nothing. Headers only; knows no route's meaning.
  */
 import type { IncomingHttpHeaders } from "node:http";
 import { lacksLength } from "@kvcluster/protocol";

@@ -3,14 +3,14 @@ import { test } from "node:test";
 import { setImmediate } from "node:timers/promises";
 import { useLoopClock } from "../../../../tests/loop-clock.test-kit.ts";
 import { until } from "../../../testing/api/http/api.ts";
-import { host, listen, Wire } from "../../../testing/api/http/wire.ts";
+import { HOST, listen, Wire } from "../../../testing/api/http/wire.ts";
 
 test("requests pipelined on one connection are answered in order on it", async () => {
   await using on = await listen();
   await using wire = await on.open();
-  wire.send("PUT /v1/kv/a HTTP/1.1", host, on.auth, "Content-Length: 1");
+  wire.send("PUT /v1/kv/a HTTP/1.1", HOST, on.auth, "Content-Length: 1");
   wire.socket.write("1");
-  wire.send("GET /v1/kv/a HTTP/1.1", host, on.auth).send("GET /v1/kv/b HTTP/1.1", host, on.auth);
+  wire.send("GET /v1/kv/a HTTP/1.1", HOST, on.auth).send("GET /v1/kv/b HTTP/1.1", HOST, on.auth);
   await wire.until(3);
   assert.deepEqual(wire.statuses, [201, 200, 404]);
   assert.equal(wire.closed, false);
@@ -19,9 +19,9 @@ test("requests pipelined on one connection are answered in order on it", async (
 test("a chunked body is a value; the absolute form of a target is understood", async () => {
   await using on = await listen();
   await using wire = await on.open();
-  wire.send("PUT http://any.host/v1/kv/a HTTP/1.1", host, on.auth, "Transfer-Encoding: chunked");
+  wire.send("PUT http://any.host/v1/kv/a HTTP/1.1", HOST, on.auth, "Transfer-Encoding: chunked");
   wire.socket.write("3\r\nabc\r\n2\r\nde\r\n0\r\n\r\n");
-  wire.send("GET /v1/kv/a HTTP/1.1", host, on.auth);
+  wire.send("GET /v1/kv/a HTTP/1.1", HOST, on.auth);
   await wire.until(2);
   assert.match(wire.received, /abcde$/);
 });
@@ -39,7 +39,7 @@ test("bytes that are no HTTP get a problem document and the connection is closed
   await using on = await listen();
   for (const bytes of ["hello", "GET / HTTP/9.9", "FOO /v1/kv/a HTTP/1.1", "GET /a b HTTP/1.1"]) {
     await using wire = await on.open();
-    wire.send(bytes, host);
+    wire.send(bytes, HOST);
     await wire.untilClosed();
     assert.deepEqual(wire.statuses, [400], bytes);
     assert.match(wire.received, /application\/problem\+json/);
@@ -50,7 +50,7 @@ test("bytes that are no HTTP get a problem document and the connection is closed
 test("headers above the limit are HEADERS_TOO_LARGE", async () => {
   await using on = await listen();
   await using wire = await on.open();
-  wire.send("GET /livez HTTP/1.1", host, `X-Filler: ${"a".repeat(40_000)}`);
+  wire.send("GET /livez HTTP/1.1", HOST, `X-Filler: ${"a".repeat(40_000)}`);
   await wire.untilClosed();
   assert.deepEqual(wire.statuses, [431]);
   assert.match(wire.received, /"code":"HEADERS_TOO_LARGE"/);
@@ -68,7 +68,7 @@ test("headers that come too slowly are REQUEST_TIMEOUT", async () => {
 test("a body that comes too slowly is REQUEST_TIMEOUT, and nothing is written", async () => {
   await using on = await listen("--timeouts.headersMs=100", "--timeouts.bodyMs=200");
   await using wire = await on.open();
-  wire.send("PUT /v1/kv/a HTTP/1.1", host, on.auth, "Content-Length: 10");
+  wire.send("PUT /v1/kv/a HTTP/1.1", HOST, on.auth, "Content-Length: 10");
   wire.socket.write("12345");
   await wire.untilClosed();
   assert.deepEqual(wire.statuses, [408]);
@@ -79,12 +79,12 @@ test("a body that comes too slowly is REQUEST_TIMEOUT, and nothing is written", 
 test("an expectation other than 100-continue is EXPECTATION_FAILED", async () => {
   await using on = await listen();
   await using wire = await on.open();
-  wire.send("PUT /v1/kv/a HTTP/1.1", host, on.auth, "Expect: a miracle", "Content-Length: 0");
+  wire.send("PUT /v1/kv/a HTTP/1.1", HOST, on.auth, "Expect: a miracle", "Content-Length: 0");
   await wire.until(1);
   assert.deepEqual(wire.statuses, [417]);
   assert.match(wire.received, /"code":"EXPECTATION_FAILED"/);
   await using patient = await on.open();
-  patient.send("PUT /v1/kv/a HTTP/1.1", host, on.auth, "Expect: 100-continue", "Content-Length: 1");
+  patient.send("PUT /v1/kv/a HTTP/1.1", HOST, on.auth, "Expect: 100-continue", "Content-Length: 1");
   await patient.until(1);
   patient.socket.write("x");
   await patient.until(2);
@@ -94,13 +94,13 @@ test("an expectation other than 100-continue is EXPECTATION_FAILED", async () =>
 test("a value above the limit is rejected before it is sent, and while it is sent", async () => {
   await using on = await listen("--limits.valueBytesMax=10");
   await using declared = await on.open();
-  declared.send("PUT /v1/kv/a HTTP/1.1", host, on.auth, "Content-Length: 999999999");
+  declared.send("PUT /v1/kv/a HTTP/1.1", HOST, on.auth, "Content-Length: 999999999");
   await declared.until(1);
   assert.deepEqual(declared.statuses, [413]);
   assert.match(declared.received, /connection: close/i);
   await declared.untilClosed();
   await using chunked = await on.open();
-  chunked.send("PUT /v1/kv/a HTTP/1.1", host, on.auth, "Transfer-Encoding: chunked");
+  chunked.send("PUT /v1/kv/a HTTP/1.1", HOST, on.auth, "Transfer-Encoding: chunked");
   chunked.socket.write(`8\r\n12345678\r\n8\r\n12345678\r\n`);
   await chunked.until(1);
   assert.match(chunked.received, /"code":"VALUE_TOO_LARGE"/);
@@ -110,7 +110,7 @@ test("a value above the limit is rejected before it is sent, and while it is sen
 test("a request without a token is rejected before its body is read", async () => {
   await using on = await listen();
   await using wire = await on.open();
-  wire.send("PUT /v1/kv/a HTTP/1.1", host, "Content-Length: 1000000");
+  wire.send("PUT /v1/kv/a HTTP/1.1", HOST, "Content-Length: 1000000");
   await wire.until(1);
   assert.deepEqual(wire.statuses, [401]);
   assert.match(wire.received, /www-authenticate: Bearer/i);
@@ -120,7 +120,7 @@ test("a request without a token is rejected before its body is read", async () =
 test("compressed transfer codings are rejected", async () => {
   await using on = await listen();
   await using wire = await on.open();
-  wire.send("PUT /v1/kv/a HTTP/1.1", host, on.auth, "Transfer-Encoding: gzip, chunked");
+  wire.send("PUT /v1/kv/a HTTP/1.1", HOST, on.auth, "Transfer-Encoding: gzip, chunked");
   wire.socket.write("0\r\n\r\n");
   await wire.until(1);
   assert.deepEqual(wire.statuses, [415]);
@@ -129,7 +129,7 @@ test("compressed transfer codings are rejected", async () => {
 test("a client that goes away in its upload leaves nothing behind", async () => {
   await using on = await listen();
   const wire = await on.open();
-  wire.send("PUT /v1/kv/a HTTP/1.1", host, on.auth, "Content-Length: 100");
+  wire.send("PUT /v1/kv/a HTTP/1.1", HOST, on.auth, "Content-Length: 100");
   wire.socket.write("half");
   await until(() => on.api.server.inFlight === 1);
   wire.socket.destroy();
@@ -142,10 +142,10 @@ test("requests beyond the limit in flight are OVERLOADED; probes are not", async
   const { promise, resolve } = Promise.withResolvers<void>();
   on.api.node.memory.gate = promise;
   await using first = await on.open();
-  first.send("GET /v1/kv/a HTTP/1.1", host, on.auth);
+  first.send("GET /v1/kv/a HTTP/1.1", HOST, on.auth);
   await until(() => on.api.node.memory.barriers === 1);
   await using second = await on.open();
-  second.send("GET /v1/kv/a HTTP/1.1", host, on.auth).send("GET /livez HTTP/1.1", host);
+  second.send("GET /v1/kv/a HTTP/1.1", HOST, on.auth).send("GET /livez HTTP/1.1", HOST);
   await second.until(2);
   assert.deepEqual(second.statuses, [503, 200]);
   assert.match(second.received, /"code":"OVERLOADED"/);
@@ -157,7 +157,7 @@ test("requests beyond the limit in flight are OVERLOADED; probes are not", async
 test("connections beyond the limit are closed at once", async () => {
   await using on = await listen("--limits.connectionsMax=1");
   await using first = await on.open();
-  first.send("GET /livez HTTP/1.1", host);
+  first.send("GET /livez HTTP/1.1", HOST);
   await first.until(1);
   await using second = await on.open();
   await second.untilClosed();
@@ -170,7 +170,7 @@ test("a draining node serves, and moves its clients to other connections", async
   on.api.node.phaseNow = "draining";
   await idle.untilClosed();
   await using busy = await on.open();
-  busy.send("PUT /v1/kv/a HTTP/1.1", host, on.auth, "Content-Length: 1");
+  busy.send("PUT /v1/kv/a HTTP/1.1", HOST, on.auth, "Content-Length: 1");
   busy.socket.write("1");
   await busy.untilClosed();
   assert.deepEqual(busy.statuses, [201]);
@@ -183,14 +183,14 @@ test("closing serves the connections that are open, and takes no new ones", asyn
   const { promise, resolve } = Promise.withResolvers<void>();
   on.api.node.memory.gate = promise;
   await using busy = await on.open();
-  busy.send("PUT /v1/kv/a HTTP/1.1", host, on.auth, "Content-Length: 1");
+  busy.send("PUT /v1/kv/a HTTP/1.1", HOST, on.auth, "Content-Length: 1");
   busy.socket.write("1");
   await until(() => on.api.server.inFlight === 1);
   await using idle = await on.open();
-  idle.send("GET /livez HTTP/1.1", host);
+  idle.send("GET /livez HTTP/1.1", HOST);
   await idle.until(1);
   await using late = await on.open();
-  late.socket.write(`GET /v1/kv/a HTTP/1.1\r\n${host}\r\n`);
+  late.socket.write(`GET /v1/kv/a HTTP/1.1\r\n${HOST}\r\n`);
   const closed = on.api.server.close();
   await idle.untilClosed();
   await assert.rejects(Wire.open(on.address), { code: "ECONNREFUSED" });
@@ -205,10 +205,10 @@ test("closing serves the connections that are open, and takes no new ones", asyn
 test("closing tells a client that its connection ends before it ends", async () => {
   await using on = await listen();
   await using wire = await on.open();
-  wire.send("GET /livez HTTP/1.1", host);
+  wire.send("GET /livez HTTP/1.1", HOST);
   await wire.until(1);
   const closed = on.api.server.close();
-  wire.send("PUT /v1/kv/a HTTP/1.1", host, on.auth, "Content-Length: 0");
+  wire.send("PUT /v1/kv/a HTTP/1.1", HOST, on.auth, "Content-Length: 0");
   await wire.untilClosed();
   assert.deepEqual(wire.statuses, [200, 201]);
   assert.match(wire.received, /connection: close/i);
@@ -219,13 +219,13 @@ test("closing serves a client that pauses between its requests", async (t) => {
   t.mock.timers.enable({ apis: ["setInterval"] });
   await using on = await listen();
   await using wire = await on.open();
-  wire.send("GET /livez HTTP/1.1", host);
+  wire.send("GET /livez HTTP/1.1", HOST);
   await wire.until(1);
   const closed = on.api.server.close();
   await until(() => !on.api.server.app.server.listening);
   t.mock.timers.tick(500);
   await setImmediate();
-  wire.send("PUT /v1/kv/a HTTP/1.1", host, on.auth, "Content-Length: 0");
+  wire.send("PUT /v1/kv/a HTTP/1.1", HOST, on.auth, "Content-Length: 0");
   await wire.untilClosed();
   assert.deepEqual(wire.statuses, [200, 201]);
   assert.match(wire.received, /connection: close/i);
@@ -236,11 +236,11 @@ test("closing serves a request that arrived while the process was held up", asyn
   t.mock.timers.enable({ apis: ["setInterval"] });
   await using on = await listen();
   await using wire = await on.open();
-  wire.send("GET /livez HTTP/1.1", host);
+  wire.send("GET /livez HTTP/1.1", HOST);
   await wire.until(1);
   const closed = on.api.server.close();
   await setImmediate();
-  wire.send("PUT /v1/kv/a HTTP/1.1", host, on.auth, "Content-Length: 0");
+  wire.send("PUT /v1/kv/a HTTP/1.1", HOST, on.auth, "Content-Length: 0");
   // The timer that closes idle connections fires before the request is read.
   t.mock.timers.tick(1_000);
   await wire.untilClosed();
@@ -252,7 +252,7 @@ test("closing serves connections that wait to be accepted", async () => {
   await using on = await listen();
   const clients = Array.from({ length: 10 }, async (_, n) => {
     await using wire = await on.open();
-    wire.send(`PUT /v1/kv/${n} HTTP/1.1`, host, on.auth, "Content-Length: 0");
+    wire.send(`PUT /v1/kv/${n} HTTP/1.1`, HOST, on.auth, "Content-Length: 0");
     await wire.untilClosed();
     return wire.statuses.join();
   });
@@ -272,7 +272,7 @@ test("closing serves clients that connect until they have noticed", async () => 
   while (performance.now() < Math.min(noticedMs, connectedMs + 100)) {
     connectedMs = performance.now();
     await using wire = await on.open();
-    wire.send("PUT /v1/kv/a HTTP/1.1", host, on.auth, "Content-Length: 0");
+    wire.send("PUT /v1/kv/a HTTP/1.1", HOST, on.auth, "Content-Length: 0");
     await wire.untilClosed();
     assert.match(wire.statuses.join(), /^20[01]$/);
   }
@@ -285,7 +285,7 @@ test("closing cuts what is still busy after the grace period", async () => {
   const { promise, resolve } = Promise.withResolvers<void>();
   on.api.node.memory.gate = promise;
   await using stuck = await on.open();
-  stuck.send("GET /v1/kv/a HTTP/1.1", host, on.auth);
+  stuck.send("GET /v1/kv/a HTTP/1.1", HOST, on.auth);
   await until(() => on.api.server.inFlight === 1);
   await on.api.server.close();
   await stuck.untilClosed();
@@ -300,7 +300,7 @@ test("closing does not wait for a connection that has not sent a whole request",
   await using half = await on.open();
   half.socket.write("GET /livez HTTP/1.1\r\nHos");
   await using other = await on.open();
-  other.send("GET /livez HTTP/1.1", host);
+  other.send("GET /livez HTTP/1.1", HOST);
   await other.until(1);
   const begin = performance.now();
   await on.api.server.close();
@@ -320,7 +320,7 @@ test("closing lets a large response reach its slow reader", async () => {
   await on.api.send({ method: "PUT", url: "/v1/kv/big", payload });
   await using slow = await on.open();
   slow.socket.pause();
-  slow.send("GET /v1/kv/big HTTP/1.1", host, on.auth);
+  slow.send("GET /v1/kv/big HTTP/1.1", HOST, on.auth);
   await until(() => on.api.finished.length === 2);
   const closed = on.api.server.close();
   slow.socket.resume();
@@ -341,7 +341,7 @@ test("a backup that its client leaves is closed; more than the limit are OVERLOA
   }
   const wire = await on.open();
   wire.socket.pause();
-  wire.send("GET /v1/maintenance/snapshot HTTP/1.1", host, on.auth);
+  wire.send("GET /v1/maintenance/snapshot HTTP/1.1", HOST, on.auth);
   await until(() => api.node.openSnapshots === 1);
   const rejected = await api.send({ url: "/v1/maintenance/snapshot" });
   assert.equal(rejected.json().code, "OVERLOADED");

@@ -6,7 +6,7 @@ import { once } from "node:events";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { Server as NetServer, type Socket } from "node:net";
 import { Server as TlsServer } from "node:tls";
-import { ArrivalClock, arrivalBeatMs } from "@kvcluster/protocol";
+import { ARRIVAL_BEAT_MS, ArrivalClock } from "@kvcluster/protocol";
 import fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest } from "fastify";
 import { ApiError, type ApiLog, limitErrorLines, type Service } from "../../service/index.ts";
 import { followCertificate } from "../../tls/index.ts";
@@ -52,10 +52,10 @@ export interface ServerSetup extends ListenerSetup {
 }
 
 /** Longest path parameter, for example a member's id. */
-const parameterCharsMax = 128;
+const PARAMETER_CHARS_MAX = 128;
 const noBody = new Uint8Array(0);
 /** Answers without a token have this part of the room that others have, beside it. */
-const publicPart = 8;
+const PUBLIC_PART = 8;
 
 /** What routes read of a request. */
 type Input = Pick<FastifyRequest, "headers" | "params" | "body">;
@@ -89,7 +89,10 @@ export class ApiServer {
       logger: limitErrorLines(setup.logger),
       metrics: setup.metrics,
       responses: new ResponseLimits(responseBytesMax, stalledMs(setup.timeouts)),
-      publicResponses: new ResponseLimits(responseBytesMax / publicPart, stalledMs(setup.timeouts)),
+      publicResponses: new ResponseLimits(
+        responseBytesMax / PUBLIC_PART,
+        stalledMs(setup.timeouts),
+      ),
       waitedMs: (nowMs) => Math.max(this.#arrivals.waitedMs(nowMs), this.#plain.heldMs),
       closing: () => this.#drain.isActive,
       streams: (exchange) => this.#leave(exchange),
@@ -134,7 +137,7 @@ export class ApiServer {
     const at = hostPort.lastIndexOf(":");
     const host = hostPort.slice(0, at).replace(/^\[(.*)\]$/, "$1");
     const beat = (): void => this.#arrivals.beat(performance.now(), setImmediate);
-    this.#arrivalBeat = setInterval(beat, arrivalBeatMs).unref();
+    this.#arrivalBeat = setInterval(beat, ARRIVAL_BEAT_MS).unref();
     await this.app.listen({ host, port: Number(hostPort.slice(at + 1)) });
     this.#drain.start();
     const address = this.app.server.address();
@@ -166,8 +169,8 @@ export class ApiServer {
 
   /**
    * Stops accepting, and resolves when the last connection is gone. This is not left to the server
-   * of node:http: it cuts a response whose last bytes still wait for a slow reader, and it waits for
-   * connections that never sent a whole request, such as those a client opened in advance.
+   * of node:http: it cuts a response whose last bytes still wait for a slow reader, and it waits
+   * for connections that never sent a whole request, such as those a client opened in advance.
    */
   async #closeConnections(): Promise<void> {
     const { server } = this.app;
@@ -191,7 +194,7 @@ export class ApiServer {
       exposeHeadRoutes: false,
       return503OnClosing: false,
       rewriteUrl: (request) => splitTarget(request.url ?? "/").route,
-      routerOptions: { maxParamLength: parameterCharsMax, querystringParser: () => ({}) },
+      routerOptions: { maxParamLength: PARAMETER_CHARS_MAX, querystringParser: () => ({}) },
       schemaController: withoutSchemas,
       serverFactory: (handler) => createListener(this.setup, handler),
       clientErrorHandler: (error, socket) =>

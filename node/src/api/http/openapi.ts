@@ -1,5 +1,10 @@
 /** The OpenAPI 3.1 document, made from the routes and the schemas they are validated with. */
-import { errorTable, type JsonSchema, problemMediaType, problemSchema } from "@kvcluster/protocol";
+import {
+  errorTable,
+  type JsonSchema,
+  PROBLEM_MEDIA_TYPE,
+  problemSchema,
+} from "@kvcluster/protocol";
 import { conditionParameters } from "./parameter-docs.ts";
 import type { Route, RouteDoc } from "./route.ts";
 
@@ -144,7 +149,7 @@ export function renderOpenApi(routes: readonly Route[], version: string): string
       responses: {
         Problem: {
           description: `A problem document. Codes: ${codes()}`,
-          content: { [problemMediaType]: { schema: problem } },
+          content: { [PROBLEM_MEDIA_TYPE]: { schema: problem } },
         },
       },
       schemas: components.all(),

@@ -1,18 +1,18 @@
 /** The table of routes: says which methods a path has. */
 
 import type { FastifyServerOptions } from "fastify";
-import { keyRoutePath } from "./request/target.ts";
+import { KEY_ROUTE_PATH } from "./request/target.ts";
 import type { Method, Route } from "./route.ts";
 
-const parameterPattern = /\{([a-zA-Z]+)\}/g;
+const PARAMETER_PATTERN = /\{([a-zA-Z]+)\}/g;
 
 /** The path as fastify writes it. The key's path is literal: the router never sees a key. */
 export function frameworkPath(path: string): string {
-  return path === keyRoutePath ? path : path.replace(parameterPattern, ":$1");
+  return path === KEY_ROUTE_PATH ? path : path.replace(PARAMETER_PATTERN, ":$1");
 }
 
 function toMatcher(path: string): RegExp {
-  return new RegExp(`^${path.replace(parameterPattern, "[^/]+").replaceAll("/", "\\/")}$`);
+  return new RegExp(`^${path.replace(PARAMETER_PATTERN, "[^/]+").replaceAll("/", "\\/")}$`);
 }
 
 /** @throws Error for a route that is declared twice */
@@ -36,7 +36,7 @@ export class RouteTable {
     const paths = [...new Set(routes.map((route) => route.path))];
     this.#paths = paths.map((path) => ({
       path,
-      matcher: path === keyRoutePath ? /^\/v1\/kv\/\{key\}$/ : toMatcher(path),
+      matcher: path === KEY_ROUTE_PATH ? /^\/v1\/kv\/\{key\}$/ : toMatcher(path),
     }));
   }
 

@@ -31,17 +31,17 @@ export interface AuditFileSetup {
   readonly freeBytesMin: (volumeBytes: number) => number;
 }
 
-const mode = 0o600;
+const MODE = 0o600;
 const logFlags = constants.O_RDWR | constants.O_CREAT | constants.O_APPEND;
 const headFlags = constants.O_RDWR | constants.O_CREAT;
 /** All heads are as long, so that each is written over the one before in one piece. */
-const headBytes = 128;
+const HEAD_BYTES = 128;
 /** The end of a file is read in pieces of this size, until one has a seal. */
-const pieceBytes = 2 ** 20;
+const PIECE_BYTES = 2 ** 20;
 
-const lineBreak = 0x0a;
+const LINE_BREAK = 0x0a;
 const sealStart = Buffer.from('{"audit":"seal"');
-const firstStart = '{"audit":"start"';
+const FIRST_START = '{"audit":"start"';
 
 interface End {
   /** null: there's no seal. */
@@ -81,9 +81,9 @@ async function unlessRemoved<T>(task: Promise<T>): Promise<T | null> {
  * the first one: that says where the file goes on.
  */
 async function endLine(file: FileHandle, { unsealed }: End): Promise<void> {
-  if (unsealed.length === 0 || unsealed.at(-1) === lineBreak) return;
+  if (unsealed.length === 0 || unsealed.at(-1) === LINE_BREAK) return;
   const { size } = await file.stat();
-  const isFirst = size === unsealed.length && !unsealed.includes(lineBreak);
+  const isFirst = size === unsealed.length && !unsealed.includes(LINE_BREAK);
   if (isFirst) await file.truncate(0);
   else await file.appendFile("\n");
 }
@@ -92,7 +92,7 @@ async function endLine(file: FileHandle, { unsealed }: End): Promise<void> {
 async function readEnd(file: FileHandle, path: string): Promise<End> {
   const { size } = await file.stat();
   if (size === 0) return noEnd;
-  for (let bytes = pieceBytes; ; bytes *= 2) {
+  for (let bytes = PIECE_BYTES; ; bytes *= 2) {
     const from = Math.max(0, size - bytes);
     const piece = Buffer.alloc(size - from);
     await file.read(piece, 0, piece.length, from);
@@ -100,8 +100,8 @@ async function readEnd(file: FileHandle, path: string): Promise<End> {
     if (end !== null) return end;
     if (from > 0) continue;
     // The node was killed while it wrote the first lines.
-    const start = piece.toString("latin1", 0, firstStart.length);
-    if (firstStart.startsWith(start)) return { sealed: null, unsealed: piece };
+    const start = piece.toString("latin1", 0, FIRST_START.length);
+    if (FIRST_START.startsWith(start)) return { sealed: null, unsealed: piece };
     throw new AuditFileError(`${path} isn't an audit log: move it away, or name another file`);
   }
 }
@@ -110,7 +110,7 @@ async function readEnd(file: FileHandle, path: string): Promise<End> {
 function findSeal(piece: Buffer): End | null {
   let at = piece.lastIndexOf(sealStart);
   while (at >= 0) {
-    const end = piece.indexOf(lineBreak, at);
+    const end = piece.indexOf(LINE_BREAK, at);
     const sealed = end < 0 ? null : auditSealOf(piece.toString("utf8", at, end));
     if (sealed !== null) return { sealed, unsealed: piece.subarray(end + 1) };
     at = at === 0 ? -1 : piece.lastIndexOf(sealStart, at - 1);
@@ -131,7 +131,7 @@ async function readEndOfFull(path: string): Promise<AuditPosition | null> {
 }
 
 async function readHead(head: FileHandle): Promise<AuditPosition | null> {
-  const { buffer, bytesRead } = await head.read(Buffer.alloc(headBytes), 0, headBytes, 0);
+  const { buffer, bytesRead } = await head.read(Buffer.alloc(HEAD_BYTES), 0, HEAD_BYTES, 0);
   return auditPositionOf(buffer.toString("utf8", 0, bytesRead).trimEnd());
 }
 
@@ -173,11 +173,11 @@ export class AuditFile implements AuditOutput {
       return file;
     };
     try {
-      const log = await openOne(path, logFlags, mode);
+      const log = await openOne(path, logFlags, MODE);
       await endLine(log, await readEnd(log, path));
       const found = await readEnd(log, path);
       const sealed = found.sealed ?? (await readEndOfFull(path)) ?? auditStart;
-      const head = await openOne(`${path}.head`, headFlags, mode);
+      const head = await openOne(`${path}.head`, headFlags, MODE);
       const known = await readHead(head);
       const isWhole = known === null || known.lines < sealed.lines || known.hash === sealed.hash;
       const { size: bytes } = await log.stat();
@@ -215,7 +215,7 @@ export class AuditFile implements AuditOutput {
     this.#isRemoved = written.ino !== named?.ino;
     const line = auditLine("seal", position)
       .trimEnd()
-      .padEnd(headBytes - 1);
+      .padEnd(HEAD_BYTES - 1);
     await this.#head.write(`${line}\n`, 0);
   }
 
@@ -228,7 +228,7 @@ export class AuditFile implements AuditOutput {
     const old = full.slice(0, Math.max(0, full.length + 2 - filesMax));
     for (const name of old) await unlink(join(directory, name));
     await this.#log.datasync();
-    const next = await open(`${path}.next`, logFlags | constants.O_TRUNC, mode);
+    const next = await open(`${path}.next`, logFlags | constants.O_TRUNC, MODE);
     const last = full.at(-1);
     const number = last === undefined ? 1 : auditFullNumber(basename(path), last) + 1;
     try {

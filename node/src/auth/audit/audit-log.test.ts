@@ -5,7 +5,7 @@ import { auditStart } from "@kvcluster/protocol";
 import { actor, makeAudit, putOf } from "../../../testing/auth/audit-log.ts";
 import { AuditFileError } from "./audit-file.ts";
 import type { AuditOutput } from "./audit-log.ts";
-import { rejectedClientsMax, rejectionsMax, waitingCharsMax } from "./audit-log.ts";
+import { REJECTED_CLIENTS_MAX, REJECTIONS_MAX, WAITING_CHARS_MAX } from "./audit-log.ts";
 
 function entriesOf(text: string): readonly Record<string, unknown>[] {
   return text
@@ -132,7 +132,7 @@ test("on a full disk, entries wait, and those without room leave a record", asyn
   using audit = makeAudit();
   const { disk, output } = makeDisk();
   const log = audit.make(output);
-  const long = putOf("k".repeat(waitingCharsMax / 4));
+  const long = putOf("k".repeat(WAITING_CHARS_MAX / 4));
   for (let i = 0; i < 10; i += 1) log.record(actor, long);
   assert.deepEqual(log.stats(), { entries: 3, lost: 7, isFailing: false, sealed: null });
   t.mock.timers.tick(50);
@@ -162,7 +162,7 @@ test("with `block`, nothing begins that couldn't be recorded", async (t) => {
   t.mock.timers.tick(1000);
   await new Promise((resolve) => setImmediate(resolve));
   log.admit();
-  log.record(actor, putOf("k".repeat(waitingCharsMax / 2)));
+  log.record(actor, putOf("k".repeat(WAITING_CHARS_MAX / 2)));
   assert.throws(() => log.admit(), { code: "OVERLOADED" });
   await log.close();
   assert.equal(entriesOf(disk.text).length, 2);
@@ -175,28 +175,28 @@ test("who is rejected again and again can't fill the log, nor hide what others d
   const stranger = { identity: null, address: "10.0.0.9" };
   const prober = { identity: { issuer: "here", subject: "prober" }, address: "10.0.0.8" };
   const rejected = { action: "read", about: {}, outcome: "FORBIDDEN" };
-  for (let i = 0; i < 10 * rejectionsMax; i += 1) log.reject(stranger, rejected);
-  for (let i = 0; i < 10 * rejectionsMax; i += 1) log.reject(prober, rejected);
+  for (let i = 0; i < 10 * REJECTIONS_MAX; i += 1) log.reject(stranger, rejected);
+  for (let i = 0; i < 10 * REJECTIONS_MAX; i += 1) log.reject(prober, rejected);
   log.reject(actor, rejected);
   log.record(actor, putOf("a"));
   clock.nowMs += 1000;
   log.reject(prober, rejected);
   await log.close();
   const entries = entriesOf(audit.text());
-  assert.equal(entries.length, 2 * rejectionsMax + 3);
+  assert.equal(entries.length, 2 * REJECTIONS_MAX + 3);
   const { subject, suppressed } = entries.at(-1) ?? {};
-  assert.deepEqual([subject, suppressed], ["prober", 9 * rejectionsMax]);
+  assert.deepEqual([subject, suppressed], ["prober", 9 * REJECTIONS_MAX]);
 });
 
 test("clients whose rejections count by themselves are limited, too", async () => {
   using audit = makeAudit();
   const log = await audit.open({}, { nowMs: () => 5 });
   const rejected = { action: "read", about: {}, outcome: "FORBIDDEN" };
-  for (let i = 0; i < rejectedClientsMax + 2 * rejectionsMax; i += 1) {
+  for (let i = 0; i < REJECTED_CLIENTS_MAX + 2 * REJECTIONS_MAX; i += 1) {
     log.reject({ identity: { issuer: "here", subject: `${i}` }, address: "" }, rejected);
   }
   await log.close();
-  assert.equal(entriesOf(audit.text()).length, rejectedClientsMax + rejectionsMax);
+  assert.equal(entriesOf(audit.text()).length, REJECTED_CLIENTS_MAX + REJECTIONS_MAX);
 });
 
 test("while more waits than one batch takes, batches follow each other at once", async (t) => {
@@ -205,7 +205,7 @@ test("while more waits than one batch takes, batches follow each other at once",
   const { disk, output } = makeDisk();
   disk.isFull = false;
   const log = audit.make(output);
-  for (let i = 0; i < 8; i += 1) log.record(actor, putOf("k".repeat(waitingCharsMax / 10)));
+  for (let i = 0; i < 8; i += 1) log.record(actor, putOf("k".repeat(WAITING_CHARS_MAX / 10)));
   t.mock.timers.tick(50);
   for (let i = 0; i < 8; i += 1) {
     await new Promise((resolve) => setImmediate(resolve));

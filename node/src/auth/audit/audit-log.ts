@@ -47,36 +47,36 @@ export interface AuditLogSetup {
 }
 
 /** Entries wait so long for others. */
-const batchMs = 50;
+const BATCH_MS = 50;
 /** What power can cut off at most. */
-const syncMs = 1000;
+const SYNC_MS = 1000;
 /** After an error. */
-const retryMs = 1000;
+const RETRY_MS = 1000;
 /** Characters of entries that wait. An entry can have the names of all keys of a large batch. */
-export const waitingCharsMax: number = 16 * 2 ** 20;
+export const WAITING_CHARS_MAX: number = 16 * 2 ** 20;
 /** Above it, no more begins that has to be recorded: what is under way needs the rest. */
-const blockedChars = waitingCharsMax / 2;
+const BLOCKED_CHARS = WAITING_CHARS_MAX / 2;
 /** What is hashed and written at a time. */
-const batchChars = 2 ** 20;
+const BATCH_CHARS = 2 ** 20;
 /**
- * Rejections of one client in a second, and of all strangers together. They cost a client nothing, so
- * it could send more than a disk takes, and leave no room for the entries of others.
+ * Rejections of one client in a second, and of all strangers together. They cost a client nothing,
+ * so it could send more than a disk takes, and leave no room for the entries of others.
  */
-export const rejectionsMax = 100;
+export const REJECTIONS_MAX = 100;
 /** Clients whose rejections count by themselves. Those who come later count as strangers. */
-export const rejectedClientsMax = 1000;
+export const REJECTED_CLIENTS_MAX = 1000;
 
 const nothing = new Uint8Array(0);
-const lineBreak = 0x0a;
+const LINE_BREAK = 0x0a;
 
 function countLines(bytes: Uint8Array): number {
-  return bytes.reduce((count, byte) => (byte === lineBreak ? count + 1 : count), 0);
+  return bytes.reduce((count, byte) => (byte === LINE_BREAK ? count + 1 : count), 0);
 }
 
 export class AuditLog implements Audit {
   readonly readRanges: readonly KeyRange[];
   readonly #setup: AuditLogSetup;
-  readonly #strangers = new LineLimit(rejectionsMax);
+  readonly #strangers = new LineLimit(REJECTIONS_MAX);
   readonly #rejected = new Map<string, LineLimit>();
   readonly #waiting: string[] = [];
   #waitingChars = 0;
@@ -122,7 +122,7 @@ export class AuditLog implements Audit {
 
   admit(): void {
     if (this.#setup.whenFull === "drop") return;
-    if (this.#fault === null && this.#waitingChars < blockedChars) return;
+    if (this.#fault === null && this.#waitingChars < BLOCKED_CHARS) return;
     const why = this.#fault ?? "it can't be written as fast as entries come";
     const remedy = "make room for it, or set audit.whenFull to drop";
     throw new ApiError("OVERLOADED", `the audit log is blocked: ${why}; ${remedy}`);
@@ -142,8 +142,8 @@ export class AuditLog implements Audit {
     const name = JSON.stringify([identity.issuer, identity.subject]);
     const known = this.#rejected.get(name);
     if (known !== undefined) return known;
-    if (this.#rejected.size >= rejectedClientsMax) return this.#strangers;
-    const limit = new LineLimit(rejectionsMax);
+    if (this.#rejected.size >= REJECTED_CLIENTS_MAX) return this.#strangers;
+    const limit = new LineLimit(REJECTIONS_MAX);
     this.#rejected.set(name, limit);
     return limit;
   }
@@ -163,7 +163,7 @@ export class AuditLog implements Audit {
       outcome,
       ...(suppressed === 0 ? {} : { suppressed }),
     });
-    if (this.#waitingChars + line.length > waitingCharsMax && this.#waiting.length > 0) {
+    if (this.#waitingChars + line.length > WAITING_CHARS_MAX && this.#waiting.length > 0) {
       this.#lost += 1;
       this.#lostSinceStart += 1;
     } else {
@@ -217,7 +217,7 @@ export class AuditLog implements Audit {
     if (!this.#isStarted) this.#addFirst(this.#startLine());
     this.#isStarted = true;
     let count = 0;
-    for (let chars = 0; count < this.#waiting.length && chars < batchChars; count += 1) {
+    for (let chars = 0; count < this.#waiting.length && chars < BATCH_CHARS; count += 1) {
       chars += this.#waiting[count]?.length ?? 0;
     }
     const lines = this.#waiting.slice(0, count);
@@ -249,7 +249,7 @@ export class AuditLog implements Audit {
 
   async #syncWhenDue(): Promise<void> {
     const nowMs = performance.now();
-    if (nowMs - this.#syncedAt < syncMs && !this.#isClosing) return;
+    if (nowMs - this.#syncedAt < SYNC_MS && !this.#isClosing) return;
     const sealed = this.#sealed;
     await this.#setup.output.sync(sealed);
     this.#syncedAt = nowMs;
@@ -266,8 +266,8 @@ export class AuditLog implements Audit {
 
   /** Full batches follow each other at once, or entries would be lost while the disk is idle. */
   #pauseMs(): number {
-    if (this.#fault !== null) return retryMs;
-    return this.#waitingChars < batchChars ? batchMs : 0;
+    if (this.#fault !== null) return RETRY_MS;
+    return this.#waitingChars < BATCH_CHARS ? BATCH_MS : 0;
   }
 
   /** Shorter when the log is closed meanwhile. */

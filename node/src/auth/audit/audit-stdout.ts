@@ -8,10 +8,10 @@ import type { AuditOutput } from "./audit-log.ts";
  * Not `process.stdout`: that makes the pipe non-blocking, also for the node's own log, which then
  * stops the node for 100 ms whenever the pipe is full.
  */
-const standardOutput = 1;
+const STANDARD_OUTPUT = 1;
 /** A pipe takes up to this in one piece (PIPE_BUF), so that no line of the node's log cuts it. */
-const pieceBytes = 4096;
-const lineBreak = 0x0a;
+const PIECE_BYTES = 4096;
+const LINE_BREAK = 0x0a;
 
 const writePart = promisify(write);
 
@@ -21,8 +21,8 @@ const writePart = promisify(write);
  */
 export function* piecesOf(batch: Uint8Array): Generator<Uint8Array> {
   for (let from = 0; from < batch.length; ) {
-    const last = batch.lastIndexOf(lineBreak, from + pieceBytes - 1);
-    const end = last < from ? batch.indexOf(lineBreak, from) : last;
+    const last = batch.lastIndexOf(LINE_BREAK, from + PIECE_BYTES - 1);
+    const end = last < from ? batch.indexOf(LINE_BREAK, from) : last;
     yield batch.subarray(from, end + 1);
     from = end + 1;
   }
@@ -38,7 +38,7 @@ export function auditStdout(): AuditOutput {
     write: async (batch) => {
       for (const piece of piecesOf(batch)) {
         for (let written = 0; written < piece.length; ) {
-          written += (await writePart(standardOutput, piece.subarray(written))).bytesWritten;
+          written += (await writePart(STANDARD_OUTPUT, piece.subarray(written))).bytesWritten;
         }
       }
     },

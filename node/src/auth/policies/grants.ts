@@ -14,14 +14,14 @@ export interface KeyGrant {
 }
 
 /** A prefix longer than the longest key could never match and is a mistake. */
-const prefixBytesMax = 4096;
+const PREFIX_BYTES_MAX = 4096;
 
 /** What is wrong with the prefix of a grant, or null. */
 export function findPrefixFault(prefix: string): string | null {
   // A lone surrogate has no UTF-8: it would turn into U+FFFD and grant another prefix.
   if (!prefix.isWellFormed()) return "a prefix is not well-formed Unicode";
-  if (Buffer.byteLength(prefix) > prefixBytesMax) {
-    return `a prefix has more than ${prefixBytesMax} bytes`;
+  if (Buffer.byteLength(prefix) > PREFIX_BYTES_MAX) {
+    return `a prefix has more than ${PREFIX_BYTES_MAX} bytes`;
   }
   return null;
 }

@@ -4,12 +4,12 @@ import { stringify } from "yaml";
 import { AuthConfigurationError } from "../reasons.ts";
 import { grantsOfPolicies, limitsOfPolicies, parsePolicies } from "./policies.ts";
 
-const iss = "https://issuer.test";
+const ISS = "https://issuer.test";
 
 function prefixesFor(match: Record<string, string | string[]>, claims: object): string[] {
   const grants = [{ prefix: "p/", verbs: ["read"] }];
-  const text = stringify({ policies: [{ name: "p", match: { iss, ...match }, grants }] });
-  return grantsOfPolicies(parsePolicies(text, "test"), { iss, ...claims }).map((grant) =>
+  const text = stringify({ policies: [{ name: "p", match: { iss: ISS, ...match }, grants }] });
+  return grantsOfPolicies(parsePolicies(text, "test"), { iss: ISS, ...claims }).map((grant) =>
     Buffer.from(grant.start).toString(),
   );
 }
@@ -85,23 +85,23 @@ test("booleans and numbers match by their text, never by a glob", () => {
 test("grants of all matching policies add up; JSON is as good as YAML", () => {
   const policy = (name: string, sub: string, prefix: string): object => ({
     name,
-    match: { iss, sub },
+    match: { iss: ISS, sub },
     grants: [{ prefix, verbs: ["read", "write"] }],
   });
   const policies = [policy("a", "alice", "a/"), policy("b", "al*", "b/"), policy("c", "bob", "c/")];
   const set = parsePolicies(JSON.stringify({ policies }), "test");
-  const grants = grantsOfPolicies(set, { iss, sub: "alice" });
+  const grants = grantsOfPolicies(set, { iss: ISS, sub: "alice" });
   assert.deepEqual(
     grants.map((grant) => Buffer.from(grant.start).toString()),
     ["a/", "b/"],
   );
-  assert.deepEqual(grantsOfPolicies(set, { iss, sub: "eve" }), []);
+  assert.deepEqual(grantsOfPolicies(set, { iss: ISS, sub: "eve" }), []);
 });
 
 test("of all matching policies, the highest of each limit counts", () => {
   const policy = (name: string, sub: string, limits?: object): object => ({
     name,
-    match: { iss, sub },
+    match: { iss: ISS, sub },
     grants: [],
     limits,
   });
@@ -111,14 +111,14 @@ test("of all matching policies, the highest of each limit counts", () => {
     policy("other", "busy"),
   ];
   const set = parsePolicies(JSON.stringify({ policies }), "test");
-  const limitsOf = (sub: string): object => limitsOfPolicies(set, { iss, sub });
+  const limitsOf = (sub: string): object => limitsOfPolicies(set, { iss: ISS, sub });
   assert.deepEqual(limitsOf("alice"), { requestsPerSecond: 100, watches: 5 });
   assert.deepEqual(limitsOf("busy"), { requestsPerSecond: 1000, watches: 5, requestsInFlight: 9 });
   assert.deepEqual(limitsOfPolicies(set, { iss: "other", sub: "busy" }), {});
 });
 
 test("a file that is not exactly right is rejected whole, with the place", () => {
-  const good = { name: "p", match: { iss, sub: "alice" }, grants: [] };
+  const good = { name: "p", match: { iss: ISS, sub: "alice" }, grants: [] };
   const bad: readonly (readonly [RegExp, unknown])[] = [
     [/test/, null],
     [/policies/, {}],
@@ -130,12 +130,15 @@ test("a file that is not exactly right is rejected whole, with the place", () =>
     [/\/policies\/0/, { policies: [{ ...good, deny: true }] }],
     [/\/policies\/0\/limits/, { policies: [{ ...good, limits: { watches: 0 } }] }],
     [/\/policies\/0\/limits/, { policies: [{ ...good, limits: { requests: 7 } }] }],
-    [/\/policies\/0/, { policies: [{ ...good, match: { iss, sub: 7 } }] }],
+    [/\/policies\/0/, { policies: [{ ...good, match: { iss: ISS, sub: 7 } }] }],
     [/\/policies\/0/, { policies: [{ ...good, grants: [{ prefix: "a", verbs: ["own"] }] }] }],
     [/two policies are named "p"/, { policies: [good, good] }],
     [/policy "p": must match on "iss"/, { policies: [{ ...good, match: { sub: "alice" } }] }],
     [/"iss" must be exact/, { policies: [{ ...good, match: { iss: "https://*" } }] }],
-    [/more than 8 parts/, { policies: [{ ...good, match: { iss, "a.b.c.d.e.f.g.h.i": "x" } }] }],
+    [
+      /more than 8 parts/,
+      { policies: [{ ...good, match: { iss: ISS, "a.b.c.d.e.f.g.h.i": "x" } }] },
+    ],
   ];
   for (const [message, document] of bad) {
     assert.throws(
@@ -173,11 +176,11 @@ test("numbers that JSON rounds match nothing", () => {
 const writtenInPieces: Readonly<Record<string, string>> = {
   "claims before grants": `policies:
   - name: first
-    match: { iss: ${iss}, sub: bob }
+    match: { iss: ${ISS}, sub: bob }
     grants: [{ prefix: b/, verbs: [read] }]
   - name: ops
     match:
-      iss: ${iss}
+      iss: ${ISS}
       sub: alice
     grants:
       - verbs:
@@ -192,7 +195,7 @@ const writtenInPieces: Readonly<Record<string, string>> = {
       - prefix: app/team/
         verbs: [read, write]
     match:
-      iss: ${iss}
+      iss: ${ISS}
       sub: alice
     name: ops
 `,
@@ -201,7 +204,7 @@ const writtenInPieces: Readonly<Record<string, string>> = {
       {
         grants: [{ prefix: "app/team/", verbs: ["read"] }],
         name: "ops",
-        match: { iss, sub: "alice" },
+        match: { iss: ISS, sub: "alice" },
       },
     ],
   }),
@@ -209,7 +212,7 @@ const writtenInPieces: Readonly<Record<string, string>> = {
 
 test("no beginning of a policies file grants more than the whole file", () => {
   const grantsOf = (text: string, sub: string): string[] =>
-    grantsOfPolicies(parsePolicies(text, "test"), { iss, sub }).flatMap(({ start, verbs }) =>
+    grantsOfPolicies(parsePolicies(text, "test"), { iss: ISS, sub }).flatMap(({ start, verbs }) =>
       [...verbs].map((verb) => `${verb} ${Buffer.from(start)}`),
     );
   for (const [what, text] of Object.entries(writtenInPieces)) {
@@ -233,7 +236,7 @@ test("no beginning of a policies file grants more than the whole file", () => {
 
 test("a file whose beginning could grant more is rejected", () => {
   const policy = (rest: string): string => `policies:\n  - name: p\n${rest}`;
-  const match = `    match:\n      iss: ${iss}\n      sub: alice\n`;
+  const match = `    match:\n      iss: ${ISS}\n      sub: alice\n`;
   const bad: readonly (readonly [RegExp, string])[] = [
     [/"match" must not be the last field/, policy(`    grants: []\n${match}`)],
     [/line break/, policy(`${match}    grants:\n      - verbs: [read]\n        prefix: app`)],

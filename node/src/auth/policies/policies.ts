@@ -41,7 +41,7 @@ export interface PolicySet {
 export const noPolicies: PolicySet = { policies: [], quotas: [] };
 
 /** Deeper than any claim in use; bounds the ways in which a dotted name can be read. */
-const pathSegmentsMax = 8;
+const PATH_SEGMENTS_MAX = 8;
 
 const fileChecker = createChecker(policyFileSchema);
 
@@ -67,8 +67,8 @@ function findPolicyFault(policy: Policy): string | null {
   if (issuers.length === 0)
     return 'must match on "iss": a subject means nothing without its issuer';
   if (issuers.some((issuer) => issuer.endsWith("*"))) return '"iss" must be exact, without *';
-  const deep = Object.keys(policy.match).find((name) => name.split(".").length > pathSegmentsMax);
-  return deep === undefined ? null : `claim "${deep}" has more than ${pathSegmentsMax} parts`;
+  const deep = Object.keys(policy.match).find((name) => name.split(".").length > PATH_SEGMENTS_MAX);
+  return deep === undefined ? null : `claim "${deep}" has more than ${PATH_SEGMENTS_MAX} parts`;
 }
 
 function findQuotaFault({ prefix, keys, bytes }: Quota, before: readonly Quota[]): string | null {

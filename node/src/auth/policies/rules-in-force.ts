@@ -5,7 +5,7 @@
 import type { AccessRules, Claims, KeyInForce, PolicyInForce } from "@kvcluster/protocol";
 import { type AccessQuestion, ApiError, type Deed } from "../../service/index.ts";
 import type { VerificationKey } from "../tokens/keys.ts";
-import { type AuthRules, certificateIssuer } from "../tokens/verifier.ts";
+import { type AuthRules, CERTIFICATE_ISSUER } from "../tokens/verifier.ts";
 import { allowsEverything, allowsKey, type KeyGrant, toGrant } from "./grants.ts";
 import { type CompiledPolicy, matchesPolicy } from "./policies.ts";
 
@@ -24,12 +24,12 @@ function issuersOf({ match }: CompiledPolicy): readonly string[] {
   return [match["iss"] ?? []].flat();
 }
 
-const serviceAccount = "system:serviceaccount:";
+const SERVICE_ACCOUNT = "system:serviceaccount:";
 
 /** A mistake that's easily made: the namespace or the name of a service account is left out. */
 function isNobody(subject: string): boolean {
   return (
-    subject.startsWith(serviceAccount) && !subject.endsWith("*") && subject.split(":").length !== 4
+    subject.startsWith(SERVICE_ACCOUNT) && !subject.endsWith("*") && subject.split(":").length !== 4
   );
 }
 
@@ -42,10 +42,10 @@ export function findIdleReason(
   const { iss: _, sub = [], ...others } = policy.match;
   const subjects = [sub].flat();
   if (subjects.length > 0 && subjects.every(isNobody)) {
-    return `a service account is ${serviceAccount}NAMESPACE:NAME, not ${subjects.join(" or ")}`;
+    return `a service account is ${SERVICE_ACCOUNT}NAMESPACE:NAME, not ${subjects.join(" or ")}`;
   }
   const [claim] = Object.keys(others);
-  if (claim !== undefined && issuers.every((issuer) => issuer === certificateIssuer)) {
+  if (claim !== undefined && issuers.every((issuer) => issuer === CERTIFICATE_ISSUER)) {
     return `a certificate has no claim ${claim}, only iss and sub`;
   }
   return findMissingKey(rules, issuers);
@@ -55,9 +55,9 @@ function findMissingKey(
   { keys, takesCertificates = false }: AuthRules,
   issuers: readonly string[],
 ): string | null {
-  if (takesCertificates && issuers.includes(certificateIssuer)) return null;
+  if (takesCertificates && issuers.includes(CERTIFICATE_ISSUER)) return null;
   if (issuers.some((issuer) => keys.some((key) => key.issuer === issuer))) return null;
-  if (issuers.includes(certificateIssuer)) {
+  if (issuers.includes(CERTIFICATE_ISSUER)) {
     return "no certificate stands for a token while tls.identityCaFile is empty";
   }
   return `no key for tokens of ${issuers.join(" or ")} is loaded`;

@@ -44,11 +44,11 @@ function toApiError(failure: AuthFailure): ApiError {
 }
 
 /** Bytes of a key that an error may repeat: what the caller asked for, kept short. */
-const shownKeyBytesMax = 64;
+const SHOWN_KEY_BYTES_MAX = 64;
 
 function showKey(key: Uint8Array): string {
-  const shown = new TextDecoder().decode(key.subarray(0, shownKeyBytesMax));
-  return JSON.stringify(key.length > shownKeyBytesMax ? `${shown}…` : shown);
+  const shown = new TextDecoder().decode(key.subarray(0, SHOWN_KEY_BYTES_MAX));
+  return JSON.stringify(key.length > SHOWN_KEY_BYTES_MAX ? `${shown}…` : shown);
 }
 
 function showRange(range: KeyRange): string {

@@ -15,11 +15,11 @@ export function isAlgorithm(name: string): name is Algorithm {
 }
 
 /** RFC 7518 §3.2: at least as long as the hash. */
-export const hmacSecretBytesMin = 32;
+export const HMAC_SECRET_BYTES_MIN = 32;
 /** RFC 7518 §3.3. */
-const rsaBitsMin = 2048;
+const RSA_BITS_MIN = 2048;
 /** FIPS 186-5 §5.1. With the exponent 1, a signature is the padded hash: anyone can sign. */
-const rsaExponentMin = 65_537n;
+const RSA_EXPONENT_MIN = 65_537n;
 
 const curves: Readonly<Record<"ES256" | "ES384" | "ES512", string>> = {
   ES256: "prime256v1",
@@ -38,12 +38,12 @@ function checkRsa(algorithm: Algorithm, key: KeyObject): string | null {
     return `${algorithm} needs an RSA key, this is ${key.asymmetricKeyType ?? "unknown"}`;
   }
   const exponent = key.asymmetricKeyDetails?.publicExponent ?? 0n;
-  if (exponent < rsaExponentMin) {
-    return `an RSA key needs an exponent of at least ${rsaExponentMin}, this has ${exponent}`;
+  if (exponent < RSA_EXPONENT_MIN) {
+    return `an RSA key needs an exponent of at least ${RSA_EXPONENT_MIN}, this has ${exponent}`;
   }
   const bits = key.asymmetricKeyDetails?.modulusLength ?? 0;
-  return bits < rsaBitsMin
-    ? `an RSA key needs at least ${rsaBitsMin} bits, this has ${bits}`
+  return bits < RSA_BITS_MIN
+    ? `an RSA key needs at least ${RSA_BITS_MIN} bits, this has ${bits}`
     : null;
 }
 

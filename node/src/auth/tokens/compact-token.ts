@@ -18,8 +18,8 @@ export interface CompactToken {
   readonly signature: Buffer;
 }
 
-const compactForm = /^[A-Za-z0-9_-]+\.[A-Za-z0-9_-]+\.[A-Za-z0-9_-]*$/;
-const keyIdCharsMax = 256;
+const COMPACT_FORM = /^[A-Za-z0-9_-]+\.[A-Za-z0-9_-]+\.[A-Za-z0-9_-]*$/;
+const KEY_ID_CHARS_MAX = 256;
 
 export function isJsonObject(value: unknown): value is JsonObject {
   return typeof value === "object" && value !== null && !Array.isArray(value);
@@ -51,7 +51,7 @@ function findHeaderFault(header: JsonObject): string | null {
   if (typeof alg !== "string") return "alg is not a string";
   // RFC 7515 §4.1.11: an extension that is not understood must reject the token; none is.
   if ("crit" in header) return "crit names extensions";
-  if (kid !== undefined && (typeof kid !== "string" || kid.length > keyIdCharsMax)) {
+  if (kid !== undefined && (typeof kid !== "string" || kid.length > KEY_ID_CHARS_MAX)) {
     return "kid is not a short string";
   }
   // RFC 8725 §3.11: a token made for another purpose says so in `typ`.
@@ -66,7 +66,7 @@ export function parseCompactToken(token: string, charsMax: number): CompactToken
   if (token.length > charsMax) {
     return reject("tokenTooLarge", `${token.length} characters, the limit is ${charsMax}`);
   }
-  if (!compactForm.test(token)) return reject("tokenMalformed", "not three base64url parts");
+  if (!COMPACT_FORM.test(token)) return reject("tokenMalformed", "not three base64url parts");
   const signatureAt = token.lastIndexOf(".");
   const headerEnd = token.indexOf(".");
   const header = parseObject(token.slice(0, headerEnd));

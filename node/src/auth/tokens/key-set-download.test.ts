@@ -15,8 +15,8 @@ import {
 } from "../../../testing/auth/auth.ts";
 import { ApiError } from "../../service/index.ts";
 import { openAuth } from "../auth.ts";
-import { authFileBytesMax } from "../auth-files.ts";
-import { refreshMsMax, refreshMsMin } from "./key-set-download.ts";
+import { AUTH_FILE_BYTES_MAX } from "../auth-files.ts";
+import { REFRESH_MS_MAX, REFRESH_MS_MIN } from "./key-set-download.ts";
 
 const pairs = { old: makeKeyPair("ES256"), new: makeKeyPair("ES256") };
 type KeyId = keyof typeof pairs;
@@ -66,12 +66,12 @@ async function open(t: TestContext, response: Response) {
 test("a key that the issuer withdraws is rejected after the next refresh", async (t) => {
   const { issuer, accepts, pass } = await open(t, publish("old"));
   issuer.response = publish("new");
-  await pass(refreshMsMax - 1000);
+  await pass(REFRESH_MS_MAX - 1000);
   assert.deepEqual([accepts("old"), issuer.downloads], [true, 1]);
   await pass(1000);
   assert.deepEqual([accepts("old"), accepts("new"), issuer.downloads], [false, true, 2]);
   issuer.response = (response) => response.end(keySetText());
-  await pass(refreshMsMax);
+  await pass(REFRESH_MS_MAX);
   assert.equal(accepts("new"), false, "the last key");
 });
 
@@ -80,7 +80,7 @@ test("tokens of an unknown key cause one early download, however many they are",
   issuer.response = publish("new");
   for (let tenth = 0; tenth < 10; tenth += 1) {
     assert.equal(accepts("new"), false);
-    await pass(refreshMsMin / 10);
+    await pass(REFRESH_MS_MIN / 10);
   }
   assert.deepEqual([accepts("new"), issuer.downloads], [true, 2]);
 });
@@ -90,13 +90,13 @@ test("a bad response changes no key", async (t) => {
   const responses: readonly Response[] = [
     (response) => response.writeHead(500).end(textOf("new")),
     (response) => response.writeHead(302, { location: "/moved" }).end(),
-    (response) => response.end(textOf("new").padEnd(authFileBytesMax + 1)),
+    (response) => response.end(textOf("new").padEnd(AUTH_FILE_BYTES_MAX + 1)),
     (response) => response.end("<html>"),
     (response) => response.destroy(),
   ];
   for (const response of responses) {
     issuer.response = response;
-    await pass(refreshMsMax);
+    await pass(REFRESH_MS_MAX);
     assert.deepEqual([accepts("old"), isStale()], [true, true], String(response));
   }
 });
@@ -105,6 +105,6 @@ test("a node starts while the issuer never ends its response, and tries again", 
   const { issuer, accepts, pass, isStale } = await open(t, (response) => response.write("{"));
   assert.equal(isStale(), true);
   issuer.response = publish("old");
-  await pass(refreshMsMin);
+  await pass(REFRESH_MS_MIN);
   assert.deepEqual([accepts("old"), isStale()], [true, false]);
 });

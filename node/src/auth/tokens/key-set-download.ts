@@ -4,17 +4,17 @@
  */
 import { get, type IncomingMessage } from "node:http";
 import { get as getSecurely } from "node:https";
-import { authFileBytesMax } from "../auth-files.ts";
+import { AUTH_FILE_BYTES_MAX } from "../auth-files.ts";
 import { publicCaCerts } from "../certificate.ts";
 import type { FailureLog } from "../failure-log.ts";
 import { AuthConfigurationError } from "../reasons.ts";
 
 /** A key that the issuer has withdrawn is accepted for this long. */
-export const refreshMsMax = 300_000;
+export const REFRESH_MS_MAX = 300_000;
 /** After an error, or after a token that a new key may have signed. */
-export const refreshMsMin = 10_000;
+export const REFRESH_MS_MIN = 10_000;
 /** Also the longest time that a starting node waits. */
-const downloadMsMax = 5000;
+const DOWNLOAD_MS_MAX = 5000;
 /** Why a token of a key that isn't known yet is rejected. */
 const signsOfNewKey = [
   "keyUnknown",
@@ -30,7 +30,7 @@ export interface DownloadPorts {
 
 /** Follows no redirect, which could lead to plain HTTP. */
 async function download(url: string): Promise<string> {
-  const options = { agent: false, signal: AbortSignal.timeout(downloadMsMax) };
+  const options = { agent: false, signal: AbortSignal.timeout(DOWNLOAD_MS_MAX) };
   const request = url.startsWith("https:")
     ? getSecurely(url, { ...options, ca: publicCaCerts(), rejectUnauthorized: true })
     : get(url, options);
@@ -42,7 +42,8 @@ async function download(url: string): Promise<string> {
   let bytes = 0;
   for await (const part of response) {
     bytes += part.length;
-    if (bytes > authFileBytesMax) throw new Error(`it has more than ${authFileBytesMax} bytes`);
+    if (bytes > AUTH_FILE_BYTES_MAX)
+      throw new Error(`it has more than ${AUTH_FILE_BYTES_MAX} bytes`);
     parts.push(part);
   }
   if (response.statusCode !== 200) throw new Error(`status ${response.statusCode}`);
@@ -63,7 +64,7 @@ export function keySetDownload(url: string, ports: DownloadPorts): () => Promise
     const atMs = ports.nowMs();
     const counts = ports.failures.counts();
     const signs = signsOfNewKey.reduce((sum, reason) => sum + (counts.get(reason) ?? 0), 0);
-    const refreshMs = hasFailed || signs !== last?.signs ? refreshMsMin : refreshMsMax;
+    const refreshMs = hasFailed || signs !== last?.signs ? REFRESH_MS_MIN : REFRESH_MS_MAX;
     // The clock may have been set back.
     if (last === null || Math.abs(atMs - last.atMs) >= refreshMs) {
       hasFailed = false;

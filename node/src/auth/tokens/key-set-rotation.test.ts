@@ -21,7 +21,7 @@ import { ApiError } from "../../service/api-error.ts";
 import { type Auth, openAuth } from "../auth.ts";
 import { AuthConfigurationError } from "../reasons.ts";
 
-const cluster = "https://kubernetes.default.svc";
+const CLUSTER = "https://kubernetes.default.svc";
 const [first, second] = [makeKeyPair("RS256"), makeKeyPair("RS256")];
 
 function jwk(pair: typeof first, kid: string): object {
@@ -49,7 +49,7 @@ async function open(directory: TestDirectory, jwks: string): Promise<Opened> {
   const log = makeRecordingLog();
   const keys = [
     makeKeyConfig({ file: secretFile }),
-    makeKeySetConfig({ name: "kubernetes", jwksFile, issuer: cluster }),
+    makeKeySetConfig({ name: "kubernetes", jwksFile, issuer: CLUSTER }),
   ];
   const auth = await openAuth({ config: makeAuthConfig(keys), log, nowMs: () => nowMs });
   const codeOf = (token: string): string => {
@@ -65,7 +65,7 @@ async function open(directory: TestDirectory, jwks: string): Promise<Opened> {
     ...{ auth, log, jwksFile, secretFile },
     ask: (signer, kid) =>
       codeOf(
-        signToken(signer, { ...goodClaims(), iss: cluster }, kid === undefined ? {} : { kid }),
+        signToken(signer, { ...goodClaims(), iss: CLUSTER }, kid === undefined ? {} : { kid }),
       ),
     askOurs: (signer) => codeOf(signToken(signer, goodClaims())),
     [Symbol.dispose]: () => auth.close(),
@@ -135,7 +135,7 @@ test("a node starts without an optional key, and takes it once it is there", asy
   const foreign = directory.write("foreign.pem", "no key", 0o644);
   const keys = [
     makeKeyConfig({ file: directory.write("secret", makeSecret().secret) }),
-    makeKeySetConfig({ name: "kubernetes", jwksFile, issuer: cluster }),
+    makeKeySetConfig({ name: "kubernetes", jwksFile, issuer: CLUSTER }),
     makeKeySetConfig({ name: "a", jwksFile: `${directory.path}/a.json`, optional: true }),
     makeKeyConfig({ name: "b", algorithm: "RS256", file: foreign, optional: true }),
   ];

@@ -2,20 +2,20 @@ import assert from "node:assert/strict";
 import { generateKeyPairSync } from "node:crypto";
 import { test } from "node:test";
 import {
-  audience,
-  issuer,
+  AUDIENCE,
+  ISSUER,
   keySetText,
   makeKeyPair,
   makeSecret,
 } from "../../../testing/auth/auth.ts";
 import { AuthConfigurationError } from "../reasons.ts";
-import { type KeySet, keySetKeysMax, parseKeySet } from "./key-set.ts";
+import { KEY_SET_KEYS_MAX, type KeySet, parseKeySet } from "./key-set.ts";
 import type { KeySetSpec } from "./keys.ts";
 
 const spec: KeySetSpec = {
   name: "kubernetes",
-  issuer,
-  audiences: [audience],
+  issuer: ISSUER,
+  audiences: [AUDIENCE],
   grants: "policies",
   place: "/etc/jwks.json",
 };
@@ -39,7 +39,7 @@ test("a key without alg is pinned to what its type implies", () => {
     const { keys, skipped } = parse({ ...makeKeyPair(algorithm).publicJwk, kid: "k" });
     assert.deepEqual(
       keys.map((key) => [key.algorithm, key.keyId, key.name, key.issuer, key.grants]),
-      [[algorithm, "k", "kubernetes/k", issuer, "policies"]],
+      [[algorithm, "k", "kubernetes/k", ISSUER, "policies"]],
     );
     assert.deepEqual(skipped, []);
   }
@@ -124,8 +124,11 @@ test("what is no key set, an empty one and one without end are rejected by name"
   }
   const many = (count: number): object[] =>
     Array.from({ length: count }, (_, i) => ({ ...p256.publicJwk, kid: `k${i}` }));
-  assert.equal(parse(...many(keySetKeysMax)).keys.length, keySetKeysMax);
-  assert.throws(() => parse(...many(keySetKeysMax + 1)), rejected(/has 33 keys, the limit is 32/));
+  assert.equal(parse(...many(KEY_SET_KEYS_MAX)).keys.length, KEY_SET_KEYS_MAX);
+  assert.throws(
+    () => parse(...many(KEY_SET_KEYS_MAX + 1)),
+    rejected(/has 33 keys, the limit is 32/),
+  );
 });
 
 test("a key that is listed twice is one key; two keys may share an id", () => {

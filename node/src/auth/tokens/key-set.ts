@@ -16,9 +16,9 @@ export interface KeySet {
 }
 
 /** A rotation has two or three keys; a token without `kid` is tried with each. */
-export const keySetKeysMax = 32;
+export const KEY_SET_KEYS_MAX = 32;
 /** A token with a longer one is rejected. */
-const keyIdCharsMax = 256;
+const KEY_ID_CHARS_MAX = 256;
 
 type PublicAlgorithm = Exclude<Algorithm, "HS256">;
 
@@ -47,7 +47,7 @@ function findOtherPurpose(jwk: JsonObject): string | null {
   }
   const keyId = jwk["kid"];
   if (keyId === undefined) return null;
-  return typeof keyId === "string" && keyId.length <= keyIdCharsMax
+  return typeof keyId === "string" && keyId.length <= KEY_ID_CHARS_MAX
     ? null
     : "its kid is not a short text";
 }
@@ -102,7 +102,7 @@ function parseDocument(spec: KeySetSpec, text: string): readonly JsonObject[] {
 /** Who the key belongs to and what tells it apart. */
 function describe(jwk: JsonObject, position: number): { keyId: string | null; shown: string } {
   const keyId = typeof jwk["kid"] === "string" ? jwk["kid"] : null;
-  return { keyId, shown: (keyId ?? `number ${position}`).slice(0, keyIdCharsMax) };
+  return { keyId, shown: (keyId ?? `number ${position}`).slice(0, KEY_ID_CHARS_MAX) };
 }
 
 /** How many keys there may be. @throws AuthConfigurationError naming key and file */
@@ -112,9 +112,9 @@ function checkCount(spec: KeySetSpec, { keys, skipped }: KeySet): void {
     const why = skipped.length === 0 ? "its list is empty" : skipped.join("; ");
     throw new AuthConfigurationError(`${file} has no key that verifies tokens: ${why}`);
   }
-  if (keys.length > keySetKeysMax) {
+  if (keys.length > KEY_SET_KEYS_MAX) {
     throw new AuthConfigurationError(
-      `${file} has ${keys.length} keys, the limit is ${keySetKeysMax}`,
+      `${file} has ${keys.length} keys, the limit is ${KEY_SET_KEYS_MAX}`,
     );
   }
 }

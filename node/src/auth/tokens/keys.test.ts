@@ -6,14 +6,14 @@ import { test } from "node:test";
 import { makeDirectory, makeKeyPair, makeSpec } from "../../../testing/auth/auth.ts";
 import { algorithms } from "../../config/index.ts";
 import {
-  authFileBytesMax,
+  AUTH_FILE_BYTES_MAX,
   findSecretFault,
   findWritableFault,
   readSecretFile,
   readTextFile,
 } from "../auth-files.ts";
 import { AuthConfigurationError } from "../reasons.ts";
-import { authKeysMax, loadKeys } from "./keys.ts";
+import { AUTH_KEYS_MAX, loadKeys } from "./keys.ts";
 
 const secret = randomBytes(32).toString("hex");
 
@@ -79,7 +79,7 @@ test("a file that is missing, a directory, too large or no UTF-8 is rejected by 
   using directory = makeDirectory();
   await assert.rejects(readTextFile(join(directory.path, "none")), rejected(/none.*ENOENT/));
   await assert.rejects(readTextFile(directory.path), rejected(/not a regular file/));
-  const large = directory.write("large", "x".repeat(authFileBytesMax + 1));
+  const large = directory.write("large", "x".repeat(AUTH_FILE_BYTES_MAX + 1));
   await assert.rejects(readTextFile(large), rejected(/large has \d+ bytes, more than/));
   await assert.rejects(
     readTextFile(directory.write("latin1", Buffer.from([0xe4, 0x20]))),
@@ -167,9 +167,11 @@ test("keys that contradict each other, are none or too many are rejected", async
   );
   await assert.rejects(loadKeys([makeSpec({ file, audiences: [] })]), rejected(/an audience/));
   await assert.rejects(loadKeys([makeSpec({ file, issuer: "" })]), rejected(/an issuer/));
-  const many = Array.from({ length: authKeysMax + 1 }, (_, i) => makeSpec({ file, name: `k${i}` }));
+  const many = Array.from({ length: AUTH_KEYS_MAX + 1 }, (_, i) =>
+    makeSpec({ file, name: `k${i}` }),
+  );
   await assert.rejects(loadKeys(many), rejected(/33 auth keys, the limit is 32/));
-  assert.equal((await loadKeys(many.slice(1))).length, authKeysMax);
+  assert.equal((await loadKeys(many.slice(1))).length, AUTH_KEYS_MAX);
 });
 
 test("no message about a secret shows the secret", async () => {

@@ -6,7 +6,7 @@
 import { createHash, createPublicKey, createSecretKey, type KeyObject } from "node:crypto";
 import { readSecretFile, readTextFile } from "../auth-files.ts";
 import { AuthConfigurationError } from "../reasons.ts";
-import { type Algorithm, checkPublicKey, hmacSecretBytesMin } from "./algorithms.ts";
+import { type Algorithm, checkPublicKey, HMAC_SECRET_BYTES_MIN } from "./algorithms.ts";
 
 /** Whose tokens a key or a set of keys verifies, and what they are worth. */
 export interface TokenIssuer {
@@ -50,7 +50,7 @@ export interface VerificationKey extends TokenIssuer {
 }
 
 /** Selection tries several keys of one issuer in turn, so their number is bounded. */
-export const authKeysMax = 32;
+export const AUTH_KEYS_MAX = 32;
 
 /** @param material a secret, or a public key as DER (SPKI) */
 export function fingerprintOf(material: Buffer): string {
@@ -80,10 +80,10 @@ async function loadSecret(spec: AuthKeySpec): Promise<VerificationKey> {
         "an HS256 secret must be known to nobody",
     );
   }
-  if (secret.length < hmacSecretBytesMin) {
+  if (secret.length < HMAC_SECRET_BYTES_MIN) {
     throw new AuthConfigurationError(
       `auth key "${spec.name}": the secret in ${spec.file} has ${secret.length} bytes, ` +
-        `HS256 needs at least ${hmacSecretBytesMin}`,
+        `HS256 needs at least ${HMAC_SECRET_BYTES_MIN}`,
     );
   }
   return ready(spec, { key: createSecretKey(secret), fingerprint: fingerprintOf(secret) });
@@ -128,8 +128,8 @@ export function checkKeySpecs(specs: readonly (AuthKeySpec | KeySetSpec)[]): voi
   if (specs.length === 0) {
     throw new AuthConfigurationError("no auth key is configured: nobody could use this node");
   }
-  if (specs.length > authKeysMax) {
-    throw new AuthConfigurationError(`${specs.length} auth keys, the limit is ${authKeysMax}`);
+  if (specs.length > AUTH_KEYS_MAX) {
+    throw new AuthConfigurationError(`${specs.length} auth keys, the limit is ${AUTH_KEYS_MAX}`);
   }
   const names = new Set<string>();
   const identities = new Map<string, string>();

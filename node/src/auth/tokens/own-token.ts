@@ -9,7 +9,7 @@ import { readSecretFile } from "../auth-files.ts";
 import { AuthConfigurationError } from "../reasons.ts";
 
 /** Longer than any request that is made with it may take. */
-const lifetimeSeconds = 30;
+const LIFETIME_SECONDS = 30;
 
 /** Seconds, as many of the wanted ones as nodes accept. */
 export function lifetimeWithin({ tokenLifetimeMaxMs }: AuthConfig, wanted: number): number {
@@ -33,7 +33,7 @@ export async function mintOwnToken(config: AuthConfig, subject: string): Promise
     subject,
     issuer: key.issuer,
     audience: [...key.audiences].slice(0, 1),
-    expiresIn: lifetimeWithin(config, lifetimeSeconds),
+    expiresIn: lifetimeWithin(config, LIFETIME_SECONDS),
     ...(key.keyId === undefined ? {} : { keyid: key.keyId }),
   });
 }

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { createTokenMemory, recentHeadersMax } from "./token-memory.ts";
+import { createTokenMemory, RECENT_HEADERS_MAX } from "./token-memory.ts";
 
 function verified(notAfterMs: number) {
   return { notBeforeMs: 0, notAfterMs };
@@ -37,7 +37,7 @@ test("a token that left the digests is forgotten with the recent headers", () =>
 });
 
 test("more recent headers than fit are dropped, and come back from their digests", () => {
-  const count = recentHeadersMax * 2 + 1;
+  const count = RECENT_HEADERS_MAX * 2 + 1;
   const memory = createTokenMemory(count);
   const all = Array.from({ length: count }, (_, i) => ({ ...verified(1e9), i }));
   for (const [i, one] of all.entries()) memory.remember(`t${i}`, one);

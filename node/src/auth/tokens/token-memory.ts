@@ -8,9 +8,9 @@ import { LRUCache } from "lru-cache";
 import type { ValidityWindow } from "./claims.ts";
 
 /** Headers that are kept as they came; when there are more, all of them are dropped. */
-export const recentHeadersMax = 1024;
+export const RECENT_HEADERS_MAX = 1024;
 /** How often the owner calls `forgetHeaders`: a memory image shows tokens of this time only. */
-export const recentHeadersMs = 10_000;
+export const RECENT_HEADERS_MS = 10_000;
 
 export interface TokenMemory<T extends ValidityWindow> {
   /** What was remembered for `token`, which came in `header`. The caller asks its times. */
@@ -47,7 +47,7 @@ export function createTokenMemory<T extends ValidityWindow>(tokensMax: number): 
       byDigest.delete(digest);
       return known;
     }
-    if (recent.size >= recentHeadersMax) recent.clear();
+    if (recent.size >= RECENT_HEADERS_MAX) recent.clear();
     recent.set(header, known);
     return known;
   }

@@ -1,14 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
-  audience,
+  AUDIENCE,
   goodClaims,
-  issuer,
+  ISSUER,
   makeDirectory,
   makeSecret,
   makeSpec,
+  NOW_SECONDS,
   nowMs,
-  nowSeconds,
   signToken,
 } from "../../../testing/auth/auth.ts";
 import { limits, makeSecretVerifier, reasonOf } from "../../../testing/auth/verifier.ts";
@@ -23,7 +23,7 @@ test("a verified token tells subject, issuer, key and its own grants", async () 
   const outcome = verifier.verify(`Bearer ${signToken(signer, goodClaims())}`, nowMs);
   assert.equal(outcome.type, "identity");
   if (outcome.type !== "identity") return;
-  assert.deepEqual([outcome.subject, outcome.issuer, outcome.keyName], ["alice", issuer, "test"]);
+  assert.deepEqual([outcome.subject, outcome.issuer, outcome.keyName], ["alice", ISSUER, "test"]);
   assert.equal(Buffer.from(outcome.grants[0]?.start ?? []).toString(), "app/");
 });
 
@@ -32,15 +32,15 @@ test("issuer, audience and times are required and exact", async () => {
   const { verifier, signer } = await makeSecretVerifier(directory);
   const cases: readonly (readonly [AuthFailureReason | "identity", object])[] = [
     ["issuerUnknown", { iss: "https://other.test" }],
-    ["issuerUnknown", { iss: `${issuer}/` }],
+    ["issuerUnknown", { iss: `${ISSUER}/` }],
     ["issuerUnknown", { iss: undefined }],
-    ["issuerUnknown", { iss: [issuer] }],
+    ["issuerUnknown", { iss: [ISSUER] }],
     ["audienceWrong", { aud: "other" }],
     ["audienceWrong", { aud: undefined }],
     ["audienceWrong", { aud: [] }],
-    ["audienceWrong", { aud: `${audience}x` }],
-    ["audienceWrong", { aud: { 0: audience } }],
-    ["identity", { aud: ["other", audience] }],
+    ["audienceWrong", { aud: `${AUDIENCE}x` }],
+    ["audienceWrong", { aud: { 0: AUDIENCE } }],
+    ["identity", { aud: ["other", AUDIENCE] }],
     ["claimsInvalid", { exp: undefined }],
     ["claimsInvalid", { exp: "9999999999" }],
     ["claimsInvalid", { exp: null }],
@@ -64,18 +64,18 @@ test("the clock skew is allowed to the second, and no more", async () => {
   const at = (change: object): string => {
     return reasonOf(verifier, signToken(signer, { ...goodClaims(), ...change }));
   };
-  assert.equal(at({ exp: nowSeconds - 29 }), "identity");
-  assert.equal(at({ exp: nowSeconds - 30 }), "tokenExpired");
-  assert.equal(at({ nbf: nowSeconds + 30 }), "identity");
-  assert.equal(at({ nbf: nowSeconds + 31 }), "tokenNotYetValid");
-  assert.equal(at({ iat: nowSeconds + 30 }), "identity");
-  assert.equal(at({ iat: nowSeconds + 31 }), "tokenNotYetValid");
+  assert.equal(at({ exp: NOW_SECONDS - 29 }), "identity");
+  assert.equal(at({ exp: NOW_SECONDS - 30 }), "tokenExpired");
+  assert.equal(at({ nbf: NOW_SECONDS + 30 }), "identity");
+  assert.equal(at({ nbf: NOW_SECONDS + 31 }), "tokenNotYetValid");
+  assert.equal(at({ iat: NOW_SECONDS + 30 }), "identity");
+  assert.equal(at({ iat: NOW_SECONDS + 31 }), "tokenNotYetValid");
 });
 
 test("a wrong token is never called expired: that is said of good ones only", async () => {
   using directory = makeDirectory();
   const { verifier, signer } = await makeSecretVerifier(directory);
-  const expired = { ...goodClaims(), exp: nowSeconds - 3600 };
+  const expired = { ...goodClaims(), exp: NOW_SECONDS - 3600 };
   assert.equal(reasonOf(verifier, signToken(signer, expired)), "tokenExpired");
   assert.equal(reasonOf(verifier, signToken(makeSecret(), expired)), "signatureInvalid");
   const elsewhere = signToken(signer, { ...expired, aud: "other" });
@@ -87,9 +87,9 @@ test("a longest lifetime, when set, is held and needs iat", async () => {
   const { verifier, signer } = await makeSecretVerifier(directory, { lifetimeSecondsMax: 600 });
   const lived = (iat: number | undefined, exp: number): string =>
     reasonOf(verifier, signToken(signer, { ...goodClaims(), iat, exp }));
-  assert.equal(lived(nowSeconds, nowSeconds + 600), "identity");
-  assert.equal(lived(nowSeconds, nowSeconds + 601), "lifetimeTooLong");
-  assert.equal(lived(undefined, nowSeconds + 600), "lifetimeTooLong");
+  assert.equal(lived(NOW_SECONDS, NOW_SECONDS + 600), "identity");
+  assert.equal(lived(NOW_SECONDS, NOW_SECONDS + 601), "lifetimeTooLong");
+  assert.equal(lived(undefined, NOW_SECONDS + 600), "lifetimeTooLong");
 });
 
 test("only a trusted key's tokens grant themselves rights; policies add to both", async () => {
@@ -101,7 +101,7 @@ test("only a trusted key's tokens grant themselves rights; policies add to both"
       policies: [
         {
           name: "p",
-          match: { iss: issuer, sub: "alice" },
+          match: { iss: ISSUER, sub: "alice" },
           grants: [{ prefix: "x/", verbs: ["read"] }],
         },
       ],
@@ -195,7 +195,7 @@ test("a remembered token is let in without its signature being computed again", 
 test("a remembered token still expires, and is not valid before its time", async () => {
   using directory = makeDirectory();
   const { verifier, signer } = await makeSecretVerifier(directory);
-  const token = signToken(signer, { ...goodClaims(), exp: nowSeconds + 100 });
+  const token = signToken(signer, { ...goodClaims(), exp: NOW_SECONDS + 100 });
   assert.equal(reasonOf(verifier, token), "identity");
   assert.equal(reasonOf(verifier, token, nowMs + 130_000 - 1), "identity");
   assert.equal(reasonOf(verifier, token, nowMs + 130_000), "tokenExpired");

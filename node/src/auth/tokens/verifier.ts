@@ -64,12 +64,12 @@ export interface Verifier {
 }
 
 /** `iss` of clients that prove themselves with a certificate: policies match it and their name. */
-export const certificateIssuer = "client-certificate";
+export const CERTIFICATE_ISSUER = "client-certificate";
 
 const kvClaimChecker = createChecker(kvClaimSchema);
 
 /** `Bearer`, in any case (RFC 9110 §11.1), one space or more, then the token. */
-const bearerForm = /^bearer +([^\s]+)$/i;
+const BEARER_FORM = /^bearer +([^\s]+)$/i;
 
 function readBearer(authorization: string | undefined): string | AuthFailure {
   if (authorization === undefined || authorization === "") {
@@ -80,7 +80,7 @@ function readBearer(authorization: string | undefined): string | AuthFailure {
     return authorization.slice(7);
   }
   return (
-    bearerForm.exec(authorization)?.[1] ?? reject("schemeUnsupported", "not a Bearer token alone")
+    BEARER_FORM.exec(authorization)?.[1] ?? reject("schemeUnsupported", "not a Bearer token alone")
   );
 }
 
@@ -155,12 +155,12 @@ export function createVerifier(initial: AuthRules, limits: VerifierLimits): Veri
   return {
     verify,
     identify: ({ commonName, ...window }, nowMs) => {
-      const claims = { iss: certificateIssuer, sub: commonName };
+      const claims = { iss: CERTIFICATE_ISSUER, sub: commonName };
       const identity: VerifiedIdentity = {
         type: "identity",
         subject: commonName,
-        issuer: certificateIssuer,
-        keyName: certificateIssuer,
+        issuer: CERTIFICATE_ISSUER,
+        keyName: CERTIFICATE_ISSUER,
         question: null,
         ...window,
         grants: grantsOfPolicies(rules.policies, claims),

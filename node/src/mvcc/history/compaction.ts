@@ -31,9 +31,9 @@ function removableUpTo(stats: StateStats, keepFrom: number): Revision {
 }
 
 /**
- * One step of removing the events before the compact revision or `keepFrom`, and the segments of the
- * history in which everything was superseded by then; when that is the latest revision, all of the
- * history. Call it with nothing pending, until `isCompactionPending` is false.
+ * One step of removing the events before the compact revision or `keepFrom`, and the segments of
+ * the history in which everything was superseded by then; when that is the latest revision, all of
+ * the history. Call it with nothing pending, until `isCompactionPending` is false.
  */
 export function removeCompacted(
   engine: Engine,

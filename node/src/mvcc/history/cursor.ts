@@ -1,8 +1,8 @@
 /**
- * Walks the superseded versions of a range of keys in one segment that have rows of their own. For each
- * key that had a record at a revision, it gives the newest of these rows that is no newer, or one
- * that is: then `PastVersions` goes back from there. A key with a long history costs one seek, not
- * a walk over its versions.
+ * Walks the superseded versions of a range of keys in one segment that have rows of their own. For
+ * each key that had a record at a revision, it gives the newest of these rows that is no newer, or
+ * one that is: then `PastVersions` goes back from there. A key with a long history costs one seek,
+ * not a walk over its versions.
  */
 import {
   decodeHistoryKey,
@@ -54,8 +54,8 @@ export class HistoryCursor implements RowSource {
   }
 
   /**
-   * The next key that had a record at the revision and lost or changed it in the segment, or before a
-   * version of a newer segment.
+   * The next key that had a record at the revision and lost or changed it in the segment, or before
+   * a version of a newer segment.
    */
   next(): Step {
     if (this.#at >= this.#batch.length && !this.#fill()) return null;

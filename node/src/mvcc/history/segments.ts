@@ -1,8 +1,8 @@
 /**
- * The segments of the history (kv/key-space.ts): when the next one begins, and which of them a reader
- * or a compaction has to look at. A segment goes as a whole once nothing in it can be read any more,
- * in one step and without a look at its rows. Where segments are cut is no part of the replicated
- * state: replicas may differ in it.
+ * The segments of the history (kv/key-space.ts): when the next one begins, and which of them a
+ * reader or a compaction has to look at. A segment goes as a whole once nothing in it can be read
+ * any more, in one step and without a look at its rows. Where segments are cut is no part of the
+ * replicated state: replicas may differ in it.
  */
 import {
   type ClusterSettings,
@@ -76,8 +76,8 @@ export class CurrentSegment {
   }
 
   /**
-   * Values with an older encryption key are only in segments that end where the re-encryption did, so
-   * that a compaction there removes all of them.
+   * Values with an older encryption key are only in segments that end where the re-encryption did,
+   * so that a compaction there removes all of them.
    */
   follow({ reencryption }: ClusterSettings): void {
     this.#boundary = reencryption?.revision ?? toRevision(0);
@@ -158,9 +158,9 @@ export function* historySegmentsAfter(
  * compact revision. Null when there is none. Ranges of later compactions do not overlap this one:
  * RocksDB keeps, for each part of overlapping ones, a list of all that cover it.
  *
- * It looks at all segments that are left, not only at those after the last compaction. That one had to
- * leave an older segment if the next segment was still empty, because nothing showed where the older ended.
- * Once newer tombstones are gone, a version in such a segment would be read again.
+ * It looks at all segments that are left, not only at those after the last compaction. That one had
+ * to leave an older segment if the next segment was still empty, because nothing showed where the
+ * older ended. Once newer tombstones are gone, a version in such a segment would be read again.
  * @param boundary a segment that began by this revision ended there
  */
 function deadSegments(

@@ -1,6 +1,6 @@
 /**
- * How large each segment of the history is, so that the history can be limited in bytes. One row holds
- * all sizes. It is written now and then: a crash may lose the count of the last megabyte.
+ * How large each segment of the history is, so that the history can be limited in bytes. One row
+ * holds all sizes. It is written now and then: a crash may lose the count of the last megabyte.
  *
  *   version (1), then for each segment, oldest first: first revision u64, bytes u64
  */

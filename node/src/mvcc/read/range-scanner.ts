@@ -30,7 +30,10 @@ export interface ReaderOptions {
   readonly bytesPerTurn: number;
   /** Rows that the history segments of a scan together read at a time. */
   readonly historyRows: number;
-  /** Up to so many bytes of events since its revision, a scan reads those instead of the history segments. */
+  /**
+   * Up to so many bytes of events since its revision, a scan reads those instead of the history
+   * segments.
+   */
   readonly recentEventBytes: number;
   /** Lets other work run. */
   readonly defer: () => Promise<void>;
@@ -132,8 +135,8 @@ export class RangeScanner {
   }
 
   /**
-   * One cursor for each history segment with something that was superseded after `revision`, newest first, and
-   * what finds the versions that have no rows of their own.
+   * One cursor for each history segment with something that was superseded after `revision`, newest
+   * first, and what finds the versions that have no rows of their own.
    */
   #openHistory(request: ScanRequest, revision: Revision, opened: Opened): Past {
     const { path } = this.#views.engine;

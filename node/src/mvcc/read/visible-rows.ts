@@ -85,8 +85,9 @@ export class CurrentCursor implements RowSource {
 }
 
 /**
- * Current records and segments of the history as one. Of those that have a key the first one counts:
- * current records are newer than history, and what a newer history segment superseded is newer too.
+ * Current records and segments of the history as one. Of those that have a key the first one
+ * counts: current records are newer than history, and what a newer history segment superseded is
+ * newer too.
  */
 export class MergedRows implements RowSource {
   readonly #sources: readonly RowSource[];

@@ -1,6 +1,6 @@
 /**
- * Responding to candidates (§5.2, §5.4.1, thesis §4.2.3 and §9.6). Every member responds, learners too:
- * the candidate may know of a promotion that this node does not.
+ * Responding to candidates (§5.2, §5.4.1, thesis §4.2.3 and §9.6). Every member responds, learners
+ * too: the candidate may know of a promotion that this node does not.
  */
 
 import type { RequestPreVote, RequestVote } from "../messages.ts";

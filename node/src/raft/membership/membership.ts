@@ -73,8 +73,9 @@ function rejectionOf(
 }
 
 /**
- * Whether a learner would be of use as a voter: it responds, and it lacks few entries or gets all of
- * them within an election timeout (thesis §4.2.1). Under load some entries are always on their way.
+ * Whether a learner would be of use as a voter: it responds, and it lacks few entries or gets all
+ * of them within an election timeout (thesis §4.2.1). Under load some entries are always on their
+ * way.
  */
 function keepsUp(node: NodeState, peer: PeerProgress): boolean {
   if (!isRecentlyActive(node, peer)) return false;

@@ -1,7 +1,7 @@
 /**
  * Linearizable reads at the leader (thesis §6.4). A read is served at the commit index of a round
- * that began after the read arrived, once a majority responded to a heartbeat of that round: then no
- * other leader had committed anything before the round began. A round's number is made here and
+ * that began after the read arrived, once a majority responded to a heartbeat of that round: then
+ * no other leader had committed anything before the round began. A round's number is made here and
  * never reused, so that a late response confirms nothing newer (etcd #20418). No clock is involved.
  */
 
@@ -17,8 +17,9 @@ import { broadcastReadRound, hurryFollower } from "../replication/heartbeat.ts";
 import type { LogIndex, NodeId } from "../types.ts";
 
 /**
- * A follower asks after its reads have arrived, so its request shows what its response to a heartbeat
- * would: it was still in this term then. With three voters, it and the leader are a majority.
+ * A follower asks after its reads have arrived, so its request shows what its response to a
+ * heartbeat would: it was still in this term then. With three voters, it and the leader are a
+ * majority.
  */
 function confirmsItself(node: NodeState, leadership: Leadership, from: NodeId): boolean {
   if (!hasCommittedInTerm(node, leadership)) return false;

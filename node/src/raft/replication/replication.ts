@@ -1,6 +1,6 @@
 /**
- * Replication at the leader (§5.3, §5.4.2): what each follower is sent next, what its responses mean,
- * and which entries are committed by counting them.
+ * Replication at the leader (§5.3, §5.4.2): what each follower is sent next, what its responses
+ * mean, and which entries are committed by counting them.
  */
 import { assertInvariant } from "../assertion.ts";
 import { continueTransfer } from "../election/transfer.ts";

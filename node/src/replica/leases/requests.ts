@@ -1,7 +1,7 @@
 /**
- * Renewals and questions about leases that wait for the leader's response. All that come in one turn
- * of the loop go in one message. Both may be repeated without harm, so what a leader didn't respond
- * goes to the next one, until its deadline.
+ * Renewals and questions about leases that wait for the leader's response. All that come in one
+ * turn of the loop go in one message. Both may be repeated without harm, so what a leader didn't
+ * respond goes to the next one, until its deadline.
  */
 import type { Input, NodeId, RaftStatus } from "../../raft/index.ts";
 import type { Applied, LeaseAsk, PeerMessage, ReplicaSetup } from "../ports.ts";

@@ -1,8 +1,8 @@
 /**
  * Routes proposals to whoever leads: into the core on the leader, in one message a turn on the
  * others, or a few when they are large. It keeps whose proposals the core has, until that has taken
- * or rejected them. A proposal goes again only when it is certain that it was not appended: a leader
- * said so, or an entry of a later term is applied and it was not before.
+ * or rejected them. A proposal goes again only when it is certain that it was not appended: a
+ * leader said so, or an entry of a later term is applied and it was not before.
  */
 import { DecodeError } from "../../codec/index.ts";
 import { type Command, decodeCommand, stampTimestamp } from "../../kv/index.ts";
@@ -53,7 +53,7 @@ export interface ForwardingPorts {
 }
 
 /** A leader sends its time to the other members every so many ticks. */
-const clockTicks = 4;
+const CLOCK_TICKS = 4;
 
 /**
  * Reasons after which the same proposal may be routed again: it was not appended. One that expired
@@ -148,7 +148,7 @@ export class Forwarding implements PendingRequests {
     this.#table.expire(nowMs, leader === id || (leader !== null && this.#ports.reaches(leader)));
     this.#waitForLeaderChange = false;
     this.#ticks += 1;
-    if (status.role === "leader" && this.#ticks % clockTicks === 0) this.#announceClock(status);
+    if (status.role === "leader" && this.#ticks % CLOCK_TICKS === 0) this.#announceClock(status);
   }
 
   /** The leader of a term has sent its time. */

@@ -3,7 +3,7 @@
  * an end with totals (protocol/src/backup.ts). A backup that can't be finished never gets its end.
  */
 import { crc32 } from "node:zlib";
-import { backupMagic, backupVersion, encodeBackupEnd } from "@kvcluster/protocol";
+import { BACKUP_MAGIC, BACKUP_VERSION, encodeBackupEnd } from "@kvcluster/protocol";
 import { ByteWriter } from "../../codec/index.ts";
 import type { Identity as NodeIdentity, SnapshotSource } from "../../replica/index.ts";
 import { ApiError } from "../api-error.ts";
@@ -22,8 +22,8 @@ function encodeHeader(identity: NodeIdentity, source: SnapshotSource): Uint8Arra
     configurationIndex,
     members: configuration.members,
   });
-  const magic = Buffer.from(backupMagic, "latin1");
-  return new ByteWriter(1024).raw(magic).u8(backupVersion).text(header).finish();
+  const magic = Buffer.from(BACKUP_MAGIC, "latin1");
+  return new ByteWriter(1024).raw(magic).u8(BACKUP_VERSION).text(header).finish();
 }
 
 function frame(chunk: Uint8Array): Uint8Array {

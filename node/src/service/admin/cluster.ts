@@ -208,8 +208,8 @@ export class Cluster {
 }
 
 /**
- * Repeating the request returns the same id: its response may have been lost, or the node didn't join
- * yet.
+ * Repeating the request returns the same id: its response may have been lost, or the node didn't
+ * join yet.
  */
 async function admit(
   replica: ReplicaService,

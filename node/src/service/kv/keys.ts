@@ -90,7 +90,7 @@ export interface RangePage {
 }
 
 /** Keys read in one crossing into the store. */
-const batchKeysMax = 512;
+const BATCH_KEYS_MAX = 512;
 
 export interface KeysPorts {
   readonly sealer: Sealer;
@@ -117,7 +117,7 @@ export class Keys {
     this.#sealer = sealer;
     this.#writer = writer;
     this.#turns = turns;
-    this.#batcher = new ReadBatcher(turns, batchKeysMax);
+    this.#batcher = new ReadBatcher(turns, BATCH_KEYS_MAX);
     this.#limits = limits;
     this.#pages = pages;
   }

@@ -20,10 +20,10 @@ interface Waiter {
 }
 
 /** A gRPC client sends the time that it has left, so no two of its deadlines are equal. */
-const deadlineStepMs = 100;
+const DEADLINE_STEP_MS = 100;
 
 function stepOf(deadlineMs: number): number {
-  return Math.ceil(deadlineMs / deadlineStepMs);
+  return Math.ceil(deadlineMs / DEADLINE_STEP_MS);
 }
 
 /** Gets with similar deadlines share a barrier, which has the longest of them. */

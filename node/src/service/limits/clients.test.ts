@@ -3,7 +3,7 @@ import { test } from "node:test";
 import type { ClientLimits } from "@kvcluster/protocol";
 import { ApiError } from "../api-error.ts";
 import type { Identity } from "../authorization.ts";
-import { Clients, clientsMax, delayedRejectionsMax, rejectionsPerSecond } from "./clients.ts";
+import { CLIENTS_MAX, Clients, DELAYED_REJECTIONS_MAX, REJECTIONS_PER_SECOND } from "./clients.ts";
 
 function makeClients(requestsInFlightMax = 1_000_000) {
   const clock = { nowMs: 5_000_000.25 };
@@ -211,15 +211,15 @@ test("clients that use nothing are forgotten when there are too many", () => {
   const limits = { requestsPerSecond: 1, watches: 1 };
   const watcher = identityOf("watcher", limits);
   clients.openWatch(watcher);
-  for (let i = 0; i < 3 * clientsMax; i += 1) {
+  for (let i = 0; i < 3 * CLIENTS_MAX; i += 1) {
     clients.leave(clients.enter(identityOf(`client ${i}`, limits)), 0);
-    assert.ok(clients.size <= clientsMax);
+    assert.ok(clients.size <= CLIENTS_MAX);
   }
   waitOf(() => clients.openWatch(watcher));
   clock.nowMs += 1000;
   const before = clients.size;
-  for (let i = before; i <= clientsMax; i += 1) clients.enter(identityOf(`busy ${i}`));
-  assert.ok(clients.size < clientsMax);
+  for (let i = before; i <= CLIENTS_MAX; i += 1) clients.enter(identityOf(`busy ${i}`));
+  assert.ok(clients.size < CLIENTS_MAX);
 });
 
 test("rejections are counted by limit, and the log says whose they are, a few times a second", () => {
@@ -244,12 +244,12 @@ test("rejections of a flood are delayed, a limited number at a time", async () =
       return error.extras.delay;
     }
   };
-  for (let i = 0; i < rejectionsPerSecond; i += 1) assert.equal(delayOf("flood"), undefined);
+  for (let i = 0; i < REJECTIONS_PER_SECOND; i += 1) assert.equal(delayOf("flood"), undefined);
   const first = delayOf("flood");
   assert.equal(delayOf("another"), undefined);
-  const others = Array.from({ length: delayedRejectionsMax - 1 }, () => delayOf("flood"));
+  const others = Array.from({ length: DELAYED_REJECTIONS_MAX - 1 }, () => delayOf("flood"));
   assert.equal(delayOf("flood"), undefined, "too many are waiting");
-  assert.equal(await first, 1000 / rejectionsPerSecond);
+  assert.equal(await first, 1000 / REJECTIONS_PER_SECOND);
   assert.equal((await Promise.all(others)).at(-1), 1000);
   assert.notEqual(delayOf("flood"), undefined);
 });
@@ -258,7 +258,7 @@ test("a request that is in flight is rejected without a delay", () => {
   const { clients } = makeClients();
   const watch = () => clients.openWatch(identityOf("a", { watches: 1 }));
   watch();
-  for (let i = 0; i < 2 * rejectionsPerSecond; i += 1) {
+  for (let i = 0; i < 2 * REJECTIONS_PER_SECOND; i += 1) {
     assert.throws(watch, ({ extras }: ApiError) => extras.delay === undefined);
   }
 });

@@ -8,39 +8,39 @@ import {
   type ClientLimitName,
   type ClientLimits,
   clientLimitNames,
+  LIMITED_CLIENTS_MAX,
   type LimitedClient,
-  limitedClientsMax,
 } from "@kvcluster/protocol";
 import { ApiError, type ApiErrorExtras } from "../api-error.ts";
 import type { Identity } from "../authorization.ts";
 import { LineLimit } from "./log-limit.ts";
 
 /** Clients in memory. Beyond it, those that have no requests and no watches are forgotten. */
-export const clientsMax = 16_384;
+export const CLIENTS_MAX = 16_384;
 /** What a rate allows in this time can come at once. */
-const burstMs = 1000;
+const BURST_MS = 1000;
 /** A shorter wait isn't worth a rejection. */
-const waitMsMin = 1;
+const WAIT_MS_MIN = 1;
 /**
  * Requests that a client can have in flight for each free place. One alone gets four fifths of all
  * places, two get four ninths each (dynamic thresholds, Choudhury and Hahne 1998).
  */
-const requestsPerFreePlace = 4;
+const REQUESTS_PER_FREE_PLACE = 4;
 /**
  * Rejections that a client gets in a second. More of them wait, so a client that retries at once
  * can't keep the node busy with rejecting it.
  */
-export const rejectionsPerSecond = 25;
+export const REJECTIONS_PER_SECOND = 25;
 /** Of all clients. More rejections are sent at once. */
-export const delayedRejectionsMax = 1024;
-const leasesCheckMs = 1000;
+export const DELAYED_REJECTIONS_MAX = 1024;
+const LEASES_CHECK_MS = 1000;
 /** A few milliseconds' work: each look reads from the store. */
-const leasesPerTurn = 100;
+const LEASES_PER_TURN = 100;
 /** With fewer leases, a client is only checked at its limit. */
-const leasesCheckedMin = 1024;
-const linesMax = 10;
+const LEASES_CHECKED_MIN = 1024;
+const LINES_MAX = 10;
 /** Members take no longer answers of each other than 1 MiB. */
-const nameCharsMax = 256;
+const NAME_CHARS_MAX = 256;
 
 const noLimits: ClientLimits = {};
 
@@ -84,9 +84,9 @@ export interface ClientsPorts {
 export class Clients {
   readonly #ports: ClientsPorts;
   readonly #known = new Map<string, ClientUsage>();
-  readonly #lines = new LineLimit(linesMax);
+  readonly #lines = new LineLimit(LINES_MAX);
   readonly #rejected = new Map<ClientLimitName, number>(clientLimitNames.map((name) => [name, 0]));
-  #forgetAt = clientsMax;
+  #forgetAt = CLIENTS_MAX;
   #requests = 0;
   #delayedRejections = 0;
 
@@ -109,7 +109,7 @@ export class Clients {
     return [...this.#known.values()]
       .filter(({ limits }) => Object.keys(limits).length > 0)
       .sort((a, b) => b.rejected - a.rejected || b.requestsServed - a.requestsServed)
-      .slice(0, limitedClientsMax)
+      .slice(0, LIMITED_CLIENTS_MAX)
       .map(describe);
   }
 
@@ -126,14 +126,14 @@ export class Clients {
     }
     this.#checkShare(client);
     if (bytesPerSecond !== undefined) {
-      const waitMs = client.bytesEndMs - burstMs - this.#ports.nowMs();
-      if (waitMs >= waitMsMin) throw this.#rejection(client, "bytesPerSecond", waitMs);
+      const waitMs = client.bytesEndMs - BURST_MS - this.#ports.nowMs();
+      if (waitMs >= WAIT_MS_MIN) throw this.#rejection(client, "bytesPerSecond", waitMs);
     }
     if (requestsPerSecond !== undefined) {
       const nowMs = this.#ports.nowMs();
       const endMs = endAfter(client.requestsEndMs, nowMs, 1 / requestsPerSecond);
-      const waitMs = endMs - burstMs - nowMs;
-      if (waitMs >= waitMsMin) throw this.#rejection(client, "requestsPerSecond", waitMs);
+      const waitMs = endMs - BURST_MS - nowMs;
+      if (waitMs >= WAIT_MS_MIN) throw this.#rejection(client, "requestsPerSecond", waitMs);
       client.requestsEndMs = endMs;
     }
     client.requests += 1;
@@ -161,9 +161,9 @@ export class Clients {
     if (requestsPerSecond === undefined) return;
     const nowMs = this.#ports.nowMs();
     const endMs = endAfter(client.requestsEndMs, nowMs, 1 / requestsPerSecond);
-    client.requestsEndMs = Math.min(endMs, nowMs + 2 * burstMs);
-    const waitMs = client.requestsEndMs - burstMs - nowMs;
-    if (waitMs >= waitMsMin) await wait(waitMs);
+    client.requestsEndMs = Math.min(endMs, nowMs + 2 * BURST_MS);
+    const waitMs = client.requestsEndMs - BURST_MS - nowMs;
+    if (waitMs >= WAIT_MS_MIN) await wait(waitMs);
   }
 
   /** @returns what to call when it's closed. @throws ApiError LIMIT_REACHED */
@@ -213,14 +213,14 @@ export class Clients {
 
   /** At most once a second: there can be thousands, and clients that try again and again. */
   async #forgetLeases(client: ClientUsage, exists: (lease: bigint) => boolean): Promise<void> {
-    if (this.#ports.nowMs() - client.leasesCheckedMs < leasesCheckMs) return;
+    if (this.#ports.nowMs() - client.leasesCheckedMs < LEASES_CHECK_MS) return;
     client.leasesCheckedMs = this.#ports.nowMs();
     for (const [at, lease] of [...client.leases].entries()) {
-      if (at > 0 && at % leasesPerTurn === 0) await nextTurn();
+      if (at > 0 && at % LEASES_PER_TURN === 0) await nextTurn();
       if (!exists(lease)) client.leases.delete(lease);
     }
     client.leasesCheckedMs = this.#ports.nowMs();
-    client.leasesCheckedFrom = Math.max(leasesCheckedMin, 2 * client.leases.size);
+    client.leasesCheckedFrom = Math.max(LEASES_CHECKED_MIN, 2 * client.leases.size);
   }
 
   #count(client: ClientUsage, bytes: number): void {
@@ -233,7 +233,7 @@ export class Clients {
   /** @throws ApiError OVERLOADED when others need the places that are left */
   #checkShare({ requests }: ClientUsage): void {
     const { requestsInFlightMax } = this.#ports;
-    if (requests < requestsPerFreePlace * (requestsInFlightMax - this.#requests)) return;
+    if (requests < REQUESTS_PER_FREE_PLACE * (requestsInFlightMax - this.#requests)) return;
     const own = `this client has ${requests} of ${this.#requests} requests in flight`;
     const why = `limits.requestsInFlightMax is ${requestsInFlightMax}, and the rest is for others`;
     throw new ApiError("OVERLOADED", `${own}; ${why}`);
@@ -258,10 +258,10 @@ export class Clients {
   /** By a second at most, which takes nothing from the client's rate: it can save up that much. */
   #delayRejection(client: ClientUsage): Pick<ApiErrorExtras, "delay"> {
     const nowMs = this.#ports.nowMs();
-    const endMs = endAfter(client.rejectionsEndMs, nowMs, 1 / rejectionsPerSecond);
-    client.rejectionsEndMs = Math.min(endMs, nowMs + 2 * burstMs);
-    const waitMs = client.rejectionsEndMs - burstMs - nowMs;
-    if (waitMs < waitMsMin || this.#delayedRejections >= delayedRejectionsMax) return {};
+    const endMs = endAfter(client.rejectionsEndMs, nowMs, 1 / REJECTIONS_PER_SECOND);
+    client.rejectionsEndMs = Math.min(endMs, nowMs + 2 * BURST_MS);
+    const waitMs = client.rejectionsEndMs - BURST_MS - nowMs;
+    if (waitMs < WAIT_MS_MIN || this.#delayedRejections >= DELAYED_REJECTIONS_MAX) return {};
     this.#delayedRejections += 1;
     const delay = wait(waitMs).then(() => {
       this.#delayedRejections -= 1;
@@ -281,7 +281,7 @@ export class Clients {
     if (this.#known.size >= this.#forgetAt) this.#forget();
     const client = {
       ...{ identity, limits, requests: 0, watches: 0, leases: new Set<bigint>(), grants: 0 },
-      ...{ leasesCheckedMs: Number.NEGATIVE_INFINITY, leasesCheckedFrom: leasesCheckedMin },
+      ...{ leasesCheckedMs: Number.NEGATIVE_INFINITY, leasesCheckedFrom: LEASES_CHECKED_MIN },
       ...{ requestsEndMs: 0, bytesEndMs: 0, rejectionsEndMs: 0 },
       ...{ requestsServed: 0, bytesServed: 0, rejected: 0 },
     };
@@ -299,10 +299,10 @@ export class Clients {
         const isUsed = client.requests > 0 || client.watches > 0 || client.grants > 0;
         if (!isUsed && !(isLimited && keepsLimited)) this.#known.delete(name);
       }
-      if (this.#known.size <= clientsMax / 2) break;
+      if (this.#known.size <= CLIENTS_MAX / 2) break;
     }
     // Each of the others has a request or a watch, and both are limited.
-    this.#forgetAt = Math.max(clientsMax, 2 * this.#known.size);
+    this.#forgetAt = Math.max(CLIENTS_MAX, 2 * this.#known.size);
   }
 }
 
@@ -310,8 +310,8 @@ function describe(client: ClientUsage): LimitedClient {
   const { identity, limits, requests, watches, leases } = client;
   const { requestsServed, bytesServed, rejected } = client;
   return {
-    subject: identity.subject.slice(0, nameCharsMax),
-    issuer: identity.issuer.slice(0, nameCharsMax),
+    subject: identity.subject.slice(0, NAME_CHARS_MAX),
+    issuer: identity.issuer.slice(0, NAME_CHARS_MAX),
     ...{ limits, requests, watches, leases: leases.size, requestsServed, bytesServed, rejected },
   };
 }

@@ -10,7 +10,7 @@ export interface ApiLog {
   error(fields: object, message: string): void;
 }
 
-const windowMs = 1000;
+const WINDOW_MS = 1000;
 
 export class LineLimit {
   readonly #linesMax: number;
@@ -25,7 +25,7 @@ export class LineLimit {
 
   /** How many lines were left out since the last one; null: leave this one out, too. */
   admit(nowMs: number): number | null {
-    if (nowMs - this.#windowStartMs >= windowMs || nowMs < this.#windowStartMs) {
+    if (nowMs - this.#windowStartMs >= WINDOW_MS || nowMs < this.#windowStartMs) {
       this.#windowStartMs = nowMs;
       this.#lines = 0;
     }
@@ -41,11 +41,11 @@ export class LineLimit {
 }
 
 /** Each one has a stack trace. */
-const errorLinesMax = 10;
+const ERROR_LINES_MAX = 10;
 
 /** The same log, with a limited rate of error lines. */
 export function limitErrorLines(log: ApiLog): ApiLog {
-  const limit = new LineLimit(errorLinesMax);
+  const limit = new LineLimit(ERROR_LINES_MAX);
   return {
     isLevelEnabled: (level) => log.isLevelEnabled(level),
     debug: (fields, message) => log.debug(fields, message),

@@ -6,9 +6,9 @@
 import { ApiError } from "../api-error.ts";
 
 /** Uploads up to this may use the whole budget, so that large ones can't block small writes. */
-const smallBytes = 65_536;
+const SMALL_BYTES = 65_536;
 /** Share of the budget that larger uploads may use. */
-const largeShare = 0.75;
+const LARGE_SHARE = 0.75;
 
 export class UploadBudget {
   readonly #bytesMax: number;
@@ -37,8 +37,8 @@ export class UploadBudget {
   /** The same, but returns false instead of throwing. */
   tryReserve(held: number, more: number): boolean {
     const total = this.#bytes + more;
-    const isSmall = held + more <= smallBytes;
-    const bytesMax = isSmall ? this.#bytesMax : this.#bytesMax * largeShare;
+    const isSmall = held + more <= SMALL_BYTES;
+    const bytesMax = isSmall ? this.#bytesMax : this.#bytesMax * LARGE_SHARE;
     if (total > bytesMax && this.#bytes > held) return false;
     this.#bytes = total;
     return true;

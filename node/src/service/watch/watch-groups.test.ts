@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { watchGroupsMax } from "@kvcluster/protocol";
+import { WATCH_GROUPS_MAX } from "@kvcluster/protocol";
 import { responseBytesMax } from "../../api/http/ask-member.ts";
 import type { KeyRange } from "../authorization.ts";
 import { groupWatches } from "./watch-groups.ts";
@@ -28,17 +28,17 @@ test("watches of a client for the same keys are one group, as far behind as the 
 });
 
 test("a watch of the future is not behind, and the furthest behind survive the limit", () => {
-  const many = Array.from({ length: watchGroupsMax + 1 }, (_, at) =>
+  const many = Array.from({ length: WATCH_GROUPS_MAX + 1 }, (_, at) =>
     watch({ start: bytes(`${at}`), end: null }, at + 2),
   );
   const groups = groupWatches(many, 1);
-  assert.equal(groups.length, watchGroupsMax);
+  assert.equal(groups.length, WATCH_GROUPS_MAX);
   assert.ok(groups.every(({ behind }) => behind === 0));
-  assert.deepEqual(groupWatches(many, watchGroupsMax + 1)[0]?.start, { key: "0" });
+  assert.deepEqual(groupWatches(many, WATCH_GROUPS_MAX + 1)[0]?.start, { key: "0" });
 });
 
 test("long keys make no response that other members would reject", () => {
-  const many = Array.from({ length: watchGroupsMax }, (_, at) => {
+  const many = Array.from({ length: WATCH_GROUPS_MAX }, (_, at) => {
     const start = Buffer.alloc(4096, 1);
     start.writeUInt16BE(at);
     return watch({ start, end: Buffer.alloc(4096, 2) }, 1);

@@ -1,5 +1,5 @@
 /** Open watches in few lines: by client and keys, the furthest behind first. Pure. */
-import { prefixEnd, type WatchGroup, watchGroupsMax } from "@kvcluster/protocol";
+import { prefixEnd, WATCH_GROUPS_MAX, type WatchGroup } from "@kvcluster/protocol";
 import type { Identity, KeyRange } from "../authorization.ts";
 import { keyToJson } from "../kv/json-key.ts";
 import { toOrder } from "./changes.ts";
@@ -14,7 +14,7 @@ interface OpenWatch {
 }
 
 /** What is told of all groups together: members take no longer answers of each other. */
-const toldBytesMax = 512 * 1024;
+const TOLD_BYTES_MAX = 512 * 1024;
 
 function describeKeys({ start, end }: KeyRange): Pick<WatchGroup, "keys" | "start" | "end"> {
   const key = keyToJson(start);
@@ -55,8 +55,10 @@ export function groupWatches(
     group.behind = Math.max(group.behind, revision + 1 - (waitsFrom ?? from));
     groups.set(name, group);
   }
-  const latest = [...groups.values()].sort((a, b) => b.behind - a.behind).slice(0, watchGroupsMax);
-  let room = toldBytesMax;
+  const latest = [...groups.values()]
+    .sort((a, b) => b.behind - a.behind)
+    .slice(0, WATCH_GROUPS_MAX);
+  let room = TOLD_BYTES_MAX;
   return latest.map(describe).filter((group) => {
     const bytes = Buffer.byteLength(JSON.stringify(group));
     if (bytes > room) return false;

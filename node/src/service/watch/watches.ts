@@ -36,17 +36,17 @@ export interface WatchPage {
 }
 
 /** Events that one step reads from the store. */
-const stepBytesMax = 64 * 1024;
+const STEP_BYTES_MAX = 64 * 1024;
 /** Latest changes kept in memory. Only small values stay with them. */
-const recentMax = 1024;
+const RECENT_MAX = 1024;
 /** Changes after which no further step is joined: a client that doesn't read holds all of them. */
-const joinedMax = 64;
+const JOINED_MAX = 64;
 
 /**
  * Changes that are compared with watches in one turn of the event loop, a few milliseconds' work: a
  * range delete has thousands, and there are thousands of watches.
  */
-const comparedMax = 100_000;
+const COMPARED_MAX = 100_000;
 
 interface Waiter {
   readonly watch: Watch;
@@ -284,7 +284,7 @@ export class Watches {
         if (matching.length > 0) wake({ changes: matching, revision: upTo });
       }
       compared += list.length;
-      if (compared < comparedMax) continue;
+      if (compared < COMPARED_MAX) continue;
       compared = 0;
       await nextTurn();
     }
@@ -297,7 +297,7 @@ export class Watches {
     if (this.#recent.at(-1)?.upTo !== changes.from - 1) this.#recent = [];
     this.#recent.push(changes);
     let count = this.#recent.reduce((sum, { list }) => sum + list.length, 0);
-    while (count > recentMax && this.#recent.length > 1) {
+    while (count > RECENT_MAX && this.#recent.length > 1) {
       count -= this.#recent.shift()?.list.length ?? 0;
     }
   }
@@ -306,10 +306,10 @@ export class Watches {
   #remembered(from: Revision): Changes | null {
     const first = this.#recent.findLastIndex((one) => one.from <= from);
     const whole = this.#recent[first];
-    if (whole?.from === from && whole.list.length >= joinedMax) return whole;
+    if (whole?.from === from && whole.list.length >= JOINED_MAX) return whole;
     const list: Change[] = [];
     let upTo = 0;
-    for (let at = first; at >= 0 && at < this.#recent.length && list.length < joinedMax; at += 1) {
+    for (let at = first; at >= 0 && at < this.#recent.length && list.length < JOINED_MAX; at += 1) {
       const step = this.#recent[at];
       if (step === undefined || step.upTo < from) return null;
       // One by one: a revision can have more changes than a call takes arguments.
@@ -341,7 +341,7 @@ export class Watches {
   }
 
   #readEvents(reader: StateReader, from: Revision): Promise<EventsResult> {
-    return this.#ports.turns.run(() => reader.events(from, stepBytesMax, "retained"));
+    return this.#ports.turns.run(() => reader.events(from, STEP_BYTES_MAX, "retained"));
   }
 }
 

@@ -3,7 +3,7 @@
  * its end without an error has read exactly what the node wrote.
  */
 import { crc32 } from "node:zlib";
-import { backupEndBytes, backupMagic, backupVersion, isBackupEnd } from "@kvcluster/protocol";
+import { BACKUP_END_BYTES, BACKUP_MAGIC, BACKUP_VERSION, isBackupEnd } from "@kvcluster/protocol";
 import { CHUNK_BYTES_MAX } from "../../mvcc/index.ts";
 
 const HEADER_BYTES_MAX = 1024 * 1024;
@@ -67,7 +67,7 @@ class ByteStream {
 }
 
 async function readHeader(stream: ByteStream): Promise<BackupPart> {
-  const start = await stream.take(backupMagic.length + 1);
+  const start = await stream.take(BACKUP_MAGIC.length + 1);
   if (start.toString("latin1").startsWith(DEVELOPMENT_MAGIC)) {
     throw new BackupError(
       "the backup was written by a development build whose format this version can't read " +
@@ -75,12 +75,12 @@ async function readHeader(stream: ByteStream): Promise<BackupPart> {
         "build, and then `kv import`",
     );
   }
-  if (start.toString("latin1", 0, backupMagic.length) !== backupMagic) {
+  if (start.toString("latin1", 0, BACKUP_MAGIC.length) !== BACKUP_MAGIC) {
     throw new BackupError("the file is not a backup of KVCluster");
   }
-  const version = start[backupMagic.length];
-  if (version !== backupVersion) {
-    throw new BackupError(`the backup has format ${version}, this program reads ${backupVersion}`);
+  const version = start[BACKUP_MAGIC.length];
+  if (version !== BACKUP_VERSION) {
+    throw new BackupError(`the backup has format ${version}, this program reads ${BACKUP_VERSION}`);
   }
   const length = (await stream.take(LENGTH_BYTES)).readUInt32BE();
   if (length > HEADER_BYTES_MAX) throw new BackupError(`a header of ${length} bytes`);
@@ -106,7 +106,7 @@ export async function* readBackup(
     yield { type: "chunk", chunk };
   }
   const { bytes, crc } = stream;
-  const end = await stream.take(backupEndBytes);
+  const end = await stream.take(BACKUP_END_BYTES);
   if (!isBackupEnd(end, { bytes, crc })) throw new BackupError("the file's checksum is wrong");
   if (!(await stream.isAtEnd())) throw new BackupError("there are bytes after the file's end");
 }

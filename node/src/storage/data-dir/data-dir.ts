@@ -1,6 +1,6 @@
 /**
- * The directory of one node on the real disk: locked while it is open, told apart from directories that
- * are not ours, and blank until bootstrap or join. Nothing in it is changed before the lock is
+ * The directory of one node on the real disk: locked while it is open, told apart from directories
+ * that are not ours, and blank until bootstrap or join. Nothing in it is changed before the lock is
  * held.
  *
  *   FORMAT       version of this layout; written first
@@ -74,8 +74,8 @@ export class DataDir {
   readonly options: DataDirOptions;
   readonly #lock: DirectoryLock;
   /**
-   * Not stored before the node has joined. A copy of a blank directory therefore gets another one, and
-   * a join request is valid for one start of one blank node.
+   * Not stored before the node has joined. A copy of a blank directory therefore gets another one,
+   * and a join request is valid for one start of one blank node.
    */
   readonly #blankIncarnation: Incarnation = toIncarnation(randomBytes(16).toString("hex"));
   #identity: Identity | null;
@@ -118,8 +118,8 @@ export class DataDir {
   }
 
   /**
-   * Why this directory can't become the member that a request admits; null when it can. After the data
-   * was lost, repeating the request would revive a member that has forgotten its votes and the
+   * Why this directory can't become the member that a request admits; null when it can. After the
+   * data was lost, repeating the request would revive a member that has forgotten its votes and the
    * entries that it acknowledged.
    */
   admissionFault({ nodeId, members }: JoinRequest): string | null {
@@ -211,7 +211,8 @@ export class DataDir {
 
 /**
  * Opens (or makes) and locks the data directory of a node.
- * @throws StorageError LOCKED, FOREIGN_DIRECTORY, WRONG_IDENTITY, UNSUPPORTED_FORMAT, NEWER_VERSION,
+ * @throws StorageError LOCKED, FOREIGN_DIRECTORY, WRONG_IDENTITY, UNSUPPORTED_FORMAT,
+ *   NEWER_VERSION,
  * CORRUPT, IO
  */
 export function openDataDir(path: string, options: DataDirOptions): DataDir {

@@ -1,7 +1,7 @@
 /**
- * Keeps a second process off a data directory. SQLite's exclusive lock on an empty file serves as the
- * lock: it is a POSIX lock of the kernel, so it is atomic, works between containers that share a
- * volume, and ends with the process however it ends: after kill -9 there is nothing to clean up.
+ * Keeps a second process off a data directory. SQLite's exclusive lock on an empty file serves as
+ * the lock: it is a POSIX lock of the kernel, so it is atomic, works between containers that share
+ * a volume, and ends with the process however it ends: after kill -9 there is nothing to clean up.
  * It is part of Node; a lock of our own would need native code or leave stale files.
  */
 import { closeSync, existsSync, openSync, readFileSync, writeFileSync } from "node:fs";

@@ -1,14 +1,15 @@
 /**
- * The small files of a member's directory and how they are made: who the member is (`identity.json`),
- * and which state is current (`CURRENT`). A member directory is built under another name and renamed
- * into place when it is complete, so half a bootstrap is never mistaken for a member.
+ * The small files of a member's directory and how they are made: who the member is
+ * (`identity.json`), and which state is current (`CURRENT`). A member directory is built under
+ * another name and renamed into place when it is complete, so half a bootstrap is never mistaken
+ * for a member.
  *
  *   <data directory>/member/identity.json      written once
  *   <data directory>/member/CURRENT            replaced atomically by each snapshot install
- *   <data directory>/member/DIVERGED           written once, when the state differs from the others'
- *   <data directory>/member/COPIED             while no check has confirmed the state of a snapshot
- *   <data directory>/member/log/               segments
- *   <data directory>/member/state-<n>/         one RocksDB
+ *   <data directory>/member/DIVERGED           written once, when the state differs from the
+ *   others' <data directory>/member/COPIED             while no check has confirmed the state of a
+ *   snapshot <data directory>/member/log/               segments <data directory>/member/state-<n>/
+ *   one RocksDB
  */
 
 import { checkGroup, corrupt, StorageError, unknownFormat } from "../../mvcc/index.ts";

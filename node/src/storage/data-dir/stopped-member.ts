@@ -99,7 +99,8 @@ export class StoppedMember {
   /**
    * Checks the whole log. No node can start on the directory until `close` is called.
    * @returns null if the directory is blank
-   * @throws StorageError LOCKED if the member is running; CORRUPT, WRONG_IDENTITY, FOREIGN_DIRECTORY,
+   * @throws StorageError LOCKED if the member is running; CORRUPT, WRONG_IDENTITY,
+   *   FOREIGN_DIRECTORY,
    * UNSUPPORTED_FORMAT, NEWER_VERSION, IO
    */
   static open(path: string): StoppedMember | null {

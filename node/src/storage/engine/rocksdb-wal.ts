@@ -3,8 +3,9 @@
  * several files and syncs them only when it's told to. After a power cut, the kernel may have
  * written a newer file and not the end of an older one, and RocksDB continues with the newer one
  * without noticing. So this file records how far the log is durable as a whole
- * (`rocksdb-wal-end.ts`), and removes everything after that place before RocksDB opens the directory.
- * What remains is the state as it was at some moment, and the Raft log has the entries after it.
+ * (`rocksdb-wal-end.ts`), and removes everything after that place before RocksDB opens the
+ * directory. What remains is the state as it was at some moment, and the Raft log has the entries
+ * after it.
  */
 import { type FileHandle, open } from "node:fs/promises";
 import { join } from "node:path";

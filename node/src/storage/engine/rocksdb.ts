@@ -39,7 +39,8 @@ export interface RocksOptions {
   readonly backgroundThreads: number;
   /**
    * `level` keeps the files close to the size of the data. `universal` rewrites each row less
-   * often, but needs more space for a while (docs/adr/0002-state-layout.md). A directory may change.
+   * often, but needs more space for a while (docs/adr/0002-state-layout.md). A directory may
+   * change.
    */
   readonly compaction: "level" | "universal";
 }

@@ -22,13 +22,13 @@ import { toNodeId } from "../../raft/index.ts";
 import { boundPort, defaultTransportLimits } from "../options.ts";
 import type { Purpose } from "./handshake.ts";
 
-const mebibyte = 1_048_576;
+const MEBIBYTE = 1_048_576;
 const DAY_MS = 86_400_000;
 
 test("messages of all sizes arrive whole and in order", async (t) => {
   const [a, b] = [await startPeer(t, 1), await startPeer(t, 2)];
   await connectAll(a, b);
-  const sizes = [[1], [3 * mebibyte], [10, 300_000, 0, 262_144], [5]];
+  const sizes = [[1], [3 * MEBIBYTE], [10, 300_000, 0, 262_144], [5]];
   for (const some of sizes) a.transport.send(b.id, append(1, 2, some));
   await until(() => b.received.length === sizes.length, "all arrive");
   assert.deepEqual(b.received.map(entrySizes), sizes);

@@ -11,7 +11,7 @@ import { openAuth } from "../../../src/auth/index.ts";
 import { type Config, loadConfig } from "../../../src/config/index.ts";
 import { Service } from "../../../src/service/index.ts";
 import type { CertificateSource } from "../../../src/tls/index.ts";
-import { audience, issuer, makeDirectory, signToken } from "../../auth/auth.ts";
+import { AUDIENCE, ISSUER, makeDirectory, signToken } from "../../auth/auth.ts";
 import { noHistory } from "../../service/history.ts";
 import { MemoryNode } from "../../service/memory-node.ts";
 import { makeSealer } from "../../service/sealer.ts";
@@ -46,8 +46,8 @@ function testConfig(secretFile: string, flags: readonly string[]): Config {
           name: "test",
           algorithm: "HS256",
           file: secretFile,
-          issuer,
-          audiences: [audience],
+          issuer: ISSUER,
+          audiences: [AUDIENCE],
           grants: "trusted",
         },
       ])}`,
@@ -114,7 +114,7 @@ export async function makeApiWith(
   });
   const bearer = (grants: readonly Grant[] = everything): string => {
     const seconds = Math.floor(Date.now() / 1000);
-    const claims = { iss: issuer, aud: audience, sub: "test", exp: seconds + 600, kv: grants };
+    const claims = { iss: ISSUER, aud: AUDIENCE, sub: "test", exp: seconds + 600, kv: grants };
     return `Bearer ${signToken({ algorithm: "HS256", secret }, claims)}`;
   };
   const everyone = bearer();

@@ -6,7 +6,7 @@ import { connect as connectSecurely } from "node:tls";
 import { createCa, issueCertificate, validForDays } from "../../../../local/src/index.ts";
 import { makeApi, makeApiWith, type TestApi, until } from "./api.ts";
 
-export const host = "Host: x";
+export const HOST = "Host: x";
 
 /** A raw connection: what is sent is what the test says, byte by byte. */
 export class Wire implements AsyncDisposable {

@@ -2,7 +2,12 @@
  * Everything that the operator watches, and whose key a change means. Nothing may be reconciled
  * before `hasSynced`; `isFresh` is for readiness.
  */
-import { type Capabilities, clusterLabel, instanceLabel, podSelector } from "../../model/index.ts";
+import {
+  type Capabilities,
+  CLUSTER_LABEL,
+  INSTANCE_LABEL,
+  POD_SELECTOR,
+} from "../../model/index.ts";
 import type { ClusterKey } from "../../reconcile/index.ts";
 import type { KubeConnection } from "../client/connection.ts";
 import { at, type LiveObject, labelOf, textOf } from "../client/decode-json.ts";
@@ -72,8 +77,8 @@ export class Caches {
       },
       ...(hooks === undefined ? {} : { hooks }),
     });
-    this.#pods = this.#create(resources.pod, podSelector, toOwner);
-    this.#claims = this.#create(resources.claim, podSelector, toOwner);
+    this.#pods = this.#create(resources.pod, POD_SELECTOR, toOwner);
+    this.#claims = this.#create(resources.claim, POD_SELECTOR, toOwner);
     this.#children = CHILDREN.map((kind) => this.#create(kind, MANAGED, toOwner));
     this.#monitoring = new MonitoringKinds({
       connection,
@@ -142,18 +147,18 @@ export class Caches {
   }
 
   podsOf(key: ClusterKey): readonly LiveObject[] {
-    return ownedBy(key, instanceLabel, this.#pods.inNamespace(key.namespace));
+    return ownedBy(key, INSTANCE_LABEL, this.#pods.inNamespace(key.namespace));
   }
 
   claimsOf(key: ClusterKey): readonly LiveObject[] {
-    return ownedBy(key, instanceLabel, this.#claims.inNamespace(key.namespace));
+    return ownedBy(key, INSTANCE_LABEL, this.#claims.inNamespace(key.namespace));
   }
 
   /** All children but Secrets, pods and claims. */
   childrenOf(key: ClusterKey): readonly LiveObject[] {
     const children = this.#children.flatMap((cache) => cache.inNamespace(key.namespace));
     const monitoring = this.#monitoring.inNamespace(key.namespace);
-    return ownedBy(key, clusterLabel, [...children, ...monitoring]);
+    return ownedBy(key, CLUSTER_LABEL, [...children, ...monitoring]);
   }
 
   reports(): readonly CacheReport[] {
@@ -190,7 +195,7 @@ export class Caches {
   }
 
   #enqueueOwner(object: LiveObject): void {
-    const name = labelOf(object, clusterLabel) ?? labelOf(object, instanceLabel);
+    const name = labelOf(object, CLUSTER_LABEL) ?? labelOf(object, INSTANCE_LABEL);
     if (name !== null) this.#options.onChange({ namespace: object.metadata.namespace, name });
   }
 }

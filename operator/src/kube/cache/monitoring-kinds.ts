@@ -6,7 +6,7 @@ import type { Capabilities } from "../../model/index.ts";
 import type { KubeConnection } from "../client/connection.ts";
 import { at, type LiveObject, recordsOf } from "../client/decode-json.ts";
 import { isKubeError, KubeError } from "../client/kube-error.ts";
-import { monitoringGroupVersion, type Resource, resources } from "../client/resources.ts";
+import { MONITORING_GROUP_VERSION, type Resource, resources } from "../client/resources.ts";
 import { type KubeClock, pause } from "../clock.ts";
 import type { CacheReport, ResourceCache } from "./resource-cache.ts";
 
@@ -79,7 +79,7 @@ export class MonitoringKinds {
 
   /** Kinds of the group; null: not known this time, so all stays as it is. */
   async #ask(signal: AbortSignal): Promise<ReadonlySet<unknown> | null> {
-    const path = `/apis/${monitoringGroupVersion}`;
+    const path = `/apis/${MONITORING_GROUP_VERSION}`;
     try {
       const response = await this.#options.connection.request({ method: "GET", path, signal });
       this.#wasAsked = true;

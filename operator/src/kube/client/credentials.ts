@@ -61,8 +61,8 @@ export class Credentials {
   }
 
   /**
-   * The next request authenticates again and over new connections: after a 401, and after a silence,
-   * since the connection that was silent once must not be waited for twice.
+   * The next request authenticates again and over new connections: after a 401, and after a
+   * silence, since the connection that was silent once must not be waited for twice.
    */
   forget(): void {
     this.#access = null;

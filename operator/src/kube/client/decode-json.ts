@@ -1,6 +1,6 @@
 /**
- * Turns JSON of the wire into our types: small questions that response null when the value is not of
- * the kind asked for, and the decoders of whole objects, which throw.
+ * Turns JSON of the wire into our types: small questions that response null when the value is not
+ * of the kind asked for, and the decoders of whole objects, which throw.
  */
 import type { KubeObject, OwnerReference } from "../../model/index.ts";
 

@@ -1,6 +1,6 @@
 /**
- * The one error of this directory: what was asked of the API server, what it said, and a stable code
- * to act on. Owns the translation of HTTP responses (metav1.Status) into codes.
+ * The one error of this directory: what was asked of the API server, what it said, and a stable
+ * code to act on. Owns the translation of HTTP responses (metav1.Status) into codes.
  */
 import type { KubeErrorCode } from "../../reconcile/index.ts";
 import { isRecord, numberOf, recordOf, recordsOf, textOf } from "./decode-json.ts";

@@ -2,7 +2,7 @@
  * Single objects of the API server: read by name, server-side apply, create, patch, delete. Every
  * body goes out as it was given, whole, under one field manager.
  */
-import { fieldManager, type KubeObject } from "../../model/index.ts";
+import { FIELD_MANAGER, type KubeObject } from "../../model/index.ts";
 import type { KubeConnection, KubeRequest } from "./connection.ts";
 import { decodeObject, isRecord, type LiveObject } from "./decode-json.ts";
 import { isKubeError, KubeError } from "./kube-error.ts";
@@ -50,8 +50,8 @@ export async function readObject(
 
 /**
  * Server-side apply of a complete intent, taking over fields that others set. A
- * `resourceVersion` in its metadata is a precondition. The response is the object as it is now. JSON
- * is YAML, so the content type is right. @throws KubeError conflict: it has another version
+ * `resourceVersion` in its metadata is a precondition. The response is the object as it is now.
+ * JSON is YAML, so the content type is right. @throws KubeError conflict: it has another version
  */
 export async function applyObject(
   connection: KubeConnection,
@@ -64,7 +64,7 @@ export async function applyObject(
   const response = await connection.request({
     method: "PATCH",
     path: pathOf(resource, place),
-    query: { fieldManager, force: "true" },
+    query: { fieldManager: FIELD_MANAGER, force: "true" },
     contentType: APPLY,
     body: intent,
   });
@@ -81,7 +81,7 @@ export async function createObject(
   const response = await connection.request({
     method: "POST",
     path: pathOf(resource, { namespace: object.metadata.namespace }),
-    query: { fieldManager },
+    query: { fieldManager: FIELD_MANAGER },
     body: object,
     ...options,
   });
@@ -97,7 +97,7 @@ export async function validateObject(
   object: KubeObject,
 ): Promise<void> {
   const path = pathOf(resourceOf(object), { namespace: object.metadata.namespace });
-  const query = { fieldManager, dryRun: "All" };
+  const query = { fieldManager: FIELD_MANAGER, dryRun: "All" };
   try {
     await connection.request({ method: "POST", path, query, body: object });
   } catch (error) {
@@ -116,7 +116,7 @@ export async function replaceObject(
   const response = await connection.request({
     method: "PUT",
     path: pathOf(resource, { namespace, name }),
-    query: { fieldManager },
+    query: { fieldManager: FIELD_MANAGER },
     body: object,
     ...options,
   });
@@ -132,7 +132,7 @@ export async function patchObject(
   return await connection.request({
     method: "PATCH",
     path: pathOf(target.resource, target.key),
-    query: { fieldManager },
+    query: { fieldManager: FIELD_MANAGER },
     contentType: MERGE_PATCH,
     body: patch,
     // The response, and so a complaint about it, holds the whole object.

@@ -1,5 +1,5 @@
 /** The kinds that the operator reads and writes, and the paths under which the API serves them. */
-import { apiGroup, apiVersion } from "../../model/index.ts";
+import { API_GROUP, API_VERSION } from "../../model/index.ts";
 
 export interface Resource {
   readonly apiVersion: string;
@@ -15,8 +15,8 @@ function resource(apiVersion: string, kind: string, plural: string): Resource {
   };
 }
 
-export const monitoringGroupVersion = "monitoring.coreos.com/v1";
-const certManagerGroupVersion = "cert-manager.io/v1";
+export const MONITORING_GROUP_VERSION = "monitoring.coreos.com/v1";
+const CERT_MANAGER_GROUP_VERSION = "cert-manager.io/v1";
 
 export type ResourceName =
   | "kvCluster"
@@ -37,8 +37,8 @@ export type ResourceName =
   | "lease";
 
 export const resources: Readonly<Record<ResourceName, Resource>> = {
-  kvCluster: resource(`${apiGroup}/${apiVersion}`, "KVCluster", "kvclusters"),
-  kvRestore: resource(`${apiGroup}/${apiVersion}`, "KVRestore", "kvrestores"),
+  kvCluster: resource(`${API_GROUP}/${API_VERSION}`, "KVCluster", "kvclusters"),
+  kvRestore: resource(`${API_GROUP}/${API_VERSION}`, "KVRestore", "kvrestores"),
   statefulSet: resource("apps/v1", "StatefulSet", "statefulsets"),
   pod: resource("v1", "Pod", "pods"),
   claim: resource("v1", "PersistentVolumeClaim", "persistentvolumeclaims"),
@@ -48,9 +48,9 @@ export const resources: Readonly<Record<ResourceName, Resource>> = {
   serviceAccount: resource("v1", "ServiceAccount", "serviceaccounts"),
   podDisruptionBudget: resource("policy/v1", "PodDisruptionBudget", "poddisruptionbudgets"),
   networkPolicy: resource("networking.k8s.io/v1", "NetworkPolicy", "networkpolicies"),
-  serviceMonitor: resource(monitoringGroupVersion, "ServiceMonitor", "servicemonitors"),
-  prometheusRule: resource(monitoringGroupVersion, "PrometheusRule", "prometheusrules"),
-  certificate: resource(certManagerGroupVersion, "Certificate", "certificates"),
+  serviceMonitor: resource(MONITORING_GROUP_VERSION, "ServiceMonitor", "servicemonitors"),
+  prometheusRule: resource(MONITORING_GROUP_VERSION, "PrometheusRule", "prometheusrules"),
+  certificate: resource(CERT_MANAGER_GROUP_VERSION, "Certificate", "certificates"),
   event: resource("events.k8s.io/v1", "Event", "events"),
   lease: resource("coordination.k8s.io/v1", "Lease", "leases"),
 };

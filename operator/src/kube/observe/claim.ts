@@ -1,7 +1,7 @@
 /** A live PersistentVolumeClaim as `plan` sees it. */
 import {
-  classAnnotation,
-  contentsAnnotation,
+  CLASS_ANNOTATION,
+  CONTENTS_ANNOTATION,
   differencesFrom,
   generationOfTemplate,
   type KVCluster,
@@ -9,10 +9,10 @@ import {
   type ObservedClaim,
   observeSavedStatus,
   ordinalOf,
+  RESTORE_ANNOTATION,
   recoveredAnnotations,
-  restoreAnnotation,
-  subjectAnnotation,
-  supersededLabel,
+  SUBJECT_ANNOTATION,
+  SUPERSEDED_LABEL,
 } from "../../model/index.ts";
 import {
   at,
@@ -44,7 +44,7 @@ export function observeClaim(cluster: KVCluster, claim: LiveObject): ObservedCla
   const ordinal = ordinalOf(cluster.metadata.name, name.slice(template.length + 1));
   if (generation === null || ordinal === null) return null;
   const status = claim["status"];
-  const requestedClass = claim.metadata.annotations?.[classAnnotation];
+  const requestedClass = claim.metadata.annotations?.[CLASS_ANNOTATION];
   const storageClassName = textOf(at(claim, "spec", "storageClassName"));
   const phase = PHASES.find((one) => one === at(status, "phase")) ?? "Pending";
   const hasSource = SOURCES.some((field) => at(claim, "spec", field) != null);
@@ -64,11 +64,11 @@ export function observeClaim(cluster: KVCluster, claim: LiveObject): ObservedCla
     isDeleting: deletionTimestamp !== undefined,
     isOwned: isOwnedBy(claim.metadata, owner),
     isDoomed: isOwnedByEarlier(claim.metadata, owner),
-    isForRestore: claim.metadata.annotations?.[restoreAnnotation] === owner,
+    isForRestore: claim.metadata.annotations?.[RESTORE_ANNOTATION] === owner,
     generation,
-    isSuperseded: claim.metadata.labels?.[supersededLabel] === "true",
+    isSuperseded: claim.metadata.labels?.[SUPERSEDED_LABEL] === "true",
     ...salvageOf(claim),
-    isEmpty: claim.metadata.annotations?.[contentsAnnotation] === "none",
+    isEmpty: claim.metadata.annotations?.[CONTENTS_ANNOTATION] === "none",
     lacks: differencesFrom(keptMetadata(cluster, claim), claim),
     ...observeSavedStatus(cluster, claim),
     createdAt: timeOf(creationTimestamp) ?? 0,
@@ -76,7 +76,7 @@ export function observeClaim(cluster: KVCluster, claim: LiveObject): ObservedCla
 }
 
 function salvageOf({ metadata: { annotations = {} } }: LiveObject): Pick<ObservedClaim, "salvage"> {
-  const subject = annotations[subjectAnnotation];
+  const subject = annotations[SUBJECT_ANNOTATION];
   if (subject === undefined) return {};
   const from = annotations[recoveredAnnotations.from];
   const to = annotations[recoveredAnnotations.to];

@@ -1,10 +1,10 @@
 /** Everything of Kubernetes around one KVCluster, from the caches or read again. */
 import {
+  CLUSTER_LABEL,
   childNames,
   claimName,
-  clusterLabel,
   currentGeneration,
-  instanceLabel,
+  INSTANCE_LABEL,
   isKVRestore,
   type KubeObject,
   type KVCluster,
@@ -13,7 +13,7 @@ import {
   namedConfigMaps,
   neededSecrets,
   type ObservedSecret,
-  podSelector,
+  POD_SELECTOR,
 } from "../../model/index.ts";
 import type { ClusterKey, KubeView, ReadMode } from "../../reconcile/index.ts";
 import type { AbsenceMemory } from "../cache/absence-memory.ts";
@@ -128,7 +128,7 @@ async function readAnew(
   cachedChildren: readonly LiveObject[],
 ): Promise<Raw> {
   const { name, namespace } = metadata;
-  const labelSelector = `${podSelector},${instanceLabel}=${name}`;
+  const labelSelector = `${POD_SELECTOR},${INSTANCE_LABEL}=${name}`;
   const list = (resource: Resource): Promise<readonly LiveObject[]> =>
     listObjects(connection, { resource, namespace, labelSelector }).then(({ objects }) => objects);
   const key = { namespace, name: childNames(name).statefulSet };
@@ -139,7 +139,7 @@ async function readAnew(
     listObjects(connection, { resource: resources.kvRestore, namespace }),
   ]);
   // One that lost our label is as good as absent: the intent puts the label back.
-  const statefulSet = found !== null && labelOf(found, clusterLabel) === name ? found : null;
+  const statefulSet = found !== null && labelOf(found, CLUSTER_LABEL) === name ? found : null;
   const others = cachedChildren.filter((child) => !isStatefulSet(child, name));
   const children = statefulSet === null ? others : [...others, statefulSet];
   return { statefulSet, pods, claims, children, restores };
@@ -191,7 +191,7 @@ async function readSecrets(connection: KubeConnection, cluster: KVCluster): Prom
     // One that we own goes with the KVCluster, even if somebody has removed its label.
     const isOurs =
       contents === null ||
-      labelOf(secret, clusterLabel) === cluster.metadata.name ||
+      labelOf(secret, CLUSTER_LABEL) === cluster.metadata.name ||
       isOwnedBy(secret.metadata, cluster.metadata.uid);
     if (isOurs) secrets.set(name, observeSecret(secret, cluster, key));
     else strangers.push(`${resources.secret.kind}/${name}`);
@@ -219,7 +219,7 @@ async function findStrangeClaims(
     found
       .filter((claim) => claim !== null)
       // One that the StatefulSet has made since the list was read is ours.
-      .filter((claim) => labelOf(claim, instanceLabel) !== name)
+      .filter((claim) => labelOf(claim, INSTANCE_LABEL) !== name)
       .map(({ kind, metadata }) => `${kind}/${metadata.name}`)
   );
 }

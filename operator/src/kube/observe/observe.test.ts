@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { clusterUid, clusterWith, live } from "../../../testing/kube/kube-fixtures.ts";
+import { CLUSTER_UID, clusterWith, live } from "../../../testing/kube/kube-fixtures.ts";
 import { resources } from "../client/resources.ts";
 import { observeClaim } from "./claim.ts";
 import { observePod } from "./pod.ts";
@@ -193,7 +193,7 @@ test("pods and claims that only carry the labels are none of the cluster's", () 
 test("a claim is observed with its sizes and whose it is", () => {
   const spec = { resources: { requests: { storage: "2Gi" } } };
   const status = { phase: "Bound", capacity: { storage: "1Gi" } };
-  const owner = { apiVersion: "a/v1", kind: "KVCluster", name: "store", uid: clusterUid };
+  const owner = { apiVersion: "a/v1", kind: "KVCluster", name: "store", uid: CLUSTER_UID };
   const claim = (metadata: object): ReturnType<typeof observeClaim> =>
     observeClaim(clusterWith(), live(resources.claim, "data-store-1", { metadata, spec, status }));
   const { lacks, ...observed } = claim({ ownerReferences: [owner] }) ?? assert.fail();

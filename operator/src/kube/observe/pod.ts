@@ -1,10 +1,10 @@
 /** A live Pod as `plan` sees it: where it is, whether it is ready, and what is wrong with it. */
 import {
-  nodeContainer,
+  NODE_CONTAINER,
   type ObservedPod,
   ordinalOf,
-  schemeAnnotation,
-  tlsVolume,
+  SCHEME_ANNOTATION,
+  TLS_VOLUME,
 } from "../../model/index.ts";
 import {
   at,
@@ -33,9 +33,11 @@ export function observePod(cluster: string, pod: LiveObject): ObservedPod | null
   const status = pod["status"];
   const ready = conditionOf(status, "Ready");
   const container = named(at(status, "containerStatuses"));
-  const problem = problemOf(status, nodeContainer);
+  const problem = problemOf(status, NODE_CONTAINER);
   const isNodeRunning = container?.["started"] === true && at(status, "phase") === "Running";
-  const certificates = recordsOf(at(pod, "spec", "volumes")).find(({ name }) => name === tlsVolume);
+  const certificates = recordsOf(at(pod, "spec", "volumes")).find(
+    ({ name }) => name === TLS_VOLUME,
+  );
   const certificateSecret = textOf(at(certificates, "secret", "secretName"));
   return {
     name,
@@ -58,14 +60,14 @@ export function observePod(cluster: string, pod: LiveObject): ObservedPod | null
     problem,
     ...(problem !== null && isNodeRunning ? { isSidecarProblem: true } : {}),
     image: textOf(named(at(pod, "spec", "containers"))?.["image"]) ?? "",
-    ...(pod.metadata.annotations?.[schemeAnnotation] === "https" ? { scheme: "https" } : {}),
+    ...(pod.metadata.annotations?.[SCHEME_ANNOTATION] === "https" ? { scheme: "https" } : {}),
     ...(certificateSecret === null ? {} : { certificateSecret }),
     createdAt: timeOf(creationTimestamp) ?? 0,
   };
 }
 
 function named(containers: unknown): JsonRecord | undefined {
-  return recordsOf(containers).find(({ name }) => name === nodeContainer);
+  return recordsOf(containers).find(({ name }) => name === NODE_CONTAINER);
 }
 
 function conditionOf(status: unknown, type: string): JsonRecord | undefined {

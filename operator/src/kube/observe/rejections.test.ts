@@ -42,22 +42,22 @@ function untold(seenMs: number): RejectedPod {
   return { name: "store-1", why: null, since: seenMs };
 }
 
-const quota = 'pods "store-1" is forbidden: exceeded quota';
+const QUOTA = 'pods "store-1" is forbidden: exceeded quota';
 
 test("a missing pod is explained by the last attempt to create it", async (t) => {
   const cases: readonly (readonly [readonly object[], readonly RejectedPod[]])[] = [
     [[], [untold(SEEN_MS)]],
-    [[event("store-0", quota, [1, 2])], [untold(SEEN_MS)]],
+    [[event("store-0", QUOTA, [1, 2])], [untold(SEEN_MS)]],
     [
-      [event("store-1", quota, [10, 70])],
-      [{ name: "store-1", why: quota, since: Date.parse(at(10)) }],
+      [event("store-1", QUOTA, [10, 70])],
+      [{ name: "store-1", why: QUOTA, since: Date.parse(at(10)) }],
     ],
     // It was there in between, and was deleted: whoever did that knows.
-    [[event("store-1", quota, [10, 70]), event("store-1", null, [80, 80])], [untold(SEEN_MS)]],
+    [[event("store-1", QUOTA, [10, 70]), event("store-1", null, [80, 80])], [untold(SEEN_MS)]],
     // The same rejection again counts on in the same Event.
     [
-      [event("store-1", quota, [10, 95]), event("store-1", null, [80, 80])],
-      [{ name: "store-1", why: quota, since: Date.parse(at(80)) }],
+      [event("store-1", QUOTA, [10, 95]), event("store-1", null, [80, 80])],
+      [{ name: "store-1", why: QUOTA, since: Date.parse(at(80)) }],
     ],
   ];
   for (const [items, expected] of cases) {

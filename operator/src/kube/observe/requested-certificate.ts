@@ -3,8 +3,8 @@
  * needs the kind or the right to read it.
  */
 import {
+  CLUSTER_LABEL,
   certificateSecretName,
-  clusterLabel,
   type KVCluster,
   tlsModeOf,
 } from "../../model/index.ts";
@@ -27,7 +27,7 @@ export async function readCertManager(
 ): Promise<CertManagerView> {
   if (tlsModeOf(cluster) !== "CertManager") return { certificate: false, objects: [] };
   const { namespace, name } = cluster.metadata;
-  const labelSelector = `${clusterLabel}=${name}`;
+  const labelSelector = `${CLUSTER_LABEL}=${name}`;
   const fieldSelector = `metadata.name=${certificateSecretName(cluster)}`;
   const scope = { resource: resources.certificate, namespace, labelSelector, fieldSelector };
   try {

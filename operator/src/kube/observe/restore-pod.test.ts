@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { live } from "../../../testing/kube/kube-fixtures.ts";
-import { clusterUid, clusterWith } from "../../../testing/model/desired/desired.ts";
+import { CLUSTER_UID, clusterWith } from "../../../testing/model/desired/desired.ts";
 import type { RestoreOutcome } from "../../model/index.ts";
 import { resources } from "../client/resources.ts";
 import { observeRecoveryPods, observeRestorePod } from "./restore-pod.ts";
 
-const owner = { apiVersion: "a/v1", kind: "KVCluster", name: "store", uid: clusterUid };
+const owner = { apiVersion: "a/v1", kind: "KVCluster", name: "store", uid: CLUSTER_UID };
 
 function outcomeOf(status: object): RestoreOutcome | undefined {
   const pod = live(resources.pod, "store-restore", {

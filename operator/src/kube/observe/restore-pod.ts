@@ -1,14 +1,14 @@
 /** The pods that run `snapshot-tool`, as `plan` sees them, with what the program reported. */
 import {
-  intentAnnotation,
+  INTENT_ANNOTATION,
   type KVCluster,
   type ObservedRecoveryPod,
   type ObservedRestorePod,
+  RESTORE_CONTAINER,
   type RecoveryOutcome,
   type RestoreOutcome,
-  restoreContainer,
   restorePodName,
-  subjectAnnotation,
+  SUBJECT_ANNOTATION,
   type VolumeContents,
 } from "../../model/index.ts";
 import {
@@ -38,7 +38,7 @@ export function observeRecoveryPods(
   pods: readonly LiveObject[],
 ): readonly ObservedRecoveryPod[] {
   return pods.flatMap((pod) => {
-    const subject = pod.metadata.annotations?.[subjectAnnotation];
+    const subject = pod.metadata.annotations?.[SUBJECT_ANNOTATION];
     if (subject === undefined) return [];
     const deletingUntil = timeOf(pod.metadata.deletionTimestamp);
     return [{ ...observe(cluster, pod, recoveredFrom), subject, deletingUntil }];
@@ -56,7 +56,7 @@ function observe<Result>(
   return {
     name: metadata.name,
     uid: metadata.uid,
-    intent: metadata.annotations?.[intentAnnotation] ?? null,
+    intent: metadata.annotations?.[INTENT_ANNOTATION] ?? null,
     isLeaving: metadata.deletionTimestamp !== undefined || !isOurs,
     outcome: isOurs ? outcomeOf(status, decode) : { type: "running", problem: null },
   };
@@ -68,7 +68,7 @@ function outcomeOf<Result>(
 ): Result | RestoreOutcome {
   const phase = at(status, "phase");
   const container = recordsOf(at(status, "containerStatuses")).find(
-    ({ name }) => name === restoreContainer,
+    ({ name }) => name === RESTORE_CONTAINER,
   );
   const ended = at(container, "state", "terminated");
   const message = textOf(at(ended, "message"))?.trim() ?? "";

@@ -1,10 +1,10 @@
 /** A live StatefulSet as `plan` sees it. */
 import {
-  classAnnotation,
+  CLASS_ANNOTATION,
   generationOfTemplate,
-  nodeContainer,
+  NODE_CONTAINER,
   type ObservedStatefulSet,
-  restartAnnotation,
+  RESTART_ANNOTATION,
   statusLimits,
 } from "../../model/index.ts";
 import { at, type LiveObject, numberOf, recordsOf, textOf } from "../client/decode-json.ts";
@@ -18,8 +18,8 @@ export function observeStatefulSet(set: LiveObject): ObservedStatefulSet {
   const generationOf = (template: unknown): number | null =>
     generationOfTemplate(textOf(at(template, "metadata", "name")) ?? "");
   const claim = claims.find((one) => generationOf(one) !== null);
-  const requestedClass = textOf(at(claim, "metadata", "annotations", classAnnotation));
-  const restartedAt = textOf(at(spec, "template", "metadata", "annotations", restartAnnotation));
+  const requestedClass = textOf(at(claim, "metadata", "annotations", CLASS_ANNOTATION));
+  const restartedAt = textOf(at(spec, "template", "metadata", "annotations", RESTART_ANNOTATION));
   const isRestarted =
     restartedAt !== null && restartedAt.length <= statusLimits.restartedAtCharacters;
   return {
@@ -29,7 +29,7 @@ export function observeStatefulSet(set: LiveObject): ObservedStatefulSet {
     observedGeneration,
     // Until the controller has seen the spec, its revision is of an older one.
     updateRevision: observedGeneration < generation ? null : textOf(at(status, "updateRevision")),
-    image: textOf(containers.find(({ name }) => name === nodeContainer)?.["image"]) ?? "",
+    image: textOf(containers.find(({ name }) => name === NODE_CONTAINER)?.["image"]) ?? "",
     claimSize: textOf(at(claim, "spec", "resources", "requests", "storage")) ?? "",
     volumeGeneration: generationOf(claim) ?? 1,
     ...(requestedClass === null ? {} : { requestedClass }),

@@ -7,9 +7,9 @@ import {
   type Validity,
 } from "@kvcluster/certificates";
 import {
+  CLIENTS_CERTIFICATE,
   certificateHosts,
   childNames,
-  clientsCertificate,
   type KVCluster,
   type Lifetime,
   memberHosts,
@@ -121,8 +121,8 @@ async function issue(
     const { cert, key } = await issueCertificate(ca, hosts, wanted);
     return { [`${file}.crt`]: cert, [`${file}.key`]: key };
   };
-  const members = names.filter((name) => name !== clientsCertificate);
-  const isClientsDue = names.includes(clientsCertificate);
+  const members = names.filter((name) => name !== CLIENTS_CERTIFICATE);
+  const isClientsDue = names.includes(CLIENTS_CERTIFICATE);
   const made = members.map((member) =>
     make(member, memberHosts(cluster, member), memberKey(secrets, member)),
   );

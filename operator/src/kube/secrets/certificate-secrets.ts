@@ -5,12 +5,12 @@
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import { isIP } from "node:net";
 import {
+  CLIENTS_CERTIFICATE,
+  CLUSTER_LABEL,
   certificateHosts,
   certificateSecretName,
   childNames,
-  clientsCertificate,
-  clusterLabel,
-  foreignCertificate,
+  FOREIGN_CERTIFICATE,
   hasForeignCertificate,
   type KVCluster,
   type Lifetime,
@@ -158,19 +158,19 @@ function observe(
 }
 
 /** Between the clocks of API servers. A cluster's first pods are made right after its Secrets. */
-const skewMsMax = 10_000;
+const SKEW_MS_MAX = 10_000;
 
 /** When pods were made whose keys the Secret doesn't have any more. */
 function formerKeysOf({ ca, peers }: OwnSecrets): Pick<ObservedCertificates, "formerKeys"> {
   const [from, until] = [ca, peers].map((one) => timeOf(one?.metadata.creationTimestamp));
   if (from == null || until == null) return {};
-  return { formerKeys: { from: from - skewMsMax, until: until - skewMsMax } };
+  return { formerKeys: { from: from - SKEW_MS_MAX, until: until - SKEW_MS_MAX } };
 }
 
 /** Of the operator's own. */
 export function factsOf(cluster: KVCluster, secrets: OwnSecrets): ObservedCertificates {
   const caCerts = caCertsIn(secrets);
-  const clients = { name: clientsCertificate, file: "tls", hosts: certificateHosts(cluster) };
+  const clients = { name: CLIENTS_CERTIFICATE, file: "tls", hosts: certificateHosts(cluster) };
   return {
     caCerts: caCerts.map(({ id, notBefore, notAfter, hasKey }) => ({
       ...{ id, notBefore, notAfter, hasKey },
@@ -212,7 +212,7 @@ export async function readCertificates(
   const secret = await readSecret(connection, cluster, certificateSecretName(cluster));
   const caCerts = certificatesIn(textIn(secret, "ca.crt")).map(String).join("");
   const caCertsText = caCerts + (isOperators ? own.caCertsText : "");
-  const foreign = observe(secret, { name: foreignCertificate, file: "tls", hosts: [] }, []);
+  const foreign = observe(secret, { name: FOREIGN_CERTIFICATE, file: "tls", hosts: [] }, []);
   const certificates = [...foreign, ...own.certificates];
   return { certificates: { ...own, caCertsText, certificates }, strangers };
 }
@@ -231,7 +231,7 @@ async function readUnusedCertificate(
 /** One that lost its label counts if we own it: it has to be disowned before it can be retained. */
 function isGenerated({ metadata }: KVCluster, secret: LiveObject): boolean {
   return (
-    labelOf(secret, clusterLabel) === metadata.name || isOwnedBy(secret.metadata, metadata.uid)
+    labelOf(secret, CLUSTER_LABEL) === metadata.name || isOwnedBy(secret.metadata, metadata.uid)
   );
 }
 
@@ -264,7 +264,7 @@ export async function readOwnSecrets(
 /** `KIND/NAME` */
 export function strangersAmong({ metadata }: KVCluster, secrets: OwnSecrets): readonly string[] {
   return foundOf(secrets)
-    .filter((secret) => labelOf(secret, clusterLabel) !== metadata.name)
+    .filter((secret) => labelOf(secret, CLUSTER_LABEL) !== metadata.name)
     .map((secret) => `${secret.kind}/${secret.metadata.name}`);
 }
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { base64, clusterUid, clusterWith, live } from "../../../testing/kube/kube-fixtures.ts";
+import { base64, CLUSTER_UID, clusterWith, live } from "../../../testing/kube/kube-fixtures.ts";
 import type { CreateSecretAction } from "../../model/index.ts";
 import { at, type LiveObject } from "../client/decode-json.ts";
 import { resources } from "../client/resources.ts";
@@ -48,7 +48,7 @@ test("a Secret is owned only when it shall go with its KVCluster", () => {
   assert.equal(isOwned(make("jwtSecret", true)), true);
   assert.equal(isOwned(make("jwtSecret", false)), false);
   const [owner] = make("jwtSecret", true).metadata.ownerReferences ?? [];
-  assert.equal(owner?.uid, clusterUid);
+  assert.equal(owner?.uid, CLUSTER_UID);
 });
 
 test("a key ring that another controller makes is recognized", () => {

@@ -17,14 +17,14 @@ import { at, isRecord, type LiveObject, ownersOf, textOf } from "../client/decod
 import { resources } from "../client/resources.ts";
 import { observeOwnership } from "../observe/ownership.ts";
 import { findCertificateFault } from "./certificate-secrets.ts";
-import { findRingFault, generateKeyRing, keyRingKey, observeKeyRing } from "./key-ring.ts";
+import { findRingFault, generateKeyRing, KEY_RING_KEY, observeKeyRing } from "./key-ring.ts";
 
 type Contents = CreateSecretAction["contents"];
 
 /** Keys in the Secrets; the files of `paths` are named by them. */
 export const secretKeys: Readonly<Record<Contents, string>> = {
   jwtSecret: "jwt-secret",
-  keyRing: keyRingKey,
+  keyRing: KEY_RING_KEY,
   peerSecret: "peer-secret",
 };
 

@@ -12,7 +12,7 @@ import { patchObject, readObject } from "../client/objects.ts";
 import { resources } from "../client/resources.ts";
 
 /** Key of the Secret. */
-export const keyRingKey = "key-ring.json";
+export const KEY_RING_KEY = "key-ring.json";
 
 const KEY_BYTES = 32;
 const KEY_ID = /^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$/;
@@ -48,7 +48,7 @@ export function generateKeyRing(): string {
 export function findRingFault(text: string): string | null {
   const ring = parseRing(text);
   const fault = ring === null ? " is neither JSON nor YAML with a mapping" : faultOf(ring);
-  return fault === null ? null : `${keyRingKey}${fault}`;
+  return fault === null ? null : `${KEY_RING_KEY}${fault}`;
 }
 
 function faultOf(ring: Readonly<Record<string, unknown>>): string | null {
@@ -132,11 +132,11 @@ export async function changeKeyRing(
   const next = changeRing(ring, action);
   if (next === null) return;
   const { resourceVersion } = live.metadata;
-  const data = { [keyRingKey]: Buffer.from(write(next)).toString("base64") };
+  const data = { [KEY_RING_KEY]: Buffer.from(write(next)).toString("base64") };
   await patchObject(connection, target, { metadata: { resourceVersion }, data });
 }
 
 function keyRingText({ data }: LiveObject): string {
-  const encoded = isRecord(data) ? textOf(data[keyRingKey]) : null;
+  const encoded = isRecord(data) ? textOf(data[KEY_RING_KEY]) : null;
   return Buffer.from(encoded ?? "", "base64").toString("utf8");
 }

@@ -1,10 +1,10 @@
 /** Schema of `spec.auth`: whose tokens the store believes and what they may do. */
 import Type from "typebox";
-import { adminIssuer, certificateIssuer } from "../names.ts";
+import { ADMIN_ISSUER, CERTIFICATE_ISSUER } from "../names.ts";
 import { checked, flag, list, objectName, oneOf, text } from "./fields.ts";
 
 /** Names of the node's own keys, beside which an issuer's stands. */
-const reservedNames = ["admin", "kubernetes", adminIssuer];
+const reservedNames = ["admin", "kubernetes", ADMIN_ISSUER];
 
 const nameRule = {
   rule: "!format.dns1123Label().validate(self).hasValue()",
@@ -51,10 +51,10 @@ const issuer = Type.Object(
       max: 512,
       rules: [
         {
-          rule: `self != '${adminIssuer}' && self != '${certificateIssuer}'`,
+          rule: `self != '${ADMIN_ISSUER}' && self != '${CERTIFICATE_ISSUER}'`,
           message:
-            `choose another issuer: ${adminIssuer} is that of administrators' tokens, and ` +
-            `${certificateIssuer} that of certificates`,
+            `choose another issuer: ${ADMIN_ISSUER} is that of administrators' tokens, and ` +
+            `${CERTIFICATE_ISSUER} that of certificates`,
         },
       ],
     }),
@@ -261,7 +261,7 @@ export const authSchema = Type.Object(
       {
         rule:
           "self.policies.all(p, !has(p.claims) || !has(p.claims.issuer) || " +
-          `p.claims.issuer == '${certificateIssuer}' || ` +
+          `p.claims.issuer == '${CERTIFICATE_ISSUER}' || ` +
           "self.issuers.exists(i, i.issuer == p.claims.issuer))",
         message:
           "claims.issuer must be the issuer of an entry of auth.issuers: add that issuer, or " +

@@ -1,9 +1,9 @@
 /** The CustomResourceDefinitions of KVCluster and KVRestore, built from their schemas. */
-import { apiGroup, apiVersion } from "../names.ts";
+import { API_GROUP, API_VERSION } from "../names.ts";
 import { type JsonObject, objectIn } from "./json.ts";
 import { restoreStructure } from "./restore-schema.ts";
 import { rootStructure } from "./schema.ts";
-import { schemaVersion, schemaVersionAnnotation } from "./schema-version.ts";
+import { SCHEMA_VERSION, SCHEMA_VERSION_ANNOTATION } from "./schema-version.ts";
 
 /** Names of the kind. */
 export const resourceNames = {
@@ -27,13 +27,13 @@ const age: JsonObject = { name: "Age", type: "date", jsonPath: ".metadata.creati
 /** `apiextensions.k8s.io/v1`, plain JSON. */
 function buildCrd({ names, structure, columns, subresources }: Definition): JsonObject {
   const properties = {
-    apiVersion: { type: "string", description: `${apiGroup}/${apiVersion}` },
+    apiVersion: { type: "string", description: `${API_GROUP}/${API_VERSION}` },
     kind: { type: "string", description: names.kind },
     metadata: { type: "object" },
     ...objectIn(structure, "properties"),
   };
   const version = {
-    name: apiVersion,
+    name: API_VERSION,
     served: true,
     storage: true,
     additionalPrinterColumns: [...columns, age],
@@ -44,10 +44,10 @@ function buildCrd({ names, structure, columns, subresources }: Definition): Json
     apiVersion: "apiextensions.k8s.io/v1",
     kind: "CustomResourceDefinition",
     metadata: {
-      name: `${names.plural}.${apiGroup}`,
-      annotations: { [schemaVersionAnnotation]: String(schemaVersion) },
+      name: `${names.plural}.${API_GROUP}`,
+      annotations: { [SCHEMA_VERSION_ANNOTATION]: String(SCHEMA_VERSION) },
     },
-    spec: { group: apiGroup, names, scope: "Namespaced", versions: [version] },
+    spec: { group: API_GROUP, names, scope: "Namespaced", versions: [version] },
   };
 }
 

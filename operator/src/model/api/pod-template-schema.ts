@@ -1,6 +1,6 @@
 /** Schema of `spec.podTemplate`: pieces of Kubernetes' own `PodSpec` for the nodes' pods. */
 import Type from "typebox";
-import { claimTemplate, nodeContainer, ownVolumes } from "../names.ts";
+import { CLAIM_TEMPLATE, NODE_CONTAINER, ownVolumes } from "../names.ts";
 import {
   annotations,
   labels,
@@ -21,14 +21,14 @@ const reservedVariables: Rule = {
 const reservedVolumes: Rule = {
   rule:
     `!(self.name in [${ownVolumes.map((name) => `'${name}'`).join(", ")}]) && ` +
-    `!self.name.matches('^${claimTemplate}[0-9]+$')`,
+    `!self.name.matches('^${CLAIM_TEMPLATE}[0-9]+$')`,
   message:
-    `choose another name: ${ownVolumes.join(", ")}, and ${claimTemplate} with a number are ` +
+    `choose another name: ${ownVolumes.join(", ")}, and ${CLAIM_TEMPLATE} with a number are ` +
     "volumes of the operator",
 };
 const reservedContainers: Rule = {
-  rule: `self.name != '${nodeContainer}'`,
-  message: `choose another name: the container of the node is called ${nodeContainer}`,
+  rule: `self.name != '${NODE_CONTAINER}'`,
+  message: `choose another name: the container of the node is called ${NODE_CONTAINER}`,
 };
 
 const nameOnly = Type.Object({ name: objectName("Name of a Secret.") });

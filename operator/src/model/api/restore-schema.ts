@@ -10,7 +10,7 @@ import { conditionFields } from "./status-schema.ts";
 import { structuralSchema } from "./structural.ts";
 
 /** Longer texts are truncated. */
-export const volumeMessageCharactersMax = 1_000;
+export const VOLUME_MESSAGE_CHARACTERS_MAX = 1_000;
 
 function string(description: string, max = 253): TString {
   return Type.String({ description, maxLength: max });
@@ -62,7 +62,7 @@ const volume = Type.Object({
   }),
   lastTerm: Type.Optional(count("Raft term of its last log entry.")),
   lastIndex: Type.Optional(count("Index of its last log entry.")),
-  message: Type.Optional(string("Why it can't be used.", volumeMessageCharactersMax)),
+  message: Type.Optional(string("Why it can't be used.", VOLUME_MESSAGE_CHARACTERS_MAX)),
 });
 
 const condition = Type.Object({

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { clusterWith } from "../../../testing/model/desired/desired.ts";
-import { savedStatusAnnotation } from "../names.ts";
+import { SAVED_STATUS_ANNOTATION } from "../names.ts";
 import { readSavedStatus, saveStatus } from "./saved-status.ts";
 
 test("only what can't be observed again is saved, and only once there is a cluster ID", () => {
@@ -12,7 +12,7 @@ test("only what can't be observed again is saved, and only once there is a clust
 });
 
 test("an invalid annotation is ignored, and so is an unknown field", () => {
-  const read = (text: string): unknown => readSavedStatus({ [savedStatusAnnotation]: text });
+  const read = (text: string): unknown => readSavedStatus({ [SAVED_STATUS_ANNOTATION]: text });
   for (const text of ["", "{", "null", "[]", '{"image":"kv:1"}', '{"clusterId":"c","image":1}']) {
     assert.equal(read(text), null, text);
   }

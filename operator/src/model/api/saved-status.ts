@@ -5,7 +5,7 @@
  */
 import { Value } from "typebox/value";
 import { canonicalJson } from "../desired/stable-hash.ts";
-import { savedStatusAnnotation } from "../names.ts";
+import { SAVED_STATUS_ANNOTATION } from "../names.ts";
 import { statusSchema } from "./status-schema.ts";
 import type { KVCluster, KVClusterStatus } from "./types.ts";
 
@@ -39,12 +39,12 @@ function savedPartOf(status: object): object {
 export function saveStatus({ status }: KVCluster): Annotations {
   return status?.clusterId === undefined
     ? {}
-    : { [savedStatusAnnotation]: canonicalJson(savedPartOf(status)) };
+    : { [SAVED_STATUS_ANNOTATION]: canonicalJson(savedPartOf(status)) };
 }
 
 /** Returns null if the annotation is missing or invalid. Ignores the fields of newer versions. */
 export function readSavedStatus(annotations: Annotations = {}): SavedStatus | null {
-  const text = annotations[savedStatusAnnotation];
+  const text = annotations[SAVED_STATUS_ANNOTATION];
   if (text === undefined) return null;
   try {
     const saved = savedPartOf(JSON.parse(text));

@@ -3,29 +3,29 @@ import { createHash } from "node:crypto";
 import { test } from "node:test";
 import type { Json } from "./json.ts";
 import { rootStructure } from "./schema.ts";
-import { judgeSchemaVersion, schemaVersion, schemaVersionAnnotation } from "./schema-version.ts";
+import { judgeSchemaVersion, SCHEMA_VERSION, SCHEMA_VERSION_ANNOTATION } from "./schema-version.ts";
 
 function judge(version: string): string | undefined {
-  return judgeSchemaVersion("kvclusters.kvcluster.io", { [schemaVersionAnnotation]: version })
+  return judgeSchemaVersion("kvclusters.kvcluster.io", { [SCHEMA_VERSION_ANNOTATION]: version })
     ?.code;
 }
 
 test("a CRD of the same or a newer version is good enough", () => {
-  assert.equal(judge(String(schemaVersion)), undefined);
-  assert.equal(judge(String(schemaVersion + 1)), undefined);
+  assert.equal(judge(String(SCHEMA_VERSION)), undefined);
+  assert.equal(judge(String(SCHEMA_VERSION + 1)), undefined);
   assert.equal(judge("999999999"), undefined);
 });
 
 test("an older CRD is rejected, with what to do", () => {
   const fault = judgeSchemaVersion(
     "kvclusters.kvcluster.io",
-    { [schemaVersionAnnotation]: "9" },
+    { [SCHEMA_VERSION_ANNOTATION]: "9" },
     10,
   );
   assert.equal(fault?.code, "CRD_OLD");
   assert.match(fault?.message ?? "", /has schema version 9, .* needs 10 or more: apply the CRD/);
   assert.equal(
-    judgeSchemaVersion("kvclusters.kvcluster.io", { [schemaVersionAnnotation]: "10" }, 9),
+    judgeSchemaVersion("kvclusters.kvcluster.io", { [SCHEMA_VERSION_ANNOTATION]: "10" }, 9),
     null,
   );
 });
@@ -60,5 +60,5 @@ test("a changed schema has a new version", () => {
   const told =
     "The schema changed. If a release has had the former one, raise schemaVersion in " +
     "schema-version.ts; then put the new pair here, so that operators reject the older CRD.";
-  assert.deepEqual([schemaVersion, digest], [1, "61b13fb76ac9fec4"], told);
+  assert.deepEqual([SCHEMA_VERSION, digest], [1, "61b13fb76ac9fec4"], told);
 });

@@ -8,9 +8,9 @@
  * Annotation of the CRD. Development builds had `kvcluster.io/schema-version`, whose higher numbers
  * must not pass for later releases.
  */
-export const schemaVersionAnnotation = "kvcluster.io/crd-schema-version";
+export const SCHEMA_VERSION_ANNOTATION = "kvcluster.io/crd-schema-version";
 
-export const schemaVersion = 1;
+export const SCHEMA_VERSION = 1;
 
 /** `code` is stable; `message` says what to do. */
 export interface SchemaFault {
@@ -18,7 +18,7 @@ export interface SchemaFault {
   readonly message: string;
 }
 
-const remedy =
+const REMEDY =
   "apply the CRDs that belong to this operator (crds/, or the " +
   "chart with crds.create=true), then the operator starts; clusters keep serving meanwhile";
 
@@ -26,16 +26,16 @@ const remedy =
 export function judgeSchemaVersion(
   name: string,
   annotations: Readonly<Record<string, string>> | undefined,
-  needed: number = schemaVersion,
+  needed: number = SCHEMA_VERSION,
 ): SchemaFault | null {
-  const live = annotations?.[schemaVersionAnnotation];
+  const live = annotations?.[SCHEMA_VERSION_ANNOTATION];
   if (live === undefined || !/^[1-9]\d{0,8}$/.test(live)) {
     const what = live === undefined ? "no annotation" : `"${live}" in the annotation`;
     return {
       code: "CRD_UNVERSIONED",
       message:
-        `The CRD ${name} has ${what} ${schemaVersionAnnotation}, and this ` +
-        `operator needs ${needed} or more: ${remedy}.`,
+        `The CRD ${name} has ${what} ${SCHEMA_VERSION_ANNOTATION}, and this ` +
+        `operator needs ${needed} or more: ${REMEDY}.`,
     };
   }
   if (Number(live) >= needed) return null;
@@ -43,6 +43,6 @@ export function judgeSchemaVersion(
     code: "CRD_OLD",
     message:
       `The CRD ${name} has schema version ${live}, and this operator needs ` +
-      `${needed} or more: ${remedy}.`,
+      `${needed} or more: ${REMEDY}.`,
   };
 }

@@ -36,7 +36,7 @@ export const kvClusterSchema = Type.Object({
  * Longest name of a KVCluster. Pods carry the label `NAME-HASH` (`controller-revision-hash`) of at
  * most 63 characters, and the hash has up to ten.
  */
-export const nameLengthMax = 52;
+export const NAME_LENGTH_MAX = 52;
 
 const root = Type.Object(
   { spec: specSchema, status: Type.Optional(statusSchema) },
@@ -44,9 +44,9 @@ const root = Type.Object(
     description: "A replicated, encrypted key-value store.",
     ...checked([
       {
-        rule: `self.metadata.name.matches('^[a-z]([-a-z0-9]{0,${nameLengthMax - 2}}[a-z0-9])?$')`,
+        rule: `self.metadata.name.matches('^[a-z]([-a-z0-9]{0,${NAME_LENGTH_MAX - 2}}[a-z0-9])?$')`,
         message:
-          `metadata.name must be at most ${nameLengthMax} lower-case letters, digits and '-', ` +
+          `metadata.name must be at most ${NAME_LENGTH_MAX} lower-case letters, digits and '-', ` +
           "beginning with a letter and ending with a letter or digit: pods and Services are " +
           "named after it",
       },

@@ -2,8 +2,8 @@
 import Type from "typebox";
 import { annotations, checked, flag, labels, list, oneOf, text } from "./fields.ts";
 
-const isLoadBalancer = "self.type == 'LoadBalancer'";
-const isExternal = "self.type != 'ClusterIP'";
+const IS_LOAD_BALANCER = "self.type == 'LoadBalancer'";
+const IS_EXTERNAL = "self.type != 'ClusterIP'";
 
 export const serviceSchema = Type.Object(
   {
@@ -70,12 +70,12 @@ export const serviceSchema = Type.Object(
     description: "The Service for clients, `NAME` on port 5000.",
     ...checked([
       {
-        rule: `${isExternal} || (!has(self.nodePort) && !has(self.externalTrafficPolicy))`,
+        rule: `${IS_EXTERNAL} || (!has(self.nodePort) && !has(self.externalTrafficPolicy))`,
         message: "nodePort and externalTrafficPolicy need the type NodePort or LoadBalancer",
       },
       {
         rule:
-          `${isLoadBalancer} || ` +
+          `${IS_LOAD_BALANCER} || ` +
           "(!has(self.loadBalancerClass) && !has(self.loadBalancerSourceRanges))",
         message: "loadBalancerClass and loadBalancerSourceRanges need the type LoadBalancer",
       },

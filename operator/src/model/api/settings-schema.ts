@@ -5,9 +5,9 @@
 import Type, { type TInteger, type TOptional } from "typebox";
 import { checked, list, oneOf, text } from "./fields.ts";
 
-const mebibyte = 1024 * 1024;
+const MEBIBYTE = 1024 * 1024;
 /** Longest key that `limits.keyBytesMax` can allow. */
-export const keyBytesMaxMax = 8192;
+export const KEY_BYTES_MAX_MAX = 8192;
 
 function setting(
   description: string,
@@ -21,8 +21,8 @@ export const settingsSchema = Type.Object(
     limits: Type.Optional(
       Type.Object(
         {
-          keyBytesMax: setting("Maximum size of a key.", { min: 16, max: keyBytesMaxMax }),
-          valueBytesMax: setting("Maximum size of a value.", { min: 1024, max: 8 * mebibyte }),
+          keyBytesMax: setting("Maximum size of a key.", { min: 16, max: KEY_BYTES_MAX_MAX }),
+          valueBytesMax: setting("Maximum size of a value.", { min: 1024, max: 8 * MEBIBYTE }),
           batchOperationsMax: setting("Maximum number of operations in a batch.", {
             min: 1,
             max: 10_000,
@@ -51,9 +51,9 @@ export const settingsSchema = Type.Object(
     storage: Type.Optional(
       Type.Object(
         {
-          blockCacheBytes: setting("Cache of data blocks.", { min: mebibyte, max: 64 * 2 ** 30 }),
+          blockCacheBytes: setting("Cache of data blocks.", { min: MEBIBYTE, max: 64 * 2 ** 30 }),
           writeBufferBytes: setting("Memory for writes that are not yet in a table file.", {
-            min: mebibyte,
+            min: MEBIBYTE,
             max: 2 ** 30,
           }),
           recordCacheBytes: setting("Cache of the records written last.", {

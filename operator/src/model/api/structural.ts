@@ -44,11 +44,11 @@ function keep(schema: JsonObject, path: string): JsonObject {
   return Object.fromEntries(kept);
 }
 
-const int32Max = 2 ** 31 - 1;
+const INT32_MAX = 2 ** 31 - 1;
 
 function convertNumber({ type, maximum }: JsonObject): JsonObject {
   if (type !== "integer") return {};
-  return { format: typeof maximum === "number" && maximum <= int32Max ? "int32" : "int64" };
+  return { format: typeof maximum === "number" && maximum <= INT32_MAX ? "int32" : "int64" };
 }
 
 /** Literals become an enum; a number or a text stays what it is, marked as such. */

@@ -4,7 +4,7 @@ import { checked, flag, list, objectName, oneOf, text } from "./fields.ts";
 
 export const tlsModes = ["Operator", "CertManager", "Secret", "Disabled"] as const;
 
-const label = "[a-z0-9]([-a-z0-9]*[a-z0-9])?";
+const LABEL = "[a-z0-9]([-a-z0-9]*[a-z0-9])?";
 
 export const tlsSchema = Type.Object(
   {
@@ -44,7 +44,7 @@ export const tlsSchema = Type.Object(
         max: 253,
         rules: [
           {
-            rule: `isIP(self) || self.matches('^([*][.])?${label}([.]${label})*$')`,
+            rule: `isIP(self) || self.matches('^([*][.])?${LABEL}([.]${LABEL})*$')`,
             message: "must be a host name in lower case, such as store.example.com, or an address",
           },
         ],

@@ -1,6 +1,6 @@
 /** Metadata that every child has: name, labels, and the KVCluster as its controller. */
 import type { KVCluster } from "../api/types.ts";
-import { apiGroup, apiVersion, childLabels } from "../names.ts";
+import { API_GROUP, API_VERSION, childLabels } from "../names.ts";
 import type { KubeObject, OwnerReference } from "../observed.ts";
 import { keepAnnotations } from "../pruning.ts";
 
@@ -9,7 +9,7 @@ type Metadata = KubeObject["metadata"];
 /** Makes an object go when the KVCluster goes, and tells who reconciles it. */
 export function controllerRef({ metadata }: KVCluster): OwnerReference {
   return {
-    apiVersion: `${apiGroup}/${apiVersion}`,
+    apiVersion: `${API_GROUP}/${API_VERSION}`,
     kind: "KVCluster",
     name: metadata.name,
     uid: metadata.uid,

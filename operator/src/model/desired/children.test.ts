@@ -7,7 +7,7 @@ import {
   copyOf,
   inputsWith,
 } from "../../../testing/model/desired/desired.ts";
-import { childLabels, childNames, intentAnnotation } from "../names.ts";
+import { childLabels, childNames, INTENT_ANNOTATION } from "../names.ts";
 import { childKey, desiredChildren } from "./children.ts";
 import { differsFrom } from "./difference.ts";
 import { stableHash } from "./stable-hash.ts";
@@ -50,7 +50,7 @@ test("every child is the KVCluster's, found by its labels, and carries its inten
         blockOwnerDeletion: true,
       },
     ]);
-    assert.match(annotations[intentAnnotation] ?? "", /^[0-9a-f]{16}$/);
+    assert.match(annotations[INTENT_ANNOTATION] ?? "", /^[0-9a-f]{16}$/);
   }
 });
 

@@ -1,5 +1,5 @@
 /** Service NAME: balances clients over the nodes that are ready. No metrics. */
-import { childNames, ports, selectorLabels, serviceLabel } from "../names.ts";
+import { childNames, ports, SERVICE_LABEL, selectorLabels } from "../names.ts";
 import type { KubeObject } from "../observed.ts";
 import { childMetadata } from "./child-metadata.ts";
 import type { DesiredInputs } from "./inputs.ts";
@@ -13,7 +13,7 @@ export function buildClientService({ cluster }: DesiredInputs): KubeObject {
     apiVersion: "v1",
     kind: "Service",
     metadata: childMetadata(cluster, childNames(cluster.metadata.name).clientService, {
-      labels: { ...labels, [serviceLabel]: "client" },
+      labels: { ...labels, [SERVICE_LABEL]: "client" },
       annotations,
     }),
     spec: {

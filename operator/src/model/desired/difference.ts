@@ -3,7 +3,7 @@
  * API server, fields and list items of others. No difference means that an apply would change
  * nothing of ours, and then none is sent.
  */
-import { intentAnnotation } from "../names.ts";
+import { INTENT_ANNOTATION } from "../names.ts";
 import type { KubeObject } from "../observed.ts";
 import { compareQuantities } from "../quantity.ts";
 import { isJsonObject, type JsonObject, valueAt } from "./json.ts";
@@ -43,12 +43,12 @@ function isEmpty(value: unknown, field: string): boolean {
   return isJsonObject(value) && droppedMaps.has(field) && Object.keys(value).length === 0;
 }
 
-const charactersMax = 60;
+const CHARACTERS_MAX = 60;
 
 /** A value for a message, cut short. */
 function show(value: unknown): string {
   const text = JSON.stringify(value) ?? "absent";
-  return text.length <= charactersMax ? text : `${text.slice(0, charactersMax - 1)}…`;
+  return text.length <= CHARACTERS_MAX ? text : `${text.slice(0, CHARACTERS_MAX - 1)}…`;
 }
 
 function differ(place: Place, intent: unknown, live: unknown): readonly Difference[] {
@@ -135,7 +135,7 @@ function isCustomKind({ apiVersion }: KubeObject): boolean {
 /** The hash is looked at last: which field differs tells people more. */
 function withoutHash(object: KubeObject): JsonObject {
   const { annotations = {}, ...metadata } = object.metadata;
-  const others = Object.entries(annotations).filter(([name]) => name !== intentAnnotation);
+  const others = Object.entries(annotations).filter(([name]) => name !== INTENT_ANNOTATION);
   return { ...object, metadata: { ...metadata, annotations: Object.fromEntries(others) } };
 }
 
@@ -155,8 +155,8 @@ export function differencesFrom(intent: KubeObject, live: KubeObject): readonly 
     message: `${path.join(".")} has more than is wanted`,
     live: valueAt(live, ...path),
   }));
-  const hash = live.metadata.annotations?.[intentAnnotation];
-  const isSameIntent = intent.metadata.annotations?.[intentAnnotation] === hash;
+  const hash = live.metadata.annotations?.[INTENT_ANNOTATION];
+  const isSameIntent = intent.metadata.annotations?.[INTENT_ANNOTATION] === hash;
   const message = "fields were taken out of what is wanted";
   return [...fields, ...additions, ...(isSameIntent ? [] : [{ message, live: hash }])];
 }

@@ -2,7 +2,7 @@
  * Headless Service NAME-peers: one DNS name for each pod, before it is ready, because nodes find
  * each other by it to become ready. Prometheus finds the metrics port here.
  */
-import { childNames, ports, selectorLabels, serviceLabel } from "../names.ts";
+import { childNames, ports, SERVICE_LABEL, selectorLabels } from "../names.ts";
 import type { KubeObject } from "../observed.ts";
 import { childMetadata } from "./child-metadata.ts";
 import type { DesiredInputs } from "./inputs.ts";
@@ -12,7 +12,7 @@ export function buildHeadlessService({ cluster }: DesiredInputs): KubeObject {
     apiVersion: "v1",
     kind: "Service",
     metadata: childMetadata(cluster, childNames(cluster.metadata.name).headlessService, {
-      labels: { [serviceLabel]: "peers" },
+      labels: { [SERVICE_LABEL]: "peers" },
     }),
     spec: {
       type: "ClusterIP",

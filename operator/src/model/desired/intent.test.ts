@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { intentAnnotation } from "../names.ts";
+import { INTENT_ANNOTATION } from "../names.ts";
 import { intentOf, withIntent } from "./intent.ts";
 import { canonicalJson, hashText, stableHash } from "./stable-hash.ts";
 
@@ -38,7 +38,7 @@ test("texts that differ a little have hashes that differ everywhere", () => {
 
 test("the annotation with the hash is not part of what is hashed", () => {
   const intent = withIntent(object({ a: "1" }));
-  assert.equal(intent.metadata.annotations?.[intentAnnotation], intentOf(object({ a: "1" })));
+  assert.equal(intent.metadata.annotations?.[INTENT_ANNOTATION], intentOf(object({ a: "1" })));
   assert.equal(intent.metadata.annotations?.["note"], "x");
   assert.equal(intentOf(intent), intentOf(object({ a: "1" })));
   assert.deepEqual(withIntent(intent), intent);

@@ -2,7 +2,7 @@
  * The intent of a child: every field that we want, with a hash of them all as an annotation. The
  * hash tells what a comparison of fields cannot: that a field was taken out of the intent.
  */
-import { intentAnnotation } from "../names.ts";
+import { INTENT_ANNOTATION } from "../names.ts";
 import type { KubeObject } from "../observed.ts";
 import { isJsonObject } from "./json.ts";
 import { stableHash } from "./stable-hash.ts";
@@ -22,7 +22,7 @@ function withoutImmutable({ kind, spec }: KubeObject): object {
 /** Hash of an object without the annotation that holds it. */
 export function intentOf(object: KubeObject): string {
   const { annotations = {}, ...metadata } = object.metadata;
-  const others = Object.entries(annotations).filter(([name]) => name !== intentAnnotation);
+  const others = Object.entries(annotations).filter(([name]) => name !== INTENT_ANNOTATION);
   return stableHash({
     ...object,
     ...withoutImmutable(object),
@@ -36,7 +36,7 @@ export function withIntent(object: KubeObject): KubeObject {
     ...object,
     metadata: {
       ...object.metadata,
-      annotations: { ...object.metadata.annotations, [intentAnnotation]: intentOf(object) },
+      annotations: { ...object.metadata.annotations, [INTENT_ANNOTATION]: intentOf(object) },
     },
   };
 }

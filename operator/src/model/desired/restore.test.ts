@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
+  CLUSTER_UID,
   childOf,
-  clusterUid,
   container,
   type Fields,
   inputsWith,
@@ -41,7 +41,7 @@ test("the claim is the one that the StatefulSet would make", () => {
   assert.deepEqual(metadata.labels, valueAt(expected, "metadata", "labels"));
   assert.equal(metadata.name, "data-store-0");
   const kept = valueAt(expected, "metadata", "annotations") as Fields;
-  assert.deepEqual(metadata.annotations, { ...kept, "kvcluster.io/restore-for": clusterUid });
+  assert.deepEqual(metadata.annotations, { ...kept, "kvcluster.io/restore-for": CLUSTER_UID });
 });
 
 test("the pod restores as the first node, with no more rights and files than it needs", () => {

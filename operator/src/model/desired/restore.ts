@@ -5,18 +5,18 @@
  */
 import type { KVCluster, KVRestore, RestoreSpec } from "../api/types.ts";
 import {
-  apiGroup,
-  apiVersion,
+  API_GROUP,
+  API_VERSION,
   childLabels,
   claimName,
-  nameVariable,
+  NAME_VARIABLE,
   paths,
   podName,
-  restoreAnnotation,
-  restoreContainer,
+  RESTORE_ANNOTATION,
+  RESTORE_CONTAINER,
   restorePodLabels,
   restorePodName,
-  subjectAnnotation,
+  SUBJECT_ANNOTATION,
 } from "../names.ts";
 import type { KubeObject, OwnerReference } from "../observed.ts";
 import { childMetadata, controllerRef } from "./child-metadata.ts";
@@ -44,7 +44,7 @@ function isUsed({ name }: JsonObject): boolean {
   return !unusedVolumes.includes(name);
 }
 
-const sourceVolume = "backup";
+const SOURCE_VOLUME = "backup";
 
 interface Source {
   readonly args: readonly string[];
@@ -72,7 +72,7 @@ function sourceOf({ persistentVolumeClaim, http }: RestoreSpec): Source {
 export function buildRestoreClaim({ cluster }: DesiredInputs): KubeObject {
   return buildFirstClaim(cluster, {
     generation: cluster.status?.volumeGeneration ?? 1,
-    annotations: { [restoreAnnotation]: cluster.metadata.uid },
+    annotations: { [RESTORE_ANNOTATION]: cluster.metadata.uid },
     owner: controllerRef(cluster),
   });
 }
@@ -89,8 +89,8 @@ export function buildSalvageClaim(
   { request, subject, generation }: SalvageClaim,
 ): KubeObject {
   const { name, uid } = request.metadata;
-  const owner = { apiVersion: `${apiGroup}/${apiVersion}`, kind: "KVRestore", name, uid };
-  const annotations = { [subjectAnnotation]: subject };
+  const owner = { apiVersion: `${API_GROUP}/${API_VERSION}`, kind: "KVRestore", name, uid };
+  const annotations = { [SUBJECT_ANNOTATION]: subject };
   return buildFirstClaim(cluster, { generation, annotations, owner });
 }
 
@@ -150,7 +150,7 @@ const sourceDirectory = paths.dataDir.replace(paths.volume, paths.backup);
 function readingVolume({ pod, claim, subject }: VolumeJob): Pick<ToolPod, VolumeJobField> {
   return {
     name: pod,
-    annotations: { [subjectAnnotation]: subject },
+    annotations: { [SUBJECT_ANNOTATION]: subject },
     source: { persistentVolumeClaim: { claimName: claim.name } },
   };
 }
@@ -224,8 +224,8 @@ function buildToolPod(inputs: DesiredInputs, pod: ToolPod): KubeObject {
   const needsKeyService = target !== null && cluster.spec.encryption.keyServiceSocket !== undefined;
   const initContainers = needsKeyService ? keyServiceContainers(cluster) : [];
   const container = {
-    name: restoreContainer,
-    ...baseContainer(inputs, [{ name: nameVariable, value: podName(name, 0) }]),
+    name: RESTORE_CONTAINER,
+    ...baseContainer(inputs, [{ name: NAME_VARIABLE, value: podName(name, 0) }]),
     command: ["node", "/app/node/dist/snapshot-tool.js", pod.command],
     args: [
       ...pod.args,
@@ -236,7 +236,9 @@ function buildToolPod(inputs: DesiredInputs, pod: ToolPod): KubeObject {
     terminationMessagePolicy: "FallbackToLogsOnError",
     volumeMounts: [
       ...(target === null ? [] : volumeMounts(inputs).filter(isUsed)),
-      ...(source === null ? [] : [{ name: sourceVolume, mountPath: paths.backup, readOnly: true }]),
+      ...(source === null
+        ? []
+        : [{ name: SOURCE_VOLUME, mountPath: paths.backup, readOnly: true }]),
     ],
   };
   const { labels } = cluster.spec.podTemplate;
@@ -254,7 +256,7 @@ function buildToolPod(inputs: DesiredInputs, pod: ToolPod): KubeObject {
       containers: [container],
       volumes: [
         ...(target === null ? [] : [data, ...volumes(inputs).filter(isUsed)]),
-        ...(source === null ? [] : [{ name: sourceVolume, ...source }]),
+        ...(source === null ? [] : [{ name: SOURCE_VOLUME, ...source }]),
       ],
     },
   });

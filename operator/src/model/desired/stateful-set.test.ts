@@ -9,8 +9,8 @@ import {
   inputsWith,
   templateField,
 } from "../../../testing/model/desired/desired.ts";
-import { configAnnotation, ownVolumes } from "../names.ts";
-import { shutdownGraceMs } from "./config/node-config.ts";
+import { CONFIG_ANNOTATION, ownVolumes } from "../names.ts";
+import { SHUTDOWN_GRACE_MS } from "./config/node-config.ts";
 import { valueAt } from "./json.ts";
 
 function names(list: unknown): unknown[] {
@@ -108,7 +108,7 @@ test("the grace holds the hook, the drain and what is in flight, with room", () 
   const graceMs =
     Number(templateField(inputsWith(), "spec", "terminationGracePeriodSeconds")) * 1000;
   const hookMsMax = 8000;
-  assert.ok(graceMs >= 2 * (hookMsMax + shutdownGraceMs));
+  assert.ok(graceMs >= 2 * (hookMsMax + SHUTDOWN_GRACE_MS));
   assert.deepEqual(valueAt(container(inputsWith()), "lifecycle", "preStop", "exec", "command"), [
     "node",
     "/app/node/dist/pre-stop.js",
@@ -249,7 +249,7 @@ test("a setting of node.yaml rolls the pods, a policy or a key of the API server
   const template = (spec: object, jwks = "{}"): unknown =>
     templateField(inputsWith(spec, { issuer: { type: "known", issuers: ["https://api"], jwks } }));
   const annotation = (spec: object): unknown =>
-    valueAt(template(spec), "metadata", "annotations", configAnnotation);
+    valueAt(template(spec), "metadata", "annotations", CONFIG_ANNOTATION);
   assert.notEqual(annotation({ logLevel: "debug" }), annotation({}));
   const grants = [{ prefix: "a/", verbs: ["read"] }];
   const policies = [{ name: "a", namespaces: ["shop"], grants }];

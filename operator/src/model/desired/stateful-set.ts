@@ -3,7 +3,7 @@
  * goes (Retain) is the planner's to decide, because only that knows the members of the store.
  */
 import type { KVCluster } from "../api/types.ts";
-import { childLabels, childNames, classAnnotation, selectorLabels } from "../names.ts";
+import { CLASS_ANNOTATION, childLabels, childNames, selectorLabels } from "../names.ts";
 import type { KubeObject } from "../observed.ts";
 import { childMetadata } from "./child-metadata.ts";
 import type { DesiredInputs } from "./inputs.ts";
@@ -29,7 +29,7 @@ function claimOf(cluster: KVCluster): JsonObject {
 export function newClaimAnnotations(cluster: KVCluster): Readonly<Record<string, string>> {
   return {
     ...claimMetadata(cluster).annotations,
-    [classAnnotation]: requestedClassOf(cluster),
+    [CLASS_ANNOTATION]: requestedClassOf(cluster),
   };
 }
 

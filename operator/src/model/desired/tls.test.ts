@@ -21,10 +21,10 @@ import type { DesiredInputs } from "./inputs.ts";
 import { valueAt } from "./json.ts";
 import { memberNames, tlsModeOf } from "./tls.ts";
 
-const caCerts = "-----BEGIN CERTIFICATE-----\n";
+const CA_CERTS = "-----BEGIN CERTIFICATE-----\n";
 
 function withTls(tls: object): DesiredInputs {
-  return inputsWith({ tls }, { caCerts });
+  return inputsWith({ tls }, { caCerts: CA_CERTS });
 }
 
 function environment(inputs: DesiredInputs): Readonly<Record<string, string>> {
@@ -62,12 +62,12 @@ test("nodes with TLS have its files, its settings and an https address", () => {
 });
 
 test("CAs of clients' certificates reach the node, with the policies", () => {
-  const etcd = { enabled: true, clientCaCerts: caCerts };
+  const etcd = { enabled: true, clientCaCerts: CA_CERTS };
   const inputs = inputsWith({ tls: { mode: "Operator" }, etcd });
   const file = environment(inputs)["KVCLUSTER_TLS_IDENTITY_CA_FILE"];
   assert.equal(file, "/etc/kvcluster/access/client-ca-certs.crt");
   const map = childOf(inputs, "ConfigMap/store-access");
-  assert.equal(valueAt(map, "data", "client-ca-certs.crt"), caCerts);
+  assert.equal(valueAt(map, "data", "client-ca-certs.crt"), CA_CERTS);
   assert.equal(
     environment(withTls({ mode: "Operator" }))["KVCLUSTER_TLS_IDENTITY_CA_FILE"],
     undefined,
@@ -155,8 +155,8 @@ test("a node sees the certificates of all members, and no key but its own", () =
 
 test("applications find the CAs in a ConfigMap", () => {
   const map = childOf(withTls({ mode: "Operator" }), "ConfigMap/store-ca");
-  assert.deepEqual(map["data"], { "ca.crt": caCerts });
-  const certificates = { caCerts: [], caCertsText: caCerts, certificates: [] };
+  assert.deepEqual(map["data"], { "ca.crt": CA_CERTS });
+  const certificates = { caCerts: [], caCertsText: CA_CERTS, certificates: [] };
   assert.equal(
     caCertsToPublish(settled(inputsWith({ tls: { mode: "Disabled" } }), { certificates })),
     "",
@@ -189,7 +189,7 @@ test("certificates are renewed when they are due, and the status says when they 
   const ca = { id: "a", notBefore: 0, notAfter: 40 * lifetime.notAfter, hasKey: true };
   const certificates = {
     caCerts: [ca],
-    caCertsText: caCerts,
+    caCertsText: CA_CERTS,
     certificates: ["clients", ...memberNames(inputs.cluster)].map((name) => ({
       ...{ name, ...lifetime, issuer: "a", lacks: [] },
     })),

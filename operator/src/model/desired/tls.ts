@@ -1,14 +1,14 @@
 /** How connections of a KVCluster's nodes are encrypted, and what their certificates name. */
 import type { KVCluster, TlsMode } from "../api/types.ts";
-import { childNames, nameVariable, paths, podHost, podName, type Scheme } from "../names.ts";
+import { childNames, NAME_VARIABLE, paths, podHost, podName, type Scheme } from "../names.ts";
 import type { Observed } from "../observed.ts";
 import type { JsonObject } from "./json.ts";
 import { stableHash } from "./stable-hash.ts";
 
 /** Name of the certificate that all nodes show to clients. */
-export const clientsCertificate = "clients";
+export const CLIENTS_CERTIFICATE = "clients";
 /** Name of the one that they show instead if somebody else issues it. */
-export const foreignCertificate = "foreign";
+export const FOREIGN_CERTIFICATE = "foreign";
 
 export function tlsModeOf({ spec }: KVCluster): TlsMode {
   return spec.tls.mode ?? "Operator";
@@ -63,7 +63,7 @@ export function needsClientsCertificate(cluster: KVCluster): boolean {
 }
 
 /** A usual cluster domain. Clients elsewhere leave it out, or add their names to the spec. */
-const clusterDomain = "cluster.local";
+const CLUSTER_DOMAIN = "cluster.local";
 
 /** Names that every certificate must have: of the Service, and of each pod. */
 export function serviceHosts({ metadata }: KVCluster): readonly string[] {
@@ -81,7 +81,7 @@ export function certificateHosts(cluster: KVCluster): readonly string[] {
     clientService,
     `${clientService}.${namespace}`,
     ...hosts,
-    ...hosts.map((host) => `${host}.${clusterDomain}`),
+    ...hosts.map((host) => `${host}.${CLUSTER_DOMAIN}`),
     // Of connections that are forwarded to a pod.
     ...["localhost", "127.0.0.1", "::1"],
     ...cluster.spec.tls.hosts,
@@ -104,7 +104,7 @@ export function memberHosts({ metadata }: KVCluster, member: string): readonly s
 const peerEnvironment: readonly JsonObject[] = [
   {
     name: "KVCLUSTER_PEERS_TLS_CERTIFICATE_FILE",
-    value: `${paths.peerTls}/$(${nameVariable}).crt`,
+    value: `${paths.peerTls}/$(${NAME_VARIABLE}).crt`,
   },
   { name: "KVCLUSTER_PEERS_TLS_KEY_FILE", value: paths.peerKey },
   { name: "KVCLUSTER_PEERS_TLS_CA_FILE", value: `${paths.peerTls}/ca.crt` },

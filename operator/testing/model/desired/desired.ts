@@ -7,7 +7,7 @@ import type { DesiredInputs } from "../../../src/model/desired/inputs.ts";
 import { valueAt } from "../../../src/model/desired/json.ts";
 import type { IssuerView, KubeObject, Observed } from "../../../src/model/observed.ts";
 
-export const clusterUid = "5bd0a2a8-6a2c-4e0c-9a2f-1b9f5f0c7d11";
+export const CLUSTER_UID = "5bd0a2a8-6a2c-4e0c-9a2f-1b9f5f0c7d11";
 
 export function clusterWith(spec: object = {}, status?: object): KVCluster {
   const decoded = decodeKVCluster({
@@ -16,7 +16,7 @@ export function clusterWith(spec: object = {}, status?: object): KVCluster {
     metadata: {
       name: "store",
       namespace: "shop",
-      uid: clusterUid,
+      uid: CLUSTER_UID,
       generation: 1,
       resourceVersion: "7",
       creationTimestamp: "2026-11-01T10:00:00Z",

@@ -1,7 +1,7 @@
 /** Values that the planner's tests start from. */
 import type { KVCluster, KVClusterSpec } from "../../../src/model/api/types.ts";
 import { requestedClassOf } from "../../../src/model/desired/stateful-set.ts";
-import { classAnnotation } from "../../../src/model/names.ts";
+import { CLASS_ANNOTATION } from "../../../src/model/names.ts";
 import type { OperatorDefaults } from "../../../src/model/observed.ts";
 import type { KubeAction } from "../../../src/model/plan/action.ts";
 import type { ChildrenPlanner } from "../../../src/model/plan/children/children-planner.ts";
@@ -75,7 +75,7 @@ export const planStatefulSetOnly: ChildrenPlanner = ({ statefulSet, cluster }, _
   const { name, namespace } = cluster.metadata;
   const template = { spec: { containers: [{ image: wants.image }] } };
   const claim = {
-    metadata: { annotations: { [classAnnotation]: requestedClass } },
+    metadata: { annotations: { [CLASS_ANNOTATION]: requestedClass } },
     spec: { storageClassName: cluster.spec.storage.storageClassName },
   };
   const spec = { replicas: wants.replicas, template, volumeClaimTemplates: [claim] };

@@ -2,13 +2,13 @@
 import { at, recordsOf } from "../../../src/kube/client/decode-json.ts";
 import {
   generationOfTemplate,
-  intentAnnotation,
+  INTENT_ANNOTATION,
   type KubeAction,
   type KubeObject,
   type KVRestore,
   type ObservedRecoveryPod,
   type RecoveryOutcome,
-  subjectAnnotation,
+  SUBJECT_ANNOTATION,
 } from "../../../src/model/index.ts";
 import type { World } from "./world.ts";
 import { SimKubeError } from "./world-error.ts";
@@ -87,7 +87,7 @@ export class SimRecovery {
   apply(object: KubeObject): boolean {
     const { kind, metadata, spec } = object;
     const { name, annotations = {} } = metadata;
-    const subject = annotations[subjectAnnotation];
+    const subject = annotations[SUBJECT_ANNOTATION];
     if (subject === undefined) return false;
     const { kubernetes, now } = this.#world;
     if (kubernetes.pods.length > 0) throw new Violation(`${name} is created while nodes run`);
@@ -108,7 +108,7 @@ export class SimRecovery {
         .find((claim) => typeof claim === "string") ?? null;
     this.pods.push({
       ...{ name, subject, uid: kubernetes.newUid(), isLeaving: false, deletingUntil: null },
-      intent: annotations[intentAnnotation] ?? null,
+      intent: annotations[INTENT_ANNOTATION] ?? null,
       ...{ source: claimOf(true) ?? "", target: claimOf(false) },
       endsAt: now + RUNS_MS,
       outcome: { type: "running", problem: null },

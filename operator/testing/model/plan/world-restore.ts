@@ -1,6 +1,6 @@
 /** The pod that restores a backup into the first volume of a simulated world. */
 import {
-  intentAnnotation,
+  INTENT_ANNOTATION,
   type KubeObject,
   type ObservedRestorePod,
   type RestoreOutcome,
@@ -21,7 +21,7 @@ export class SimRestore {
 
   applyPod({ metadata }: KubeObject): void {
     if (this.#pod !== null) return;
-    const intent = metadata.annotations?.[intentAnnotation] ?? null;
+    const intent = metadata.annotations?.[INTENT_ANNOTATION] ?? null;
     const uid = this.#world.kubernetes.newUid();
     this.#pod = { name: metadata.name, uid, intent, endsAt: this.#world.kubernetes.now + RUNS_MS };
     this.#outcome = { type: "running", problem: null };

@@ -1,7 +1,7 @@
 /** How the simulated API server treats the sizes and annotations of volume claims. */
 import { at, listOf, textOf } from "../../../src/kube/client/decode-json.ts";
 import {
-  classAnnotation,
+  CLASS_ANNOTATION,
   compareQuantities,
   type KubeObject,
   type KVCluster,
@@ -43,7 +43,7 @@ export function storedQuantity(object: KubeObject): KubeObject {
 /** The class of a claim, or of a StatefulSet's claims. The default class is `standard`. */
 export function storageClassOf(object: KubeObject): SimStorageClass {
   const [template = object] = listOf(at(object, "spec", "volumeClaimTemplates"));
-  const requestedClass = textOf(at(template, "metadata", "annotations", classAnnotation));
+  const requestedClass = textOf(at(template, "metadata", "annotations", CLASS_ANNOTATION));
   return {
     storageClassName: textOf(at(template, "spec", "storageClassName")) ?? "standard",
     ...(requestedClass === null ? {} : { requestedClass }),

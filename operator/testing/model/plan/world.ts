@@ -17,7 +17,7 @@ import type {
   KVClusterStatus,
   ObservedSecret,
 } from "../../../src/model/index.ts";
-import { generationOfTemplate, restartAnnotation } from "../../../src/model/names.ts";
+import { generationOfTemplate, RESTART_ANNOTATION } from "../../../src/model/names.ts";
 import type { KubeView } from "../../../src/reconcile/index.ts";
 import { makeCluster } from "./plan.ts";
 import { SimCertificates } from "./world-certificates.ts";
@@ -182,7 +182,7 @@ export class World {
     const set = structuredClone(this.children.get(STATEFUL_SET));
     if (set === undefined) return;
     const annotations = Object(at(set, "spec", "template", "metadata", "annotations"));
-    annotations[restartAnnotation] = new Date(this.now).toISOString();
+    annotations[RESTART_ANNOTATION] = new Date(this.now).toISOString();
     this.#applyChild(set);
   }
 
@@ -357,7 +357,7 @@ export class World {
       generation: 0,
       observedGeneration: 0,
     };
-    const restartedAt = textOf(at(template, "metadata", "annotations", restartAnnotation));
+    const restartedAt = textOf(at(template, "metadata", "annotations", RESTART_ANNOTATION));
     const generation = set.generation + 1;
     kubernetes.statefulSet = { ...set, replicas, image, revision, restartedAt, generation };
   }

@@ -8,16 +8,16 @@ import {
   RawClient,
   requestBlock,
 } from "../../../../testing/api/grpc/http2/client.ts";
-import { handlersMax, promptFrames, streamsMax, wastedFramesMax } from "./connection.ts";
+import { HANDLERS_MAX, PROMPT_FRAMES, STREAMS_MAX, WASTED_FRAMES_MAX } from "./connection.ts";
 import { errorCodes, frameTypes, payloadBytesMax, preface, settingIds } from "./frames.ts";
 import { encodeHeaders } from "./hpack.ts";
-import { framesPerBlockMax } from "./request-headers.ts";
-import { controlBytesMax, Response } from "./sender.ts";
-import { streamWindowBytes } from "./stream.ts";
-import { framesPerTurn, Turns, waitingStrangersMax } from "./turns.ts";
+import { FRAMES_PER_BLOCK_MAX } from "./request-headers.ts";
+import { CONTROL_BYTES_MAX, Response } from "./sender.ts";
+import { STREAM_WINDOW_BYTES } from "./stream.ts";
+import { FRAMES_PER_TURN, Turns, WAITING_STRANGERS_MAX } from "./turns.ts";
 
 const trailers = encodeHeaders({ "grpc-status": "0" });
-const wasteful = "11 too many frames led to no response";
+const WASTEFUL = "11 too many frames led to no response";
 const fullFrame = Buffer.alloc(payloadBytesMax);
 
 /** Frames for `count` new streams, after the first `used`. */
@@ -36,8 +36,8 @@ function dataBytesOf(client: RawClient): number {
 test("rapid resets end the connection", async () => {
   const client = await RawClient.connect();
   await client.send(onStreams(50_000, (id) => [frames.request(id), frames.reset(id)]));
-  assert.equal(client.goAway, wasteful);
-  assert.ok(client.streams.length <= handlersMax);
+  assert.equal(client.goAway, WASTEFUL);
+  assert.ok(client.streams.length <= HANDLERS_MAX);
   assert.equal(client.closedStreams, client.streams.length);
 });
 
@@ -45,28 +45,28 @@ test("resets that a client provokes count like its own", async () => {
   const client = await RawClient.connect();
   const overflow = (id: number) => [frames.request(id), frames.window(id, 2 ** 31 - 1)];
   await client.send(onStreams(50_000, overflow));
-  assert.equal(client.goAway, wasteful);
+  assert.equal(client.goAway, WASTEFUL);
 });
 
 test("slow resets can't pile up handlers that are still at work", async () => {
   const client = await RawClient.connect();
-  for (let used = 0; used < handlersMax; used += 100) {
+  for (let used = 0; used < HANDLERS_MAX; used += 100) {
     await client.send(onStreams(100, (id) => [frames.request(id), frames.reset(id)], used));
     await client.wait(1);
   }
-  await client.send(frames.request(2 * handlersMax + 1));
+  await client.send(frames.request(2 * HANDLERS_MAX + 1));
   assert.deepEqual(client.resetCodes, [errorCodes.refusedStream]);
   client.streams[0]?.end(trailers);
-  await client.send(frames.request(2 * handlersMax + 3));
-  assert.equal(client.streams.length, handlersMax + 1);
+  await client.send(frames.request(2 * HANDLERS_MAX + 3));
+  assert.equal(client.streams.length, HANDLERS_MAX + 1);
 });
 
 test("a client can cancel all its streams at once, and has no more than the maximum", async () => {
   const client = await RawClient.connect();
-  await client.send(onStreams(streamsMax + 1, (id) => [frames.request(id)]));
+  await client.send(onStreams(STREAMS_MAX + 1, (id) => [frames.request(id)]));
   assert.deepEqual(client.resetCodes, [errorCodes.refusedStream]);
-  await client.send(onStreams(streamsMax, (id) => [frames.reset(id)]));
-  assert.deepEqual([client.goAway, client.closedStreams], [null, streamsMax]);
+  await client.send(onStreams(STREAMS_MAX, (id) => [frames.reset(id)]));
+  assert.deepEqual([client.goAway, client.closedStreams], [null, STREAMS_MAX]);
 });
 
 for (const [name, frame] of Object.entries({
@@ -78,17 +78,17 @@ for (const [name, frame] of Object.entries({
 })) {
   test(`a flood of ${name} ends the connection`, async () => {
     const client = await RawClient.connect();
-    await client.send(frames.request(1), times(wastedFramesMax - 1, frame));
+    await client.send(frames.request(1), times(WASTED_FRAMES_MAX - 1, frame));
     assert.equal(client.goAway, null);
     await client.send(frame);
-    assert.deepEqual([client.goAway, client.state], [wasteful, "ended"]);
+    assert.deepEqual([client.goAway, client.state], [WASTEFUL, "ended"]);
   });
 }
 
 // etcd's client does this in KeepAliveOnce.
 test("a ping and a reset after each response are no flood", async () => {
   const client = await RawClient.connect();
-  for (let id = 1; id < 4 * wastedFramesMax; id += 2) {
+  for (let id = 1; id < 4 * WASTED_FRAMES_MAX; id += 2) {
     await client.send(frames.request(id));
     client.streams.at(-1)?.write(Buffer.from("a"));
     await client.send();
@@ -101,7 +101,7 @@ test("a ping and a reset after each response are no flood", async () => {
 test("a client that causes control frames and doesn't read them is cut off", async () => {
   const client = await RawClient.connect();
   client.isReading = false;
-  const pingsMax = controlBytesMax / frames.ping().length;
+  const pingsMax = CONTROL_BYTES_MAX / frames.ping().length;
   for (let sent = 0; sent <= pingsMax + 200; sent += 100) {
     await client.send(times(100, frames.ping()));
     await client.wait(1);
@@ -118,7 +118,7 @@ test("a header block has a limit in frames, in bytes and after decompression", a
     Buffer.alloc(126),
   ]);
   for (const attack of [
-    [begin, times(framesPerBlockMax, more(1))],
+    [begin, times(FRAMES_PER_BLOCK_MAX, more(1))],
     [begin, more(1, fullFrame)],
     [frames.request(1, Buffer.concat([kept, Buffer.alloc(200, 0x80 | 62)]))],
   ]) {
@@ -131,29 +131,29 @@ test("a header block has a limit in frames, in bytes and after decompression", a
 test("floods on many connections leave turns to heartbeats and to quiet clients", async () => {
   const turns = new Turns();
   const clients: RawClient[] = [];
-  for (let i = 0; i < waitingStrangersMax + 4; i += 1) {
+  for (let i = 0; i < WAITING_STRANGERS_MAX + 4; i += 1) {
     clients.push(await RawClient.connect({ turns }));
   }
   const [quiet, ...floods] = clients;
   Object.assign(floods.at(-1)?.connection ?? {}, { isKnown: true });
-  const flood = onStreams(streamsMax, (id) => [frames.request(id)]);
+  const flood = onStreams(STREAMS_MAX, (id) => [frames.request(id)]);
   for (const { connection } of floods) connection.receive(flood);
   quiet?.connection.receive(frames.request(1));
   const opened = (): number => floods.reduce((sum, { streams }) => sum + streams.length, 0);
-  assert.ok(opened() <= framesPerTurn + floods.length * promptFrames);
+  assert.ok(opened() <= FRAMES_PER_TURN + floods.length * PROMPT_FRAMES);
   assert.equal(quiet?.streams.length, 1);
   assert.match(floods.at(-2)?.goAway ?? "", /^11 too many connections/);
   assert.deepEqual([floods.at(-1)?.goAway, floods.at(-1)?.isPaused], [null, true]);
   for (const { connection } of floods.slice(3)) connection.closed();
   while (floods[2]?.isPaused) await turn();
-  assert.equal(floods[2]?.streams.length, streamsMax);
+  assert.equal(floods[2]?.streams.length, STREAMS_MAX);
 });
 
 test("changing the windows of many streams counts as many frames", async () => {
   const client = await RawClient.connect();
-  await client.send(onStreams(streamsMax, (id) => [frames.request(id)]));
+  await client.send(onStreams(STREAMS_MAX, (id) => [frames.request(id)]));
   await client.send(onStreams(50, (id) => [frames.setting(settingIds.initialWindowSize, id)]));
-  assert.equal(client.goAway, wasteful);
+  assert.equal(client.goAway, WASTEFUL);
 });
 
 test("a stream keeps only the headers that its handler reads", async () => {
@@ -178,7 +178,7 @@ test("the last bytes of a long response don't keep all of it in memory", () => {
 
 test("a client can send no more than the handler has asked for", async () => {
   const client = await RawClient.connect();
-  const window = times(streamWindowBytes / payloadBytesMax, frames.data(1, fullFrame));
+  const window = times(STREAM_WINDOW_BYTES / payloadBytesMax, frames.data(1, fullFrame));
   await client.send(frames.request(1), window);
   client.streams[0]?.requestMore();
   await client.send(window);

@@ -5,19 +5,19 @@
  */
 import {
   ConnectionError,
-  defaultWindowBytes,
+  DEFAULT_WINDOW_BYTES,
   encodeWords,
   errorCodes,
   type Frame,
   FrameReader,
   frameFlags,
   frameTypes,
-  lower31Bits,
+  LOWER31_BITS,
   overloaded,
   protocolError,
   settingIds,
   unpadded,
-  windowBytesMax,
+  WINDOW_BYTES_MAX,
 } from "./frames.ts";
 import {
   areTrailers,
@@ -29,28 +29,28 @@ import {
 import { Sender } from "./sender.ts";
 import { encodeSettings, readInitialWindow, windowTooLarge } from "./settings.ts";
 import {
-  lingerMs,
+  LINGER_MS,
   type ServerStream,
+  STREAM_WINDOW_BYTES,
   Stream,
   type StreamListener,
   type StreamOwner,
-  streamWindowBytes,
 } from "./stream.ts";
 import type { Turns } from "./turns.ts";
 
-export const streamsMax = 1000;
+export const STREAMS_MAX = 1000;
 /** Handlers continue after a reset, so closed streams count ("rapid reset", CVE-2023-44487). */
-export const handlersMax: number = 2 * streamsMax;
+export const HANDLERS_MAX: number = 2 * STREAMS_MAX;
 /**
  * Allowance for frames that lead to no response: resets, pings, settings, empty and invalid frames.
  * Time and answers restore it, because gRPC's clients ping after answers to measure the line.
  */
-export const wastedFramesMax: number = 2 * streamsMax;
-const wastedFramesPerSecond = 100;
+export const WASTED_FRAMES_MAX: number = 2 * STREAMS_MAX;
+const WASTED_FRAMES_PER_SECOND = 100;
 /** Frames of one read that never wait for a turn, so that floods don't delay quiet clients. */
-export const promptFrames = 16;
+export const PROMPT_FRAMES = 16;
 /** Restored as soon as it's used. The streams' windows and their handlers limit the memory. */
-const connectionWindowBytes = 1024 * 1024;
+const CONNECTION_WINDOW_BYTES = 1024 * 1024;
 
 const noBytes = Buffer.alloc(0);
 
@@ -113,7 +113,7 @@ export class Connection {
     this.#owner = {
       sender: this.#sender,
       stalledMs: setup.stalledMs,
-      initialWindowBytes: defaultWindowBytes,
+      initialWindowBytes: DEFAULT_WINDOW_BYTES,
       handled: () => {
         this.#handlers -= 1;
       },
@@ -123,12 +123,15 @@ export class Connection {
       },
     };
     const settings = encodeSettings([
-      [settingIds.maxConcurrentStreams, streamsMax],
-      [settingIds.initialWindowSize, streamWindowBytes],
+      [settingIds.maxConcurrentStreams, STREAMS_MAX],
+      [settingIds.initialWindowSize, STREAM_WINDOW_BYTES],
       [settingIds.maxHeaderListSize, setup.headerBytesMax],
     ]);
     this.#control(frameTypes.settings, settings);
-    this.#control(frameTypes.windowUpdate, encodeWords(connectionWindowBytes - defaultWindowBytes));
+    this.#control(
+      frameTypes.windowUpdate,
+      encodeWords(CONNECTION_WINDOW_BYTES - DEFAULT_WINDOW_BYTES),
+    );
   }
 
   receive(bytes: Buffer): void {
@@ -162,7 +165,7 @@ export class Connection {
   }
 
   tick(elapsedMs: number): void {
-    const restored = (wastedFramesPerSecond * elapsedMs) / 1000;
+    const restored = (WASTED_FRAMES_PER_SECOND * elapsedMs) / 1000;
     this.#wastedFrames = Math.max(0, this.#wastedFrames - restored);
     for (const stream of this.#streams.values()) stream.tick(elapsedMs);
     if (this.#streams.size > 0) return;
@@ -171,7 +174,7 @@ export class Connection {
     this.#idleMs += elapsedMs;
     if (this.#phase !== "ended") {
       if (idleMs >= (this.#phase === "open" ? keepAliveMs : prefaceMs)) this.drain();
-    } else if (idleMs >= Math.max(lingerMs, this.#setup.stalledMs)) this.#wire.destroy();
+    } else if (idleMs >= Math.max(LINGER_MS, this.#setup.stalledMs)) this.#wire.destroy();
   }
 
   /** Returns false if the rest has to wait. */
@@ -184,7 +187,7 @@ export class Connection {
       }
       for (
         let count = 0;
-        count < promptFrames || !turns.isOver || this.#frames.isEmpty;
+        count < PROMPT_FRAMES || !turns.isOver || this.#frames.isEmpty;
         count += 1
       ) {
         const frame = this.#frames.next();
@@ -248,7 +251,7 @@ export class Connection {
     if (this.#phase === "draining") return;
     this.#lastStreamId = streamId;
     const headers = toRequestHeaders(fields, this.#setup.headerNames);
-    if (headers === null || this.#streams.size >= streamsMax || this.#handlers >= handlersMax) {
+    if (headers === null || this.#streams.size >= STREAMS_MAX || this.#handlers >= HANDLERS_MAX) {
       this.#reset(streamId, headers === null ? errorCodes.protocol : errorCodes.refusedStream);
       return;
     }
@@ -272,7 +275,7 @@ export class Connection {
     const isLast = (flags & frameFlags.endStream) !== 0;
     if (piece.length === 0 && !isLast) this.#waste();
     this.#usedWindowBytes += payload.length;
-    if (this.#usedWindowBytes >= connectionWindowBytes / 2) {
+    if (this.#usedWindowBytes >= CONNECTION_WINDOW_BYTES / 2) {
       this.#control(frameTypes.windowUpdate, encodeWords(this.#usedWindowBytes));
       this.#usedWindowBytes = 0;
     }
@@ -283,7 +286,7 @@ export class Connection {
   }
 
   #takeWindowUpdate({ streamId, payload }: Frame): void {
-    const bytes = payload.readUInt32BE(0) & lower31Bits;
+    const bytes = payload.readUInt32BE(0) & LOWER31_BITS;
     if (bytes === 0) throw protocolError("a window can't grow by 0");
     if (streamId === 0) {
       this.#sender.growWindow(bytes);
@@ -292,7 +295,7 @@ export class Connection {
     const response = this.#find(streamId)?.response;
     if (response === undefined) return;
     response.windowBytes += bytes;
-    if (response.windowBytes > windowBytesMax) this.#reset(streamId, errorCodes.flowControl);
+    if (response.windowBytes > WINDOW_BYTES_MAX) this.#reset(streamId, errorCodes.flowControl);
     else this.#sender.offer(response);
   }
 
@@ -315,7 +318,7 @@ export class Connection {
     this.#owner.initialWindowBytes = after;
     for (const { response } of this.#streams.values()) {
       response.windowBytes += after - before;
-      if (response.windowBytes > windowBytesMax) throw windowTooLarge();
+      if (response.windowBytes > WINDOW_BYTES_MAX) throw windowTooLarge();
       this.#sender.offer(response);
     }
   }
@@ -342,7 +345,7 @@ export class Connection {
 
   #waste(frames = 1): void {
     this.#wastedFrames += frames;
-    if (this.#wastedFrames <= wastedFramesMax) return;
+    if (this.#wastedFrames <= WASTED_FRAMES_MAX) return;
     throw overloaded("too many frames led to no response");
   }
 

@@ -35,13 +35,13 @@ export const settingIds = {
   maxHeaderListSize: 6,
 } as const;
 
-export const frameHeadBytes = 9;
+export const FRAME_HEAD_BYTES = 9;
 /** The smallest maximum that the protocol allows. This server never raises it. */
 export const payloadBytesMax = 16_384;
-export const defaultWindowBytes = 65_535;
-export const windowBytesMax = 0x7fff_ffff;
+export const DEFAULT_WINDOW_BYTES = 65_535;
+export const WINDOW_BYTES_MAX = 0x7fff_ffff;
 /** Stream IDs and window increments have 31 bits. */
-export const lower31Bits = 0x7fff_ffff;
+export const LOWER31_BITS = 0x7fff_ffff;
 export const preface: Buffer = Buffer.from("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n");
 
 export interface Frame {
@@ -81,7 +81,7 @@ export function writeFrameHead(
 }
 
 export function encodeFrame({ type, flags, streamId, payload }: Frame): Buffer {
-  const bytes = Buffer.allocUnsafe(frameHeadBytes + payload.length);
+  const bytes = Buffer.allocUnsafe(FRAME_HEAD_BYTES + payload.length);
   bytes.set(payload, writeFrameHead(bytes, 0, { type, flags, streamId, length: payload.length }));
   return bytes;
 }
@@ -163,13 +163,13 @@ export class FrameReader {
   /** Returns null until the next frame is complete. @throws ConnectionError */
   next(): Frame | null {
     const bytes = this.#bytes;
-    const start = this.#at + frameHeadBytes;
+    const start = this.#at + FRAME_HEAD_BYTES;
     if (start > bytes.length) return this.#keepRest();
     const word = bytes.readUInt32BE(this.#at);
     const length = word >>> 8;
     const type = word & 0xff;
     const flags = bytes[this.#at + 4] ?? 0;
-    const streamId = bytes.readUInt32BE(this.#at + 5) & lower31Bits;
+    const streamId = bytes.readUInt32BE(this.#at + 5) & LOWER31_BITS;
     checkShape(type, streamId, length);
     if (start + length > bytes.length) return this.#keepRest();
     this.#at = start + length;

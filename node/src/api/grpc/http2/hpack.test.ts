@@ -5,7 +5,7 @@ import { type AddressInfo, createServer } from "node:net";
 import { test } from "node:test";
 import { seededRandom } from "../../../../../tests/seeded-random.test-kit.ts";
 import { Connection } from "./connection.ts";
-import { encodeHeaders, fieldsMax, HeaderDecoder } from "./hpack.ts";
+import { encodeHeaders, FIELDS_MAX, HeaderDecoder } from "./hpack.ts";
 import { decodeHuffman } from "./huffman.ts";
 import { Turns } from "./turns.ts";
 
@@ -31,8 +31,8 @@ test("the requests of RFC 7541, C.4 are decoded", () => {
 
 test("a block has a maximum number of fields", () => {
   const decoder = new HeaderDecoder(65_536);
-  assert.equal(decoder.decode(Buffer.alloc(fieldsMax, 0x82)).length, fieldsMax);
-  assert.throws(() => decoder.decode(Buffer.alloc(fieldsMax + 1, 0x82)), /over 128 headers/);
+  assert.equal(decoder.decode(Buffer.alloc(FIELDS_MAX, 0x82)).length, FIELDS_MAX);
+  assert.throws(() => decoder.decode(Buffer.alloc(FIELDS_MAX + 1, 0x82)), /over 128 headers/);
 });
 
 test("Huffman padding is a short run of ones, and EOS is no symbol", () => {

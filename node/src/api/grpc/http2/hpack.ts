@@ -9,27 +9,27 @@ export interface HeaderField {
   readonly isValid: boolean;
 }
 
-const tableBytesMax = 4_096;
+const TABLE_BYTES_MAX = 4_096;
 /** A field can take one byte to send, and much longer to check. gRPC's clients send a dozen. */
-export const fieldsMax = 128;
+export const FIELDS_MAX = 128;
 /** What a field counts in addition to its name and value (§4.1). */
-const fieldOverheadBytes = 32;
+const FIELD_OVERHEAD_BYTES = 32;
 /** No index or length in a block of an allowed size needs more than four extra bytes. */
-const integerShiftMax = 21;
+const INTEGER_SHIFT_MAX = 21;
 
-const validName = /^:?[!#$%&'*+.^_`|~0-9a-z-]+$/;
-const invalidValue = /[\0\r\n]/;
+const VALID_NAME = /^:?[!#$%&'*+.^_`|~0-9a-z-]+$/;
+const INVALID_VALUE = /[\0\r\n]/;
 
 function toField(name: string, value: string): HeaderField {
   return {
     name,
     value,
-    isValid: validName.test(name) && !invalidValue.test(value),
+    isValid: VALID_NAME.test(name) && !INVALID_VALUE.test(value),
   };
 }
 
 function bytesOf({ name, value }: HeaderField): number {
-  return name.length + value.length + fieldOverheadBytes;
+  return name.length + value.length + FIELD_OVERHEAD_BYTES;
 }
 
 /** Appendix A. */
@@ -58,7 +58,7 @@ export class HeaderDecoder {
   /** The newest field is the last. */
   readonly #table: HeaderField[] = [];
   #tableBytes = 0;
-  #tableBytesMax = tableBytesMax;
+  #tableBytesMax = TABLE_BYTES_MAX;
   /** Position in the block that is being decoded. */
   #at = 0;
 
@@ -83,7 +83,8 @@ export class HeaderDecoder {
       // One byte can stand for a field of 4 KiB.
       listBytes += bytesOf(field);
       if (listBytes > this.#listBytesMax) throw headersTooLong(this.#listBytesMax);
-      if (fields.length === fieldsMax) throw overloaded(`a request has over ${fieldsMax} headers`);
+      if (fields.length === FIELDS_MAX)
+        throw overloaded(`a request has over ${FIELDS_MAX} headers`);
       fields.push(field);
     }
     return fields;
@@ -112,7 +113,7 @@ export class HeaderDecoder {
   }
 
   #resize(bytesMax: number): void {
-    if (bytesMax > tableBytesMax) throw invalid(`a table size above ${tableBytesMax}`);
+    if (bytesMax > TABLE_BYTES_MAX) throw invalid(`a table size above ${TABLE_BYTES_MAX}`);
     this.#tableBytesMax = bytesMax;
     this.#evict();
   }
@@ -137,7 +138,7 @@ export class HeaderDecoder {
     const prefixMax = (1 << prefixBits) - 1;
     let value = this.#byte(block) & prefixMax;
     if (value < prefixMax) return value;
-    for (let shift = 0; shift <= integerShiftMax; shift += 7) {
+    for (let shift = 0; shift <= INTEGER_SHIFT_MAX; shift += 7) {
       const byte = this.#byte(block);
       value += (byte & 0x7f) << shift;
       if (byte < 0x80) return value;

@@ -7,16 +7,18 @@ import { test } from "node:test";
 import { seed as firstSeed, isLong, minutes } from "../../../../../tests/budget.test-kit.ts";
 import { seededRandom } from "../../../../../tests/seeded-random.test-kit.ts";
 import { frames, framesOf, RawClient } from "../../../../testing/api/grpc/http2/client.ts";
-import { defaultWindowBytes, frameFlags, frameTypes, settingIds } from "./frames.ts";
+import { DEFAULT_WINDOW_BYTES, frameFlags, frameTypes, settingIds } from "./frames.ts";
 import { encodeHeaders } from "./hpack.ts";
 
 const seconds = isLong ? 60 * minutes : 0;
-const runsMin = 300;
+const RUNS_MIN = 300;
 const block = encodeHeaders({ ":status": "200" });
 
 type Below = (limit: number) => number;
 
-/** What the client has allowed and expects on one stream. Byte n of its response is n modulo 251. */
+/**
+ * What the client has allowed and expects on one stream. Byte n of its response is n modulo 251.
+ */
 interface Expected {
   window: number;
   written: number;
@@ -29,13 +31,13 @@ const pattern = Buffer.from(Array.from({ length: 100_000 }, (_, at) => at % 251)
 async function converse(below: Below) {
   const client = await RawClient.connect();
   const expected: Expected[] = [];
-  let connectionWindow = defaultWindowBytes;
+  let connectionWindow = DEFAULT_WINDOW_BYTES;
   for (let step = 0; step < 100; step += 1) {
     const at = below(expected.length + 1);
     const [one, stream, id] = [expected[at], client.streams[at], 2 * at + 1];
     const [action, bytes] = [below(7), 1 + below(below(2) === 0 ? 50 : 70_000)];
     if (one === undefined || stream === undefined) {
-      expected.push({ window: defaultWindowBytes, written: 0, isEnded: false });
+      expected.push({ window: DEFAULT_WINDOW_BYTES, written: 0, isEnded: false });
       await client.send(frames.request(id));
       client.streams[at]?.respond(block);
     } else if (action < 2 && !one.isEnded) {
@@ -117,9 +119,9 @@ for (const [name, check, runs] of [
   [
     "answers arrive whole and within the windows, in any interleaving",
     checkResponses,
-    runsMin / 10,
+    RUNS_MIN / 10,
   ],
-  ["damaged frames end in an orderly way", checkDamage, runsMin],
+  ["damaged frames end in an orderly way", checkDamage, RUNS_MIN],
 ] as const) {
   test(name, async () => {
     const endsAt = performance.now() + seconds * 500;

@@ -12,22 +12,22 @@ const lengths = [
   ..."qqkjmnmpqqqrrqopjlqrrqrollqqsrrrkoklmllnmmppooqnqrqqrrrrrsrrrrrq",
 ].map((digit) => Number.parseInt(digit, 32));
 
-const bitsMin = 5;
-const bitsMax = 30;
-const paddingBitsMax = 7;
+const BITS_MIN = 5;
+const BITS_MAX = 30;
+const PADDING_BITS_MAX = 7;
 
 /** In the order of their code words. The last code word, EOS, has no symbol. */
 const symbols = Uint8Array.from(
   [...lengths.keys()].sort((a, b) => (lengths[a] ?? 0) - (lengths[b] ?? 0)),
 );
 /** By length: code words of at most this length, filled up to 30 bits, are below this number. */
-const limits = new Int32Array(bitsMax + 1);
+const limits = new Int32Array(BITS_MAX + 1);
 /** By length: a code word plus this number is its place in `symbols`. */
-const offsets = new Int32Array(bitsMax + 1);
-for (let [bits, code, place] = [1, 0, 0]; bits <= bitsMax; bits += 1) {
+const offsets = new Int32Array(BITS_MAX + 1);
+for (let [bits, code, place] = [1, 0, 0]; bits <= BITS_MAX; bits += 1) {
   const count = lengths.filter((length) => length === bits).length;
   offsets[bits] = place - code;
-  limits[bits] = (code + count) << (bitsMax - bits);
+  limits[bits] = (code + count) << (BITS_MAX - bits);
   [code, place] = [2 * (code + count), place + count];
 }
 
@@ -37,24 +37,24 @@ function peek(bytes: Uint8Array, bit: number): number {
   let word = 0;
   for (let i = at; i < at + 4; i += 1) word = (word << 8) | (bytes[i] ?? 0xff);
   const shift = bit & 7;
-  return ((word << shift) | ((bytes[at + 4] ?? 0xff) >>> (8 - shift))) >>> (32 - bitsMax);
+  return ((word << shift) | ((bytes[at + 4] ?? 0xff) >>> (8 - shift))) >>> (32 - BITS_MAX);
 }
 
 /** @throws ConnectionError */
 export function decodeHuffman(bytes: Uint8Array): string {
   const end = 8 * bytes.length;
-  const text = Buffer.allocUnsafe(Math.floor(end / bitsMin));
+  const text = Buffer.allocUnsafe(Math.floor(end / BITS_MIN));
   let length = 0;
   for (let bit = 0; bit < end; length += 1) {
     const word = peek(bytes, bit);
-    let bits = bitsMin;
-    while (bits <= bitsMax && word >= (limits[bits] ?? 0)) bits += 1;
-    if (bits > bitsMax && end - bit <= paddingBitsMax) break;
+    let bits = BITS_MIN;
+    while (bits <= BITS_MAX && word >= (limits[bits] ?? 0)) bits += 1;
+    if (bits > BITS_MAX && end - bit <= PADDING_BITS_MAX) break;
     bit += bits;
-    if (bits > bitsMax || bit > end) {
+    if (bits > BITS_MAX || bit > end) {
       throw new ConnectionError(errorCodes.compression, "a header has an invalid Huffman code");
     }
-    text[length] = symbols[(word >>> (bitsMax - bits)) + (offsets[bits] ?? 0)] ?? 0;
+    text[length] = symbols[(word >>> (BITS_MAX - bits)) + (offsets[bits] ?? 0)] ?? 0;
   }
   return text.toString("latin1", 0, length);
 }

@@ -5,7 +5,7 @@ import {
   type Frame,
   frameFlags,
   frameTypes,
-  lower31Bits,
+  LOWER31_BITS,
   ownCopy,
   protocolError,
   unpadded,
@@ -22,15 +22,15 @@ export interface HeaderBlock {
 }
 
 /** Empty CONTINUATION frames would never reach the limit in bytes. */
-export const framesPerBlockMax = 64;
-const priorityBytes = 5;
+export const FRAMES_PER_BLOCK_MAX = 64;
+const PRIORITY_BYTES = 5;
 
 /** Checks the priority fields at the start of `bytes`, which have no other effect. */
 export function checkPriority(bytes: Buffer, streamId: number): void {
-  if (bytes.length < priorityBytes) {
+  if (bytes.length < PRIORITY_BYTES) {
     throw new ConnectionError(errorCodes.frameSize, "a frame is too short for its priority");
   }
-  if ((bytes.readUInt32BE(0) & lower31Bits) === streamId) {
+  if ((bytes.readUInt32BE(0) & LOWER31_BITS) === streamId) {
     throw protocolError(`stream ${streamId} depends on itself`);
   }
 }
@@ -39,7 +39,7 @@ function fragmentOf(frame: Frame): Buffer {
   const bytes = unpadded(frame);
   if ((frame.flags & frameFlags.priority) === 0) return bytes;
   checkPriority(bytes, frame.streamId);
-  return bytes.subarray(priorityBytes);
+  return bytes.subarray(PRIORITY_BYTES);
 }
 
 interface Unfinished extends Omit<HeaderBlock, "fields"> {
@@ -80,7 +80,7 @@ export class HeaderReader {
     }
     before.fragments.push(ownCopy(frame.payload));
     before.bytes += frame.payload.length;
-    if (before.bytes > this.#bytesMax || before.fragments.length > framesPerBlockMax) {
+    if (before.bytes > this.#bytesMax || before.fragments.length > FRAMES_PER_BLOCK_MAX) {
       throw headersTooLong(this.#bytesMax);
     }
     if (!isLast) return null;

@@ -1,31 +1,32 @@
 /**
  * Writes the frames of one connection. Everything that becomes ready together goes out in one
  * write, which is where this server saves most of its time. Streams take turns frame by frame, so a
- * long response doesn't delay the others. While the socket is full, answers stay with their streams.
+ * long response doesn't delay the others. While the socket is full, answers stay with their
+ * streams.
  */
 import {
-  defaultWindowBytes,
+  DEFAULT_WINDOW_BYTES,
   encodeFrame,
+  FRAME_HEAD_BYTES,
   type Frame,
   frameFlags,
-  frameHeadBytes,
   frameTypes,
   overloaded,
   ownCopy,
   payloadBytesMax,
-  windowBytesMax,
+  WINDOW_BYTES_MAX,
   writeFrameHead,
 } from "./frames.ts";
 import { windowTooLarge } from "./settings.ts";
 
 /** Control frames that can wait for a client that doesn't read. */
-export const controlBytesMax: number = 64 * 1024;
+export const CONTROL_BYTES_MAX: number = 64 * 1024;
 /** A response with more waiting bytes counts as full. Its handler accounts for its memory. */
-export const waitingBytesMax: number = 16 * 1024;
+export const WAITING_BYTES_MAX: number = 16 * 1024;
 const noBytes = Buffer.alloc(0);
-const writeBytes = 64 * 1024;
+const WRITE_BYTES = 64 * 1024;
 /** One turn of a stream is at most its headers, a DATA frame and its trailers. */
-const scratch = Buffer.allocUnsafeSlow(writeBytes + 3 * (frameHeadBytes + payloadBytesMax));
+const scratch = Buffer.allocUnsafeSlow(WRITE_BYTES + 3 * (FRAME_HEAD_BYTES + payloadBytesMax));
 
 /** What a stream hasn't sent yet. */
 export class Response {
@@ -70,7 +71,8 @@ export class Response {
         target.set(piece.subarray(0, taken), at);
         const rest = piece.subarray(taken);
         // Once no handler accounts for it, a short rest must not keep a long message alive.
-        const pins = rest.length <= waitingBytesMax && rest.buffer.byteLength > 2 * waitingBytesMax;
+        const pins =
+          rest.length <= WAITING_BYTES_MAX && rest.buffer.byteLength > 2 * WAITING_BYTES_MAX;
         this.#pieces[0] = pins ? ownCopy(rest) : rest;
       }
       at += taken;
@@ -96,7 +98,7 @@ export class Sender {
   readonly #ready = new Set<Response>();
   /** Answers that wait only for the connection's window. */
   readonly #starved = new Set<Response>();
-  #windowBytes = defaultWindowBytes;
+  #windowBytes = DEFAULT_WINDOW_BYTES;
   #isFull = false;
   #isScheduled = false;
 
@@ -116,7 +118,7 @@ export class Sender {
 
   /** @throws ConnectionError if the client causes control frames without reading them */
   checkBacklog(): void {
-    if (this.#controlBytes <= controlBytesMax) return;
+    if (this.#controlBytes <= CONTROL_BYTES_MAX) return;
     throw overloaded("the client doesn't read");
   }
 
@@ -142,7 +144,7 @@ export class Sender {
   /** @throws ConnectionError */
   growWindow(bytes: number): void {
     this.#windowBytes += bytes;
-    if (this.#windowBytes > windowBytesMax) throw windowTooLarge();
+    if (this.#windowBytes > WINDOW_BYTES_MAX) throw windowTooLarge();
     if (this.#starved.size > 0) this.#schedule();
   }
 
@@ -158,7 +160,9 @@ export class Sender {
     return bytes;
   }
 
-  /** A tick runs after all promises that are settled now, and with them all responses of a batch. */
+  /**
+   * A tick runs after all promises that are settled now, and with them all responses of a batch.
+   */
   #schedule(): void {
     if (this.#isScheduled) return;
     this.#isScheduled = true;
@@ -178,12 +182,12 @@ export class Sender {
     let at = 0;
     // Iterating over a set also visits a response that was added again for another turn.
     for (const response of this.#starved) {
-      if (at >= writeBytes || this.#windowBytes === 0) break;
+      if (at >= WRITE_BYTES || this.#windowBytes === 0) break;
       this.#starved.delete(response);
       at = this.#takeTurn(response, at);
     }
     for (const response of this.#ready) {
-      if (at >= writeBytes) break;
+      if (at >= WRITE_BYTES) break;
       this.#ready.delete(response);
       at = this.#takeTurn(response, at);
     }

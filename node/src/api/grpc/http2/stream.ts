@@ -1,12 +1,12 @@
 /** One request and its response on a connection (RFC 9113 §5.1). */
 import { encodeWords, errorCodes, frameTypes } from "./frames.ts";
 import type { RequestHeaders } from "./request-headers.ts";
-import { Response, type Sender, waitingBytesMax } from "./sender.ts";
+import { Response, type Sender, WAITING_BYTES_MAX } from "./sender.ts";
 
 /** Bytes that a client may send on a stream before its handler has read them. */
-export const streamWindowBytes: number = 256 * 1024;
+export const STREAM_WINDOW_BYTES: number = 256 * 1024;
 /** How long a client has to end its side after the server has ended its own. */
-export const lingerMs = 5_000;
+export const LINGER_MS = 5_000;
 
 /** Is called while frames are read or written, so it must not throw. */
 export interface StreamListener {
@@ -55,7 +55,7 @@ export class Stream implements ServerStream {
   idleMsMax: number;
   readonly #owner: StreamOwner;
   #idleMs = 0;
-  #windowBytes = streamWindowBytes;
+  #windowBytes = STREAM_WINDOW_BYTES;
   #receivedBytes = 0;
   #isReceiving = true;
   #isSending = true;
@@ -72,7 +72,7 @@ export class Stream implements ServerStream {
   }
 
   get isFull(): boolean {
-    return this.response.bytes > waitingBytesMax;
+    return this.response.bytes > WAITING_BYTES_MAX;
   }
 
   /** A part of the response was sent. */
@@ -81,9 +81,9 @@ export class Stream implements ServerStream {
   }
 
   requestMore(): void {
-    if (this.#isClosed || !this.#isReceiving || this.#windowBytes > streamWindowBytes / 2) return;
-    this.#control(frameTypes.windowUpdate, streamWindowBytes - this.#windowBytes);
-    this.#windowBytes = streamWindowBytes;
+    if (this.#isClosed || !this.#isReceiving || this.#windowBytes > STREAM_WINDOW_BYTES / 2) return;
+    this.#control(frameTypes.windowUpdate, STREAM_WINDOW_BYTES - this.#windowBytes);
+    this.#windowBytes = STREAM_WINDOW_BYTES;
   }
 
   respond(headers: Buffer): void {
@@ -157,7 +157,7 @@ export class Stream implements ServerStream {
     if (!this.isFull) this.listener?.drained();
     if (!isComplete) return;
     this.#isSending = false;
-    this.idleMsMax = lingerMs;
+    this.idleMsMax = LINGER_MS;
     if (!this.#isReceiving) this.close();
   }
 

@@ -4,9 +4,9 @@
  */
 
 /** For all connections together. Those with more frames wait for the next turn, in order. */
-export const framesPerTurn = 1024;
+export const FRAMES_PER_TURN = 1024;
 /** Connections of unknown clients that can wait. Each holds up to three reads of 64 KiB. */
-export const waitingStrangersMax = 256;
+export const WAITING_STRANGERS_MAX = 256;
 
 export class Turns {
   #frames = 0;
@@ -14,17 +14,17 @@ export class Turns {
   readonly #strangers = new Set<() => void>();
 
   get isOver(): boolean {
-    return this.#frames >= framesPerTurn;
+    return this.#frames >= FRAMES_PER_TURN;
   }
 
   countFrame(): void {
     this.#frames += 1;
-    if (this.#frames === framesPerTurn) setImmediate(() => this.#begin());
+    if (this.#frames === FRAMES_PER_TURN) setImmediate(() => this.#begin());
   }
 
   /** Calls `resume` in a later turn. Returns false if too many strangers wait already. */
   wait(resume: () => void, isKnown: boolean): boolean {
-    if (!isKnown && this.#strangers.size >= waitingStrangersMax) return false;
+    if (!isKnown && this.#strangers.size >= WAITING_STRANGERS_MAX) return false;
     if (!isKnown) this.#strangers.add(resume);
     this.#waiting.add(resume);
     return true;

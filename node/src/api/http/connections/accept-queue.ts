@@ -9,17 +9,17 @@ import type { Server } from "node:net";
 import { setImmediate, setTimeout } from "node:timers/promises";
 
 /** Node's default length of the queue. */
-const queueMax = 511;
+const QUEUE_MAX = 511;
 /** The first one may have looked for connections before. */
-const quietTurnsMin = 2;
+const QUIET_TURNS_MIN = 2;
 /** How long no client may have connected. */
-const quietMs = 100;
+const QUIET_MS = 100;
 /** Some clients know no other node. */
-const waitMsMax = 2_000;
+const WAIT_MS_MAX = 2_000;
 
 /** Resolves when no connection waits and clients have stopped connecting, or after the limit. */
 export async function awaitLastConnection(server: Server, limitMs: number): Promise<void> {
-  const endMs = performance.now() + Math.min(limitMs, waitMsMax);
+  const endMs = performance.now() + Math.min(limitMs, WAIT_MS_MAX);
   let connectedMs = performance.now();
   let quietTurns = 0;
   const onConnection = (): void => {
@@ -27,15 +27,15 @@ export async function awaitLastConnection(server: Server, limitMs: number): Prom
     quietTurns = 0;
   };
   server.on("connection", onConnection);
-  for (let leftMs = quietMs; leftMs > 0; ) {
+  for (let leftMs = QUIET_MS; leftMs > 0; ) {
     await setTimeout(leftMs);
     quietTurns = 0;
     // After a pause of the process, the timer comes before the connections made meanwhile.
-    for (let turn = 0; turn < queueMax && quietTurns < quietTurnsMin; turn += 1) {
+    for (let turn = 0; turn < QUEUE_MAX && quietTurns < QUIET_TURNS_MIN; turn += 1) {
       quietTurns += 1;
       await setImmediate();
     }
-    leftMs = Math.min(connectedMs + quietMs, endMs) - performance.now();
+    leftMs = Math.min(connectedMs + QUIET_MS, endMs) - performance.now();
   }
   server.off("connection", onConnection);
 }

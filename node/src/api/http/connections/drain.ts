@@ -12,7 +12,7 @@ import type { NodePhase } from "@kvcluster/protocol";
  * request may cross the end of its connection, and its client never learns what became of it. So
  * this is longer than clients pause between requests: they are told with a response instead.
  */
-const checkIntervalMs = 1_000;
+const CHECK_INTERVAL_MS = 1_000;
 
 const leavingPhases: ReadonlySet<NodePhase> = new Set<NodePhase>([
   "draining",
@@ -44,7 +44,7 @@ export class ConnectionDrain {
   }
 
   start(): void {
-    this.#timer = setInterval(() => this.#check(), checkIntervalMs).unref();
+    this.#timer = setInterval(() => this.#check(), CHECK_INTERVAL_MS).unref();
   }
 
   /** The process ends: all connections have to go, whatever the phase. */
@@ -52,7 +52,7 @@ export class ConnectionDrain {
     this.stop();
     this.#isEnding = true;
     this.#check();
-    this.#timer = setInterval(() => this.#check(), checkIntervalMs);
+    this.#timer = setInterval(() => this.#check(), CHECK_INTERVAL_MS);
   }
 
   stop(): void {

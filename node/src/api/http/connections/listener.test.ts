@@ -140,7 +140,7 @@ interface Undrained extends AsyncDisposable {
   send(text: string): Promise<void>;
 }
 
-const livez = "GET /livez HTTP/1.1\r\nHost: x\r\n\r\n";
+const LIVEZ = "GET /livez HTTP/1.1\r\nHost: x\r\n\r\n";
 
 /** A connection that node:http takes over with the next request, because its output is stuck. */
 async function connectUndrained(scheme: "http" | "https"): Promise<Undrained> {
@@ -172,7 +172,7 @@ async function connectUndrained(scheme: "http" | "https"): Promise<Undrained> {
     send: async (text) => {
       await new Promise((resolve) => client.write(text, resolve));
       const other = open();
-      other.write(livez);
+      other.write(LIVEZ);
       await once(other, "data");
       other.destroy();
     },
@@ -190,9 +190,9 @@ for (const scheme of ["http", "https"] as const) {
     const { client, parsed, errors } = connection;
     // They fit into one TLS record, and their responses exceed the socket's high-water mark.
     const count = 400;
-    await connection.send(livez.repeat(count));
+    await connection.send(LIVEZ.repeat(count));
     await until(() => parsed() === count || errors.length > 0);
-    await connection.send(livez);
+    await connection.send(LIVEZ);
     assert.deepEqual([errors, parsed()], [[], count]);
     client.resume();
     await until(() => parsed() > count || client.destroyed);

@@ -25,8 +25,8 @@ export interface ListenerSetup {
 }
 
 /**
- * A connection on which nothing moved for so long is cut: its client reads no response and holds the
- * memory of one, or a backup. Longer than any request may wait for the cluster.
+ * A connection on which nothing moved for so long is cut: its client reads no response and holds
+ * the memory of one, or a backup. Longer than any request may wait for the cluster.
  */
 export function stalledMs({ requestMaxMs, bodyMs, keepAliveMs }: TimeoutsConfig): number {
   return Math.max(requestMaxMs, keepAliveMs) + bodyMs;

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate } from "node:timers/promises";
 import { until } from "../../../../testing/api/http/api.ts";
-import { host, type Listening, listen, type Wire } from "../../../../testing/api/http/wire.ts";
+import { HOST, type Listening, listen, type Wire } from "../../../../testing/api/http/wire.ts";
 
 /** No deadline passes, however busy this machine is. */
 const patient = ["--timeouts.requestDefaultMs=60000", "--timeouts.requestMaxMs=60000"];
@@ -16,7 +16,7 @@ interface Rest {
 function write(auth: string, line: string, { body, field }: Rest = {}): string {
   const length = body === undefined ? [] : [`Content-Length: ${body.length}`];
   const more = field === undefined ? length : [...length, field];
-  const head = [`${line} HTTP/1.1`, host, auth, "X-Request-Id: test", ...more];
+  const head = [`${line} HTTP/1.1`, HOST, auth, "X-Request-Id: test", ...more];
   return `${head.join("\r\n")}\r\n\r\n${body ?? ""}`;
 }
 
@@ -31,12 +31,12 @@ const getOfA = { type: "get", key: "a" };
 const getOfLarge = { type: "get", key: "large" };
 const putOfA = { type: "put", key: "a", value: "MQ==" };
 
-const last = `GET /livez HTTP/1.1\r\n${host}\r\nX-Request-Id: last\r\nConnection: close\r\n\r\n`;
+const last = `GET /livez HTTP/1.1\r\n${HOST}\r\nX-Request-Id: last\r\nConnection: close\r\n\r\n`;
 
 /** A connection that already belongs to node:http, since probes aren't plain. */
 async function openWithNode(on: Listening): Promise<Wire> {
   const wire = await on.open();
-  wire.send("GET /livez HTTP/1.1", host);
+  wire.send("GET /livez HTTP/1.1", HOST);
   await wire.until(1);
   wire.received = "";
   return wire;

@@ -8,13 +8,18 @@ import type { Server } from "node:http";
 import type { Socket } from "node:net";
 import { readyEvent, rejectCertificate } from "../connections/listener.ts";
 import type { Exchange } from "../exchange.ts";
-import { KnownHeaders, type PlainRequest, plainHeadBytesMax, readPlainRequest } from "./request.ts";
+import {
+  KnownHeaders,
+  PLAIN_HEAD_BYTES_MAX,
+  type PlainRequest,
+  readPlainRequest,
+} from "./request.ts";
 import { PlainResponse } from "./response.ts";
 
 /** What a client may send ahead of a response. */
-const heldBytesMax = 131_072;
+const HELD_BYTES_MAX = 131_072;
 /** Memory that each piece takes beside its bytes. */
-const pieceBytes = 256;
+const PIECE_BYTES = 256;
 
 export interface PlainPorts {
   /** Whether every client needs a certificate. */
@@ -42,7 +47,7 @@ export class PlainConnections {
   /** Takes the place of node:http's own listener. Those that are added later aren't affected. */
   constructor(server: Server, { needsCertificate, headBytesMax, serve, reserve }: PlainPorts) {
     this.server = server;
-    this.headBytesMax = Math.min(headBytesMax, plainHeadBytesMax);
+    this.headBytesMax = Math.min(headBytesMax, PLAIN_HEAD_BYTES_MAX);
     this.serve = serve;
     this.reserve = reserve;
     const { keepAliveTimeout, keepAliveTimeoutBuffer, timeout } = server;
@@ -151,10 +156,14 @@ export class PlainConnection {
     if (this.#isLast) return;
     if (this.#held.length === 0) this.#heldSinceMs = performance.now();
     this.#held.push(bytes);
-    const size = bytes.length + pieceBytes;
+    const size = bytes.length + PIECE_BYTES;
     this.#heldBytes += size;
     const exchange = this.#exchange;
-    if (exchange !== null && this.#heldBytes <= heldBytesMax && this.#all.reserve(exchange, size)) {
+    if (
+      exchange !== null &&
+      this.#heldBytes <= HELD_BYTES_MAX &&
+      this.#all.reserve(exchange, size)
+    ) {
       return;
     }
     this.#isLast = true;

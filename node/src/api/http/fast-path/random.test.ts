@@ -11,7 +11,7 @@ import { seed } from "../../../../../tests/budget.test-kit.ts";
 import { seededRandom } from "../../../../../tests/seeded-random.test-kit.ts";
 import { until } from "../../../../testing/api/http/api.ts";
 import {
-  host,
+  HOST,
   type Listening,
   listen,
   listenSecurely,
@@ -23,24 +23,24 @@ import { readyEvent } from "../connections/listener.ts";
 const rounds = Number(process.env["FUZZ_ROUNDS"] ?? 100);
 
 /** Stands for the Authorization header, which differs between the servers but not in length. */
-const token = "\u0001";
-const close = "Connection: close";
-const last = `GET /livez HTTP/1.1\r\n${host}\r\n${close}\r\n\r\n`;
+const TOKEN = "\u0001";
+const CLOSE = "Connection: close";
+const last = `GET /livez HTTP/1.1\r\n${HOST}\r\n${CLOSE}\r\n\r\n`;
 /** More than any length that damage can make of the bodies here. */
-const lastMax = 50;
+const LAST_MAX = 50;
 
 /**
  * Bytes after a request that aren't HTTP close the connection. Whether node:http rejects them first
  * depends on the moment: not while it may still be sending the response to the request.
  */
-const lateRejection = /(?<=HTTP.*)HTTP\/1\.1 400 Bad Request\r\nconnection: close\r\n.*$/s;
+const LATE_REJECTION = /(?<=HTTP.*)HTTP\/1\.1 400 Bad Request\r\nconnection: close\r\n.*$/s;
 
 function codesOf({ api }: Listening): readonly string[] {
   return api.finished.filter((code) => code !== "BAD_REQUEST").sort();
 }
 
 function request(line: string, headers: readonly string[], body = ""): string {
-  return `${[line, host, token, "X-Request-Id: test", ...headers].join("\r\n")}\r\n\r\n${body}`;
+  return `${[line, HOST, TOKEN, "X-Request-Id: test", ...headers].join("\r\n")}\r\n\r\n${body}`;
 }
 
 function put(key: string, body: string, ...headers: readonly string[]): string {
@@ -72,7 +72,7 @@ const independent: readonly string[] = [
 
 const others: readonly string[] = [
   post("txn", { success: [putOfTxn] }),
-  post("txn", { success: [putOfTxn] }, close),
+  post("txn", { success: [putOfTxn] }, CLOSE),
   post("txn?timeout=0", { success: [putOfTxn] }),
   post("txn", { success: [{ type: "get", key: "a" }] }),
   post("txn", { success: 1 }),
@@ -83,7 +83,7 @@ const others: readonly string[] = [
   put("b", "four"),
   request("GET /v1/kv/a HTTP/1.1", []),
   request("GET /v1/kv/a?consistency=stale HTTP/1.1", []),
-  put("a", "5", close),
+  put("a", "5", CLOSE),
   put("a", "6", "Expect: 100-continue"),
   put("a", "7", "Expect: nothing"),
   put("a", "8", "Transfer-Encoding: chunked"),
@@ -145,7 +145,7 @@ class Line {
   async send(piece: string): Promise<void> {
     const { wire } = this;
     if (!wire.socket.writable) return;
-    const bytes = piece.replaceAll(token, this.#on.auth);
+    const bytes = piece.replaceAll(TOKEN, this.#on.auth);
     wire.socket.write(bytes, "latin1");
     this.#sent += bytes.length;
     await until(() => this.#served.destroyed || this.#served.bytesRead >= this.#sent);
@@ -158,7 +158,7 @@ class Line {
       .replaceAll(/^Date: .*$/gm, "Date")
       .replaceAll(/^(x-request-id|x-kv-revision|content-length): .*$/gim, "$1")
       .replaceAll(/"requestId":"[^"]*"/g, "")
-      .replace(lateRejection, "");
+      .replace(LATE_REJECTION, "");
   }
 }
 
@@ -177,7 +177,7 @@ async function compare(listenFast: typeof listen): Promise<void> {
     const lines = await Promise.all([Line.open(fast), Line.open(slow)]);
     const [one, other] = lines;
     // From here on, the other connection belongs to node:http.
-    await other.send(`GET /livez HTTP/1.1\r\n${host}\r\n\r\n`);
+    await other.send(`GET /livez HTTP/1.1\r\n${HOST}\r\n\r\n`);
     other.wire.received = "";
     slow.api.finished.length = 0;
     fast.api.finished.length = 0;
@@ -188,7 +188,7 @@ async function compare(listenFast: typeof listen): Promise<void> {
     await Promise.all(lines.map((line) => line.send("\r\n")));
     assert.equal(one.responses, other.responses, what);
     assert.equal(one.wire.closed, other.wire.closed, what);
-    for (let sent = 0; sent < lastMax && !other.wire.closed; sent += 1) {
+    for (let sent = 0; sent < LAST_MAX && !other.wire.closed; sent += 1) {
       await Promise.all(lines.map((line) => line.send(last)));
     }
     await Promise.all(lines.map(({ wire }) => wire.untilClosed()));

@@ -5,16 +5,16 @@ import { type Duplex, duplexPair } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import { test } from "node:test";
 import {
+  KNOWN_HEADERS_MAX,
+  KNOWN_HEADERS_MS,
   KnownHeaders,
-  knownHeadersMax,
-  knownHeadersMs,
+  PLAIN_HEAD_BYTES_MAX,
   type PlainRequest,
-  plainHeadBytesMax,
   readPlainRequest,
 } from "./request.ts";
 
-const get = "GET /v1/kv/a?x=1 HTTP/1.1\r\nHost: x\r\nAccept: */*\r\n\r\n";
-const put =
+const GET = "GET /v1/kv/a?x=1 HTTP/1.1\r\nHost: x\r\nAccept: */*\r\n\r\n";
+const PUT =
   "PUT /v1/kv/a HTTP/1.1\r\nHost: x\r\nContent-Length: 2\r\nConnection: keep-alive\r\n\r\nab";
 
 const json = "Content-Type: application/json\r\nContent-Length: 2";
@@ -23,7 +23,7 @@ const post = `POST /v1/txn HTTP/1.1\r\nHost: x\r\n${json}\r\n\r\n{}`;
 const known = new KnownHeaders();
 
 function read(text: string): PlainRequest | null {
-  return readPlainRequest(Buffer.from(text, "latin1"), plainHeadBytesMax, known);
+  return readPlainRequest(Buffer.from(text, "latin1"), PLAIN_HEAD_BYTES_MAX, known);
 }
 
 /** A request as both readers describe it. */
@@ -45,14 +45,14 @@ const reference = createServer(async (request, response) => {
 });
 
 /** Shows where the bytes before it end. */
-const last = "GET /last HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n";
+const LAST = "GET /last HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n";
 
 /** All requests that node:http finds in these bytes before `last`. */
 async function readByNode(text: string): Promise<readonly Seen[]> {
   seen.length = 0;
   const [client, server]: readonly [Duplex, Duplex] = duplexPair();
   reference.emit("connection", server);
-  client.resume().write(Buffer.from(text + last, "latin1"));
+  client.resume().write(Buffer.from(text + LAST, "latin1"));
   await Promise.race([once(client, "end"), once(client, "close")]);
   assert.equal(seen.pop()?.url, "/last", JSON.stringify(text));
   return [...seen];
@@ -71,51 +71,51 @@ async function compare(text: string): Promise<boolean> {
 
 test("gets, puts, transactions and batches of ordinary clients are plain", async () => {
   for (const text of [
-    get,
-    put,
+    GET,
+    PUT,
     post,
     post.replace("txn", "txn?timeout=5"),
     post.replace("txn", "batch"),
-    put.replace("keep-alive", "Keep-Alive").replace("2", "0").replace("ab", ""),
-    put.replace("Host", "Content-Type: text/plain;charset=UTF-8\r\nhost"),
-    get.replace("/a", "/%00%FF/'(b)*+,;=:@~"),
+    PUT.replace("keep-alive", "Keep-Alive").replace("2", "0").replace("ab", ""),
+    PUT.replace("Host", "Content-Type: text/plain;charset=UTF-8\r\nhost"),
+    GET.replace("/a", "/%00%FF/'(b)*+,;=:@~"),
   ]) {
     assert.ok(await compare(text), text);
   }
 });
 
 test("what is not plain is left to node:http", () => {
-  const header = (line: string): string => put.replace("Host: x", `Host: x\r\n${line}`);
+  const header = (line: string): string => PUT.replace("Host: x", `Host: x\r\n${line}`);
   const others: readonly string[] = [
     "",
     "\r\n\r\n",
-    `\r\n${get}`,
-    get + get,
-    put + get,
-    `${put}c`,
-    put.slice(0, -1),
-    get.replace("GET", "HEAD"),
-    get.replace("GET", "get"),
-    get.replace("/v1/kv/a", "/v1/kv"),
-    get.replace("/v1/kv/a", "/v1/txn"),
-    put.replace("/v1/kv/a", "/v1/txn"),
+    `\r\n${GET}`,
+    GET + GET,
+    PUT + GET,
+    `${PUT}c`,
+    PUT.slice(0, -1),
+    GET.replace("GET", "HEAD"),
+    GET.replace("GET", "get"),
+    GET.replace("/v1/kv/a", "/v1/kv"),
+    GET.replace("/v1/kv/a", "/v1/txn"),
+    PUT.replace("/v1/kv/a", "/v1/txn"),
     post.replace("/v1/txn", "/v1/kv/a"),
     post.replace("txn", "txn/"),
     post.replace("txn", "txns"),
     post.replace("txn", "leases"),
     post.replace("Content-Length: 2\r\n", ""),
-    get.replace("/v1/kv/a", "http://x/v1/kv/a"),
-    get.replace("/a", "/a#b"),
-    get.replace("1.1", "1.0"),
-    get.replace("Host: x\r\n", ""),
-    get.replace("Accept", "Content-Length: 0\r\nAccept"),
-    put.replace("Content-Length: 2\r\n", ""),
-    put.replace(": 2", ": 02"),
-    put.replace(": 2", ": +2"),
-    put.replace(": 2", ": 2, 2"),
-    put.replace("keep-alive", "close"),
-    put.replace("keep-alive", "keep-alive, close"),
-    put.replaceAll("\r\n", "\n"),
+    GET.replace("/v1/kv/a", "http://x/v1/kv/a"),
+    GET.replace("/a", "/a#b"),
+    GET.replace("1.1", "1.0"),
+    GET.replace("Host: x\r\n", ""),
+    GET.replace("Accept", "Content-Length: 0\r\nAccept"),
+    PUT.replace("Content-Length: 2\r\n", ""),
+    PUT.replace(": 2", ": 02"),
+    PUT.replace(": 2", ": +2"),
+    PUT.replace(": 2", ": 2, 2"),
+    PUT.replace("keep-alive", "close"),
+    PUT.replace("keep-alive", "keep-alive, close"),
+    PUT.replaceAll("\r\n", "\n"),
     header("Host: y"),
     header("Content-Length: 2"),
     header("Transfer-Encoding: chunked"),
@@ -136,14 +136,14 @@ test("what is not plain is left to node:http", () => {
     header("__proto__: b"),
     header("constructor: b"),
     header(": b"),
-    header(`X-A: ${"b".repeat(plainHeadBytesMax)}`),
+    header(`X-A: ${"b".repeat(PLAIN_HEAD_BYTES_MAX)}`),
   ];
   for (const text of others) assert.equal(read(text), null, JSON.stringify(text));
 });
 
 test("no change of one byte makes a plain request that node:http reads differently", async () => {
   let plain = 0;
-  for (const text of [get, put, post]) {
+  for (const text of [GET, PUT, post]) {
     for (let at = 0; at <= text.length; at += 1) {
       const [before, after] = [text.slice(0, at), text.slice(at + 1)];
       if (await compare(before + after)) plain += 1;
@@ -163,20 +163,20 @@ test("headers are remembered for a moment, and only so many", (t) => {
   t.mock.timers.enable({ apis: ["setTimeout"] });
   const headers = new KnownHeaders();
   const readNumber = (n: number): unknown => headers.read(`Host: ${n}\r\n\r\n`);
-  const first = Array.from({ length: knownHeadersMax + 1 }, (_, n) => readNumber(n));
-  assert.equal(readNumber(knownHeadersMax - 1), first[knownHeadersMax - 1]);
-  assert.notEqual(readNumber(knownHeadersMax), first[knownHeadersMax]);
-  t.mock.timers.tick(knownHeadersMs);
+  const first = Array.from({ length: KNOWN_HEADERS_MAX + 1 }, (_, n) => readNumber(n));
+  assert.equal(readNumber(KNOWN_HEADERS_MAX - 1), first[KNOWN_HEADERS_MAX - 1]);
+  assert.notEqual(readNumber(KNOWN_HEADERS_MAX), first[KNOWN_HEADERS_MAX]);
+  t.mock.timers.tick(KNOWN_HEADERS_MS);
   const again = readNumber(0);
   assert.notEqual(again, first[0]);
-  t.mock.timers.tick(knownHeadersMs);
+  t.mock.timers.tick(KNOWN_HEADERS_MS);
   assert.notEqual(readNumber(0), again);
 });
 
 test("remembered headers don't make a request with another body or method plain", () => {
   const headers = new KnownHeaders();
   const isPlain = (text: string): boolean =>
-    readPlainRequest(Buffer.from(text, "latin1"), plainHeadBytesMax, headers) !== null;
-  const texts = [put, put.slice(0, -1), `${put}c`, put.replace("PUT", "GET")];
+    readPlainRequest(Buffer.from(text, "latin1"), PLAIN_HEAD_BYTES_MAX, headers) !== null;
+  const texts = [PUT, PUT.slice(0, -1), `${PUT}c`, PUT.replace("PUT", "GET")];
   assert.deepEqual(texts.map(isPlain), [true, false, false, false]);
 });

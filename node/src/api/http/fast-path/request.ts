@@ -17,7 +17,7 @@ export interface PlainRequest {
 }
 
 /** Longest request line with headers. */
-export const plainHeadBytesMax = 4_096;
+export const PLAIN_HEAD_BYTES_MAX = 4_096;
 
 const blankLine = Buffer.from("\r\n\r\n");
 
@@ -38,9 +38,9 @@ const specialHeaders: ReadonlySet<string> = new Set([
   "proxy-connection",
 ]);
 
-const keepAlivePattern = /^keep-alive$/i;
+const KEEP_ALIVE_PATTERN = /^keep-alive$/i;
 /** fastify rejects others, whatever the route. */
-const contentTypePattern = /^[\w.+*-]+\/[\w.+*-]+(?:;|$)/;
+const CONTENT_TYPE_PATTERN = /^[\w.+*-]+\/[\w.+*-]+(?:;|$)/;
 
 type Headers = PlainRequest["headers"];
 
@@ -58,13 +58,13 @@ function readHeaders(fields: string): Headers | null {
     at = end + 2;
   }
   if (headers["host"] === undefined) return null;
-  if (!keepAlivePattern.test(headers["connection"] ?? "keep-alive")) return null;
-  return contentTypePattern.test(headers["content-type"] ?? "*/*") ? headers : null;
+  if (!KEEP_ALIVE_PATTERN.test(headers["connection"] ?? "keep-alive")) return null;
+  return CONTENT_TYPE_PATTERN.test(headers["content-type"] ?? "*/*") ? headers : null;
 }
 
-export const knownHeadersMax = 256;
+export const KNOWN_HEADERS_MAX = 256;
 /** They hold tokens, which must not stay in memory (access/token-memory.ts). */
-export const knownHeadersMs = 1000;
+export const KNOWN_HEADERS_MS = 1000;
 
 /** The headers of the last moments, by their text: most clients send the same ones each time. */
 export class KnownHeaders {
@@ -74,8 +74,8 @@ export class KnownHeaders {
     const known = this.#byText.get(fields);
     if (known !== undefined) return known;
     const headers = readHeaders(fields);
-    if (headers === null || this.#byText.size >= knownHeadersMax) return headers;
-    if (this.#byText.size === 0) setTimeout(() => this.#byText.clear(), knownHeadersMs).unref();
+    if (headers === null || this.#byText.size >= KNOWN_HEADERS_MAX) return headers;
+    if (this.#byText.size === 0) setTimeout(() => this.#byText.clear(), KNOWN_HEADERS_MS).unref();
     this.#byText.set(fields, headers);
     return headers;
   }

@@ -4,10 +4,10 @@ import type { Socket } from "node:net";
 import type { PlainConnection } from "./connections.ts";
 
 /** Longer bodies aren't copied to join them with their headers. */
-const joinedBytesMax = 16_384;
+const JOINED_BYTES_MAX = 16_384;
 
 /** As node:http has it. */
-const notInValue = /[^\t\x20-\x7e\x80-\xff]/;
+const NOT_IN_VALUE = /[^\t\x20-\x7e\x80-\xff]/;
 
 let dateSecond = 0;
 let date = "";
@@ -65,7 +65,7 @@ export class PlainResponse {
     for (let at = 0; at < list.length; at += 2) {
       const name = list[at] ?? "";
       const value = list[at + 1] ?? "";
-      if (notInValue.test(value)) throw new TypeError(`invalid character in header ${name}`);
+      if (NOT_IN_VALUE.test(value)) throw new TypeError(`invalid character in header ${name}`);
       head += `${name}: ${value}\r\n`;
       if (name === "connection") this.#isLast = true;
     }
@@ -89,7 +89,7 @@ export class PlainResponse {
     const { socket } = this;
     if (!socket.writable) this.#onClose?.();
     else if (typeof body === "string") socket.write(this.#head + body, this.#onClose);
-    else if (body.length <= joinedBytesMax) {
+    else if (body.length <= JOINED_BYTES_MAX) {
       socket.write(this.#head + toText(body), "latin1", this.#onClose);
     } else {
       socket.cork();

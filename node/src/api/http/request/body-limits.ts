@@ -4,7 +4,7 @@ import { ApiError } from "../../../service/index.ts";
 import type { Route } from "../route.ts";
 
 /** Bodies of routes that take none are read and forgotten up to so many bytes. */
-const ignoredBodyBytesMax = 1024;
+const IGNORED_BODY_BYTES_MAX = 1024;
 
 /** @param route null when none was found */
 export function bodyBytesMax(route: Route | null, limits: LimitsConfig): number {
@@ -15,7 +15,7 @@ export function bodyBytesMax(route: Route | null, limits: LimitsConfig): number 
       return limits.bodyBytesMax;
     case "none":
     case undefined:
-      return ignoredBodyBytesMax;
+      return IGNORED_BODY_BYTES_MAX;
   }
 }
 

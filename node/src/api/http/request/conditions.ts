@@ -54,9 +54,9 @@ export interface ReadConditions {
   readonly ifNoneMatch: EtagList | null;
 }
 
-const etagPattern = /(?:W\/)?"[\x21\x23-\x7e\x80-\xff]*"/;
+const ETAG_PATTERN = /(?:W\/)?"[\x21\x23-\x7e\x80-\xff]*"/;
 const etagListPattern = new RegExp(
-  `^${etagPattern.source}(?:[ \\t]*,[ \\t]*${etagPattern.source})*$`,
+  `^${ETAG_PATTERN.source}(?:[ \\t]*,[ \\t]*${ETAG_PATTERN.source})*$`,
 );
 
 /** @throws ApiError INVALID_HEADER for what is neither `*` nor a list of ETags */
@@ -64,7 +64,7 @@ function readEtagList(header: string, value: string | undefined): EtagList | nul
   if (value === undefined) return null;
   if (value === "*") return value;
   if (!etagListPattern.test(value)) throw reject(header, "must be * or ETags in quotes");
-  return value.match(new RegExp(etagPattern, "g")) ?? [];
+  return value.match(new RegExp(ETAG_PATTERN, "g")) ?? [];
 }
 
 /** null when the read is unconditional. @throws ApiError INVALID_HEADER */

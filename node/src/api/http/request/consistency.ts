@@ -3,12 +3,12 @@ import { headers } from "@kvcluster/protocol";
 import { ApiError, type StaleLimit, type StateAge } from "../../../service/index.ts";
 import type { Query } from "./query.ts";
 
-const maxStalenessMs = 86_400_000;
+const MAX_STALENESS_MS = 86_400_000;
 
 /** null: linearizable, the default. @throws ApiError INVALID_PARAMETER */
 export function readStaleLimit(query: Query): StaleLimit | null {
   const consistency = query.choice("consistency", ["linearizable", "stale"]);
-  const maxAgeMs = query.integer("maxStaleness", 0, maxStalenessMs);
+  const maxAgeMs = query.integer("maxStaleness", 0, MAX_STALENESS_MS);
   if (consistency === "stale") return { maxAgeMs };
   if (maxAgeMs === null) return null;
   throw new ApiError("INVALID_PARAMETER", "maxStaleness needs consistency=stale");

@@ -10,10 +10,10 @@ import { ByteReader, ByteWriter, DecodeError } from "../../../codec/index.ts";
 import { type Revision, toRevision } from "../../../kv/index.ts";
 import { ApiError } from "../../../service/index.ts";
 
-const formatVersion = 1;
-const digestBytes = 12;
+const FORMAT_VERSION = 1;
+const DIGEST_BYTES = 12;
 /** Longest token read: a key of the largest allowed size, and some. */
-const tokenCharsMax = 100_000;
+const TOKEN_CHARS_MAX = 100_000;
 
 /** A range as it was asked for; an empty end means to the last key. */
 export interface ListRange {
@@ -43,13 +43,13 @@ function digest(payload: Uint8Array, scope: TokenScope): Uint8Array {
     .update(list.finish())
     .update(payload)
     .digest()
-    .subarray(0, digestBytes);
+    .subarray(0, DIGEST_BYTES);
 }
 
 /** The token, safe in a URL. */
 export function encodeContinue(point: ContinuePoint, scope: TokenScope): string {
   const payload = new ByteWriter()
-    .u8(formatVersion)
+    .u8(FORMAT_VERSION)
     .u64(point.revision)
     .bytes(point.start)
     .finish();
@@ -63,7 +63,7 @@ function reject(why: string, cause?: unknown): ApiError {
 function decodePayload(payload: Uint8Array): ContinuePoint {
   const reader = new ByteReader(payload);
   const version = reader.u8();
-  if (version !== formatVersion) throw new DecodeError(`unknown version ${version}`);
+  if (version !== FORMAT_VERSION) throw new DecodeError(`unknown version ${version}`);
   const revision = toRevision(reader.u64());
   const start = reader.bytes();
   reader.end();
@@ -76,13 +76,13 @@ function isInside(key: Uint8Array, { start, end }: ListRange): boolean {
 
 /** @throws ApiError INVALID_CONTINUE */
 export function decodeContinue(token: string, scope: TokenScope): ContinuePoint {
-  if (token.length > tokenCharsMax || !/^[A-Za-z0-9_-]+$/.test(token)) {
+  if (token.length > TOKEN_CHARS_MAX || !/^[A-Za-z0-9_-]+$/.test(token)) {
     throw reject("is not one of this API");
   }
   const bytes = Buffer.from(token, "base64url");
-  const payload = bytes.subarray(0, Math.max(0, bytes.length - digestBytes));
+  const payload = bytes.subarray(0, Math.max(0, bytes.length - DIGEST_BYTES));
   // Re-encoding shows bits beyond the last byte, which base64 decoders pass over.
-  if (bytes.length <= digestBytes || bytes.toString("base64url") !== token) {
+  if (bytes.length <= DIGEST_BYTES || bytes.toString("base64url") !== token) {
     throw reject("is damaged");
   }
   if (Buffer.compare(bytes.subarray(payload.length), digest(payload, scope)) !== 0) {

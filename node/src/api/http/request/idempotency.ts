@@ -4,7 +4,7 @@ import { ApiError, type Caller } from "../../../service/index.ts";
 import type { Target } from "./target.ts";
 
 /** In quotes, as the IETF's draft has it, or a plain word, as most clients send it. */
-const keyPattern = /^(?:"([\x20\x21\x23-\x5b\x5d-\x7e]{1,128})"|([\w.:~+/=-]{1,128}))$/;
+const KEY_PATTERN = /^(?:"([\x20\x21\x23-\x5b\x5d-\x7e]{1,128})"|([\w.:~+/=-]{1,128}))$/;
 
 const noKey: Pick<Caller, "idempotency"> = {};
 
@@ -21,7 +21,7 @@ export function readIdempotency(
 ): Pick<Caller, "idempotency"> {
   const header = headers["idempotency-key"];
   if (header === undefined) return noKey;
-  const found = keyPattern.exec(String(header));
+  const found = KEY_PATTERN.exec(String(header));
   const key = found?.[1] ?? found?.[2];
   if (key === undefined) {
     const rule = "1 to 128 characters in quotes, or letters, digits and any of . _ : ~ + / = -";

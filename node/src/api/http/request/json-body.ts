@@ -32,10 +32,11 @@ export interface PartsLimit {
   readonly tooMany: () => ApiError;
 }
 
-const defaultPartsMax = 1024;
+const DEFAULT_PARTS_MAX = 1024;
 const defaultLimit: PartsLimit = {
-  partsMax: defaultPartsMax,
-  tooMany: () => new ApiError("BODY_TOO_LARGE", `the body has more than ${defaultPartsMax} parts`),
+  partsMax: DEFAULT_PARTS_MAX,
+  tooMany: () =>
+    new ApiError("BODY_TOO_LARGE", `the body has more than ${DEFAULT_PARTS_MAX} parts`),
 };
 
 /** Where the string that begins at `start` ends. */
@@ -52,7 +53,7 @@ function endOfString(body: Buffer, start: number): number {
 }
 
 /** Brackets and braces that can be open at a place. The deepest transaction has 11. */
-const depthMax = 16;
+const DEPTH_MAX = 16;
 
 /**
  * Counts before parsing: a document of a few megabytes can have millions of parts, which take
@@ -75,8 +76,8 @@ function checkParts(body: Buffer, { partsMax, tooMany }: PartsLimit): void {
     else if (char === 0x2c) parts += 1;
     if (parts > partsMax) throw tooMany();
   }
-  if (deepest <= depthMax) return;
-  throw new ApiError("BODY_TOO_LARGE", `the body is nested more than ${depthMax} deep`);
+  if (deepest <= DEPTH_MAX) return;
+  throw new ApiError("BODY_TOO_LARGE", `the body is nested more than ${DEPTH_MAX} deep`);
 }
 
 /** A reader of one kind of body; compiles its schema once. */

@@ -10,11 +10,11 @@ export function keyFromPath(encoded: string | null): Uint8Array {
   return key;
 }
 
-const base64Pattern = /^[A-Za-z0-9+/]*={0,2}$/;
+const BASE64_PATTERN = /^[A-Za-z0-9+/]*={0,2}$/;
 
 /** Strict base64 with padding; null for anything else. */
 export function decodeBase64(text: string): Uint8Array | null {
-  if (text.length % 4 !== 0 || !base64Pattern.test(text)) return null;
+  if (text.length % 4 !== 0 || !BASE64_PATTERN.test(text)) return null;
   return Buffer.from(text, "base64");
 }
 

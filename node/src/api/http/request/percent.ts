@@ -1,8 +1,8 @@
 /** Percent-decoding to bytes. Keys are bytes, so nothing here goes through a string's UTF-8. */
 
-const percent = 0x25;
-const plus = 0x2b;
-const space = 0x20;
+const PERCENT = 0x25;
+const PLUS = 0x2b;
+const SPACE = 0x20;
 
 function hexValue(code: number): number {
   if (code >= 0x30 && code <= 0x39) return code - 0x30;
@@ -24,14 +24,14 @@ export function decodePercent(text: string, plusIsSpace: boolean): Buffer | null
   for (let at = 0; at < text.length; at += 1) {
     const code = text.charCodeAt(at);
     let byte = code;
-    if (code === percent) {
+    if (code === PERCENT) {
       const high = hexValue(text.charCodeAt(at + 1));
       const low = hexValue(text.charCodeAt(at + 2));
       if (high < 0 || low < 0) return null;
       byte = high * 16 + low;
       at += 2;
-    } else if (code === plus && plusIsSpace) {
-      byte = space;
+    } else if (code === PLUS && plusIsSpace) {
+      byte = SPACE;
     }
     bytes[length] = byte;
     length += 1;

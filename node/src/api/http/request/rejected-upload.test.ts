@@ -3,9 +3,9 @@ import { once } from "node:events";
 import { test } from "node:test";
 import { setImmediate } from "node:timers/promises";
 import { promisify } from "node:util";
-import { host, listen } from "../../../../testing/api/http/wire.ts";
+import { HOST, listen } from "../../../../testing/api/http/wire.ts";
 
-const uploadBytes = 8_000_000;
+const UPLOAD_BYTES = 8_000_000;
 
 for (const [what, expected] of [
   ["too large", 413],
@@ -16,8 +16,8 @@ for (const [what, expected] of [
     await using wire = await on.open();
     wire.socket.pause();
     const token = expected === 401 ? [] : [on.auth];
-    wire.send("PUT /v1/kv/a HTTP/1.1", host, ...token, `Content-Length: ${uploadBytes}`);
-    if (!wire.socket.write(Buffer.alloc(uploadBytes))) await once(wire.socket, "drain");
+    wire.send("PUT /v1/kv/a HTTP/1.1", HOST, ...token, `Content-Length: ${UPLOAD_BYTES}`);
+    if (!wire.socket.write(Buffer.alloc(UPLOAD_BYTES))) await once(wire.socket, "drain");
     wire.socket.resume();
     await wire.untilClosed();
     assert.deepEqual(wire.statuses, [expected]);
@@ -27,10 +27,10 @@ for (const [what, expected] of [
 test("nothing is done for a request that follows a rejected upload", async () => {
   await using on = await listen("--limits.valueBytesMax=10");
   await using wire = await on.open();
-  wire.send("PUT /v1/kv/a HTTP/1.1", host, on.auth, "Content-Length: 100000");
+  wire.send("PUT /v1/kv/a HTTP/1.1", HOST, on.auth, "Content-Length: 100000");
   await wire.until(1);
   wire.socket.write(Buffer.alloc(100_000));
-  wire.send("PUT /v1/kv/a HTTP/1.1", host, on.auth, "Content-Length: 0");
+  wire.send("PUT /v1/kv/a HTTP/1.1", HOST, on.auth, "Content-Length: 0");
   await wire.untilClosed();
   assert.deepEqual(wire.statuses, [413]);
   assert.equal(on.api.node.memory.proposals, 0);
@@ -41,7 +41,7 @@ test("a rejected upload that never ends is cut", async () => {
   await using wire = await on.open();
   // Such a client doesn't close its side when the server has closed its own.
   wire.socket.allowHalfOpen = true;
-  wire.send("PUT /v1/kv/a HTTP/1.1", host, "Content-Length: 100000");
+  wire.send("PUT /v1/kv/a HTTP/1.1", HOST, "Content-Length: 100000");
   await wire.until(1);
   assert.deepEqual(wire.statuses, [401]);
   const { server } = on.api.server.app;

@@ -1,7 +1,7 @@
 /** Ids of requests: what a client gave, or one of our own. */
 import { randomBytes } from "node:crypto";
 import type { IncomingHttpHeaders } from "node:http";
-import { requestIdPattern } from "@kvcluster/protocol";
+import { REQUEST_ID_PATTERN } from "@kvcluster/protocol";
 
 /** Ids of requests that bring none: unique over restarts, and cheap. */
 export function requestIds(): (request: { readonly headers: IncomingHttpHeaders }) => string {
@@ -9,7 +9,7 @@ export function requestIds(): (request: { readonly headers: IncomingHttpHeaders 
   let count = 0;
   return (request) => {
     const given = request.headers["x-request-id"];
-    if (typeof given === "string" && requestIdPattern.test(given)) return given;
+    if (typeof given === "string" && REQUEST_ID_PATTERN.test(given)) return given;
     count += 1;
     return `${life}-${count.toString(36)}`;
   };

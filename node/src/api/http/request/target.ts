@@ -4,10 +4,10 @@
  */
 
 /** Below it, the browser's own routes: whatever the console calls its pages and their state. */
-export const consolePath = "/console";
-const keyPrefix = "/v1/kv/";
+export const CONSOLE_PATH = "/console";
+const KEY_PREFIX = "/v1/kv/";
 /** The path under which the single-key routes are registered, as the OpenAPI document names it. */
-export const keyRoutePath = "/v1/kv/{key}";
+export const KEY_ROUTE_PATH = "/v1/kv/{key}";
 
 /** A request target in parts, all as they came. */
 export interface Target {
@@ -33,11 +33,11 @@ export function splitTarget(url: string): Target {
   const at = target.indexOf("?");
   const path = at === -1 ? target : target.slice(0, at);
   const query = at === -1 ? "" : target.slice(at + 1);
-  if (path.startsWith(keyPrefix)) {
-    return { route: keyRoutePath, key: path.slice(keyPrefix.length), query };
+  if (path.startsWith(KEY_PREFIX)) {
+    return { route: KEY_ROUTE_PATH, key: path.slice(KEY_PREFIX.length), query };
   }
-  if (path === consolePath || path.startsWith(`${consolePath}/`)) {
-    return { route: consolePath, key: path.slice(consolePath.length + 1), query: "" };
+  if (path === CONSOLE_PATH || path.startsWith(`${CONSOLE_PATH}/`)) {
+    return { route: CONSOLE_PATH, key: path.slice(CONSOLE_PATH.length + 1), query: "" };
   }
   return { route: path === "" ? "/" : path, key: null, query };
 }

@@ -13,7 +13,7 @@ export type Lazy<T> = T extends JsonKey
     : T;
 
 /** A piece is complete with so many characters. */
-const pieceChars = 131_072;
+const PIECE_CHARS = 131_072;
 
 function* textsOf(part: unknown): Generator<string, void> {
   if (typeof part === "function") {
@@ -49,7 +49,7 @@ export async function jsonPieces<T>(
   while (!isLast) {
     const piece = await turns.run(() => {
       let text = "";
-      while (!isLast && text.length < pieceChars) {
+      while (!isLast && text.length < PIECE_CHARS) {
         const next = texts.next();
         if (next.done === true) isLast = true;
         else text += next.value;

@@ -3,8 +3,8 @@ import {
   type ErrorCode,
   errorInfo,
   formatEtag,
+  PROBLEM_MEDIA_TYPE,
   type Problem,
-  problemMediaType,
   problemType,
 } from "@kvcluster/protocol";
 import { ApiError, codeOf, toApiError } from "../../../service/index.ts";
@@ -40,13 +40,13 @@ export function errorOf(error: unknown, route: Route | null): ApiError {
 }
 
 /** After which a 503 is worth another try: about an election. */
-const retryAfterMs = 1000;
+const RETRY_AFTER_MS = 1000;
 
 function problemHeaders({ code, extras }: ApiError, clusterId: string | null): string[] {
   const { status } = errorInfo(code);
-  const list = ["content-type", problemMediaType, "cache-control", "no-store"];
+  const list = ["content-type", PROBLEM_MEDIA_TYPE, "cache-control", "no-store"];
   if (status === 503 || status === 429) {
-    list.push("retry-after", String(Math.ceil((extras.waitMs ?? retryAfterMs) / 1000)));
+    list.push("retry-after", String(Math.ceil((extras.waitMs ?? RETRY_AFTER_MS) / 1000)));
   }
   const challenge = challengeFor(code);
   if (challenge !== null) list.push("www-authenticate", challenge);

@@ -3,7 +3,7 @@ import { EventEmitter } from "node:events";
 import { createServer, type ServerResponse } from "node:http";
 import { type AddressInfo, connect, type Socket } from "node:net";
 import { test } from "node:test";
-import { ResponseLimits, requestsAheadMax } from "./response-limits.ts";
+import { REQUESTS_AHEAD_MAX, ResponseLimits } from "./response-limits.ts";
 
 const LARGE = 100_000;
 const GRACE_MS = 60_000;
@@ -90,7 +90,7 @@ test("a connection that is gone gives all its room back, once", async () => {
 });
 
 test("requests sent ahead on one connection are limited", async () => {
-  using connection = await connectionWith(requestsAheadMax + 2);
+  using connection = await connectionWith(REQUESTS_AHEAD_MAX + 2);
   const { socket, responses } = connection;
   const limits = new ResponseLimits(LARGE, GRACE_MS);
   for (const response of responses.slice(0, -1)) limits.admit(socket, response);

@@ -8,11 +8,11 @@ import type { Socket } from "node:net";
 import { ApiError } from "../../../service/index.ts";
 
 /** Answers up to this are bounded by the number of connections alone. */
-const smallBytes = 65_536;
+const SMALL_BYTES = 65_536;
 /** Requests sent ahead on one connection: all of one chunk would be in memory at once. */
-export const requestsAheadMax = 16;
+export const REQUESTS_AHEAD_MAX = 16;
 /** 64 KiB a second. Else a client that sends a byte now and then could keep a response waiting. */
-const slowestBytesPerMs = 64;
+const SLOWEST_BYTES_PER_MS = 64;
 
 /** A response. It closes when its client's connection has taken it, or is gone. */
 interface Closing {
@@ -51,8 +51,8 @@ export class ResponseLimits {
     // Else the connection is busy with the response to an earlier request.
     if (response.socket !== null) return;
     const held = this.#heldBy(socket);
-    if (held.ahead >= requestsAheadMax) {
-      const detail = `${requestsAheadMax} requests of this connection wait for their responses`;
+    if (held.ahead >= REQUESTS_AHEAD_MAX) {
+      const detail = `${REQUESTS_AHEAD_MAX} requests of this connection wait for their responses`;
       throw new ApiError("OVERLOADED", detail);
     }
     held.ahead += 1;
@@ -62,12 +62,12 @@ export class ResponseLimits {
   }
 
   /**
-   * Takes room for a response until its client has taken it; one at least has room. A client that is
-   * too slow loses its connection.
+   * Takes room for a response until its client has taken it; one at least has room. A client that
+   * is too slow loses its connection.
    * @throws ApiError OVERLOADED
    */
   hold(socket: Socket, response: Closing, bytes: number): void {
-    if (bytes <= smallBytes || socket.destroyed) return;
+    if (bytes <= SMALL_BYTES || socket.destroyed) return;
     if (this.#bytes > 0 && this.#bytes + bytes > this.#bytesMax) {
       const detail = `${this.#bytes} bytes of responses wait to be read (limits.responseBytesMax)`;
       throw new ApiError("OVERLOADED", detail);
@@ -75,7 +75,7 @@ export class ResponseLimits {
     const held = this.#heldBy(socket);
     this.#bytes += bytes;
     held.bytes += bytes;
-    const cutAfterMs = this.#graceMs + held.bytes / slowestBytesPerMs;
+    const cutAfterMs = this.#graceMs + held.bytes / SLOWEST_BYTES_PER_MS;
     const cut = setTimeout(() => socket.destroy(), cutAfterMs).unref();
     response.once("close", () => {
       clearTimeout(cut);

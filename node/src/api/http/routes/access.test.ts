@@ -3,12 +3,12 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { AccessRules } from "@kvcluster/protocol";
 import { makeApi, problemOf, type TestApi } from "../../../../testing/api/http/api.ts";
-import { issuer, makeDirectory } from "../../../../testing/auth/auth.ts";
+import { ISSUER, makeDirectory } from "../../../../testing/auth/auth.ts";
 
 const policies = [
   {
     name: "shop",
-    match: { iss: issuer, sub: "shop:*" },
+    match: { iss: ISSUER, sub: "shop:*" },
     grants: [
       { prefix: "shop/", verbs: ["read", "write"] },
       { prefix: "config/", verbs: ["read"] },
@@ -16,7 +16,7 @@ const policies = [
   },
   {
     name: "operators",
-    match: { iss: issuer, groups: ["sre", "db"] },
+    match: { iss: ISSUER, groups: ["sre", "db"] },
     grants: [{ prefix: "", verbs: ["read", "write", "admin"] }],
   },
 ];
@@ -93,12 +93,12 @@ test("a subject without an issuer is rejected where it could be of several", asy
 test("tokens of an issuer without a key may do nothing, whatever policies say", async () => {
   using directory = makeDirectory();
   const gone = "https://gone.test";
-  const both = { ...policies[0], match: { iss: [issuer, gone] } };
+  const both = { ...policies[0], match: { iss: [ISSUER, gone] } };
   const file = directory.write("policies.yaml", JSON.stringify({ policies: [both] }));
   await using api = await makeApi(`--auth.policiesFile=${file}`);
   const warningFor = async (iss: string): Promise<string | undefined> =>
     (await rulesOf(api, { as: JSON.stringify({ iss }) })).policies[0]?.warning;
-  assert.equal(await warningFor(issuer), undefined);
+  assert.equal(await warningFor(ISSUER), undefined);
   assert.match((await warningFor(gone)) ?? "", /no key for tokens of https:\/\/gone\.test/);
 });
 

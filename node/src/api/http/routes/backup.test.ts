@@ -3,10 +3,10 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { test } from "node:test";
 import { crc32 } from "node:zlib";
-import { backupEndBytes, isBackupEnd } from "@kvcluster/protocol";
+import { BACKUP_END_BYTES, isBackupEnd } from "@kvcluster/protocol";
 import { makeApi, problemOf, type TestApi, until } from "../../../../testing/api/http/api.ts";
 
-const url = "/v1/maintenance/snapshot";
+const URL = "/v1/maintenance/snapshot";
 
 async function fill(api: TestApi, keys: number): Promise<void> {
   for (let i = 0; i < keys; i += 1) {
@@ -17,7 +17,7 @@ async function fill(api: TestApi, keys: number): Promise<void> {
 test("a backup is the header, the store's chunks and an end with totals", async () => {
   await using api = await makeApi();
   await fill(api, 50);
-  const response = await api.send({ url });
+  const response = await api.send({ url: URL });
   assert.equal(response.headers["x-kv-revision"], "50");
   const bytes = response.rawPayload;
   assert.equal(bytes.toString("latin1", 0, 9), "KVBACKUP\x01");
@@ -31,7 +31,7 @@ test("a backup is the header, the store's chunks and an end with totals", async 
     at += 4 + length;
     chunks += 1;
   }
-  assert.equal(at + backupEndBytes, bytes.length);
+  assert.equal(at + BACKUP_END_BYTES, bytes.length);
   const totals = { bytes: at, crc: crc32(bytes.subarray(0, at)) };
   assert.ok(isBackupEnd(bytes.subarray(at), totals));
   assert.ok(chunks >= 3, `${chunks} chunks`);
@@ -45,7 +45,7 @@ test("a backup begins after a read barrier, so it has all writes acknowledged be
   const barriers = memory.barriers;
   const caughtUp = Promise.withResolvers<void>();
   memory.gate = caughtUp.promise;
-  const backup = api.send({ url });
+  const backup = api.send({ url: URL });
   await until(() => memory.barriers > barriers || api.node.openSnapshots > 0);
   assert.equal(api.node.openSnapshots, 0, "the state was read before the barrier");
   caughtUp.resolve();
@@ -56,8 +56,8 @@ test("without a leader a backup fails, unless a stale one is asked for", async (
   await using api = await makeApi("--limits.snapshotStreamsMax=1");
   await fill(api, 1);
   api.node.memory.reject("NO_LEADER");
-  assert.equal(problemOf(await api.send({ url })).code, "NO_LEADER");
-  const stale = await api.send({ url: `${url}?consistency=stale` });
+  assert.equal(problemOf(await api.send({ url: URL })).code, "NO_LEADER");
+  const stale = await api.send({ url: `${URL}?consistency=stale` });
   assert.equal(stale.statusCode, 200);
   assert.equal(stale.headers["x-kv-staleness"], "0");
 });
@@ -65,7 +65,7 @@ test("without a leader a backup fails, unless a stale one is asked for", async (
 test("a stale backup fails and names salvage rather than omitting entries of the log", async () => {
   await using api = await makeApi("--limits.snapshotStreamsMax=1");
   await fill(api, 1);
-  const stale = { url: `${url}?consistency=stale` };
+  const stale = { url: `${URL}?consistency=stale` };
   api.node.memory.unappliedEntries = 2;
   assert.equal((await api.send(stale)).statusCode, 200, "with a leader, the node catches up");
   api.node.memory.reject("NO_LEADER");
@@ -80,7 +80,7 @@ test("a backup that can't be finished breaks the connection instead of ending", 
   await fill(api, 50);
   const address = await api.server.listen("127.0.0.1:0");
   api.node.snapshotChunksMax = 2;
-  const response = await fetch(`http://${address}${url}`, {
+  const response = await fetch(`http://${address}${URL}`, {
     headers: { authorization: api.bearer() },
   });
   assert.equal(response.status, 200);
@@ -99,7 +99,7 @@ test("a client that leaves before its backup begins keeps no stream and no state
   const connected = once(api.server.app.server, "connection");
   const leaving = new AbortController();
   const headers = { authorization: api.bearer() };
-  const backup = fetch(`http://${address}${url}`, { headers, signal: leaving.signal });
+  const backup = fetch(`http://${address}${URL}`, { headers, signal: leaving.signal });
   const [socket] = await connected;
   await until(() => memory.barriers > barriers);
   const closed = once(socket, "close");
@@ -109,5 +109,5 @@ test("a client that leaves before its backup begins keeps no stream and no state
   caughtUp.resolve();
   await until(() => api.server.inFlight === 0);
   assert.equal(api.node.openSnapshots, 0);
-  assert.equal((await api.send({ url })).statusCode, 200);
+  assert.equal((await api.send({ url: URL })).statusCode, 200);
 });

@@ -59,7 +59,7 @@ async function respondToTransfer(call: Call): Promise<Response> {
 }
 
 async function respondToDrain({ caller, service, query }: Call): Promise<Response> {
-  const durationMs = query.integer("duration", 1, drainMsMax);
+  const durationMs = query.integer("duration", 1, DRAIN_MS_MAX);
   return jsonResponse({ leader: await service.cluster.drain(caller, durationMs) });
 }
 
@@ -67,7 +67,7 @@ const askToDrain = memberQuestion(leaderResponseSchema);
 
 async function respondToDrainMember(call: Call): Promise<Response> {
   const { caller, service, query } = call;
-  const durationMs = query.integer("duration", 1, drainMsMax);
+  const durationMs = query.integer("duration", 1, DRAIN_MS_MAX);
   const path = `/v1/cluster/drain${durationMs === null ? "" : `?duration=${durationMs}`}`;
   const request = { method: "POST", path, responseMsMax: Math.ceil(caller.deadlineMs) } as const;
   const ask = async (member: MemberAddress): Promise<LeaderResponse["leader"]> =>
@@ -79,7 +79,7 @@ async function respondToDrainMember(call: Call): Promise<Response> {
 }
 
 /** Longest drain that ends by itself. */
-const drainMsMax = 3_600_000;
+const DRAIN_MS_MAX = 3_600_000;
 
 const memberParameter: ParameterDoc = {
   name: "id",

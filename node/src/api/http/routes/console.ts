@@ -8,7 +8,7 @@ import { promisify } from "node:util";
 import { gunzip } from "node:zlib";
 import type { SignInIssuer } from "@kvcluster/protocol";
 import { ApiError } from "../../../service/index.ts";
-import { consolePath } from "../request/target.ts";
+import { CONSOLE_PATH } from "../request/target.ts";
 import { type Call, jsonResponse, type Response, type Route } from "../route.ts";
 
 /** `scripts/console-bundle.ts` writes it: beside the bundles of a node, or beside its sources. */
@@ -97,11 +97,11 @@ function choose(known: Files, path: string): readonly [string, StoredFile] {
 }
 
 /** Where the page learns at which issuers people can sign in. */
-const issuersName = "issuers.json";
+const ISSUERS_NAME = "issuers.json";
 
 async function respondToFile({ key, headers, service }: Call): Promise<Response> {
   const { issuers } = service.facts;
-  if (key === issuersName) return jsonResponse(issuers, 200, securityHeaders);
+  if (key === ISSUERS_NAME) return jsonResponse(issuers, 200, securityHeaders);
   files ??= readFiles();
   const [name, file] = choose(await files, key ?? "");
   const takesGzip = /\bgzip\b/.test(String(headers["accept-encoding"] ?? ""));
@@ -127,7 +127,7 @@ async function respondToFile({ key, headers, service }: Call): Promise<Response>
 export const consoleRoutes: readonly Route[] = [
   {
     method: "GET",
-    path: consolePath,
+    path: CONSOLE_PATH,
     access: "public",
     body: "none",
     mutates: false,

@@ -16,7 +16,7 @@ import { memberQuestion } from "../ask-member.ts";
 import { timeoutParameters } from "../parameter-docs.ts";
 import { type Call, jsonResponse, type ParameterDoc, type Response, type Route } from "../route.ts";
 
-const historyPath = "/v1/cluster/history";
+const HISTORY_PATH = "/v1/cluster/history";
 
 const askMember = memberQuestion(clusterHistorySchema);
 
@@ -24,28 +24,28 @@ async function respondToHistory({ caller, service, query }: Call): Promise<Respo
   const everyMs = query.integer("every", 0, Number.MAX_SAFE_INTEGER) ?? 0;
   const sinceMs = query.integer("since", 0, Number.MAX_SAFE_INTEGER) ?? 0;
   const isOwn = query.flag("own");
-  const path = `${historyPath}?own=true&every=${everyMs}&since=${sinceMs}`;
+  const path = `${HISTORY_PATH}?own=true&every=${everyMs}&since=${sinceMs}`;
   const ask = async (member: MemberAddress): Promise<readonly MemberHistory[]> =>
     (await askMember(member, { path })).members;
   const request = { everyMs, sinceMs, ask: isOwn ? null : ask };
   return jsonResponse(await service.cluster.history(caller, request));
 }
 
-const watchesPath = "/v1/cluster/watches";
+const WATCHES_PATH = "/v1/cluster/watches";
 const askWatches = memberQuestion(clusterWatchesSchema);
 
 async function respondToWatches({ caller, service, query }: Call): Promise<Response> {
   const ask = async (member: MemberAddress): Promise<readonly MemberWatches[]> =>
-    (await askWatches(member, { path: `${watchesPath}?own=true` })).members;
+    (await askWatches(member, { path: `${WATCHES_PATH}?own=true` })).members;
   return jsonResponse(await service.cluster.watches(caller, query.flag("own") ? null : ask));
 }
 
-const securityPath = "/v1/cluster/security";
+const SECURITY_PATH = "/v1/cluster/security";
 const askSecurity = memberQuestion(clusterSecuritySchema);
 
 async function respondToSecurity({ caller, service, query }: Call): Promise<Response> {
   const ask = async (member: MemberAddress): Promise<readonly MemberSecurity[]> =>
-    (await askSecurity(member, { path: `${securityPath}?own=true` })).members;
+    (await askSecurity(member, { path: `${SECURITY_PATH}?own=true` })).members;
   return jsonResponse(await service.security.members(caller, query.flag("own") ? null : ask));
 }
 
@@ -59,7 +59,7 @@ const ownParameter: ParameterDoc = {
 export const historyRoutes: readonly Route[] = [
   {
     method: "GET",
-    path: watchesPath,
+    path: WATCHES_PATH,
     access: "member",
     body: "none",
     mutates: false,
@@ -74,7 +74,7 @@ export const historyRoutes: readonly Route[] = [
   },
   {
     method: "GET",
-    path: securityPath,
+    path: SECURITY_PATH,
     access: "member",
     body: "none",
     mutates: false,
@@ -89,7 +89,7 @@ export const historyRoutes: readonly Route[] = [
   },
   {
     method: "GET",
-    path: historyPath,
+    path: HISTORY_PATH,
     access: "member",
     body: "none",
     mutates: false,

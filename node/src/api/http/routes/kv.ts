@@ -3,8 +3,8 @@ import {
   deleteResponseSchema,
   formatEtag,
   headers,
-  leaseTtlMsMax,
-  leaseTtlMsMin,
+  LEASE_TTL_MS_MAX,
+  LEASE_TTL_MS_MIN,
   putResponseSchema,
 } from "@kvcluster/protocol";
 import type { PutOperation } from "../../../kv/index.ts";
@@ -18,7 +18,7 @@ import {
 } from "../request/conditions.ts";
 import { ageHeaders, readRevision, readStaleLimit } from "../request/consistency.ts";
 import { keyFromPath } from "../request/key-input.ts";
-import { keyRoutePath } from "../request/target.ts";
+import { KEY_ROUTE_PATH } from "../request/target.ts";
 import type { Call, ParameterDoc, PlainResponse, Response, Route } from "../route.ts";
 import { leaseOfPut } from "./leases.ts";
 
@@ -104,7 +104,7 @@ async function respondToPut(call: Call): Promise<Response> {
     condition: writeCondition(call.headers, service.facts.clusterId()),
     ...readLease(call),
   } as const;
-  const ttlMs = call.query.integer("ttl", leaseTtlMsMin, leaseTtlMsMax);
+  const ttlMs = call.query.integer("ttl", LEASE_TTL_MS_MIN, LEASE_TTL_MS_MAX);
   const result =
     ttlMs === null
       ? await service.keys.write(caller, put)
@@ -161,7 +161,7 @@ const leaseParameters: readonly ParameterDoc[] = [
 
 const get: Route = {
   method: "GET",
-  path: keyRoutePath,
+  path: KEY_ROUTE_PATH,
   access: "read",
   body: "none",
   mutates: false,
@@ -185,7 +185,7 @@ export const kvRoutes: readonly Route[] = [
   },
   {
     method: "PUT",
-    path: keyRoutePath,
+    path: KEY_ROUTE_PATH,
     access: "write",
     body: "value",
     mutates: true,
@@ -201,7 +201,7 @@ export const kvRoutes: readonly Route[] = [
   },
   {
     method: "DELETE",
-    path: keyRoutePath,
+    path: KEY_ROUTE_PATH,
     access: "write",
     body: "none",
     mutates: true,

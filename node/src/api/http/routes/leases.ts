@@ -16,7 +16,7 @@ import { type Call, jsonResponse, type ParameterDoc, type Response, type Route }
 const readRequest = jsonReader(leaseRequestSchema);
 
 /** Leases of one page. */
-const pageMax = 1000;
+const PAGE_MAX = 1000;
 
 /** @throws ApiError INVALID_PARAMETER */
 export function leaseFromText(text: string, where: string): bigint {
@@ -48,9 +48,9 @@ async function respondToGrant(call: Call): Promise<Response> {
 async function respondToList({ caller, service, query }: Call): Promise<Response> {
   const from = query.text("from");
   const first = from === null ? 1n : leaseFromText(from, "parameter from");
-  const found = await service.leases.list(caller, first, pageMax + 1);
-  const leases = found.slice(0, pageMax).map(({ id, ttlMs }) => ({ id: String(id), ttlMs }));
-  const next = found[pageMax];
+  const found = await service.leases.list(caller, first, PAGE_MAX + 1);
+  const leases = found.slice(0, PAGE_MAX).map(({ id, ttlMs }) => ({ id: String(id), ttlMs }));
+  const next = found[PAGE_MAX];
   return jsonResponse(next === undefined ? { leases } : { leases, next: String(next.id) });
 }
 

@@ -77,15 +77,15 @@ function nextPlace({ rows, groups, more }: RangePage): Uint8Array | null {
 }
 
 /** The search for a much longer one takes quadratic time: a page would hold up the event loop. */
-const delimiterBytesMax = 64;
+const DELIMITER_BYTES_MAX = 64;
 
 /** @throws ApiError INVALID_PARAMETER */
 function readDelimiter(query: Query): Uint8Array | null {
   const delimiter = query.key("delimiter");
   if (delimiter === null) return null;
   if (delimiter.length === 0) throw new ApiError("INVALID_PARAMETER", "delimiter is empty");
-  if (delimiter.length > delimiterBytesMax) {
-    const detail = `delimiter has ${delimiter.length} bytes, the limit is ${delimiterBytesMax}`;
+  if (delimiter.length > DELIMITER_BYTES_MAX) {
+    const detail = `delimiter has ${delimiter.length} bytes, the limit is ${DELIMITER_BYTES_MAX}`;
     throw new ApiError("INVALID_PARAMETER", detail);
   }
   if (!query.has("prefix")) {

@@ -32,7 +32,7 @@ import { toItem } from "./ranges.ts";
 const readTransaction = jsonReader(transactionRequestSchema);
 
 /** The object of an operation with its fields, of which the largest kind has eight. */
-const partsOfOperation = 9;
+const PARTS_OF_OPERATION = 9;
 
 function toRange(json: JsonRange, where: string): KeyRange {
   const { end, endBase64, prefix = false } = json;
@@ -154,7 +154,7 @@ async function respondToTransaction(call: Call): Promise<Response> {
   const { batchOperationsMax } = call.limits;
   const json = readTransaction(call, {
     // As many operations as the service takes at all levels.
-    partsMax: 8 + 4 * batchOperationsMax * partsOfOperation,
+    partsMax: 8 + 4 * batchOperationsMax * PARTS_OF_OPERATION,
     tooMany: () => batchTooLarge(batchOperationsMax),
   });
   const transaction = toTransaction(json, "");

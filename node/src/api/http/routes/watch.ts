@@ -29,24 +29,24 @@ import { readRange, toItem } from "./ranges.ts";
  * A quiet watch says how far it is so often. It keeps proxies from closing the connection, and the
  * token is checked again each time.
  */
-const progressMs = 5_000;
+const PROGRESS_MS = 5_000;
 /**
  * Texts of changes that several watchers may want are kept up to this length. Longer ones are
  * written at once, and need room until then.
  */
-const smallCharsMax = 8_192;
+const SMALL_CHARS_MAX = 8_192;
 /** All texts that are kept, with their changes: the latest ones. */
-const keptBytesMax = 4 * 2 ** 20;
+const KEPT_BYTES_MAX = 4 * 2 ** 20;
 /** What a change takes beside its text. */
-const changeBytes = 512;
+const CHANGE_BYTES = 512;
 /** Texts that are made at a time: each may need a large value, encrypted and not. */
-const makingMax = 16;
+const MAKING_MAX = 16;
 
 function eventStart(name: "changes" | "progress", revision: number): string {
   return `id: ${revision}\nevent: ${name}\ndata: {"revision":${revision},"changes":[`;
 }
 
-const eventEnd = "]}\n\n";
+const EVENT_END = "]}\n\n";
 
 function readWatched(query: Query): KeyRange {
   const key = query.key("key");
@@ -68,7 +68,7 @@ function readFrom(query: Query, given: IncomingHttpHeaders): number | null {
 }
 
 function progressOf(revision: number): string {
-  return eventStart("progress", revision) + eventEnd;
+  return eventStart("progress", revision) + EVENT_END;
 }
 
 function isItem(key: KeyOfRange | null): key is KeyOfRange {
@@ -97,7 +97,7 @@ async function describe(change: Change, withPrevious: boolean, turns: ReadTurns)
  * being made waits for the same.
  */
 class Texts {
-  static readonly #making = new PageSlots(makingMax);
+  static readonly #making = new PageSlots(MAKING_MAX);
   readonly #withPrevious: boolean;
   readonly #texts = new WeakMap<Change, Promise<string>>();
   /** Changes whose texts are kept, the oldest first, and what they take. */
@@ -122,8 +122,8 @@ class Texts {
       const text = await Texts.#making.run(Number.POSITIVE_INFINITY, () =>
         describe(change, this.#withPrevious, turns),
       );
-      isKept = text.length <= smallCharsMax;
-      if (isKept) this.#keep(change, text.length + changeBytes);
+      isKept = text.length <= SMALL_CHARS_MAX;
+      if (isKept) this.#keep(change, text.length + CHANGE_BYTES);
       return text;
     } finally {
       if (!isKept) this.#texts.delete(change);
@@ -135,7 +135,7 @@ class Texts {
     this.#kept.set(change, bytes);
     this.#keptBytes += bytes;
     for (const [oldest, taken] of this.#kept) {
-      if (this.#keptBytes <= keptBytesMax) return;
+      if (this.#keptBytes <= KEPT_BYTES_MAX) return;
       this.#kept.delete(oldest);
       this.#texts.delete(oldest);
       this.#keptBytes -= taken;
@@ -159,7 +159,7 @@ async function tryText(
   { texts, response, turns, room }: Output,
 ): Promise<string | number> {
   const text = await texts.of(change, turns);
-  return text.length <= smallCharsMax || room.enter(response, text.length) ? text : text.length;
+  return text.length <= SMALL_CHARS_MAX || room.enter(response, text.length) ? text : text.length;
 }
 
 /** Hundreds of clients may wait for room, so none of them has its text meanwhile. */
@@ -194,10 +194,10 @@ async function sendChanges(changes: readonly Change[], output: Output): Promise<
       throw error;
     }
     if (isLast) {
-      piece += eventEnd;
+      piece += EVENT_END;
       wholeChars = piece.length;
     }
-    if (piece.length <= smallCharsMax && at < changes.length - 1) continue;
+    if (piece.length <= SMALL_CHARS_MAX && at < changes.length - 1) continue;
     await writePiece(response, piece, turns);
     room.leave(response);
     if (response.destroyed) return;
@@ -219,12 +219,12 @@ async function send(
   // So that a client whose connection breaks before the first change knows where it was.
   await writePiece(response, progressOf(watch.from - 1), turns);
   while (!response.destroyed) {
-    if (performance.now() - checkedAt >= progressMs) {
+    if (performance.now() - checkedAt >= PROGRESS_MS) {
       identity = identify();
       service.gate.authorizeVerb({ identity, peer }, "read");
       checkedAt = performance.now();
     }
-    const { changes, revision } = await watch.next({ identity, peer, deadlineMs: progressMs });
+    const { changes, revision } = await watch.next({ identity, peer, deadlineMs: PROGRESS_MS });
     await sendChanges(changes, output);
     const isQuiet = changes.length === 0 && !response.destroyed;
     if (isQuiet) await writePiece(response, progressOf(revision), turns);

@@ -3,7 +3,7 @@
  * it again without a restart.
  * It also remembers the API server's issuer, for the time when it cannot be looked up.
  */
-import { childNames, issuerAnnotation } from "../../names.ts";
+import { childNames, ISSUER_ANNOTATION } from "../../names.ts";
 import type { IssuerView, KubeObject, Observed } from "../../observed.ts";
 import { childMetadata } from "../child-metadata.ts";
 import type { DesiredInputs } from "../inputs.ts";
@@ -18,7 +18,7 @@ export function buildAccessConfigMap(inputs: DesiredInputs): KubeObject {
     apiVersion: "v1",
     kind: "ConfigMap",
     metadata: childMetadata(cluster, childNames(cluster.metadata.name).accessConfigMap, {
-      annotations: isShared ? { [issuerAnnotation]: issuer.issuers.join(" ") } : {},
+      annotations: isShared ? { [ISSUER_ANNOTATION]: issuer.issuers.join(" ") } : {},
     }),
     data: {
       "policies.yaml": `${JSON.stringify(policyFile(inputs), null, 2)}\n`,
@@ -35,7 +35,7 @@ export function buildAccessConfigMap(inputs: DesiredInputs): KubeObject {
 export function knownIssuer({ cluster, issuer, children }: Observed): IssuerView {
   if (issuer.type === "known" && issuer.isPartial !== true) return issuer;
   const live = children.get(`ConfigMap/${childNames(cluster.metadata.name).accessConfigMap}`);
-  const remembered = live?.metadata.annotations?.[issuerAnnotation];
+  const remembered = live?.metadata.annotations?.[ISSUER_ANNOTATION];
   const issuers = remembered?.split(" ") ?? [];
   const data = live?.["data"];
   const jwks = isJsonObject(data) ? data["jwks.json"] : undefined;

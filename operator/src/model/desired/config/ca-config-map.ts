@@ -10,7 +10,7 @@ import type { DesiredInputs } from "../inputs.ts";
 import { valueAt } from "../json.ts";
 import { certificateSecretName, hasTls } from "../tls.ts";
 
-const key = "ca.crt";
+const KEY = "ca.crt";
 
 /** None before the first CA is known. */
 export function caConfigMaps({ cluster, caCerts = "" }: DesiredInputs): readonly KubeObject[] {
@@ -20,7 +20,7 @@ export function caConfigMaps({ cluster, caCerts = "" }: DesiredInputs): readonly
       apiVersion: "v1",
       kind: "ConfigMap",
       metadata: retainedMetadata(cluster, childNames(cluster.metadata.name).caConfigMap),
-      data: { [key]: caCerts },
+      data: { [KEY]: caCerts },
     },
   ];
 }
@@ -30,7 +30,7 @@ type Present = Pick<Observed, "cluster" | "children" | "certificates">;
 /** PEM. Empty: nothing is published yet. */
 function publishedCaCerts({ cluster, children }: Present): string {
   const { caConfigMap } = childNames(cluster.metadata.name);
-  const text = valueAt(children.get(`ConfigMap/${caConfigMap}`), "data", key);
+  const text = valueAt(children.get(`ConfigMap/${caConfigMap}`), "data", KEY);
   return typeof text === "string" ? text : "";
 }
 

@@ -2,18 +2,18 @@
  * What a node is told in its configuration file: everything that is the same for all nodes of the
  * cluster (docs/reference/configuration.md). Name and addresses come from the pod's environment.
  */
-import { keyBytesMaxMax } from "../../api/settings-schema.ts";
+import { KEY_BYTES_MAX_MAX } from "../../api/settings-schema.ts";
 import type { IssuerSpec, KVCluster, SettingsSpec } from "../../api/types.ts";
-import { adminIssuer, paths, ports } from "../../names.ts";
+import { ADMIN_ISSUER, paths, ports } from "../../names.ts";
 import type { IssuerView } from "../../observed.ts";
 import type { JsonObject } from "../json.ts";
 
 /** A node finishes what is in flight for so long at SIGTERM, ms; the pod's grace holds it. */
-export const shutdownGraceMs = 10_000;
+export const SHUTDOWN_GRACE_MS = 10_000;
 
 /** Defaults of the node that must move when a setting beside them does. */
-const tickMsMax = 50;
-const entriesKeptMaxDefault = 100_000;
+const TICK_MS_MAX = 50;
+const ENTRIES_KEPT_MAX_DEFAULT = 100_000;
 
 /** Where a key or key set of a foreign issuer is mounted, below `paths.issuers`. */
 export function issuerFile(issuer: IssuerSpec): string {
@@ -39,8 +39,8 @@ const adminKey: AuthKey = {
   name: "admin",
   algorithm: "HS256",
   file: paths.authSecret,
-  issuer: adminIssuer,
-  audiences: [adminIssuer],
+  issuer: ADMIN_ISSUER,
+  audiences: [ADMIN_ISSUER],
   grants: "trusted",
 };
 
@@ -79,13 +79,13 @@ function foreignKey(spec: IssuerSpec): AuthKey {
   };
 }
 
-const bodyBytesDefault = 4 * 1024 * 1024;
+const BODY_BYTES_DEFAULT = 4 * 1024 * 1024;
 
 /** A batch with one put of the largest value must fit into a body, as base64. */
 function limitsOf({ limits }: SettingsSpec): JsonObject {
   if (limits?.valueBytesMax === undefined) return limits === undefined ? {} : { limits };
-  const longestPut = Math.ceil(((limits.valueBytesMax + keyBytesMaxMax) * 4) / 3) + 1024;
-  return { limits: { ...limits, bodyBytesMax: Math.max(bodyBytesDefault, longestPut) } };
+  const longestPut = Math.ceil(((limits.valueBytesMax + KEY_BYTES_MAX_MAX) * 4) / 3) + 1024;
+  return { limits: { ...limits, bodyBytesMax: Math.max(BODY_BYTES_DEFAULT, longestPut) } };
 }
 
 /** Settings by name, as the node's configuration file nests them. What isn't set is left out. */
@@ -115,16 +115,16 @@ export function nodeConfig(cluster: KVCluster, issuer: IssuerView): JsonObject {
       policiesFile: paths.policies,
       ...settings.auth,
     },
-    timeouts: { shutdownGraceMs },
+    timeouts: { shutdownGraceMs: SHUTDOWN_GRACE_MS },
     raft: {
       // The clock must not be coarser than a heartbeat.
-      tickMs: Math.min(tickMsMax, raft.heartbeatIntervalMs),
+      tickMs: Math.min(TICK_MS_MAX, raft.heartbeatIntervalMs),
       electionTimeoutMs: raft.electionTimeoutMs,
       heartbeatIntervalMs: raft.heartbeatIntervalMs,
     },
     log: {
       entriesKept: raft.entriesKept,
-      entriesKeptMax: Math.max(entriesKeptMaxDefault, raft.entriesKept),
+      entriesKeptMax: Math.max(ENTRIES_KEPT_MAX_DEFAULT, raft.entriesKept),
     },
     peers: { secretFile: paths.peerSecret },
   };

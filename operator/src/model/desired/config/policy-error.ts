@@ -1,14 +1,15 @@
 /**
  * Policies that the nodes would reject although the resource's schema allows them. A node takes a
  * policies file whole or not at all, and does not start with a bad one: one such policy must not
- * shut everybody out, so it is left out and told (node/src/auth/policies/policies.ts has the rules).
+ * shut everybody out, so it is left out and told (node/src/auth/policies/policies.ts has the
+ * rules).
  */
 import type { KVCluster, PolicySpec } from "../../api/types.ts";
 
-const prefixBytesMax = 4096;
-const claimPartsMax = 8;
+const PREFIX_BYTES_MAX = 4096;
+const CLAIM_PARTS_MAX = 8;
 /** YAML takes no longer key on one line. */
-const claimCharactersMax = 1000;
+const CLAIM_CHARACTERS_MAX = 1000;
 
 /** UTF-8 bytes; a pure layer has no TextEncoder. */
 function bytesOf(text: string): number {
@@ -21,21 +22,21 @@ function bytesOf(text: string): number {
   return [...text].reduce((total, character) => total + sizeOf(character), 0);
 }
 
-const prefixFault = `a prefix is not UTF-8 or has more than ${prefixBytesMax} bytes: shorten it`;
+const prefixFault = `a prefix is not UTF-8 or has more than ${PREFIX_BYTES_MAX} bytes: shorten it`;
 
 export function hasUsablePrefix({ prefix }: { readonly prefix: string }): boolean {
-  return prefix.isWellFormed() && bytesOf(prefix) <= prefixBytesMax;
+  return prefix.isWellFormed() && bytesOf(prefix) <= PREFIX_BYTES_MAX;
 }
 
 /** What is wrong with a policy, in words that say what to do; null: nothing. */
 export function policyFault({ grants, claims }: PolicySpec): string | null {
   if (!grants.every(hasUsablePrefix)) return prefixFault;
   const names = Object.keys(claims?.match ?? {});
-  if (names.some((name) => name.split(".").length > claimPartsMax)) {
-    return `a claim has more than ${claimPartsMax} parts: name one nearer to the top`;
+  if (names.some((name) => name.split(".").length > CLAIM_PARTS_MAX)) {
+    return `a claim has more than ${CLAIM_PARTS_MAX} parts: name one nearer to the top`;
   }
-  if (names.some((name) => name.length > claimCharactersMax)) {
-    return `a claim's name has more than ${claimCharactersMax} characters: name another`;
+  if (names.some((name) => name.length > CLAIM_CHARACTERS_MAX)) {
+    return `a claim's name has more than ${CLAIM_CHARACTERS_MAX} characters: name another`;
   }
   return claims?.issuer?.endsWith("*") === true ? "an issuer ends in *: name it exactly" : null;
 }

@@ -16,14 +16,14 @@ function voters(of: Series): string {
 }
 
 /** Only for a cluster with a ServiceMonitor of ours: without stats, it would fire forever. */
-export const absenceAlert = "KVClusterAbsent";
+export const ABSENCE_ALERT = "KVClusterAbsent";
 
 function leaderAlerts(cluster: KVCluster): Alert[] {
   const of = seriesOf(cluster);
   const title = titleOf(cluster);
   return [
     {
-      name: absenceAlert,
+      name: ABSENCE_ALERT,
       severity: "critical",
       expression: `absent(${of("up")} == 1)`,
       after: "5m",

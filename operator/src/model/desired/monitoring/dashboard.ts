@@ -13,7 +13,7 @@ const sidecarLabel = { grafana_dashboard: "1" };
 const datasource = { type: "prometheus", uid: "$datasource" };
 
 /** Grafana's grid has 24 columns. */
-const gridWidth = 24;
+const GRID_WIDTH = 24;
 const panelHeight = { stat: 4, timeseries: 8 } as const;
 
 function grafanaPanel(panel: Panel, place: JsonObject): JsonObject {
@@ -39,13 +39,13 @@ function grafanaPanel(panel: Panel, place: JsonObject): JsonObject {
 
 /** A title and below it the row's panels side by side. */
 function placeRow(row: Row, y: number): { readonly panels: JsonObject[]; readonly below: number } {
-  const w = Math.floor(gridWidth / Math.min(row.panels.length, 4));
+  const w = Math.floor(GRID_WIDTH / Math.min(row.panels.length, 4));
   const h = Math.max(...row.panels.map(({ type }) => panelHeight[type]));
   const title: JsonObject = {
     type: "row",
     title: row.title,
     collapsed: false,
-    gridPos: { x: 0, y, w: gridWidth, h: 1 },
+    gridPos: { x: 0, y, w: GRID_WIDTH, h: 1 },
   };
   const panels = row.panels.map((panel, i) => grafanaPanel(panel, { x: i * w, y: y + 1, w, h }));
   return { panels: [title, ...panels], below: y + 1 + h };

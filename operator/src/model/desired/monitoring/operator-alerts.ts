@@ -2,7 +2,7 @@
 import type { Json } from "../../api/json.ts";
 import { type Alert, ruleGroups } from "./alert.ts";
 
-const named = "{{ $labels.cluster_namespace }}/{{ $labels.cluster }}";
+const NAMED = "{{ $labels.cluster_namespace }}/{{ $labels.cluster }}";
 
 function condition(type: string): string {
   return `max by (cluster_namespace, cluster) (kvcluster_operator_cluster_condition{condition="${type}"})`;
@@ -26,7 +26,7 @@ export const operatorAlerts: readonly Alert[] = [
       "time() - max by (cluster_namespace, cluster) " +
       "(kvcluster_operator_cluster_last_success_timestamp_seconds) > 1800",
     after: "10m",
-    summary: `The operator gets nowhere with ${named}.`,
+    summary: `The operator gets nowhere with ${NAMED}.`,
     description: "No pass over it has ended without a failure for half an hour or longer.",
   },
   {
@@ -45,7 +45,7 @@ export const operatorAlerts: readonly Alert[] = [
     // A cluster that is hibernated or still starting isn't Available either, but it isn't Degraded.
     expression: `(${condition("Available")} == 0) and (${condition("Degraded")} == 1)`,
     after: "2m",
-    summary: `Clients can't use ${named}.`,
+    summary: `Clients can't use ${NAMED}.`,
     description: "The condition Available of the KVCluster is False. Its message has the cause.",
   },
   {
@@ -53,7 +53,7 @@ export const operatorAlerts: readonly Alert[] = [
     severity: "warning",
     expression: `${condition("Stalled")} == 1`,
     after: "5m",
-    summary: `${named} needs an intervention.`,
+    summary: `${NAMED} needs an intervention.`,
     description: "The condition Stalled of the KVCluster is True. Its message has the cause.",
   },
   {
@@ -61,7 +61,7 @@ export const operatorAlerts: readonly Alert[] = [
     severity: "warning",
     expression: `${condition("Degraded")} == 1`,
     after: "15m",
-    summary: `${named} is degraded.`,
+    summary: `${NAMED} is degraded.`,
     description: "The condition Degraded of the KVCluster is True; its message says why.",
   },
 ];

@@ -39,10 +39,10 @@ const bytes = panel("timeseries", "bytes");
 const share = panel("timeseries", "percentunit");
 const perSecond = panel("timeseries", "reqps");
 
-const window = "$__rate_interval";
+const WINDOW = "$__rate_interval";
 
 function rate(series: string): string {
-  return `rate(${series}[${window}])`;
+  return `rate(${series}[${WINDOW}])`;
 }
 
 function quantile(q: number, by: string, buckets: string): string {

@@ -7,7 +7,7 @@ import { childMetadata } from "../child-metadata.ts";
 import type { DesiredInputs } from "../inputs.ts";
 import { type Alert, ruleGroups } from "./alert.ts";
 import { auditAlerts } from "./audit-alerts.ts";
-import { absenceAlert, consensusAlerts } from "./consensus-alerts.ts";
+import { ABSENCE_ALERT, consensusAlerts } from "./consensus-alerts.ts";
 import { keyAlerts } from "./key-alerts.ts";
 import { storageAlerts } from "./storage-alerts.ts";
 
@@ -31,7 +31,7 @@ export function clusterRuleGroups(inputs: DesiredInputs): readonly Json[] {
   if (cluster.spec.replicas === 0) return [];
   const groups = Object.entries(clusterAlerts(cluster)).map(([name, alerts]) => [
     name,
-    alerts.filter((alert) => isScraped(inputs) || alert.name !== absenceAlert),
+    alerts.filter((alert) => isScraped(inputs) || alert.name !== ABSENCE_ALERT),
   ]);
   return ruleGroups(Object.fromEntries(groups), defaults.runbookBaseUrl);
 }

@@ -1,9 +1,9 @@
 /** ServiceMonitor NAME: Prometheus scrapes every node, ready or not, by the headless Service. */
 import type { KVCluster } from "../../api/types.ts";
-import { childNames, clusterLabel, serviceLabel } from "../../names.ts";
+import { CLUSTER_LABEL, childNames, SERVICE_LABEL } from "../../names.ts";
 import type { KubeObject } from "../../observed.ts";
 import { childMetadata } from "../child-metadata.ts";
-import { clusterSeriesLabel } from "./series.ts";
+import { CLUSTER_SERIES_LABEL } from "./series.ts";
 
 export function buildServiceMonitor(cluster: KVCluster): KubeObject {
   const { name } = cluster.metadata;
@@ -13,13 +13,15 @@ export function buildServiceMonitor(cluster: KVCluster): KubeObject {
     kind: "ServiceMonitor",
     metadata: childMetadata(cluster, childNames(name).serviceMonitor, { labels }),
     spec: {
-      selector: { matchLabels: { [clusterLabel]: name, [serviceLabel]: "peers" } },
+      selector: { matchLabels: { [CLUSTER_LABEL]: name, [SERVICE_LABEL]: "peers" } },
       endpoints: [
         {
           port: "metrics",
           path: "/metrics",
           interval,
-          relabelings: [{ action: "replace", targetLabel: clusterSeriesLabel, replacement: name }],
+          relabelings: [
+            { action: "replace", targetLabel: CLUSTER_SERIES_LABEL, replacement: name },
+          ],
         },
       ],
     },

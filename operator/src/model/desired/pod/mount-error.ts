@@ -1,7 +1,7 @@
 /**
  * Mounts of the user's that would hide what the operator mounts. With another volume over the data
- * directory, a node would be taken for one that lost its data, and replaced; then the next one would
- * be rolled. Such a mount is left out and told.
+ * directory, a node would be taken for one that lost its data, and replaced; then the next one
+ * would be rolled. Such a mount is left out and told.
  */
 import type { KVCluster, NamedPiece } from "../../api/types.ts";
 import { paths } from "../../names.ts";

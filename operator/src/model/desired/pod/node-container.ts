@@ -1,6 +1,6 @@
 /** The container of a node: environment, ports, probes and how it is stopped. */
 import type { KVCluster } from "../../api/types.ts";
-import { memberAddresses, nameVariable, nodeContainer, paths, ports } from "../../names.ts";
+import { memberAddresses, NAME_VARIABLE, NODE_CONTAINER, paths, ports } from "../../names.ts";
 import { bytesOf } from "../../quantity.ts";
 import type { DesiredInputs } from "../inputs.ts";
 import type { JsonObject } from "../json.ts";
@@ -14,33 +14,33 @@ const preStopCommand = ["node", "/app/node/dist/pre-stop.js"];
  * The main thread's share of the memory limit. The other thread has its own heap, of an eighth
  * (`storage.heapBytes`). The rest is for RocksDB's caches, sockets and Buffers.
  */
-const heapShare = 3 / 8;
+const HEAP_SHARE = 3 / 8;
 /** One of three parts of the space for new objects, up to V8's default. */
-const semiSpaceShare = 1 / 64;
-const semiSpaceMiBMax = 16;
-const mebibyte = 1024 * 1024;
+const SEMI_SPACE_SHARE = 1 / 64;
+const SEMI_SPACE_MI_BMAX = 16;
+const MEBIBYTE = 1024 * 1024;
 
 /** Without a limit, V8 chooses by itself. */
 function heapLimit(limit: string | undefined): readonly JsonObject[] {
   const bytes = limit === undefined ? null : bytesOf(limit);
   if (bytes === null) return [];
-  const partOf = (share: number): number => Math.floor((bytes * share) / mebibyte);
-  const semiSpaceMiB = Math.min(semiSpaceMiBMax, partOf(semiSpaceShare));
+  const partOf = (share: number): number => Math.floor((bytes * share) / MEBIBYTE);
+  const semiSpaceMiB = Math.min(SEMI_SPACE_MI_BMAX, partOf(SEMI_SPACE_SHARE));
   const flags = [
-    `--max-old-space-size=${partOf(heapShare)}`,
+    `--max-old-space-size=${partOf(HEAP_SHARE)}`,
     `--max-semi-space-size=${semiSpaceMiB}`,
   ];
   return [{ name: "NODE_OPTIONS", value: flags.join(" ") }];
 }
 
 const ownName: JsonObject = {
-  name: nameVariable,
+  name: NAME_VARIABLE,
   valueFrom: { fieldRef: { apiVersion: "v1", fieldPath: "metadata.name" } },
 };
 
 function environment(cluster: KVCluster, own: readonly JsonObject[]): readonly JsonObject[] {
   const { metadata, spec } = cluster;
-  const addresses = memberAddresses(metadata, `$(${nameVariable})`, schemeOf(cluster));
+  const addresses = memberAddresses(metadata, `$(${NAME_VARIABLE})`, schemeOf(cluster));
   return [
     ...own,
     { name: "KVCLUSTER_CONFIG", value: paths.config },
@@ -94,7 +94,7 @@ export function baseContainer(
 
 export function buildNodeContainer(inputs: DesiredInputs): JsonObject {
   return {
-    name: nodeContainer,
+    name: NODE_CONTAINER,
     ...baseContainer(inputs, [ownName, ...tlsEnvironment(inputs.cluster)]),
     ports: [
       { name: "http", containerPort: ports.http, protocol: "TCP" },

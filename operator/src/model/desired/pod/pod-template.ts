@@ -4,11 +4,11 @@
  */
 import type { KVCluster } from "../../api/types.ts";
 import {
+  CONFIG_ANNOTATION,
   childLabels,
   childNames,
-  configAnnotation,
-  restartAnnotation,
-  schemeAnnotation,
+  RESTART_ANNOTATION,
+  SCHEME_ANNOTATION,
 } from "../../names.ts";
 import { nodeConfig } from "../config/node-config.ts";
 import type { DesiredInputs } from "../inputs.ts";
@@ -20,20 +20,20 @@ import { placement } from "./spread.ts";
 import { volumes, withCurrentVolume } from "./volumes.ts";
 
 /** User and group of the images. */
-const userId = 10_001;
+const USER_ID = 10_001;
 
 /**
  * preStop hands leadership over and ends within 12 s, then the node drains once more, finishes
  * what is in flight (`timeouts.shutdownGraceMs`, 10 s) and closes the store. A node that is done is
  * gone at once; the rest is for a slow disk.
  */
-export const terminationGraceSeconds = 60;
+export const TERMINATION_GRACE_SECONDS = 60;
 
 const defaultSecurityContext: JsonObject = {
   runAsNonRoot: true,
-  runAsUser: userId,
-  runAsGroup: userId,
-  fsGroup: userId,
+  runAsUser: USER_ID,
+  runAsGroup: USER_ID,
+  fsGroup: USER_ID,
   // A full volume is not walked through at every start.
   fsGroupChangePolicy: "OnRootMismatch",
   seccompProfile: { type: "RuntimeDefault" },
@@ -65,15 +65,15 @@ export function buildPodTemplate(inputs: DesiredInputs): JsonObject {
     metadata: {
       labels: { ...labels, ...childLabels(cluster.metadata.name) },
       annotations: {
-        ...(restartedAt === undefined ? {} : { [restartAnnotation]: restartedAt }),
+        ...(restartedAt === undefined ? {} : { [RESTART_ANNOTATION]: restartedAt }),
         ...annotations,
-        [configAnnotation]: stableHash(nodeConfig(cluster, issuer)),
-        ...(schemeOf(cluster) === "https" ? { [schemeAnnotation]: "https" } : {}),
+        [CONFIG_ANNOTATION]: stableHash(nodeConfig(cluster, issuer)),
+        ...(schemeOf(cluster) === "https" ? { [SCHEME_ANNOTATION]: "https" } : {}),
       },
     },
     spec: {
       ...basePodSpec(cluster),
-      terminationGracePeriodSeconds: terminationGraceSeconds,
+      terminationGracePeriodSeconds: TERMINATION_GRACE_SECONDS,
       ...(initContainers === undefined ? {} : { initContainers: initContainers.map(adapt) }),
       containers: [buildNodeContainer(inputs), ...containers.map(adapt)],
       volumes: volumes(inputs),

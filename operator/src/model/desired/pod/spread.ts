@@ -7,12 +7,12 @@ import type { KVCluster } from "../../api/types.ts";
 import { selectorLabels } from "../../names.ts";
 import type { JsonObject } from "../json.ts";
 
-const hostname = "kubernetes.io/hostname";
-const zone = "topology.kubernetes.io/zone";
+const HOSTNAME = "kubernetes.io/hostname";
+const ZONE = "topology.kubernetes.io/zone";
 
 function defaultAffinity(name: string): JsonObject {
   const podAffinityTerm = {
-    topologyKey: hostname,
+    topologyKey: HOSTNAME,
     labelSelector: { matchLabels: selectorLabels(name) },
   };
   return {
@@ -23,7 +23,7 @@ function defaultAffinity(name: string): JsonObject {
 }
 
 function defaultConstraints(name: string): readonly JsonObject[] {
-  return [hostname, zone].map((topologyKey) => ({
+  return [HOSTNAME, ZONE].map((topologyKey) => ({
     maxSkew: 1,
     topologyKey,
     whenUnsatisfiable: "ScheduleAnyway",

@@ -1,12 +1,12 @@
 /** What is mounted into a node: its volume, its configuration, its secrets. */
 import type { KVCluster } from "../../api/types.ts";
 import {
+  CLAIM_TEMPLATE,
   childNames,
-  claimTemplate,
   claimTemplateName,
-  nameVariable,
+  NAME_VARIABLE,
   paths,
-  tlsVolume,
+  TLS_VOLUME,
 } from "../../names.ts";
 import { issuerFile } from "../config/node-config.ts";
 import type { DesiredInputs } from "../inputs.ts";
@@ -15,8 +15,8 @@ import { certificateSecretName, hasTls, memberNames } from "../tls.ts";
 import { hidesOwn } from "./mount-error.ts";
 
 /** The kubelet adds the group's read bit for fsGroup; nobody else may read a secret. */
-const secretMode = 0o400;
-const plainMode = 0o644;
+const SECRET_MODE = 0o400;
+const PLAIN_MODE = 0o644;
 
 function directoryOf(path: string): string {
   return path.slice(0, path.lastIndexOf("/"));
@@ -29,7 +29,7 @@ function fileOf(path: string): string {
 function configMap(name: string, configMapName: string): JsonObject {
   return {
     name,
-    configMap: { name: configMapName, defaultMode: plainMode },
+    configMap: { name: configMapName, defaultMode: PLAIN_MODE },
   };
 }
 
@@ -39,22 +39,22 @@ function secret(name: string, secretName: string, ...files: readonly string[]): 
     name,
     secret: {
       secretName,
-      defaultMode: secretMode,
+      defaultMode: SECRET_MODE,
       items: files.map((file) => ({ key: fileOf(file), path: fileOf(file) })),
     },
   };
 }
 
-const peerTlsName = "peer-tls";
-const peerKeysName = "peer-keys";
+const PEER_TLS_NAME = "peer-tls";
+const PEER_KEYS_NAME = "peer-keys";
 
 /** Certificates and keys apart: a pod sees all certificates, and no key but its own. */
 function peerTlsVolumes(cluster: KVCluster): readonly JsonObject[] {
   const { peerCertificatesSecret } = childNames(cluster.metadata.name);
   const filesOf = (end: string): readonly string[] => memberNames(cluster).map((n) => n + end);
   return [
-    secret(peerTlsName, peerCertificatesSecret, "ca.crt", ...filesOf(".crt")),
-    secret(peerKeysName, peerCertificatesSecret, ...filesOf(".key")),
+    secret(PEER_TLS_NAME, peerCertificatesSecret, "ca.crt", ...filesOf(".crt")),
+    secret(PEER_KEYS_NAME, peerCertificatesSecret, ...filesOf(".key")),
   ];
 }
 
@@ -69,7 +69,7 @@ function issuerVolumes({ spec }: KVCluster): readonly JsonObject[] {
     return [{ configMap: { name, items: [{ key, path: issuerFile(issuer) }], optional: true } }];
   });
   if (sources.length === 0) return [];
-  return [{ name: "issuers", projected: { defaultMode: plainMode, sources } }];
+  return [{ name: "issuers", projected: { defaultMode: PLAIN_MODE, sources } }];
 }
 
 /** Name of the Secret with the key ring: the user's own, or the generated one. */
@@ -85,7 +85,7 @@ export function volumes({ cluster }: DesiredInputs): readonly JsonObject[] {
     secret("auth", names.authSecret, paths.authSecret),
     secret("keyring", keyRingSecretName(cluster), paths.keyRing),
     secret("peer", names.peerSecret, paths.peerSecret),
-    ...(hasTls(cluster) ? [secret(tlsVolume, certificateSecretName(cluster), ...tlsFiles)] : []),
+    ...(hasTls(cluster) ? [secret(TLS_VOLUME, certificateSecretName(cluster), ...tlsFiles)] : []),
     ...peerTlsVolumes(cluster),
     ...issuerVolumes(cluster),
     ...(cluster.spec.podTemplate.volumes ?? []),
@@ -97,9 +97,9 @@ export function volumes({ cluster }: DesiredInputs): readonly JsonObject[] {
  * started with, so the operator renews certificates and leaves their keys as they are.
  */
 const peerKeyMount: JsonObject = {
-  name: peerKeysName,
+  name: PEER_KEYS_NAME,
   mountPath: paths.peerKey,
-  subPathExpr: `$(${nameVariable}).key`,
+  subPathExpr: `$(${NAME_VARIABLE}).key`,
   readOnly: true,
 };
 
@@ -110,7 +110,7 @@ export function dataVolumeName({ status }: KVCluster): string {
 
 /** In the spec, the data volume is always called `data`. */
 function toCurrentVolume(cluster: KVCluster, mount: JsonObject): JsonObject {
-  return mount["name"] === claimTemplate ? { ...mount, name: dataVolumeName(cluster) } : mount;
+  return mount["name"] === CLAIM_TEMPLATE ? { ...mount, name: dataVolumeName(cluster) } : mount;
 }
 
 /** A container of the spec, with its mounts of `data` pointed at the current volume. */
@@ -137,8 +137,8 @@ export function volumeMounts({ cluster }: DesiredInputs): readonly JsonObject[] 
     readOnly("auth", directoryOf(paths.authSecret)),
     readOnly("keyring", directoryOf(paths.keyRing)),
     readOnly("peer", directoryOf(paths.peerSecret)),
-    ...(hasTls(cluster) ? [readOnly(tlsVolume, paths.tls)] : []),
-    readOnly(peerTlsName, paths.peerTls),
+    ...(hasTls(cluster) ? [readOnly(TLS_VOLUME, paths.tls)] : []),
+    readOnly(PEER_TLS_NAME, paths.peerTls),
     peerKeyMount,
     ...(issuerVolumes(cluster).length > 0 ? [readOnly("issuers", paths.issuers)] : []),
     ...(cluster.spec.podTemplate.volumeMounts ?? [])

@@ -4,7 +4,7 @@
  */
 import { type Difference, differencesFrom } from "../../desired/difference.ts";
 import { canonicalJson } from "../../desired/stable-hash.ts";
-import { intentAnnotation } from "../../names.ts";
+import { INTENT_ANNOTATION } from "../../names.ts";
 import type { KubeObject } from "../../observed.ts";
 
 export interface Mutation {
@@ -14,7 +14,7 @@ export interface Mutation {
 }
 
 function hashOf({ metadata }: KubeObject): string | undefined {
-  return metadata.annotations?.[intentAnnotation];
+  return metadata.annotations?.[INTENT_ANNOTATION];
 }
 
 /** @param response the API server's, to an apply of `object`. Null: it changed nothing. */

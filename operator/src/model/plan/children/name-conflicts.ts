@@ -2,7 +2,7 @@
  * Secrets and volume claims of others that have the name of one of ours. They are left alone, and
  * no pod may start with them: the StatefulSet would mount them by name.
  */
-import { childLabels, clusterLabel } from "../../names.ts";
+import { CLUSTER_LABEL, childLabels } from "../../names.ts";
 import type { Observed } from "../../observed.ts";
 
 /**
@@ -12,7 +12,9 @@ export function nameConflicts({ cluster, strangers }: Observed): readonly string
   const { name } = cluster.metadata;
   return [...strangers].sort().map((key) => {
     const [kind = "", object = ""] = key.split("/");
-    const labels = Object.entries(kind === "Secret" ? { [clusterLabel]: name } : childLabels(name));
+    const labels = Object.entries(
+      kind === "Secret" ? { [CLUSTER_LABEL]: name } : childLabels(name),
+    );
     const command = labels.map(([label, value]) => `${label}=${value}`).join(" ");
     return (
       `${kind} ${object} lacks the label of this KVCluster, so no pod starts with it: if it is ` +

@@ -1,7 +1,7 @@
 /** Makes the claim and the pod that restore a backup, and removes the pod once the store exists. */
 import type { DesiredInputs } from "../../desired/inputs.ts";
 import { buildRestoreClaim, buildRestorePod } from "../../desired/restore.ts";
-import { intentAnnotation } from "../../names.ts";
+import { INTENT_ANNOTATION } from "../../names.ts";
 import type { KubeObject, Observed } from "../../observed.ts";
 import type { KubeAction } from "../action.ts";
 import type { RestoreState } from "../facts/restore-state.ts";
@@ -29,7 +29,7 @@ export function planRestore(
   const newClaim = claims.length > 0 ? [] : [create(buildRestoreClaim(inputs))];
   if (restorePod === null) return [...newClaim, create(pod)];
   if (restorePod.outcome.type === "disrupted") return remove("it was evicted");
-  const isCurrent = restorePod.intent === pod.metadata.annotations?.[intentAnnotation];
+  const isCurrent = restorePod.intent === pod.metadata.annotations?.[INTENT_ANNOTATION];
   return isCurrent ? newClaim : remove("the spec has changed");
 }
 

@@ -7,7 +7,7 @@ import { childKey } from "../../desired/children.ts";
 import { differsFrom } from "../../desired/difference.ts";
 import { immutableFields } from "../../desired/intent.ts";
 import { isJsonObject, type JsonObject } from "../../desired/json.ts";
-import { classAnnotation } from "../../names.ts";
+import { CLASS_ANNOTATION } from "../../names.ts";
 import type { KubeObject, Observed } from "../../observed.ts";
 
 /** The first immutable field that differs, in words; null: none. */
@@ -29,7 +29,7 @@ function withoutMetadata(object: KubeObject): KubeObject {
     ...claim,
     metadata: {
       name: claim.metadata.name,
-      annotations: { [classAnnotation]: claim.metadata.annotations?.[classAnnotation] },
+      annotations: { [CLASS_ANNOTATION]: claim.metadata.annotations?.[CLASS_ANNOTATION] },
     },
   }));
   return { ...identity, spec: { ...spec, volumeClaimTemplates } };

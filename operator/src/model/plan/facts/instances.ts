@@ -4,9 +4,10 @@ import { STUCK_AFTER_MS, UNSCHEDULED_AFTER_MS } from "../limits.ts";
 import type { StoreViews } from "./store-views.ts";
 
 /**
- * What a node is, by its own response and the leader's list. `removed`: its id is no member, it never
- * will be one again. `foreign`: it holds another cluster's data. `silent`: it responded, but not who
- * it is. `incompatible`: its program is older than its data, which is whole and must be kept.
+ * What a node is, by its own response and the leader's list. `removed`: its id is no member, it
+ * never will be one again. `foreign`: it holds another cluster's data. `silent`: it responded, but
+ * not who it is. `incompatible`: its program is older than its data, which is whole and must be
+ * kept.
  */
 export type Standing =
   | "absent"

@@ -3,7 +3,7 @@
  * and still not work: a load balancer gets no address, or a volume never grows.
  */
 import { isJsonObject, valueAt } from "../../desired/json.ts";
-import { childLabels, childNames, instanceLabel, ports } from "../../names.ts";
+import { childLabels, childNames, INSTANCE_LABEL, ports } from "../../names.ts";
 import type { KubeObject, Observed, ObservedClaim } from "../../observed.ts";
 import { compareQuantities } from "../../quantity.ts";
 import { DEGRADED_AFTER_MS, PROVISIONED_WITHIN_MS, stallsAfterMs } from "../limits.ts";
@@ -24,7 +24,7 @@ function serviceFault({ cluster, children }: Observed, name: string): string | n
   const selector = valueAt(service, "spec", "selector");
   const selectsPods =
     isJsonObject(selector) &&
-    selector[instanceLabel] !== undefined &&
+    selector[INSTANCE_LABEL] !== undefined &&
     Object.entries(selector).every(([label, value]) => valueAt(labels, label) === value);
   if (!selectsPods) return `the selector of Service ${name} doesn't match the cluster's pods`;
   const hasPort = listAt(service, "spec", "ports").some((port) => {

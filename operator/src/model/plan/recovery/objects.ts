@@ -1,7 +1,7 @@
 /** Creates the pods and the claim that a recovery needs, commits it, and cleans up after it. */
 import type { DesiredInputs } from "../../desired/inputs.ts";
 import { buildInspectionPod, buildSalvageClaim, buildSalvagePod } from "../../desired/restore.ts";
-import { intentAnnotation } from "../../names.ts";
+import { INTENT_ANNOTATION } from "../../names.ts";
 import type { KubeObject, Observed, ObservedRecoveryPod } from "../../observed.ts";
 import { compareQuantities } from "../../quantity.ts";
 import type { KubeAction } from "../action.ts";
@@ -81,7 +81,7 @@ function whyObsolete(pod: ObservedRecoveryPod, wanted: readonly WantedPod[]): st
   const { type } = pod.outcome;
   if (type === "inspected" || type === "restored") return null;
   if (type === "disrupted") return "it was evicted";
-  const isCurrent = pod.intent === match.object.metadata.annotations?.[intentAnnotation];
+  const isCurrent = pod.intent === match.object.metadata.annotations?.[INTENT_ANNOTATION];
   return isCurrent ? null : "the spec has changed";
 }
 

@@ -9,7 +9,7 @@
  * Until that write, the old volumes are only read, and deleting the KVRestore cancels everything.
  * docs/adr/0010-recovery.md has the reasons.
  */
-import { volumeMessageCharactersMax } from "../../api/restore-schema.ts";
+import { VOLUME_MESSAGE_CHARACTERS_MAX } from "../../api/restore-schema.ts";
 import type { KVRestore, VolumeReport } from "../../api/types.ts";
 import { inspectionPodName, podName, salvagePodName } from "../../names.ts";
 import type { Observed, ObservedClaim, RecoveryOutcome } from "../../observed.ts";
@@ -136,7 +136,7 @@ function toReport(
   const volume = { name: member, claimUid: claim.uid };
   if (contents.state === "blank") return { ...volume, state: "Blank" };
   if (contents.state === "damaged") {
-    const message = contents.reason.slice(0, volumeMessageCharactersMax);
+    const message = contents.reason.slice(0, VOLUME_MESSAGE_CHARACTERS_MAX);
     return { ...volume, state: "Damaged", message };
   }
   const { clusterId, lastTerm, lastIndex } = contents;

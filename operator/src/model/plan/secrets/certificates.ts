@@ -2,9 +2,9 @@
 import type { KVCluster, TlsStatus } from "../../api/types.ts";
 import { valueAt } from "../../desired/json.ts";
 import {
+  CLIENTS_CERTIFICATE,
   certificateSecretName,
-  clientsCertificate,
-  foreignCertificate,
+  FOREIGN_CERTIFICATE,
   memberNames,
   needsClientsCertificate,
   tlsModeOf,
@@ -22,7 +22,7 @@ export function renewalWants(cluster: KVCluster, now: number): RenewalWants {
     now,
     lifetimeMs: durationMs(cluster.spec.tls.certificateLifetime),
     names: [
-      ...(needsClientsCertificate(cluster) ? [clientsCertificate] : []),
+      ...(needsClientsCertificate(cluster) ? [CLIENTS_CERTIFICATE] : []),
       ...memberNames(cluster),
     ],
   };
@@ -45,9 +45,9 @@ export function certificateFaults({ cluster, certificates, now }: Observed): rea
   const present = new Set(certificates.certificates.map(({ name }) => name));
   const own = childNames(cluster.metadata.name);
   const secretOf = (name: string): string =>
-    name === clientsCertificate ? own.certificateSecret : own.peerCertificatesSecret;
+    name === CLIENTS_CERTIFICATE ? own.certificateSecret : own.peerCertificatesSecret;
   const missing = renewalWants(cluster, now).names.filter((name) => !present.has(name));
-  const foreign = certificates.certificates.find(({ name }) => name === foreignCertificate);
+  const foreign = certificates.certificates.find(({ name }) => name === FOREIGN_CERTIFICATE);
   return [
     ...[...new Set(missing.map(secretOf))].map((name) => `Secret ${name} is being made`),
     ...(foreign === undefined || (foreign.notBefore <= now && now < foreign.notAfter)
@@ -84,7 +84,7 @@ export function certManagerFaults({
 
 export function tlsStatusOf({ cluster, certificates, pods }: Observed): TlsStatus {
   const mode = usedModeOf({ cluster, pods });
-  const wanted = mode === "Operator" ? clientsCertificate : foreignCertificate;
+  const wanted = mode === "Operator" ? CLIENTS_CERTIFICATE : FOREIGN_CERTIFICATE;
   const shown = certificates?.certificates.find(({ name }) => name === wanted);
   if (mode === "Disabled" || shown === undefined) return { mode };
   const signer = certificates?.caCerts.find(({ id }) => id === shown.issuer);

@@ -13,14 +13,14 @@ export interface Lifetime {
 }
 
 /** A CA lives as long as so many certificates. */
-const certificatesPerCa = 40;
-const renewedAfter = 2 / 3;
-const signsFor = 5 / 6;
+const CERTIFICATES_PER_CA = 40;
+const RENEWED_AFTER = 2 / 3;
+const SIGNS_FOR = 5 / 6;
 /** Until every node uses a new certificate: kubelets update pods every 60 to 90 s. */
-const deliveryMsMax = 180_000;
+const DELIVERY_MS_MAX = 180_000;
 /** For clocks that are behind, or have the time of another zone. */
-const backdatedMsMax = 86_400_000;
-const backdatedPart = 1 / 10;
+const BACKDATED_MS_MAX = 86_400_000;
+const BACKDATED_PART = 1 / 10;
 
 /** `2160h` or `5m`, as the schema allows them, in ms. */
 export function durationMs(text: string): number {
@@ -30,14 +30,14 @@ export function durationMs(text: string): number {
 
 function lifetimeFrom(now: number, ms: number): Lifetime {
   return {
-    notBefore: now - Math.min(backdatedMsMax, ms * backdatedPart),
+    notBefore: now - Math.min(BACKDATED_MS_MAX, ms * BACKDATED_PART),
     notAfter: now + ms,
   };
 }
 
 /** Their order is that of their beginnings, so it begins after the one before. */
 function successorOf(newest: Lifetime | undefined, { now, lifetimeMs }: RenewalWants): Lifetime {
-  const { notBefore, notAfter } = lifetimeFrom(now, lifetimeMs * certificatesPerCa);
+  const { notBefore, notAfter } = lifetimeFrom(now, lifetimeMs * CERTIFICATES_PER_CA);
   return { notBefore: Math.max(notBefore, (newest?.notBefore ?? 0) + 1_000), notAfter };
 }
 
@@ -46,7 +46,7 @@ function isPast({ notBefore, notAfter }: Lifetime, part: number, now: number): b
 }
 
 function isDue(lifetime: Lifetime, now: number): boolean {
-  return isPast(lifetime, renewedAfter, now) || now >= lifetime.notAfter - deliveryMsMax;
+  return isPast(lifetime, RENEWED_AFTER, now) || now >= lifetime.notAfter - DELIVERY_MS_MAX;
 }
 
 export interface Renewal {
@@ -91,7 +91,7 @@ export function planRenewal(
   });
   const [first] = faults;
   if (first === undefined && ca === null) return null;
-  const signer = signers.findLast((one) => !isPast(one, signsFor, now)) ?? newest ?? null;
+  const signer = signers.findLast((one) => !isPast(one, SIGNS_FOR, now)) ?? newest ?? null;
   const leftMs = (signer?.notAfter ?? Number.POSITIVE_INFINITY) - now;
   return {
     kept,

@@ -2,7 +2,7 @@
  * Makes the store, once: at ordinal 0, when nothing says that there ever was one and every node has
  * responded that it is blank. One node with an identity, or one that does not respond, forbids it.
  */
-import { savedStatusAnnotation } from "../../names.ts";
+import { SAVED_STATUS_ANNOTATION } from "../../names.ts";
 import type { Facts } from "../facts/facts.ts";
 import { describePlace } from "../facts/instances.ts";
 import { isGoing } from "../facts/store-views.ts";
@@ -27,7 +27,7 @@ export const bootstrap: Step = (facts) => {
     const message =
       `all nodes are blank, but their volume claims held cluster ${facts.inheritedId}. Put the ` +
       "volumes back or restore a backup. To start with an empty store: kubectl -n " +
-      `${cluster.metadata.namespace} annotate pvc ${claims} ${savedStatusAnnotation}-`;
+      `${cluster.metadata.namespace} annotate pvc ${claims} ${SAVED_STATUS_ANNOTATION}-`;
     return { type: "blocked", reason: "Bootstrapping", message, event: "DataLost" };
   }
   if (cluster.spec.bootstrap.restore !== undefined) {

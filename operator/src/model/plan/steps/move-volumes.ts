@@ -17,10 +17,10 @@ import { deleteClaim, deletePod } from "./pod-actions.ts";
 import { retireMember } from "./retire-member.ts";
 import { event, type Step, type StepResult } from "./step.ts";
 
-const reason = "MovingVolumes";
+const REASON = "MovingVolumes";
 
 function wait(message: string): StepResult {
-  return { type: "wait", reason, message };
+  return { type: "wait", reason: REASON, message };
 }
 
 function blocked(message: string): StepResult {
@@ -80,7 +80,7 @@ function discard(facts: Facts, place: Place, task: string): StepResult {
   const why = `${place.name} isn't a member, and its volume claim has another storage class`;
   return {
     type: "act",
-    reason,
+    reason: REASON,
     message: `${task}; ${why}: recreating it`,
     actions: [...deleteClaim(place, why), ...deletePod(facts, place, why)],
     events: [event("DiscardingNode", why)],
@@ -101,7 +101,7 @@ function moveNext(facts: Facts, task: string): StepResult {
     .sort((a, b) => rank(a) - rank(b) || (b.ordinal ?? 0) - (a.ordinal ?? 0));
   // A learner has no vote and no data of its own, so it doesn't have to wait for the others.
   if (next?.isVoter === false && isSafeWithout(facts, next)) {
-    return retireMember(facts, next, { reason, task, isReplacement: false });
+    return retireMember(facts, next, { reason: REASON, task, isReplacement: false });
   }
   const others = Array.from({ length: facts.spec.replicas }, (_, ordinal) =>
     podName(facts.cluster.metadata.name, ordinal),
@@ -120,7 +120,7 @@ function moveNext(facts: Facts, task: string): StepResult {
   }
   if (isAwaitingUpdate(facts, next)) return wait(`${task}; waiting for pod updates`);
   if (!isSafeWithout(facts, next)) return wait(`${task}; waiting for a healthy majority`);
-  return retireMember(facts, next, { reason, task, isReplacement: true });
+  return retireMember(facts, next, { reason: REASON, task, isReplacement: true });
 }
 
 /**

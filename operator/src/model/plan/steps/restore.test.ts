@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { defaults } from "../../../../testing/model/plan/plan.ts";
 import { CLUSTER_ID, observe, type Scene } from "../../../../testing/model/plan/scene.ts";
 import type { RestoreSpec } from "../../api/types.ts";
-import { intentAnnotation } from "../../names.ts";
+import { INTENT_ANNOTATION } from "../../names.ts";
 import type { ObservedRestorePod, RestoreOutcome } from "../../observed.ts";
 import type { Plan } from "../action.ts";
 import { plan } from "../plan.ts";
@@ -43,7 +43,7 @@ function intentOfPod(scene: Scene): string {
   const made = planFor(scene).actions.flatMap((action) =>
     action.type === "apply" && action.object.kind === "Pod" ? [action.object.metadata] : [],
   );
-  return made[0]?.annotations?.[intentAnnotation] ?? assert.fail("no pod is made");
+  return made[0]?.annotations?.[INTENT_ANNOTATION] ?? assert.fail("no pod is made");
 }
 
 function podWith(outcome: RestoreOutcome): ObservedRestorePod {
