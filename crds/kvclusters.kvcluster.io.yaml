@@ -552,9 +552,8 @@ spec:
                             properties:
                               issuer:
                                 type: string
-                                description: "Issuer of one of `auth.issuers`, or `client-certificate` (see
-                                  `etcd.clientCaCerts`). Left out: the API server, for service
-                                  accounts."
+                                description: "Issuer of one of `auth.issuers`, or `client-certificate` (see `etcd.clientCaCerts`).
+                                  Left out: the API server, for service accounts."
                                 minLength: 1
                                 maxLength: 512
                               match:
@@ -646,7 +645,8 @@ spec:
                           - grants
                     quotas:
                       type: array
-                      description: How much may be stored under some prefixes. Writes beyond it are rejected; deletes work.
+                      description: How much may be stored under some prefixes. Writes beyond it are rejected; deletes
+                        work.
                       maxItems: 64
                       default: []
                       x-kubernetes-list-type: map
@@ -767,8 +767,7 @@ spec:
                     secretName:
                       type: string
                       description: "For the mode `Secret`: a Secret of yours with `tls.crt`, `tls.key` and `ca.crt`, the
-                        CAs that clients are to trust. Nodes load a new certificate within
-                        minutes."
+                        CAs that clients are to trust. Nodes load a new certificate within minutes."
                       minLength: 1
                       maxLength: 253
                       x-kubernetes-validations:
@@ -959,8 +958,8 @@ spec:
                       default: false
                     clientCaCerts:
                       type: string
-                      description: CAs of certificates that they can show instead of a token, PEM. To a policy's
-                        `claims`, the issuer is `client-certificate` and `sub` the common name.
+                      description: CAs of certificates that they can show instead of a token, PEM. To a policy's `claims`,
+                        the issuer is `client-certificate` and `sub` the common name.
                       minLength: 1
                       maxLength: 65536
                       x-kubernetes-validations:

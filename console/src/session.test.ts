@@ -58,7 +58,7 @@ test("a page without TLS says why nobody can sign in at an identity provider", a
   assert.match(JSON.stringify(session.value), /must begin with https:/);
 });
 
-test("only the response that was asked for signs in, and no code stays in the address", async (t) => {
+test("only the expected response signs in, and no code stays in the address", async (t) => {
   t.mock.method(globalThis, "fetch", respondWith(metadata));
   const strange = "https://store.example/console?code=stolen&state=other";
   location.href = strange;

@@ -1729,6 +1729,39 @@ components:
                     type: integer
           description: How much may be stored under each prefix
       title: AccessRules
+    AddMemberBody:
+      type: object
+      required:
+        - incarnation
+        - featureVersionSupported
+        - name
+        - peerAddress
+        - clientAddress
+      properties:
+        incarnation:
+          type: string
+          pattern: ^[0-9a-f]{32}$
+          description: Picked at random by the node while it is blank; GET /v1/status reports it
+        featureVersionSupported:
+          type: integer
+          minimum: 0
+          description: As the blank node reports it in `GET /v1/status`
+        name:
+          type: string
+          pattern: ^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$
+          description: A DNS label
+        peerAddress:
+          type: string
+          minLength: 1
+          maxLength: 262
+          description: host:port of the peer listener
+        clientAddress:
+          type: string
+          minLength: 1
+          maxLength: 270
+          description: Base URL of the HTTP listener
+      title: AddMemberBody
+      additionalProperties: false
     AddMemberResponse:
       type: object
       required:
@@ -1796,58 +1829,6 @@ components:
                 maxLength: 270
                 description: Base URL of the HTTP listener
       title: AddMemberResponse
-    AddMemberBody:
-      type: object
-      required:
-        - incarnation
-        - featureVersionSupported
-        - name
-        - peerAddress
-        - clientAddress
-      properties:
-        incarnation:
-          type: string
-          pattern: ^[0-9a-f]{32}$
-          description: Picked at random by the node while it is blank; GET /v1/status reports it
-        featureVersionSupported:
-          type: integer
-          minimum: 0
-          description: As the blank node reports it in `GET /v1/status`
-        name:
-          type: string
-          pattern: ^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$
-          description: A DNS label
-        peerAddress:
-          type: string
-          minLength: 1
-          maxLength: 262
-          description: host:port of the peer listener
-        clientAddress:
-          type: string
-          minLength: 1
-          maxLength: 270
-          description: Base URL of the HTTP listener
-      title: AddMemberBody
-      additionalProperties: false
-    BatchResponse:
-      type: object
-      required:
-        - revision
-        - puts
-        - deletes
-      properties:
-        revision:
-          type: integer
-          minimum: 0
-          description: The store's revision
-        puts:
-          type: integer
-          minimum: 0
-        deletes:
-          type: integer
-          minimum: 0
-          description: Deletes that found their key
-      title: BatchResponse
     BatchRequest:
       type: object
       required:
@@ -1897,6 +1878,25 @@ components:
           description: Each key at most once
       title: BatchRequest
       additionalProperties: false
+    BatchResponse:
+      type: object
+      required:
+        - revision
+        - puts
+        - deletes
+      properties:
+        revision:
+          type: integer
+          minimum: 0
+          description: The store's revision
+        puts:
+          type: integer
+          minimum: 0
+        deletes:
+          type: integer
+          minimum: 0
+          description: Deletes that found their key
+      title: BatchResponse
     ChangeResponse:
       type: object
       required:
@@ -2055,7 +2055,7 @@ components:
                 type: string
               why:
                 type: string
-          description: Members that didn't answer
+          description: Members that didn't respond
       title: ClusterHistory
     ClusterSecurity:
       type: object
@@ -2313,7 +2313,7 @@ components:
                 type: string
               why:
                 type: string
-          description: Members that didn't answer
+          description: Members that didn't respond
       title: ClusterSecurity
     ClusterStatus:
       type: object
@@ -2528,8 +2528,20 @@ components:
                 type: string
               why:
                 type: string
-          description: Members that didn't answer
+          description: Members that didn't respond
       title: ClusterWatches
+    CompactRequest:
+      type: object
+      required:
+        - revision
+      properties:
+        revision:
+          type: integer
+          minimum: 1
+          maximum: 9007199254740991
+          description: Reads before it respond with 410 afterwards
+      title: CompactRequest
+      additionalProperties: false
     CompactResponse:
       type: object
       required:
@@ -2544,18 +2556,6 @@ components:
           type: integer
           description: The oldest revision that can be read
       title: CompactResponse
-    CompactRequest:
-      type: object
-      required:
-        - revision
-      properties:
-        revision:
-          type: integer
-          minimum: 1
-          maximum: 9007199254740991
-          description: Reads before it respond with 410 afterwards
-      title: CompactRequest
-      additionalProperties: false
     DeleteResponse:
       type: object
       required:
@@ -3187,7 +3187,7 @@ components:
           type: boolean
         node:
           type: string
-          description: Name of the node that answers
+          description: Name of the node that responds
         role:
           anyOf:
             - type: string
@@ -3273,24 +3273,6 @@ components:
           pattern: ^[0-9a-f]{8}$
           description: Rolling CRC-32 of all effects
       title: StateHash
-    TransactionResponse:
-      type: object
-      required:
-        - revision
-        - succeeded
-        - results
-      properties:
-        revision:
-          type: integer
-          description: Of all effects and all results
-        succeeded:
-          type: boolean
-          description: All comparisons held
-        results:
-          type: array
-          items:
-            $ref: "#/components/schemas/TransactionStepResult"
-          description: One for each operation of the branch that was carried out
     TransactionRequest:
       type: object
       properties:
@@ -3467,6 +3449,24 @@ components:
           items:
             $ref: "#/components/schemas/TransactionStep"
       additionalProperties: false
+    TransactionResponse:
+      type: object
+      required:
+        - revision
+        - succeeded
+        - results
+      properties:
+        revision:
+          type: integer
+          description: Of all effects and all results
+        succeeded:
+          type: boolean
+          description: All comparisons held
+        results:
+          type: array
+          items:
+            $ref: "#/components/schemas/TransactionStepResult"
+          description: One for each operation of the branch that was carried out
     TransactionStep:
       anyOf:
         - type: object

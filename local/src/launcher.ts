@@ -229,7 +229,7 @@ export class Launcher {
     const wanted = this.#parts.settings.peerPortBase;
     if (clusterId === null || peerPortBase === wanted) return;
     throw new LaunchError(
-      `the nodes in ${directory.path} know each other by ports from PEER_PORT_BASE=${peerPortBase}, ` +
+      `the nodes in ${directory.path} use peer ports from PEER_PORT_BASE=${peerPortBase}, ` +
         `not ${wanted}.\nSet PEER_PORT_BASE=${peerPortBase}, or use another KV_DATA.`,
     );
   }

@@ -15,7 +15,8 @@ const LOOK_MS = 1_000;
 const screen = process.stdout.isTTY ? new LiveScreen(process.stdout) : null;
 
 function say(line: string): void {
-  return screen === null ? console.log(line) : screen.say(line);
+  if (screen === null) console.log(line);
+  else screen.say(line);
 }
 
 /** Why the cluster stops; `error` is null when somebody wanted it. */

@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/monitoring/operator.yaml
-# chart 387ceb5618af12cf5abc8928cd30d284
+# chart 68adff7e8cd3b2d27cf2d41e404981cf
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule

@@ -69,7 +69,8 @@ table. The first commands are those of the README.`,
 ];
 
 function passed(results: readonly Result[]): string {
-  return `${results.filter(({ outcome }) => outcome === "PASS").length} of ${results.length} passed`;
+  const passed = results.filter(({ outcome }) => outcome === "PASS");
+  return `${passed.length} of ${results.length} passed`;
 }
 
 function toRow({ name, outcome, seconds }: Result): string {

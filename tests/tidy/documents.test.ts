@@ -138,7 +138,7 @@ test("lost files are found, patterns and other words are left alone", () => {
   const text = [
     "| the commit rule | `node/src/raft/replication/replication.ts` |",
     "| gone | `node/src/raft/gone.ts` and `node/src/raft/gone.ts:12` |",
-    "`tests/simulation/golden/*.txt` `node/dist/main.js` `kv put a 1` `application/json` `docs/<name>.md`",
+    "`tests/*.txt` `node/dist/main.js` `kv put a 1` `application/json` `docs/<name>.md`",
   ].join("\n");
   const tree = memoryTree({ "README.md": text, "node/src/raft/replication/replication.ts": "" });
   assert.deepEqual(findLostPaths("README.md", tree), [

@@ -36,7 +36,8 @@ function describeGrants(grants: readonly Grant[]): string {
 }
 
 function describePolicy({ name, grants, warning }: PolicyInForce): string {
-  return `policy ${name} grants ${describeGrants(grants)}${warning === undefined ? "" : ` (${warning})`}`;
+  const suffix = warning === undefined ? "" : ` (${warning})`;
+  return `policy ${name} grants ${describeGrants(grants)}${suffix}`;
 }
 
 /** Whoever holds a trusted key needs no policy. */

@@ -83,7 +83,7 @@ limits:
   keyBytesMax: 1024
 \`\`\`
 
-Unknown settings, values out of bounds and settings that contradict each other are rejected at start,
+Unknown settings, values out of bounds and contradictory settings are rejected at start,
 each with its name and where it came from. Variables that Kubernetes sets for a Service named
 \`kvcluster\` (\`KVCLUSTER_PORT\`, \`KVCLUSTER_SERVICE_HOST\`, …) are passed over. Settings hold
 names of files with secrets, never a secret; \`kv status\` shows the effective ones. "Reloads" means

@@ -24,7 +24,7 @@ const HISTORY_SEGMENTS = REVISIONS.slice(1);
 const segment = toRevision(7);
 const { compare } = Buffer;
 
-test("history keys sort by newest history segment, key, newest version, and decode to what they were", () => {
+test("history keys sort by newest segment, key and newest version, and round-trip", () => {
   const places = HISTORY_SEGMENTS.toReversed().flatMap((segment) =>
     HARD_KEYS.toSorted(compare).flatMap((key) =>
       REVISIONS.toReversed().map((revision) => ({ segment, key, revision })),

@@ -181,7 +181,7 @@ test("a busy connection isn't taken for dead while the second one responds", asy
   assert.deepEqual(a.unreachable, []);
 });
 
-test("a connection isn't taken for dead while its response has arrived but isn't read", async (t) => {
+test("a connection isn't considered dead while a response waits to be read", async (t) => {
   const a = await startPeer(t, 1);
   const b = await startPeer(t, 2);
   a.transport.setPeers([b.member()]);

@@ -131,7 +131,7 @@ export function childNames(name: string): ChildNames {
     authSecret: `${name}-auth`,
     keyRingSecret: `${name}-keyring`,
     peerSecret: `${name}-peer`,
-    caSecret: `${name}-CA`,
+    caSecret: `${name}-ca`,
     certificateSecret: `${name}-certificate`,
     peerCertificatesSecret: `${name}-peer-certificates`,
     caConfigMap: `${name}-ca`,

@@ -36,7 +36,8 @@ export function writeReport(reported: Reported): string {
   return `# Robustness report
 
 Made by \`${target}\`; do not edit. How it works: [correctness of real
-processes](../../tests/integration/linearizability/README.md). The same faults in the same order again:
+processes](../../tests/integration/linearizability/README.md).
+To repeat the same faults in the same order:
 \`${command} SEED=${seed}\` (what the processes make of them differs from run to run).
 
 | | |

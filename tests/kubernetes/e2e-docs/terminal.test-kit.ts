@@ -26,7 +26,8 @@ function quote(text: string): string {
 
 /** Programs ask questions only on a terminal, which `script` provides in another shell. */
 function withInput(command: string, input: string): string {
-  return `(export $(compgen -v); SHELL=$BASH script -qec ${quote(command)} /dev/null <<<${quote(input)})`;
+  const script = `script -qec ${quote(command)} /dev/null <<<${quote(input)}`;
+  return `(export $(compgen -v); SHELL=$BASH ${script})`;
 }
 
 export interface RunOptions {

@@ -84,7 +84,7 @@ export const stateBugs: readonly Mutant[] = [
     },
   },
   {
-    bug: "what one revision superseded lies in two history segments, of which one goes before the other",
+    bug: "the versions that one revision superseded are split over two history segments",
     seenIn: "this repository's design",
     edits: [
       {

@@ -77,8 +77,8 @@ function Drain({ member, onDone }: { member: MemberRow; onDone: () => void }): J
         without a failed request.
       </p>
       <p>
-        It still serves whoever reaches it, and keeps its vote and its data. After {DRAIN_MINUTES}{" "}
-        minutes, or a restart, it takes new requests again.
+        It still serves its clients, and keeps its vote and its data. After {DRAIN_MINUTES} minutes,
+        or a restart, it takes new requests again.
       </p>
     </Dialog>
   );

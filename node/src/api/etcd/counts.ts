@@ -15,7 +15,8 @@ interface Rest {
 }
 
 function nameOf({ revision, start, end }: Rest): string {
-  return `${revision} ${Buffer.from(start).toString("base64")} ${Buffer.from(end).toString("base64")}`;
+  const [from, to] = [start, end].map((key) => Buffer.from(key).toString("base64"));
+  return `${revision} ${from} ${to}`;
 }
 
 export class Counts {

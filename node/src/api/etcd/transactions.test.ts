@@ -43,7 +43,7 @@ async function readAll(etcd: TestEtcd): Promise<readonly string[]> {
   );
 }
 
-test("until the first change, the responses of a transaction have the revision before", async () => {
+test("until the first change, a transaction's responses have the previous revision", async () => {
   await using etcd = await makeEtcd();
   const { header: first } = await transact(etcd, { success: [put("a", "1")] });
   const old = first?.revision ?? 0n;

@@ -112,7 +112,7 @@ test("a backup has no history, and applies later entries like the state that it 
   }
 });
 
-test("a snapshot passes between RocksDB directories and holds the moment it was opened", async () => {
+test("a snapshot between RocksDB directories has the state at its opening", async () => {
   const directory = mkdtempSync(join(tmpdir(), "kvcluster-snapshot-"));
   const from = await RocksEngine.open(join(directory, "from"), ROCKS_DEFAULTS);
   const to = await RocksEngine.open(join(directory, "to"), ROCKS_DEFAULTS);

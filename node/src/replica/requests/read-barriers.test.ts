@@ -60,7 +60,7 @@ test("deadlines, limits and an end are told", async () => {
   assert.equal(reads.pending, 0);
 });
 
-test("the data is as old as the question whose response is applied, not as the response", async () => {
+test("the data's age counts from the barrier's request, not from its response", async () => {
   const reads = new ReadBarriers(10);
   const read = reads.wait(1000);
   assert.equal(reads.ageMs(100), null);

@@ -222,7 +222,7 @@ test("clients that use nothing are forgotten when there are too many", () => {
   assert.ok(clients.size < CLIENTS_MAX);
 });
 
-test("rejections are counted by limit, and the log says whose they are, a few times a second", () => {
+test("rejections are counted by limit, and logged with their client a few times a second", () => {
   const { clients, lines } = makeClients();
   const flood = identityOf("flood", { requestsPerSecond: 1 });
   clients.enter(flood);

@@ -36,9 +36,7 @@ type Operation = PutOperation | DeleteOperation;
 const none: Amount = { keys: 0, bytes: 0 };
 const noOperations: readonly Operation[] = [];
 
-function released(): void {
-  return undefined;
-}
+function released(): void {}
 
 /** A command. A transaction can name the keys that it's expected to delete, which make room. */
 export type Proposal = Command & { readonly expectedDeletes?: readonly DeleteOperation[] };

@@ -271,7 +271,8 @@ function foreignError(path: string, names: readonly string[]): StorageError {
   const rest = names.length > NAMES_SHOWN_MAX ? ` and ${names.length - NAMES_SHOWN_MAX} more` : "";
   return new StorageError(
     "FOREIGN_DIRECTORY",
-    `${path} is not a data directory of KVCluster: it holds ${shown}${rest}; choose an empty directory`,
+    `${path} is not a data directory of KVCluster: it holds ${shown}${rest}; ` +
+      "choose an empty directory",
   );
 }
 

@@ -122,7 +122,7 @@ function assertNamesTable(error: unknown, tables: readonly string[]): void {
   );
 }
 
-test("a table file that is missing or cut is found when the directory is opened", async (context) => {
+test("a missing or truncated table file is found when the directory is opened", async (context) => {
   for (const spoil of [
     (path: string): void => rmSync(path),
     (path: string): void => {

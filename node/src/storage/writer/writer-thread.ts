@@ -29,8 +29,8 @@ export interface WriterThreadSetup {
   readonly rocks: RocksOptions;
 }
 
+if (parentPort === null) throw new Error("writer-thread.ts must be started as a worker thread");
 const port = parentPort;
-if (port === null) throw new Error("storage/writer-thread.ts is the entry of a thread");
 // The main thread is the only one that starts this file, with a WriterThreadSetup.
 const setup: WriterThreadSetup = workerData;
 

@@ -90,7 +90,7 @@ test("the secret is never on the wire, nor anything equal in two handshakes", ()
   assert.equal(wire.includes(SECRET), false);
 });
 
-test("a wrong secret is rejected by the acceptor before it gives anything made with its own", () => {
+test("the acceptor rejects a wrong secret before it sends anything derived from its own", () => {
   const wrong = new DialHandshake(options(1, new Uint8Array(32).fill(8)), target(2, "messages"));
   const { accepted } = converse(wrong, new AcceptHandshake(options(2)));
   assert.deepEqual(accepted, { type: "rejected", reason: "wrongProof" });

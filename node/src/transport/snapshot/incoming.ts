@@ -30,9 +30,7 @@ interface Reading {
 /** `open`: chunks flow. `ended`: the driver has had the last. `over`: answered or broken. */
 type Phase = "open" | "ended" | "over";
 
-function nothing(): void {
-  return undefined;
-}
+function nothing(): void {}
 
 export class ReceivedSnapshot implements IncomingSnapshot {
   readonly from: NodeId;

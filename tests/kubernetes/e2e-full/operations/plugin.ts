@@ -60,7 +60,7 @@ test("a service account has the rights of its policies", async () => {
   assert.equal((await tryKv("get", "kv", "other", ...as)).code, 5);
 });
 
-test("a KVCluster that doesn't exist and a person without rights get a useful response", async () => {
+test("a missing KVCluster and a user without permissions get a useful error", async () => {
   const { code, stderr } = await tryKv("status", "nobody");
   assert.equal(code, 3);
   assert.match(stderr, /no such KVCluster: nobody \(there are kv;/);

@@ -44,7 +44,7 @@ test("keys whose hashes are equal are different keys", async () => {
   assert.equal(done.json().puts, 3);
 });
 
-test("bodies that are not as the schema says are rejected before anything is proposed", async () => {
+test("bodies that violate the schema are rejected before anything is proposed", async () => {
   await using api = await makeApi("--limits.batchOperationsMax=2", "--limits.keyBytesMax=8");
   const put = { type: "put", key: "a", value: "" };
   const wrong: readonly (readonly [unknown, string])[] = [

@@ -5,7 +5,8 @@ import { type Alert, ruleGroups } from "./alert.ts";
 const NAMED = "{{ $labels.cluster_namespace }}/{{ $labels.cluster }}";
 
 function condition(type: string): string {
-  return `max by (cluster_namespace, cluster) (kvcluster_operator_cluster_condition{condition="${type}"})`;
+  const series = `kvcluster_operator_cluster_condition{condition="${type}"}`;
+  return `max by (cluster_namespace, cluster) (${series})`;
 }
 
 export const operatorAlerts: readonly Alert[] = [
