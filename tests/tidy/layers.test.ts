@@ -43,8 +43,9 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   "node/auth": ["protocol", "node/tls", "node/config", "node/service"],
   // No node and no encryption: an API can't get around the service.
   "node/api/http": ["protocol", "node/codec", "node/tls", "node/kv", "node/config", "node/service"],
-  "node/api/etcd": ["protocol", "node/kv", "node/config", "node/service"],
-  "node/api/grpc": ["protocol", "node/tls", "node/config", "node/service", "node/api/etcd"],
+  "node/api/rpc": ["protocol", "node/config", "node/service"],
+  "node/api/etcd": ["protocol", "node/kv", "node/config", "node/service", "node/api/rpc"],
+  "node/api/grpc": ["protocol", "node/tls", "node/config", "node/service", "node/api/rpc"],
   "node/metrics": [
     ...below.l2,
     ...["node/transport", "node/crypto", "node/service", "node/auth", "node/api/http"],
@@ -53,7 +54,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     ...below.l2,
     ...["node/storage", "node/transport", "node/crypto", "node/config"],
     ...["node/service", "node/auth", "node/api/http", "node/api/etcd", "node/api/grpc"],
-    "node/metrics",
+    ...["node/api/rpc", "node/metrics"],
   ],
   client: ["certificates", "protocol"],
   certificates: [],
@@ -225,6 +226,7 @@ test("an import that breaks the layers is found", () => {
     ["node/src/replica/a.ts", 'import { b } from "../bin/main.ts";'],
     ["node/src/api/http/a.ts", 'import { b } from "@kvcluster/client";'],
     ["node/src/api/http/a.ts", 'import type { b } from "../../replica/index.ts";'],
+    ["node/src/api/grpc/a.ts", 'import { b } from "../etcd/index.ts";'],
     ["client/src/a.ts", 'import { b } from "../../node/src/raft/index.ts";'],
     ["client/src/a.ts", 'import { b } from "@kvcluster/local";'],
     ["protocol/src/a.ts", 'import { b } from "@kvcluster/node";'],

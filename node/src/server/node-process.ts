@@ -5,7 +5,8 @@
  */
 import { join } from "node:path";
 import type { Logger } from "pino";
-import { createEtcdServer, type GrpcServer } from "../api/grpc/index.ts";
+import { etcdMethods } from "../api/etcd/index.ts";
+import { GrpcServer } from "../api/grpc/index.ts";
 import { type ApiServer, createHttpServer } from "../api/http/index.ts";
 import {
   type AuditLog,
@@ -301,7 +302,8 @@ async function startEtcdServer(
   const { limits, timeouts, listen, tls } = config;
   if (listen.etcd === "") return null;
   const { host, port } = listenAddress(listen.etcd);
-  const server = createEtcdServer({
+  const server = new GrpcServer({
+    methods: etcdMethods,
     portDistance: port - listenAddress(listen.http).port,
     service,
     limits,

@@ -24,9 +24,8 @@ import {
   StatusResponse,
 } from "@kvcluster/protocol/etcd";
 import { ApiError } from "../../service/index.ts";
+import { type Call, callerOf, etcdError, etcdErrors, type Method, unary } from "../rpc/index.ts";
 import { toHeader } from "./keys.ts";
-import { type Call, callerOf, type Method, unary } from "./method.ts";
-import { etcdError, etcdErrors } from "./status.ts";
 
 /** Of etcd, whose API this is: clients use what this version has. */
 const API_VERSION = "3.7.0";

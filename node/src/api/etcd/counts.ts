@@ -4,6 +4,7 @@
  * itself.
  */
 import { LRUCache } from "lru-cache";
+import type { Service } from "../../service/index.ts";
 
 /** Lists that clients read at the same time. */
 const LISTS_MAX = 1000;
@@ -19,7 +20,7 @@ function nameOf({ revision, start, end }: Rest): string {
   return `${revision} ${from} ${to}`;
 }
 
-export class Counts {
+class Counts {
   readonly #known = new LRUCache<string, number>({ max: LISTS_MAX });
 
   /** Undefined if nobody has read the page before. */
@@ -30,4 +31,16 @@ export class Counts {
   keep(rest: Rest, keys: number): void {
     this.#known.set(nameOf(rest), keys);
   }
+}
+
+const byService = new WeakMap<Service, Counts>();
+
+/** The counts of one store, shared by all transports. */
+export function countsOf(service: Service): Counts {
+  let counts = byService.get(service);
+  if (counts === undefined) {
+    counts = new Counts();
+    byService.set(service, counts);
+  }
+  return counts;
 }

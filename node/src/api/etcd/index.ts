@@ -1,12 +1,19 @@
-/** etcd's methods, independent of the transport that carries them. */
+/** The methods of etcd's v3 API, independent of the transport that carries them. */
 
-export { clusterMethods } from "./cluster.ts";
-export { Counts } from "./counts.ts";
-export { leaseMethods } from "./leases.ts";
-export { lockMethods } from "./locks.ts";
-export type { Call, Client, Messages, Method } from "./method.ts";
-export { streaming } from "./method.ts";
-export { rangeMethods } from "./ranges.ts";
-export { etcdError, etcdErrors, GrpcError, hasLeft, statusCodes, toGrpcError } from "./status.ts";
-export { transactionMethods } from "./transactions.ts";
-export { watchMethods } from "./watches.ts";
+import type { Methods } from "../rpc/index.ts";
+import { clusterMethods } from "./cluster.ts";
+import { leaseMethods } from "./leases.ts";
+import { lockMethods } from "./locks.ts";
+import { rangeMethods } from "./ranges.ts";
+import { transactionMethods } from "./transactions.ts";
+import { watchMethods } from "./watches.ts";
+
+/** Every method that KVCluster implements. docs/etcd.md lists the differences from etcd. */
+export const etcdMethods: Methods = {
+  ...rangeMethods,
+  ...transactionMethods,
+  ...leaseMethods,
+  ...lockMethods,
+  ...watchMethods,
+  ...clusterMethods,
+};

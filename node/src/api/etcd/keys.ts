@@ -3,7 +3,7 @@
 import type { KeyValue, ResponseHeader } from "@kvcluster/protocol/etcd";
 import { type Revision, toRevision } from "../../kv/index.ts";
 import type { KeyOfRange, KeyRange, Position } from "../../service/index.ts";
-import { etcdError, etcdErrors } from "./status.ts";
+import { etcdError, etcdErrors } from "../rpc/index.ts";
 
 const noBytes = new Uint8Array(0);
 

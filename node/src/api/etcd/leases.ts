@@ -13,10 +13,17 @@ import {
   LeaseTimeToLiveResponse,
 } from "@kvcluster/protocol/etcd";
 import { ApiError, type Position } from "../../service/index.ts";
+import {
+  type Call,
+  callerOf,
+  GrpcError,
+  type Method,
+  statusCodes,
+  streaming,
+  unary,
+} from "../rpc/index.ts";
 import { inBatches } from "./batches.ts";
 import { fromInt64, toHeader, toInt64 } from "./keys.ts";
-import { type Call, callerOf, type Method, streaming, unary } from "./method.ts";
-import { GrpcError, statusCodes } from "./status.ts";
 
 /** As etcd. */
 const SECONDS_MIN = 2n;

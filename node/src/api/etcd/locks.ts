@@ -21,9 +21,17 @@ import {
   ifCreatedAt,
   type Waiter,
 } from "../../service/index.ts";
+import {
+  type Call,
+  callerOf,
+  GrpcError,
+  hasLeft,
+  type Method,
+  statusCodes,
+  streaming,
+  unary,
+} from "../rpc/index.ts";
 import { fromInt64, toHeader, toInt64, toKeyValue } from "./keys.ts";
-import { type Call, callerOf, type Method, streaming, unary } from "./method.ts";
-import { GrpcError, hasLeft, statusCodes } from "./status.ts";
 
 /** Time to live of the lease for a contender that brings none, as in etcd. */
 const DEFAULT_TTL_MS = 60_000;

@@ -7,9 +7,9 @@
  */
 import { type Event, WatchResponse } from "@kvcluster/protocol/etcd";
 import { ApiError, type Change } from "../../service/index.ts";
+import type { Call } from "../rpc/index.ts";
+import { hasLeft } from "../rpc/index.ts";
 import { addEvent } from "./events.ts";
-import type { Call } from "./method.ts";
-import { hasLeft } from "./status.ts";
 
 /** No client of gRPC reads longer messages. */
 const MESSAGE_BYTES_MAX = 2 ** 31 - 1;

@@ -17,9 +17,20 @@ import type {
   RangePage,
   ReadTurns,
 } from "../../service/index.ts";
+import {
+  type Call,
+  callerOf,
+  etcdError,
+  etcdErrors,
+  GrpcError,
+  hasLeft,
+  type Method,
+  statusCodes,
+  streaming,
+  unary,
+} from "../rpc/index.ts";
+import { countsOf } from "./counts.ts";
 import { fromRevision, isEmpty, toHeader, toKeyValue, toRange } from "./keys.ts";
-import { type Call, callerOf, type Method, streaming, unary } from "./method.ts";
-import { etcdError, etcdErrors, GrpcError, hasLeft, statusCodes } from "./status.ts";
 
 /** What a key takes in memory beside its bytes. */
 const KEY_OVERHEAD_BYTES = 256;
@@ -234,7 +245,7 @@ function dropSurplus(kvs: KeyValue[], shape: Shape): readonly KeyValue[] {
 /** All pages in one. @throws GrpcError, ApiError when this node has no memory for that */
 async function collect(request: RangeRequest, reading: Reading, call: Call): Promise<Page> {
   const { start, end } = reading.range;
-  const known = call.counts.find({ revision: Number(request.revision), start, end });
+  const known = countsOf(call.service).find({ revision: Number(request.revision), start, end });
   const counts = reading.counts && known === undefined;
   const kvs: KeyValue[] = [];
   let [count, scanned, revision, more, bytes] = [known ?? 0, 0, 0, false, 0];
@@ -255,7 +266,7 @@ async function collect(request: RangeRequest, reading: Reading, call: Call): Pro
   const last = kvs.at(-1);
   if (!more || last === undefined)
     return { kvs, scanned, count: Math.max(count, scanned), revision, more };
-  call.counts.keep({ revision, start: successor(last.key), end }, count - kvs.length);
+  countsOf(call.service).keep({ revision, start: successor(last.key), end }, count - kvs.length);
   return { kvs, scanned, count, revision, more };
 }
 
@@ -363,7 +374,7 @@ async function streamRange(
     const before = await begin(request, call);
     const { keysOnly } = request;
     const limit = request.limit > 0n ? Number(request.limit) : null;
-    const known = call.counts.find({ revision: Number(request.revision), start, end });
+    const known = countsOf(call.service).find({ revision: Number(request.revision), start, end });
     const counts = limit !== null && known === undefined;
     const reading = { range: { start, end }, keysOnly, limit, counts };
     let [count, sent] = [known ?? 0, 0];
@@ -382,7 +393,7 @@ async function streamRange(
     const { kvs, more, revision } = last;
     const lastKey = kvs.at(-1)?.key;
     if (more && lastKey !== undefined) {
-      call.counts.keep({ revision, start: successor(lastKey), end }, count - sent);
+      countsOf(call.service).keep({ revision, start: successor(lastKey), end }, count - sent);
     }
     const header = headerOf(before, request, revision);
     await send({ rangeResponse: { header, kvs, more, count: BigInt(Math.max(count, sent)) } });

@@ -25,10 +25,18 @@ import {
   type KeyOfRange,
   type TransactionResult,
 } from "../../service/index.ts";
+import {
+  type Call,
+  callerOf,
+  etcdError,
+  etcdErrors,
+  GrpcError,
+  type Method,
+  statusCodes,
+  unary,
+} from "../rpc/index.ts";
 import { fromInt64, fromRevision, isEmpty, toHeader, toKeyValue, toRange } from "./keys.ts";
-import { type Call, callerOf, type Method, unary } from "./method.ts";
 import { arrangeLazily, checkOrder, respondToRange, skipsValues } from "./ranges.ts";
-import { etcdError, etcdErrors, GrpcError, statusCodes } from "./status.ts";
 
 const operators: Readonly<Record<Result, ClientComparison["operator"]>> = {
   [Result.EQUAL]: "=",

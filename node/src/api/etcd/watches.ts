@@ -9,11 +9,10 @@ import {
 } from "@kvcluster/protocol/etcd";
 import { toRevision } from "../../kv/index.ts";
 import { ApiError, type Change, type Watch } from "../../service/index.ts";
+import { type Call, callerOf, type Method, streaming, toGrpcError } from "../rpc/index.ts";
 import { addEvent } from "./events.ts";
 import { fromRevision, isEmpty, toHeader, toRange } from "./keys.ts";
 import { sendLongRevision } from "./long-revision.ts";
-import { type Call, callerOf, type Method, streaming } from "./method.ts";
-import { toGrpcError } from "./status.ts";
 
 /** A quiet watch that wants to know how far it is learns it so often. */
 const PROGRESS_MS = 5_000;

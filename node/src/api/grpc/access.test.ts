@@ -5,18 +5,20 @@ import type { Grant } from "@kvcluster/protocol";
 import type { Message } from "@kvcluster/protocol/etcd";
 import { makeEtcd, type TestEtcd } from "../../../testing/api/grpc/etcd.ts";
 import { bytes, changedAt, watchOf } from "../../../testing/api/grpc/requests.ts";
-import { etcdMethods } from "./index.ts";
+import { etcdMethods } from "../etcd/index.ts";
+import { withReflection } from "./reflection.ts";
 
 function nameOf(path: string): string {
   return path.slice(path.lastIndexOf("/") + 1);
 }
 
-const paths = [...etcdMethods.keys()];
+const methods = withReflection(etcdMethods);
+const paths = Object.keys(methods);
 
 /** Returns a function that calls a method, and returns its first response or its error as text. */
 function clientWith(etcd: TestEtcd, grants?: readonly Grant[] | null) {
   return async (path: string, fields: object = {}): Promise<string> => {
-    const codecs = etcdMethods.get(path)?.codecs as [Message<object>, Message<object>];
+    const codecs = methods[path]?.codecs as [Message<object>, Message<object>];
     const call = etcd.call(path.slice(1), codecs, grants);
     const response = await call
       .send({ ...codecs[0].decode(bytes("")), ...fields })

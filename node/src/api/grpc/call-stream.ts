@@ -1,7 +1,7 @@
 /** The messages of one call, on its HTTP/2 stream. */
 import type { UploadBudget } from "../../service/index.ts";
-import type { Client, Messages } from "../etcd/index.ts";
-import { hasLeft, statusCodes } from "../etcd/index.ts";
+import type { Client, Messages } from "../rpc/index.ts";
+import { hasLeft, statusCodes } from "../rpc/index.ts";
 import { MessageReader, prefixOf } from "./framing.ts";
 import { encodeHeaders, type ServerStream, type StreamListener } from "./http2/index.ts";
 

@@ -12,8 +12,9 @@ import {
 } from "../../../../local/src/index.ts";
 import { TestCall } from "../../../testing/api/grpc/etcd.ts";
 import { makeApi } from "../../../testing/api/http/api.ts";
-import { statusCodes } from "../etcd/status.ts";
-import { createEtcdServer } from "./index.ts";
+import { etcdMethods } from "../etcd/index.ts";
+import { statusCodes } from "../rpc/index.ts";
+import { GrpcServer } from "./index.ts";
 
 const day = validForDays(1);
 const servers = await createCa("Servers", day);
@@ -37,7 +38,7 @@ async function isServed(client: CertificatePair, caCerts: CaCerts): Promise<bool
   const own = { cert, key: Buffer.from(key), ...caCerts };
   const certificate = { current: () => own, start: () => undefined };
   const shared = { service, limits, timeouts, tlsMode, metrics, log };
-  const server = createEtcdServer({ ...shared, certificate, portDistance: 0 });
+  const server = new GrpcServer({ methods: etcdMethods, ...shared, certificate, portDistance: 0 });
   const session = connect(`https://${await server.listen("127.0.0.1", 0)}`, {
     ...client,
     ca: servers.cert,

@@ -2,7 +2,7 @@
  * How gRPC packs messages into the body of an HTTP/2 request or answer: each with a flag and its
  * length in front.
  */
-import { GrpcError, statusCodes } from "../etcd/index.ts";
+import { GrpcError, statusCodes } from "../rpc/index.ts";
 
 const PREFIX_BYTES = 5;
 const noBytes = Buffer.alloc(0);

@@ -11,20 +11,14 @@ import {
   type Service,
   UploadBudget,
 } from "../../service/index.ts";
-import type { Call, Messages, Method } from "../etcd/index.ts";
-import {
-  Counts,
-  etcdError,
-  etcdErrors,
-  GrpcError,
-  statusCodes,
-  toGrpcError,
-} from "../etcd/index.ts";
+import type { Call, Messages, Method, Methods } from "../rpc/index.ts";
+import { etcdError, etcdErrors, GrpcError, statusCodes, toGrpcError } from "../rpc/index.ts";
 import { CallStream, type Intake } from "./call-stream.ts";
 import { encodeHeaders, type ServerStream } from "./http2/index.ts";
 import { Listener, type ListenerSetup, type Origin } from "./listener.ts";
 import { headerNames, NodeCall, type Shared } from "./node-call.ts";
 import { OpenStreams, STREAM_BYTES } from "./open-streams.ts";
+import { withReflection } from "./reflection.ts";
 
 /** Counts finished calls. Implemented by metrics/. */
 interface RequestMetrics {
@@ -38,8 +32,7 @@ interface RequestMetrics {
 }
 
 export interface GrpcServerSetup extends ListenerSetup, Pick<Call, "portDistance"> {
-  /** By path, `/package.Service/Method`. */
-  readonly methods: ReadonlyMap<string, Method>;
+  readonly methods: Methods;
   readonly service: Service;
   readonly log: ApiLog;
   readonly metrics: RequestMetrics;
@@ -133,6 +126,7 @@ interface Request extends Identified {
 
 export class GrpcServer {
   readonly #setup: GrpcServerSetup;
+  readonly #methods: ReadonlyMap<string, Method>;
   readonly #listener: Listener;
   readonly #shared: Shared;
   readonly #intake: Intake;
@@ -149,8 +143,9 @@ export class GrpcServer {
   constructor(setup: GrpcServerSetup) {
     const { service, limits } = setup;
     this.#setup = { ...setup, log: limitErrorLines(setup.log) };
+    this.#methods = new Map(Object.entries(withReflection(setup.methods)));
     const responses = new UploadBudget(limits.responseBytesMax);
-    this.#shared = { ...setup, responses, counts: new Counts(), requestTurns: new ReadTurns() };
+    this.#shared = { ...setup, responses, requestTurns: new ReadTurns() };
     this.#intake = {
       messageBytesMax: Math.max(limits.bodyBytesMax, limits.valueBytesMax) + MESSAGE_OVERHEAD_BYTES,
       budget: service.uploads,
@@ -200,7 +195,7 @@ export class GrpcServer {
     // Any website can make browsers send other types, with the certificate of whoever visits it.
     const isGrpc = headers.get("content-type")?.startsWith("application/grpc") === true;
     const path = headers.get(":path") ?? "";
-    const method = isGrpc ? this.#setup.methods.get(path) : undefined;
+    const method = isGrpc ? this.#methods.get(path) : undefined;
     const messages = new CallStream(stream, this.#intakeOf(method), () =>
       this.#open.close(messages),
     );

@@ -7,7 +7,8 @@ import { test } from "node:test";
 import { createCa, issueCertificate, validForDays } from "../../../../local/src/index.ts";
 import { makeApi } from "../../../testing/api/http/api.ts";
 import { ApiError } from "../../service/index.ts";
-import { createEtcdServer } from "./index.ts";
+import { etcdMethods } from "../etcd/index.ts";
+import { GrpcServer } from "./index.ts";
 
 const day = validForDays(1);
 const ca = await createCa("Everybody", day);
@@ -24,7 +25,7 @@ async function listen(...flags: readonly string[]) {
   const { service, limits, timeouts, tlsMode, logger: log, metrics } = api.setup;
   const source = { current, start: () => undefined };
   const setup = { service, limits, timeouts, tlsMode, log, metrics, certificate: source };
-  const server = createEtcdServer({ ...setup, portDistance: 0 });
+  const server = new GrpcServer({ methods: etcdMethods, ...setup, portDistance: 0 });
   const port = Number((await server.listen("127.0.0.1", 0)).split(":")[1]);
   return {
     port,

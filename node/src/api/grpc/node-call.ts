@@ -1,8 +1,8 @@
 /** A call as its method sees it: who calls, how long they wait, and the memory of its response. */
 import type { LimitsConfig, TimeoutsConfig } from "../../config/index.ts";
 import { ApiError, type Identity, type Service, type UploadBudget } from "../../service/index.ts";
-import type { Call, Client, Counts } from "../etcd/index.ts";
-import { GrpcError, statusCodes } from "../etcd/index.ts";
+import type { Call, Client } from "../rpc/index.ts";
+import { GrpcError, statusCodes } from "../rpc/index.ts";
 import type { RequestHeaders } from "./http2/index.ts";
 import type { Origin } from "./listener.ts";
 
@@ -39,8 +39,7 @@ function authorizationOf(headers: RequestHeaders): string | undefined {
 }
 
 /** What all calls of a server share. */
-export interface Shared
-  extends Pick<Call, "service" | "limits" | "portDistance" | "counts" | "requestTurns"> {
+export interface Shared extends Pick<Call, "service" | "limits" | "portDistance" | "requestTurns"> {
   readonly timeouts: TimeoutsConfig;
   /** Long responses that are being made or sent. */
   readonly responses: UploadBudget;
@@ -58,7 +57,6 @@ export class NodeCall implements Call {
   readonly service: Service;
   readonly limits: LimitsConfig;
   readonly portDistance: number;
-  readonly counts: Counts;
   readonly requestTurns: Call["requestTurns"];
   readonly peer: Call["peer"];
   readonly client: Client;
@@ -75,7 +73,6 @@ export class NodeCall implements Call {
     this.service = shared.service;
     this.limits = shared.limits;
     this.portDistance = shared.portDistance;
-    this.counts = shared.counts;
     this.requestTurns = shared.requestTurns;
     this.peer = origin.peer;
     this.client = client;

@@ -5,7 +5,7 @@ import {
   ReflectionRequest,
   ReflectionResponse,
 } from "@kvcluster/protocol/etcd-reflection";
-import { GrpcError, type Method, statusCodes, streaming } from "../etcd/index.ts";
+import { GrpcError, type Methods, statusCodes, streaming } from "../rpc/index.ts";
 
 const NAME_CHARS_MAX = 256;
 
@@ -45,8 +45,6 @@ function respond(
   }
   return { $case: "files", value: { files: [...files] } };
 }
-
-type Methods = Readonly<Record<string, Method>>;
 
 /** Adds the methods that describe the given ones. */
 export function withReflection(methods: Methods): Methods {

@@ -2,8 +2,9 @@
 import { once } from "node:events";
 import { type ClientHttp2Session, type ClientHttp2Stream, connect } from "node:http2";
 import type { Grant } from "@kvcluster/protocol";
+import { etcdMethods } from "../../../src/api/etcd/index.ts";
 import { MessageReader, prefixOf } from "../../../src/api/grpc/framing.ts";
-import { createEtcdServer, type GrpcServer } from "../../../src/api/grpc/index.ts";
+import { GrpcServer } from "../../../src/api/grpc/index.ts";
 import type { Service } from "../../../src/service/index.ts";
 import type { MemoryNode } from "../../service/memory-node.ts";
 import { makeApi } from "../http/api.ts";
@@ -112,7 +113,8 @@ type Api = Awaited<ReturnType<typeof makeApi>>;
 
 export function makeServer({ setup }: Api): GrpcServer {
   const { service, limits, timeouts, tlsMode, logger: log, metrics } = setup;
-  return createEtcdServer({
+  return new GrpcServer({
+    methods: etcdMethods,
     service,
     limits,
     timeouts,

@@ -9,7 +9,6 @@ import {
   type ReadTurns,
   type Service,
 } from "../../service/index.ts";
-import type { Counts } from "./counts.ts";
 import { GrpcError, statusCodes } from "./status.ts";
 
 /** The stream of a call. */
@@ -39,7 +38,6 @@ export interface Call {
   /** Of one request. */
   readonly deadlineMs: number;
   readonly client: Client;
-  readonly counts: Counts;
   /** For requests on streams. Renewals of leases must not wait behind the events of watches. */
   readonly requestTurns: ReadTurns;
   /** Counts what the response takes, until the call ends. @throws ApiError OVERLOADED */
@@ -64,6 +62,9 @@ export interface Method extends Signature {
   readonly isStream: boolean;
   readonly serve: (messages: Messages, call: Call) => Promise<void>;
 }
+
+/** Methods by their gRPC path, `/package.Service/Method`. */
+export type Methods = Readonly<Record<string, Method>>;
 
 /** Two for each of 40,000 operations: settings allow 10,000 on each of four levels. */
 const PARTS_MAX = 80_001;
