@@ -11,7 +11,7 @@ import { realFiles } from "../../node/src/storage/files.ts";
 import { entriesIn } from "../../node/src/storage/log/entry-block.ts";
 import { SegmentedLog } from "../../node/src/storage/log/log.ts";
 import type { TestNode } from "../integration/harness/node.test-kit.ts";
-import { Model } from "../simulation/model.test-kit.ts";
+import { Model } from "../simulation/checks/model.test-kit.ts";
 
 /** The judges' own form keeps longer values as hashes. */
 const VALUE_LENGTH_MAX = 19;

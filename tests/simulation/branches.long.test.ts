@@ -13,11 +13,11 @@ test(`tests take ${PERCENT_MIN} % of the branches of the core`, () => {
   const { NODE_TEST_CONTEXT: _, ...env } = process.env;
   const options = [
     ...["--test", "--test-isolation=none", "--experimental-test-coverage"],
-    ...["--test-coverage-include=node/src/raft/*.ts", "--test-coverage-exclude=**/*.test*.ts"],
+    ...["--test-coverage-include=node/src/raft/**/*.ts", "--test-coverage-exclude=**/*.test*.ts"],
     `--test-coverage-branches=${PERCENT_MIN}`,
   ];
   const files = [
-    ...globSync("node/src/raft/*.test.ts", { cwd: root }),
+    ...globSync("node/src/raft/**/*.test.ts", { cwd: root }),
     "tests/simulation/golden/golden.test.ts",
   ];
   // Cached code has no counters for its blocks.

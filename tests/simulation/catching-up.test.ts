@@ -1,7 +1,7 @@
 /** A node that needs a snapshot while clients write more than the log keeps for a slow follower. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { startTrio } from "./calm-trio.test-kit.ts";
+import { startTrio } from "./three-nodes.test-kit.ts";
 
 const LIMITS = { logEntriesKept: 10, logEntriesKeptMax: 50, logTrimEntries: 10 };
 /** So many writes, then a pause: about a thousand of them while a snapshot is sent. */

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import type { VirtualCluster } from "../../bench/scale/virtual-cluster.ts";
 import { decodeStats, encodeStats, STATS_KEY } from "../../node/src/mvcc/meta.ts";
 import { toNodeId } from "../../node/src/raft/index.ts";
-import { startTrio, WITHIN_US } from "./calm-trio.test-kit.ts";
+import { startTrio, WITHIN_US } from "./three-nodes.test-kit.ts";
 
 /** More than lie between two checkpoints. */
 const ENTRIES = 1100;

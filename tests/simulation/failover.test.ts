@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { DEFAULT_TIMEOUTS, optionsWith } from "../../bench/scale/timeouts.ts";
 import { VirtualCluster } from "../../bench/scale/virtual-cluster.ts";
 import { SIMULATED_STORAGE } from "../../node/testing/storage/simulated.ts";
-import { WITHIN_US } from "./calm-trio.test-kit.ts";
+import { WITHIN_US } from "./three-nodes.test-kit.ts";
 
 /** Fixed, because a split vote can exceed any limit. */
 const SEEDS = [1, 2, 3, 4, 5];

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import type { VirtualCluster } from "../../bench/scale/virtual-cluster.ts";
 import type { SealingKey } from "../../node/src/kv/index.ts";
 import type { SealingKeys } from "../../node/src/replica/index.ts";
-import { startTrio, WITHIN_US } from "./calm-trio.test-kit.ts";
+import { startTrio, WITHIN_US } from "./three-nodes.test-kit.ts";
 
 const KEYS = 4000;
 const KEY_WITHIN_MS = 200;

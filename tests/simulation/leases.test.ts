@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { VirtualCluster } from "../../bench/scale/virtual-cluster.ts";
 import type { Command, CommandResult } from "../../node/src/kv/index.ts";
-import { startTrio, WITHIN_US } from "./calm-trio.test-kit.ts";
+import { startTrio, WITHIN_US } from "./three-nodes.test-kit.ts";
 
 const LEASE = 2n ** 64n - 1n;
 const TTL_MS = 2000;

@@ -9,7 +9,7 @@ import { test } from "node:test";
 import type { VirtualCluster } from "../../bench/scale/virtual-cluster.ts";
 import type { Command } from "../../node/src/kv/index.ts";
 import type { Replica } from "../../node/src/replica/replica.ts";
-import { startTrio } from "./calm-trio.test-kit.ts";
+import { startTrio } from "./three-nodes.test-kit.ts";
 
 const TTL_MS = 1000;
 const DEADLINE_MS = 300;

@@ -6,10 +6,9 @@
  *   node tests/simulation/main.ts --from 1 --count 50
  */
 import { parseArgs } from "node:util";
-import { describeFailure, replayCommand } from "./report.test-kit.ts";
-import { type Outcome, Simulation } from "./simulation.test-kit.ts";
+import { describeFailure, replayCommand, Tally } from "./report.test-kit.ts";
+import { type Outcome, Simulation } from "./simulator/simulation.test-kit.ts";
 import { loadSystem, type System, shippedSource } from "./system.test-kit.ts";
-import { Tally } from "./tally.test-kit.ts";
 
 interface Arguments {
   readonly seconds: number;

@@ -1,10 +1,9 @@
 /** A range of seeds that must all pass, and what they must have reached together. */
 import assert from "node:assert/strict";
-import { Coverage } from "./coverage.test-kit.ts";
-import { describeFailure } from "./report.test-kit.ts";
-import { type Outcome, Simulation } from "./simulation.test-kit.ts";
+import { Coverage } from "./checks/coverage.test-kit.ts";
+import { describeFailure, inYears } from "./report.test-kit.ts";
+import { type Outcome, Simulation } from "./simulator/simulation.test-kit.ts";
 import { loadSystem, type System, shippedSource } from "./system.test-kit.ts";
-import { inYears } from "./tally.test-kit.ts";
 
 /** Questions answered in one run; one that did less proved nothing. */
 const RESPONSES_MIN = 50;

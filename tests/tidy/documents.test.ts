@@ -136,11 +136,11 @@ test("dead links are found, in every form", () => {
 
 test("lost files are found, patterns and other words are left alone", () => {
   const text = [
-    "| the commit rule | `node/src/raft/replication/replication.ts` |",
+    "| the commit rule | `node/src/raft/replication/leader.ts` |",
     "| gone | `node/src/raft/gone.ts` and `node/src/raft/gone.ts:12` |",
     "`tests/*.txt` `node/dist/main.js` `kv put a 1` `application/json` `docs/<name>.md`",
   ].join("\n");
-  const tree = memoryTree({ "README.md": text, "node/src/raft/replication/replication.ts": "" });
+  const tree = memoryTree({ "README.md": text, "node/src/raft/replication/leader.ts": "" });
   assert.deepEqual(findLostPaths("README.md", tree), [
     "README.md:2 no such file: node/src/raft/gone.ts",
     "README.md:2 no such file: node/src/raft/gone.ts:12",

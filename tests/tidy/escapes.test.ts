@@ -132,7 +132,7 @@ const testsAreSeeded: Rule = (file) =>
 
 const repository = parseRepository();
 
-function count(rule: Rule, text: string, path = "node/src/raft/election/election.ts"): number {
+function count(rule: Rule, text: string, path = "node/src/raft/election/campaign.ts"): number {
   return rule(parse(path, text)).length;
 }
 

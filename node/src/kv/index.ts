@@ -1,5 +1,17 @@
 /** The state machine's entry point. */
-export { applyCommand, type EffectSink, isTriedAgain, type StateView } from "./apply.ts";
+
+export { applyCommand, isTriedAgain, keysRead, readsRange } from "./apply/apply.ts";
+export { DELETION_BYTES_MAX, leaseAfter, leasedKeyBytes } from "./apply/lease.ts";
+export type { EffectSink, StateView } from "./apply/state.ts";
+export type { Row, Rows, SeenKey } from "./apply/transaction.ts";
+export {
+  type Evaluated,
+  evaluate,
+  type OperationResult,
+  type Outcome,
+  type Read,
+  satisfies,
+} from "./apply/transaction.ts";
 export {
   checkFeatureVersion,
   FEATURE_VERSION,
@@ -11,8 +23,14 @@ export {
   writeClusterSettings,
   writeSealingKey,
 } from "./cluster-settings.ts";
-export { decodeCommand, encodeCommand, readHeader, stampTimestamp } from "./codec/command.ts";
-export { isOnceCommand, neededFeatureVersion } from "./codec/command-numbers.ts";
+export {
+  decodeCommand,
+  encodeCommand,
+  isOnceCommand,
+  neededFeatureVersion,
+  readHeader,
+  stampTimestamp,
+} from "./codec/command.ts";
 export {
   decodeEventBlock,
   EVENT_BLOCK_FORMAT,
@@ -46,9 +64,8 @@ export {
   valueBytes,
   writeRecord,
 } from "./codec/record.ts";
-export { fromNumbers, isFailure, toNumbers } from "./codec/result-numbers.ts";
+export { fromNumbers, isFailure, toNumbers } from "./codec/result.ts";
 export { transactionBytes } from "./codec/transaction.ts";
-export { keysRead, readsRange } from "./command-reads.ts";
 export {
   currentKey,
   currentRange,
@@ -95,28 +112,14 @@ export {
   writeEventKey,
   writeHistoryKey,
 } from "./key-space.ts";
-export {
-  DELETION_BYTES_MAX,
-  LEASE_ID_MAX,
-  leaseAfter,
-  leasedKeyBytes,
-  NO_LEASE,
-} from "./leases.ts";
-export type { Row, Rows, SeenKey } from "./own-writes.ts";
 export { readReencryption, withValue, writeReencryption } from "./reencryption.ts";
 export {
   allComparisons,
   allOperations,
   allPuts,
-  type Evaluated,
-  evaluate,
-  type OperationResult,
-  type Outcome,
-  type Read,
   rewrite,
-  satisfies,
   TRANSACTION_DEPTH_MAX,
-} from "./transaction.ts";
+} from "./transaction-tree.ts";
 export type {
   ClusterSettings,
   Command,
@@ -147,4 +150,4 @@ export type {
   TransactionOperation,
   TransactionPut,
 } from "./types.ts";
-export { toRevision } from "./types.ts";
+export { LEASE_ID_MAX, NO_LEASE, toRevision } from "./types.ts";

@@ -391,3 +391,7 @@ export type CommandFailure =
   | "DUPLICATE_KEY"
   | "REVISION_COMPACTED"
   | "REVISION_IN_FUTURE";
+
+export const NO_LEASE = 0n;
+
+export const LEASE_ID_MAX: bigint = 2n ** 64n - 1n;

@@ -1,8 +1,5 @@
 /** Exports of the replicated state on disk. */
 
-export type { HashSecret } from "./apply/keyed-hash.ts";
-export { replay } from "./apply/replay.ts";
-export { STATE_MACHINE_DEFAULTS, StateMachine } from "./apply/state-machine.ts";
 export type {
   Engine,
   EngineBatch,
@@ -27,9 +24,10 @@ export { HISTORY_SEGMENT_DEFAULTS, type HistorySegmentLimits } from "./history/s
 export { USAGE_STATS } from "./read/prefix-usage.ts";
 export { READER_DEFAULTS, type ReaderOptions } from "./read/range-scanner.ts";
 export { EngineReader } from "./read/state-reader.ts";
-export { checkState } from "./snapshot/check-state.ts";
 export { SnapshotDecoder } from "./snapshot/decoder.ts";
 export { SnapshotExport } from "./snapshot/export.ts";
 export { CHUNK_BYTES_MAX } from "./snapshot/format.ts";
-export { foundCluster } from "./snapshot/found-cluster.ts";
 export { SnapshotImport } from "./snapshot/import.ts";
+export { checkState, foundCluster } from "./snapshot/restore.ts";
+export { replay, STATE_MACHINE_DEFAULTS, StateMachine } from "./state-machine.ts";
+export type { HashSecret } from "./write/keyed-hash.ts";

@@ -4,12 +4,13 @@
  * that its sender catches up. Pre-votes never change a term (§9.6).
  */
 
+import type { Input, RaftStatus } from "./api.ts";
 import { isLeaderAlive } from "./election/vote.ts";
 import type { Message } from "./messages.ts";
 import type { NodeState } from "./node-state.ts";
-import { respondToStaleLeader } from "./replication/append.ts";
+import { respondToStaleLeader } from "./replication/follower.ts";
 import { becomeFollower } from "./roles.ts";
-import type { Input, NodeId, RaftStatus, Term } from "./types.ts";
+import type { NodeId, Term } from "./types.ts";
 
 /**
  * How far ahead the term of a message may be. With an election every second, a node would have to

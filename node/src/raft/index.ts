@@ -1,14 +1,28 @@
 /** The consensus core's entry point. */
 
 export { whyImpossible } from "./admission.ts";
+export type {
+  Acceptance,
+  Effects,
+  EntriesToRead,
+  Input,
+  LogWrite,
+  Progress,
+  RaftOptions,
+  RaftRestore,
+  RaftStatus,
+  ReadGrant,
+  Rejection,
+  RejectionReason,
+} from "./api.ts";
 export { InvariantViolation } from "./assertion.ts";
-export { ClusterInvariants, checkInvariants, type RaftView } from "./invariants.ts";
-export type { TermRun } from "./log/term-runs.ts";
 export {
   decodeConfiguration,
   encodeConfiguration,
   readIncarnation,
-} from "./membership/configuration-codec.ts";
+} from "./confchange/codec.ts";
+export { ClusterInvariants, checkInvariants, type RaftView } from "./invariants.ts";
+export type { TermRun } from "./log/term-runs.ts";
 export type {
   AppendEntries,
   AppendEntriesResponse,
@@ -16,31 +30,19 @@ export type {
   Message,
   RequestVote,
 } from "./messages.ts";
-export type { RaftOptions } from "./options.ts";
 export { createRaft, type Raft } from "./raft.ts";
 export type {
-  Acceptance,
   ClusterId,
   Configuration,
-  Effects,
-  EntriesToRead,
   Entry,
   EntryType,
   HardState,
   Incarnation,
-  Input,
   LogIndex,
-  LogWrite,
   Member,
   MemberRole,
   MembershipChange,
   NodeId,
-  Progress,
-  RaftRestore,
-  RaftStatus,
-  ReadGrant,
-  Rejection,
-  RejectionReason,
   Role,
   SnapshotMetadata,
   Term,

@@ -2,16 +2,11 @@
  * The safety properties of Figure 3, checked from outside after each step of tests and simulation.
  * It only looks: nothing here is called by the core itself.
  */
+
+import type { RaftStatus } from "./api.ts";
 import { assertInvariant } from "./assertion.ts";
 import type { TermRun } from "./log/term-runs.ts";
-import {
-  type Entry,
-  type LogIndex,
-  type NodeId,
-  type RaftStatus,
-  type Term,
-  toLogIndex,
-} from "./types.ts";
+import { type Entry, type LogIndex, type NodeId, type Term, toLogIndex } from "./types.ts";
 
 /** What the checks need to see of a member; `Raft` has it. */
 export interface RaftView {

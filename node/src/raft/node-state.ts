@@ -2,13 +2,14 @@
  * Everything that one member remembers between steps. Names are those of Figure 2. This file only
  * holds the state and answers questions about it; each rule that changes it has a file of its own.
  */
+
+import type { RaftOptions } from "./api.ts";
 import { assertInvariant } from "./assertion.ts";
+import type { ConfigurationHistory } from "./confchange/history.ts";
 import type { RaftLog } from "./log/log.ts";
 import type { UncommittedBytes } from "./log/uncommitted-bytes.ts";
-import type { ConfigurationHistory } from "./membership/configuration-history.ts";
-import type { RaftOptions } from "./options.ts";
 import type { Outbox } from "./outbox.ts";
-import type { PeerProgress } from "./replication/progress.ts";
+import type { PeerProgress } from "./tracker.ts";
 import type { LogIndex, NodeId, Role, Term } from "./types.ts";
 
 /** A read that waits at the leader: its own, or a batch of a follower's. */

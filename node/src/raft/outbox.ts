@@ -2,20 +2,18 @@
  * Collects what one step wants done and hands it over as Effects. The order within each list is
  * the order in which things happened.
  */
-import { assertInvariant } from "./assertion.ts";
-import type { AppendEntriesResponse, Message } from "./messages.ts";
+
 import type {
   Acceptance,
   Effects,
   EntriesToRead,
-  Entry,
-  HardState,
-  LogIndex,
-  NodeId,
   ReadGrant,
   Rejection,
   RejectionReason,
-} from "./types.ts";
+} from "./api.ts";
+import { assertInvariant } from "./assertion.ts";
+import type { AppendEntriesResponse, Message } from "./messages.ts";
+import type { Entry, HardState, LogIndex, NodeId } from "./types.ts";
 
 export class Outbox {
   #entries: Entry[] = [];

@@ -4,31 +4,40 @@
  * give the same effects.
  */
 import { admit, isLie } from "./admission.ts";
+import type { Effects, Input, Progress, RaftOptions, RaftRestore, RaftStatus } from "./api.ts";
 import { assertInvariant } from "./assertion.ts";
+import {
+  changeMembership,
+  stepDownIfRemoved,
+  tickLeaving,
+  tickPromotion,
+} from "./confchange/confchange.ts";
 import {
   barFromLeading,
   handleRequestPreVoteResponse,
   handleRequestVoteResponse,
   handleTimeoutNow,
+  mayCampaign,
   resumeTimeoutNow,
-} from "./election/election.ts";
-import { transferLeadership } from "./election/transfer.ts";
+  startPreVote,
+} from "./election/campaign.ts";
+import { continueTransfer, tickTransfer, transferLeadership } from "./election/transfer.ts";
 import { handleRequestPreVote, handleRequestVote } from "./election/vote.ts";
-import { higherIndex } from "./log/log-index.ts";
-import { propose } from "./log/own-log.ts";
 import type { TermRun } from "./log/term-runs.ts";
-import { changeMembership, stepDownIfRemoved } from "./membership/membership.ts";
 import type { Message } from "./messages.ts";
-import type { NodeState } from "./node-state.ts";
-import type { RaftOptions } from "./options.ts";
+import { isLive, isRecentlyActive, type Leadership, type NodeState, roleOf } from "./node-state.ts";
+import { propose } from "./proposals.ts";
+import { hasQuorum } from "./quorum.ts";
 import {
   forwardReads,
   handleReadIndexRequest,
   handleReadIndexResponse,
   readIndex,
-} from "./reads/read-forwarding.ts";
-import { startReadRound } from "./reads/read-index.ts";
-import { handleAppendEntries, handleHeartbeat } from "./replication/append.ts";
+  startReadRound,
+  tickForwardedReads,
+} from "./read-only.ts";
+import { handleAppendEntries, handleHeartbeat } from "./replication/follower.ts";
+import { broadcastHeartbeat } from "./replication/heartbeat.ts";
 import {
   advanceCommit,
   entriesRead,
@@ -36,20 +45,81 @@ import {
   handleHeartbeatResponse,
   peerUnreachable,
   replicate,
-} from "./replication/replication.ts";
+} from "./replication/leader.ts";
 import { handleInstallSnapshot, snapshotInstalled, snapshotSent } from "./replication/snapshot.ts";
 import { restoreNode } from "./restore.ts";
-import { statusOf } from "./status.ts";
-import { tick } from "./tick.ts";
-import type {
-  Effects,
-  HardState,
-  Input,
-  LogIndex,
-  RaftRestore,
-  RaftStatus,
-  Term,
-} from "./types.ts";
+import { becomeFollower, forgetLeader } from "./roles.ts";
+import { type HardState, higherIndex, type LogIndex, type Term } from "./types.ts";
+
+/** What the passing of time means for each role. All times are counts of ticks. */
+export function tick(node: NodeState): void {
+  node.ticks += 1;
+  tickTransfer(node);
+  if (node.leadership === null) tickElection(node);
+  else tickLeader(node, node.leadership);
+}
+
+/** Followers, learners and candidates: no leader was heard of for the drawn timeout (§5.2). */
+function tickElection(node: NodeState): void {
+  node.electionElapsedTicks += 1;
+  tickForwardedReads(node);
+  if (node.electionElapsedTicks < node.electionDeadlineTicks) return;
+  node.electionElapsedTicks = 0;
+  if (mayCampaign(node)) startPreVote(node);
+  else forgetLeader(node);
+}
+
+function tickLeader(node: NodeState, leadership: Leadership): void {
+  if (hasLostQuorum(node, leadership)) {
+    becomeFollower(node, node.currentTerm, null);
+    return;
+  }
+  tickPromotion(node, leadership);
+  tickLeaving(node, leadership);
+  leadership.heartbeatElapsedTicks += 1;
+  if (leadership.heartbeatElapsedTicks < node.options.heartbeatTicks) return;
+  broadcastHeartbeat(node, leadership);
+  // TimeoutNow may have been lost; a copy reaches a candidate of a later term and is ignored.
+  continueTransfer(node, leadership);
+}
+
+/** CheckQuorum (thesis §6.2): a leader that no majority has responded lately serves nobody. */
+function hasLostQuorum(node: NodeState, leadership: Leadership): boolean {
+  const { electionTimeoutTicks } = node.options;
+  if (node.ticks - leadership.startedAtTick <= electionTimeoutTicks) return false;
+  return !hasQuorum(node.configurations.voters, (id) => isLive(node, leadership, id));
+}
+
+/** The view of the core that its driver, the API and the metrics get. */
+export function statusOf(node: NodeState): RaftStatus {
+  return {
+    id: node.id,
+    role: roleOf(node),
+    term: node.currentTerm,
+    votedFor: node.votedFor,
+    leader: node.leader,
+    commitIndex: node.commitIndex,
+    lastIndex: node.log.lastIndex,
+    lastTerm: node.log.lastTerm,
+    persistedIndex: node.log.persistedIndex,
+    firstIndex: node.log.firstIndex,
+    configuration: node.configurations.current,
+    configurationIndex: node.configurations.index,
+    transferTarget: node.leadership === null ? null : (node.transfer?.target ?? null),
+    progress: progressOf(node),
+  };
+}
+
+function progressOf(node: NodeState): readonly Progress[] {
+  const peers = [...(node.leadership?.peers.values() ?? [])].sort((a, b) => a.id - b.id);
+  return peers.map((peer) => ({
+    id: peer.id,
+    matchIndex: peer.matchIndex,
+    nextIndex: peer.nextIndex,
+    state: peer.state,
+    recentActive: isRecentlyActive(node, peer),
+  }));
+}
 
 /**
  * One member of a cluster, from what its disk has.

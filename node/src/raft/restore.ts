@@ -1,13 +1,13 @@
 /** Builds a member's state from what its disk has, and rejects what contradicts itself. */
+
+import type { RaftOptions, RaftRestore } from "./api.ts";
 import { assertInvariant } from "./assertion.ts";
+import { decodeConfiguration } from "./confchange/codec.ts";
+import { ConfigurationHistory } from "./confchange/history.ts";
 import { RaftLog } from "./log/log.ts";
-import { higherIndex } from "./log/log-index.ts";
-import { decodeConfiguration } from "./membership/configuration-codec.ts";
-import { ConfigurationHistory } from "./membership/configuration-history.ts";
 import type { NodeState } from "./node-state.ts";
-import type { RaftOptions } from "./options.ts";
 import { Outbox } from "./outbox.ts";
-import type { RaftRestore } from "./types.ts";
+import { higherIndex } from "./types.ts";
 
 /**
  * Read batches of two lives of a process must not be confused: an old response may still arrive.

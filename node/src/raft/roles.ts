@@ -3,16 +3,15 @@
  * forgotten only when the term changes: stepping down within a term keeps it (CCF #8094).
  */
 import { assertInvariant } from "./assertion.ts";
-import { dropOwnRemoval } from "./election/candidacy.ts";
 import { settleTransfer } from "./election/transfer.ts";
-import { indexAfter, termAfter } from "./log/log-index.ts";
-import { appendOwn, refreshPeers } from "./log/own-log.ts";
+import { dropOwnRemoval } from "./election/vote.ts";
 import { UncommittedBytes } from "./log/uncommitted-bytes.ts";
 import type { Leadership, NodeState } from "./node-state.ts";
-import { dropForwardedReads } from "./reads/read-forwarding.ts";
-import { dropReads } from "./reads/read-index.ts";
-import { newProgress } from "./replication/progress.ts";
+import { appendOwn, refreshPeers } from "./proposals.ts";
+import { dropForwardedReads, dropReads } from "./read-only.ts";
+import { newProgress } from "./tracker.ts";
 import type { NodeId, Term } from "./types.ts";
+import { indexAfter, termAfter } from "./types.ts";
 
 const NO_DATA = new Uint8Array(0);
 

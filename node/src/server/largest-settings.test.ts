@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { settings } from "../config/index.ts";
-import { ROW_BYTES_MAX } from "../mvcc/snapshot/row-stream.ts";
+import { ROW_BYTES_MAX } from "../mvcc/snapshot/decoder.ts";
 import { defaultTransportLimits } from "../transport/index.ts";
 
 /** More than a record, a command and its encryption add to a key and a value. */

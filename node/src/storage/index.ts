@@ -1,8 +1,9 @@
 // Exports of the storage layer: everything other layers may use of it is exported here by name.
 
 export { StorageError } from "../mvcc/index.ts";
-export { type BackupSummary, scanBackup } from "./backup/scan.ts";
-export { DataDir, KEY_USE_FILE, openDataDir } from "./data-dir/data-dir.ts";
+export { type BackupSummary, scanBackup } from "./backup-reader.ts";
+export { DataDir, openDataDir } from "./data-dir/data-dir.ts";
+export { KEY_USE_FILE } from "./data-dir/format.ts";
 export type { StateSource } from "./data-dir/restore-member.ts";
 export {
   inspectDataDirectory,

@@ -43,13 +43,12 @@ import {
   writeCurrent,
 } from "./data-dir/member-files.ts";
 import type { Files } from "./files.ts";
-import { Installation } from "./installation.ts";
 import { entriesIn } from "./log/entry-block.ts";
 import { SegmentedLog } from "./log/log.ts";
-import { OpenSnapshots } from "./open-snapshots.ts";
 import type { StorageOptions } from "./options.ts";
 import { checkAgreement, finishInstall, toRestore } from "./recovery.ts";
-import type { StateDirectories } from "./state-directories.ts";
+import type { StateDirectories } from "./snapshots.ts";
+import { Installation, OpenSnapshots } from "./snapshots.ts";
 
 export interface LogAndStateSetup {
   readonly files: Files;

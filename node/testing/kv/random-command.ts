@@ -1,5 +1,5 @@
 /** Commands drawn from a seed, over few keys that are chosen to collide and to be hard to order. */
-import { isOnceCommand } from "../../src/kv/codec/command-numbers.ts";
+import { isOnceCommand } from "../../src/kv/codec/command.ts";
 import { ATTACHED_VALUE_BYTES_MAX } from "../../src/kv/codec/record.ts";
 import type {
   Command,

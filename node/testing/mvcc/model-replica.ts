@@ -1,12 +1,12 @@
 /** One replica of the model test: its state with small limits, drawn again at each start. */
 
-import type { IdempotencyLimits } from "../../src/mvcc/apply/pending-idempotency.ts";
+import type { EngineReader } from "../../src/mvcc/read/state-reader.ts";
 import {
   STATE_MACHINE_DEFAULTS,
   StateMachine,
   type StateMachineOptions,
-} from "../../src/mvcc/apply/state-machine.ts";
-import type { EngineReader } from "../../src/mvcc/read/state-reader.ts";
+} from "../../src/mvcc/state-machine.ts";
+import type { IdempotencyLimits } from "../../src/mvcc/write/pending-idempotency.ts";
 import type { Draw } from "../kv/random-command.ts";
 import type { ModelDisk } from "./model-disks.ts";
 import { readerOf } from "./state.ts";

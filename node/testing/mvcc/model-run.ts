@@ -30,7 +30,7 @@ import type { Engine, EngineRow } from "../../src/mvcc/engine.ts";
 import { SnapshotImport } from "../../src/mvcc/snapshot/import.ts";
 import type { Entry } from "../../src/raft/index.ts";
 import type { StateSummary } from "../../src/replica/index.ts";
-import { sealedValueOf } from "../../src/storage/backup/scan.ts";
+import { sealedValueOf } from "../../src/storage/backup-reader.ts";
 import { type Draw, drawChange, drawFrom, drawKey, HARD_KEYS } from "../kv/random-command.ts";
 import { MemoryDisk, type ModelDisk, RocksDisk } from "./model-disks.ts";
 import { MODEL_IDEMPOTENCY, ModelReplica } from "./model-replica.ts";

@@ -18,7 +18,7 @@ import {
   FORGOTTEN_AT_ONCE,
   IDEMPOTENCY_LIMITS,
   type IdempotencyLimits,
-} from "../../src/mvcc/apply/pending-idempotency.ts";
+} from "../../src/mvcc/write/pending-idempotency.ts";
 import type { Entry } from "../../src/raft/index.ts";
 import type {
   GetResult,

@@ -1,9 +1,9 @@
 /** What the tests of the state share: entries, commands, comparison with the model. */
 import assert from "node:assert/strict";
 import { type Command, encodeCommand, type Revision, toRevision } from "../../src/kv/index.ts";
-import type { StateMachine } from "../../src/mvcc/apply/state-machine.ts";
 import type { Engine } from "../../src/mvcc/engine.ts";
 import { EngineReader } from "../../src/mvcc/read/state-reader.ts";
+import type { StateMachine } from "../../src/mvcc/state-machine.ts";
 import {
   type Configuration,
   type Entry,

@@ -19,7 +19,7 @@ import {
 } from "../../src/storage/data-dir/member-files.ts";
 import type { LogOptions } from "../../src/storage/log/log.ts";
 import type { StorageOptions } from "../../src/storage/options.ts";
-import type { StateDirectories } from "../../src/storage/state-directories.ts";
+import type { StateDirectories } from "../../src/storage/snapshots.ts";
 import { MemoryEngine } from "../mvcc/memory-engine.ts";
 import { SimulatedFiles } from "./simulated-files.ts";
 

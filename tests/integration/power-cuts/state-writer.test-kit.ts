@@ -5,11 +5,8 @@
  * each batch.
  */
 
-import {
-  STATE_MACHINE_DEFAULTS,
-  StateMachine,
-} from "../../../node/src/mvcc/apply/state-machine.ts";
 import type { Engine } from "../../../node/src/mvcc/index.ts";
+import { STATE_MACHINE_DEFAULTS, StateMachine } from "../../../node/src/mvcc/state-machine.ts";
 import { ROCKS_DEFAULTS } from "../../../node/src/storage/engine/rocksdb.ts";
 import { RocksDirectories } from "../../../node/src/storage/engine/rocksdb-directories.ts";
 import { bytes, commandEntry, ORIGIN, put } from "../../../node/testing/mvcc/state.ts";

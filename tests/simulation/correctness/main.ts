@@ -8,9 +8,9 @@ import { availableParallelism } from "node:os";
 import { hunt } from "../mutants/hunt.test-kit.ts";
 import type { Caught, Mutant } from "../mutants/mutant.test-kit.ts";
 import { mutants } from "../mutants/mutants.test-kit.ts";
-import { Simulation } from "../simulation.test-kit.ts";
+import { Tally } from "../report.test-kit.ts";
+import { Simulation } from "../simulator/simulation.test-kit.ts";
 import { loadSystem, shippedSource } from "../system.test-kit.ts";
-import { Tally } from "../tally.test-kit.ts";
 import { printMutants } from "./mutant-table.test-kit.ts";
 import { printTable, type SectionName, writeSection } from "./report-section.test-kit.ts";
 

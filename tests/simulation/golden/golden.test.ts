@@ -1,19 +1,20 @@
 /**
- * Runs every script of this directory and compares all that happened with what is recorded there.
+ * Runs every script in `raft/` and compares all that happened with what is recorded there.
  * `UPDATE=1` records again; assertions must hold even then.
  */
 import assert from "node:assert/strict";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { ScriptRunner } from "./runner.ts";
+import { ScriptRunner } from "./commands.ts";
 import { type Block, parseScript, printScript } from "./script.ts";
 
 const isUpdating = process.env["UPDATE"] === "1";
-const scripts = readdirSync(import.meta.dirname).filter((name) => name.endsWith(".txt"));
+const directory = join(import.meta.dirname, "raft");
+const scripts = readdirSync(directory).filter((name) => name.endsWith(".txt"));
 
 for (const name of scripts.sort()) {
-  const path = join(import.meta.dirname, name);
+  const path = join(directory, name);
   test(name.replace(/\.txt$/, "").replaceAll("-", " "), () => {
     const text = readFileSync(path, "utf8");
     const blocks = parseScript(text);

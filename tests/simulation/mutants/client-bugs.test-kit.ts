@@ -84,7 +84,7 @@ export const clientBugs: readonly Mutant[] = [
     seenIn: "this repository's design",
     edits: [
       {
-        file: "mvcc/apply/state-machine.ts",
+        file: "mvcc/state-machine.ts",
         find: "        if (header.origin === origin) settled",
         replace: "        if (header.origin === origin || origin > 0) settled",
       },

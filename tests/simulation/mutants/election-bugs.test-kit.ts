@@ -69,7 +69,7 @@ export const electionBugs: readonly Mutant[] = [
     seenIn: "Raft §5.4.1, Metric 8",
     edits: [
       {
-        file: "raft/election/candidacy.ts",
+        file: "raft/election/vote.ts",
         find:
           "  if (candidate.lastLogTerm !== own.lastLogTerm) " +
           "return candidate.lastLogTerm > own.lastLogTerm;\n",
@@ -119,7 +119,7 @@ export const electionBugs: readonly Mutant[] = [
     seenIn: "thesis §6.2",
     edits: [
       {
-        file: "raft/tick.ts",
+        file: "raft/raft.ts",
         find: "  if (hasLostQuorum(node, leadership)) {",
         replace: "  if (hasLostQuorum(node, leadership) && node.ticks < 0) {",
       },
@@ -155,7 +155,7 @@ export const electionBugs: readonly Mutant[] = [
     seenIn: "thesis §3.10",
     edits: [
       {
-        file: "raft/log/own-log.ts",
+        file: "raft/proposals.ts",
         find: "  if (node.transfer !== null) {",
         replace: "  if (node.transfer !== null && node.ticks < 0) {",
       },

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
-import { Simulation } from "../simulation.test-kit.ts";
+import { Simulation } from "../simulator/simulation.test-kit.ts";
 import { loadSystem } from "../system.test-kit.ts";
 import type { BySimulation, ByTests, Caught, Mutant } from "./mutant.test-kit.ts";
 import { withMutatedCopy } from "./mutated-copy.test-kit.ts";

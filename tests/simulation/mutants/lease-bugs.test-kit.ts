@@ -13,24 +13,26 @@ export const leaseBugs: readonly Mutant[] = [
     seenIn: "etcd #15247",
     edits: [
       {
-        file: "kv/leases.ts",
+        file: "kv/apply/lease.ts",
         find: "(command.term === term &&",
         replace: "(command.term <= term &&",
       },
     ],
     caughtBy: {
       suite: "storage",
-      files: ["node/src/mvcc/apply/leases.test.ts"],
+      files: ["node/src/mvcc/write/leases.test.ts"],
       test: "an expiry does nothing in a later term than that of the leader which decided it",
     },
   },
   {
     bug: "a lease ends because an earlier one with its ID has expired",
     seenIn: "leases that are known by their ID alone",
-    edits: [{ file: "kv/leases.ts", find: " && command.grantedAt === grantedAt", replace: "" }],
+    edits: [
+      { file: "kv/apply/lease.ts", find: " && command.grantedAt === grantedAt", replace: "" },
+    ],
     caughtBy: {
       suite: "storage",
-      files: ["node/src/mvcc/apply/leases.test.ts"],
+      files: ["node/src/mvcc/write/leases.test.ts"],
       test: "the end of a lease doesn't end a later one with the same ID",
     },
   },

@@ -1,5 +1,5 @@
 /** Historic bugs of the log, of commit and of linearizable reads. */
-import { calmWeather } from "../scenario.test-kit.ts";
+import { calmWeather } from "../simulator/scenario.test-kit.ts";
 import { byGolden, byPaper, FIVE, type Mutant, ROUGH, THREE } from "./mutant.test-kit.ts";
 
 const STALE_READS = ["linearizable reads", "responses follow real time"] as const;
@@ -27,7 +27,7 @@ export const logBugs: readonly Mutant[] = [
     seenIn: "etcd #7331",
     edits: [
       {
-        file: "raft/reads/read-index.ts",
+        file: "raft/read-only.ts",
         find: "  if (!hasCommittedInTerm(node, leadership)) return;\n",
         replace: "",
       },
@@ -44,7 +44,7 @@ export const logBugs: readonly Mutant[] = [
     seenIn: "thesis §6.4; by a lease, TiKV #1593",
     edits: [
       {
-        file: "raft/reads/read-index.ts",
+        file: "raft/read-only.ts",
         find: "  if (!hasQuorum(node.configurations.voters, hasConfirmed)) return false;\n",
         replace: "  if (!hasConfirmed(node.id)) return false;\n",
       },
@@ -56,7 +56,7 @@ export const logBugs: readonly Mutant[] = [
     seenIn: "thesis §6.4",
     edits: [
       {
-        file: "raft/reads/read-index.ts",
+        file: "raft/read-only.ts",
         find: "(id) => id === node.id || id === from);\n",
         replace: "() => from !== node.id);\n",
       },
@@ -68,7 +68,7 @@ export const logBugs: readonly Mutant[] = [
     seenIn: "etcd #20418, raft #397",
     edits: [
       {
-        file: "raft/reads/read-index.ts",
+        file: "raft/read-only.ts",
         find:
           "  if (peer === undefined || message.readSequence <= peer.readSequence) return;\n" +
           "  peer.readSequence = message.readSequence;\n",
@@ -99,7 +99,7 @@ export const logBugs: readonly Mutant[] = [
     seenIn: "Raft Metric 8",
     edits: [
       {
-        file: "raft/replication/replication.ts",
+        file: "raft/replication/leader.ts",
         find: " || node.log.term(index) !== node.currentTerm) return;",
         replace: ") return;",
       },
@@ -116,7 +116,7 @@ export const logBugs: readonly Mutant[] = [
     seenIn: "Raft Metric 2, min(leaderCommit, last new entry)",
     edits: [
       {
-        file: "raft/replication/append.ts",
+        file: "raft/replication/follower.ts",
         find: "  commitTo(node, lowerIndex(message.leaderCommit, lastNew));",
         replace: "  commitTo(node, lowerIndex(message.leaderCommit, node.log.lastIndex));",
       },
@@ -147,7 +147,7 @@ export const logBugs: readonly Mutant[] = [
     seenIn: "this repository",
     edits: [
       {
-        file: "raft/replication/replication.ts",
+        file: "raft/replication/leader.ts",
         find: "  const leaderCommit = isQuestion ? toLogIndex(0) : node.commitIndex;",
         replace: "  const leaderCommit = node.commitIndex;",
       },
@@ -159,7 +159,7 @@ export const logBugs: readonly Mutant[] = [
     seenIn: "openraft, async-raft",
     edits: [
       {
-        file: "raft/replication/append.ts",
+        file: "raft/replication/follower.ts",
         find: "      if (node.log.term(entry.index) === entry.term) continue;\n",
         replace: "",
       },
@@ -182,7 +182,7 @@ export const logBugs: readonly Mutant[] = [
     seenIn: "etcd-io/raft, asynchronous storage writes",
     edits: [
       {
-        file: "raft/log/pending-writes.ts",
+        file: "raft/log/log.ts",
         find: "write.proves = lowerIndex(write.proves, last);",
         replace: "write.proves = lowerIndex(write.proves, write.index);",
       },

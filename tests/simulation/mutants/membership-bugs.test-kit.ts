@@ -11,12 +11,12 @@ const byRandomRuns = byUnit(
 /** A node that loses its vote takes part in elections with its whole log. */
 const wholeLog: readonly Edit[] = [
   {
-    file: "raft/election/candidacy.ts",
+    file: "raft/election/vote.ts",
     find: "  if (withoutVoteSince === null) {\n",
     replace: "  if (configurations.index >= 0) {\n",
   },
   {
-    file: "raft/election/candidacy.ts",
+    file: "raft/election/vote.ts",
     find: "  if (!configurations.losesVote(id, commitIndex)) return;\n",
     replace: "  if (configurations.index >= 0) return;\n",
   },
@@ -28,7 +28,7 @@ export const membershipBugs: readonly Mutant[] = [
     seenIn: "etcd #7280",
     edits: [
       {
-        file: "raft/election/election.ts",
+        file: "raft/election/campaign.ts",
         find: "  if (configurations.hasChangeIn(lastApplied, commitIndex)) return false;\n",
         replace: "",
       },
@@ -40,7 +40,7 @@ export const membershipBugs: readonly Mutant[] = [
     seenIn: "Ongaro, raft-dev 2015",
     edits: [
       {
-        file: "raft/membership/membership.ts",
+        file: "raft/confchange/confchange.ts",
         find: "  if (!hasCommittedInTerm(node, leadership)) {",
         replace: "  if (!hasCommittedInTerm(node, leadership) && node.ticks < 0) {",
       },
@@ -52,7 +52,7 @@ export const membershipBugs: readonly Mutant[] = [
     seenIn: "thesis §4.1",
     edits: [
       {
-        file: "raft/membership/membership.ts",
+        file: "raft/confchange/confchange.ts",
         find: "  if (node.configurations.index > node.commitIndex) {",
         replace: "  if (node.configurations.index < 0) {",
       },
@@ -64,7 +64,7 @@ export const membershipBugs: readonly Mutant[] = [
     seenIn: "thesis §4.1",
     edits: [
       {
-        file: "raft/replication/append.ts",
+        file: "raft/replication/follower.ts",
         find: "  node.configurations.truncateFrom(entry.index);\n",
         replace: "",
       },
@@ -103,7 +103,7 @@ export const membershipBugs: readonly Mutant[] = [
     seenIn: "thesis §4.2.1",
     edits: [
       {
-        file: "raft/replication/replication.ts",
+        file: "raft/replication/leader.ts",
         find:
           "  const index = quorumIndex(node.configurations.voters, (id) => " +
           "durableOn(node, leadership, id));\n",
@@ -134,7 +134,7 @@ export const membershipBugs: readonly Mutant[] = [
     seenIn: "thesis §4.2.1",
     edits: [
       {
-        file: "raft/membership/configuration-history.ts",
+        file: "raft/confchange/history.ts",
         find: 'configuration.members.filter((member) => member.role === "voter").map(',
         replace: "configuration.members.map(",
       },
@@ -146,7 +146,7 @@ export const membershipBugs: readonly Mutant[] = [
     seenIn: "thesis §4.2.3",
     edits: [
       {
-        file: "raft/election/election.ts",
+        file: "raft/election/campaign.ts",
         find:
           "  return configurations.isVoter(node.id) || " +
           "configurations.losesVote(node.id, commitIndex);",
@@ -160,7 +160,7 @@ export const membershipBugs: readonly Mutant[] = [
     seenIn: "thesis §4.2.2",
     edits: [
       {
-        file: "raft/membership/membership.ts",
+        file: "raft/confchange/confchange.ts",
         find:
           "  if (configurations.isVoter(node.id) || " +
           "configurations.index > node.commitIndex) return;",
@@ -174,7 +174,7 @@ export const membershipBugs: readonly Mutant[] = [
     seenIn: "etcd, strict reconfiguration check",
     edits: [
       {
-        file: "raft/membership/membership.ts",
+        file: "raft/confchange/confchange.ts",
         find: "  if (changesVoters(change) && !hasQuorum(",
         replace: "  if (voters.length === 0 && !hasQuorum(",
       },
@@ -216,7 +216,7 @@ export const membershipBugs: readonly Mutant[] = [
     edits: [
       ...wholeLog,
       {
-        file: "raft/replication/replication.ts",
+        file: "raft/replication/leader.ts",
         find: "  return isHeldBack ? indexBefore(configurations.index) : log.lastIndex;\n",
         replace: "  return log.lastIndex;\n",
       },
@@ -229,7 +229,7 @@ export const membershipBugs: readonly Mutant[] = [
     edits: [
       ...wholeLog,
       {
-        file: "raft/election/election.ts",
+        file: "raft/election/campaign.ts",
         find:
           "  return configurations.isVoter(node.id) || " +
           "configurations.losesVote(node.id, commitIndex);",

@@ -2,7 +2,7 @@
  * A historic bug, put back into a copy of the shipped source: the shipped code has no switch for
  * any of it. Every mutant says which suite must notice it.
  */
-import type { Scenario } from "../scenario.test-kit.ts";
+import type { Scenario } from "../simulator/scenario.test-kit.ts";
 
 export interface Edit {
   /** Below node/src. */

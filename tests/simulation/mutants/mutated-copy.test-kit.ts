@@ -9,7 +9,9 @@ import type { Edit } from "./mutant.test-kit.ts";
 const root = join(shippedSource, "../..");
 /** What the simulation loads. */
 const SIMULATED = [
-  ...["codec", "raft", "kv", "replica", "storage", "transport"].map((layer) => `node/src/${layer}`),
+  ...["codec", "raft", "kv", "mvcc", "replica", "storage", "transport"].map(
+    (layer) => `node/src/${layer}`,
+  ),
   "node/testing/storage",
 ];
 /** What the tests of a copy load. */

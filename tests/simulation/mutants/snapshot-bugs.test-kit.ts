@@ -99,7 +99,7 @@ export const snapshotBugs: readonly Mutant[] = [
     seenIn: "thesis §6.3",
     edits: [
       {
-        file: "mvcc/snapshot/exported-rows.ts",
+        file: "mvcc/snapshot/export.ts",
         find: "end: Uint8Array.of(TAG_END),",
         // TAG_IDEMPOTENCY: the snapshot ends before these records.
         replace: "end: Uint8Array.of(0x09),",
@@ -107,7 +107,7 @@ export const snapshotBugs: readonly Mutant[] = [
     ],
     caughtBy: {
       suite: "storage",
-      files: ["node/src/mvcc/apply/idempotency.test.ts"],
+      files: ["node/src/mvcc/write/idempotency.test.ts"],
       test: "a retry after a snapshot is not applied again",
     },
   },

@@ -20,7 +20,7 @@ export const stateBugs: readonly Mutant[] = [
     seenIn: "etcd 3.5, #13766",
     edits: [
       {
-        file: "mvcc/apply/pending-effects.ts",
+        file: "mvcc/write/pending-effects.ts",
         find:
           "    this.#batch.put(STATS_KEY, encodeStats(this.stats));\n" +
           "    this.#engine.write(this.#batch, options);",
@@ -70,7 +70,7 @@ export const stateBugs: readonly Mutant[] = [
     edits: [
       REMOVES_EVENT_OF_COMPACT_REVISION,
       {
-        file: "mvcc/apply/state-machine.ts",
+        file: "mvcc/state-machine.ts",
         find: "    if (revision === stats.revision) return;\n",
         replace:
           "    stats.revision = revision as typeof stats.revision;\n" +
@@ -88,7 +88,7 @@ export const stateBugs: readonly Mutant[] = [
     seenIn: "this repository's design",
     edits: [
       {
-        file: "mvcc/apply/pending-effects.ts",
+        file: "mvcc/write/pending-effects.ts",
         find: "      this.#sub += 1;\n",
         replace: "      this.#sub += 1;\n      this.#segment.advance(this.stats);\n",
       },
@@ -121,7 +121,7 @@ export const stateBugs: readonly Mutant[] = [
     seenIn: "etcd #18667, PR 21432",
     edits: [
       {
-        file: "mvcc/apply/state-machine.ts",
+        file: "mvcc/state-machine.ts",
         find: "    if (readsRange(command) && this.#effects.operations > 0) this.#write();\n",
         replace: "",
       },
@@ -138,7 +138,7 @@ export const stateBugs: readonly Mutant[] = [
     seenIn: "etcd 3.5, #13766",
     edits: [
       {
-        file: "mvcc/apply/state-machine.ts",
+        file: "mvcc/state-machine.ts",
         find: "    assertLastEvent(engine, stats);\n    const configuration",
         replace:
           "    if (stats.appliedIndex > 1) {\n" +
@@ -158,14 +158,14 @@ export const stateBugs: readonly Mutant[] = [
     seenIn: "etcd 3.5, #13766 (no corruption check by default)",
     edits: [
       {
-        file: "mvcc/apply/state-machine.ts",
+        file: "mvcc/state-machine.ts",
         find: "    if (actual === undefined) return null;\n",
         replace: "    if (actual === undefined || actual >= 0) return null;\n",
       },
     ],
     caughtBy: {
       suite: "storage",
-      files: ["node/src/mvcc/apply/state-machine.test.ts"],
+      files: ["node/src/mvcc/state-machine.test.ts"],
       test: "every replica notes its hash at the same entries, and the last ones are kept",
     },
   },

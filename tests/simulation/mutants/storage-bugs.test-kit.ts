@@ -144,7 +144,7 @@ export const storageBugs: readonly Mutant[] = [
     ],
     caughtBy: {
       suite: "storage",
-      files: ["node/src/mvcc/rot.test.ts"],
+      files: ["node/src/mvcc/corruption.test.ts"],
       test: "with any one row rotten every read is right or rejected",
     },
   },

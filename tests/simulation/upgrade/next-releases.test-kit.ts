@@ -83,7 +83,7 @@ export const nextCommands: readonly Edit[] = [
 
 /** Stands for a command that the next release introduces. */
 export const nextDeleteRange: Edit = {
-  file: "kv/codec/command-numbers.ts",
+  file: "kv/codec/command.ts",
   find: "  deleteRange: 1,",
   replace: `  deleteRange: ${NEXT_VERSION},`,
 };

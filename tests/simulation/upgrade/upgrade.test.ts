@@ -5,8 +5,8 @@ import { test } from "node:test";
 import type { Edit } from "../mutants/mutant.test-kit.ts";
 import { withMutatedCopy } from "../mutants/mutated-copy.test-kit.ts";
 import { describeFailure } from "../report.test-kit.ts";
-import type { Scenario } from "../scenario.test-kit.ts";
-import { Simulation } from "../simulation.test-kit.ts";
+import type { Scenario } from "../simulator/scenario.test-kit.ts";
+import { Simulation } from "../simulator/simulation.test-kit.ts";
 import { loadSystem, type System, shippedSource } from "../system.test-kit.ts";
 import {
   hastyCommands,

@@ -19,22 +19,16 @@ import {
   writeClusterSettings,
 } from "../cluster-settings.ts";
 import { readReencrypt, reencryptBytes, writeReencrypt } from "../reencryption.ts";
-import type {
-  Command,
-  CommandHeader,
-  DeleteOperation,
-  OnceCommand,
-  PutOperation,
-  Revision,
-} from "../types.ts";
-import { toRevision } from "../types.ts";
 import {
-  COMMAND_NUMBERS,
-  isOnceCommand,
-  neededFeatureVersion,
-  numberOf,
-} from "./command-numbers.ts";
-import { CONDITION_BYTES_MAX, readCondition, writeCondition } from "./condition.ts";
+  type Command,
+  type CommandHeader,
+  type Condition,
+  type DeleteOperation,
+  type OnceCommand,
+  type PutOperation,
+  type Revision,
+  toRevision,
+} from "../types.ts";
 import { MARK_BYTES, readMark, writeMark } from "./idempotency.ts";
 import {
   checkpointBytes,
@@ -44,8 +38,113 @@ import {
   writeCheckpoint,
   writeLeaseCommand,
 } from "./lease.ts";
-import { failureOf, numberOfFailure } from "./result-numbers.ts";
+import { failureOf, numberOfFailure } from "./result.ts";
 import { readFlag, readTransaction, transactionBytes, writeTransaction } from "./transaction.ts";
+
+/** The binary format of a compare-and-set guard: its type, and for an ETag also the revision. */
+export const CONDITION_BYTES_MAX = 9;
+
+const CONDITION_NUMBERS = {
+  none: 0,
+  absent: 1,
+  exists: 2,
+  modRevision: 3,
+} as const satisfies Record<Condition["type"], number>;
+
+export function writeCondition(writer: ByteWriter, condition: Condition): void {
+  writer.u8(CONDITION_NUMBERS[condition.type]);
+  if (condition.type === "modRevision") writer.u64(condition.revision);
+}
+
+/** @throws DecodeError */
+export function readCondition(reader: ByteReader): Condition {
+  const number = reader.u8();
+  switch (number) {
+    case CONDITION_NUMBERS.none:
+      return { type: "none" };
+    case CONDITION_NUMBERS.absent:
+      return { type: "absent" };
+    case CONDITION_NUMBERS.exists:
+      return { type: "exists" };
+    case CONDITION_NUMBERS.modRevision:
+      return { type: "modRevision", revision: toRevision(reader.u64()) };
+    default:
+      throw new DecodeError(`unknown condition ${number}`);
+  }
+}
+
+/** Numbers on disk and wire: never reuse one, never change one. */
+export const COMMAND_NUMBERS = {
+  put: 1,
+  /** A put that names a lease, also in a batch. Other puts save the lease's eight bytes. */
+  leasedPut: 2,
+  delete: 3,
+  deleteRange: 4,
+  batch: 5,
+  compact: 6,
+  verifyHash: 7,
+  changeSettings: 8,
+  grantLease: 9,
+  revokeLease: 10,
+  expireLease: 11,
+  once: 12,
+  reject: 13,
+  beginReencryption: 14,
+  reencrypt: 15,
+  transaction: 16,
+  readOnlyTransaction: 17,
+  checkpointLeases: 18,
+} as const;
+
+const ONCE_TYPES: ReadonlySet<Command["type"]> = new Set<OnceCommand["type"]>([
+  "put",
+  "delete",
+  "deleteRange",
+  "batch",
+  "transaction",
+  "readOnlyTransaction",
+  "grantLease",
+  "reject",
+]);
+
+/** Whether the command can have an idempotency mark. */
+export function isOnceCommand(command: Command): command is OnceCommand {
+  return ONCE_TYPES.has(command.type);
+}
+
+export function numberOf(command: Command | PutOperation | DeleteOperation): number {
+  return command.type === "put" && command.lease !== undefined
+    ? COMMAND_NUMBERS.leasedPut
+    : COMMAND_NUMBERS[command.type];
+}
+
+/** The feature version that introduced each command. */
+const FEATURE_VERSIONS = {
+  put: 1,
+  delete: 1,
+  deleteRange: 1,
+  batch: 1,
+  compact: 1,
+  verifyHash: 1,
+  changeSettings: 1,
+  grantLease: 1,
+  revokeLease: 1,
+  expireLease: 1,
+  once: 1,
+  reject: 1,
+  beginReencryption: 1,
+  reencrypt: 1,
+  transaction: 1,
+  readOnlyTransaction: 1,
+  checkpointLeases: 1,
+} as const satisfies Record<Command["type"], number>;
+
+/** A command may be proposed once the cluster's feature version is at least this. */
+export function neededFeatureVersion(command: Command): number {
+  return command.type === "once"
+    ? Math.max(FEATURE_VERSIONS.once, neededFeatureVersion(command.command))
+    : FEATURE_VERSIONS[command.type];
+}
 
 const TIMESTAMP_OFFSET = 18;
 const HEADER_BYTES = 26;

@@ -10,7 +10,7 @@
  */
 import { ByteReader, ByteWriter, DecodeError } from "../../codec/index.ts";
 import type { IdempotencyMark, IdempotencyRecord } from "../types.ts";
-import { fromNumbers, toNumbers } from "./result-numbers.ts";
+import { fromNumbers, toNumbers } from "./result.ts";
 
 const FORMAT_VERSION = 1;
 /** Of an id, and of a fingerprint. */

@@ -11,7 +11,7 @@
  * or change one.
  */
 import { type ByteReader, type ByteWriter, DecodeError } from "../../codec/index.ts";
-import { allComparisons, allOperations, TRANSACTION_DEPTH_MAX } from "../transaction.ts";
+import { allComparisons, allOperations, TRANSACTION_DEPTH_MAX } from "../transaction-tree.ts";
 import {
   type Comparison,
   type KeySpan,
@@ -20,7 +20,7 @@ import {
   type TransactionPut,
   toRevision,
 } from "../types.ts";
-import { failureOf, numberOfFailure } from "./result-numbers.ts";
+import { failureOf, numberOfFailure } from "./result.ts";
 
 const TARGETS = ["version", "createRevision", "modRevision", "lease", "value"] as const;
 const OPERATORS = ["=", "!=", "<", ">"] as const;

@@ -29,8 +29,8 @@ import {
   toRevision,
 } from "../../kv/index.ts";
 import type { Entry } from "../../raft/index.ts";
-import { STATE_MACHINE_DEFAULTS, StateMachine } from "../apply/state-machine.ts";
 import type { EngineRange, EngineRow } from "../engine.ts";
+import { STATE_MACHINE_DEFAULTS, StateMachine } from "../state-machine.ts";
 import { historySegmentsAfter } from "./segments.ts";
 
 /** Numbers from `first` to `last`. */

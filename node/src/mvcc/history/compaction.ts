@@ -14,9 +14,9 @@ import {
   supersededValueRange,
   toRevision,
 } from "../../kv/index.ts";
-import type { PendingEffects } from "../apply/pending-effects.ts";
 import type { Engine } from "../engine.ts";
 import type { StateStats } from "../meta.ts";
+import type { PendingEffects } from "../write/pending-effects.ts";
 
 /**
  * Whether a compaction has something left to remove.

@@ -12,10 +12,10 @@ import {
   historyRange,
   type Revision,
 } from "../../kv/index.ts";
-import { decodeRow } from "../decoding.ts";
 import type { EngineIterator, EngineRow } from "../engine.ts";
-import type { StoredRow } from "../read/detached-values.ts";
-import type { RowSource, Step } from "../read/visible-rows.ts";
+import { decodeRow } from "../errors.ts";
+import type { RowSource, Step } from "../read/cursors.ts";
+import type { StoredRow } from "../read/records.ts";
 import type { PastVersions } from "./past-versions.ts";
 
 const NO_KEY = new Uint8Array(0);

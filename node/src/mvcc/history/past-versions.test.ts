@@ -3,10 +3,10 @@ import { test } from "node:test";
 import { MemoryEngine } from "../../../testing/mvcc/memory-engine.ts";
 import { applyAll, bytes, EVERYTHING, put, readerOf, remove } from "../../../testing/mvcc/state.ts";
 import { TAG_HISTORY, TAG_PACKED_HISTORY, tagRange, toRevision } from "../../kv/index.ts";
-import { StateMachine } from "../apply/state-machine.ts";
 import type { Engine } from "../engine.ts";
 import { READER_DEFAULTS } from "../read/range-scanner.ts";
 import { EngineReader } from "../read/state-reader.ts";
+import { StateMachine } from "../state-machine.ts";
 
 const VERSIONS = 3000;
 /** Rows that a read in the past may ask for. */

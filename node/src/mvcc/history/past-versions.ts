@@ -23,10 +23,9 @@ import {
   tagRange,
   toRevision,
 } from "../../kv/index.ts";
-import { decodeRow } from "../decoding.ts";
 import type { Engine, EngineIterator } from "../engine.ts";
-import { corrupt } from "../errors.ts";
-import type { StoredRow } from "../read/detached-values.ts";
+import { corrupt, decodeRow } from "../errors.ts";
+import type { StoredRow } from "../read/records.ts";
 import { historySegmentsAfter } from "./segments.ts";
 
 /**

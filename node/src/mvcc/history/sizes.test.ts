@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { MemoryEngine } from "../../../testing/mvcc/memory-engine.ts";
 import { applyAll, put } from "../../../testing/mvcc/state.ts";
 import { toRevision } from "../../kv/index.ts";
-import { STATE_MACHINE_DEFAULTS, StateMachine } from "../apply/state-machine.ts";
+import { STATE_MACHINE_DEFAULTS, StateMachine } from "../state-machine.ts";
 
 const MIB = 1_048_576;
 const OPTIONS = { ...STATE_MACHINE_DEFAULTS, historySegmentBytes: 4 * MIB };

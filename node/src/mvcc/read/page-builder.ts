@@ -1,9 +1,23 @@
 /** Gathers one page of a scan within its limits, and counts on when that was asked for. */
-import { valueBytes } from "../../kv/index.ts";
-import type { ScanRequest } from "../../replica/index.ts";
-import type { StoredRow } from "./detached-values.ts";
-import { afterGroup, groupOf } from "./key-groups.ts";
-import type { RowSource } from "./visible-rows.ts";
+import { prefixEnd, valueBytes } from "../../kv/index.ts";
+import type { KeyGrouping, ScanRequest } from "../../replica/index.ts";
+import type { RowSource } from "./cursors.ts";
+import type { StoredRow } from "./records.ts";
+
+/** What all keys of the group of `key` begin with; null: the key stands for itself. */
+export function groupOf(key: Uint8Array, grouping: KeyGrouping): Uint8Array | null {
+  const { delimiter, prefixBytes } = grouping;
+  const bytes = Buffer.from(key.buffer, key.byteOffset, key.length);
+  const at = bytes.indexOf(delimiter, prefixBytes);
+  // A copy: the key may be a view of a whole batch of rows.
+  return at === -1 ? null : Uint8Array.from(key.subarray(0, at + delimiter.length));
+}
+
+/** The first key that can follow a group; null: there is none. */
+export function afterGroup(group: Uint8Array): Uint8Array | null {
+  const end = prefixEnd(group);
+  return end.length === 0 ? null : end;
+}
 
 /** Seeking past a group can take so many times as long as reading the next row. */
 const ROWS_PER_SKIP = 8;

@@ -13,7 +13,7 @@ import {
   put,
   readerOf,
 } from "../../../testing/mvcc/state.ts";
-import { STATE_MACHINE_DEFAULTS, StateMachine } from "../apply/state-machine.ts";
+import { STATE_MACHINE_DEFAULTS, StateMachine } from "../state-machine.ts";
 
 function startsWith(key: Uint8Array, prefix: Uint8Array): boolean {
   return Buffer.from(key).subarray(0, prefix.length).equals(prefix);

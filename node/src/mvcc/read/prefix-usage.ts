@@ -13,7 +13,7 @@ import {
   withValue,
 } from "../../kv/index.ts";
 import type { Engine } from "../engine.ts";
-import { currentRecords } from "./current-records.ts";
+import { currentRecords } from "./records.ts";
 
 /** Stats of each prefix: keys and bytes. */
 export const USAGE_STATS = 2;

@@ -17,11 +17,11 @@ import {
 import type { KeyValue, ScanRequest, ScanResult } from "../../replica/index.ts";
 import { HistoryCursor } from "../history/cursor.ts";
 import { historySegmentsAfter } from "../history/segments.ts";
-import { attachValues, countWithin, type StoredRow } from "./detached-values.ts";
+import { CurrentCursor, MergedRows, type RowSource, type Step } from "./cursors.ts";
 import { readPage } from "./page-builder.ts";
 import { findRecentDeletes, RecentDeletes } from "./recent-deletes.ts";
+import { attachValues, countWithin, type StoredRow } from "./records.ts";
 import { type Opened, type OpenedPast, type StateViews, windowFailure } from "./state-views.ts";
-import { CurrentCursor, MergedRows, type RowSource, type Step } from "./visible-rows.ts";
 
 export interface ReaderOptions {
   /** Rows that a scan reads before it lets other work run. */

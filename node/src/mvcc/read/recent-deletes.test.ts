@@ -5,7 +5,7 @@ import { MemoryEngine } from "../../../testing/mvcc/memory-engine.ts";
 import { applyAll, bytes, EVERYTHING, put, remove } from "../../../testing/mvcc/state.ts";
 import { type Command, toRevision } from "../../kv/index.ts";
 import type { ScanResult } from "../../replica/index.ts";
-import { STATE_MACHINE_DEFAULTS, StateMachine } from "../apply/state-machine.ts";
+import { STATE_MACHINE_DEFAULTS, StateMachine } from "../state-machine.ts";
 import { READER_DEFAULTS } from "./range-scanner.ts";
 import { EngineReader } from "./state-reader.ts";
 

@@ -7,10 +7,10 @@
  */
 import { decodeEventBlock, type Revision } from "../../kv/index.ts";
 import type { ScanRequest } from "../../replica/index.ts";
-import { decodeRow } from "../decoding.ts";
 import type { EngineIterator } from "../engine.ts";
+import { decodeRow } from "../errors.ts";
 import type { Change, PastVersions } from "../history/past-versions.ts";
-import type { RowSource, Step } from "./visible-rows.ts";
+import type { RowSource, Step } from "./cursors.ts";
 
 interface Search extends Pick<ScanRequest, "start" | "end"> {
   readonly revision: Revision;

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MemoryEngine } from "../../../testing/mvcc/memory-engine.ts";
 import { bytes, commandEntry, ORIGIN, put, readerOf } from "../../../testing/mvcc/state.ts";
-import { StateMachine } from "../apply/state-machine.ts";
+import { StateMachine } from "../state-machine.ts";
 
 const ROW_MS = 2;
 const KEYS = 500;

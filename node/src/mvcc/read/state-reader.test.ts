@@ -18,8 +18,8 @@ import {
 } from "../../../testing/mvcc/state.ts";
 import { type Revision, toRevision } from "../../kv/index.ts";
 import type { GetResult, ScanRequest, ScanResult } from "../../replica/index.ts";
-import { STATE_MACHINE_DEFAULTS, StateMachine } from "../apply/state-machine.ts";
 import { StorageError } from "../errors.ts";
+import { STATE_MACHINE_DEFAULTS, StateMachine } from "../state-machine.ts";
 import { READER_DEFAULTS } from "./range-scanner.ts";
 import { EngineReader } from "./state-reader.ts";
 

@@ -7,11 +7,14 @@
  */
 import {
   currentKey,
+  decodeEventBlock,
   decodeLease,
   decodeRecord,
   decodeRecordInBlock,
+  type EventPlace,
   eventKey,
   type IdempotencyRecord,
+  type KeyRange,
   type KvRecord,
   keyWithLease,
   LEASE_ID_MAX,
@@ -21,6 +24,7 @@ import {
   RECORDS_PER_BLOCK,
   type Revision,
   recordBlockKey,
+  type StoredEvent,
   type StoredRecord,
   TAG_EVENT,
   TAG_LEASE,
@@ -35,15 +39,64 @@ import type {
   ScanResult,
   StateReader,
 } from "../../replica/index.ts";
-import { decodeRow } from "../decoding.ts";
-import type { Engine, EngineRow } from "../engine.ts";
-import { StorageError } from "../errors.ts";
-import { firstRows } from "../first-rows.ts";
+import type { Engine, EngineIterator, EngineRow } from "../engine.ts";
+import { decodeRow, StorageError } from "../errors.ts";
 import { STATS_KEY } from "../meta.ts";
-import { attachValues, countWithin, READ_MS_MAX, type StoredRow } from "./detached-values.ts";
-import { readEvents } from "./event-reader.ts";
 import { RangeScanner, READER_DEFAULTS, type ReaderOptions } from "./range-scanner.ts";
+import { attachValues, countWithin, READ_MS_MAX, type StoredRow } from "./records.ts";
 import { type Opened, StateViews, windowFailure } from "./state-views.ts";
+
+/** Rows that are read at a time. */
+const ROWS_MAX = 1000;
+
+/** The first `max` rows of a range. */
+export function firstRows(engine: Engine, range: KeyRange, max: number): readonly EngineRow[] {
+  const rows = engine.iterate(range);
+  const found: EngineRow[] = [];
+  try {
+    while (found.length < max) {
+      const batch = rows.next(Math.min(max - found.length, ROWS_MAX));
+      if (batch.length === 0) break;
+      found.push(...batch);
+    }
+  } finally {
+    rows.close();
+  }
+  return found;
+}
+
+/** Reads events in order, and never a part of a revision: a watch must not split one. */
+interface EventRows {
+  /** Of the engine, for errors. */
+  readonly path: string;
+  /** At the first block that can have the events. */
+  readonly rows: EngineIterator;
+  /** The state's revision in the same view. */
+  readonly latest: Revision;
+}
+
+/** Events from `from` on, until their blocks take `bytesMax` or more. */
+export function readEvents(
+  { path, rows, latest }: EventRows,
+  from: Revision,
+  bytesMax: number,
+): EventsResult {
+  const events: (EventPlace & StoredEvent)[] = [];
+  let bytes = 0;
+  /** The revision to end with, once there are enough bytes. */
+  let last: Revision | null = null;
+  for (;;) {
+    const [row] = rows.next(1);
+    if (row === undefined) return { type: "events", events, upTo: latest };
+    for (const event of decodeRow({ path, key: row.key }, row.value, decodeEventBlock)) {
+      if (event.revision < from) continue;
+      if (last !== null && event.revision > last) return { type: "events", events, upTo: last };
+      events.push(event);
+    }
+    bytes += row.value.length;
+    if (bytes >= bytesMax) last ??= events.at(-1)?.revision ?? null;
+  }
+}
 
 /** Values that one crossing reads for requests that came together. */
 const READ_BYTES_MAX = 4 * 1024 * 1024;

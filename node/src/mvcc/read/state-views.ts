@@ -4,9 +4,8 @@
  */
 import type { KeyRange, Revision } from "../../kv/index.ts";
 import type { HistoryWindow, ReadFailure } from "../../replica/index.ts";
-import { decodeRow } from "../decoding.ts";
 import type { Engine, EngineIterator } from "../engine.ts";
-import { corrupt, type StorageError } from "../errors.ts";
+import { corrupt, decodeRow, type StorageError } from "../errors.ts";
 import { PAST_RANGE, PastVersions } from "../history/past-versions.ts";
 import { blankStats, decodeStats, STATS_KEY, type StateStats } from "../meta.ts";
 

@@ -18,11 +18,10 @@ import {
 } from "../../../testing/mvcc/state.ts";
 import { type Command, FEATURE_VERSION, toRevision } from "../../kv/index.ts";
 import { ROCKS_DEFAULTS, RocksEngine } from "../../storage/engine/rocksdb.ts";
-import { StateMachine } from "../apply/state-machine.ts";
 import type { Engine } from "../engine.ts";
-import { checkState } from "./check-state.ts";
-import { foundCluster } from "./found-cluster.ts";
+import { StateMachine } from "../state-machine.ts";
 import { SnapshotImport } from "./import.ts";
+import { checkState, foundCluster } from "./restore.ts";
 
 const LEASE = 7n;
 const GRANT = { type: "grantLease", lease: LEASE, ttlMs: 5000, owner: "a", leasesMax: 9 } as const;

@@ -7,9 +7,9 @@ import { DecodeError, NewerVersionError } from "../../codec/index.ts";
 import { TAG_END, TAG_KEY, TAG_META } from "../../kv/index.ts";
 import { encodeConfiguration, type SnapshotMetadata } from "../../raft/index.ts";
 import type { StateSummary } from "../../replica/index.ts";
-import { StateMachine } from "../apply/state-machine.ts";
 import type { Engine, EngineBatch, EngineRow } from "../engine.ts";
 import { newerVersion } from "../errors.ts";
+import { StateMachine } from "../state-machine.ts";
 import { SnapshotDecoder } from "./decoder.ts";
 import type { SnapshotHeader } from "./format.ts";
 

@@ -18,8 +18,8 @@ import {
 import { toRevision, valueKey } from "../../kv/index.ts";
 import { toLogIndex } from "../../raft/index.ts";
 import { ROCKS_DEFAULTS, RocksEngine } from "../../storage/engine/rocksdb.ts";
-import { StateMachine } from "../apply/state-machine.ts";
 import type { Engine } from "../engine.ts";
+import { StateMachine } from "../state-machine.ts";
 import type { SnapshotExport } from "./export.ts";
 import { CHUNK_BYTES_MAX, decodeChunk, encodeChunk } from "./format.ts";
 import { SnapshotImport } from "./import.ts";

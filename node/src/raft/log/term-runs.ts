@@ -4,7 +4,7 @@
  */
 import { assertInvariant } from "../assertion.ts";
 import type { LogIndex, Term } from "../types.ts";
-import { indexBefore } from "./log-index.ts";
+import { indexBefore } from "../types.ts";
 
 /** Where a run of entries with equal terms starts. */
 export interface TermRun {

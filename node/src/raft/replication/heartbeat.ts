@@ -2,11 +2,12 @@
  * Heartbeats: they keep the leader known, carry the commit index to idle followers and confirm
  * ReadIndex rounds (§6.4). Their responses wait for no disk.
  */
-import { lowerIndex } from "../log/log-index.ts";
+
 import type { Message } from "../messages.ts";
 import { type Leadership, leadershipOf, type NodeState } from "../node-state.ts";
+import type { PeerProgress } from "../tracker.ts";
 import type { NodeId } from "../types.ts";
-import type { PeerProgress } from "./progress.ts";
+import { lowerIndex } from "../types.ts";
 
 /** Sends what only the leader of this term may say. */
 export function sendAsLeader(node: NodeState, message: Message): void {

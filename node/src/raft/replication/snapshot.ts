@@ -4,13 +4,13 @@
  */
 
 import { assertInvariant } from "../assertion.ts";
-import { higherIndex, indexAfter } from "../log/log-index.ts";
 import type { InstallSnapshot } from "../messages.ts";
 import type { NodeState } from "../node-state.ts";
 import { followLeader } from "../roles.ts";
+import { acknowledge, becomeProbe, delaySnapshot, forgetSnapshotFailures } from "../tracker.ts";
 import type { LogIndex, NodeId, SnapshotMetadata } from "../types.ts";
-import { acknowledgeAppend, commitTo } from "./append.ts";
-import { acknowledge, becomeProbe, delaySnapshot, forgetSnapshotFailures } from "./progress.ts";
+import { higherIndex, indexAfter } from "../types.ts";
+import { acknowledgeAppend, commitTo } from "./follower.ts";
 
 /** A leader begins to stream a snapshot. One that this node does not need is answered at once. */
 export function handleInstallSnapshot(node: NodeState, message: InstallSnapshot): void {

@@ -15,7 +15,7 @@ import { type Command, toRevision } from "../../kv/index.ts";
 import { StateMachine } from "../../mvcc/index.ts";
 import { type Entry, toLogIndex } from "../../raft/index.ts";
 import type { Applied } from "../../replica/index.ts";
-import { BackupError } from "../backup/reader.ts";
+import { BackupError } from "../backup-reader.ts";
 import { type OpenedStorage, openStorage } from "../open-storage.ts";
 import { openDataDir, type RestoreSource } from "./data-dir.ts";
 

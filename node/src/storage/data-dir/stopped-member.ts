@@ -14,7 +14,7 @@ import { entriesIn } from "../log/entry-block.ts";
 import { type ReadOnlyLog, SegmentedLog } from "../log/log.ts";
 import { STORAGE_DEFAULTS } from "../options.ts";
 import { checkAgreement, checkInstalled } from "../recovery.ts";
-import { hasMember } from "./data-dir.ts";
+import { hasMember } from "./format.ts";
 import { type DirectoryLock, lockForReading } from "./lock.ts";
 import {
   type CurrentState,

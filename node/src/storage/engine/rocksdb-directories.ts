@@ -4,7 +4,7 @@ import type { Engine } from "../../mvcc/index.ts";
 import { ioError } from "../../mvcc/index.ts";
 import { stateNumber } from "../data-dir/member-files.ts";
 import { realFiles } from "../files.ts";
-import type { StateDirectories } from "../state-directories.ts";
+import type { StateDirectories } from "../snapshots.ts";
 import { RocksEngine, type RocksOptions } from "./rocksdb.ts";
 import { removeUnprovenLog } from "./rocksdb-wal.ts";
 

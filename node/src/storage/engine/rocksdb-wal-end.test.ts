@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { seededRandom } from "../../../../tests/seeded-random.test-kit.ts";
 import { SimulatedCrash, SimulatedFiles } from "../../../testing/storage/simulated-files.ts";
 import { readWhole } from "../files.ts";
-import { type LogEnd, WalEndFile } from "./rocksdb-wal-end.ts";
+import { type LogEnd, WalEndFile } from "./rocksdb-wal.ts";
 
 const DIRECTORY = "/state";
 const PATH = `${DIRECTORY}/DURABLE`;

@@ -12,15 +12,14 @@ import { corrupt } from "../../mvcc/index.ts";
 import type { ClusterId, Entry, HardState } from "../../raft/index.ts";
 import type { Files } from "../files.ts";
 import { type EntryBlock, limitBlock, sliceBlock } from "./entry-block.ts";
-import type { TermRun } from "./log-facts.ts";
-import { findSegments } from "./log-recovery.ts";
-import { type LogContents, type LogOptions, scanSegments } from "./log-scan.ts";
-import { LogView } from "./log-view.ts";
+import type { TermRun } from "./log-index.ts";
+import { LogView } from "./log-index.ts";
+import { findSegments, type LogContents, type LogOptions, scanSegments } from "./recovery.ts";
 import { type Frame, Segment, type SegmentOptions } from "./segment.ts";
 import type { SegmentHeader } from "./segment-header.ts";
 import { UnappliedEntries } from "./unapplied-entries.ts";
 
-export type { LogOptions } from "./log-scan.ts";
+export type { LogOptions } from "./recovery.ts";
 
 export interface LogStart {
   readonly clusterId: ClusterId;

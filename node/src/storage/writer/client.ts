@@ -19,8 +19,8 @@ import type {
   StorageStats,
   UsageMeter,
 } from "../../replica/index.ts";
-import { CurrentReader } from "../current-reader.ts";
 import { EMPTY_BLOCK, packEntries, unpackEntries } from "../log/entry-block.ts";
+import { CurrentReader } from "./current-reader.ts";
 import type {
   SingleRequest,
   StateAccess,
@@ -28,7 +28,7 @@ import type {
   WriterRequest,
   WriterResponse,
 } from "./messages.ts";
-import { unpackSettled } from "./settled-codec.ts";
+import { unpackSettled } from "./messages.ts";
 
 /** What one group of writes or applies took, for metrics. */
 export type StorageTiming =

@@ -10,7 +10,7 @@ import type { LogIndex } from "../../raft/index.ts";
 import type { StorageExcess } from "../../replica/index.ts";
 import type { LogAndState } from "../log-and-state.ts";
 import type { SingleRequest, StateAccess, WriterRequest, WriterResponse } from "./messages.ts";
-import { packSettled } from "./settled-codec.ts";
+import { packSettled } from "./messages.ts";
 
 type Append = Extract<WriterRequest, { readonly type: "append" }>;
 type Apply = Extract<WriterRequest, { readonly type: "apply" }>;

@@ -1,0 +1,152 @@
+/**
+ * Applies a committed command to the key-value state, like etcd's server/etcdserver/apply. A
+ * command reads a `StateView` and sends its changes to an `EffectSink`; mvcc/ implements both.
+ *
+ * Every member must get the same result, so nothing in this directory may use a clock, randomness
+ * or I/O. A command runs all of its checks before its first change: a rejected one changes nothing.
+ */
+import { type ReencryptCommand, valuesInForce } from "../reencryption.ts";
+import { allComparisons, allOperations } from "../transaction-tree.ts";
+import type {
+  Command,
+  CommandFailure,
+  CommandResult,
+  KeySpan,
+  Revision,
+  Transaction,
+} from "../types.ts";
+import { applyCheckpoint, applyGrant, applyLeaseEnd } from "./lease.ts";
+import { applyBatch, applyDelete, applyDeleteRange, applyPut } from "./put-delete.ts";
+import { type EffectSink, failed, type StateView } from "./state.ts";
+import { applyTransaction } from "./transaction.ts";
+
+/** What a command looks at before it changes anything, so that it can be read ahead. Pure. */
+function spansOf(transaction: Transaction): readonly KeySpan[] {
+  return [
+    ...allComparisons(transaction).map(({ range }) => range),
+    ...allOperations(transaction).flatMap((one) => {
+      if (one.type === "put") return { start: one.key, end: null };
+      return "range" in one ? one.range : [];
+    }),
+  ];
+}
+
+const noKeys: readonly Uint8Array[] = [];
+
+/** Keys whose current records the command looks at, beside those of ranges. */
+export function keysRead(command: Command): readonly Uint8Array[] {
+  switch (command.type) {
+    case "put":
+    case "delete":
+      return [command.key];
+    case "batch":
+      return command.operations.map((operation) => operation.key);
+    case "transaction":
+      return spansOf(command).flatMap(({ start, end }) => (end === null ? [start] : []));
+    case "once":
+      return keysRead(command.command);
+    case "reencrypt":
+      return command.values.map(({ key }) => key);
+    case "deleteRange":
+    case "grantLease":
+    case "revokeLease":
+    case "expireLease":
+    case "compact":
+    case "verifyHash":
+    case "changeSettings":
+    case "beginReencryption":
+    case "reject":
+    case "readOnlyTransaction":
+    case "checkpointLeases":
+      return noKeys;
+  }
+}
+
+/** Whether the command reads rows that aren't read ahead: of ranges, or of large values. */
+export function readsRange(command: Command): boolean {
+  return (
+    (command.type === "once" && readsRange(command.command)) ||
+    command.type === "deleteRange" ||
+    command.type === "revokeLease" ||
+    command.type === "expireLease" ||
+    (command.type === "transaction" &&
+      (spansOf(command).some(({ end }) => end !== null) ||
+        allOperations(command).some((one) => one.type === "put" && one.keepsValue)))
+  );
+}
+
+/** Carries out `command`. @returns what its proposer is told */
+export function applyCommand(view: StateView, sink: EffectSink, command: Command): CommandResult {
+  switch (command.type) {
+    case "put":
+      return applyPut(view, sink, command);
+    case "delete":
+      return applyDelete(view, sink, command);
+    case "deleteRange":
+      return applyDeleteRange(view, sink, command);
+    case "batch":
+      return applyBatch(view, sink, command.operations);
+    case "transaction":
+      return applyTransaction(view, sink, command);
+    case "readOnlyTransaction":
+      return { ...command, type: "transaction", changes: 0 };
+    case "checkpointLeases":
+      return applyCheckpoint(view, sink, command);
+    case "grantLease":
+      return applyGrant(view, sink, command);
+    case "revokeLease":
+    case "expireLease":
+      return applyLeaseEnd(view, sink, command);
+    case "once":
+      return applyOnce(view, sink, command);
+    case "reject":
+      return failed(view, command.code);
+    case "compact":
+      return applyCompact(view, sink, command.revision);
+    case "verifyHash":
+      return { type: "verified", revision: view.revision };
+    case "changeSettings":
+    // Not about keys: the state store keeps the settings (cluster-settings.ts).
+    case "beginReencryption":
+      return { type: "settings", revision: view.revision };
+    case "reencrypt":
+      return applyReencryption(view, sink, command);
+  }
+}
+
+function applyOnce(
+  view: StateView,
+  sink: EffectSink,
+  { mark, command }: Extract<Command, { readonly type: "once" }>,
+): CommandResult {
+  const record = view.recordOf(mark);
+  if (record !== null) return { type: "repeated", revision: view.revision, record };
+  const result = applyCommand(view, sink, command);
+  // A rejection is remembered too: its client knows that nothing happened, so nothing may happen
+  // when a copy of the request arrives late. After a conflict, the proposer tries again.
+  if (result.type !== "failed" || !isTriedAgain(result.code)) sink.remember(mark, result);
+  return result;
+}
+
+/** Whether the same request may well succeed with another command. */
+export function isTriedAgain(code: CommandFailure): boolean {
+  return code === "CONFLICT" || code === "SEALING_KEY_REPLACED";
+}
+
+function applyReencryption(
+  view: StateView,
+  sink: EffectSink,
+  command: ReencryptCommand,
+): CommandResult {
+  for (const { key, value, record } of valuesInForce(view, command)) {
+    sink.replaceValue(key, value, record);
+  }
+  return { type: "settings", revision: view.revision };
+}
+
+function applyCompact(view: StateView, sink: EffectSink, revision: Revision): CommandResult {
+  if (revision <= view.compactRevision) return failed(view, "REVISION_COMPACTED");
+  if (revision > view.revision) return failed(view, "REVISION_IN_FUTURE");
+  sink.compact(revision);
+  return { type: "compacted", revision: view.revision, compactRevision: revision };
+}

@@ -1,0 +1,120 @@
+/**
+ * What commands do to leases, and which keys a lease takes. Ending a lease deletes all of its keys
+ * in one revision, so it must never have more of them than one command can delete.
+ */
+import { ATTACHED_VALUE_BYTES_MAX, RECORD_HEADER_BYTES } from "../codec/record.ts";
+import type {
+  Command,
+  CommandFailure,
+  CommandResult,
+  LeaseRef,
+  PutOperation,
+  RecordMetadata,
+  StoredLease,
+} from "../types.ts";
+import { NO_LEASE } from "../types.ts";
+import { type EffectSink, failed, type LeaseView, nextRevision, type StateView } from "./state.ts";
+
+/** Budget for deleting many keys at once: every replica needs them in memory. */
+export const DELETION_BYTES_MAX: number = 16 * 1024 * 1024;
+/** A deletion writes the key four times: event, current record, old version and tombstone. */
+export const KEY_COPIES = 4;
+
+/**
+ * What deleting `key` takes at most, whatever its record is then. So a lease is only counted again
+ * when it gets or loses a key, and not at each change of one. Keys of 50 bytes: 13,000 fit.
+ */
+export function leasedKeyBytes(key: Uint8Array): number {
+  return KEY_COPIES * key.length + RECORD_HEADER_BYTES + ATTACHED_VALUE_BYTES_MAX;
+}
+
+/** The lease of a key after a put. */
+export function leaseAfter(
+  { lease = NO_LEASE }: PutOperation,
+  previous: RecordMetadata | undefined,
+): bigint {
+  return lease === "kept" ? (previous?.lease ?? NO_LEASE) : lease;
+}
+
+/**
+ * Why the leases of these operations don't take their keys; null: they do. Room that the same
+ * command frees doesn't count.
+ */
+export function leaseRejection(
+  view: LeaseView,
+  operations: readonly (PutOperation | { readonly type: "delete" })[],
+): CommandFailure | null {
+  const taken = new Map<bigint, number>();
+  for (const operation of operations) {
+    if (operation.type === "delete") continue;
+    const { key, lease } = operation;
+    if (lease === undefined || lease === "kept") continue;
+    const stored = view.lease(lease);
+    if (stored === undefined) return "LEASE_NOT_FOUND";
+    if (view.get(key)?.lease === lease) continue;
+    const bytes = (taken.get(lease) ?? stored.keyBytes) + leasedKeyBytes(key);
+    if (bytes > DELETION_BYTES_MAX) return "LEASE_FULL";
+    taken.set(lease, bytes);
+  }
+  return null;
+}
+
+/** Whether a command ends `lease` when it's applied from an entry of `term`. */
+export function isDue(
+  command: Extract<Command, { readonly type: "revokeLease" | "expireLease" }>,
+  { grantedAt }: StoredLease,
+  term: number,
+): boolean {
+  return (
+    command.type === "revokeLease" || (command.term === term && command.grantedAt === grantedAt)
+  );
+}
+
+export function applyCheckpoint(
+  view: StateView,
+  sink: EffectSink,
+  { term, clockMs, idle, renewed }: Extract<Command, { readonly type: "checkpointLeases" }>,
+): CommandResult {
+  const result = { type: "checkpointed", revision: view.revision } as const;
+  if (term !== view.term) return result;
+  const exists = ({ lease, grantedAt }: LeaseRef): boolean =>
+    view.lease(lease)?.grantedAt === grantedAt;
+  sink.advanceLeaseClock(clockMs);
+  for (const { lease } of idle.filter(exists)) sink.markLease(lease, clockMs);
+  for (const { lease } of renewed.filter(exists)) sink.markLease(lease, null);
+  return result;
+}
+
+type Grant = Extract<Command, { readonly type: "grantLease" }>;
+
+export function applyGrant(
+  view: StateView,
+  sink: EffectSink,
+  { lease, ttlMs, owner, leasesMax }: Grant,
+): CommandResult {
+  if (view.lease(lease) !== undefined) return failed(view, "LEASE_EXISTS");
+  if (view.leases >= leasesMax) return failed(view, "TOO_MANY_LEASES");
+  sink.grantLease(lease, { ttlMs, owner, grantedAt: view.index, idleSinceMs: null });
+  return { type: "granted", revision: view.revision, lease };
+}
+
+export function applyLeaseEnd(
+  view: StateView,
+  sink: EffectSink,
+  command: Extract<Command, { readonly type: "revokeLease" | "expireLease" }>,
+): CommandResult {
+  const { lease } = command;
+  const stored = view.lease(lease);
+  if (stored === undefined) return failed(view, "LEASE_NOT_FOUND");
+  if (!isDue(command, stored, view.term)) {
+    return { type: "deleted", revision: view.revision, count: 0 };
+  }
+  const revision = nextRevision(view);
+  let count = 0;
+  for (const { key, record } of view.leased(lease)) {
+    sink.delete(key, revision, record);
+    count += 1;
+  }
+  sink.endLease(lease, command.type === "expireLease" ? "expired" : "revoked");
+  return { type: "deleted", revision: count === 0 ? view.revision : revision, count };
+}

@@ -1,0 +1,151 @@
+/** Puts and deletes. */
+import { recordBytes } from "../codec/record.ts";
+import { isSealedForNow } from "../reencryption.ts";
+import type {
+  Command,
+  CommandResult,
+  Condition,
+  DeleteOperation,
+  KvRecord,
+  PutOperation,
+  RecordMetadata,
+  Revision,
+  StoredRecord,
+} from "../types.ts";
+import { DELETION_BYTES_MAX, KEY_COPIES, leaseAfter, leaseRejection } from "./lease.ts";
+import { type EffectSink, failed, nextRevision, type StateView } from "./state.ts";
+
+const FIRST_VERSION = 1;
+
+export function applyPut(
+  view: StateView,
+  sink: EffectSink,
+  command: PutOperation & { readonly condition: Condition },
+): CommandResult {
+  const previous = view.get(command.key);
+  if (!isMet(command.condition, previous)) {
+    return failed(view, "CONDITION_FAILED", previous?.modRevision);
+  }
+  if (!isSealedForNow(view.settings, command.value)) return failed(view, "SEALING_KEY_REPLACED");
+  const rejection = command.lease === undefined ? null : leaseRejection(view, [command]);
+  if (rejection !== null) return failed(view, rejection);
+  const revision = nextRevision(view);
+  sink.put(command.key, changed(command, revision, previous), previous);
+  const result = { type: "put", revision, created: previous === undefined } as const;
+  // A copy of the request has to learn which lease the first one gave to the key.
+  return typeof command.lease === "bigint" ? { ...result, lease: command.lease } : result;
+}
+
+export function applyDelete(
+  view: StateView,
+  sink: EffectSink,
+  command: DeleteOperation & { readonly condition: Condition },
+): CommandResult {
+  const previous = view.get(command.key);
+  if (!isMet(command.condition, previous)) {
+    return failed(view, "CONDITION_FAILED", previous?.modRevision);
+  }
+  if (previous === undefined) return { type: "deleted", revision: view.revision, count: 0 };
+  const revision = nextRevision(view);
+  sink.delete(command.key, revision, previous);
+  return { type: "deleted", revision, count: 1 };
+}
+
+export function applyDeleteRange(
+  view: StateView,
+  sink: EffectSink,
+  command: Extract<Command, { readonly type: "deleteRange" }>,
+): CommandResult {
+  const { start, end, keysMax } = command;
+  let count = 0;
+  let bytes = 0;
+  for (const { key, record } of view.range(start, end)) {
+    count += 1;
+    bytes += deletionBytes(key, record);
+    if (count > keysMax || bytes > DELETION_BYTES_MAX) return failed(view, "RANGE_TOO_LARGE");
+  }
+  if (count === 0) return { type: "deleted", revision: view.revision, count };
+  const revision = nextRevision(view);
+  for (const { key, record } of view.range(start, end)) sink.delete(key, revision, record);
+  return { type: "deleted", revision, count };
+}
+
+export function applyBatch(
+  view: StateView,
+  sink: EffectSink,
+  operations: readonly (PutOperation | DeleteOperation)[],
+): Extract<CommandResult, { readonly type: "batch" | "failed" }> {
+  if (hasDuplicateKey(operations)) return failed(view, "DUPLICATE_KEY");
+  const isSealed = operations.every(
+    (operation) => operation.type === "delete" || isSealedForNow(view.settings, operation.value),
+  );
+  if (!isSealed) return failed(view, "SEALING_KEY_REPLACED");
+  const rejection = leaseRejection(view, operations);
+  if (rejection !== null) return failed(view, rejection);
+  const revision = nextRevision(view);
+  let puts = 0;
+  let deletes = 0;
+  for (const operation of operations) {
+    const previous = view.get(operation.key);
+    if (operation.type === "put") {
+      sink.put(operation.key, changed(operation, revision, previous), previous);
+      puts += 1;
+    } else if (previous !== undefined) {
+      sink.delete(operation.key, revision, previous);
+      deletes += 1;
+    }
+  }
+  const isEffective = puts + deletes > 0;
+  return { type: "batch", revision: isEffective ? revision : view.revision, puts, deletes };
+}
+
+/**
+ * What a key counts in the budget of a range delete: its record, but no value that has a row of its
+ * own. 10,000 keys of 100 bytes fit with values of any size.
+ */
+export function deletionBytes(key: Uint8Array, record: StoredRecord): number {
+  return KEY_COPIES * key.length + recordBytes(record);
+}
+
+function isMet(condition: Condition, current: RecordMetadata | undefined): boolean {
+  switch (condition.type) {
+    case "none":
+      return true;
+    case "absent":
+      return current === undefined;
+    case "exists":
+      return current !== undefined;
+    case "modRevision":
+      return current?.modRevision === condition.revision;
+  }
+}
+
+function changed(
+  operation: PutOperation,
+  revision: Revision,
+  previous: RecordMetadata | undefined,
+): KvRecord {
+  return {
+    modRevision: revision,
+    createRevision: previous?.createRevision ?? revision,
+    version: previous === undefined ? FIRST_VERSION : previous.version + 1,
+    lease: leaseAfter(operation, previous),
+    value: operation.value,
+  };
+}
+
+// Its decoder gives each of the 256 bytes a character of its own: equal strings, equal keys.
+const singleByte = new TextDecoder("latin1");
+
+function hasDuplicateKey(operations: readonly { readonly key: Uint8Array }[]): boolean {
+  const count = operations.length;
+  // Keys with different hashes are different. Strings of them cost ten times as much.
+  if (new Set(operations.map(({ key }) => hashOf(key))).size === count) return false;
+  return new Set(operations.map(({ key }) => singleByte.decode(key))).size < count;
+}
+
+function hashOf(key: Uint8Array): number {
+  let hash = 0;
+  for (let at = 0; at < key.length; at += 1) hash = (Math.imul(hash, 31) + (key[at] ?? 0)) | 0;
+  return hash;
+}

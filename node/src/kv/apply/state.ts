@@ -1,0 +1,78 @@
+/** What commands read from and write to. */
+import type { ReencryptionView } from "../reencryption.ts";
+import type {
+  CommandFailure,
+  CommandResult,
+  IdempotencyMark,
+  KvRecord,
+  LeaseEnd,
+  RecordMetadata,
+  Revision,
+  StoredLease,
+  StoredRecord,
+} from "../types.ts";
+import { toRevision } from "../types.ts";
+
+/** The state as all commands before this one left it. */
+export interface StateView extends LeaseView, ReencryptionView {
+  /** Of the entry that is applied. */
+  readonly term: number;
+  readonly compactRevision: Revision;
+  get(key: Uint8Array): StoredRecord | undefined;
+  /** The value of a current record that has it in a row of its own. */
+  detachedValue(key: Uint8Array, modRevision: Revision): Uint8Array;
+  /** Keys that exist in [start, end), in order, as they were when the iteration began. */
+  range(
+    start: Uint8Array,
+    end: Uint8Array,
+  ): Iterable<{ readonly key: Uint8Array; readonly record: StoredRecord }>;
+  lease(id: bigint): StoredLease | undefined;
+  /** How many leases there are. */
+  readonly leases: number;
+  /** Keys that have the lease, in order, as they were when the iteration began. */
+  leased(id: bigint): Iterable<{ readonly key: Uint8Array; readonly record: StoredRecord }>;
+  /** The number of the record of a command with this mark; null: none is remembered. */
+  recordOf(mark: IdempotencyMark): number | null;
+}
+
+/** Receives the effects of a command in order. All effects of one command have one revision. */
+export interface EffectSink {
+  put(key: Uint8Array, record: KvRecord, previous: StoredRecord | undefined): void;
+  delete(key: Uint8Array, revision: Revision, previous: StoredRecord): void;
+  grantLease(id: bigint, lease: Omit<StoredLease, "keyBytes">): void;
+  /** Sets `idleSinceMs` of a lease that exists. */
+  markLease(id: bigint, idleSinceMs: number | null): void;
+  /** Does nothing if the clock is already further. */
+  advanceLeaseClock(clockMs: number): void;
+  /** After its last key was deleted. */
+  endLease(id: bigint, why: LeaseEnd): void;
+  remember(mark: IdempotencyMark, result: CommandResult): void;
+  /** The same value, encrypted with another key. */
+  replaceValue(key: Uint8Array, value: Uint8Array, record: StoredRecord): void;
+  compact(compactRevision: Revision): void;
+}
+
+const NO_REVISION = toRevision(0);
+
+export function failed(
+  view: StateView,
+  code: CommandFailure,
+  current: Revision = NO_REVISION,
+): Extract<CommandResult, { readonly type: "failed" }> {
+  return {
+    type: "failed",
+    code,
+    revision: view.revision,
+    current,
+  };
+}
+
+export function nextRevision(view: StateView): Revision {
+  return toRevision(view.revision + 1);
+}
+
+/** What the rules for puts need to know. */
+export interface LeaseView {
+  get(key: Uint8Array): RecordMetadata | undefined;
+  lease(id: bigint): { readonly keyBytes: number } | undefined;
+}

@@ -1,0 +1,135 @@
+/**
+ * The keys of a range as a reader at one revision sees them, in order: current records that are old
+ * enough, merged with the superseded versions from the history. Reads in small batches; a step that
+ * found nothing in its share says so, so that a long search need not block its thread.
+ */
+import { currentKey, decodeRecord, type Revision, type StoredRecord } from "../../kv/index.ts";
+import type { EngineIterator, EngineRow } from "../engine.ts";
+import { decodeRow } from "../errors.ts";
+import type { StoredRow } from "./records.ts";
+
+/** A row; null at the end; undefined: nothing in this share, call again, later. */
+export type Step = StoredRow | null | undefined;
+
+export interface RowSource {
+  next(): Step;
+  /**
+   * Goes on at the first row at or after `key`, which lies in the range and ahead.
+   * @returns false when that row had been read already, which costs nothing
+   */
+  skipTo(key: Uint8Array): boolean;
+}
+
+/** Rows read at first after a seek: the next one is often that of another group. */
+const ROWS_AFTER_SKIP = 4;
+
+/** Current records of keys that existed at a revision, changed since or not. */
+export class CurrentCursor implements RowSource {
+  readonly #path: string;
+  readonly #rows: EngineIterator;
+  readonly #revision: Revision;
+  readonly #rowsMax: number;
+  /** Rows of the next batch. */
+  #batchRows: number;
+  #batch: readonly EngineRow[] = [];
+  #at = 0;
+
+  /** @param rows over current records, placed at the first; the caller closes it */
+  constructor(
+    path: string,
+    rows: EngineIterator,
+    bounds: { readonly revision: Revision; readonly rowsMax: number },
+  ) {
+    this.#path = path;
+    this.#rows = rows;
+    this.#revision = bounds.revision;
+    this.#rowsMax = bounds.rowsMax;
+    this.#batchRows = bounds.rowsMax;
+  }
+
+  next(): Step {
+    if (this.#at >= this.#batch.length) {
+      this.#batch = this.#rows.next(this.#batchRows);
+      this.#batchRows = Math.min(2 * this.#batchRows, this.#rowsMax);
+      this.#at = 0;
+      if (this.#batch.length === 0) return null;
+    }
+    while (this.#at < this.#batch.length) {
+      const row = this.#batch[this.#at];
+      this.#at += 1;
+      if (row === undefined) break;
+      const record = this.#decode(row);
+      if (record.createRevision <= this.#revision) return { key: row.key.subarray(1), record };
+    }
+    return undefined;
+  }
+
+  skipTo(key: Uint8Array): boolean {
+    const target = currentKey(key);
+    for (let at = this.#at; at < this.#batch.length; at += 1) {
+      const row = this.#batch[at];
+      if (row === undefined || Buffer.compare(row.key, target) < 0) continue;
+      this.#at = at;
+      return false;
+    }
+    this.#rows.seek(target);
+    this.#batch = [];
+    this.#at = 0;
+    this.#batchRows = Math.min(ROWS_AFTER_SKIP, this.#rowsMax);
+    return true;
+  }
+
+  #decode(row: EngineRow): StoredRecord {
+    return decodeRow({ path: this.#path, key: row.key }, row.value, decodeRecord);
+  }
+}
+
+/**
+ * Current records and segments of the history as one. Of those that have a key the first one
+ * counts: current records are newer than history, and what a newer history segment superseded is
+ * newer too.
+ */
+export class MergedRows implements RowSource {
+  readonly #sources: readonly RowSource[];
+  /** The next row of each source, undefined while it is searched. */
+  readonly #heads: Step[];
+
+  /** @param sources newest first */
+  constructor(sources: readonly RowSource[]) {
+    this.#sources = sources;
+    this.#heads = sources.map(() => undefined);
+  }
+
+  next(): Step {
+    const heads = this.#heads;
+    let least: StoredRow | null = null;
+    for (const [at, source] of this.#sources.entries()) {
+      const head = heads[at] === undefined ? source.next() : heads[at];
+      heads[at] = head;
+      if (head === undefined) return undefined;
+      if (compareSteps(head, least) < 0) least = head;
+    }
+    if (least === null) return null;
+    for (const [at, head] of heads.entries()) {
+      if (head !== undefined && compareSteps(head, least) === 0) heads[at] = undefined;
+    }
+    return least;
+  }
+
+  skipTo(key: Uint8Array): boolean {
+    let hasSought = false;
+    for (const [at, head] of this.#heads.entries()) {
+      const isAhead = head === null || (head !== undefined && Buffer.compare(head.key, key) >= 0);
+      if (isAhead) continue;
+      if (this.#sources[at]?.skipTo(key) === true) hasSought = true;
+      this.#heads[at] = undefined;
+    }
+    return hasSought;
+  }
+}
+
+/** The end sorts behind every key. */
+function compareSteps(one: StoredRow | null, other: StoredRow | null): number {
+  if (one === null) return other === null ? 0 : 1;
+  return other === null ? -1 : Buffer.compare(one.key, other.key);
+}

@@ -1,0 +1,80 @@
+/**
+ * Reads the values that are not in their records' rows. A reader finds the record first and the
+ * value second; in between, the record may be superseded and a compaction may remove the value.
+ */
+import {
+  decodeRecord,
+  type KeyRange,
+  type KvRecord,
+  type StoredRecord,
+  valueBytes,
+  valueKey,
+} from "../../kv/index.ts";
+import type { Engine } from "../engine.ts";
+import { decodeRow } from "../errors.ts";
+
+/** @param range of stored keys. @throws StorageError CORRUPT */
+export function* currentRecords(
+  engine: Engine,
+  range: KeyRange,
+  rowsMax: number,
+): Generator<StoredRow, void> {
+  const rows = engine.iterate(range);
+  try {
+    for (let batch = rows.next(rowsMax); batch.length > 0; batch = rows.next(rowsMax)) {
+      for (const { key, value } of batch) {
+        const record = decodeRow({ path: engine.path, key }, value, decodeRecord);
+        yield { key: key.subarray(1), record };
+      }
+    }
+  } finally {
+    rows.close();
+  }
+}
+
+/** A record under its key, as its row holds it. */
+export interface StoredRow {
+  readonly key: Uint8Array;
+  readonly record: StoredRecord;
+}
+
+/** Time for one crossing on the thread that serves requests: the rest is read in a later turn. */
+export const READ_MS_MAX = 10;
+
+/**
+ * The records of `rows` with their values, in one crossing; undefined where the value is gone. When
+ * the disk is slow, only those of the first rows, one at least. A re-encryption may have replaced a
+ * value meanwhile, so its length can differ from what its record says.
+ */
+export function attachValues(
+  engine: Engine,
+  rows: readonly StoredRow[],
+): readonly (KvRecord | undefined)[] {
+  const detached = rows.filter(({ record }) => record.value === null);
+  const stored = detached.map(({ key, record }) => valueKey(key, record.modRevision));
+  const values = engine.getMany(stored, READ_MS_MAX);
+  const late = detached[values.length];
+  const inTime = late === undefined ? rows : rows.slice(0, rows.indexOf(late));
+  let next = 0;
+  return inTime.map(({ record }) => {
+    if (record.value !== null) return record;
+    const value = values[next];
+    next += 1;
+    if (value === undefined) return undefined;
+    const { modRevision, createRevision, version, lease } = record;
+    return { modRevision, createRevision, version, lease, value };
+  });
+}
+
+/** How many of `records`, from the first, have values of `bytesMax` together; at least one. */
+export function countWithin(
+  records: readonly (StoredRecord | undefined)[],
+  bytesMax: number,
+): number {
+  let bytes = 0;
+  const end = records.findIndex((record, at) => {
+    bytes += record === undefined ? 0 : valueBytes(record);
+    return at > 0 && bytes > bytesMax;
+  });
+  return end < 0 ? records.length : end;
+}

@@ -1,0 +1,89 @@
+/** Makes the state of another cluster that of a new one. */
+
+import { setImmediate as nextTurn } from "node:timers/promises";
+import {
+  decodeRecord,
+  EVENT_BLOCK_FORMAT,
+  eventKey,
+  type Revision,
+  TAG_KEY,
+  valueKey,
+} from "../../kv/index.ts";
+import { type Configuration, encodeConfiguration } from "../../raft/index.ts";
+import type { StateSummary } from "../../replica/index.ts";
+import { type Engine, type EngineRow, ITERATOR_BATCH_BYTES_MAX } from "../engine.ts";
+import { corrupt, decodeRow } from "../errors.ts";
+import {
+  CONFIGURATION_KEY,
+  decodeStats,
+  encodeConfigurationRow,
+  encodeStats,
+  STATS_KEY,
+} from "../meta.ts";
+import { StateMachine } from "../state-machine.ts";
+import { allRows } from "./export.ts";
+
+/**
+ * Verifies the checksums of all rows, the number of keys, and that every key has its value.
+ * @param onValue is called with each key and its encrypted value; an error ends the check
+ * @throws StorageError CORRUPT
+ */
+export async function checkState(
+  engine: Engine,
+  onValue: (key: Uint8Array, sealed: Uint8Array) => void,
+): Promise<StateSummary> {
+  const { summary } = StateMachine.open(engine);
+  const rows = allRows(engine, ITERATOR_BATCH_BYTES_MAX);
+  let keys = 0;
+  try {
+    for (let batch = rows.next(); batch !== null; batch = rows.next()) {
+      for (const row of batch.filter(({ key }) => key[0] === TAG_KEY)) {
+        keys += 1;
+        const sealed = readValue(engine, row);
+        onValue(row.key.subarray(1), sealed);
+        // Native buffers are freed only between turns of the event loop.
+        if (sealed.length > row.value.length) await nextTurn();
+      }
+      await nextTurn();
+    }
+  } finally {
+    rows.close();
+  }
+  if (keys === summary.keys) return summary;
+  throw corrupt(engine.path, `the state has ${keys} keys instead of ${summary.keys}`);
+}
+
+function readValue(engine: Engine, { key, value }: EngineRow): Uint8Array {
+  const record = decodeRow({ path: engine.path, key }, value, decodeRecord);
+  const sealed = record.value ?? engine.getMany([valueKey(key.subarray(1), record.modRevision)])[0];
+  if (sealed !== undefined) return sealed;
+  throw corrupt(engine.path, `a current value of revision ${record.modRevision} is missing`);
+}
+
+export interface NewCluster {
+  readonly configuration: Configuration;
+  /** Ahead of every revision that clients of the old cluster have seen. */
+  readonly revision: Revision;
+}
+
+/**
+ * Everything before the new revision counts as compacted; the store removes it when it runs.
+ * Durable when it returns. @throws StorageError
+ */
+export function foundCluster(
+  engine: Engine,
+  { configuration, revision }: NewCluster,
+): StateSummary {
+  const [row] = engine.getMany([STATS_KEY]);
+  if (row === undefined) throw corrupt(engine.path, "there is no state");
+  const stats = decodeRow({ path: engine.path, key: STATS_KEY }, row, decodeStats);
+  const members = encodeConfiguration(configuration);
+  const batch = engine.createBatch();
+  const window = { revision, compactRevision: revision, retainedRevision: revision };
+  batch.put(STATS_KEY, encodeStats({ ...stats, ...window }));
+  batch.put(CONFIGURATION_KEY, encodeConfigurationRow(stats.appliedIndex, members));
+  // A block without events: the latest block always has the latest revision.
+  batch.put(eventKey({ revision, sub: 0 }), Uint8Array.of(EVENT_BLOCK_FORMAT));
+  engine.write(batch, { sync: true });
+  return StateMachine.open(engine).summary;
+}

@@ -1,0 +1,475 @@
+/**
+ * The replicated state on one engine: applies committed entries, exactly once and in order, each
+ * batch atomic with the index it reaches. Lives in the writer thread. It must never decide
+ * anything that the entries do not say, or replicas would differ; after any error thrown here the
+ * process has to crash and recover from what was written.
+ */
+
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { DecodeError, NewerVersionError } from "../codec/index.ts";
+import {
+  applyCommand,
+  type ClusterSettings,
+  type Command,
+  decodeCommand,
+  decodeEventKey,
+  type EffectSink,
+  FIRST_SETTINGS,
+  keysRead,
+  readsRange,
+  settingsAfter,
+  TAG_EVENT,
+  tagRange,
+} from "../kv/index.ts";
+import {
+  type Configuration,
+  decodeConfiguration,
+  type Entry,
+  type LogIndex,
+  toLogIndex,
+} from "../raft/index.ts";
+import type { Applied, ComparedHashes, SettledCommand, StateSummary } from "../replica/index.ts";
+import type { Engine } from "./engine.ts";
+import { corrupt, decodeRow, newerVersion } from "./errors.ts";
+import { isCompactionPending, removeCompacted } from "./history/compaction.ts";
+import { HISTORY_SEGMENT_DEFAULTS } from "./history/segments.ts";
+import {
+  BATCHES_KEY,
+  blankStats,
+  CONFIGURATION_KEY,
+  type ConfigurationState,
+  decodeBatches,
+  decodeConfigurationRow,
+  decodeSettings,
+  decodeStats,
+  encodeConfigurationRow,
+  HashCheckpoints,
+  NO_CONFIGURATION,
+  SETTINGS_KEY,
+  STATS_KEY,
+  type StateStats,
+} from "./meta.ts";
+import { PrefixUsage } from "./read/prefix-usage.ts";
+import {
+  allRows,
+  type ExportedRows,
+  RowsWithoutHistory,
+  SnapshotExport,
+} from "./snapshot/export.ts";
+import { PAYLOAD_BYTES_MAX } from "./snapshot/format.ts";
+import { drawHashSecret } from "./write/keyed-hash.ts";
+import { type EffectsOptions, PendingEffects } from "./write/pending-effects.ts";
+import { IDEMPOTENCY_LIMITS } from "./write/pending-idempotency.ts";
+
+/** Matches no command header, so that no results are collected. */
+const NO_ORIGIN = -1;
+
+/**
+ * Returns the entries after the applied index of `state`, as many as fit in memory at once, or null
+ * to end the replay.
+ */
+export type NextEntries = (
+  state: StateSummary,
+) => Iterable<Entry> | null | Promise<Iterable<Entry> | null>;
+
+/**
+ * Applies entries to the state in `engine` until `next` returns null.
+ * @returns a summary of the resulting state, which is durable
+ * @throws StorageError CORRUPT if the state fails a hash check in the log; NEWER_VERSION, DISK_FULL
+ */
+export async function replay(engine: Engine, next: NextEntries): Promise<StateSummary> {
+  const state = StateMachine.open(engine);
+  for (;;) {
+    const entries = await next(state.summary);
+    if (entries === null) break;
+    const { divergence } = state.apply(entries, NO_ORIGIN);
+    if (divergence !== null) {
+      throw corrupt(engine.path, `the state differs from the others' at entry ${divergence.index}`);
+    }
+    // Native buffers are freed, and signals are handled, only between turns of the event loop.
+    await nextTurn();
+  }
+  state.sync();
+  return state.summary;
+}
+
+/** Decodes committed entries, in portions that fit in memory. */
+type Decoded = ReturnType<typeof decodeCommand>;
+
+function decodeEntry(entry: Entry): Decoded | null {
+  return entry.type === "command" ? decodeFromLog(entry, decodeCommand) : null;
+}
+
+/** @throws StorageError CORRUPT, NEWER_VERSION */
+export function decodeFromLog<T>(entry: Entry, decode: (bytes: Uint8Array) => T): T {
+  try {
+    return decode(entry.data);
+  } catch (cause) {
+    if (cause instanceof NewerVersionError) throw newerVersion(`log entry ${entry.index}`, cause);
+    if (!(cause instanceof DecodeError)) throw cause;
+    throw corrupt(
+      `log entry ${entry.index} of term ${entry.term}`,
+      `${entry.type} does not decode: ${cause.message}`,
+      cause,
+    );
+  }
+}
+
+interface DecodedEntry {
+  readonly entry: Entry;
+  readonly decoded: Decoded | null;
+}
+
+/**
+ * Cuts entries so that the records which a portion reads fit in memory: deletes are short, and one
+ * message from the log can hold a hundred thousand. A range delete ends its portion.
+ */
+export function* portionsOf(entries: Iterable<Entry>, keysMax: number): Iterable<DecodedEntry[]> {
+  let portion: DecodedEntry[] = [];
+  let keys = 0;
+  for (const entry of entries) {
+    const decoded = decodeEntry(entry);
+    portion.push({ entry, decoded });
+    if (decoded === null) continue;
+    // A command without keys takes memory, too.
+    keys += readsRange(decoded.command) ? keysMax : Math.max(1, keysRead(decoded.command).length);
+    if (keys < keysMax) continue;
+    yield portion;
+    portion = [];
+    keys = 0;
+  }
+  if (portion.length > 0) yield portion;
+}
+
+export interface StateMachineOptions extends EffectsOptions {
+  /** A batch is written when it has so many bytes, at the next end of an entry. */
+  readonly batchBytesMax: number;
+  /** A write-back is due when so many bytes were written since the last. */
+  readonly writeBackBytes: number;
+  /** Records that are read at once to apply commands; each has little more than a kilobyte. */
+  readonly portionKeysMax: number;
+  /**
+   * Values that one step of `removeCompacted` deletes, and keys that one of `readUsage` reads: some
+   * milliseconds of the writing thread.
+   */
+  readonly valuesPerStep: number;
+  /** Of a chunk with rows. */
+  readonly snapshotPayloadBytes: number;
+}
+
+export const STATE_MACHINE_DEFAULTS: StateMachineOptions = {
+  batchBytesMax: 4 * 1024 * 1024,
+  writeBackBytes: 1024 * 1024,
+  recordCacheBytes: 1024 * 1024,
+  hashSecret: drawHashSecret(),
+  eventBlockBytes: 64 * 1024,
+  packedHistoryBytes: 16 * 1024,
+  packedChangesMax: 128,
+  rangeRowsMax: 256,
+  portionKeysMax: 4096,
+  valuesPerStep: 1024,
+  snapshotPayloadBytes: PAYLOAD_BYTES_MAX,
+  idempotency: IDEMPOTENCY_LIMITS,
+  ...HISTORY_SEGMENT_DEFAULTS,
+};
+
+/** What `open` found. */
+interface Found {
+  readonly stats: StateStats;
+  readonly configuration: ConfigurationState;
+  readonly settings: ClusterSettings;
+}
+
+export class StateMachine {
+  readonly #engine: Engine;
+  readonly #options: StateMachineOptions;
+  readonly #effects: PendingEffects;
+  readonly #checkpoints: HashCheckpoints;
+  #configuration: ConfigurationState;
+  #usage: PrefixUsage | null = null;
+  /** Takes the effects of commands. */
+  #sink: EffectSink;
+  #keepFrom = Number.POSITIVE_INFINITY;
+  #hasUnsynced = false;
+  /** Written since the last write-back or sync. */
+  #bytesAhead = 0;
+
+  private constructor(engine: Engine, options: StateMachineOptions, found: Found) {
+    this.#engine = engine;
+    this.#options = options;
+    this.#effects = new PendingEffects(engine, found.stats, options);
+    this.#sink = this.#effects;
+    this.#configuration = found.configuration;
+    this.#effects.follow(found.settings);
+    this.#checkpoints = HashCheckpoints.load(engine);
+    this.#checkpoints.assertNotAfter(found.stats.appliedIndex, engine.path);
+  }
+
+  /**
+   * Reads the stats and counts the leases, which are limited: its cost does not depend on the
+   * number of keys.
+   * @throws StorageError CORRUPT, NEWER_VERSION
+   */
+  static open(engine: Engine, options: StateMachineOptions = STATE_MACHINE_DEFAULTS): StateMachine {
+    const settings = readMeta(engine, SETTINGS_KEY, decodeSettings) ?? FIRST_SETTINGS;
+    const stats = readMeta(engine, STATS_KEY, decodeStats);
+    if (stats === null) {
+      assertBlank(engine);
+      const found = { stats: blankStats(), configuration: NO_CONFIGURATION, settings };
+      return new StateMachine(engine, options, found);
+    }
+    assertNoGap(engine, stats, engine.getMany([BATCHES_KEY])[0]);
+    assertLastEvent(engine, stats);
+    const configuration =
+      readMeta(engine, CONFIGURATION_KEY, decodeConfigurationRow) ?? NO_CONFIGURATION;
+    return new StateMachine(engine, options, { stats, configuration, settings });
+  }
+
+  get summary(): StateSummary {
+    const { appliedIndex, appliedTerm, revision, compactRevision, keys, hash, leaseClockMs } =
+      this.#effects.stats;
+    const checkpoint = this.#checkpoints.latest;
+    const { leases, settings } = this.#effects;
+    const state = { appliedIndex, appliedTerm, revision, compactRevision, keys, leases, hash };
+    return { ...state, leaseClockMs, checkpoint, settings };
+  }
+
+  /** The hash after the entry at a checkpoint; null: not yet applied, or forgotten. */
+  hashAt(index: LogIndex): number | null {
+    return this.#checkpoints.hashAt(index) ?? null;
+  }
+
+  /** The members as of the applied index; none before the first configuration entry. */
+  get configuration(): Configuration {
+    return this.#configuration.configuration;
+  }
+
+  /** The entry that made `configuration`; 0 before the first. */
+  get configurationIndex(): LogIndex {
+    return this.#configuration.index;
+  }
+
+  /** `removeCompacted` has work to do. */
+  get isCompactionPending(): boolean {
+    return isCompactionPending(this.#effects, this.#keepFrom);
+  }
+
+  /** Keeps `removeCompacted` away from the history from this revision on. */
+  retainHistory(revision: number): void {
+    this.#keepFrom = revision;
+  }
+
+  /**
+   * Applies committed entries that follow the applied index without a gap. Not durable before
+   * `sync`: entries lost in a crash are applied again from the log.
+   * @param origin of this life of this node: only its commands are in `settled`
+   * @param compared makes the outcome of a comparison durable. Called before the entry that makes
+   * it is written: afterwards nothing would compare the hashes again.
+   * @throws StorageError CORRUPT for a row or entry that does not decode; NEWER_VERSION for an
+   * entry that this program is too old for: neither it nor what follows is applied
+   */
+  apply(
+    entries: Iterable<Entry>,
+    origin: number,
+    compared: (comparison: ComparedHashes) => void = () => undefined,
+  ): Applied {
+    const settled: SettledCommand[] = [];
+    let divergence: Applied["divergence"] = null;
+    for (const portion of portionsOf(entries, this.#options.portionKeysMax)) {
+      this.#effects.prefetch(
+        portion.flatMap(({ decoded }) => (decoded === null ? [] : keysRead(decoded.command))),
+      );
+      for (const { entry, decoded } of portion) {
+        this.#assertNext(entry);
+        this.#effects.term = entry.term;
+        this.#effects.index = entry.index;
+        if (decoded !== null) {
+          const comparison = this.#compare(decoded.command);
+          if (comparison !== null) {
+            compared(comparison);
+            if (comparison.actual !== comparison.expected) divergence ??= comparison;
+          }
+          const { header } = decoded;
+          this.#effects.timestampMs = header.timestampMs;
+          const result = this.#applyCommand(decoded.command);
+          if (header.origin === origin) settled.push({ sequence: header.sequence, result });
+        } else if (entry.type === "configuration") {
+          this.#applyConfiguration(entry);
+        }
+        this.#advance(entry);
+      }
+      this.#write();
+      this.#effects.forget();
+    }
+    return { summary: this.summary, settled, leases: this.#effects.takeLeaseChanges(), divergence };
+  }
+
+  /** Everything applied so far is durable when it returns. */
+  sync(): void {
+    if (!this.#hasUnsynced) return;
+    this.#effects.write({ sync: true });
+    this.#hasUnsynced = false;
+    this.#bytesAhead = 0;
+  }
+
+  /** So much was written that a sync would keep its caller waiting. */
+  get isWriteBackDue(): boolean {
+    return this.#bytesAhead >= this.#options.writeBackBytes;
+  }
+
+  /** Has less for the next `sync` to do. @param done called once; an error is final */
+  writeBack(done: (error: unknown) => void): void {
+    this.#bytesAhead = 0;
+    this.#engine.writeBack(done);
+  }
+
+  /** A compaction at this revision leaves no more than `bytesMax` of history; 0: none is needed. */
+  historyBeyond(bytesMax: number): number {
+    return this.#effects.historyBeyond(bytesMax);
+  }
+
+  /** No value from before this revision is left that can't be read any more. */
+  get removedRevision(): number {
+    return this.#effects.stats.removedRevision;
+  }
+
+  /** Removes what compactions left behind for later. */
+  removeCompacted(): void {
+    if (!this.isCompactionPending) return;
+    const { valuesPerStep } = this.#options;
+    removeCompacted(this.#engine, this.#effects, { valuesPerStep, keepFrom: this.#keepFrom });
+    this.#hasUnsynced = true;
+  }
+
+  /** Counts what is under these prefixes from now on, and no others. */
+  countUsage(prefixes: readonly Uint8Array[]): void {
+    const before = this.#usage;
+    this.#usage = prefixes.length === 0 ? null : new PrefixUsage(this.#engine, prefixes, before);
+    this.#sink = this.#usage?.watching(this.#effects) ?? this.#effects;
+  }
+
+  /** See `PrefixUsage`; null: nothing is counted. */
+  get usage(): Pick<PrefixUsage, "isReading" | "stats"> | null {
+    return this.#usage;
+  }
+
+  /** One step of reading what was there before. Call it until `usage.isReading` is false. */
+  readUsage(): void {
+    this.#usage?.read(this.#options.valuesPerStep);
+  }
+
+  /** An unchanging view of the whole state as of the applied index. */
+  exportSnapshot(): SnapshotExport {
+    return this.#export(allRows(this.#engine, this.#options.snapshotPayloadBytes));
+  }
+
+  /** Like `exportSnapshot`, but without the history. */
+  exportBackup(): SnapshotExport {
+    const { snapshotPayloadBytes } = this.#options;
+    const { revision } = this.#effects;
+    return this.#export(new RowsWithoutHistory(this.#engine, snapshotPayloadBytes, revision));
+  }
+
+  #export(rows: ExportedRows): SnapshotExport {
+    const payloadBytesMax = this.#options.snapshotPayloadBytes;
+    return new SnapshotExport(rows, this.summary, { ...this.#configuration, payloadBytesMax });
+  }
+
+  #assertNext(entry: Entry): void {
+    const { appliedIndex, appliedTerm } = this.#effects.stats;
+    if (entry.index === appliedIndex + 1 && entry.term >= appliedTerm) return;
+    throw new Error(
+      `entry ${entry.index} of term ${entry.term} cannot follow applied entry ${appliedIndex} of ` +
+        `term ${appliedTerm}`,
+    );
+  }
+
+  #applyCommand(command: Command): SettledCommand["result"] {
+    // A range is read from the engine, so what is pending must be there first.
+    if (readsRange(command) && this.#effects.operations > 0) this.#write();
+    const settings = settingsAfter(this.#effects, command, this.#configuration.index);
+    const result = applyCommand(this.#effects, this.#sink, command);
+    if (settings !== null) this.#effects.changeSettings(settings);
+    return result;
+  }
+
+  #applyConfiguration(entry: Entry): void {
+    const configuration = decodeFromLog(entry, decodeConfiguration);
+    this.#configuration = { configuration, index: entry.index };
+    this.#effects.changeMembers(entry);
+    this.#effects.putMeta(CONFIGURATION_KEY, encodeConfigurationRow(entry.index, entry.data));
+  }
+
+  #advance(entry: Entry): void {
+    const { stats } = this.#effects;
+    stats.appliedIndex = entry.index;
+    stats.appliedTerm = entry.term;
+    const row = this.#checkpoints.maybeNote(entry.index, stats.hash);
+    if (row !== null) this.#effects.putMeta(row.key, row.value);
+    if (this.#effects.bytes >= this.#options.batchBytesMax) this.#write();
+  }
+
+  #write(): void {
+    this.#bytesAhead += this.#effects.bytes;
+    this.#effects.write({ sync: false });
+    this.#hasUnsynced = true;
+  }
+
+  #compare(command: Command): ComparedHashes | null {
+    if (command.type !== "verifyHash") return null;
+    const actual = this.#checkpoints.hashAt(command.index);
+    if (actual === undefined) return null;
+    return { index: toLogIndex(command.index), expected: command.hash, actual };
+  }
+}
+
+/** Null when there is no such row. @throws StorageError CORRUPT, NEWER_VERSION */
+function readMeta<T>(engine: Engine, key: Uint8Array, decode: (row: Uint8Array) => T): T | null {
+  const [row] = engine.getMany([key]);
+  return row === undefined ? null : decodeRow({ path: engine.path, key }, row, decode);
+}
+
+/** Data without stats: an import that never ended, or a row that was lost. */
+function assertBlank(engine: Engine): void {
+  const rows = engine.iterate({ start: Uint8Array.of(0), end: Uint8Array.of(0xff), values: false });
+  try {
+    if (rows.next(1).length === 0) return;
+  } finally {
+    rows.close();
+  }
+  throw corrupt(engine.path, "there are rows, but none with the applied index");
+}
+
+/**
+ * Proves that the state has every batch up to the applied index. The stats are copied from batch
+ * to batch, so they can't show that an earlier one is missing; the row that each batch adds one to
+ * can.
+ */
+function assertNoGap(
+  engine: Engine,
+  { batches, appliedIndex }: StateStats,
+  row: Uint8Array | undefined,
+): void {
+  const place = { path: engine.path, key: BATCHES_KEY };
+  const found = row === undefined ? 0 : decodeRow(place, row, decodeBatches);
+  if (found === batches) return;
+  const lost = `${found} of the ${batches} batches up to entry ${appliedIndex} are there`;
+  throw corrupt(engine.path, `a part of the state is missing: ${lost}`);
+}
+
+/** The latest event always has the latest revision: one seek that finds mixed or lost files. */
+function assertLastEvent(engine: Engine, stats: StateStats): void {
+  const rows = engine.iterate({ ...tagRange(TAG_EVENT), reverse: true, values: false });
+  try {
+    const [last] = rows.next(1);
+    const place = { path: engine.path, key: last?.key ?? STATS_KEY };
+    const revision = last === undefined ? 0 : decodeRow(place, last.key, decodeEventKey).revision;
+    if (revision === stats.revision) return;
+    throw corrupt(
+      engine.path,
+      `the last event has revision ${revision}, the stats say ${stats.revision}`,
+    );
+  } finally {
+    rows.close();
+  }
+}

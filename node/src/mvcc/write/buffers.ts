@@ -1,0 +1,117 @@
+/**
+ * One growing buffer that is encoded into again and again. What is in it holds only until the next
+ * `reserve`: nobody may keep a view on it.
+ */
+import {
+  EVENT_BLOCK_FORMAT,
+  EVENT_LENGTH_BYTES,
+  type EventPlace,
+  type Scratch,
+  toRevision,
+} from "../../kv/index.ts";
+import type { EngineBatch } from "../engine.ts";
+
+/**
+ * What shares a row with others of its batch: events, or records that they superseded. With a row
+ * of its own for each, a put had one insertion more into RocksDB's memtable, and every merge of
+ * files one row more.
+ */
+const BYTES_MIN = 4096;
+
+export class BatchRow {
+  readonly #keyOf: (last: EventPlace) => Uint8Array;
+  readonly #bytesMax: number;
+  #bytes = new Uint8Array(BYTES_MIN);
+  #view = new DataView(this.#bytes.buffer);
+  #length = 0;
+  readonly #last = { revision: toRevision(0), sub: 0 };
+
+  /**
+   * @param keyOf where a row goes whose last item is at a place
+   * @param bytesMax at which a row should be closed
+   */
+  constructor(keyOf: (last: EventPlace) => Uint8Array, bytesMax: number) {
+    this.#keyOf = keyOf;
+    this.#bytesMax = bytesMax;
+  }
+
+  /** Bytes that wait for their row. */
+  get bytes(): number {
+    return this.#length;
+  }
+
+  /** @returns true when the row should be closed now */
+  add({ revision, sub }: EventPlace, item: Uint8Array): boolean {
+    if (this.#length === 0) this.#begin();
+    const itemAt = this.#length + EVENT_LENGTH_BYTES;
+    this.#reserve(itemAt + item.length);
+    this.#view.setUint32(this.#length, item.length);
+    this.#bytes.set(item, itemAt);
+    this.#length = itemAt + item.length;
+    this.#last.revision = revision;
+    this.#last.sub = sub;
+    return this.#length >= this.#bytesMax;
+  }
+
+  /** Puts the row into a batch, which copies it. */
+  close(batch: EngineBatch): void {
+    if (this.#length === 0) return;
+    batch.put(this.#keyOf(this.#last), this.#bytes.subarray(0, this.#length));
+    this.#length = 0;
+  }
+
+  #begin(): void {
+    this.#bytes[0] = EVENT_BLOCK_FORMAT;
+    this.#length = 1;
+  }
+
+  #reserve(count: number): void {
+    if (count <= this.#bytes.length) return;
+    const grown = new Uint8Array(count * 2);
+    grown.set(this.#bytes.subarray(0, this.#length));
+    this.#bytes = grown;
+    this.#view = new DataView(grown.buffer);
+  }
+}
+
+/** A larger buffer is given back after use, so that one huge value does not stay in memory. */
+const BYTES_KEPT_MAX = 4 * 1024 * 1024;
+
+export class ScratchBuffer implements Scratch {
+  #bytes = new Uint8Array(BYTES_MIN);
+  #view = new DataView(this.#bytes.buffer);
+  /** The last slice of each use. */
+  #slices: Uint8Array[] = [];
+
+  get bytes(): Uint8Array {
+    return this.#bytes;
+  }
+
+  get view(): DataView {
+    return this.#view;
+  }
+
+  /** Makes room for `count` bytes from offset 0. */
+  reserve(count: number): this {
+    const isTooLarge = this.#bytes.length > BYTES_KEPT_MAX && count <= BYTES_KEPT_MAX;
+    if (count > this.#bytes.length || isTooLarge) {
+      const wanted = Math.max(count, BYTES_MIN);
+      this.#bytes = new Uint8Array(count > BYTES_KEPT_MAX ? wanted : wanted * 2);
+      this.#view = new DataView(this.#bytes.buffer);
+      this.#slices = [];
+    }
+    return this;
+  }
+
+  /**
+   * The bytes from `start` to `end`, for the moment. `use` numbers what they are for: records of
+   * one kind are often equally long, and then the last one's slice is given again, not made again.
+   */
+  slice(use: number, start: number, end: number): Uint8Array {
+    const last = this.#slices[use];
+    if (last?.byteOffset === start && last.length === end - start) return last;
+    const slice = this.#bytes.subarray(start, end);
+    this.#slices[use] = slice;
+    return slice;
+  }
+}

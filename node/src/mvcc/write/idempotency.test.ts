@@ -1,0 +1,176 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { MemoryEngine } from "../../../testing/mvcc/memory-engine.ts";
+import { bytes, ORIGIN, put, readerOf, remove, termAt } from "../../../testing/mvcc/state.ts";
+import {
+  type Command,
+  encodeCommand,
+  type OnceCommand,
+  TAG_IDEMPOTENCY,
+  tagRange,
+  toRevision,
+} from "../../kv/index.ts";
+import { toLogIndex } from "../../raft/index.ts";
+import { SnapshotImport } from "../snapshot/import.ts";
+import { STATE_MACHINE_DEFAULTS, StateMachine } from "../state-machine.ts";
+import { FORGOTTEN_AT_ONCE } from "./pending-idempotency.ts";
+
+const LIMITS = { recordsMax: 3, recordMsMax: 1000 };
+const options = { ...STATE_MACHINE_DEFAULTS, idempotency: LIMITS };
+
+function markOf(name: string): { readonly id: Uint8Array; readonly fingerprint: Uint8Array } {
+  return {
+    id: bytes(name.padEnd(16)),
+    fingerprint: bytes("the same request"),
+  };
+}
+
+function once(name: string, command: Command): Command {
+  return {
+    type: "once",
+    mark: markOf(name),
+    command: command as OnceCommand,
+  };
+}
+
+interface Timed {
+  readonly command: Command;
+  readonly atMs: number;
+}
+
+/** Applies commands in one batch. @returns their results */
+function applyAt(state: StateMachine, ...commands: readonly Timed[]): readonly unknown[] {
+  const first = state.summary.appliedIndex + 1;
+  const entries = commands.map(({ command, atMs }, at) => {
+    const header = { origin: ORIGIN, sequence: first + at, timestampMs: atMs };
+    const index = toLogIndex(first + at);
+    const data = encodeCommand(header, command);
+    return { index, term: termAt(first + at), type: "command", data } as const;
+  });
+  return state.apply(entries, ORIGIN).settled.map(({ result }) => result);
+}
+
+function now(command: Command): Timed {
+  return { command, atMs: 5000 };
+}
+
+function repeated(revision: number, record = 0): unknown {
+  return {
+    type: "repeated",
+    revision,
+    record,
+  };
+}
+
+test("a write with an idempotency key takes effect once, also in one batch", () => {
+  const engine = new MemoryEngine();
+  const state = StateMachine.open(engine, options);
+  const write = now(once("k", put("a", "1")));
+  const created = { type: "put", revision: 1, created: true };
+  assert.deepEqual(applyAt(state, write, write), [created, repeated(1)]);
+  applyAt(state, now(put("a", "2")));
+  const restarted = StateMachine.open(engine, options);
+  assert.deepEqual(applyAt(restarted, write), [repeated(2)]);
+  assert.equal(restarted.summary.revision, 2);
+});
+
+test("a retry after a snapshot is not applied again", () => {
+  const state = StateMachine.open(new MemoryEngine(), options);
+  const write = now(once("k", put("a", "1")));
+  applyAt(state, write);
+  const source = state.exportSnapshot();
+  const engine = new MemoryEngine();
+  const target = new SnapshotImport(engine, source.metadata);
+  for (let chunk = source.next(); chunk !== null; chunk = source.next()) {
+    assert.ok(target.write(chunk));
+  }
+  source.close();
+  assert.ok(target.finish() !== null);
+  assert.deepEqual(applyAt(StateMachine.open(engine, options), write), [repeated(1)]);
+});
+
+test("a rejection is remembered, a conflict is not", () => {
+  const state = StateMachine.open(new MemoryEngine(), options);
+  const onlyNew = { ...put("a", "2"), condition: { type: "absent" } } as Command;
+  applyAt(state, now(put("a", "1")), now(once("rejected", onlyNew)), now(remove("a")));
+  assert.deepEqual(applyAt(state, now(once("rejected", onlyNew))), [repeated(2)]);
+  const range = { start: bytes("b"), end: null };
+  const guarded = (keys: number): Command => ({
+    ...{ type: "transaction", keysMax: 9, bytesMax: 99 },
+    comparisons: [{ range, target: "value", holds: true, keys, revision: toRevision(2) }],
+    success: [{ type: "put", key: bytes("b"), value: bytes("1"), returnsPrevious: false }],
+    failure: [],
+  });
+  const conflict = { type: "failed", code: "CONFLICT", revision: 2, current: 0 };
+  const changed = { type: "transaction", revision: 3, succeeded: true, changes: 1 };
+  const [first, second] = [guarded(1), guarded(0)].map((one) => now(once("txn", one)));
+  assert.ok(first !== undefined && second !== undefined);
+  assert.deepEqual(applyAt(state, first, second, second), [conflict, changed, repeated(3, 1)]);
+});
+
+test("after a request was rejected early, no later copy of it takes effect", () => {
+  const state = StateMachine.open(new MemoryEngine(), options);
+  const reject: Command = { type: "reject", code: "LEASE_NOT_FOUND" };
+  const rejected = { type: "failed", code: "LEASE_NOT_FOUND", revision: 0, current: 0 };
+  assert.deepEqual(applyAt(state, now(once("k", reject)), now(once("k", put("a", "1")))), [
+    rejected,
+    repeated(0),
+  ]);
+});
+
+test("the oldest records are forgotten, by number and by the latest time so far", () => {
+  const engine = new MemoryEngine();
+  const state = StateMachine.open(engine, options);
+  const write = (name: string, atMs: number): Timed => ({
+    command: once(name, put(name, "1")),
+    atMs,
+  });
+  const isRepeated = (at: StateMachine, name: string, atMs: number): boolean =>
+    JSON.stringify(applyAt(at, write(name, atMs))).includes("repeated");
+  // Two are in one block, of which only the first goes.
+  applyAt(state, write("a", 5000), write("b", 5000));
+  applyAt(state, write("c", 5001), write("d", 5001));
+  assert.deepEqual(
+    ["b", "c", "d"].map((name) => isRepeated(state, name, 5001)),
+    [true, true, true],
+  );
+  const restarted = StateMachine.open(engine, options);
+  assert.equal(isRepeated(restarted, "a", 5001), false);
+  assert.equal(isRepeated(restarted, "c", 5001), true);
+  // A leader's clock that is behind doesn't turn time back.
+  applyAt(restarted, write("e", 6002), write("f", 4000));
+  assert.deepEqual(
+    ["e", "f"].map((name) => isRepeated(restarted, name, 0)),
+    [true, true],
+  );
+  applyAt(restarted, write("g", 9000));
+  const rows = engine.iterate(tagRange(TAG_IDEMPOTENCY));
+  assert.equal(rows.next(100).length, 1);
+  rows.close();
+});
+
+test("neither a copy nor the first write after a quiet hour reads or forgets thousands", () => {
+  const engine = new MemoryEngine();
+  const settings = { ...options, idempotency: { recordsMax: 5000, recordMsMax: 1000 } };
+  const state = StateMachine.open(engine, settings);
+  const write = (number: number, atMs: number): Timed => ({
+    command: once(`${number}`, put("a", `${number}`)),
+    atMs,
+  });
+  const numbers = Array.from({ length: 4000 }, (_, number) => number);
+  applyAt(state, ...numbers.map((number) => write(number, 5000)));
+  const reader = readerOf(engine);
+  for (const number of [0, 31, 32, 3999]) {
+    const record = reader.idempotencyRecord(number);
+    assert.deepEqual(record?.id, markOf(`${number}`).id);
+    assert.equal(record?.result.revision, number + 1);
+  }
+  assert.equal(reader.idempotencyRecord(4000), undefined);
+  const rows = engine.iterate(tagRange(TAG_IDEMPOTENCY));
+  assert.ok(rows.next(1000).every(({ value }) => value.length < 4096));
+  rows.close();
+  applyAt(state, write(4000, 9000));
+  const [kept, forgotten] = [FORGOTTEN_AT_ONCE, FORGOTTEN_AT_ONCE - 1];
+  assert.deepEqual(applyAt(state, write(kept, 9000)), [repeated(4001, kept)]);
+  assert.notDeepEqual(applyAt(state, write(forgotten, 9000)), [repeated(4001, forgotten)]);
+});

@@ -1,0 +1,448 @@
+/**
+ * Effects of applied commands on their way into one atomic batch: what later commands of the same
+ * batch read, the rows to write and the rolling hash. Owns no policy: when to write is the state
+ * store's decision. Nothing is visible to readers before `write`.
+ *
+ * Hot: one put of 256 bytes has about ten microseconds for everything. Rows are encoded into one
+ * buffer that is used again, because the batch copies; records in the overlay are views on entries.
+ */
+import { crc32 } from "node:zlib";
+import {
+  ATTACHED_VALUE_BYTES_MAX,
+  type ClusterSettings,
+  type CommandResult,
+  currentKey,
+  currentRange,
+  decodeRecord,
+  detach,
+  type EffectSink,
+  EVENT_BLOCK_FORMAT,
+  EVENT_KEY_BYTES,
+  encodeRecord,
+  eventBytes,
+  eventKey,
+  FIRST_SETTINGS,
+  historyKeyBytes,
+  type IdempotencyMark,
+  type KeyRange,
+  type KvRecord,
+  type LeaseEnd,
+  leaseKey,
+  NO_LEASE,
+  type Revision,
+  recordBytes,
+  type StateView,
+  type StoredEvent,
+  type StoredLease,
+  type StoredRecord,
+  TAG_KEY,
+  TOMBSTONE,
+  toRevision,
+  valueKey,
+  withValue,
+  writeEvent,
+  writeEventKey,
+  writeHistoryKey,
+  writeRecord,
+} from "../../kv/index.ts";
+import type { Entry } from "../../raft/index.ts";
+import type { LeaseChange } from "../../replica/index.ts";
+import type { Engine, EngineBatch } from "../engine.ts";
+import { corrupt, decodeRow } from "../errors.ts";
+import {
+  CurrentSegment,
+  type HistorySegmentLimits,
+  type HistorySegmentWindow,
+} from "../history/segments.ts";
+import {
+  BATCHES_KEY,
+  encodeSettings,
+  encodeStats,
+  HISTORY_SIZES_KEY,
+  SETTINGS_KEY,
+  STATS_KEY,
+  type StateStats,
+} from "../meta.ts";
+import type { StoredRow } from "../read/records.ts";
+import { currentRecords } from "../read/records.ts";
+import { BatchRow, ScratchBuffer } from "./buffers.ts";
+import type { HashSecret } from "./keyed-hash.ts";
+import { type IdempotencyLimits, PendingIdempotency } from "./pending-idempotency.ts";
+import { PendingLeases } from "./pending-leases.ts";
+import { RecordOverlay } from "./record-overlay.ts";
+import { SupersededRecords } from "./superseded-records.ts";
+
+/** First bytes of what is hashed for effects that are no events (whose first byte is a tag). */
+export const hashMarks = {
+  compaction: 0x43,
+  settings: 0x46,
+  configuration: 0x47,
+  idempotency: 0x49,
+  leaseClock: 0x4b,
+  lease: 0x4c,
+  reencrypted: 0x52,
+} as const;
+
+export interface EffectsOptions extends HistorySegmentLimits {
+  /** Records kept in memory for those that overwrite them. */
+  readonly recordCacheBytes: number;
+  /** Keeps clients from choosing keys that are slow to look up. */
+  readonly hashSecret: HashSecret;
+  /** A row of events is closed at this size, so that no reader has to take in a huge one. */
+  readonly eventBlockBytes: number;
+  /** As `eventBlockBytes`, for superseded records: each step into the past reads such a row. */
+  readonly packedHistoryBytes: number;
+  /** Changes of one revision whose old records are packed: a reader looks through all of them. */
+  readonly packedChangesMax: number;
+  /** Rows that a range delete reads at a time. */
+  readonly rangeRowsMax: number;
+  readonly idempotency: IdempotencyLimits;
+}
+
+const NO_REVISION = toRevision(0);
+const FIRST_REVISION = toRevision(1);
+
+/** Uses of the scratch buffer that every put has (see ScratchBuffer.slice). */
+const SLICES = {
+  event: 0,
+  hashed: 1,
+  key: 2,
+  record: 3,
+} as const;
+
+export class PendingEffects implements StateView, EffectSink {
+  /** Changed as effects come in; written with every batch. */
+  readonly stats: StateStats;
+  /** Of the entry whose effects come in, and when its leader proposed it. */
+  term = 0;
+  index = 0;
+  timestampMs = 0;
+  readonly #superseded: SupersededRecords;
+  #settings = FIRST_SETTINGS;
+  readonly #engine: Engine;
+  readonly #batch: EngineBatch;
+  readonly #scratch = new ScratchBuffer();
+  /** Records that were read or changed since `forget`, as the last command left them. */
+  readonly #overlay: RecordOverlay;
+  readonly #segment: CurrentSegment;
+  readonly #events: BatchRow;
+  readonly #rangeRowsMax: number;
+  readonly #leases: PendingLeases;
+  readonly #idempotency: PendingIdempotency;
+  /** Changes so far at the latest revision. */
+  #sub = 0;
+
+  constructor(engine: Engine, stats: StateStats, options: EffectsOptions) {
+    this.#engine = engine;
+    this.#overlay = new RecordOverlay(options.recordCacheBytes, options.hashSecret);
+    this.#segment = new CurrentSegment(engine, options, stats);
+    this.#events = new BatchRow(eventKey, options.eventBlockBytes);
+    this.#rangeRowsMax = options.rangeRowsMax;
+    const batch = engine.createBatch();
+    this.#batch = batch;
+    const to = { batch, scratch: this.#scratch, segment: this.#segment };
+    this.#superseded = new SupersededRecords(to, options);
+    this.#leases = new PendingLeases(engine, this.#batch);
+    this.#idempotency = new PendingIdempotency(engine, this.#batch, options.idempotency);
+    this.stats = stats;
+  }
+
+  get settings(): ClusterSettings {
+    return this.#settings;
+  }
+
+  /** The state that was found has these settings. */
+  follow(settings: ClusterSettings): void {
+    this.#settings = settings;
+    this.#segment.follow(settings);
+  }
+
+  changeSettings(settings: ClusterSettings): void {
+    this.follow(settings);
+    const row = encodeSettings(settings);
+    this.#hashMarked(hashMarks.settings, row);
+    this.putMeta(SETTINGS_KEY, row);
+  }
+
+  get revision(): Revision {
+    return this.stats.revision;
+  }
+
+  get compactRevision(): Revision {
+    return this.stats.compactRevision;
+  }
+
+  /** Rows that wait to be written. */
+  get operations(): number {
+    return this.#batch.operations;
+  }
+
+  /** Bytes that wait to be written. */
+  get bytes(): number {
+    return this.#batch.bytes + this.#events.bytes + this.#superseded.bytes;
+  }
+
+  /** Reads what is not in memory in one crossing, for the `get`s that follow. */
+  prefetch(keys: readonly Uint8Array[]): void {
+    const missing = keys.filter((key) => this.#overlay.find(key) === undefined);
+    if (missing.length === 0) return;
+    const stored = missing.map(currentKey);
+    const values = this.#engine.getMany(stored);
+    for (const [at, key] of missing.entries()) {
+      // One key may be missing twice.
+      if (this.#overlay.find(key) === undefined) this.#add(key, stored[at] ?? key, values[at]);
+    }
+  }
+
+  get(key: Uint8Array): StoredRecord | undefined {
+    const known = this.#overlay.find(key);
+    if (known !== undefined) return known.record;
+    const stored = currentKey(key);
+    return this.#add(key, stored, this.#engine.getMany([stored])[0]);
+  }
+
+  /** Sees what is written, not what is pending: write first. */
+  range(start: Uint8Array, end: Uint8Array): Iterable<StoredRow> {
+    return currentRecords(this.#engine, currentRange(start, end), this.#rangeRowsMax);
+  }
+
+  /** As `range`: sees what is written. @throws StorageError CORRUPT */
+  detachedValue(key: Uint8Array, modRevision: Revision): Uint8Array {
+    const [value] = this.#engine.getMany([valueKey(key, modRevision)]);
+    if (value !== undefined) return value;
+    throw corrupt(this.#engine.path, `a current value of revision ${modRevision} is missing`);
+  }
+
+  lease(id: bigint): StoredLease | undefined {
+    return this.#leases.get(id);
+  }
+
+  get leases(): number {
+    return this.#leases.size;
+  }
+
+  /** As `range`: sees what is written. */
+  leased(id: bigint): Iterable<{ readonly key: Uint8Array; readonly record: StoredRecord }> {
+    return this.#leases.keysOf(id, this.#rangeRowsMax);
+  }
+
+  put(key: Uint8Array, record: KvRecord, previous: StoredRecord | undefined): void {
+    const { scratch, bytes } = this.#reserve(key, record, previous);
+    const eventEnd = this.#putEvent(record.modRevision, {
+      type: "put",
+      key,
+      previousRevision: previous?.modRevision ?? NO_REVISION,
+    });
+    const hashedEnd = writeRecord(scratch, eventEnd, record);
+    this.#hash(scratch.slice(SLICES.hashed, 0, hashedEnd));
+    const stored = this.#detachLarge(key, record);
+    const recordEnd = stored === record ? hashedEnd : writeRecord(scratch, eventEnd, stored);
+    bytes[recordEnd] = TAG_KEY;
+    bytes.set(key, recordEnd + 1);
+    const keyEnd = recordEnd + 1 + key.length;
+    this.#batch.put(
+      scratch.slice(SLICES.key, recordEnd, keyEnd),
+      scratch.slice(SLICES.record, eventEnd, recordEnd),
+    );
+    if (previous === undefined) this.stats.keys += 1;
+    else {
+      const old = { supersededBy: record.modRevision, key, record: previous };
+      this.#superseded.replace(keyEnd, old, this.#sub);
+    }
+    this.#leases.move(key, previous?.lease ?? NO_LEASE, record.lease);
+    this.#overlay.change(key, stored);
+  }
+
+  delete(key: Uint8Array, revision: Revision, previous: StoredRecord): void {
+    const { scratch, bytes } = this.#reserve(key, previous, previous);
+    const eventEnd = this.#putEvent(revision, {
+      type: "delete",
+      key,
+      previousRevision: previous.modRevision,
+    });
+    this.#hash(bytes.subarray(0, eventEnd));
+    bytes[eventEnd] = TAG_KEY;
+    bytes.set(key, eventEnd + 1);
+    const keyEnd = eventEnd + 1 + key.length;
+    this.#batch.delete(bytes.subarray(eventEnd, keyEnd));
+    this.#superseded.add(keyEnd, key, previous);
+    const segment = this.#segment.first;
+    const tombstoneEnd = writeHistoryKey(scratch, keyEnd, { segment, key, revision });
+    this.#batch.put(bytes.subarray(keyEnd, tombstoneEnd), TOMBSTONE);
+    this.stats.keys -= 1;
+    this.#leases.move(key, previous.lease, NO_LEASE);
+    this.#overlay.delete(key);
+  }
+
+  /** It stays where it is, in its record or in a row of its own: readers may be looking for it. */
+  replaceValue(key: Uint8Array, value: Uint8Array, previous: StoredRecord): void {
+    this.#hashMarked(hashMarks.reencrypted, key);
+    this.#hash(value);
+    const record = withValue(previous, value);
+    const isDetached = previous.value === null;
+    const stored = isDetached ? detach(record) : record;
+    if (isDetached) this.#batch.put(valueKey(key, record.modRevision), value);
+    this.#batch.put(currentKey(key), encodeRecord(stored));
+    this.#overlay.change(key, stored);
+  }
+
+  grantLease(id: bigint, lease: Omit<StoredLease, "keyBytes">): void {
+    this.#hashMarked(hashMarks.lease, this.#leases.grant(id, lease));
+  }
+
+  markLease(id: bigint, idleSinceMs: number | null): void {
+    this.#hashMarked(hashMarks.lease, this.#leases.mark(id, idleSinceMs));
+  }
+
+  advanceLeaseClock(clockMs: number): void {
+    this.stats.leaseClockMs = Math.max(this.stats.leaseClockMs, clockMs);
+    this.#hashNumber(hashMarks.leaseClock, this.stats.leaseClockMs);
+  }
+
+  endLease(id: bigint, why: LeaseEnd): void {
+    this.#leases.end(id, why);
+    this.#hashMarked(hashMarks.lease, leaseKey(id));
+  }
+
+  recordOf(mark: IdempotencyMark): number | null {
+    return this.#idempotency.find(mark);
+  }
+
+  remember(mark: IdempotencyMark, result: CommandResult): void {
+    this.#hashMarked(hashMarks.idempotency, this.#idempotency.add(mark, result, this.timestampMs));
+  }
+
+  takeLeaseChanges(): readonly LeaseChange[] {
+    return this.#leases.takeChanges();
+  }
+
+  compact(compactRevision: Revision): void {
+    this.stats.compactRevision = compactRevision;
+    this.#hashNumber(hashMarks.compaction, compactRevision);
+  }
+
+  #hashNumber(mark: number, value: number): void {
+    const { bytes, view } = this.#scratch.reserve(9);
+    bytes[0] = mark;
+    view.setBigUint64(1, BigInt(value));
+    this.#hash(bytes.subarray(0, 9));
+  }
+
+  /**
+   * Counts a change of the members into the hash. The first entry of the log begins the cluster,
+   * whose empty store is at revision 1.
+   */
+  changeMembers({ index, data }: Entry): void {
+    if (index === 1) this.#begin();
+    this.#hashMarked(hashMarks.configuration, data);
+  }
+
+  #begin(): void {
+    this.#advance(FIRST_REVISION);
+    // A block without events: the latest block always has the latest revision.
+    const place = { revision: FIRST_REVISION, sub: 0 };
+    this.#batch.put(eventKey(place), Uint8Array.of(EVENT_BLOCK_FORMAT));
+  }
+
+  #hashMarked(mark: number, data: Uint8Array): void {
+    const { bytes } = this.#scratch.reserve(1 + data.length);
+    bytes[0] = mark;
+    bytes.set(data, 1);
+    this.#hash(bytes.subarray(0, 1 + data.length));
+  }
+
+  /** Adds a row of meta data, to be written with the effects so far. */
+  putMeta(key: Uint8Array, value: Uint8Array): void {
+    this.#batch.put(key, value);
+  }
+
+  /** The history segments that a compaction may remove; null when there is none. */
+  deadSegments(): KeyRange | null {
+    return this.#segment.dead(this.#engine, this.#retained);
+  }
+
+  /** They are removed. */
+  forgetCompacted(): void {
+    this.#segment.forgetCompacted(this.#retained);
+  }
+
+  get #retained(): HistorySegmentWindow {
+    return { revision: this.revision, compactRevision: this.stats.retainedRevision };
+  }
+
+  /** See `HistorySizes`. */
+  historyBeyond(bytesMax: number): number {
+    return this.#segment.sizes.revisionBeyond(bytesMax, this.stats.revision);
+  }
+
+  /** Writes everything pending together with the stats, atomically. */
+  write(options: { readonly sync: boolean }): void {
+    this.#events.close(this.#batch);
+    this.#superseded.close();
+    this.#leases.write();
+    this.#idempotency.write();
+    const sizes = this.#segment.sizes.takeRow();
+    if (sizes !== null) this.#batch.put(HISTORY_SIZES_KEY, sizes);
+    this.stats.batches += 1;
+    this.#batch.increment(BATCHES_KEY);
+    this.#batch.put(STATS_KEY, encodeStats(this.stats));
+    this.#engine.write(this.#batch, options);
+  }
+
+  /** Frees what was kept for reading; call it with nothing pending. */
+  forget(): void {
+    this.#overlay.settle();
+    this.#leases.forget();
+  }
+
+  /** Notes what the engine has of a key, in the row at `stored`. */
+  #add(key: Uint8Array, stored: Uint8Array, row: Uint8Array | undefined): StoredRecord | undefined {
+    const place = { path: this.#engine.path, key: stored };
+    const record = row === undefined ? undefined : decodeRow(place, row, decodeRecord);
+    this.#overlay.add(key, record);
+    return record;
+  }
+
+  /** Room for every row of one change: event, record, key, history. */
+  #reserve(
+    key: Uint8Array,
+    record: StoredRecord,
+    previous: StoredRecord | undefined,
+  ): { readonly scratch: ScratchBuffer; readonly bytes: Uint8Array } {
+    const history = previous === undefined ? 0 : historyKeyBytes(key) + recordBytes(previous);
+    const current = 1 + key.length + recordBytes(record);
+    this.#scratch.reserve(EVENT_KEY_BYTES + eventBytes(key) + current + history);
+    return { scratch: this.#scratch, bytes: this.#scratch.bytes };
+  }
+
+  /** Encodes the event at the buffer's start, so that the record can follow for one hash. */
+  #putEvent(revision: Revision, event: StoredEvent): number {
+    this.#advance(revision);
+    const place = { revision, sub: this.#sub };
+    const eventEnd = writeEvent(this.#scratch, writeEventKey(this.#scratch, 0, place), event);
+    const isFull = this.#events.add(place, this.#scratch.slice(SLICES.event, 0, eventEnd));
+    if (isFull) this.#events.close(this.#batch);
+    return eventEnd;
+  }
+
+  #advance(revision: Revision): void {
+    if (revision === this.stats.revision) {
+      this.#sub += 1;
+      return;
+    }
+    this.#sub = 0;
+    this.stats.revision = revision;
+    this.#segment.advance(this.stats);
+  }
+
+  /** Puts a large value into a row of its own, where it stays. @returns the record to store */
+  #detachLarge(key: Uint8Array, record: KvRecord): StoredRecord {
+    if (record.value.length <= ATTACHED_VALUE_BYTES_MAX) return record;
+    this.#batch.put(valueKey(key, record.modRevision), record.value);
+    return detach(record);
+  }
+
+  #hash(bytes: Uint8Array): void {
+    this.stats.hash = crc32(bytes, this.stats.hash);
+  }
+}

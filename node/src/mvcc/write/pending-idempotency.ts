@@ -1,0 +1,149 @@
+/**
+ * What is remembered of writes with idempotency keys, while commands are applied. Which records are
+ * forgotten when is part of the replicated state: all replicas must agree on whether a write is a
+ * repetition. So it depends on nothing but the commands, and time is that of their leaders.
+ */
+import {
+  type CommandResult,
+  decodeRecordBlock,
+  encodeIdempotencyRecord,
+  encodeRecordBlock,
+  firstRecordAt,
+  type IdempotencyMark,
+  RECORDS_PER_BLOCK,
+  recordBlockKey,
+  recordBlockRange,
+} from "../../kv/index.ts";
+import type { Engine, EngineBatch } from "../engine.ts";
+import { corrupt, decodeRow } from "../errors.ts";
+import {
+  decodeIdempotencyStats,
+  encodeIdempotencyStats,
+  IDEMPOTENCY_KEY,
+  type IdempotencyStats,
+} from "../meta.ts";
+import { IdempotencyIndex } from "./idempotency-index.ts";
+
+/** All replicas must have the same ones. */
+export interface IdempotencyLimits {
+  /** A record is forgotten when it's older than this, and others are made. */
+  readonly recordMsMax: number;
+  /** With more records, the oldest is forgotten earlier. Each takes 32 bytes of memory. */
+  readonly recordsMax: number;
+}
+
+export const IDEMPOTENCY_LIMITS: IdempotencyLimits = {
+  recordMsMax: 60 * 60 * 1000,
+  recordsMax: 2 ** 19,
+};
+
+/**
+ * Records that one write forgets at most. The first write after a quiet hour would otherwise forget
+ * hundreds of thousands, and nothing else would be written meanwhile. As for the limits, all
+ * replicas must have the same.
+ */
+export const FORGOTTEN_AT_ONCE = 16;
+
+/** Blocks that are read at a time. */
+const BLOCKS_READ = 256;
+
+const NO_RECORDS: IdempotencyStats = { clockMs: 0, first: 0, next: 0 };
+
+export class PendingIdempotency {
+  readonly #batch: EngineBatch;
+  readonly #limits: IdempotencyLimits;
+  readonly #index: IdempotencyIndex;
+  /** The latest time of a leader at which a record was made. Never goes backwards. */
+  #clockMs: number;
+  /** Encoded records of the latest block, which may have room for more. */
+  #block: Uint8Array[];
+  #hasNews = false;
+
+  constructor(engine: Engine, batch: EngineBatch, limits: IdempotencyLimits) {
+    this.#batch = batch;
+    this.#limits = limits;
+    const [row] = engine.getMany([IDEMPOTENCY_KEY]);
+    const place = { path: engine.path, key: IDEMPOTENCY_KEY };
+    const stats = row === undefined ? NO_RECORDS : decodeRow(place, row, decodeIdempotencyStats);
+    this.#clockMs = stats.clockMs;
+    const { index, block } = load(engine, stats, limits);
+    this.#index = index;
+    this.#block = block;
+  }
+
+  /** The number of the record with this mark's id; null: there is none. */
+  find({ id }: IdempotencyMark): number | null {
+    return this.#index.find(id);
+  }
+
+  /** @param timestampMs of the command's leader. @returns the record, to be hashed */
+  add(mark: IdempotencyMark, result: CommandResult, timestampMs: number): Uint8Array {
+    this.#clockMs = Math.max(this.#clockMs, timestampMs);
+    this.#forgetOldest();
+    this.#index.add(mark.id, this.#clockMs);
+    const record = encodeIdempotencyRecord({ ...mark, atMs: this.#clockMs, result });
+    this.#block.push(record);
+    this.#hasNews = true;
+    if (this.#block.length === RECORDS_PER_BLOCK) {
+      this.#putBlock();
+      this.#block = [];
+    }
+    return record;
+  }
+
+  /** Adds the latest records, and the stats, to the batch. */
+  write(): void {
+    if (!this.#hasNews) return;
+    this.#hasNews = false;
+    const { first, next } = this.#index;
+    if (this.#block.length > 0) this.#putBlock();
+    this.#batch.put(
+      IDEMPOTENCY_KEY,
+      encodeIdempotencyStats({ clockMs: this.#clockMs, first, next }),
+    );
+  }
+
+  #putBlock(): void {
+    this.#batch.put(recordBlockKey(this.#index.next - 1), encodeRecordBlock(this.#block));
+  }
+
+  /** Makes room for one more. */
+  #forgetOldest(): void {
+    const index = this.#index;
+    const { recordsMax, recordMsMax } = this.#limits;
+    for (let count = 0; count < FORGOTTEN_AT_ONCE && index.size > 0; count += 1) {
+      if (index.size < recordsMax && this.#clockMs - index.oldestMs <= recordMsMax) return;
+      index.drop();
+      // The block before has no other record any more.
+      if (index.first % RECORDS_PER_BLOCK === 0)
+        this.#batch.delete(recordBlockKey(index.first - 1));
+    }
+  }
+}
+
+/** @throws StorageError CORRUPT when a record is missing */
+function load(
+  engine: Engine,
+  { first, next }: IdempotencyStats,
+  { recordsMax }: IdempotencyLimits,
+): { readonly index: IdempotencyIndex; readonly block: Uint8Array[] } {
+  const { path } = engine;
+  const index = new IdempotencyIndex(first, recordsMax);
+  let block: Uint8Array[] = [];
+  const blocks = engine.iterate(recordBlockRange(first));
+  try {
+    for (let rows = blocks.next(BLOCKS_READ); rows.length > 0; rows = blocks.next(BLOCKS_READ)) {
+      for (const { key, value } of rows) {
+        const records = decodeRow({ path, key }, value, decodeRecordBlock);
+        const before = Math.max(0, first - firstRecordAt(key));
+        for (const { id, atMs } of records.slice(before)) index.add(id, atMs);
+        const isFull = records.length === RECORDS_PER_BLOCK;
+        if (index.next === next) block = isFull ? [] : records.map(encodeIdempotencyRecord);
+      }
+    }
+  } finally {
+    blocks.close();
+  }
+  if (index.next === next) return { index, block };
+  throw corrupt(path, `idempotency records ${first} to ${index.next}, which should end at ${next}`);
+}

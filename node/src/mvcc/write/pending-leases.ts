@@ -1,0 +1,171 @@
+/**
+ * Leases while commands are applied: as earlier commands of the same batch left them, and the rows
+ * that say which keys they have. Each change of a key's lease has to go through `move`.
+ */
+import {
+  currentKey,
+  decodeLease,
+  decodeRecord,
+  encodeLease,
+  keyWithLease,
+  type LeaseEnd,
+  leasedKey,
+  leasedKeyBytes,
+  leasedRange,
+  leaseKey,
+  NO_LEASE,
+  type StoredLease,
+  type StoredRecord,
+  TAG_LEASE,
+  tagRange,
+} from "../../kv/index.ts";
+import type { LeaseChange } from "../../replica/index.ts";
+import type { Engine, EngineBatch } from "../engine.ts";
+import { decodeRow } from "../errors.ts";
+
+/** All that is to be said is in the key. */
+const HAS_LEASE = Uint8Array.of(1);
+const NO_ROW = new Uint8Array(0);
+/** Rows that are read at a time to count leases. */
+const COUNTED_ROWS_MAX = 4096;
+
+export class PendingLeases {
+  readonly #engine: Engine;
+  readonly #batch: EngineBatch;
+  /** Leases that were read or changed since `forget`; undefined: there is none. */
+  #known = new Map<bigint, StoredLease | undefined>();
+  readonly #changed = new Set<bigint>();
+  #size: number;
+  #changes: LeaseChange[] = [];
+
+  constructor(engine: Engine, batch: EngineBatch) {
+    this.#engine = engine;
+    this.#batch = batch;
+    this.#size = countLeases(engine);
+  }
+
+  /** How many leases there are. */
+  get size(): number {
+    return this.#size;
+  }
+
+  get(id: bigint): StoredLease | undefined {
+    if (this.#known.has(id)) return this.#known.get(id);
+    const key = leaseKey(id);
+    const [row] = this.#engine.getMany([key]);
+    const lease =
+      row === undefined ? undefined : decodeRow({ path: this.#engine.path, key }, row, decodeLease);
+    this.#known.set(id, lease);
+    return lease;
+  }
+
+  /** Keys that have the lease in the engine, with their records. @param rowsMax read at a time */
+  *keysOf(
+    id: bigint,
+    rowsMax: number,
+  ): Generator<{ readonly key: Uint8Array; readonly record: StoredRecord }, void> {
+    const { path } = this.#engine;
+    const rows = this.#engine.iterate(leasedRange(id));
+    try {
+      for (let batch = rows.next(rowsMax); batch.length > 0; batch = rows.next(rowsMax)) {
+        const places = batch.map((row) => currentKey(keyWithLease(row.key)));
+        const records = this.#engine.getMany(places);
+        for (const [at, key] of places.entries()) {
+          // A row that is missing doesn't decode either.
+          const record = decodeRow({ path, key }, records[at] ?? NO_ROW, decodeRecord);
+          yield { key: key.subarray(1), record };
+        }
+      }
+    } finally {
+      rows.close();
+    }
+  }
+
+  /** @returns what is hashed of it */
+  grant(id: bigint, granted: Omit<StoredLease, "keyBytes">): Uint8Array {
+    const lease = { ...granted, keyBytes: 0 };
+    this.#set(id, lease);
+    this.#size += 1;
+    const { ttlMs, grantedAt } = lease;
+    this.#changes.push({ type: "granted", lease: id, ttlMs, grantedAt });
+    return Buffer.concat([leaseKey(id), encodeLease(lease)]);
+  }
+
+  /** @returns what is hashed of it */
+  mark(id: bigint, idleSinceMs: number | null): Uint8Array {
+    const lease = { ...this.#existing(id), idleSinceMs };
+    this.#set(id, lease);
+    return Buffer.concat([leaseKey(id), encodeLease(lease)]);
+  }
+
+  end(id: bigint, why: LeaseEnd): void {
+    const { keyBytes } = this.#existing(id);
+    if (keyBytes !== 0) throw new Error(`lease ${id} ends with ${keyBytes} bytes of keys`);
+    this.#set(id, undefined);
+    this.#size -= 1;
+    this.#changes.push({ type: why, lease: id });
+  }
+
+  /** A key had one lease and has the other one now. */
+  move(key: Uint8Array, from: bigint, to: bigint): void {
+    if (from === to) return;
+    if (from !== NO_LEASE) {
+      this.#batch.delete(leasedKey(from, key));
+      this.#count(from, -leasedKeyBytes(key));
+    }
+    if (to !== NO_LEASE) {
+      this.#batch.put(leasedKey(to, key), HAS_LEASE);
+      this.#count(to, leasedKeyBytes(key));
+    }
+  }
+
+  /** Adds the rows of changed leases to the batch. */
+  write(): void {
+    for (const id of this.#changed) {
+      const lease = this.#known.get(id);
+      if (lease === undefined) this.#batch.delete(leaseKey(id));
+      else this.#batch.put(leaseKey(id), encodeLease(lease));
+    }
+    this.#changed.clear();
+  }
+
+  /** Everything is written. */
+  forget(): void {
+    if (this.#known.size > 0) this.#known = new Map();
+  }
+
+  /** Leases that were granted or have ended since the last call, in order. */
+  takeChanges(): readonly LeaseChange[] {
+    const changes = this.#changes;
+    if (changes.length > 0) this.#changes = [];
+    return changes;
+  }
+
+  #count(id: bigint, bytes: number): void {
+    const lease = this.#existing(id);
+    this.#set(id, { ...lease, keyBytes: lease.keyBytes + bytes });
+  }
+
+  #existing(id: bigint): StoredLease {
+    const lease = this.get(id);
+    if (lease === undefined) throw new Error(`a key has lease ${id}, which doesn't exist`);
+    return lease;
+  }
+
+  #set(id: bigint, lease: StoredLease | undefined): void {
+    this.#known.set(id, lease);
+    this.#changed.add(id);
+  }
+}
+
+/** No row has their number: there are few enough to count. */
+function countLeases(engine: Engine): number {
+  const rows = engine.iterate({ ...tagRange(TAG_LEASE), values: false });
+  try {
+    let count = 0;
+    for (let found = -1; found !== 0; count += found) found = rows.next(COUNTED_ROWS_MAX).length;
+    return count;
+  } finally {
+    rows.close();
+  }
+}

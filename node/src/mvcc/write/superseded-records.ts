@@ -1,0 +1,100 @@
+/**
+ * Writes what puts and deletions replace, for readers in the past. With a row for each record, an
+ * overwrite had a second insertion at random into RocksDB's memtable. So most records of a batch
+ * share a row (kv/packed-history.ts), and `PastVersions` finds them.
+ */
+import {
+  type PackedRecord,
+  packedHistoryKey,
+  type StoredRecord,
+  supersededValueKey,
+  valueKey,
+  writeHistoryKey,
+  writePackedRecord,
+  writeRecord,
+} from "../../kv/index.ts";
+import type { EngineBatch } from "../engine.ts";
+import type { CurrentSegment } from "../history/segments.ts";
+import type { ScratchBuffer } from "./buffers.ts";
+import { BatchRow } from "./buffers.ts";
+
+/** All that is to be said of a superseded value is in its key. */
+const SUPERSEDED = Uint8Array.of(1);
+
+/** Uses of the scratch buffer, beside those of `PendingEffects`. */
+const SLICES = { historyKey: 4, history: 5, packed: 6 } as const;
+
+/**
+ * One of so many versions of a key has a row of its own although it is packed. A reader in the past
+ * begins at the nearest and takes no more steps from there.
+ */
+const VERSIONS_PER_ROW = 8;
+
+export class SupersededRecords {
+  readonly #batch: EngineBatch;
+  readonly #scratch: ScratchBuffer;
+  readonly #segment: CurrentSegment;
+  readonly #packed: BatchRow;
+  readonly #packedChangesMax: number;
+
+  constructor(
+    to: {
+      readonly batch: EngineBatch;
+      readonly scratch: ScratchBuffer;
+      readonly segment: CurrentSegment;
+    },
+    options: { readonly packedHistoryBytes: number; readonly packedChangesMax: number },
+  ) {
+    this.#batch = to.batch;
+    this.#scratch = to.scratch;
+    this.#segment = to.segment;
+    this.#packed = new BatchRow(packedHistoryKey, options.packedHistoryBytes);
+    this.#packedChangesMax = options.packedChangesMax;
+  }
+
+  /** Bytes that wait for their row. */
+  get bytes(): number {
+    return this.#packed.bytes;
+  }
+
+  /**
+   * Keeps what a put replaced.
+   * @param at from where on the scratch buffer is free
+   * @param sub of the put, see `EventPlace`
+   */
+  replace(at: number, old: PackedRecord, sub: number): void {
+    const { key, record } = old;
+    // A detached value goes with the segment of its record's own row.
+    const isPacked = sub < this.#packedChangesMax && record.value !== null;
+    if (isPacked) this.#pack(at, old, sub);
+    if (!isPacked || record.version % VERSIONS_PER_ROW === 0) this.add(at, key, record);
+  }
+
+  /** Gives a record a row of its own. @param at as for `replace` */
+  add(at: number, key: Uint8Array, previous: StoredRecord): void {
+    const place = { segment: this.#segment.first, key, revision: previous.modRevision };
+    const keyEnd = writeHistoryKey(this.#scratch, at, place);
+    const recordEnd = writeRecord(this.#scratch, keyEnd, previous);
+    this.#batch.put(
+      this.#scratch.slice(SLICES.historyKey, at, keyEnd),
+      this.#scratch.slice(SLICES.history, keyEnd, recordEnd),
+    );
+    this.#segment.add(recordEnd - at);
+    if (previous.value !== null) return;
+    const stored = valueKey(key, previous.modRevision);
+    this.#batch.put(supersededValueKey(this.#segment.first, stored), SUPERSEDED);
+    this.#segment.add(previous.valueBytes);
+  }
+
+  /** Puts what waits into the batch. */
+  close(): void {
+    this.#packed.close(this.#batch);
+  }
+
+  #pack(at: number, old: PackedRecord, sub: number): void {
+    const end = writePackedRecord(this.#scratch, at, old);
+    const place = { revision: old.supersededBy, sub };
+    if (this.#packed.add(place, this.#scratch.slice(SLICES.packed, at, end))) this.close();
+    this.#segment.add(end - at);
+  }
+}

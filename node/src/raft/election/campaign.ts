@@ -1,0 +1,135 @@
+/**
+ * Campaigns: who may stand, how votes are asked for and counted (§5.2, §5.4.1, thesis §9.6).
+ */
+
+import type { RequestPreVoteResponse, RequestVoteResponse, TimeoutNow } from "../messages.ts";
+import type { NodeState } from "../node-state.ts";
+import { tallyVotes } from "../quorum.ts";
+import { becomeCandidate, becomeFollower, becomeLeader, becomePreCandidate } from "../roles.ts";
+import { termAfter } from "../types.ts";
+import { mostCaughtUpVoter, sendTimeoutNow } from "./transfer.ts";
+import { standingOf } from "./vote.ts";
+
+/**
+ * After the last term there can be no election. A node that got there stays up without a leader, so
+ * that its data can still be read and saved.
+ */
+const TERM_MAX = Number.MAX_SAFE_INTEGER;
+
+/**
+ * Whether this node may campaign. A voter may, and so may a node that loses its vote by a change
+ * that isn't known to be committed: its log may be the only one that can win.
+ * Nobody campaigns before its state machine has applied every committed change of the members
+ * (etcd #7280).
+ */
+export function mayCampaign(node: NodeState): boolean {
+  const { configurations, commitIndex, lastApplied } = node;
+  if (node.isBarredFromLeading || node.currentTerm >= TERM_MAX) return false;
+  if (configurations.hasChangeIn(lastApplied, commitIndex)) return false;
+  return configurations.isVoter(node.id) || configurations.losesVote(node.id, commitIndex);
+}
+
+/**
+ * Gives up what it leads or campaigns for, and never campaigns again. The voter with most of the
+ * log is told to take over at once; should it fail, there is an election after the usual timeout.
+ */
+export function barFromLeading(node: NodeState): void {
+  node.isBarredFromLeading = true;
+  const { leadership } = node;
+  const successor = leadership === null ? null : mostCaughtUpVoter(node, leadership);
+  if (successor !== null) sendTimeoutNow(node, successor);
+  if (node.role !== "follower") becomeFollower(node, node.currentTerm, null);
+}
+
+/** The election timeout passed. */
+export function startPreVote(node: NodeState): void {
+  becomePreCandidate(node);
+  const { voters, lastLogIndex, lastLogTerm } = standingOf(node);
+  if (tallyVotes(voters, node.votes) === "won") {
+    startElection(node, false);
+    return;
+  }
+  for (const to of voters) {
+    if (to === node.id) continue;
+    node.outbox.send({
+      type: "requestPreVote",
+      from: node.id,
+      to,
+      term: termAfter(node.currentTerm),
+      lastLogIndex,
+      lastLogTerm,
+    });
+  }
+}
+
+function startElection(node: NodeState, leadershipTransfer: boolean): void {
+  becomeCandidate(node);
+  const { voters, lastLogIndex, lastLogTerm } = standingOf(node);
+  if (tallyVotes(voters, node.votes) === "won") {
+    becomeLeader(node);
+    return;
+  }
+  for (const to of voters) {
+    if (to === node.id) continue;
+    // Waits for the write: it says that this node's own vote of the term is given.
+    node.outbox.sendAfterWrite({
+      type: "requestVote",
+      from: node.id,
+      to,
+      term: node.currentTerm,
+      lastLogIndex,
+      lastLogTerm,
+      leadershipTransfer,
+    });
+  }
+}
+
+export function handleRequestPreVoteResponse(
+  node: NodeState,
+  message: RequestPreVoteResponse,
+): void {
+  const respondsThisCampaign = message.voteGranted
+    ? message.term === node.currentTerm + 1
+    : message.term === node.currentTerm;
+  if (node.role !== "preCandidate" || !respondsThisCampaign) return;
+  const outcome = countVote(node, message);
+  if (outcome === "won") startElection(node, false);
+  else if (outcome === "lost") becomeFollower(node, node.currentTerm, null);
+}
+
+export function handleRequestVoteResponse(node: NodeState, message: RequestVoteResponse): void {
+  if (node.role !== "candidate") return;
+  const outcome = countVote(node, message);
+  if (outcome === "won") becomeLeader(node);
+  else if (outcome === "lost") becomeFollower(node, node.currentTerm, null);
+}
+
+/** The leader wants this node to take over now: no pre-vote, and live leaders are no obstacle. */
+export function handleTimeoutNow(node: NodeState, message: TimeoutNow): void {
+  if (node.role !== "follower" || node.leader !== message.from) return;
+  if (mayCampaign(node)) startElection(node, true);
+  // A leader that leaves says so together with the commit of its removal.
+  else node.deferredTimeoutNow = { term: message.term, atTick: node.ticks };
+}
+
+/** The state machine moved on: what a TimeoutNow waited for may have been applied. */
+export function resumeTimeoutNow(node: NodeState): void {
+  const deferred = node.deferredTimeoutNow;
+  if (deferred === null) return;
+  const isStale =
+    deferred.term !== node.currentTerm ||
+    node.role !== "follower" ||
+    node.ticks - deferred.atTick >= node.options.electionTimeoutTicks;
+  if (!isStale && !mayCampaign(node)) return;
+  node.deferredTimeoutNow = null;
+  if (!isStale) startElection(node, true);
+}
+
+function countVote(
+  node: NodeState,
+  message: RequestVoteResponse | RequestPreVoteResponse,
+): "won" | "lost" | "pending" {
+  // The first response counts: a server answers once per term, the rest are copies.
+  if (!node.votes.has(message.from)) node.votes.set(message.from, message.voteGranted);
+  return tallyVotes(standingOf(node).voters, node.votes);
+}

@@ -1,0 +1,196 @@
+/**
+ * Linearizable reads at the leader (thesis §6.4). A read is served at the commit index of a round
+ * that began after the read arrived, once a majority responded to a heartbeat of that round: then
+ * no other leader had committed anything before the round began. A round's number is made here and
+ * never reused, so that a late response confirms nothing newer (etcd #20418). No clock is involved.
+ */
+
+import type { HeartbeatResponse, ReadIndexRequest, ReadIndexResponse } from "./messages.ts";
+import {
+  hasCommittedInTerm,
+  type Leadership,
+  type NodeState,
+  type WaitingRead,
+} from "./node-state.ts";
+import { hasQuorum } from "./quorum.ts";
+import { broadcastReadRound, hurryFollower } from "./replication/heartbeat.ts";
+import type { LogIndex, NodeId } from "./types.ts";
+
+/** Carries out a `readIndex` input on any role. */
+export function readIndex(node: NodeState, id: number): void {
+  if (node.leadership !== null) {
+    takeRead(node, node.leadership, { type: "local", id });
+    return;
+  }
+  if (node.leader === null) {
+    node.outbox.reject(id, "readDropped", `node ${node.id} knows no leader`);
+    return;
+  }
+  const { waiting, asked } = node.forwardedReads;
+  const pending = waiting.length + (asked?.ids.length ?? 0);
+  if (pending < node.options.pendingReadsMax) waiting.push(id);
+  else node.outbox.reject(id, "overloaded", `${pending} reads wait for the leader's response`);
+}
+
+/** At the end of a step: asks the leader for all reads that wait, unless a batch is under way. */
+export function forwardReads(node: NodeState): void {
+  const reads = node.forwardedReads;
+  if (node.leader === null || reads.asked !== null || reads.waiting.length === 0) return;
+  reads.asked = { batch: reads.nextBatch, ids: reads.waiting, askedAtTick: node.ticks };
+  reads.nextBatch += 1;
+  reads.waiting = [];
+  sendRequest(node);
+}
+
+/** A request or its response may have been lost; asking twice is harmless. */
+export function tickForwardedReads(node: NodeState): void {
+  const { asked } = node.forwardedReads;
+  if (asked === null || node.ticks - asked.askedAtTick < node.options.heartbeatTicks) return;
+  asked.askedAtTick = node.ticks;
+  sendRequest(node);
+}
+
+function sendRequest(node: NodeState): void {
+  const { asked } = node.forwardedReads;
+  if (asked === null || node.leader === null) return;
+  node.outbox.send({
+    type: "readIndexRequest",
+    from: node.id,
+    to: node.leader,
+    term: node.currentTerm,
+    batch: asked.batch,
+  });
+}
+
+/** A follower asks; only a leader can respond, and this node may no longer be one. */
+export function handleReadIndexRequest(node: NodeState, message: ReadIndexRequest): void {
+  if (node.leadership !== null) {
+    const { from, batch } = message;
+    takeRead(node, node.leadership, { type: "remote", from, batch });
+    return;
+  }
+  node.outbox.send({
+    type: "readIndexResponse",
+    from: node.id,
+    to: message.from,
+    term: node.currentTerm,
+    batch: message.batch,
+    readIndex: null,
+  });
+}
+
+export function handleReadIndexResponse(node: NodeState, message: ReadIndexResponse): void {
+  const { asked } = node.forwardedReads;
+  // Only the response to the batch under way, from the leader it was put to, in this term.
+  if (asked === null || asked.batch !== message.batch || message.from !== node.leader) return;
+  node.forwardedReads.asked = null;
+  for (const id of asked.ids) {
+    if (message.readIndex !== null) node.outbox.grantRead(id, message.readIndex);
+    else node.outbox.reject(id, "readDropped", `node ${message.from} could not confirm the read`);
+  }
+}
+
+/** The leader is lost or another one leads. */
+export function dropForwardedReads(node: NodeState): void {
+  const { asked, waiting } = node.forwardedReads;
+  for (const id of [...(asked?.ids ?? []), ...waiting]) {
+    node.outbox.reject(id, "readDropped", `node ${node.id} lost its leader`);
+  }
+  node.forwardedReads.asked = null;
+  node.forwardedReads.waiting = [];
+}
+
+/**
+ * A follower asks after its reads have arrived, so its request shows what its response to a
+ * heartbeat would: it was still in this term then. With three voters, it and the leader are a
+ * majority.
+ */
+function confirmsItself(node: NodeState, leadership: Leadership, from: NodeId): boolean {
+  if (!hasCommittedInTerm(node, leadership)) return false;
+  return hasQuorum(node.configurations.voters, (id) => id === node.id || id === from);
+}
+
+/** Answers a read that needs no round, queues it for the next one, or rejects it at the limit. */
+export function takeRead(node: NodeState, leadership: Leadership, read: WaitingRead): void {
+  if (read.type === "remote" && confirmsItself(node, leadership, read.from)) {
+    hurryFollower(node, leadership, read.from);
+    respondToRemote(node, read, node.commitIndex);
+    return;
+  }
+  const pending = leadership.waitingReads.length + (leadership.readRound?.reads.length ?? 0);
+  if (pending < node.options.pendingReadsMax) {
+    leadership.waitingReads.push(read);
+    return;
+  }
+  if (read.type === "remote") respondToRemote(node, read, null);
+  else node.outbox.reject(read.id, "overloaded", `${pending} reads wait at the leader`);
+}
+
+/**
+ * Starts a round for all reads that wait, when none is under way. Before the first commit of the
+ * term they stay parked: the leader does not yet know what is committed (etcd #7331).
+ */
+export function startReadRound(node: NodeState, leadership: Leadership): void {
+  if (leadership.readRound !== null || leadership.waitingReads.length === 0) return;
+  if (!hasCommittedInTerm(node, leadership)) return;
+  node.readSequence += 1;
+  leadership.readRound = {
+    sequence: node.readSequence,
+    index: node.commitIndex,
+    reads: leadership.waitingReads,
+  };
+  leadership.waitingReads = [];
+  if (!confirmReadRound(node, leadership)) broadcastReadRound(node, leadership);
+}
+
+/** Notes a follower's response; the round may be confirmed by it. */
+export function noteReadConfirmation(
+  node: NodeState,
+  leadership: Leadership,
+  message: HeartbeatResponse,
+): void {
+  const peer = leadership.peers.get(message.from);
+  if (peer === undefined || message.readSequence <= peer.readSequence) return;
+  peer.readSequence = message.readSequence;
+  confirmReadRound(node, leadership);
+}
+
+/** Serves the round under way if a majority has confirmed it. */
+function confirmReadRound(node: NodeState, leadership: Leadership): boolean {
+  const round = leadership.readRound;
+  if (round === null) return false;
+  const hasConfirmed = (id: NodeId): boolean =>
+    id === node.id || (leadership.peers.get(id)?.readSequence ?? 0) >= round.sequence;
+  if (!hasQuorum(node.configurations.voters, hasConfirmed)) return false;
+  leadership.readRound = null;
+  for (const read of round.reads) {
+    if (read.type === "local") node.outbox.grantRead(read.id, round.index);
+    else respondToRemote(node, read, round.index);
+  }
+  return true;
+}
+
+/** Leadership is over: nothing that waits can be confirmed by this node any more. */
+export function dropReads(node: NodeState, leadership: Leadership): void {
+  for (const read of [...(leadership.readRound?.reads ?? []), ...leadership.waitingReads]) {
+    if (read.type === "remote") respondToRemote(node, read, null);
+    else node.outbox.reject(read.id, "readDropped", `node ${node.id} lost its leadership`);
+  }
+  leadership.readRound = null;
+  leadership.waitingReads = [];
+}
+
+function respondToRemote(
+  node: NodeState,
+  read: WaitingRead & { readonly type: "remote" },
+  readIndex: LogIndex | null,
+): void {
+  node.outbox.send({
+    type: "readIndexResponse",
+    from: node.id,
+    to: read.from,
+    term: node.currentTerm,
+    batch: read.batch,
+    readIndex,
+  });
+}

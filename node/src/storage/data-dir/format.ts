@@ -1,0 +1,115 @@
+/** Recognizes a data directory by its file names and its FORMAT file. */
+import { readdirSync } from "node:fs";
+import { dirname } from "node:path";
+import { corrupt, StorageError, unknownFormat } from "../../mvcc/index.ts";
+import { readOnlyFiles, readWhole, realFiles, writeAtomically } from "../files.ts";
+import { LOCK_FILE, LOCK_OWNER_FILE } from "./lock.ts";
+import { MEMBER_DIRECTORY, UNFINISHED_MEMBER_DIRECTORY } from "./member-files.ts";
+
+/** Which encryption keys data here may be sealed with; written by crypto/. */
+export const KEY_USE_FILE = "keys-in-use";
+
+export const FORMAT_FILE = "FORMAT";
+
+const FORMAT = 1;
+
+const FORMAT_TEXT = `KVCluster data directory, format ${FORMAT}\n`;
+
+const FORMAT_PATTERN = /^KVCluster data directory, format ([1-9]\d{0,8})\n$/;
+
+/** Development builds numbered their formats from 1, too. Only this text distinguishes them. */
+const DEVELOPMENT_FORMAT_PATTERN = /^kvcluster data directory, format \d+\n$/;
+
+export const OUR_NAMES: readonly string[] = [
+  FORMAT_FILE,
+  `${FORMAT_FILE}.tmp`,
+  LOCK_FILE,
+  LOCK_OWNER_FILE,
+  MEMBER_DIRECTORY,
+  UNFINISHED_MEMBER_DIRECTORY,
+  KEY_USE_FILE,
+  `${KEY_USE_FILE}.new`,
+];
+
+/** A volume of its own may have it; it is the file system's. */
+export const IGNORED_NAMES: readonly string[] = ["lost+found"];
+
+const NAMES_SHOWN_MAX = 5;
+
+/**
+ * Reports whether a data directory has a member, without changing it. A directory that no node has
+ * created yet is blank.
+ * @throws StorageError FOREIGN_DIRECTORY, UNSUPPORTED_FORMAT, NEWER_VERSION, CORRUPT, IO
+ */
+export function hasMember(path: string): boolean {
+  if (!readOnlyFiles.exists(path) && readOnlyFiles.exists(dirname(path))) return false;
+  const names = readOnlyFiles.list(path);
+  if (!names.includes(MEMBER_DIRECTORY)) {
+    if (readOnlyFiles.exists(`${path}/data/${MEMBER_DIRECTORY}`)) {
+      throw new StorageError(
+        "FOREIGN_DIRECTORY",
+        `${path} isn't a data directory: use ${path}/data`,
+      );
+    }
+    assertOurs(path);
+    return false;
+  }
+  // Foreign files beside a member are ignored: they are no reason to give up its data.
+  if (names.includes(FORMAT_FILE)) assertSupported(path);
+  checkFormat(path, names.includes(FORMAT_FILE), true);
+  return true;
+}
+
+/** Runs before the lock is taken, so that nothing is written into a foreign or old directory. */
+export function assertOurs(path: string): void {
+  const ours = [...OUR_NAMES, ...IGNORED_NAMES];
+  const names = readdirSync(path);
+  // First, because a newer program may keep files here that this one doesn't know.
+  if (names.includes(FORMAT_FILE)) assertSupported(path);
+  const foreign = names.filter((name) => !ours.includes(name));
+  if (foreign.length > 0) throw foreignError(path, foreign);
+}
+
+export function foreignError(path: string, names: readonly string[]): StorageError {
+  const shown = names.slice(0, NAMES_SHOWN_MAX).join(", ");
+  const rest = names.length > NAMES_SHOWN_MAX ? ` and ${names.length - NAMES_SHOWN_MAX} more` : "";
+  return new StorageError(
+    "FOREIGN_DIRECTORY",
+    `${path} is not a data directory of KVCluster: it holds ${shown}${rest}; ` +
+      "choose an empty directory",
+  );
+}
+
+export function checkFormat(path: string, hasFormat: boolean, isMember: boolean): void {
+  const file = `${path}/${FORMAT_FILE}`;
+  if (!hasFormat && isMember) throw corrupt(file, "the file is missing beside a member's data");
+  if (!hasFormat) {
+    writeAtomically(realFiles, file, new TextEncoder().encode(FORMAT_TEXT));
+    return;
+  }
+  const text = readFormat(path);
+  if (text !== FORMAT_TEXT) throw corrupt(file, `it says ${JSON.stringify(text.slice(0, 80))}`);
+}
+
+/** Text that no build has written passes: `checkFormat` reports it as damage. */
+function assertSupported(path: string): void {
+  const text = readFormat(path);
+  if (DEVELOPMENT_FORMAT_PATTERN.test(text)) throw developmentFormatError(path);
+  const found = Number(FORMAT_PATTERN.exec(text)?.[1] ?? FORMAT);
+  if (found === FORMAT) return;
+  const file = `${path}/${FORMAT_FILE}`;
+  throw unknownFormat({ path: file, what: "data directory format", found, known: FORMAT });
+}
+
+function readFormat(path: string): string {
+  return new TextDecoder().decode(readWhole(readOnlyFiles, `${path}/${FORMAT_FILE}`));
+}
+
+function developmentFormatError(path: string): StorageError {
+  return new StorageError(
+    "UNSUPPORTED_FORMAT",
+    `${path} was written by a development build whose format this version can't read ` +
+      "(UNSUPPORTED_FORMAT). Nothing was changed. Start a new cluster in an empty directory. To " +
+      "keep the keys, run `kv export` with the build that wrote them, and then `kv import`",
+  );
+}

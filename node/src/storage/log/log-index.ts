@@ -1,0 +1,269 @@
+/**
+ * The log as it reads, in memory: its bounds, where each entry lies, terms and configurations. Both
+ * the scan at start and every append go through it, so both see the same log. Knows no files.
+ */
+import { type Entry, type LogIndex, type Term, toLogIndex, toTerm } from "../../raft/index.ts";
+import {
+  CONFIGURATION_TYPE,
+  ENTRY_HEADER_BYTES,
+  type EntryBlock,
+  visitEntries,
+} from "./entry-block.ts";
+
+/**
+ * Where each entry of the log lies: one row per frame in typed arrays (28 bytes a row), ascending
+ * and without gaps. Rows are added and cut at the end, dropped at the front. Knows no files.
+ */
+export interface FrameRow {
+  /** First index of the frame. */
+  readonly firstIndex: number;
+  /** Entries in the frame, also those that a later frame replaced. */
+  readonly count: number;
+  readonly segment: number;
+  readonly position: number;
+}
+
+const INITIAL_ROWS = 256;
+
+export class FrameTable {
+  #firstIndex = new Float64Array(INITIAL_ROWS);
+  #segment = new Float64Array(INITIAL_ROWS);
+  #position = new Uint32Array(INITIAL_ROWS);
+  #count = new Uint32Array(INITIAL_ROWS);
+  #start = 0;
+  #end = 0;
+
+  get size(): number {
+    return this.#end - this.#start;
+  }
+
+  add(row: FrameRow): void {
+    if (this.#end === this.#firstIndex.length) this.#makeRoom();
+    this.#firstIndex[this.#end] = row.firstIndex;
+    this.#segment[this.#end] = row.segment;
+    this.#position[this.#end] = row.position;
+    this.#count[this.#end] = row.count;
+    this.#end += 1;
+  }
+
+  /** Forgets entries from `index` on; the row that holds the entry before keeps its count. */
+  cutFrom(index: number): void {
+    while (this.#end > this.#start && (this.#firstIndex[this.#end - 1] ?? 0) >= index) {
+      this.#end -= 1;
+    }
+  }
+
+  /** Forgets the rows of all segments before this one. */
+  dropBefore(segment: number): void {
+    while (this.#start < this.#end && (this.#segment[this.#start] ?? 0) < segment) this.#start += 1;
+  }
+
+  clear(): void {
+    this.#start = 0;
+    this.#end = 0;
+  }
+
+  /** The row that holds `index`; null when every row starts after it. */
+  find(index: number): FrameRow | null {
+    let low = this.#start;
+    let high = this.#end;
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      if ((this.#firstIndex[middle] ?? 0) <= index) low = middle + 1;
+      else high = middle;
+    }
+    if (low === this.#start) return null;
+    const at = low - 1;
+    return {
+      firstIndex: this.#firstIndex[at] ?? 0,
+      count: this.#count[at] ?? 0,
+      segment: this.#segment[at] ?? 0,
+      position: this.#position[at] ?? 0,
+    };
+  }
+
+  /** First index of the row after the one that holds `index`; null when that is the last one. */
+  nextFirstIndex(index: number): number | null {
+    let low = this.#start;
+    let high = this.#end;
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      if ((this.#firstIndex[middle] ?? 0) <= index) low = middle + 1;
+      else high = middle;
+    }
+    return low < this.#end ? (this.#firstIndex[low] ?? null) : null;
+  }
+
+  /** Moves the rows to the front, into arrays twice as large when more than half is in use. */
+  #makeRoom(): void {
+    const rows = this.size * 2 > this.#firstIndex.length ? this.#firstIndex.length * 2 : undefined;
+    this.#firstIndex = this.#moved(this.#firstIndex, new Float64Array(rows ?? this.#end));
+    this.#segment = this.#moved(this.#segment, new Float64Array(rows ?? this.#end));
+    this.#position = this.#moved(this.#position, new Uint32Array(rows ?? this.#end));
+    this.#count = this.#moved(this.#count, new Uint32Array(rows ?? this.#end));
+    this.#end -= this.#start;
+    this.#start = 0;
+  }
+
+  #moved<T extends Float64Array<ArrayBuffer> | Uint32Array<ArrayBuffer>>(from: T, to: T): T {
+    to.set(from.subarray(this.#start, this.#end));
+    return to;
+  }
+}
+
+/**
+ * What the log knows of its entries without reading them: where terms begin, and the configuration
+ * entries. Both follow truncation at the end and trimming at the front.
+ */
+export interface TermRun {
+  readonly index: LogIndex;
+  readonly term: Term;
+}
+
+export class LogFacts {
+  #runs: TermRun[] = [];
+  #configurations: Entry[] = [];
+
+  /** Learns the entries of a block that follows what is known. @throws DecodeError */
+  note(block: EntryBlock): void {
+    visitEntries(block, ({ index, type, term, start, end }) => {
+      if (this.#runs.at(-1)?.term !== term) {
+        this.#runs.push({ index: toLogIndex(index), term: toTerm(term) });
+      }
+      if (type !== CONFIGURATION_TYPE) return;
+      const data = block.bytes.slice(start + ENTRY_HEADER_BYTES, end);
+      this.#configurations.push({
+        index: toLogIndex(index),
+        term: toTerm(term),
+        type: "configuration",
+        data,
+      });
+    });
+  }
+
+  /** Term of an entry that is known to be in the log; undefined before the first run. */
+  termAt(index: number): Term | undefined {
+    return this.#runs.findLast((run) => run.index <= index)?.term;
+  }
+
+  get lastTerm(): Term | undefined {
+    return this.#runs.at(-1)?.term;
+  }
+
+  /** Runs of entries after `index`; the first starts at `index + 1` at the earliest. */
+  runsAfter(index: number, lastIndex: number): TermRun[] {
+    if (index >= lastIndex) return [];
+    const first = this.termAt(index + 1);
+    const later = this.#runs.filter((run) => run.index > index + 1);
+    return first === undefined ? later : [{ index: toLogIndex(index + 1), term: first }, ...later];
+  }
+
+  configurationsAfter(index: number): readonly Entry[] {
+    return this.#configurations.filter((entry) => entry.index > index);
+  }
+
+  cutFrom(index: number): void {
+    this.#runs = this.#runs.filter((run) => run.index < index);
+    this.#configurations = this.#configurations.filter((entry) => entry.index < index);
+  }
+
+  /** Forgets entries up to `index`. */
+  dropTo(index: number): void {
+    const last = this.#runs.findLastIndex((run) => run.index <= index + 1);
+    if (last > 0) this.#runs.splice(0, last);
+    this.#configurations = this.#configurations.filter((entry) => entry.index > index);
+  }
+
+  clear(): void {
+    this.#runs = [];
+    this.#configurations = [];
+  }
+}
+
+/** A frame with at least one entry, just written or just read. */
+export interface NotedFrame {
+  readonly segment: number;
+  readonly position: number;
+  readonly blocks: readonly EntryBlock[];
+}
+
+export class LogView {
+  readonly #table = new FrameTable();
+  readonly #facts = new LogFacts();
+  #baseIndex = 0;
+  #baseTerm = 0;
+  #lastIndex = 0;
+
+  /** Everything up to here is not in the log (any more). */
+  get baseIndex(): number {
+    return this.#baseIndex;
+  }
+
+  get baseTerm(): number {
+    return this.#baseTerm;
+  }
+
+  get lastIndex(): number {
+    return this.#lastIndex;
+  }
+
+  /** Term of the entry, also of the base; null when it is not in the log. */
+  termAt(index: number): number | null {
+    if (index === this.#baseIndex) return this.#baseTerm;
+    if (index < this.#baseIndex || index > this.#lastIndex) return null;
+    return this.#facts.termAt(index) ?? null;
+  }
+
+  termRuns(): readonly TermRun[] {
+    return this.#facts.runsAfter(this.#baseIndex, this.#lastIndex);
+  }
+
+  configurationsAfter(index: number): readonly Entry[] {
+    return this.#facts.configurationsAfter(index);
+  }
+
+  /** The frame that holds `index` and the last of its entries that is still in force. */
+  find(index: number): { readonly row: FrameRow; readonly last: number } | null {
+    const row = this.#table.find(index);
+    if (row === null) return null;
+    return { row, last: (this.#table.nextFirstIndex(index) ?? this.#lastIndex + 1) - 1 };
+  }
+
+  /** Takes a frame in, in the place of what was from its first entry on. */
+  note({ segment, position, blocks }: NotedFrame): void {
+    const firstIndex = blocks[0]?.firstIndex;
+    if (firstIndex === undefined) return;
+    let count = 0;
+    for (const block of blocks) count += block.count;
+    this.cutFrom(firstIndex);
+    this.#table.add({ firstIndex, count, segment, position });
+    for (const block of blocks) this.#facts.note(block);
+    this.#lastIndex = firstIndex + count - 1;
+  }
+
+  /** Forgets the entries from `index` on. */
+  cutFrom(index: number): void {
+    if (index > this.#lastIndex) return;
+    this.#table.cutFrom(index);
+    this.#facts.cutFrom(index);
+    this.#lastIndex = index - 1;
+  }
+
+  /** Forgets the entries up to `index` and the frames of all segments before `segment`. */
+  dropTo(index: number, segment: number): void {
+    this.#table.dropBefore(segment);
+    if (index <= this.#baseIndex) return;
+    this.#baseTerm = this.termAt(index) ?? 0;
+    this.#baseIndex = index;
+    this.#facts.dropTo(index);
+  }
+
+  /** An empty log after the entry (index, term). */
+  restart(index: number, term: number): void {
+    this.#table.clear();
+    this.#facts.clear();
+    this.#baseIndex = index;
+    this.#baseTerm = term;
+    this.#lastIndex = index;
+  }
+}

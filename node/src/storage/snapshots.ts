@@ -1,0 +1,170 @@
+/**
+ * The snapshots of the state that are being read, and the state that the last install replaced: it
+ * stays while anything reads from it, at most until the next install needs its space. So the disk
+ * never holds more than two states.
+ */
+import { type Engine, type SnapshotExport, SnapshotImport, StorageError } from "../mvcc/index.ts";
+import type { SnapshotMetadata } from "../raft/index.ts";
+import type { StateSummary } from "../replica/index.ts";
+
+/**
+ * Where states live: one engine per `state-<n>`. Callbacks instead of promises, so that the
+ * simulator's twin responds within the call and a simulated store needs no event loop.
+ */
+export interface StateDirectories {
+  /** Opens a state for writing, made when missing. Errors go to the owner's fatal handler. */
+  open(name: string, done: (engine: Engine) => void): void;
+  /** Closes an engine; `done` when its files may be removed. */
+  close(engine: Engine, done: () => void): void;
+  /** Closes an engine and removes its state, which nobody needs any more. */
+  discard(engine: Engine, name: string, done: () => void): void;
+  /** Removes a state that is not open; nothing when it is absent. */
+  remove(name: string): void;
+  /** Names of the states that are there. */
+  list(): readonly string[];
+  /** Free space on their disk. */
+  freeBytes(): number;
+}
+
+/**
+ * A snapshot on its way into a state of its own, beside the one in force. Until it is installed, it
+ * needs disk space for a second state. When there is too little, it is rejected, and the member
+ * goes on with the state that it has. A full disk would end the process, again at each new attempt.
+ */
+export interface InstallationSetup {
+  readonly states: Pick<StateDirectories, "freeBytes">;
+  /** Disk space that an installation leaves. */
+  readonly freeBytesMin: number;
+  readonly onNotice: (text: string) => void;
+}
+
+/** Where a snapshot goes. */
+export interface InstallationTarget {
+  readonly engine: Engine;
+  /** Name of the engine's directory. */
+  readonly state: string;
+  readonly metadata: SnapshotMetadata;
+}
+
+export class Installation implements InstallationTarget {
+  readonly engine: Engine;
+  readonly state: string;
+  readonly metadata: SnapshotMetadata;
+  readonly #setup: InstallationSetup;
+  readonly #import: SnapshotImport;
+
+  constructor(setup: InstallationSetup, { engine, state, metadata }: InstallationTarget) {
+    this.engine = engine;
+    this.state = state;
+    this.metadata = metadata;
+    this.#setup = setup;
+    this.#import = new SnapshotImport(engine, metadata);
+  }
+
+  /** @returns false when the chunk is damaged or out of order, or the disk has no room for it */
+  write(chunk: Uint8Array): boolean {
+    return this.#ifItFits(() => this.#import.write(chunk)) ?? false;
+  }
+
+  /** @returns null when the snapshot isn't complete, or the disk has no room for it */
+  finish(): StateSummary | null {
+    const summary = this.#ifItFits(() => this.#import.finish());
+    // RocksDB merges the new files meanwhile, which needs their size once more.
+    return summary && this.#ifItFits(() => summary);
+  }
+
+  #ifItFits<T>(act: () => T): T | null {
+    const { states, freeBytesMin, onNotice } = this.#setup;
+    const freeBytes = states.freeBytes();
+    let problem = `${freeBytes} bytes are free, ${freeBytesMin} are kept in reserve`;
+    if (freeBytes >= freeBytesMin) {
+      try {
+        return act();
+      } catch (error) {
+        if (!(error instanceof StorageError) || error.code !== "DISK_FULL") throw error;
+        problem = error.message;
+      }
+    }
+    onNotice(`rejected a snapshot: the disk has no room for a second state: ${problem}`);
+    return null;
+  }
+}
+
+interface OpenExport {
+  readonly snapshot: SnapshotExport;
+  readonly engine: Engine;
+}
+
+interface ReplacedState {
+  readonly engine: Engine;
+  readonly name: string;
+  /** The main thread no longer reads from it. */
+  isReleased: boolean;
+}
+
+export class OpenSnapshots {
+  readonly #states: StateDirectories;
+  readonly #exports = new Map<number, OpenExport>();
+  #replaced: ReplacedState | null = null;
+
+  constructor(states: StateDirectories) {
+    this.#states = states;
+  }
+
+  add(id: number, snapshot: SnapshotExport, engine: Engine): void {
+    this.#exports.set(id, { snapshot, engine });
+  }
+
+  /** The next chunk, null after the last, "aborted" when the state had to make room. */
+  next(id: number): Uint8Array | null | "aborted" {
+    const open = this.#exports.get(id);
+    return open === undefined ? "aborted" : open.snapshot.next();
+  }
+
+  close(id: number, done: () => void): void {
+    this.#closeExport(id);
+    this.#discardReplaced(done);
+  }
+
+  /** An install has put another state in the place of this one. */
+  replaced(engine: Engine, name: string): void {
+    this.#replaced = { engine, name, isReleased: false };
+  }
+
+  /** The main thread no longer reads from the replaced state. */
+  release(done: () => void): void {
+    if (this.#replaced !== null) this.#replaced.isReleased = true;
+    this.#discardReplaced(done);
+  }
+
+  /** Aborts what reads from the replaced state and removes it. */
+  makeRoom(done: () => void): void {
+    const replaced = this.#replaced;
+    if (replaced?.isReleased === false) throw new Error(`${replaced.name} is still read from`);
+    for (const [id, { engine }] of [...this.#exports]) {
+      if (engine === replaced?.engine) this.#closeExport(id);
+    }
+    this.#discardReplaced(done);
+  }
+
+  closeAll(done: () => void): void {
+    for (const id of [...this.#exports.keys()]) this.#closeExport(id);
+    this.release(done);
+  }
+
+  #closeExport(id: number): void {
+    this.#exports.get(id)?.snapshot.close();
+    this.#exports.delete(id);
+  }
+
+  #discardReplaced(done: () => void): void {
+    const replaced = this.#replaced;
+    const isRead = [...this.#exports.values()].some(({ engine }) => engine === replaced?.engine);
+    if (replaced === null || !replaced.isReleased || isRead) {
+      done();
+      return;
+    }
+    this.#replaced = null;
+    this.#states.discard(replaced.engine, replaced.name, done);
+  }
+}

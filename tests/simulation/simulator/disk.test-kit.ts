@@ -1,0 +1,155 @@
+/**
+ * The disk of a machine, and how long it takes. Requests wait while it's busy or stalled and are
+ * then served together. A crash loses what wasn't synced.
+ */
+
+import type { EventQueue } from "../../../bench/scale/event-queue.ts";
+import type { Member, NodeId } from "../../../node/src/raft/index.ts";
+import type { Identity } from "../../../node/src/replica/index.ts";
+import type { BootstrapRequest } from "../../../node/src/storage/data-dir/bootstrap.ts";
+import type { StorageOptions } from "../../../node/src/storage/options.ts";
+import type { SimulatedDisk, SimulatedStorage } from "../../../node/testing/storage/simulated.ts";
+import type { Random } from "../random.test-kit.ts";
+import type { System } from "../system.test-kit.ts";
+import { type Life, ProcessEnded } from "./process.test-kit.ts";
+
+export interface DiskSetup {
+  readonly system: System;
+  readonly queue: EventQueue;
+  readonly random: Random;
+  /** Mean time of one batch of writes, µs. */
+  readonly diskUs: number;
+  readonly segmentBytes: number;
+  readonly noticed: (text: string) => void;
+}
+
+/** A process that opens the disk. */
+export interface DiskUser {
+  readonly life: Life;
+  readonly origin: number;
+  /** Its release. */
+  readonly system: System;
+}
+
+/** Between the two threads of a process, µs. */
+const HOP_US = 15;
+
+export class Disk {
+  readonly #setup: DiskSetup;
+  readonly #disk: SimulatedDisk;
+  readonly #options: StorageOptions;
+  #stalledUntilUs = 0;
+  #slowUntilUs = 0;
+  #slowness = 1;
+  #hasRot = false;
+
+  constructor(setup: DiskSetup) {
+    const { SimulatedDisk, SIMULATED_STORAGE } = setup.system.storage;
+    const { segmentBytes } = setup;
+    const zeroFillBytes = Math.min(segmentBytes, 4096);
+    this.#setup = setup;
+    this.#options = { ...SIMULATED_STORAGE, segmentBytes, zeroFillBytes };
+    this.#disk = new SimulatedDisk(setup.random.next, this.#options);
+  }
+
+  bootstrap(request: BootstrapRequest): NodeId {
+    return this.#disk.bootstrap(request).nodeId;
+  }
+
+  join(identity: Identity, members: readonly Member[]): void {
+    this.#disk.join({ identity, members });
+  }
+
+  /** Opens log and state in a new life. What it throws is for the process to die of. */
+  open({ life, origin, system }: DiskUser): SimulatedStorage {
+    const { noticed, queue, random } = this.#setup;
+    return system.storage.openSimulatedStorage({
+      disk: this.#disk,
+      origin,
+      options: this.#options,
+      readerOptions: () => ({ rowsPerTurn: random.pick([1, 4, 256]) }),
+      time: {
+        nowUs: () => queue.nowUs,
+        monotonicMs: () => life.runtime.monotonicMs(),
+        later: (delayUs, task) => void life.later(delayUs, task),
+        hopUs: HOP_US,
+        workUs: () => this.#busyUs(),
+        syncUs: () => this.#busyUs(),
+      },
+      onPowerLoss: (error) => {
+        // There is nobody left to respond.
+        throw error;
+      },
+      onFatal: (error) => {
+        throw new ProcessEnded(`storage: ${error.message}`, { cause: error });
+      },
+      onTiming: () => undefined,
+      onNotice: noticed,
+    });
+  }
+
+  /** The power goes. */
+  crash(): void {
+    this.#disk.crash();
+  }
+
+  stall(forUs: number): void {
+    this.#stalledUntilUs = this.#setup.queue.nowUs + forUs;
+  }
+
+  /** Everything takes `times` as long. */
+  slowDown(times: number, forUs: number): void {
+    this.#slowness = times;
+    this.#slowUntilUs = this.#setup.queue.nowUs + forUs;
+  }
+
+  /** A row of the state can no longer be read. */
+  get hasRot(): boolean {
+    return this.#hasRot;
+  }
+
+  crashAfter(operations: number): void {
+    this.#disk.files.crashAfter(operations);
+  }
+
+  failNextSync(): void {
+    this.#disk.files.failNext("sync", "EIO");
+  }
+
+  fill(afterBytes: number): void {
+    this.#disk.files.limitCapacity(afterBytes);
+  }
+
+  misdirectNextWrite(): void {
+    this.#disk.files.misdirectNextWrite(this.#setup.random.integer(1, 8) * 512);
+  }
+
+  /** Damages a block of the state. @returns false when there is none yet */
+  rotState(): boolean {
+    const row = this.#disk.rotState();
+    if (row === null) return false;
+    this.#setup.noticed(`rot in ${row}`);
+    this.#hasRot = true;
+    return true;
+  }
+
+  /** Flips one bit somewhere in the log. */
+  flipBit(): void {
+    this.#setup.noticed(`bit rot in ${this.#disk.rotLog()}`);
+  }
+
+  /** Free space, no stall, power. */
+  heal(): void {
+    this.#disk.files.crashAfter(Number.POSITIVE_INFINITY);
+    this.#disk.files.limitCapacity(Number.POSITIVE_INFINITY);
+    this.#stalledUntilUs = 0;
+    this.#slowUntilUs = 0;
+  }
+
+  #busyUs(): number {
+    const { queue, random, diskUs } = this.#setup;
+    const stall = Math.max(0, this.#stalledUntilUs - queue.nowUs);
+    const times = queue.nowUs < this.#slowUntilUs ? this.#slowness : 1;
+    return stall + times * (diskUs * 0.3 + random.exponential(diskUs * 0.7));
+  }
+}

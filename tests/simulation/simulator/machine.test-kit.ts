@@ -1,0 +1,319 @@
+/**
+ * A machine: a name, a disk that outlives processes, a clock, and at most one process. It starts,
+ * crashes, pauses and wipes; whatever ends a process without a cause that was injected is a bug.
+ */
+import type { EventQueue } from "../../../bench/scale/event-queue.ts";
+import type { Revision } from "../../../node/src/kv/index.ts";
+import {
+  type ClusterId,
+  type Incarnation,
+  type Member,
+  type NodeId,
+  toIncarnation,
+} from "../../../node/src/raft/index.ts";
+import type { ReplicaOptions, StateReader, StateSummary } from "../../../node/src/replica/index.ts";
+import { noKeys } from "../../../node/testing/replica/replica.ts";
+import type { Coverage } from "../checks/coverage.test-kit.ts";
+import type { NodeWatch } from "../checks/member-checker.test-kit.ts";
+import { keyText, type Model, sameRecord } from "../checks/model.test-kit.ts";
+import { observeStorage } from "../checks/observed-storage.test-kit.ts";
+import { promise, Violation } from "../checks/violation.test-kit.ts";
+import type { Random } from "../random.test-kit.ts";
+import type { System } from "../system.test-kit.ts";
+import { Disk } from "./disk.test-kit.ts";
+import type { Network } from "./network.test-kit.ts";
+import { Life } from "./process.test-kit.ts";
+import type { Trace } from "./trace.test-kit.ts";
+
+/** After each start: what the disk holds is what the log means up to its applied index. */
+function toKey(text: string): Uint8Array {
+  return Uint8Array.from(text, (character) => character.charCodeAt(0));
+}
+
+interface Found {
+  readonly reader: StateReader;
+  readonly summary: StateSummary;
+  readonly who: string;
+}
+
+/** Compares every key there ever was, now and at one revision of the past. */
+export function checkState({ reader, summary, who }: Found, model: Model, random: Random): void {
+  const { revision, compactRevision } = summary;
+  const keys = model.keysEver().map(toKey);
+  const records = keys.length === 0 ? [] : reader.getMany(keys);
+  keys.forEach((key, place) => {
+    const expected = model.at(keyText(key), revision);
+    promise(sameRecord(records[place], expected), "the state after a start", () => {
+      const found = records[place]?.modRevision ?? "absent";
+      const wanted = expected?.modRevision ?? "absent";
+      return `${who} at ${revision}: ${keyText(key)} is ${found}, not ${wanted}`;
+    });
+  });
+  const past = random.integer(compactRevision, revision) as Revision;
+  for (const key of keys) {
+    const got = reader.getAt(key, past);
+    const record = got.type === "found" ? got.record : undefined;
+    const isSame = got.type !== "failed" && sameRecord(record, model.at(keyText(key), past));
+    promise(isSame, "the state after a start", () => {
+      return `${who} at ${past} of ${revision}: ${keyText(key)} is ${JSON.stringify(got)}`;
+    });
+  }
+}
+
+/** `rejected`: its process would not start on what is on the disk. */
+export type MachineState = "blank" | "down" | "up" | "rejected";
+
+export interface MachineSetup {
+  readonly name: string;
+  readonly clusterId: ClusterId;
+  readonly system: System;
+  readonly queue: EventQueue;
+  readonly random: Random;
+  readonly network: Network;
+  readonly trace: Trace;
+  readonly coverage: Coverage;
+  readonly options: Omit<ReplicaOptions, "origin">;
+  readonly segmentBytes: number;
+  readonly diskUs: number;
+  readonly clockSkew: number;
+  readonly wipedKeepTheirId: boolean;
+  readonly model: Model;
+  readonly watchOf: (id: NodeId) => NodeWatch;
+  /** The run is over: a promise is broken. */
+  readonly violated: (violation: Violation) => void;
+}
+
+const ORIGIN_MAX = 2 ** 48 - 1;
+
+export class Machine {
+  readonly name: string;
+  readonly #setup: MachineSetup;
+  readonly #clockRate: number;
+  /** The release that its next process runs. */
+  #system: System;
+  #disk: Disk;
+  #incarnation: Incarnation;
+  #life: Life | null = null;
+  #state: MachineState = "blank";
+  #nodeId: NodeId | null = null;
+  #wallOffsetMs = 0;
+  /** Bytes on its disk were changed behind its back. */
+  #isDamaged = false;
+  /** Its disk fails or the power goes at the next write. */
+  #isDoomed = false;
+
+  constructor(setup: MachineSetup) {
+    this.#setup = setup;
+    this.name = setup.name;
+    this.#system = setup.system;
+    this.#clockRate = setup.random.between(1 - setup.clockSkew, 1 + setup.clockSkew);
+    this.#disk = this.#createDisk();
+    this.#incarnation = this.#drawIncarnation();
+  }
+
+  get state(): MachineState {
+    return this.#state;
+  }
+  get nodeId(): NodeId | null {
+    return this.#nodeId;
+  }
+  get life(): Life | null {
+    return this.#life;
+  }
+  get disk(): Disk {
+    return this.#disk;
+  }
+  /** Its disk holds what was written. */
+  get isWell(): boolean {
+    return !this.#isDamaged && this.#state !== "rejected";
+  }
+  /** A row of its state can no longer be read, and nobody may know it yet. */
+  get hasRot(): boolean {
+    return this.#disk.hasRot;
+  }
+  /** Another one after each wipe. */
+  get incarnation(): Incarnation {
+    return this.#incarnation;
+  }
+  get description(): Omit<Member, "id" | "role"> {
+    const { name, incarnation } = this;
+    return { name, incarnation, peerAddress: name, clientAddress: `http://${name}` };
+  }
+
+  bootstrap(): void {
+    const { clusterId } = this.#setup;
+    this.#nodeId = this.#disk.bootstrap({ clusterId, ...this.description });
+    this.#state = "down";
+    this.#record("bootstraps", [this.#nodeId]);
+    this.start();
+  }
+
+  join(nodeId: NodeId, members: readonly Member[]): void {
+    const { clusterId } = this.#setup;
+    const { name, incarnation } = this;
+    this.#disk.join({ clusterId, nodeId, incarnation, name }, members);
+    this.#nodeId = nodeId;
+    this.#state = "down";
+    this.#record("joins", [nodeId]);
+    this.start();
+  }
+
+  /** Starts a process on what is on the disk. */
+  start(): void {
+    if (this.#state !== "down" || this.#nodeId === null) return;
+    const { queue, trace, random } = this.#setup;
+    this.#state = "up";
+    this.#isDoomed = false;
+    const life: Life = new Life({
+      host: this.name,
+      nodeId: this.#nodeId,
+      queue,
+      trace,
+      random: random.fork(`life ${queue.nowUs}`),
+      watch: this.#setup.watchOf(this.#nodeId),
+      clockRate: this.#clockRate,
+      wallMs: () => 1_800_000_000_000 + Math.floor(queue.nowUs / 1000) + this.#wallOffsetMs,
+      failed: (error) => this.#failed(error),
+    });
+    this.#life = life;
+    this.#record("starts", [this.#nodeId]);
+    life.run(() => this.#open(life));
+  }
+
+  /** The power goes: what was not synced is lost. */
+  crash(): void {
+    if (this.#state !== "up") return;
+    this.#record("crashes", []);
+    this.#setup.coverage.count("crashes");
+    this.#stop("down");
+  }
+
+  /** Its next process is of another release; this one ends at once. */
+  upgrade(system: System): void {
+    this.#system = system;
+    this.#record("is upgraded", []);
+    this.#setup.coverage.count("upgrades");
+    if (this.#state === "up") this.#stop("down");
+  }
+
+  pause(): void {
+    this.#record("pauses", []);
+    this.#life?.pause();
+  }
+
+  resume(): void {
+    this.#life?.resume();
+  }
+
+  jumpClock(byMs: number): void {
+    this.#wallOffsetMs += byMs;
+  }
+
+  /** The disk is replaced by an empty one. */
+  wipe(): void {
+    if (this.#state === "up") this.#stop("down");
+    if (!this.#setup.wipedKeepTheirId) this.#incarnation = this.#drawIncarnation();
+    this.#record("is wiped", []);
+    this.#nodeId = null;
+    this.#state = "blank";
+    this.#isDamaged = false;
+    this.#disk = this.#createDisk();
+  }
+
+  /** What follows on this disk may end the process; it must not do worse. */
+  damaged(): void {
+    this.#isDamaged = true;
+  }
+
+  doomed(): void {
+    this.#isDoomed = true;
+  }
+
+  #drawIncarnation(): Incarnation {
+    const { random, queue } = this.#setup;
+    const chance = random.fork(`incarnation ${queue.nowUs}`);
+    const words = Array.from({ length: 4 }, () => chance.uint32().toString(16).padStart(8, "0"));
+    return toIncarnation(words.join(""));
+  }
+
+  #createDisk(): Disk {
+    const { system, queue, random, trace, diskUs, segmentBytes } = this.#setup;
+    return new Disk({
+      system,
+      queue,
+      random: random.fork(`disk ${queue.nowUs}`),
+      diskUs,
+      segmentBytes,
+      noticed: (text) =>
+        trace.record({ atUs: queue.nowUs, who: this.name, what: text, details: [] }),
+    });
+  }
+
+  #open(life: Life): void {
+    const { random, network, options, coverage, model } = this.#setup;
+    const system = this.#system;
+    const origin = random.integer(0, ORIGIN_MAX);
+    const { storage, recovered } = this.#disk.open({ life, origin, system });
+    life.watch.restarted(recovered, origin);
+    const who = `node ${recovered.identity.nodeId}`;
+    const found = { reader: storage.reader, summary: recovered.summary, who };
+    if (!this.hasRot) checkState(found, model, random.fork(`state ${life.startedUs}`));
+    coverage.count("states checked after a start");
+    const transport = network.plugIn(life);
+    life.replica = new system.replica.Replica({
+      options: { ...options, origin },
+      recovered,
+      storage: observeStorage(storage, { watch: life.watch, coverage, network }),
+      transport,
+      runtime: life.runtime,
+      observer: {
+        onConfiguration: () => coverage.count("configurations seen"),
+        onRemoved: () => coverage.count("removals learnt"),
+        onDiverged: (divergence) => this.#diverged(divergence),
+        onApplied: () => undefined,
+        onHashesDiffer: () => undefined,
+        onPendingChanges: () => coverage.count("changes that wait for members"),
+      },
+      keys: noKeys,
+      takesExpiry: () => true,
+      takesValues: () => true,
+    });
+    life.replica.start();
+  }
+
+  /** No fault that is played changes a hash. */
+  #diverged(divergence: object): void {
+    const detail = `${this.name} was found corrupt: ${JSON.stringify(divergence)}`;
+    this.#setup.violated(new Violation("same state", detail));
+  }
+
+  /** Something threw in the process. Only damage that was done on purpose excuses it. */
+  #failed(error: unknown): void {
+    if (error instanceof Violation) {
+      this.#setup.violated(error);
+      return;
+    }
+    const wasOpening = this.#life?.replica === null;
+    this.#record("ends", [error]);
+    if (this.#isDoomed || this.#isDamaged) {
+      this.#setup.coverage.count(wasOpening ? "rejections to start" : "ends by a bad disk");
+      const isHopeless = this.#isDamaged && (wasOpening || this.hasRot);
+      this.#stop(isHopeless ? "rejected" : "down");
+      return;
+    }
+    const detail = error instanceof Error ? (error.stack ?? error.message) : String(error);
+    this.#setup.violated(new Violation("no crash without a cause", `${this.name}: ${detail}`));
+  }
+
+  #stop(state: MachineState): void {
+    this.#life?.end();
+    this.#life = null;
+    this.#disk.crash();
+    this.#state = state;
+  }
+
+  #record(what: string, details: readonly unknown[]): void {
+    const { trace, queue } = this.#setup;
+    trace.record({ atUs: queue.nowUs, who: this.name, what, details });
+  }
+}
