@@ -14,6 +14,7 @@ import { MemoryNode } from "../../testing/service/memory-node.ts";
 import type { AuthConfig } from "../config/index.ts";
 import { toClusterId } from "../raft/index.ts";
 import { Gate } from "../service/gate.ts";
+import { ReadTurns } from "../service/index.ts";
 import { type Auth, openAuth } from "./auth.ts";
 
 interface Opening {
@@ -88,10 +89,14 @@ test("a question is for one cluster, though another has the same secret and name
   const { authorizer, close } = await open(directory, { ownName: "node-1", secretFile });
   const node = new MemoryNode();
   const administrator = { identity: { subject: "anna", issuer: "here" }, deadlineMs: 1_000 };
-  const asking = new Gate(node, { ...authorizer, authorize: () => undefined });
+  const ports = { authorizer, audit: null, turns: new ReadTurns() };
+  const asking = new Gate(node, {
+    ...ports,
+    authorizer: { ...authorizer, authorize: () => undefined },
+  });
   const token = asking.questionTo("node-1", "drain", administrator);
   const member = { identity: authorizer.authenticate(`Bearer ${token}`), deadlineMs: 1_000 };
-  const gate = new Gate(node, authorizer);
+  const gate = new Gate(node, ports);
   assert.equal(gate.nodeForQuestion(member, "drain"), node);
   assert.ok(node.identityNow !== null);
   node.identityNow = { ...node.identityNow, clusterId: toClusterId("f".repeat(32)) };

@@ -5,9 +5,10 @@
 import { isUtf8 } from "node:buffer";
 import type { AuditInUse } from "@kvcluster/protocol";
 import { allOperations, type Command, type CommandResult, type Transaction } from "../kv/index.ts";
-import type { AdminRequest, NodeService, ReplicaService, StateReader } from "../replica/index.ts";
+import type { AdminPort, ReplicaAdmin } from "./admin/port.ts";
 import { ApiError } from "./api-error.ts";
 import type { Identity, KeyRange, Need } from "./authorization.ts";
+import type { ReplicaPort } from "./replica/port.ts";
 import { codeOf } from "./to-api-error.ts";
 
 /** The connection that a request came from: a socket. */
@@ -199,20 +200,19 @@ function describeResult(result: CommandResult): { outcome: string; about: object
   };
 }
 
+type Args<M extends keyof ReplicaPort> = Parameters<ReplicaPort[M]>;
+type Result<M extends keyof ReplicaPort> = ReturnType<ReplicaPort[M]>;
+
 /** A replica that records what its user changes. */
-export class AuditedReplica implements ReplicaService {
-  readonly #replica: ReplicaService;
+export class AuditedReplica implements ReplicaPort {
+  readonly #replica: ReplicaPort;
   readonly #audit: Audit;
   readonly #actor: Actor;
 
-  constructor(replica: ReplicaService, audit: Audit, actor: Actor) {
+  constructor(replica: ReplicaPort, audit: Audit, actor: Actor) {
     this.#replica = replica;
     this.#audit = audit;
     this.#actor = actor;
-  }
-
-  get reader(): StateReader {
-    return this.#replica.reader;
   }
 
   async propose(command: Command, deadlineMs: number): Promise<CommandResult> {
@@ -232,48 +232,71 @@ export class AuditedReplica implements ReplicaService {
     });
   }
 
-  async admin(request: AdminRequest, deadlineMs: number): ReturnType<ReplicaService["admin"]> {
-    const { type: action, ...about } = request;
-    const act = () => this.#replica.admin(request, deadlineMs);
-    return await recorded(this.#audit, this.#actor, { entry: { action, about }, act });
+  readBarrier(...args: Args<"readBarrier">): Result<"readBarrier"> {
+    return this.#replica.readBarrier(...args);
   }
-
-  readBarrier(deadlineMs: number): ReturnType<ReplicaService["readBarrier"]> {
-    return this.#replica.readBarrier(deadlineMs);
+  catchUp(...args: Args<"catchUp">): Result<"catchUp"> {
+    return this.#replica.catchUp(...args);
   }
-
-  lease(...ask: Parameters<ReplicaService["lease"]>): Promise<number> {
-    return this.#replica.lease(...ask);
+  get(...args: Args<"get">): Result<"get"> {
+    return this.#replica.get(...args);
   }
-
-  stalenessMs(): number | null {
-    return this.#replica.stalenessMs();
+  getMany(...args: Args<"getMany">): Result<"getMany"> {
+    return this.#replica.getMany(...args);
   }
-
-  status(): ReturnType<ReplicaService["status"]> {
-    return this.#replica.status();
+  getAt(...args: Args<"getAt">): Result<"getAt"> {
+    return this.#replica.getAt(...args);
   }
-
-  storageStats(): ReturnType<ReplicaService["storageStats"]> {
-    return this.#replica.storageStats();
+  scan(...args: Args<"scan">): Result<"scan"> {
+    return this.#replica.scan(...args);
+  }
+  events(...args: Args<"events">): Result<"events"> {
+    return this.#replica.events(...args);
+  }
+  summary(): Result<"summary"> {
+    return this.#replica.summary();
+  }
+  getLeases(...args: Args<"getLeases">): Result<"getLeases"> {
+    return this.#replica.getLeases(...args);
+  }
+  listLeases(...args: Args<"listLeases">): Result<"listLeases"> {
+    return this.#replica.listLeases(...args);
+  }
+  leasedKeys(...args: Args<"leasedKeys">): Result<"leasedKeys"> {
+    return this.#replica.leasedKeys(...args);
+  }
+  timeToLive(...args: Args<"timeToLive">): Result<"timeToLive"> {
+    return this.#replica.timeToLive(...args);
+  }
+  idempotencyRecord(...args: Args<"idempotencyRecord">): Result<"idempotencyRecord"> {
+    return this.#replica.idempotencyRecord(...args);
   }
 }
 
 /** A node that records what an administrator does with it. */
-export function auditedNode(node: NodeService, audit: Audit, actor: Actor): NodeService {
+export function auditedNode(node: AdminPort, audit: Audit, actor: Actor): AdminPort {
   const record = <T>(action: string, about: object, act: () => Promise<T>): Promise<T> =>
     recorded(audit, actor, { entry: { action, about }, act });
+  const auditedAdmin = (replica: ReplicaAdmin): ReplicaAdmin => ({
+    status: () => replica.status(),
+    storageStats: () => replica.storageStats(),
+    stalenessMs: () => replica.stalenessMs(),
+    readBarrier: (deadlineMs) => replica.readBarrier(deadlineMs),
+    admin: (request, deadlineMs) => {
+      const { type: action, ...about } = request;
+      return record(action, about, () => replica.admin(request, deadlineMs));
+    },
+  });
   return {
     name: node.name,
-    applied: node.applied,
     phase: () => node.phase(),
     identity: () => node.identity(),
     incarnation: () => node.incarnation(),
     dataFault: () => node.dataFault(),
     alarms: () => node.alarms(),
-    replica: (writer) => {
-      const replica = node.replica(writer);
-      return replica && new AuditedReplica(replica, audit, actor);
+    replica: () => {
+      const replica = node.replica();
+      return replica && auditedAdmin(replica);
     },
     bootstrap: () => record("bootstrap", {}, () => node.bootstrap()),
     join: (request) => {

@@ -5,6 +5,7 @@
 import type { AccessResponse, AccessRules, Verb } from "@kvcluster/protocol";
 import type { NodeService, ReplicaService } from "../replica/index.ts";
 import { identityOf } from "./admin/membership.ts";
+import { type AdminPort, type ReplicaAdmin, requireServing } from "./admin/port.ts";
 import { ApiError } from "./api-error.ts";
 import {
   type Audit,
@@ -27,9 +28,11 @@ import type {
   MemberQuestion,
   Need,
 } from "./authorization.ts";
-import { type Consistency, catchUp } from "./kv/catch-up.ts";
 import type { IdempotentRequest } from "./kv/idempotency.ts";
 import { rejectionOf } from "./kv/writes.ts";
+import type { ReadTurns } from "./limits/read-turns.ts";
+import { LocalReplica } from "./replica/local-replica.ts";
+import type { Consistency, ReplicaPort } from "./replica/port.ts";
 
 /** Who asks, and how long they wait. */
 export interface Caller {
@@ -46,7 +49,7 @@ export interface Caller {
 const lastMomentMs = Date.UTC(9999, 11, 31);
 
 /** Not bound to keys. */
-const adminNeeds: readonly Need[] = [{ verb: "admin", ranges: [] }];
+export const adminNeeds: readonly Need[] = [{ verb: "admin", ranges: [] }];
 
 /** What clients may know of the cluster who have any valid token. */
 export interface Position {
@@ -63,13 +66,26 @@ export interface Position {
   readonly stateBytes: number;
 }
 
+export interface GatePorts {
+  readonly authorizer: Authorizer;
+  /** null: nothing is recorded. */
+  readonly audit: Audit | null;
+  readonly turns: ReadTurns;
+}
+
 export class Gate {
   readonly #node: NodeService;
   readonly #authorizer: Authorizer;
   readonly #audit: Audit | null;
+  readonly #turns: ReadTurns;
+  /**
+   * The latest ports. Reusing them saves an allocation per request, and lets gets share a batch.
+   */
+  #reading: LocalReplica | null = null;
+  #writing: LocalReplica | null = null;
 
-  /** @param audit null: nothing is recorded */
-  constructor(node: NodeService, authorizer: Authorizer, audit: Audit | null = null) {
+  constructor(node: NodeService, { authorizer, audit, turns }: GatePorts) {
+    this.#turns = turns;
     this.#node = node;
     this.#authorizer = authorizer;
     this.#audit = audit;
@@ -133,7 +149,7 @@ export class Gate {
   /** @throws ApiError UNAUTHENTICATED, or why the node can't serve */
   positionFor({ identity }: Pick<Caller, "identity">): Position {
     if (identity === null) throw new ApiError("UNAUTHENTICATED", "the request has no token");
-    const replica = servingReplica(this.#node, null);
+    const replica = this.#driver(null);
     const { raft, state } = replica.status();
     return {
       clusterId: identityOf(this.#node).clusterId,
@@ -151,7 +167,7 @@ export class Gate {
   /** The same, once this node has everything that was acknowledged before. */
   async newestPositionFor(caller: Caller): Promise<Position> {
     this.positionFor(caller);
-    await servingReplica(this.#node, null).readBarrier(caller.deadlineMs);
+    await this.#readPort().readBarrier(caller.deadlineMs);
     return this.positionFor(caller);
   }
 
@@ -161,9 +177,9 @@ export class Gate {
    */
   async positionAt(caller: Caller, { revision, stale }: Consistency): Promise<Position> {
     this.positionFor(caller);
-    const replica = servingReplica(this.#node, null);
-    await catchUp(replica, { revision: stale && revision, stale }, caller.deadlineMs);
-    const { state } = replica.status();
+    const replica = this.#readPort();
+    await replica.catchUp({ revision: stale && revision, stale }, caller.deadlineMs);
+    const state = await replica.summary();
     if (revision !== null && (revision > state.revision || revision < state.compactRevision)) {
       const code = revision > state.revision ? "REVISION_IN_FUTURE" : "REVISION_COMPACTED";
       throw rejectionOf(code, state.revision);
@@ -176,13 +192,13 @@ export class Gate {
    * @throws ApiError FORBIDDEN, INVALID_PARAMETER
    */
   accessRules(caller: Caller, question: AccessQuestion): Omit<AccessRules, "quotas"> {
-    this.#authorize(caller, adminNeeds);
+    this.#check(caller, adminNeeds);
     return this.#authorizer.rules(question);
   }
 
   /** The node, for an administrator. @throws ApiError FORBIDDEN */
-  nodeForAdmin(caller: Caller): NodeService {
-    this.#authorize(caller, adminNeeds);
+  nodeForAdmin(caller: Caller): AdminPort {
+    this.#check(caller, adminNeeds);
     return this.#audited(caller);
   }
 
@@ -190,7 +206,7 @@ export class Gate {
    * The node, for a question about itself: of an administrator, or of a member on behalf of one.
    * @throws ApiError FORBIDDEN
    */
-  nodeForQuestion(caller: Caller, question: MemberQuestion): NodeService {
+  nodeForQuestion(caller: Caller, question: MemberQuestion): AdminPort {
     const { identity } = caller;
     if (identity === null) throw new ApiError("UNAUTHENTICATED", "the request has no token");
     try {
@@ -207,7 +223,7 @@ export class Gate {
    * @throws ApiError FORBIDDEN, or Error without a peer secret
    */
   questionTo(member: string, question: MemberQuestion, caller: Caller): string {
-    this.#authorize(caller, adminNeeds);
+    this.#check(caller, adminNeeds);
     return this.#authorizer.mintQuestion(member, this.#inCluster(question));
   }
 
@@ -224,40 +240,68 @@ export class Gate {
   }
 
   /**
-   * The replica, for what a caller owns: whoever may write anything at all can own something.
-   * @throws ApiError FORBIDDEN, or why the node can't serve
+   * Returns the local replica's status and membership calls, for an administrator.
+   * @throws ApiError FORBIDDEN, or as `requireServing`
    */
-  replicaForWriter(caller: Caller): ReplicaService {
-    this.authorizeVerb(caller, "write");
-    return this.#recording(servingReplica(this.#node, caller.identity), caller);
-  }
-
-  /** The replica, for an administrator. @throws ApiError FORBIDDEN, or why the node can't serve */
-  replicaForAdmin(caller: Caller): ReplicaService {
-    return this.replicaFor(caller, adminNeeds);
+  replicaForAdmin(caller: Caller): ReplicaAdmin {
+    const node = this.nodeForAdmin(caller);
+    return requireServing(node, node.replica());
   }
 
   /**
-   * The replica, for what `needs` say and nothing else.
-   * @throws ApiError FORBIDDEN, or why the node can't serve
+   * Authorizes a request and returns the replica that owns its key ranges. The caller must use the
+   * port only for these ranges. The audit log records the reads of audited prefixes now, and each
+   * write when it's proposed. If the request only reads, the port rejects proposals.
+   *
+   * @param needs at least one
+   * @throws ApiError UNAUTHENTICATED, FORBIDDEN, OVERLOADED (the audit log is full), or as
+   * `requireServing`
    */
-  replicaFor(caller: Caller, needs: readonly Need[]): ReplicaService {
-    const replica = this.replicaForMore(caller, needs);
+  authorize(caller: Caller, needs: readonly Need[]): ReplicaPort {
+    this.#check(caller, needs);
+    const replica = needs.every(isRead)
+      ? this.#readPort()
+      : this.#writePort(caller, needs.some(isWrite));
     if (this.#audit === null) return replica;
-    const reads = needs.filter(({ verb }) => verb === "read");
+    const reads = needs.filter(isRead);
     if (readsRecorded(this.#audit, reads)) {
       this.#audit.admit();
       const about = describeNeeds(reads);
       this.#audit.record(actorOf(caller), { action: "read", about, outcome: "OK" });
     }
-    return reads.length === needs.length ? replica : this.#recording(replica, caller);
+    return replica;
   }
 
-  /** The same for a read that goes on, and has its entry in the audit log. */
+  /**
+   * Authorizes the next step of a long read, such as a watch, that `authorize` has already
+   * recorded. The port is read-only.
+   * @throws ApiError UNAUTHENTICATED, FORBIDDEN, or as `requireServing`
+   */
+  reauthorize(caller: Caller, needs: readonly Need[]): ReplicaPort {
+    this.#check(caller, needs);
+    return this.#readPort();
+  }
+
+  /**
+   * Returns the replica that holds the leases. A lease has no key range: a caller who may write any
+   * key may own leases.
+   * @throws ApiError UNAUTHENTICATED, FORBIDDEN, or as `requireServing`
+   */
+  authorizeLeases(caller: Caller): ReplicaPort {
+    this.authorizeVerb(caller, "write");
+    return this.#writePort(caller, true);
+  }
+
+  /** For the watch hub, until it reads through the port. */
+  replicaFor(caller: Caller, needs: readonly Need[]): ReplicaService {
+    this.authorize(caller, needs);
+    return this.#driver(null);
+  }
+
+  /** For the watch hub, until it reads through the port. */
   replicaForMore(caller: Caller, needs: readonly Need[]): ReplicaService {
-    this.#authorize(caller, needs);
-    const writes = needs.some(({ verb }) => verb === "write");
-    return servingReplica(this.#node, writes ? caller.identity : null);
+    this.#check(caller, needs);
+    return this.#driver(null);
   }
 
   /** For leaving something out of a response. A "no" isn't recorded as a rejected request. */
@@ -265,7 +309,7 @@ export class Gate {
     return identity !== null && this.#authorizer.allows(identity, need);
   }
 
-  #authorize(caller: Caller, needs: readonly Need[]): void {
+  #check(caller: Caller, needs: readonly Need[]): void {
     const { identity } = caller;
     if (identity === null) throw new ApiError("UNAUTHENTICATED", "the request has no token");
     if (needs.length === 0) throw new Error("a call without needs would run unauthorized");
@@ -277,46 +321,40 @@ export class Gate {
     }
   }
 
-  #recording(replica: ReplicaService, caller: Caller): ReplicaService {
-    const audit = this.#audit;
-    return audit === null ? replica : new AuditedReplica(replica, audit, actorOf(caller));
+  #readPort(): ReplicaPort {
+    const driver = this.#driver(null);
+    if (this.#reading?.driver !== driver) {
+      this.#reading = new LocalReplica(driver, this.#turns, "read");
+    }
+    return this.#reading;
   }
 
-  #audited(caller: Caller): NodeService {
+  /** @param isCharged the writes count against the caller's allowance while the disk is filling */
+  #writePort(caller: Caller, isCharged: boolean): ReplicaPort {
+    const driver = this.#driver(isCharged ? caller.identity : null);
+    if (this.#writing?.driver !== driver) {
+      this.#writing = new LocalReplica(driver, this.#turns, "write");
+    }
+    const audit = this.#audit;
+    return audit === null
+      ? this.#writing
+      : new AuditedReplica(this.#writing, audit, actorOf(caller));
+  }
+
+  #driver(writer: Identity | null): ReplicaService {
+    return requireServing(this.#node, this.#node.replica(writer));
+  }
+
+  #audited(caller: Caller): AdminPort {
     const audit = this.#audit;
     return audit === null ? this.#node : auditedNode(this.#node, audit, actorOf(caller));
   }
 }
 
-/**
- * The replica, when this node may serve data.
- * @param writer null for a caller who only reads
- * @throws ApiError with the phase's own code
- */
-function servingReplica(node: NodeService, writer: Identity | null): ReplicaService {
-  const phase = node.phase();
-  switch (phase) {
-    case "blank":
-      throw new ApiError("NOT_BOOTSTRAPPED", "this node has no identity yet");
-    case "starting":
-      throw new ApiError(
-        "STARTING",
-        node.dataFault() ?? "this node is recovering what is on its disk",
-      );
-    case "removed":
-      throw new ApiError("REMOVED", "this node was removed from its cluster");
-    case "corrupt":
-      throw new ApiError(
-        "CORRUPT",
-        node.dataFault() ?? "this replica is corrupt and serves nothing",
-      );
-    case "incompatible":
-      throw new ApiError("NEWER_VERSION", node.dataFault() ?? "");
-    case "serving":
-    case "draining": {
-      const replica = node.replica(writer);
-      if (replica === null) throw new ApiError("STARTING", "this node is not serving yet");
-      return replica;
-    }
-  }
+function isRead({ verb }: Need): boolean {
+  return verb === "read";
+}
+
+function isWrite({ verb }: Need): boolean {
+  return verb === "write";
 }

@@ -17,7 +17,6 @@ export type {
   Need,
 } from "./authorization.ts";
 export type { Caller, Position } from "./gate.ts";
-export type { Consistency, StaleLimit, StateAge } from "./kv/catch-up.ts";
 export { keyToJson } from "./kv/json-key.ts";
 export type { GetResult, KeyOfRange, RangePage, StoredKey } from "./kv/keys.ts";
 export type {
@@ -34,6 +33,7 @@ export { PageSlots } from "./limits/page-slots.ts";
 export { ReadTurns } from "./limits/read-turns.ts";
 export { UploadBudget } from "./limits/upload-budget.ts";
 export type { WatchRoom } from "./limits/watch-room.ts";
+export type { Consistency, StaleLimit, StateAge } from "./replica/port.ts";
 export type { Sealer } from "./sealer.ts";
 export { type PublicFacts, Service } from "./service.ts";
 export { codeOf, toApiError } from "./to-api-error.ts";

@@ -99,14 +99,14 @@ export class Service {
 
   constructor(ports: ServicePorts) {
     const { node, authorizer, sealer, config } = ports;
-    const gate = new Gate(node, authorizer, ports.audit ?? null);
+    const turns = new ReadTurns();
+    const gate = new Gate(node, { authorizer, audit: ports.audit ?? null, turns });
     this.gate = gate;
     const { limits } = config;
     const { requestsInFlightMax } = limits;
     const nowMs = (): number => performance.now();
     this.clients = new Clients({ requestsInFlightMax, nowMs, log: ports.log });
-    const turns = new ReadTurns();
-    this.quotas = new Quotas(ports.usage ?? noUsage, turns);
+    this.quotas = new Quotas(ports.usage ?? noUsage);
     const writer = new OnceWriter(sealer, turns, this.quotas);
     this.leases = new Leases(gate, { writer, limits, clients: this.clients });
     const pages = new PageSlots(pageSlotsFor(limits));

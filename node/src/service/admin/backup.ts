@@ -7,7 +7,7 @@ import { BACKUP_MAGIC, BACKUP_VERSION, encodeBackupEnd } from "@kvcluster/protoc
 import { ByteWriter } from "../../codec/index.ts";
 import type { Identity as NodeIdentity, SnapshotSource } from "../../replica/index.ts";
 import { ApiError } from "../api-error.ts";
-import type { StateAge } from "../kv/catch-up.ts";
+import type { StateAge } from "../replica/port.ts";
 
 /** The bytes before the first chunk. */
 function encodeHeader(identity: NodeIdentity, source: SnapshotSource): Uint8Array {

@@ -17,11 +17,7 @@ import {
   toIncarnation,
   toNodeId,
 } from "../../raft/index.ts";
-import {
-  type Identity as NodeIdentity,
-  ReplicaError,
-  type ReplicaService,
-} from "../../replica/index.ts";
+import { type Identity as NodeIdentity, ReplicaError } from "../../replica/index.ts";
 import { ApiError } from "../api-error.ts";
 import type { Caller, Gate } from "../gate.ts";
 import type { Watches } from "../watch/watches.ts";
@@ -34,6 +30,7 @@ import {
   readMember,
 } from "./membership.ts";
 import { type AskMember, askOthers, type MemberAddress } from "./other-members.ts";
+import type { ReplicaAdmin } from "./port.ts";
 
 export type Leader = ClusterStatus["leader"];
 
@@ -212,7 +209,7 @@ export class Cluster {
  * join yet.
  */
 async function admit(
-  replica: ReplicaService,
+  replica: ReplicaAdmin,
   change: Extract<MembershipChange, { readonly type: "addLearner" }>,
   deadlineMs: number,
 ): Promise<number> {

@@ -1,8 +1,9 @@
 /** How members of the cluster are shown and found. Pure. */
 import type { ClusterMember, ClusterStatus, MemberInfo } from "@kvcluster/protocol";
 import { type Member, type RaftStatus, toIncarnation, toNodeId } from "../../raft/index.ts";
-import type { Identity as NodeIdentity, NodeService, ReplicaStatus } from "../../replica/index.ts";
+import type { Identity as NodeIdentity, ReplicaStatus } from "../../replica/index.ts";
 import { ApiError } from "../api-error.ts";
+import type { AdminPort } from "./port.ts";
 
 /** All members, with what a leader knows of them. */
 function listMembers(raft: RaftStatus): readonly ClusterMember[] {
@@ -18,7 +19,7 @@ function listMembers(raft: RaftStatus): readonly ClusterMember[] {
 }
 
 /** @throws ApiError NOT_BOOTSTRAPPED */
-export function identityOf(node: NodeService): NodeIdentity {
+export function identityOf(node: AdminPort): NodeIdentity {
   const identity = node.identity();
   if (identity === null) throw new ApiError("NOT_BOOTSTRAPPED", "this node has no identity yet");
   return identity;

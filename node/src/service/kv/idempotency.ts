@@ -8,14 +8,15 @@ import {
   type Command,
   type CommandFailure,
   type CommandResult,
+  type IdempotencyRecord,
   isOnceCommand,
 } from "../../kv/index.ts";
-import type { ReplicaService } from "../../replica/index.ts";
 import { ApiError } from "../api-error.ts";
 import type { Identity } from "../authorization.ts";
 import type { Caller } from "../gate.ts";
 import type { Proposal, Quotas } from "../limits/quotas.ts";
 import type { ReadTurns } from "../limits/read-turns.ts";
+import type { ReplicaPort } from "../replica/port.ts";
 import type { Sealer } from "../sealer.ts";
 
 /** A request that may arrive several times. */
@@ -52,11 +53,11 @@ export class OnceWriter {
   }
 
   /** @throws ApiError IDEMPOTENCY_KEY_REUSED, QUOTA_EXCEEDED, or ReplicaError */
-  async propose(replica: ReplicaService, caller: Caller, command: Proposal): Promise<Proposed> {
+  async propose(replica: ReplicaPort, caller: Caller, command: Proposal): Promise<Proposed> {
     if (this.#quotas.isEmpty) return await this.#propose(replica, caller, command);
     let release = (): void => undefined;
     try {
-      release = await this.#quotas.hold(replica.reader, command);
+      release = await this.#quotas.hold(replica, command);
     } catch (error) {
       if (!(error instanceof ApiError)) throw error;
       const result = await this.reject(replica, caller, "QUOTA_EXCEEDED");
@@ -71,7 +72,7 @@ export class OnceWriter {
   }
 
   async #propose(
-    replica: ReplicaService,
+    replica: ReplicaPort,
     { identity, idempotency, deadlineMs }: Caller,
     command: Command,
   ): Promise<Proposed> {
@@ -83,9 +84,10 @@ export class OnceWriter {
     const mark = { id: idOf(identity, idempotency), fingerprint };
     const result = await replica.propose({ type: "once", mark, command }, deadlineMs);
     if (result.type !== "repeated") return { result, isRepeated: false };
-    // After an election, thousands of copies may be settled at once.
-    const first = await this.#turns.run(() => this.#read(replica, result.record, idempotency));
-    if (first !== null) return { result: first, isRepeated: true };
+    const record = await replica.idempotencyRecord(result.record);
+    // After an election, thousands of retries may be settled at once, and each hashes its body.
+    const first = record && (await this.#turns.run(() => this.#resultOf(record, idempotency)));
+    if (first) return { result: first, isRepeated: true };
     const why = "an earlier request with this idempotency key was carried out and just forgotten";
     throw new ApiError("OUTCOME_UNKNOWN", why, { outcome: "unknown" });
   }
@@ -96,7 +98,7 @@ export class OnceWriter {
    * @throws ApiError IDEMPOTENCY_KEY_REUSED, or ReplicaError
    */
   async reject(
-    replica: ReplicaService,
+    replica: ReplicaPort,
     caller: Caller,
     code: CommandFailure,
   ): Promise<CommandResult | null> {
@@ -105,13 +107,8 @@ export class OnceWriter {
     return isRepeated ? result : null;
   }
 
-  #read(
-    { reader }: ReplicaService,
-    number: number,
-    { asks, body }: IdempotentRequest,
-  ): CommandResult | null {
-    const record = reader.idempotencyRecord(number);
-    if (record === undefined) return null;
+  /** null: the key that made the record's fingerprint has been deleted. */
+  #resultOf(record: IdempotencyRecord, { asks, body }: IdempotentRequest): CommandResult | null {
     const isSame = this.#sealer.isFingerprintOf(record.fingerprint, asks, body);
     if (isSame === null) return null;
     if (isSame) return record.result;

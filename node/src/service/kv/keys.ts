@@ -10,16 +10,15 @@ import {
   type Revision,
   toRevision,
 } from "../../kv/index.ts";
-import type { HistoryWindow, KeyValue, ReplicaService } from "../../replica/index.ts";
+import type { HistoryWindow, KeyValue } from "../../replica/index.ts";
 import { ApiError } from "../api-error.ts";
 import type { Caller, Gate } from "../gate.ts";
 import type { Leases } from "../lease/leases.ts";
 import type { PageSlots } from "../limits/page-slots.ts";
 import type { ReadTurns } from "../limits/read-turns.ts";
+import type { Consistency, ReplicaPort, StateAge } from "../replica/port.ts";
 import { openValue, type Sealer } from "../sealer.ts";
-import { type Consistency, catchUp, type StateAge } from "./catch-up.ts";
 import type { OnceWriter, Proposed } from "./idempotency.ts";
-import { ReadBatcher, readCurrent } from "./read-batcher.ts";
 import { checkKey, checkKeyLength } from "./sizes.ts";
 import {
   checkSizes,
@@ -89,9 +88,6 @@ export interface RangePage {
   readonly age: StateAge | null;
 }
 
-/** Keys read in one crossing into the store. */
-const BATCH_KEYS_MAX = 512;
-
 export interface KeysPorts {
   readonly sealer: Sealer;
   readonly writer: OnceWriter;
@@ -108,7 +104,6 @@ export class Keys {
   readonly #writer: OnceWriter;
   readonly #limits: LimitsConfig;
   readonly #turns: ReadTurns;
-  readonly #batcher: ReadBatcher;
   readonly #pages: PageSlots;
 
   constructor(gate: Gate, { sealer, writer, turns, limits, leases, pages }: KeysPorts) {
@@ -117,7 +112,6 @@ export class Keys {
     this.#sealer = sealer;
     this.#writer = writer;
     this.#turns = turns;
-    this.#batcher = new ReadBatcher(turns, BATCH_KEYS_MAX);
     this.#limits = limits;
     this.#pages = pages;
   }
@@ -125,7 +119,7 @@ export class Keys {
   /** @throws ApiError or ReplicaError; nothing has changed unless it says so */
   async write<W extends Write>(caller: Caller, write: W): Promise<ResultOf<W["type"]>> {
     checkSizes(write, this.#limits);
-    const replica = this.#gate.replicaFor(caller, needsOf(write));
+    const replica = this.#gate.authorize(caller, needsOf(write));
     const leases = leasesOf(write);
     const repeated = leases.length === 0 ? null : await this.#checkLeases(caller, replica, leases);
     return this.#toResult(write, repeated ?? (await this.#propose(caller, replica, write)));
@@ -141,13 +135,13 @@ export class Keys {
     ttlMs: number,
   ): Promise<ResultOf<"put"> & { readonly lease: bigint }> {
     checkSizes(put, this.#limits);
-    const replica = this.#gate.replicaFor(caller, needsOf(put));
+    const replica = this.#gate.authorize(caller, needsOf(put));
     const { identity, peer, deadlineMs } = caller;
     let lease: bigint;
     try {
       lease = await this.#leases.grant({ identity, peer, deadlineMs }, null, ttlMs);
     } catch (error) {
-      const result = await this.#leases.findEarlierCopy(caller, error);
+      const result = await this.#leases.findEarlierCopy(replica, caller, error);
       const earlier = this.#toResult(put, { result, isRepeated: true });
       return { ...earlier, lease: earlier.lease ?? NO_LEASE };
     }
@@ -170,19 +164,19 @@ export class Keys {
   async get(caller: Caller, request: GetRequest): Promise<GetResult> {
     const { key, revision, stale } = request;
     checkKey(key, this.#limits);
-    const replica = this.#gate.replicaFor(caller, [
+    const replica = this.#gate.authorize(caller, [
       { verb: "read", ranges: [{ start: key, end: null }] },
     ]);
     if (revision === null && stale === null) {
-      const read = await this.#batcher.get(replica, key, caller.deadlineMs);
+      const read = await replica.get(key, caller.deadlineMs);
       return { found: this.#stored(key, read.record), revision: read.revision, age: null };
     }
-    const age = await catchUp(replica, request, caller.deadlineMs);
+    const age = await replica.catchUp({ revision, stale }, caller.deadlineMs);
     if (revision === null) {
-      const { records, revision } = await this.#turns.run(() => readCurrent(replica, [key]));
+      const { records, revision } = await replica.getMany([key]);
       return { found: this.#stored(key, records[0]), revision, age };
     }
-    const past = await this.#turns.run(() => replica.reader.getAt(key, toRevision(revision)));
+    const past = await replica.getAt(key, toRevision(revision), "visible");
     if (past.type === "failed") throw rejectionOf(past.code, past.revision);
     const record = past.type === "found" ? past.record : undefined;
     return { found: this.#stored(key, record), revision: past.revision, age };
@@ -198,16 +192,16 @@ export class Keys {
     request: RangeRequest,
     format: (page: RangePage) => Promise<T>,
   ): Promise<T> {
-    const { start, end, from, revision, keysOnly, counts, delimiter } = request;
+    const { start, end, from, revision, stale, keysOnly, counts, delimiter } = request;
     const { pageBytesMax, pageItemsDefault, pageItemsMax } = this.#limits;
     const countMax = counts === "all" ? Number.MAX_SAFE_INTEGER : this.#limits.countMax;
     for (const key of [start, end, delimiter]) if (key) checkKeyLength(key, this.#limits);
     // Only the range is authorized.
     if (Buffer.compare(from, start) < 0) throw new Error("a page would begin before its range");
-    const replica = this.#gate.replicaFor(caller, [{ verb: "read", ranges: [{ start, end }] }]);
-    const age = await catchUp(replica, request, caller.deadlineMs);
+    const replica = this.#gate.authorize(caller, [{ verb: "read", ranges: [{ start, end }] }]);
+    const age = await replica.catchUp({ revision, stale }, caller.deadlineMs);
     return await this.#pages.run(caller.deadlineMs, async () => {
-      const result = await replica.reader.scan({
+      const result = await replica.scan({
         start: from,
         end,
         revision: revision === null ? null : toRevision(revision),
@@ -226,7 +220,7 @@ export class Keys {
   }
 
   /** For a caller who may do it. */
-  async #propose(caller: Caller, replica: ReplicaService, write: Write): Promise<Proposed> {
+  async #propose(caller: Caller, replica: ReplicaPort, write: Write): Promise<Proposed> {
     const endsAt = performance.now() + caller.deadlineMs;
     const command =
       write.type === "batch"
@@ -250,7 +244,7 @@ export class Keys {
    */
   async #checkLeases(
     caller: Caller,
-    replica: ReplicaService,
+    replica: ReplicaPort,
     leases: readonly bigint[],
   ): Promise<Proposed | null> {
     const [error] = (await this.#leases.findDenied(caller, leases)).values();

@@ -14,16 +14,16 @@ import {
   type Transaction,
   type TransactionLimits,
 } from "../../kv/index.ts";
-import type { ReplicaService } from "../../replica/index.ts";
 import { ApiError } from "../api-error.ts";
 import type { HeldBytes } from "../limits/held-bytes.ts";
 import type { PageSlots } from "../limits/page-slots.ts";
 import type { ReadTurns } from "../limits/read-turns.ts";
+import type { ReplicaPort } from "../replica/port.ts";
 import { openValue, type Sealer } from "../sealer.ts";
 import type { ClientTransaction, ValueComparison } from "./transaction-shape.ts";
 
 export interface ViewPorts {
-  readonly replica: ReplicaService;
+  readonly replica: ReplicaPort;
   readonly sealer: Sealer;
   readonly turns: ReadTurns;
   /** Ranges are read like pages. */
@@ -55,8 +55,9 @@ export class TransactionView implements Disposable {
     this.#revision = revision;
   }
 
+  /** Known after the first read or evaluation. */
   get revision(): Revision {
-    this.#revision ??= this.#ports.replica.status().state.revision;
+    if (this.#revision === null) throw new Error("the view has no revision before its first read");
     return this.#revision;
   }
 
@@ -65,6 +66,8 @@ export class TransactionView implements Disposable {
     const evaluation = evaluate<KvRecord>(transaction, this.#ports.limits);
     let step = evaluation.next();
     while (!step.done) step = evaluation.next(await this.#read(step.value));
+    // A branch may read nothing.
+    this.#revision ??= (await this.#ports.replica.summary()).revision;
     return step.value;
   }
 
@@ -118,15 +121,12 @@ export class TransactionView implements Disposable {
   }
 
   async #readKey(key: Uint8Array, { keysOnly }: Read): Promise<Rows<KvRecord>> {
-    const { replica, turns } = this.#ports;
-    return await turns.run(() => {
-      const result = replica.reader.getAt(key, this.#revision, "retained");
-      if (result.type === "failed") throw compacted(result.revision);
-      this.#revision ??= result.revision;
-      if (result.type === "absent") return { rows: [], more: false };
-      const record = keysOnly ? { ...result.record, value: noValue } : result.record;
-      return this.#hold({ rows: [{ key, record }], more: false });
-    });
+    const result = await this.#ports.replica.getAt(key, this.#revision, "retained");
+    if (result.type === "failed") throw compacted(result.revision);
+    this.#revision ??= result.revision;
+    if (result.type === "absent") return { rows: [], more: false };
+    const record = keysOnly ? { ...result.record, value: noValue } : result.record;
+    return this.#hold({ rows: [{ key, record }], more: false });
   }
 
   async #readRange(end: Uint8Array, { range, ...bounds }: Read): Promise<Rows<KvRecord>> {
@@ -135,7 +135,7 @@ export class TransactionView implements Disposable {
     await nextTurn();
     return await pages.run(endsAtMs - performance.now(), async () => {
       const place = { start: range.start, end, revision: this.#revision };
-      const result = await replica.reader.scan({
+      const result = await replica.scan({
         ...place,
         ...bounds,
         countMax: 0,

@@ -31,7 +31,6 @@ import {
   toRevision,
   transactionBytes,
 } from "../../kv/index.ts";
-import type { ReplicaService } from "../../replica/index.ts";
 import { ApiError } from "../api-error.ts";
 import type { Caller, Gate } from "../gate.ts";
 import type { Leases } from "../lease/leases.ts";
@@ -39,9 +38,9 @@ import { HeldBytes } from "../limits/held-bytes.ts";
 import { PageSlots } from "../limits/page-slots.ts";
 import type { Proposal, Quotas } from "../limits/quotas.ts";
 import type { ReadTurns } from "../limits/read-turns.ts";
+import type { ReplicaPort, StaleLimit } from "../replica/port.ts";
 import { openValue, type Sealer } from "../sealer.ts";
 import { toOrder } from "../watch/changes.ts";
-import { catchUp, type StaleLimit } from "./catch-up.ts";
 import type { OnceWriter, Proposed } from "./idempotency.ts";
 import { KeyQueues } from "./key-queues.ts";
 import type { KeyOfRange } from "./keys.ts";
@@ -79,7 +78,7 @@ type Decision = Extract<CommandResult, { readonly type: "transaction" }>;
 /** An authorized request. */
 interface Call {
   readonly caller: Caller;
-  readonly replica: ReplicaService;
+  readonly replica: ReplicaPort;
   /** Deadline, in the clock of `performance.now`. */
   readonly endsAtMs: number;
 }
@@ -129,10 +128,10 @@ export class Transactions {
     checkTransaction(request, this.#ports.limits);
     const needs = needsOfTransaction(request);
     if (needs.length === 0) throw new ApiError("INVALID_BODY", "the transaction names no key");
-    const replica = this.#gate.replicaFor(caller, needs);
+    const replica = this.#gate.authorize(caller, needs);
     const call = { caller, replica, endsAtMs: performance.now() + caller.deadlineMs };
     if (needs.some(({ verb }) => verb === "write")) return await this.#write(call, request, format);
-    await catchUp(replica, { revision: null, stale: request.stale ?? null }, caller.deadlineMs);
+    await replica.catchUp({ revision: null, stale: request.stale ?? null }, caller.deadlineMs);
     return await this.#withView(call, null, async (view) => {
       const outcome = await this.#outcomeIn(view, request);
       return await format(this.#toResult(outcome, view.revision));

@@ -5,12 +5,13 @@
 import { randomBytes } from "node:crypto";
 import type { LimitsConfig } from "../../config/index.ts";
 import { type Command, type CommandResult, type Lease, NO_LEASE } from "../../kv/index.ts";
-import type { LeaseRow, ReplicaService } from "../../replica/index.ts";
+import type { LeaseAsk, LeaseRow } from "../../replica/index.ts";
 import { ApiError } from "../api-error.ts";
-import type { Caller, Gate } from "../gate.ts";
+import { adminNeeds, type Caller, type Gate } from "../gate.ts";
 import type { OnceWriter } from "../kv/idempotency.ts";
 import { rejectionOf } from "../kv/writes.ts";
 import type { Clients } from "../limits/clients.ts";
+import type { ReplicaPort } from "../replica/port.ts";
 
 /** A lease with what only the leader knows, and its keys. */
 export interface LeaseDetails {
@@ -31,6 +32,11 @@ function newId(): bigint {
 /** Both parts, so that two issuers can't name the same owner. */
 function ownerOf({ identity }: Caller): string {
   return JSON.stringify([identity?.issuer, identity?.subject]);
+}
+
+async function findEnded(replica: ReplicaPort, ids: readonly bigint[]): Promise<readonly bigint[]> {
+  const leases = await replica.getLeases(ids);
+  return ids.filter((_, at) => leases[at] === undefined);
 }
 
 const DENIALS: readonly string[] = ["LEASE_NOT_FOUND", "FORBIDDEN"];
@@ -59,15 +65,15 @@ export class Leases {
    * @throws ApiError LEASE_EXISTS, LIMIT_REACHED, TOO_MANY_LEASES, or ReplicaError
    */
   async grant(caller: Caller, lease: bigint | null, ttlMs: number): Promise<bigint> {
-    const replica = this.#gate.replicaForWriter(caller);
+    const replica = this.#gate.authorizeLeases(caller);
     const { identity } = caller;
     const grant = () => this.#grant(replica, caller, { lease, ttlMs });
     if (identity === null) return await grant();
     try {
-      return await this.#clients.grantLease(identity, grant, (id) => !!replica.reader.lease(id));
+      return await this.#clients.grantLease(identity, grant, (ids) => findEnded(replica, ids));
     } catch (error) {
       if (!(error instanceof ApiError && error.code === "LIMIT_REACHED")) throw error;
-      const earlier = await this.findEarlierCopy(caller, error);
+      const earlier = await this.findEarlierCopy(replica, caller, error);
       if (earlier.type === "granted") return earlier.lease;
       throw earlier.type === "failed" ? rejectionOf(earlier.code, earlier.revision) : error;
     }
@@ -75,22 +81,26 @@ export class Leases {
 
   /**
    * After a grant has failed: an earlier copy of the same request may have taken the last lease.
+   * @param replica where the request is proposed
    * @returns the result of that copy
    * @throws `error` if there was none, or if it isn't about a limit on leases
    */
-  async findEarlierCopy(caller: Caller, error: unknown): Promise<CommandResult> {
+  async findEarlierCopy(
+    replica: ReplicaPort,
+    caller: Caller,
+    error: unknown,
+  ): Promise<CommandResult> {
     const code = error instanceof ApiError ? error.code : null;
     if (code !== "TOO_MANY_LEASES" && code !== "LIMIT_REACHED") throw error;
     // Clients retry after LIMIT_REACHED. CONFLICT isn't remembered, so a retry can succeed.
     const remembered = code === "TOO_MANY_LEASES" ? code : "CONFLICT";
-    const replica = this.#gate.replicaForWriter(caller);
     const earlier = await this.#writer.reject(replica, caller, remembered);
     if (earlier === null) throw error;
     return earlier;
   }
 
   async #grant(
-    replica: ReplicaService,
+    replica: ReplicaPort,
     caller: Caller,
     { lease, ttlMs }: { readonly lease: bigint | null; readonly ttlMs: number },
   ): Promise<bigint> {
@@ -103,7 +113,7 @@ export class Leases {
     if (result.type === "granted") return result.lease;
     if (result.type !== "failed") throw new Error(`a new lease came to ${result.type}`);
     if (result.code !== "TOO_MANY_LEASES") throw rejectionOf(result.code, result.revision);
-    const detail = `the cluster has ${replica.status().state.leases} leases`;
+    const detail = `the cluster has ${(await replica.summary()).leases} leases`;
     const remedy = "revoke some, give several keys one lease, or raise the limit";
     throw new ApiError(result.code, `${detail}, and limits.leasesMax is ${leasesMax}: ${remedy}`);
   }
@@ -111,7 +121,7 @@ export class Leases {
   /** Ends a lease that nobody but this node knows. If that fails, it ends by itself. */
   async discard(
     { identity, deadlineMs }: Caller,
-    replica: ReplicaService,
+    replica: ReplicaPort,
     lease: bigint,
   ): Promise<void> {
     const ended = replica.propose({ type: "revokeLease", lease }, deadlineMs);
@@ -141,10 +151,10 @@ export class Leases {
     ids: readonly bigint[],
   ): Promise<{ readonly remainingMs: readonly number[]; readonly revision: number }> {
     const denied = await this.findDenied(caller, ids);
-    const replica = this.#gate.replicaForWriter(caller);
-    const { revision } = replica.status().state;
+    const replica = this.#gate.authorizeLeases(caller);
+    const { revision } = await replica.summary();
     const renew = async (lease: bigint): Promise<number> =>
-      denied.has(lease) ? 0 : await replica.lease({ lease, renews: true }, caller.deadlineMs);
+      denied.has(lease) ? 0 : await replica.timeToLive({ lease, renews: true }, caller.deadlineMs);
     return { remainingMs: await Promise.all(ids.map(renew)), revision };
   }
 
@@ -158,7 +168,7 @@ export class Leases {
       (["admin", "write", "read"] as const).some((verb) =>
         this.#gate.allows(caller, { verb, ranges: [{ start, end: null }] }),
       );
-    return { ttlMs, remainingMs, keys: replica.reader.leasedKeys(id).filter(isVisible) };
+    return { ttlMs, remainingMs, keys: (await replica.leasedKeys(id)).filter(isVisible) };
   }
 
   /**
@@ -167,9 +177,9 @@ export class Leases {
    */
   async revoke(caller: Caller, id: bigint): Promise<{ revision: number; deleted: number }> {
     const { replica } = await this.#find(caller, id);
-    const ranges = replica.reader.leasedKeys(id).map((start) => ({ start, end: null }));
+    const ranges = (await replica.leasedKeys(id)).map((start) => ({ start, end: null }));
     try {
-      if (ranges.length > 0) this.#gate.replicaFor(caller, [{ verb: "write", ranges }]);
+      if (ranges.length > 0) this.#gate.authorize(caller, [{ verb: "write", ranges }]);
     } catch (cause) {
       if (!(cause instanceof ApiError && cause.code === "FORBIDDEN")) throw cause;
       // Its message names a key that the caller must not see.
@@ -184,9 +194,9 @@ export class Leases {
 
   /** The first `max` leases from an ID on, of all owners. @throws ApiError FORBIDDEN */
   async list(caller: Caller, from: bigint, max: number): Promise<readonly LeaseRow[]> {
-    const replica = this.#gate.replicaForAdmin(caller);
+    const replica = this.#gate.authorize(caller, adminNeeds);
     await replica.readBarrier(caller.deadlineMs);
-    return replica.reader.leases(from, max);
+    return await replica.listLeases(from, max);
   }
 
   /**
@@ -197,10 +207,14 @@ export class Leases {
   async findDenied(caller: Caller, ids: readonly bigint[]): Promise<ReadonlyMap<bigint, ApiError>> {
     const denied = new Map<bigint, ApiError>();
     if (ids.length === 0) return denied;
-    const replica = await this.#currentReplica(caller);
-    for (const id of new Set(ids)) {
+    const replica = this.#gate.authorizeLeases(caller);
+    // A replica that lags may still have an earlier lease with the same ID and another owner.
+    await replica.readBarrier(caller.deadlineMs);
+    const distinct = [...new Set(ids)];
+    const leases = await replica.getLeases(distinct);
+    for (const [at, id] of distinct.entries()) {
       try {
-        this.#owned(caller, replica, id);
+        this.#owned(caller, leases[at]);
       } catch (error) {
         const isDenied = error instanceof ApiError && DENIALS.includes(error.code);
         if (!isDenied) throw error;
@@ -213,32 +227,23 @@ export class Leases {
   async #find(
     caller: Caller,
     id: bigint,
-  ): Promise<{ readonly replica: ReplicaService; readonly ttlMs: number }> {
-    const replica = await this.#currentReplica(caller);
-    return { replica, ttlMs: this.#owned(caller, replica, id).ttlMs };
-  }
-
-  /** A node that is behind may still know an earlier lease with the same ID, of another owner. */
-  async #currentReplica(caller: Caller): Promise<ReplicaService> {
-    const replica = this.#gate.replicaForWriter(caller);
+  ): Promise<{ readonly replica: ReplicaPort; readonly ttlMs: number }> {
+    const replica = this.#gate.authorizeLeases(caller);
+    // As in `findDenied`, the owner must be current.
     await replica.readBarrier(caller.deadlineMs);
-    return replica;
+    const [lease] = await replica.getLeases([id]);
+    return { replica, ttlMs: this.#owned(caller, lease).ttlMs };
   }
 
   /** @throws ApiError LEASE_NOT_FOUND, FORBIDDEN */
-  #owned(caller: Caller, { reader }: ReplicaService, id: bigint): LeaseRow {
-    const lease = reader.lease(id);
+  #owned(caller: Caller, lease: LeaseRow | undefined): LeaseRow {
     if (lease === undefined) throw rejectionOf("LEASE_NOT_FOUND", 0);
-    if (lease.owner !== ownerOf(caller)) this.#gate.replicaForAdmin(caller);
+    if (lease.owner !== ownerOf(caller)) this.#gate.authorize(caller, adminNeeds);
     return lease;
   }
 
-  async #ask(
-    replica: ReplicaService,
-    ask: Parameters<ReplicaService["lease"]>[0],
-    { deadlineMs }: Caller,
-  ): Promise<number> {
-    const remainingMs = await replica.lease(ask, deadlineMs);
+  async #ask(replica: ReplicaPort, ask: LeaseAsk, { deadlineMs }: Caller): Promise<number> {
+    const remainingMs = await replica.timeToLive(ask, deadlineMs);
     if (remainingMs === 0) throw rejectionOf("LEASE_NOT_FOUND", 0);
     return remainingMs;
   }

@@ -20,6 +20,7 @@ import type { IdempotentRequest, OnceWriter } from "../kv/idempotency.ts";
 import type { KeyOfRange, Keys, RangePage } from "../kv/keys.ts";
 import type { ClientTransaction } from "../kv/transaction-shape.ts";
 import type { TransactionResult, Transactions } from "../kv/transactions.ts";
+import type { ReplicaPort } from "../replica/port.ts";
 import { toApiError } from "../to-api-error.ts";
 import type { Change } from "../watch/changes.ts";
 import type { Watches, WatchRequest } from "../watch/watches.ts";
@@ -222,7 +223,7 @@ export class Locks {
   /** Keeps the call that created the key from removing it. Returns false if that came first. */
   async #claim(caller: Caller, entry: QueueEntry): Promise<boolean> {
     const once = { ...caller, idempotency: removalOf(entry) };
-    const replica = this.#gate.replicaForWriter(caller);
+    const replica = this.#ownerOf(caller, entry.key);
     const earlier = await this.#ports.writer.reject(replica, once, "CONDITION_FAILED");
     return earlier === null || earlier.type === "failed";
   }
@@ -248,7 +249,7 @@ export class Locks {
 
   /** Finds out whether a join of unknown outcome created its key, and makes that final. */
   async #undoJoin(once: Caller, place: Pick<Joined, "name" | "key">): Promise<void> {
-    const replica = this.#gate.replicaForWriter(once);
+    const replica = this.#ownerOf(once, place.key);
     const join = await this.#ports.writer.reject(replica, once, "CONDITION_FAILED");
     if (join?.type !== "transaction" || !join.succeeded) return;
     await this.#remove(once, { ...place, createRevision: join.revision, isRepeated: false });
@@ -269,6 +270,11 @@ export class Locks {
     const repeating: Promise<void> = repeat().finally(() => this.#removals.delete(repeating));
     this.#removals.add(repeating);
     await Promise.race([repeating, sleep(REMOVAL_WAIT_MS, undefined, { ref: false })]);
+  }
+
+  /** The replica that has a contender's key, and so the idempotency records of its writes. */
+  #ownerOf(caller: Caller, key: Uint8Array): ReplicaPort {
+    return this.#gate.authorize(caller, [{ verb: "write", ranges: [{ start: key, end: null }] }]);
   }
 
   #run(caller: Caller, transaction: ClientTransaction): Promise<TransactionResult> {

@@ -107,7 +107,7 @@ test("leases count until they end, and so do those that are being created", asyn
   const { clients, clock } = makeClients();
   const holder = identityOf("holder", { leases: 2 });
   const living = new Set<bigint>();
-  const exists = (lease: bigint): boolean => living.has(lease);
+  const findEnded = async (leases: readonly bigint[]) => leases.filter((one) => !living.has(one));
   const grant = (lease: bigint) =>
     clients.grantLease(
       holder,
@@ -115,11 +115,11 @@ test("leases count until they end, and so do those that are being created", asyn
         living.add(lease);
         return lease;
       },
-      exists,
+      findEnded,
     );
   const rejected = { code: "LIMIT_REACHED" };
   const pending = Promise.withResolvers<bigint>();
-  const failing = clients.grantLease(holder, () => pending.promise, exists);
+  const failing = clients.grantLease(holder, () => pending.promise, findEnded);
   const first = grant(1n);
   await assert.rejects(grant(2n), rejected);
   pending.reject(new Error("no leader"));
@@ -131,7 +131,7 @@ test("leases count until they end, and so do those that are being created", asyn
   clock.nowMs += 1000;
   await grant(3n);
   await assert.rejects(grant(4n), rejected);
-  await clients.grantLease(identityOf("other"), async () => 5n, exists);
+  await clients.grantLease(identityOf("other"), async () => 5n, findEnded);
 });
 
 test("a client that has ended a lease itself may have another one at once", async () => {
@@ -141,7 +141,7 @@ test("a client that has ended a lease itself may have another one at once", asyn
     await clients.grantLease(
       holder,
       async () => lease,
-      () => true,
+      async () => [],
     );
     clients.endLease(holder, lease);
   }
@@ -151,12 +151,12 @@ test("leases that have ended are forgotten long before a high limit", async () =
   const { clients, clock } = makeClients();
   const holder = identityOf("holder", { leases: 1_000_000_000 });
   let looks = 0;
-  const exists = (): boolean => {
-    looks += 1;
-    return false;
+  const findEnded = async (leases: readonly bigint[]) => {
+    looks += leases.length;
+    return leases;
   };
   for (let lease = 1n; lease <= 10_000n; lease += 1n) {
-    await clients.grantLease(holder, async () => lease, exists);
+    await clients.grantLease(holder, async () => lease, findEnded);
     clock.nowMs += 10;
   }
   assert.ok(looks > 8_000, `${looks} leases were looked at`);

@@ -81,6 +81,8 @@ export interface ClientsPorts {
   readonly log: { info(fields: object, message: string): void };
 }
 
+type FindEnded = (leases: readonly bigint[]) => Promise<readonly bigint[]>;
+
 export class Clients {
   readonly #ports: ClientsPorts;
   readonly #known = new Map<string, ClientUsage>();
@@ -180,20 +182,20 @@ export class Clients {
 
   /**
    * Creates a lease, if its client may have another one.
-   * @param exists whether a lease that was created here hasn't ended
+   * @param findEnded returns those of the given leases that no longer exist
    * @throws ApiError LIMIT_REACHED, or what `grant` throws
    */
   async grantLease(
     identity: Identity,
     grant: () => Promise<bigint>,
-    exists: (lease: bigint) => boolean,
+    findEnded: FindEnded,
   ): Promise<bigint> {
     const client = this.#find(identity);
     const { leases: leasesMax } = client.limits;
     if (leasesMax === undefined) return await grant();
     const hasAtLeast = (count: number): boolean => client.leases.size + client.grants >= count;
     if (hasAtLeast(Math.min(leasesMax, client.leasesCheckedFrom))) {
-      await this.#forgetLeases(client, exists);
+      await this.#forgetLeases(client, findEnded);
     }
     if (hasAtLeast(leasesMax)) throw this.#rejection(client, "leases");
     client.grants += 1;
@@ -212,12 +214,14 @@ export class Clients {
   }
 
   /** At most once a second: there can be thousands, and clients that try again and again. */
-  async #forgetLeases(client: ClientUsage, exists: (lease: bigint) => boolean): Promise<void> {
+  async #forgetLeases(client: ClientUsage, findEnded: FindEnded): Promise<void> {
     if (this.#ports.nowMs() - client.leasesCheckedMs < LEASES_CHECK_MS) return;
     client.leasesCheckedMs = this.#ports.nowMs();
-    for (const [at, lease] of [...client.leases].entries()) {
-      if (at > 0 && at % LEASES_PER_TURN === 0) await nextTurn();
-      if (!exists(lease)) client.leases.delete(lease);
+    const leases = [...client.leases];
+    for (let at = 0; at < leases.length; at += LEASES_PER_TURN) {
+      if (at > 0) await nextTurn();
+      const ended = await findEnded(leases.slice(at, at + LEASES_PER_TURN));
+      for (const lease of ended) client.leases.delete(lease);
     }
     client.leasesCheckedMs = this.#ports.nowMs();
     client.leasesCheckedFrom = Math.max(LEASES_CHECKED_MIN, 2 * client.leases.size);

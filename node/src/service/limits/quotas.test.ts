@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Command } from "../../kv/index.ts";
-import type { PrefixUsage, StateReader } from "../../replica/index.ts";
+import type { PrefixUsage } from "../../replica/index.ts";
 import { ApiError } from "../api-error.ts";
+import type { ReplicaPort } from "../replica/port.ts";
 import { Quotas } from "./quotas.ts";
-import { ReadTurns } from "./read-turns.ts";
 
 function bytes(text: string): Uint8Array {
   return new TextEncoder().encode(text);
@@ -24,15 +24,16 @@ function lone(key: string, value: string): Command {
 /** A store with these values; `usage` is what its meter says. */
 function quotasOver(values: Readonly<Record<string, string>>, usage: PrefixUsage[]) {
   const meter = { countUsage: () => undefined, usage };
-  const quotas = new Quotas(meter, new ReadTurns());
+  const quotas = new Quotas(meter);
   const reader = {
-    getMany: (keys: readonly Uint8Array[]) =>
+    getMany: async (keys: readonly Uint8Array[]) => ({
       // One at a time, as for large values.
-      keys.slice(0, 1).map((key) => {
+      records: keys.slice(0, 1).map((key) => {
         const value = values[Buffer.from(key).toString()];
         return value === undefined ? undefined : { value: bytes(value) };
       }),
-  } as unknown as StateReader;
+    }),
+  } as unknown as ReplicaPort;
   const hold = (command: Command): Promise<() => void> => quotas.hold(reader, command);
   return { quotas, hold };
 }

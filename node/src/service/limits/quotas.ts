@@ -15,9 +15,9 @@ import {
   type PutOperation,
   valueBytes,
 } from "../../kv/index.ts";
-import type { PrefixUsage, StateReader, UsageMeter } from "../../replica/index.ts";
+import type { PrefixUsage, UsageMeter } from "../../replica/index.ts";
 import { ApiError } from "../api-error.ts";
-import type { ReadTurns } from "./read-turns.ts";
+import type { ReplicaPort } from "../replica/port.ts";
 
 interface Amount {
   readonly keys: number;
@@ -31,6 +31,7 @@ interface Rule {
   readonly held: { keys: number; bytes: number };
 }
 
+type Reader = Pick<ReplicaPort, "getMany">;
 type Operation = PutOperation | DeleteOperation;
 
 const none: Amount = { keys: 0, bytes: 0 };
@@ -71,12 +72,10 @@ function fits(growth: number, used: number, quota: number | undefined): boolean 
 
 export class Quotas {
   readonly #meter: UsageMeter;
-  readonly #turns: ReadTurns;
   #rules: readonly Rule[] = [];
 
-  constructor(meter: UsageMeter, turns: ReadTurns) {
+  constructor(meter: UsageMeter) {
     this.#meter = meter;
-    this.#turns = turns;
   }
 
   /** These are in force from now on. */
@@ -118,7 +117,7 @@ export class Quotas {
    * @returns what to call once it was applied, or has failed
    * @throws ApiError QUOTA_EXCEEDED
    */
-  async hold(reader: StateReader, command: Proposal): Promise<() => void> {
+  async hold(reader: Reader, command: Proposal): Promise<() => void> {
     const operations = operationsOf(command);
     if (operations.every(({ type }) => type === "delete")) return released;
     const holds: (() => void)[] = [];
@@ -138,7 +137,7 @@ export class Quotas {
   }
 
   async #holdOne(
-    reader: StateReader,
+    reader: Reader,
     operations: readonly Operation[],
     { rule, at }: { readonly rule: Rule; readonly at: number },
   ): Promise<() => void> {
@@ -166,11 +165,11 @@ export class Quotas {
   }
 
   /** What the operations add to the state as it is. */
-  async #growthOf(reader: StateReader, operations: readonly Operation[]): Promise<Amount> {
+  async #growthOf(reader: Reader, operations: readonly Operation[]): Promise<Amount> {
     let growth = sum(operations.map(storedBy));
     let rest = operations.map(({ key }) => key);
     while (rest.length > 0) {
-      const records = await this.#turns.run(() => reader.getMany(rest));
+      const { records } = await reader.getMany(rest);
       for (const [at, record] of records.entries()) {
         if (record === undefined) continue;
         const bytes = (rest[at]?.length ?? 0) + valueBytes(record);

@@ -7,9 +7,9 @@ import { ReadBatcher } from "./read-batcher.ts";
 test("gets with nearly equal deadlines share a barrier, and none ends early", async (t) => {
   const { memory } = new MemoryNode();
   const barriers = t.mock.method(memory, "readBarrier").mock;
-  const batcher = new ReadBatcher(new ReadTurns(), 512);
+  const batcher = new ReadBatcher(memory, new ReadTurns(), 512);
   const deadlinesMs = [4_999.2, 4_999.7, 4_998, 20];
-  await Promise.all(deadlinesMs.map((ms) => batcher.get(memory, Uint8Array.of(1), ms)));
+  await Promise.all(deadlinesMs.map((ms) => batcher.get(Uint8Array.of(1), ms)));
   const asked = barriers.calls.flatMap((call): readonly number[] => call.arguments);
   assert.deepEqual(asked, [4_999.7, 20]);
 });

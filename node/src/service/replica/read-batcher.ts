@@ -3,19 +3,13 @@
  * one crossing into the store. A get never joins a barrier that was asked for before it arrived.
  */
 import { setImmediate as nextTurn } from "node:timers/promises";
-import type { KvRecord } from "../../kv/index.ts";
 import type { ReplicaService } from "../../replica/index.ts";
 import type { ReadTurns } from "../limits/read-turns.ts";
-
-/** A current record with the store's revision that the read reflects. */
-export interface ReadResponse {
-  readonly record: KvRecord | undefined;
-  readonly revision: number;
-}
+import type { CurrentRecord, CurrentRecords } from "./port.ts";
 
 interface Waiter {
   readonly key: Uint8Array;
-  readonly resolve: (response: ReadResponse) => void;
+  readonly resolve: (response: CurrentRecord) => void;
   readonly reject: (error: unknown) => void;
 }
 
@@ -28,7 +22,6 @@ function stepOf(deadlineMs: number): number {
 
 /** Gets with similar deadlines share a barrier, which has the longest of them. */
 interface Batch {
-  readonly replica: ReplicaService;
   deadlineMs: number;
   readonly waiters: Waiter[];
 }
@@ -37,10 +30,7 @@ interface Batch {
  * Records of the first of `keys`, as many as one read may give, as they are applied now, with the
  * revision to tell.
  */
-export function readCurrent(
-  replica: ReplicaService,
-  keys: readonly Uint8Array[],
-): { readonly records: readonly (KvRecord | undefined)[]; readonly revision: number } {
+export function readCurrent(replica: ReplicaService, keys: readonly Uint8Array[]): CurrentRecords {
   const records = replica.reader.getMany(keys);
   // The store may have applied more than the driver has heard of; what was read is the witness.
   let revision: number = replica.status().state.revision;
@@ -51,30 +41,30 @@ export function readCurrent(
 }
 
 export class ReadBatcher {
+  readonly #replica: ReplicaService;
   readonly #turns: ReadTurns;
   readonly #keysMax: number;
   #joining: Batch[] = [];
 
   /** @param keysMax keys in one crossing: a longer batch is split, so the loop is not held up. */
-  constructor(turns: ReadTurns, keysMax: number) {
+  constructor(replica: ReplicaService, turns: ReadTurns, keysMax: number) {
+    this.#replica = replica;
     this.#turns = turns;
     this.#keysMax = keysMax;
   }
 
   /** @throws ReplicaError as readBarrier */
-  get(replica: ReplicaService, key: Uint8Array, deadlineMs: number): Promise<ReadResponse> {
+  get(key: Uint8Array, deadlineMs: number): Promise<CurrentRecord> {
     return new Promise((resolve, reject) => {
       const waiter = { key, resolve, reject };
-      const batch = this.#joining.find(
-        (one) => stepOf(one.deadlineMs) === stepOf(deadlineMs) && one.replica === replica,
-      );
+      const batch = this.#joining.find((one) => stepOf(one.deadlineMs) === stepOf(deadlineMs));
       if (batch !== undefined) {
         batch.deadlineMs = Math.max(batch.deadlineMs, deadlineMs);
         batch.waiters.push(waiter);
         return;
       }
       if (this.#joining.length === 0) setImmediate(() => this.#depart());
-      this.#joining.push({ replica, deadlineMs, waiters: [waiter] });
+      this.#joining.push({ deadlineMs, waiters: [waiter] });
     });
   }
 
@@ -88,7 +78,8 @@ export class ReadBatcher {
     }
   }
 
-  async #serve({ replica, deadlineMs, waiters }: Batch): Promise<void> {
+  async #serve({ deadlineMs, waiters }: Batch): Promise<void> {
+    const replica = this.#replica;
     await replica.readBarrier(deadlineMs);
     let from = 0;
     while (from < waiters.length) {

@@ -1,22 +1,9 @@
-/** How current a read is: linearizable, no older than some age, or as it was at a revision. */
+/** Brings the local replica up to the consistency that a read or a backup asks for. */
 import { ReplicaError, type ReplicaService } from "../../replica/index.ts";
 import { ApiError } from "../api-error.ts";
+import type { Consistency, StaleLimit, StateAge } from "./port.ts";
 
-/** Serves a read from the node's own state. */
-export interface StaleLimit {
-  /** null: any age. */
-  readonly maxAgeMs: number | null;
-}
-
-export interface Consistency {
-  /** null: the newest. */
-  readonly revision: number | null;
-  /** null: linearizable, the default. */
-  readonly stale: StaleLimit | null;
-}
-
-/** At most how old the state was that a stale read saw; `unknown` before the first barrier. */
-export type StateAge = number | "unknown";
+type Driver = Pick<ReplicaService, "status" | "stalenessMs" | "readBarrier">;
 
 /**
  * Brings the state of this node up to what a read needs.
@@ -24,7 +11,7 @@ export type StateAge = number | "unknown";
  * @throws ReplicaError as readBarrier, ApiError STALENESS_EXCEEDED
  */
 export async function catchUp(
-  replica: ReplicaService,
+  replica: Driver,
   { revision, stale }: Consistency,
   deadlineMs: number,
 ): Promise<StateAge | null> {
@@ -44,7 +31,7 @@ export async function catchUp(
  * @throws ReplicaError as readBarrier, ApiError STALENESS_EXCEEDED
  */
 export async function catchUpForBackup(
-  replica: ReplicaService,
+  replica: Driver,
   stale: StaleLimit | null,
   deadlineMs: number,
 ): Promise<StateAge | null> {
@@ -70,7 +57,7 @@ export async function catchUpForBackup(
 
 /** Reads that need a newer state at the same time share one question to the leader. */
 async function boundAge(
-  replica: ReplicaService,
+  replica: Driver,
   { maxAgeMs }: StaleLimit,
   deadlineMs: number,
 ): Promise<StateAge> {
@@ -85,7 +72,7 @@ async function boundAge(
 }
 
 async function refresh(
-  replica: ReplicaService,
+  replica: Driver,
   maxAgeMs: number | null,
   deadlineMs: number,
 ): Promise<void> {

@@ -1,0 +1,50 @@
+/**
+ * The port through which administrators inspect and manage this node and its Raft group. It always
+ * refers to the local process, so status calls are synchronous. It can't read or write single keys:
+ * that takes a `ReplicaPort` (replica/port.ts).
+ */
+import type { NodeService, ReplicaService } from "../../replica/index.ts";
+import { ApiError } from "../api-error.ts";
+
+/** Status, membership and leadership of the local replica. */
+export type ReplicaAdmin = Pick<
+  ReplicaService,
+  "status" | "storageStats" | "stalenessMs" | "readBarrier" | "admin"
+>;
+
+/** This node, in any phase. `NodeService` documents the methods. */
+export interface AdminPort extends Omit<NodeService, "replica" | "applied"> {
+  /** null while the node is blank, starting or incompatible, or if its disk is damaged. */
+  replica(): ReplicaAdmin | null;
+}
+
+/**
+ * Returns the replica of a node that may serve requests.
+ *
+ * @param replica what `node.replica()` returned
+ * @throws ApiError NOT_BOOTSTRAPPED, STARTING, REMOVED, CORRUPT, NEWER_VERSION
+ */
+export function requireServing<R>(node: AdminPort, replica: R | null): R {
+  switch (node.phase()) {
+    case "blank":
+      throw new ApiError("NOT_BOOTSTRAPPED", "this node has no identity yet");
+    case "starting":
+      throw new ApiError(
+        "STARTING",
+        node.dataFault() ?? "this node is recovering what is on its disk",
+      );
+    case "removed":
+      throw new ApiError("REMOVED", "this node was removed from its cluster");
+    case "corrupt":
+      throw new ApiError(
+        "CORRUPT",
+        node.dataFault() ?? "this replica is corrupt and serves nothing",
+      );
+    case "incompatible":
+      throw new ApiError("NEWER_VERSION", node.dataFault() ?? "");
+    case "serving":
+    case "draining":
+      if (replica === null) throw new ApiError("STARTING", "this node is not serving yet");
+      return replica;
+  }
+}

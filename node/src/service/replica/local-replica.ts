@@ -1,0 +1,106 @@
+/**
+ * The `ReplicaPort` of the replica in this process. It's the only part of the service that touches
+ * the state reader. Reads of keys and events are synchronous and may wait for the disk, so they run
+ * in the scheduler's time slices.
+ */
+import type { Command, CommandResult, IdempotencyRecord, Revision } from "../../kv/index.ts";
+import type { LogIndex } from "../../raft/index.ts";
+import type {
+  EventsResult,
+  GetResult,
+  HistoryWindow,
+  LeaseAsk,
+  LeaseRow,
+  ReplicaService,
+  ScanRequest,
+  ScanResult,
+} from "../../replica/index.ts";
+import type { ReadTurns } from "../limits/read-turns.ts";
+import { catchUp } from "./catch-up.ts";
+import type {
+  Consistency,
+  CurrentRecord,
+  CurrentRecords,
+  ReplicaPort,
+  ReplicaSummary,
+  StateAge,
+} from "./port.ts";
+import { ReadBatcher, readCurrent } from "./read-batcher.ts";
+
+/** Maximum number of keys in one call to the storage engine. */
+const BATCH_KEYS_MAX = 512;
+
+/** Methods that return a promise of the driver or the scheduler aren't `async`: that adds a hop. */
+export class LocalReplica implements ReplicaPort {
+  readonly driver: ReplicaService;
+  readonly #turns: ReadTurns;
+  readonly #batcher: ReadBatcher;
+  readonly #isReadOnly: boolean;
+
+  constructor(driver: ReplicaService, turns: ReadTurns, access: "read" | "write") {
+    this.driver = driver;
+    this.#turns = turns;
+    this.#batcher = new ReadBatcher(driver, turns, BATCH_KEYS_MAX);
+    this.#isReadOnly = access === "read";
+  }
+
+  propose(command: Command, deadlineMs: number): Promise<CommandResult> {
+    // It would bypass both the authorizer and the audit log.
+    if (this.#isReadOnly) return Promise.reject(new Error(`a read proposed a ${command.type}`));
+    return this.driver.propose(command, deadlineMs);
+  }
+
+  readBarrier(deadlineMs: number): Promise<LogIndex> {
+    return this.driver.readBarrier(deadlineMs);
+  }
+
+  catchUp(consistency: Consistency, deadlineMs: number): Promise<StateAge | null> {
+    return catchUp(this.driver, consistency, deadlineMs);
+  }
+
+  get(key: Uint8Array, deadlineMs: number): Promise<CurrentRecord> {
+    return this.#batcher.get(key, deadlineMs);
+  }
+
+  getMany(keys: readonly Uint8Array[]): Promise<CurrentRecords> {
+    return this.#turns.run(() => readCurrent(this.driver, keys));
+  }
+
+  getAt(key: Uint8Array, revision: Revision | null, window: HistoryWindow): Promise<GetResult> {
+    return this.#turns.run(() => this.driver.reader.getAt(key, revision, window));
+  }
+
+  scan(request: ScanRequest): Promise<ScanResult> {
+    return this.driver.reader.scan(request);
+  }
+
+  events(from: Revision, bytesMax: number): Promise<EventsResult> {
+    return this.#turns.run(() => this.driver.reader.events(from, bytesMax, "retained"));
+  }
+
+  async summary(): Promise<ReplicaSummary> {
+    const { revision, compactRevision, leases } = this.driver.status().state;
+    return { revision, compactRevision, leases };
+  }
+
+  async getLeases(ids: readonly bigint[]): Promise<readonly (LeaseRow | undefined)[]> {
+    return ids.map((id) => this.driver.reader.lease(id));
+  }
+
+  async listLeases(from: bigint, max: number): Promise<readonly LeaseRow[]> {
+    return this.driver.reader.leases(from, max);
+  }
+
+  async leasedKeys(id: bigint): Promise<readonly Uint8Array[]> {
+    return this.driver.reader.leasedKeys(id);
+  }
+
+  timeToLive(request: LeaseAsk, deadlineMs: number): Promise<number> {
+    return this.driver.lease(request, deadlineMs);
+  }
+
+  idempotencyRecord(number: number): Promise<IdempotencyRecord | undefined> {
+    // After an election, thousands of retries may be settled at once.
+    return this.#turns.run(() => this.driver.reader.idempotencyRecord(number));
+  }
+}

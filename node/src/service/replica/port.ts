@@ -1,0 +1,162 @@
+/**
+ * The port through which the service reads and writes replicated data. The gate returns it for the
+ * key ranges of an authorized request:
+ *
+ *     const replica = gate.authorize(caller, permissions);
+ *     await replica.catchUp(consistency, caller.deadlineMs);
+ *     const page = await replica.scan(request);
+ *
+ * The service must not assume that the replica is in this process. So every method is asynchronous,
+ * and arguments and results are plain data that `structuredClone` can copy. Values are encrypted on
+ * both sides of the port. Administration of this node has its own port (admin/port.ts).
+ */
+import type {
+  Command,
+  CommandResult,
+  IdempotencyRecord,
+  KvRecord,
+  Revision,
+} from "../../kv/index.ts";
+import type { LogIndex } from "../../raft/index.ts";
+import type {
+  EventsResult,
+  GetResult,
+  HistoryWindow,
+  LeaseAsk,
+  LeaseRow,
+  ScanRequest,
+  ScanResult,
+  StateSummary,
+} from "../../replica/index.ts";
+
+/** Allows a read to use the replica's state without asking the leader (etcd's "serializable"). */
+export interface StaleLimit {
+  /** Maximum age of that state in ms. null: any age. */
+  readonly maxAgeMs: number | null;
+}
+
+/** How current a read must be. */
+export interface Consistency {
+  /** The revision to read at. null: the latest. */
+  readonly revision: number | null;
+  /** null: the read is linearizable. */
+  readonly stale: StaleLimit | null;
+}
+
+/**
+ * Upper bound, in ms, on the age of the state that a stale read saw. It's `unknown` until the
+ * replica has passed its first read barrier.
+ */
+export type StateAge = number | "unknown";
+
+/** The current record of one key. */
+export interface CurrentRecord {
+  /** undefined: the key doesn't exist. */
+  readonly record: KvRecord | undefined;
+  /** The store's revision at the time of the read, or a lower bound for it. */
+  readonly revision: number;
+}
+
+/** The current records of several keys. */
+export interface CurrentRecords {
+  /** In the order of the keys; undefined where a key doesn't exist. */
+  readonly records: readonly (KvRecord | undefined)[];
+  /** The store's revision at the time of the read, or a lower bound for it. */
+  readonly revision: number;
+}
+
+/** The latest and the oldest readable revision of a replica, and its number of leases. */
+export type ReplicaSummary = Pick<StateSummary, "revision" | "compactRevision" | "leases">;
+
+/**
+ * One replica of the Raft group that owns the keys of a request.
+ *
+ * A port stays with its replica, whose state only moves forward. A method without a deadline reads
+ * that state as it is, which includes everything that earlier calls on the port have written or
+ * waited for. Call `catchUp` or `readBarrier` first to make such a read linearizable.
+ *
+ * A `deadlineMs` is a duration that starts with the call. Every read can also fail with a storage
+ * error (CORRUPT, IO).
+ */
+export interface ReplicaPort {
+  /**
+   * Replicates a command, and resolves when this replica has applied it. A command that the state
+   * machine rejects resolves with a result of the type `failed`.
+   *
+   * @throws ReplicaError OUTCOME_UNKNOWN if the command may still take effect. After NO_LEADER,
+   * OVERLOADED, DEADLINE_EXCEEDED, SHUTTING_DOWN, CORRUPT, REMOVED or UPGRADE_PENDING it never
+   * will.
+   * @throws Error if the request was authorized only for reading
+   */
+  propose(command: Command, deadlineMs: number): Promise<CommandResult>;
+
+  /**
+   * Waits until the replica has applied every write that was acknowledged before the call
+   * (ReadIndex, Raft dissertation §6.4).
+   *
+   * @returns the read index
+   * @throws ReplicaError NO_LEADER, OVERLOADED, DEADLINE_EXCEEDED, SHUTTING_DOWN, CORRUPT, REMOVED
+   */
+  readBarrier(deadlineMs: number): Promise<LogIndex>;
+
+  /**
+   * Waits until the state is current enough for a read. It skips the read barrier if the revision
+   * is already applied, or if the state is within the age limit of a stale read.
+   *
+   * @returns the age of the state for a stale read, otherwise null
+   * @throws ApiError STALENESS_EXCEEDED, or ReplicaError as `readBarrier`
+   */
+  catchUp(consistency: Consistency, deadlineMs: number): Promise<StateAge | null>;
+
+  /**
+   * Reads one key linearizably. Concurrent calls share a read barrier.
+   *
+   * @throws ReplicaError as `readBarrier`
+   */
+  get(key: Uint8Array, deadlineMs: number): Promise<CurrentRecord>;
+
+  /**
+   * Reads the current records of the first of `keys`: at least one, and at most 4 MiB of values.
+   * Call it again for the remaining keys.
+   */
+  getMany(keys: readonly Uint8Array[]): Promise<CurrentRecords>;
+
+  /**
+   * Reads one key at a revision. A compacted or future revision gives a `failed` result.
+   *
+   * @param revision null: the latest, which the result reports
+   */
+  getAt(key: Uint8Array, revision: Revision | null, window: HistoryWindow): Promise<GetResult>;
+
+  /** Reads one page of a range in key order. A compacted or future revision gives `failed`. */
+  scan(request: ScanRequest): Promise<ScanResult>;
+
+  /**
+   * Reads the events from a revision on, in order. It returns whole revisions, and stops when they
+   * take `bytesMax` or more. History that is compacted but still retained is included.
+   */
+  events(from: Revision, bytesMax: number): Promise<EventsResult>;
+
+  /** Reports how far the state has advanced. */
+  summary(): Promise<ReplicaSummary>;
+
+  /** Reads leases, in the order of `ids`; undefined where a lease doesn't exist. */
+  getLeases(ids: readonly bigint[]): Promise<readonly (LeaseRow | undefined)[]>;
+
+  /** Lists at most `max` leases whose ID is `from` or higher, ordered by ID. */
+  listLeases(from: bigint, max: number): Promise<readonly LeaseRow[]>;
+
+  /** Lists all keys that are attached to a lease. The state machine limits their number. */
+  leasedKeys(id: bigint): Promise<readonly Uint8Array[]>;
+
+  /**
+   * Asks the leader how long a lease has left, and renews it if the request says so.
+   *
+   * @returns a lower bound in ms, counted from the call; 0 if the lease doesn't exist
+   * @throws ReplicaError OVERLOADED, DEADLINE_EXCEEDED, SHUTTING_DOWN, CORRUPT, REMOVED
+   */
+  timeToLive(request: LeaseAsk, deadlineMs: number): Promise<number>;
+
+  /** Reads the record that a `repeated` result refers to; undefined if it has expired. */
+  idempotencyRecord(number: number): Promise<IdempotencyRecord | undefined>;
+}
