@@ -29,7 +29,7 @@ run: build ## Start three nodes and a load balancer here (NODES=5 for five)
 # What runs is what ships: each program in one file.
 build: ## Bundle the programs that make run starts
 	@PATH="$(SYSTEM_PATH)" node scripts/install.js run
-	@node scripts/bundle.ts node client local console
+	@node scripts/bundle.ts node cli local console
 
 check: install ## Check types, lint, formatting, house rules and generated files
 	@echo "tsc -b"; tsc -b
@@ -82,5 +82,5 @@ docs: ## Build the documentation site, docs/site/dist (SERVE=1 shows it on port 
 	@$(if $(SERVE),cd docs/site; exec node node_modules/vitepress/bin/vitepress.js preview)
 
 clean: ## Remove what was built and installed (local data in .data stays)
-	rm -rf node_modules dist coverage protocol/dist node/dist client/dist local/dist console/dist operator/dist
+	rm -rf node_modules dist coverage protocol/dist node/dist client/dist cli/dist local/dist console/dist operator/dist
 	rm -rf .node docs/site/node_modules docs/site/dist

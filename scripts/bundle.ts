@@ -2,7 +2,7 @@
  * Makes one file of each program and all that it needs: a node starts with a third of the processor
  * time that its 1,400 modules take, and with two thirds of the memory.
  *
- *   node scripts/bundle.ts node client     into node/dist/ and client/dist/
+ *   node scripts/bundle.ts node cli     into node/dist/ and cli/dist/
  */
 import { globSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { basename, join, resolve } from "node:path";
@@ -15,7 +15,8 @@ const root = join(import.meta.dirname, "..");
 /** What a workspace's `dist/` begins with, in `src/`. Each name stands once. */
 const entries = {
   protocol: ["index.ts"],
-  client: ["index.ts", "cli/kv.ts"],
+  client: ["index.ts"],
+  cli: ["kv.ts"],
   node: [
     "bin/main.ts",
     "bin/pre-stop.ts",
@@ -85,13 +86,17 @@ const oneByteText: Plugin = {
 export async function bundle(workspace: Workspace, directory: string): Promise<Metafile> {
   if (workspace === "console") return (await bundleConsole(join(directory, "files"))).metafile;
   const files = entries[workspace].map((entry) => join(root, workspace, "src", entry));
-  const options: Partial<Record<Workspace, BuildOptions>> = { client: forClient, node: forNode };
+  const options: Partial<Record<Workspace, BuildOptions>> = {
+    client: forClient,
+    cli: forClient,
+    node: forNode,
+  };
   return (await bundleFiles(files, directory, options[workspace])).metafile;
 }
 
 const forNode: BuildOptions = { plugins: [requireHttp, withoutFastifyExtras, oneByteText] };
 
-/** Unlike the rest, the client also runs on the Node that machines come with. */
+/** Unlike the rest, the client and `kv` also run on the Node that machines come with. */
 export const forClient: BuildOptions = {
   target: "node20",
   plugins: [compiledSchemas, agentOnly, lazyBuiltins],

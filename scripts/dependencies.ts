@@ -68,6 +68,7 @@ function directNames(): ReadonlySet<string> {
     "protocol",
     "node",
     "client",
+    "cli",
     "certificates",
     "local",
     "console",

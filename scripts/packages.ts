@@ -1,6 +1,6 @@
 /**
- * Builds what installs outside of this repository, into dist/packages/: the client as a package
- * without dependencies, and `kv` as one executable. NODE_DIST works as it does for `make release`.
+ * Builds what installs outside of this repository, into dist/packages/: the client and `kv` as
+ * packages without dependencies, and `kv` as one executable. NODE_DIST works as it does for `make release`.
  *
  *   node scripts/packages.ts [linux-x64] [linux-arm64] [darwin-arm64]
  */
@@ -67,7 +67,7 @@ function addTypes(directory: string): void {
     const from = join(root, workspace, "dist");
     for (const path of globSync("**/*.d.ts", { cwd: from })) {
       const hasSource = existsSync(join(root, workspace, "src", path.replace(/\.d\.ts$/, ".ts")));
-      if (path.startsWith("cli/") || !hasSource) continue;
+      if (!hasSource) continue;
       const up = "../".repeat(path.split("/").length);
       const text = readFileSync(join(from, path), "utf8")
         .replaceAll(/(from |import\()"(\.[^"]+)\.ts"/g, '$1"$2.js"')
@@ -83,21 +83,21 @@ function addTypes(directory: string): void {
     writeFileSync(join(directory, `${name}.d.ts`), text);
 }
 
-/** @returns the path of the packed client */
-export async function packClient(target: string): Promise<string> {
+/** @param addFiles adds the package's own files and returns its own fields of package.json */
+async function pack(
+  workspace: "client" | "cli",
+  target: string,
+  addFiles: (directory: string) => object,
+): Promise<string> {
   const directory = mkdtempSync(join(tmpdir(), "kv-package-"));
   try {
-    await bundle("client", join(directory, "dist"));
-    addTypes(join(directory, "types"));
-    cpSync(join(root, "client/bin"), join(directory, "bin"), { recursive: true });
-    copyFileSync(join(root, "client/README.md"), join(directory, "README.md"));
+    await bundle(workspace, join(directory, "dist"));
+    copyFileSync(join(root, workspace, "README.md"), join(directory, "README.md"));
     copyFileSync(join(root, "LICENSE"), join(directory, "LICENSE"));
-    const { name, version, description, license } = readManifest("client");
+    const { name, version, description, license } = readManifest(workspace);
     const manifest = {
       ...{ name, version, description, license, type: "module", engines: { node: ">=20" } },
-      // By the second name, it's a plugin of kubectl.
-      bin: { kv: "bin/kv.js", "kubectl-kv": "bin/kv.js" },
-      exports: { ".": { types: "./types/client/index.d.ts", default: "./dist/index.js" } },
+      ...addFiles(directory),
     };
     writeFileSync(join(directory, "package.json"), `${JSON.stringify(manifest, null, 2)}\n`);
     mkdirSync(target, { recursive: true });
@@ -109,12 +109,29 @@ export async function packClient(target: string): Promise<string> {
   }
 }
 
+/** Packs the client library and returns the archive's path. */
+export function packClient(target: string): Promise<string> {
+  return pack("client", target, (directory) => {
+    addTypes(join(directory, "types"));
+    return { exports: { ".": { types: "./types/client/index.d.ts", default: "./dist/index.js" } } };
+  });
+}
+
+/** Packs `kv` and returns the archive's path. */
+export function packCli(target: string): Promise<string> {
+  return pack("cli", target, (directory) => {
+    cpSync(join(root, "cli/bin"), join(directory, "bin"), { recursive: true });
+    // Under the second name, it's a plugin of kubectl.
+    return { bin: { kv: "bin/kv.js", "kubectl-kv": "bin/kv.js" } };
+  });
+}
+
 /** An executable has no files beside it to look into. */
 function alone(version: string): Plugin {
   return {
     name: "alone",
     setup: ({ onLoad }) => {
-      onLoad({ filter: /client\/src\/installed\.ts$/ }, () => ({
+      onLoad({ filter: /cli\/src\/installed\.ts$/ }, () => ({
         contents: `export const version = () => ${JSON.stringify(version)};
         export const snapshotToolCommand = () => {
           throw new Error("this needs the program of a node: run it with the kv of its image");
@@ -167,9 +184,9 @@ export async function makeExecutable(
   const directory = mkdtempSync(join(tmpdir(), "kv-executable-"));
   try {
     const { builder, embedded } = await findNodes(platform, distribution, directory);
-    const plugins = [...(forClient.plugins ?? []), alone(readManifest("client").version)];
+    const plugins = [...(forClient.plugins ?? []), alone(readManifest("cli").version)];
     const options = { ...forClient, plugins, splitting: false };
-    await bundleFiles([join(root, "client/src/cli/kv.ts")], directory, options);
+    await bundleFiles([join(root, "cli/src/kv.ts")], directory, options);
     const output = join(target, `kv-${platform}`);
     const settings = {
       ...{
@@ -195,6 +212,7 @@ export async function makeExecutable(
 if (import.meta.main) {
   const target = join(root, "dist/packages");
   console.log(await packClient(target));
+  console.log(await packCli(target));
   const directory = process.env["NODE_DIST"];
   for (const platform of process.argv.slice(2)) {
     console.log(await makeExecutable(platform, target, directory ? { directory } : null));

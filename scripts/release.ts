@@ -26,7 +26,7 @@ import { packDirectory } from "./archives.ts";
 import { krewManifest, type PluginArchive, packPlugin } from "./krew.ts";
 import { HOST_PLATFORM } from "./node-runtime.js";
 import type { NodeDistribution } from "./official-node.ts";
-import { makeExecutable, packClient } from "./packages.ts";
+import { makeExecutable, packCli, packClient } from "./packages.ts";
 import { billOfMaterials } from "./sbom.ts";
 
 const root = join(import.meta.dirname, "..");
@@ -112,6 +112,7 @@ export async function makeRelease(options: ReleaseOptions): Promise<void> {
   const write = (name: string, content: string | Uint8Array): void =>
     writeFileSync(join(target, name), content);
   await packClient(target);
+  await packCli(target);
   const plugins: PluginArchive[] = [];
   for (const platform of executables) {
     plugins.push(packPlugin(await makeExecutable(platform, target, node), platform));

@@ -1,5 +1,5 @@
 /**
- * What the client's bundle leaves out of its packages, since each run of `kv` would load it: the
+ * What the bundles of the client and of `kv` leave out, since each run of `kv` would load it: the
  * compiler of schemas, and all of undici but one class.
  */
 import { join } from "node:path";

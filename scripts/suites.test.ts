@@ -37,8 +37,8 @@ test("unit tests of one directory share a process, and other tests don't", () =>
   const groups = [
     ["tests/integration/cluster/a.test.ts"],
     ["tests/integration/cluster/b.test.ts"],
-    ["client/src/cli/a.test.ts"],
-    ["client/src/cli/b.test.ts"],
+    ["cli/src/a.test.ts"],
+    ["cli/src/b.test.ts"],
     ["node/src/kv/a.test.ts"],
     ["node/src/raft/a.test.ts", "node/src/raft/b.test.ts"],
     ["node/src/raft/paper.test.ts"],

@@ -190,7 +190,13 @@ const SHARING_SUITES: ReadonlySet<string> = new Set([
 ]);
 
 /** Their tests change the process, such as its standard input, or run other tests. */
-const ISOLATED_DIRECTORIES: ReadonlySet<string> = new Set(["client/src/cli", "scripts"]);
+const ISOLATED_DIRECTORIES: ReadonlySet<string> = new Set([
+  "cli/src",
+  "cli/src/commands",
+  "cli/src/output",
+  "cli/src/shell",
+  "scripts",
+]);
 
 function processKeyOf(path: string): string {
   const { name } = suiteOf(path);

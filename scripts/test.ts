@@ -143,7 +143,7 @@ async function runFiles({ paths, suite }: Run): Promise<Outcome> {
 
 /** Tests start these programs hundreds of times, and a bundle starts in a third of the time. */
 async function bundlePrograms(): Promise<void> {
-  for (const workspace of ["node", "client", "local", "console", "operator"] as const) {
+  for (const workspace of ["node", "cli", "local", "console", "operator"] as const) {
     await bundleAnew(workspace);
   }
   process.env["KVCLUSTER_TEST_BUNDLES"] = "1";

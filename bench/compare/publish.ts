@@ -45,7 +45,7 @@ function git(...command: readonly string[]): string {
 /** The commit that is measured, with a plus when product or benchmark differ from it. */
 export function commitMeasured(): string {
   try {
-    const paths = ["node", "client", "local", "protocol", "bench", "package-lock.json"];
+    const paths = ["node", "client", "cli", "local", "protocol", "bench", "package-lock.json"];
     const top = git("rev-parse", "--show-toplevel");
     const changes = git("-C", top, "status", "--porcelain", "--untracked-files=no", "--", ...paths);
     return `${git("rev-parse", "--short", "HEAD")}${changes === "" ? "" : "+"}`;

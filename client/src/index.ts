@@ -31,6 +31,7 @@ export {
   type ClientLimits,
   defaultClientLimits,
   type KVStoreClientOptions,
+  parseEndpoints,
 } from "./options.ts";
 export type { EndpointHealth, EndpointView } from "./picking/endpoint.ts";
 export {

@@ -45,7 +45,7 @@ export interface ContextSummary {
 /** Our packages in each image. The node's has the `kv` command, the client,
  * for scripts, and the console. */
 const workspaces: Readonly<Record<ImageName, readonly Workspace[]>> = {
-  node: ["node", "client", "protocol", "console"],
+  node: ["node", "cli", "client", "protocol", "console"],
   operator: ["operator"],
 };
 
@@ -143,7 +143,7 @@ export async function makeContext(options: ContextOptions): Promise<ContextSumma
   if (image === "node") {
     copyRocks(options);
     mkdirSync(join(app, "bin"));
-    symlinkSync("../client/bin/kv.js", join(app, "bin/kv"));
+    symlinkSync("../cli/bin/kv.js", join(app, "bin/kv"));
   }
   copyLicenses(options);
   // For scanners, which find no packages in a bundle.

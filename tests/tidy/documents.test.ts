@@ -17,7 +17,7 @@ interface Tree {
 const repository: Tree = { has: (path) => existsSync(join(root, path)), read: readText };
 
 const OUR_DIRECTORIES =
-  /^(protocol|node|client|local|console|operator|tests|scripts|bench|docs|charts|crds)\//;
+  /^(protocol|node|client|cli|local|console|operator|tests|scripts|bench|docs|charts|crds)\//;
 
 interface Line {
   readonly number: number;

@@ -56,7 +56,8 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     ...["node/service", "node/auth", "node/api/http", "node/api/etcd", "node/api/grpc"],
     ...["node/api/rpc", "node/metrics"],
   ],
-  client: ["certificates", "protocol"],
+  client: ["protocol"],
+  cli: ["certificates", "client", "protocol"],
   certificates: [],
   local: ["certificates", "client", "protocol"],
   console: ["client", "protocol"],
@@ -207,7 +208,8 @@ test("the compiler's projects see exactly the layers listed here", () => {
 });
 
 test("each layer has one entry point", () => {
-  for (const layer of Object.keys(layers)) {
+  // Nothing imports the kv command.
+  for (const layer of Object.keys(layers).filter((name) => name !== "cli")) {
     const top = layer === "node" ? "node/src/server" : `${layer}/src`;
     const directory = layer.includes("/") ? directoryOf(layer) : top;
     assert.ok(existsSync(join(root, directory, "index.ts")), `${directory}/index.ts`);
@@ -241,7 +243,7 @@ test("an import that keeps to the layers is not", () => {
     ["node/src/raft/tracker/a.ts", 'import { b } from "../types.ts";'],
     ["node/src/api/http/a.ts", 'import { b } from "../../service/index.ts"; import "fastify";'],
     ["node/src/bin/main.ts", 'import { b } from "../api/http/index.ts"; import "node:fs";'],
-    ["client/src/cli/a.ts", 'import { b } from "../index.ts";'],
+    ["client/src/http/a.ts", 'import { b } from "../index.ts";'],
     ["local/src/a.ts", 'import { b } from "@kvcluster/client";'],
     ["node/src/raft/a.test.ts", 'import { b } from "../kv/types.ts";'],
   ];

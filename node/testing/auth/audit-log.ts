@@ -2,7 +2,7 @@
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { checkAuditFiles } from "../../../client/src/cli/audit-files.ts";
+import { checkAuditFiles } from "../../../cli/src/commands/audit-files.ts";
 import { AuditFile, type AuditFileSetup } from "../../src/auth/audit/audit-file.ts";
 import { AuditLog, type AuditLogSetup, type AuditOutput } from "../../src/auth/audit/audit-log.ts";
 import type { AuditEntry } from "../../src/service/index.ts";

@@ -31,7 +31,7 @@ class Holder {
       KV_TOKEN: mintToken({ secret, subject: "holder", ttlSeconds: 3_600, grants }),
     };
     const command = ["lock", "job", "--ttl", `${TTL_MS}`, "--", process.execPath, "-e", WORK];
-    this.#process = spawn(process.execPath, [programOf("client/src/cli/kv.ts"), ...command], {
+    this.#process = spawn(process.execPath, [programOf("cli/src/kv.ts"), ...command], {
       env,
       detached: true,
       stdio: ["ignore", "pipe", "inherit"],

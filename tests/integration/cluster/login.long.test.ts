@@ -17,7 +17,7 @@ import {
   trustProvider,
 } from "../harness/identity-provider.test-kit.ts";
 
-const kv = programOf("client/src/cli/kv.ts");
+const kv = programOf("cli/src/kv.ts");
 const run = promisify(execFile);
 
 /** `kv` renews a token that has less than 30 s left, so it renews this one each time. */

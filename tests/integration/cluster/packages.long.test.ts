@@ -9,7 +9,7 @@ import { delimiter, join } from "node:path";
 import { after, before, test } from "node:test";
 import { promisify } from "node:util";
 import { mintToken } from "@kvcluster/client";
-import { packClient } from "../../../scripts/packages.ts";
+import { packCli, packClient } from "../../../scripts/packages.ts";
 import { DEADLINE, onCluster, type TestCluster } from "../harness/cluster.test-kit.ts";
 
 const NODE_MAJOR_MIN = 20;
@@ -20,9 +20,9 @@ after(() => rmSync(directory, { recursive: true }));
 const installed = join(directory, "node_modules/@kvcluster/client");
 
 before(async () => {
-  const archive = await packClient(directory);
+  const archives = [await packClient(directory), await packCli(directory)];
   writeFileSync(join(directory, "package.json"), '{"type":"module"}');
-  await run("npm", ["install", "--offline", archive], { cwd: directory });
+  await run("npm", ["install", "--offline", ...archives], { cwd: directory });
 });
 
 /** The Node that runs this test, and each other one of this machine that the client supports. */
@@ -72,7 +72,7 @@ test(
             i === 0 ? /^set\napp\/colour green\n/ : /^holding the lock number\n/,
           );
         }
-        const kv = [join(installed, "bin/kv.js"), "get", "app/colour"];
+        const kv = [join(directory, "node_modules/.bin/kv"), "get", "app/colour"];
         assert.equal((await run(node, kv, { env })).stdout, "green");
         if (!(await run(node, ["--version"])).stdout.startsWith("v20.")) continue;
         const traced = await run(node, ["--trace-wasm-compilation-times", ...kv], { env });

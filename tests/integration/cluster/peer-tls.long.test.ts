@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
-import { kv } from "../../../client/testing/cli/cli.ts";
+import { kv } from "../../../cli/testing/cli.ts";
 import { createCa, issueCertificate, validForDays } from "../../../local/src/index.ts";
 import { DEADLINE, onCluster } from "../harness/cluster.test-kit.ts";
 import { startLoad, verify } from "../harness/load.test-kit.ts";

@@ -1,9 +1,9 @@
 /** What happens to a copy from one etcd to another while it compares them. */
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import { EtcdClient } from "../../../client/src/cli/etcd/etcd-client.ts";
-import { EtcdCopy } from "../../../client/src/cli/etcd/etcd-copy.ts";
-import { rangeOfPrefix } from "../../../client/src/cli/etcd/etcd-keys.ts";
+import { EtcdClient } from "../../../cli/src/copy-etcd/etcd-client.ts";
+import { EtcdCopy } from "../../../cli/src/copy-etcd/etcd-copy.ts";
+import { rangeOfPrefix } from "../../../cli/src/copy-etcd/etcd-keys.ts";
 import { eventually } from "../harness/polling.test-kit.ts";
 import { type Etcd, startEtcd } from "./etcd-server.test-kit.ts";
 

@@ -56,7 +56,7 @@ test(
         await child;
       }
       const to = cluster.nodes.map(({ etcdAddress }) => `http://${etcdAddress}`).join();
-      const command = [programOf("client/src/cli/kv.ts"), "copy-etcd", etcd.url, to, "--follow"];
+      const command = [programOf("cli/src/kv.ts"), "copy-etcd", etcd.url, to, "--follow"];
       const copy = spawn(process.execPath, command, { env, stdio: ["ignore", "pipe", "pipe"] });
       t.after(() => copy.kill("SIGKILL"));
       await says(copy, "press Ctrl-C");

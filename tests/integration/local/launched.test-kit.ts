@@ -14,7 +14,7 @@ import { choosePorts } from "../harness/ports.test-kit.ts";
 
 const root = join(import.meta.dirname, "../../..");
 const launcher = programOf("local/src/main.ts");
-const kvCommand = programOf("client/src/cli/kv.ts");
+const kvCommand = programOf("cli/src/kv.ts");
 
 /** A whole start under load on two cores. */
 export const START_MS = 120_000;

@@ -21,7 +21,7 @@ test("kv audit verify finds an edited and a truncated log", DEADLINE, async () =
   assert.doesNotMatch(whole, /a million|eyJ/);
   const verify = (text: string): number | null => {
     writeFileSync(file, text);
-    const kv = programOf("client/src/cli/kv.ts");
+    const kv = programOf("cli/src/kv.ts");
     return spawnSync(process.execPath, [kv, "audit", "verify", file]).status;
   };
   const attacks = {

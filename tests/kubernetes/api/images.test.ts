@@ -17,7 +17,7 @@ const images = ["node", "operator"] as const;
 /** Everything else is in the bundles. */
 const packages = {
   node: [
-    ...["client", "console", "node", "protocol"].map((one) => `@kvcluster/${one}`),
+    ...["cli", "client", "console", "node", "protocol"].map((one) => `@kvcluster/${one}`),
     "node-gyp-build",
     "rocksdb",
   ],

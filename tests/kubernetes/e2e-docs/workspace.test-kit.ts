@@ -55,7 +55,7 @@ export class Workspace {
     this.#copyManifests();
     mkdirSync(this.path(".bin"));
     for (const name of ["kv", "kubectl-kv"]) {
-      symlinkSync(join(root, "client/bin/kv.js"), this.path(`.bin/${name}`));
+      symlinkSync(join(root, "cli/bin/kv.js"), this.path(`.bin/${name}`));
     }
     symlinkSync(process.execPath, this.path(".bin/node"));
     const config = parse(kubeconfig);

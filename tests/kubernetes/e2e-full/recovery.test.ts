@@ -14,7 +14,7 @@ import { becomes, NotYet, timed } from "../harness/waiting.test-kit.ts";
 
 const pluginDirectory = mkdtempSync(join(tmpdir(), "kvcluster-plugin-"));
 const plugin = join(pluginDirectory, "kubectl-kv");
-symlinkSync(join(import.meta.dirname, "../../../client/bin/kv.js"), plugin);
+symlinkSync(join(import.meta.dirname, "../../../cli/bin/kv.js"), plugin);
 after(() => rmSync(pluginDirectory, { recursive: true }));
 
 const appPolicy = {

@@ -13,7 +13,7 @@ import { chooseProvider } from "./provider.test-kit.ts";
 const root = join(import.meta.dirname, "../../..");
 const clientContext = join(import.meta.dirname, "client-image");
 const sources = [
-  ...["protocol", "node", "client", "console", "certificates", "operator"],
+  ...["protocol", "node", "client", "cli", "console", "certificates", "operator"],
   ...["package.json", "package-lock.json", "scripts/images*", "scripts/bundle*", clientContext],
 ];
 

@@ -3,7 +3,7 @@ import { appendFileSync, readFileSync, unlinkSync } from "node:fs";
 import { basename, dirname } from "node:path";
 import { test } from "node:test";
 import { auditFullNames, auditStart } from "@kvcluster/protocol";
-import { checkAuditFiles, filesOf } from "../../../../client/src/cli/audit-files.ts";
+import { checkAuditFiles, filesOf } from "../../../../cli/src/commands/audit-files.ts";
 import { actor, makeAudit, putOf } from "../../../testing/auth/audit-log.ts";
 import { AuditFile } from "./audit-file.ts";
 import { piecesOf } from "./audit-stdout.ts";

@@ -12,10 +12,7 @@ import { stage, store } from "./fixture.ts";
 const directory = mkdtempSync(join(tmpdir(), "kvcluster-plugin-"));
 after(() => rmSync(directory, { recursive: true }));
 // In a clone, a link makes it a plugin.
-symlinkSync(
-  join(import.meta.dirname, "../../../../client/bin/kv.js"),
-  join(directory, "kubectl-kv"),
-);
+symlinkSync(join(import.meta.dirname, "../../../../cli/bin/kv.js"), join(directory, "kubectl-kv"));
 
 function withPlugin(): { env: NodeJS.ProcessEnv } {
   return {

@@ -1,0 +1,100 @@
+/** Checks whether an audit log is as its node wrote it, with the full files beside it. */
+import { type FileHandle, open, readdir, readFile } from "node:fs/promises";
+import { basename, dirname, join } from "node:path";
+import { type AuditPosition, auditFullNames, auditPositionOf } from "@kvcluster/protocol";
+import { CommandFailedError, exitCodes } from "../exit-codes.ts";
+import type { Session } from "../session.ts";
+import { assertNamed } from "../settings.ts";
+import { AuditChain } from "./audit-chain.ts";
+
+/** Faults that are shown to people. */
+const SHOWN_MAX = 20;
+
+const LINE_BREAK = 0x0a;
+
+/** Lines with their breaks, byte by byte as they are. */
+async function* linesOf(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Buffer> {
+  let parts: Uint8Array[] = [];
+  for await (const chunk of chunks) {
+    let from = 0;
+    for (let end = chunk.indexOf(LINE_BREAK); end >= 0; end = chunk.indexOf(LINE_BREAK, from)) {
+      yield Buffer.concat([...parts, chunk.subarray(from, end + 1)]);
+      parts = [];
+      from = end + 1;
+    }
+    if (from < chunk.length) parts.push(chunk.subarray(from));
+  }
+  if (parts.length > 0) yield Buffer.concat(parts);
+}
+
+interface LogFile {
+  readonly name: string;
+  readonly file: FileHandle;
+}
+
+/**
+ * The full files, and then the one that is written. That is opened first: when it's full meanwhile,
+ * the log goes on in another one, and this one has a name among the others.
+ */
+export async function* filesOf(path: string): AsyncGenerator<LogFile> {
+  await using last = await open(path);
+  const { ino } = await last.stat();
+  const directory = dirname(path);
+  for (const full of auditFullNames(basename(path), await readdir(directory))) {
+    const name = join(directory, full);
+    await using file = await open(name);
+    if ((await file.stat()).ino === ino) break;
+    yield { name, file };
+  }
+  yield { name: path, file: last };
+}
+
+/** @throws Error when there's none: whoever removes it could also cut off the log's end */
+async function readHead(path: string): Promise<AuditPosition> {
+  const head = auditPositionOf((await readFile(`${path}.head`, "utf8")).trimEnd());
+  if (head === null) throw new Error(`${path}.head doesn't say where the log ends`);
+  return head;
+}
+
+/** Reads a log from its oldest file on. */
+export async function checkAuditFiles(path: string): Promise<AuditChain> {
+  // Before the log, which may grow meanwhile.
+  const head = await readHead(path);
+  const chain = new AuditChain({ head, beginsAnew: false });
+  for await (const { name, file } of filesOf(path)) {
+    chain.beginFile(name);
+    for await (const line of linesOf(file.createReadStream())) chain.take(line);
+  }
+  chain.finish();
+  return chain;
+}
+
+async function checkInput({ streams }: Session): Promise<AuditChain> {
+  const chain = new AuditChain({ head: null, beginsAnew: true });
+  chain.beginFile("standard input");
+  for await (const line of linesOf(streams.stdin)) chain.take(line);
+  chain.finish();
+  return chain;
+}
+
+export async function verifyAuditLog(
+  session: Session,
+  [path = ""]: readonly string[],
+): Promise<void> {
+  assertNamed("the file", path);
+  const chain = path === "-" ? await checkInput(session) : await checkAuditFiles(path);
+  const { faults, entries, lost, deleted, unsealed, end } = chain;
+  const notes = [
+    ...(lost === 0 ? [] : [`${lost} more found no room when they were made`]),
+    ...(deleted === 0 ? [] : [`${deleted} lines before them are in files that are deleted`]),
+    ...(unsealed === 0 ? [] : [`${unsealed} lines have no seal here and can't be checked`]),
+  ];
+  const summary = [`${entries} entries, up to ${end.hash}`, ...notes].join("\n  ");
+  const isWhole = faults.length === 0;
+  const document = { isWhole, entries, lost, deleted, unsealed, ...end, faults };
+  await session.print(document, isWhole ? `the log is whole: ${summary}` : summary);
+  if (isWhole) return;
+  const more = faults.length > SHOWN_MAX ? [`and ${faults.length - SHOWN_MAX} more`] : [];
+  const shown = [...faults.slice(0, SHOWN_MAX), ...more].join("\n  ");
+  throw new CommandFailedError(`the log isn't as it was written:\n  ${shown}`, exitCodes.error);
+}

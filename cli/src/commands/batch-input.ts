@@ -1,0 +1,81 @@
+/** The operations of `kv batch`, from words or from JSON lines. Pure. */
+
+import type { BatchItem } from "@kvcluster/client";
+import { fromBase64, textOf, toBase64 } from "@kvcluster/client/internal";
+import { UsageError } from "../exit-codes.ts";
+
+/**
+ * `put KEY VALUE` and `delete KEY`, one after the other.
+ * @param prefix of all keys
+ */
+export function parseBatchWords(words: readonly string[], prefix = ""): BatchItem[] {
+  const items: BatchItem[] = [];
+  for (let i = 0; i < words.length; ) {
+    const [verb, key, value] = words.slice(i, i + 3);
+    if (verb === "put" && key !== undefined && value !== undefined) {
+      items.push({ type: "put", key: prefix + key, value });
+      i += 3;
+    } else if (verb === "delete" && key !== undefined) {
+      items.push({ type: "delete", key: prefix + key });
+      i += 2;
+    } else {
+      throw new UsageError(`want "put KEY VALUE" or "delete KEY" at ${JSON.stringify(verb)}`);
+    }
+  }
+  return items;
+}
+
+/**
+ * One JSON document a line: `{"type":"put","key":"a","value":"1"}`, `{"type":"delete","key":"b"}`.
+ * `keyBase64` and `valueBase64` hold bytes that aren't UTF-8, as in the output of `kv list --json`.
+ */
+export function parseBatchLines(bytes: Uint8Array): BatchItem[] {
+  const text = textOf(bytes);
+  if (text === null) {
+    throw new UsageError(
+      "the batch isn't UTF-8; write such keys and values as keyBase64, valueBase64",
+    );
+  }
+  return text
+    .split("\n")
+    .flatMap((line, i) => (line.trim() === "" ? [] : [parseBatchLine(line, i + 1)]));
+}
+
+/** @param number of the line, for the error */
+export function parseBatchLine(line: string, number: number): BatchItem {
+  const item = toItem(parseFields(line, number));
+  if (item !== null) return item;
+  throw new UsageError(
+    `line ${number}: want type "put" with key and value, or "delete" with key, and nothing else`,
+  );
+}
+
+type Fields = Readonly<Record<string, unknown>>;
+
+function parseFields(line: string, number: number): Fields {
+  try {
+    const document: unknown = JSON.parse(line);
+    return typeof document === "object" && document !== null ? { ...document } : {};
+  } catch (cause) {
+    throw new UsageError(`line ${number} is not JSON`, { cause });
+  }
+}
+
+/** null when a field is missing, malformed, or unknown: a condition must not be ignored. */
+function toItem({ type, key, keyBase64, value, valueBase64, ...others }: Fields): BatchItem | null {
+  const keyBytes = readBytes(key, keyBase64);
+  if (keyBytes === null || Object.keys(others).length > 0) return null;
+  if (type === "delete" && value === undefined && valueBase64 === undefined) {
+    return { type, key: keyBytes };
+  }
+  const valueBytes = readBytes(value, valueBase64);
+  return type === "put" && valueBytes !== null ? { type, key: keyBytes, value: valueBytes } : null;
+}
+
+/** Exactly one form is given. */
+function readBytes(text: unknown, base64: unknown): string | Uint8Array | null {
+  if (typeof text === "string" && base64 === undefined) return text;
+  if (typeof base64 !== "string" || text !== undefined) return null;
+  const bytes = fromBase64(base64);
+  return toBase64(bytes) === base64 ? bytes : null;
+}

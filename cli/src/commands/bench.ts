@@ -1,0 +1,181 @@
+/**
+ * `kv bench`: how fast a cluster writes and reads, from where this runs. Its keys belong to a
+ * lease, so they're deleted at the end, after Ctrl-C, and also if this process is killed.
+ */
+import { randomBytes } from "node:crypto";
+import type { KVStoreClient } from "@kvcluster/client";
+import type { Command } from "commander";
+import { UsageError } from "../exit-codes.ts";
+import { actionOf, type Session } from "../session.ts";
+import { parseCount, parseDuration } from "../settings.ts";
+import type { CliStreams } from "../streams.ts";
+import { withStops } from "./lock.ts";
+
+/** Keys of the lease, which can only have as much as the store can delete at once. */
+const KEYS_MAX = 1_000;
+const KEYS_BYTES_MAX = 8_388_608;
+const LEASE_MS = 60_000;
+/** Connections and calls of one process; more of them measure this machine. */
+const CLIENTS_MAX = 1_000;
+/** Each has a latency in memory. */
+const COUNT_MAX = 10_000_000;
+
+export interface Stats {
+  readonly requests: number;
+  readonly perSecond: number;
+  readonly p50Ms: number;
+  readonly p99Ms: number;
+  readonly maxMs: number;
+}
+
+function round(value: number): number {
+  return Math.round(value * 100) / 100;
+}
+
+/** Pure. */
+export function statsOf(latenciesMs: readonly number[], elapsedMs: number): Stats {
+  const sorted = Float64Array.from(latenciesMs).sort();
+  const rank = (share: number): number =>
+    round(sorted[Math.max(0, Math.ceil(sorted.length * share) - 1)] ?? 0);
+  const perSecond = Math.round((sorted.length * 1_000) / Math.max(elapsedMs, 1));
+  const requests = sorted.length;
+  return { requests, perSecond, p50Ms: rank(0.5), p99Ms: rank(0.99), maxMs: rank(1) };
+}
+
+interface Limits {
+  readonly timeMs: number;
+  readonly count: number;
+  readonly clients: number;
+  readonly signal: AbortSignal;
+}
+
+/** Each client sends its next request after a response. What is under way at the end counts. */
+async function measure(
+  { timeMs, count, clients, signal }: Limits,
+  request: (i: number) => Promise<unknown>,
+): Promise<Stats> {
+  const latencies: number[] = [];
+  const startedMs = performance.now();
+  let next = 0;
+  let hasFailed = false;
+  const isOver = (): boolean =>
+    next >= count || hasFailed || signal.aborted || performance.now() - startedMs >= timeMs;
+  const run = async (): Promise<void> => {
+    while (!isOver()) {
+      const sentMs = performance.now();
+      const i = next;
+      next += 1;
+      await request(i);
+      latencies.push(performance.now() - sentMs);
+    }
+  };
+  const ended = await Promise.allSettled(
+    Array.from({ length: clients }, () =>
+      run().catch((error: unknown) => {
+        hasFailed = true;
+        throw error;
+      }),
+    ),
+  );
+  for (const one of ended) if (one.status === "rejected") throw one.reason;
+  return statsOf(latencies, performance.now() - startedMs);
+}
+
+interface BenchFlags {
+  readonly time: string;
+  readonly count: string;
+  readonly bytes: string;
+  readonly clients: string;
+  readonly size: string;
+  readonly yes?: boolean;
+}
+
+interface Plan extends Omit<Limits, "signal"> {
+  readonly size: number;
+  readonly puts: number;
+  readonly keys: number;
+}
+
+function planOf(flags: BenchFlags): Plan {
+  const limited = (name: "clients" | "count", max: number): number => {
+    const value = parseCount(flags[name], `--${name}`);
+    if (value <= max) return value;
+    throw new UsageError(`--${name} must be at most ${max}, got ${value}`);
+  };
+  const count = limited("count", COUNT_MAX);
+  const size = parseCount(flags.size, "--size");
+  const bytes = parseCount(flags.bytes, "--bytes");
+  if (size > bytes)
+    throw new UsageError(`--bytes ${bytes} is too small for a value of ${size} bytes`);
+  return {
+    timeMs: parseDuration(flags.time, "--time") * 1_000,
+    count,
+    clients: limited("clients", CLIENTS_MAX),
+    size,
+    puts: Math.min(count, Math.floor(bytes / size)),
+    keys: Math.max(1, Math.min(KEYS_MAX, Math.floor(KEYS_BYTES_MAX / size))),
+  };
+}
+
+async function measureAll(
+  client: KVStoreClient,
+  plan: Plan,
+  signal: AbortSignal,
+): Promise<Readonly<Record<string, Stats>>> {
+  const prefix = `kv-bench/${randomBytes(8).toString("hex")}/`;
+  // What compresses well would flatter the disks.
+  const value = randomBytes(plan.size);
+  await using lease = await client.lease({ ttlMs: LEASE_MS });
+  const { id } = lease;
+  const put = await measure({ ...plan, count: plan.puts, signal }, (i) =>
+    client.set(`${prefix}${i % plan.keys}`, value, { lease: id }),
+  );
+  if (signal.aborted) return { put };
+  const written = Math.min(plan.keys, put.requests);
+  const get = await measure({ ...plan, signal }, (i) => client.get(`${prefix}${i % written}`));
+  return { put, get };
+}
+
+async function bench(
+  session: Session,
+  _words: readonly string[],
+  flags: BenchFlags,
+): Promise<void> {
+  const plan = planOf(flags);
+  const megabytes = Math.ceil((plan.puts * plan.size) / 1_000_000);
+  const warning =
+    `This loads ${session.clusterName} as much as ${plan.clients} clients can, for up to ` +
+    `2 × ${flags.time}: others wait longer meanwhile. It writes up to ${megabytes} MB below ` +
+    "kv-bench/ and deletes the keys at the end.";
+  const isTunnelled = session.flags.reached !== undefined;
+  const way = " All of it goes through the API server, which slows it down and has the load, too.";
+  await session.note(isTunnelled ? warning + way : warning);
+  if (flags.yes !== true) await session.confirm("Continue?");
+  await withStops(async ({ isAsked: { signal } }) => {
+    const measured = await session.withClient((client) => measureAll(client, plan, signal));
+    const { clients, size } = plan;
+    if (session.wantsDocuments) {
+      return await session.printDocument({ clients, valueBytes: size, ...measured });
+    }
+    const rows = Object.entries(measured).map(([name, stats]) => [
+      name,
+      ...[stats.requests, stats.perSecond].map(String),
+      ...[stats.p50Ms, stats.p99Ms, stats.maxMs].map((ms) => `${ms} ms`),
+    ]);
+    await session.printTable([["", "REQUESTS", "PER SECOND", "P50", "P99", "MAX"], ...rows]);
+  });
+}
+
+export function addBenchCommand(program: Command, streams: CliStreams): void {
+  program
+    .command("bench")
+    .description("measure how fast the cluster writes and reads; others wait longer meanwhile")
+    .option("--time <time>", "time limit for puts, and again for gets", "5s")
+    .option("--count <n>", "at most n requests of each kind", "100000")
+    .option("--bytes <n>", "write at most n bytes", "67108864")
+    .option("--clients <n>", "requests at the same time", "32")
+    .option("--size <bytes>", "of a value", "256")
+    .option("--yes", "without asking on a terminal")
+    .addHelpText("after", "\nExample:\n  kv bench --clients 1       latency without a queue")
+    .action(actionOf(streams, bench));
+}

@@ -1,0 +1,132 @@
+/** `kv can-i`: whether a token may do something, and which rule decides it. */
+
+import type { KVStoreClient } from "@kvcluster/client";
+import type { AccessRules, Claims, Grant, PolicyInForce, Verb } from "@kvcluster/protocol";
+import type { Command } from "commander";
+import { CommandFailedError, exitCodes, UsageError } from "../exit-codes.ts";
+import { actionOf, type Session, show } from "../session.ts";
+import type { CliStreams } from "../streams.ts";
+
+/** As in the protocol, whose schemas take longer to load than `kv --help` takes to run. */
+const verbs: readonly Verb[] = ["read", "write", "admin"];
+
+interface CanIFlags {
+  readonly for?: readonly string[];
+}
+
+/** `name=value`, or a subject alone. A claim that is given twice is a list. */
+function claimsOf(words: readonly string[]): Claims {
+  const claims = new Map<string, string[]>();
+  for (const word of words) {
+    const at = word.indexOf("=");
+    const [name, value] = at === -1 ? ["sub", word] : [word.slice(0, at), word.slice(at + 1)];
+    if (name === "" || value === "")
+      throw new UsageError(`--for must be a subject or name=value, got "${word}"`);
+    claims.set(name, [...(claims.get(name) ?? []), value]);
+  }
+  return Object.fromEntries(claims);
+}
+
+function describeGrants(grants: readonly Grant[]): string {
+  return grants
+    .map(({ prefix, verbs: granted }) => {
+      const keys = prefix === "" ? "all keys" : `keys that begin with ${show(Buffer.from(prefix))}`;
+      return `${granted.join(", ")} on ${keys}`;
+    })
+    .join("; ");
+}
+
+function describePolicy({ name, grants, warning }: PolicyInForce): string {
+  const suffix = warning === undefined ? "" : ` (${warning})`;
+  return `policy ${name} grants ${describeGrants(grants)}${suffix}`;
+}
+
+/** Whoever holds a trusted key needs no policy. */
+function describeTrust({ keys }: AccessRules): string {
+  const issuers = [...new Set(keys.map(({ issuer }) => issuer))];
+  return issuers.length === 0
+    ? ""
+    : `. Tokens of ${issuers.join(" and ")} can carry grants of their own`;
+}
+
+interface Verdict {
+  readonly allowed: boolean;
+  readonly why: string;
+  readonly document: object;
+}
+
+interface Deed {
+  readonly verb: Verb;
+  /** null: `admin` isn't bound to keys. */
+  readonly key: string | null;
+}
+
+function describeDeed({ verb, key }: Deed): string {
+  return key === null ? verb : `${verb} on ${show(Buffer.from(key))}`;
+}
+
+async function judgeOwnToken({ admin }: KVStoreClient, deed: Deed): Promise<Verdict> {
+  const { grants: all, ...about } = await admin.access();
+  const { verb, key } = deed;
+  const grants = all.filter(
+    ({ prefix, verbs: granted }) =>
+      granted.includes(verb) && (key === null ? prefix === "" : key.startsWith(prefix)),
+  );
+  const allowed = grants.length > 0;
+  const why = allowed
+    ? `your token has ${describeGrants(grants)}`
+    : `nothing grants your token ${describeDeed(deed)}`;
+  return { allowed, why, document: { ...about, grants } };
+}
+
+async function judgeClaims(
+  { admin }: KVStoreClient,
+  { as, ...deed }: Deed & { readonly as: Claims },
+): Promise<Verdict> {
+  const { verb, key } = deed;
+  const rules = await admin.accessRules({ verb, as, ...(key === null ? {} : { key }) });
+  const { policies } = rules;
+  const why =
+    policies.length > 0
+      ? policies.map(describePolicy).join("\n     ")
+      : `no policy grants ${describeDeed(deed)}${describeTrust(rules)}`;
+  return { allowed: policies.some(({ warning }) => !warning), why, document: rules };
+}
+
+async function canI(
+  session: Session,
+  [word, key = null]: readonly (string | null)[],
+  { for: claims }: CanIFlags,
+): Promise<void> {
+  const verb = verbs.find((one) => one === word);
+  if (verb === undefined)
+    throw new UsageError(`the verb must be one of ${verbs.join(", ")}; got "${word}"`);
+  if ((key === null) !== (verb === "admin")) {
+    throw new UsageError(verb === "admin" ? "admin isn't bound to a key" : `${verb} needs a key`);
+  }
+  if (key === "") throw new UsageError("the key is empty");
+  const { allowed, why, document } = await session.withClient((client) =>
+    claims === undefined
+      ? judgeOwnToken(client, { verb, key })
+      : judgeClaims(client, { verb, key, as: claimsOf(claims) }),
+  );
+  const response = allowed ? "yes" : "no";
+  await session.print({ allowed, ...document }, allowed ? `yes: ${why}` : response, response);
+  if (!allowed) throw new CommandFailedError(why, exitCodes.notAllowed);
+}
+
+export function addCanICommand(program: Command, streams: CliStreams): void {
+  const collect = (claim: string, before: readonly string[] = []): string[] => [...before, claim];
+  program
+    .command("can-i <verb> [key]")
+    .description(
+      "say whether your token may read or write a key or administer the cluster, and why; " +
+        "with --for, another one (needs admin)",
+    )
+    .option(
+      "--for <claim>",
+      "a subject, or any claim as name=value; may be repeated. Without iss, it's the only issuer",
+      collect,
+    )
+    .action(actionOf(streams, canI));
+}

@@ -1,0 +1,197 @@
+/** `kv export`, `kv import` and `kv history`: many keys as JSON lines, and one key over time. */
+
+import type { BatchItem, Entry, KeyRange } from "@kvcluster/client";
+import { KVClientError } from "@kvcluster/client/internal";
+import type { Command } from "commander";
+import { NotFoundError, UsageError } from "../exit-codes.ts";
+import { Progress, sizeOfInput } from "../output/progress.ts";
+import { actionOf, jsonBytes, type Session, show } from "../session.ts";
+import { parseCount } from "../settings.ts";
+import { type CliStreams, linesOf, write } from "../streams.ts";
+import { parseBatchLine } from "./batch-input.ts";
+import { countOnce } from "./inspect.ts";
+import { rangeOf, toDocument } from "./key-value.ts";
+import { withStops } from "./lock.ts";
+
+/** One request of an import: the fewest keys that any node accepts, and not much more bytes. */
+const BATCH_ITEMS_MAX = 128;
+const BATCH_CHARS_MAX = 1_048_576;
+interface ExportFlags {
+  readonly prefix?: string;
+  readonly start?: string;
+  readonly end?: string;
+  readonly revision?: string;
+  readonly fromLine?: string;
+  readonly includeLeased?: boolean;
+}
+
+/** As `kv batch` and `kv import` take it. */
+function toItem({ key, value }: Entry): object {
+  return {
+    type: "put",
+    ...jsonBytes("key", key),
+    ...jsonBytes("value", value),
+  };
+}
+
+async function exportKeys(
+  session: Session,
+  _words: readonly string[],
+  flags: ExportFlags,
+): Promise<void> {
+  const range: KeyRange = rangeOf(flags);
+  const { revision } = flags;
+  const at = revision === undefined ? {} : { revision: parseCount(revision, "--revision") };
+  const first = flags.fromLine === undefined ? 1 : parseCount(flags.fromLine, "--from-line");
+  if (first > 1 && revision === undefined) throw new UsageError("--from-line needs --revision");
+  const progress = new Progress(session, "exported");
+  let leased = 0;
+  await session.withClient(async (client) => {
+    // Only a person at a terminal wants to know how much is left.
+    const counted = progress.isDrawn ? await countOnce(client, { ...range, ...at }) : null;
+    const total = counted?.keys ?? null;
+    let [read, lineCount] = [0, 0];
+    let resume: string | null = null;
+    try {
+      for await (const page of client.pages({ ...range, ...at })) {
+        // An import can't bring a lease along, so a held lock would become a permanent one.
+        const wanted = page.entries.filter(({ lease }) => lease === null || flags.includeLeased);
+        leased += page.entries.length - wanted.length;
+        const entries = wanted.slice(Math.max(0, first - 1 - lineCount));
+        const lines = entries.map((entry) => `${JSON.stringify(toItem(entry))}\n`);
+        await write(session.streams.stdout, lines.join(""));
+        read += page.entries.length;
+        lineCount += wanted.length;
+        resume = `--revision ${page.revision} --from-line ${Math.max(first, lineCount + 1)}`;
+        await progress.add(entries.length, total === null ? null : read / Math.max(total, 1));
+      }
+    } catch (error) {
+      if (resume === null) throw error;
+      await progress.end();
+      await session.note(`to continue, use ${resume} and append the output`);
+      throw error;
+    }
+  });
+  await progress.end();
+  if (leased === 0) return;
+  const keys = leased === 1 ? "1 key that has" : `${leased} keys that have`;
+  await session.note(`left out ${keys} a lease; --include-leased exports them without it`);
+}
+
+interface ImportFlags {
+  readonly fromLine?: string;
+}
+
+function importKeys(
+  session: Session,
+  _words: readonly string[],
+  flags: ImportFlags,
+): Promise<void> {
+  return withStops(async ({ isAsked: { signal } }) => {
+    // It then ends as if its input had failed, and says where to continue.
+    signal.addEventListener("abort", () => session.streams.stdin.destroy(signal.reason));
+    await importLines(session, flags);
+  });
+}
+
+async function importLines(session: Session, flags: ImportFlags): Promise<void> {
+  const first = flags.fromLine === undefined ? 1 : parseCount(flags.fromLine, "--from-line");
+  const progress = new Progress(session, "imported");
+  let number = 0;
+  /** Lines that are written start with this one. */
+  let next = first;
+  let chars = 0;
+  let bytes = 0;
+  const size = sizeOfInput(session.streams);
+  let items: BatchItem[] = [];
+  await session.withClient(async (client) => {
+    const send = async (): Promise<void> => {
+      if (items.length > 0) await client.batch(items);
+      await progress.add(items.length, size === null ? null : bytes / Math.max(size, 1));
+      next = number + 1;
+      chars = 0;
+      items = [];
+    };
+    try {
+      for await (const line of linesOf(session.streams.stdin)) {
+        const isFull = items.length >= BATCH_ITEMS_MAX || chars + line.length > BATCH_CHARS_MAX;
+        if (isFull) await send();
+        number += 1;
+        bytes += Buffer.byteLength(line) + 1;
+        if (number < first || line.trim() === "") continue;
+        items.push(parseBatchLine(line, number));
+        chars += line.length;
+      }
+      await send();
+    } catch (error) {
+      await progress.end();
+      if (next > 1) await session.note(`to continue, use --from-line ${next}`);
+      throw error;
+    }
+  });
+  await progress.end();
+}
+
+interface HistoryFlags {
+  readonly limit: string;
+  readonly revision?: string;
+}
+
+/** Newest first, back to when the key was created. */
+async function showHistory(
+  session: Session,
+  [key = ""]: readonly string[],
+  flags: HistoryFlags,
+): Promise<void> {
+  const limit = parseCount(flags.limit, "--limit");
+  let at = flags.revision === undefined ? null : parseCount(flags.revision, "--revision");
+  await session.withClient(async (client) => {
+    for (let versions = 0; versions < limit; versions += 1) {
+      const entry = await client
+        .get(key, at === null ? {} : { revision: at })
+        .catch((error: unknown) => {
+          const isForgotten = error instanceof KVClientError && error.code === "REVISION_COMPACTED";
+          if (versions === 0 || !isForgotten) throw error;
+          return null;
+        });
+      if (entry === null && versions === 0) {
+        const hint = "if it was deleted, use --revision with an earlier revision";
+        throw new NotFoundError(`no such key: ${key}; ${hint}`);
+      }
+      if (entry === null) {
+        if (!session.wantsDocuments) await session.note("older versions are compacted");
+        return;
+      }
+      const { modRevision, createRevision, value } = entry;
+      await session.print(toDocument(entry, false), `${modRevision}\t${show(value)}`);
+      if (modRevision === createRevision) return;
+      at = modRevision - 1;
+    }
+    if (session.wantsDocuments) return;
+    await session.note("there are older versions; --limit shows more of them");
+  });
+}
+
+export function addDataCommands(program: Command, streams: CliStreams): void {
+  program
+    .command("export")
+    .description("print keys and values as JSON lines, all of one revision")
+    .option("--prefix <prefix>", "keys that start with this")
+    .option("--start <key>", "first key of a range")
+    .option("--end <key>", "end of a range; not exported itself")
+    .option("--revision <n>", "as of this revision")
+    .option("--include-leased", "also keys that have a lease; an import makes them permanent")
+    .option("--from-line <n>", "with --revision: continue an export that failed")
+    .action(actionOf(streams, exportKeys));
+  program
+    .command("import")
+    .description("write the keys of a kv export from standard input, and keep all others")
+    .option("--from-line <n>", "continue an import that failed")
+    .action(actionOf(streams, importKeys));
+  program
+    .command("history <key>")
+    .description("print the versions of a key since it was created, newest first")
+    .option("--limit <n>", "at most n versions", "20")
+    .option("--revision <n>", "as of this revision, such as before the key was deleted")
+    .action(actionOf(streams, showHistory));
+}

@@ -1,0 +1,184 @@
+/** `kv count tree diff`: a look at many keys, or at one over time. */
+
+import type { KVStoreClient, ListOptions } from "@kvcluster/client";
+import { textOf } from "@kvcluster/client/internal";
+import type { Command } from "commander";
+import { NotFoundError, UsageError } from "../exit-codes.ts";
+import { escapeControls } from "../output/yaml.ts";
+import { actionOf, jsonBytes, type Session, show } from "../session.ts";
+import { parseCount } from "../settings.ts";
+import type { CliStreams } from "../streams.ts";
+import { rangeOf } from "./key-value.ts";
+
+interface RangeFlags {
+  readonly prefix?: string;
+  readonly start?: string;
+  readonly end?: string;
+  readonly revision?: string;
+}
+
+function atRevision(revision: string | undefined): { revision?: number } {
+  return revision === undefined ? {} : { revision: parseCount(revision, "--revision") };
+}
+
+/** Asked once: each page with a count costs as much as all keys behind it. */
+export async function countOnce(
+  client: KVStoreClient,
+  range: ListOptions,
+): Promise<{ readonly keys: number | null; readonly revision: number }> {
+  for await (const page of client.pages({ ...range, keysOnly: true, limit: 1, count: true })) {
+    return { keys: page.countTruncated ? null : page.count, revision: page.revision };
+  }
+  throw new Error("a list has at least one page");
+}
+
+/** Keys are read only where there are more than a node counts. */
+async function count(
+  session: Session,
+  _words: readonly string[],
+  flags: RangeFlags,
+): Promise<void> {
+  const range = { ...rangeOf(flags), ...atRevision(flags.revision) };
+  await session.withClient(async (client) => {
+    const { keys: counted, revision } = await countOnce(client, range);
+    let keys = counted ?? 0;
+    if (counted === null) {
+      const pages = client.pages({ ...range, revision, keysOnly: true });
+      for await (const page of pages) keys += page.entries.length;
+    }
+    await session.print({ keys, revision }, String(keys));
+  });
+}
+
+interface TreeFlags {
+  readonly delimiter: string;
+  readonly depth: string;
+  readonly limit: string;
+  readonly revision?: string;
+}
+
+interface Walk {
+  readonly client: KVStoreClient;
+  readonly delimiter: string;
+  /** The first page's, so that all levels are of one moment. */
+  revision: number | null;
+  /** Lines that may still be printed. */
+  left: number;
+}
+
+/** A key, or what several begin with. */
+interface Branch {
+  readonly bytes: Uint8Array;
+  readonly isGroup: boolean;
+}
+
+/** One level and what is below it, in key order. */
+async function printLevel(
+  session: Session,
+  walk: Walk,
+  level: { readonly prefix: Uint8Array; readonly indent: string; readonly depth: number },
+): Promise<void> {
+  const { client, delimiter, revision } = walk;
+  const at = revision === null ? {} : { revision };
+  const branches: Branch[] = [];
+  const limit = walk.left + 1;
+  const options = { prefix: level.prefix, delimiter, keysOnly: true, limit, ...at };
+  for await (const page of client.pages(options)) {
+    walk.revision ??= page.revision;
+    branches.push(...page.entries.map(({ key }) => ({ bytes: key, isGroup: false })));
+    branches.push(...page.prefixes.map((bytes) => ({ bytes, isGroup: true })));
+  }
+  branches.sort((a, b) => Buffer.compare(a.bytes, b.bytes));
+  for (const [i, { bytes, isGroup }] of branches.entries()) {
+    if (walk.left === 0) return;
+    walk.left -= 1;
+    const isLast = i === branches.length - 1;
+    // A key can have the name of its directory.
+    const label = show(bytes.subarray(level.prefix.length)) || ".";
+    const start = `${level.indent}${isLast ? "└── " : "├── "}`;
+    const text = `${start}${isGroup ? session.paint("bold", label) : label}`;
+    await session.print(jsonBytes(isGroup ? "prefix" : "key", bytes), text, show(bytes));
+    if (!isGroup || level.depth === 1) continue;
+    const indent = `${level.indent}${isLast ? "    " : "│   "}`;
+    await printLevel(session, walk, { prefix: bytes, indent, depth: level.depth - 1 });
+  }
+}
+
+async function tree(
+  session: Session,
+  [prefix = ""]: readonly string[],
+  flags: TreeFlags,
+): Promise<void> {
+  if (flags.delimiter === "") throw new UsageError("--delimiter is empty");
+  const depth = parseCount(flags.depth, "--depth");
+  const left = parseCount(flags.limit, "--limit");
+  const { revision = null } = atRevision(flags.revision);
+  await session.withClient(async (client) => {
+    const walk: Walk = { client, delimiter: flags.delimiter, revision, left };
+    await printLevel(session, walk, { prefix: Buffer.from(prefix), indent: "", depth });
+    if (walk.left === 0) await session.note(`only ${left} lines are shown; --limit shows more`);
+  });
+}
+
+/** @param after null: the key was deleted, or isn't text */
+export async function printDiff(
+  session: Session,
+  before: string,
+  after: string | null,
+): Promise<void> {
+  const { diffLines, withContext } = await import("../output/line-diff.ts");
+  for (const line of withContext(diffLines(before, after ?? ""))) {
+    // Whoever wrote the value must not command the terminal.
+    const text = escapeControls(line?.text ?? "");
+    if (line === null) await session.printLine(session.paint("dim", "…"));
+    else if (line.type === "same") await session.printLine(`  ${text}`);
+    else if (line.type === "added") await session.printLine(session.paint("green", `+ ${text}`));
+    else await session.printLine(session.paint("red", `- ${text}`));
+  }
+}
+
+async function diff(session: Session, words: readonly string[]): Promise<void> {
+  const [key = "", ...revisions] = words;
+  const [from = 0, to = 0] = revisions.map((text) => parseCount(text, "the revision"));
+  const [before, after] = await session.withClient((client) =>
+    Promise.all([from, to].map((revision) => client.get(key, { revision }))),
+  );
+  if (before == null && after == null) {
+    throw new NotFoundError(`there was no key ${key} at revision ${from} or ${to}`);
+  }
+  const texts = [before, after].map((entry) => (entry == null ? "" : textOf(entry.value)));
+  const [old, now] = texts;
+  if (old == null || now == null) throw new UsageError("the values aren't text");
+  if (session.wantsDocuments) {
+    const { diffLines } = await import("../output/line-diff.ts");
+    await session.printDocument({ key, from, to, changes: diffLines(old, now) });
+  } else {
+    await printDiff(session, old, now);
+  }
+}
+
+export function addInspectCommands(program: Command, streams: CliStreams): void {
+  program
+    .command("count")
+    .description("print how many keys there are")
+    .option("--prefix <prefix>", "keys that start with this")
+    .option("--start <key>", "first key of a range")
+    .option("--end <key>", "end of a range; not counted itself")
+    .option("--revision <n>", "as of this revision")
+    .addHelpText("after", "\nExample:\n  kv count --prefix users/")
+    .action(actionOf(streams, count));
+  program
+    .command("tree [prefix]")
+    .description("show keys like the directories and files of a disk")
+    .option("--depth <n>", "at most n levels", "3")
+    .option("--limit <n>", "at most n lines", "200")
+    .option("--delimiter <text>", "what separates the parts of a key", "/")
+    .option("--revision <n>", "as of this revision")
+    .addHelpText("after", "\nExample:\n  kv tree app/ --depth 1")
+    .action(actionOf(streams, tree));
+  program
+    .command("diff <key> <revision1> <revision2>")
+    .description("show what changed in a value; kv history has its revisions")
+    .addHelpText("after", "\nExample:\n  kv diff app/config.json 17 42")
+    .action(actionOf(streams, diff));
+}

@@ -1,0 +1,377 @@
+/** `kv put get delete list cas batch compact`: everything about keys. */
+
+import type {
+  Entry,
+  KeyRange,
+  ListOptions,
+  RangeToDelete,
+  ReadOptions,
+  SetOptions,
+  TransactionOperationResult,
+  WatchOptions,
+} from "@kvcluster/client";
+import type { Command } from "commander";
+import { ConditionFailedError, NotFoundError, UsageError } from "../exit-codes.ts";
+import { actionOf, jsonBytes, type Session, show } from "../session.ts";
+import { assertNamed, parseCount, parseLeaseId, parseMs } from "../settings.ts";
+import { type CliStreams, readAll } from "../streams.ts";
+import { parseBatchLines, parseBatchWords } from "./batch-input.ts";
+import { parseTransactionJson, parseTransactionWords } from "./transaction-input.ts";
+
+interface ConditionFlags {
+  readonly ifRevision?: string;
+  readonly ifAbsent?: boolean;
+  readonly ifExists?: boolean;
+}
+
+interface ReadFlags {
+  readonly revision?: string;
+  readonly stale?: boolean;
+}
+
+interface RangeFlags {
+  readonly prefix?: string;
+  readonly start?: string;
+  readonly end?: string;
+}
+
+interface DeleteFlags extends RangeFlags {
+  readonly ifRevision?: string;
+  readonly all?: boolean;
+  readonly yes?: boolean;
+}
+
+interface ListFlags extends ReadFlags, RangeFlags {
+  readonly limit?: string;
+  readonly keysOnly?: boolean;
+}
+
+function conditionOf(flags: ConditionFlags): SetOptions {
+  const { ifRevision, ifAbsent, ifExists } = flags;
+  return {
+    ...(ifRevision === undefined ? {} : { ifRevision: parseCount(ifRevision, "--if-revision") }),
+    ...(ifAbsent === undefined ? {} : { ifAbsent }),
+    ...(ifExists === undefined ? {} : { ifExists }),
+  };
+}
+
+interface PutFlags extends ConditionFlags {
+  readonly lease?: string;
+  readonly ttl?: string;
+}
+
+function putOptionsOf({ lease, ttl, ...conditions }: PutFlags): SetOptions {
+  return {
+    ...conditionOf(conditions),
+    ...(lease === undefined ? {} : { lease: parseLeaseId(lease) }),
+    ...(ttl === undefined ? {} : { ttlMs: parseMs(ttl, "--ttl") }),
+  };
+}
+
+function readOptionsOf(flags: ReadFlags): ReadOptions {
+  const { revision, stale } = flags;
+  return {
+    ...(revision === undefined ? {} : { revision: parseCount(revision, "--revision") }),
+    ...(stale === true ? { consistency: "stale" as const } : {}),
+  };
+}
+
+export function rangeOf({ prefix, start, end }: RangeFlags): KeyRange {
+  for (const [name, key] of Object.entries({ prefix, start, end })) assertNamed(`--${name}`, key);
+  return {
+    ...(prefix === undefined ? {} : { prefix }),
+    ...(start === undefined ? {} : { start }),
+    ...(end === undefined ? {} : { end }),
+  };
+}
+
+async function put(
+  session: Session,
+  [key = "", value = ""]: readonly string[],
+  flags: PutFlags,
+): Promise<void> {
+  const bytes = await session.valueOf(value);
+  const response = await session.withClient((client) =>
+    client.set(key, bytes, putOptionsOf(flags)),
+  );
+  const text = `${response.created ? "created" : "updated"} at revision ${response.revision}`;
+  await session.print(response, text);
+}
+
+async function get(
+  session: Session,
+  [key = ""]: readonly string[],
+  flags: ReadFlags,
+): Promise<void> {
+  const entry = await session.withClient((client) => client.get(key, readOptionsOf(flags)));
+  if (entry === null) throw new NotFoundError(`no such key: ${key}`);
+  if (session.format === null || session.format === "value") await session.printBytes(entry.value);
+  else await printEntries(session, [entry], { keysOnly: false });
+}
+
+/** A table on a terminal, and otherwise lines that other programs can split at the tab. */
+export async function printEntries(
+  session: Session,
+  entries: readonly Entry[],
+  { keysOnly }: { readonly keysOnly: boolean },
+): Promise<void> {
+  const format = session.format ?? (session.isTerminal ? "table" : null);
+  if (format === "table") {
+    const head = keysOnly ? ["REVISION", "KEY"] : ["REVISION", "KEY", "VALUE"];
+    const rows = entries.map(({ modRevision, key, value }) => {
+      return [String(modRevision), session.showKey(key), ...(keysOnly ? [] : [show(value)])];
+    });
+    if (rows.length > 0) await session.printTable([head, ...rows]);
+    return;
+  }
+  for (const entry of entries) {
+    const [key, value] = [session.showKey(entry.key), show(entry.value)];
+    const line = keysOnly ? key : `${key}\t${value}`;
+    await session.print(toDocument(entry, keysOnly), line, keysOnly ? key : value);
+  }
+}
+
+export function toDocument(entry: Entry, keysOnly: boolean): Record<string, unknown> {
+  return {
+    ...jsonBytes("key", entry.key),
+    ...(keysOnly ? {} : jsonBytes("value", entry.value)),
+    modRevision: entry.modRevision,
+    createRevision: entry.createRevision,
+    version: entry.version,
+  };
+}
+
+/** null when no range was asked for. @throws UsageError when it isn't named completely */
+function rangeToDelete(flags: DeleteFlags): RangeToDelete | null {
+  const { prefix, start, end } = rangeOf(flags);
+  const forms: RangeToDelete[] = [];
+  if (flags.all === true) forms.push({ all: true });
+  if (prefix !== undefined) forms.push({ prefix });
+  if (start !== undefined && end !== undefined) forms.push({ start, end });
+  else if (start !== undefined || end !== undefined) {
+    throw new UsageError("--start and --end belong together; a range delete has no open end");
+  }
+  if (forms.length > 1)
+    throw new UsageError("--prefix, --start/--end and --all exclude each other");
+  return forms[0] ?? null;
+}
+
+function describe(range: RangeToDelete): string {
+  if ("all" in range) return "every key";
+  if ("prefix" in range) return `every key that starts with ${JSON.stringify(range.prefix)}`;
+  return `every key from ${JSON.stringify(range.start)} to before ${JSON.stringify(range.end)}`;
+}
+
+async function deleteKeys(
+  session: Session,
+  [key]: readonly string[],
+  flags: DeleteFlags,
+): Promise<void> {
+  const range = rangeToDelete(flags);
+  if ((range === null) === (key === undefined)) {
+    throw new UsageError("give either a key, or --prefix, or --start and --end, or --all");
+  }
+  const { ifRevision } = conditionOf(flags.ifRevision === undefined ? {} : flags);
+  if (range !== null && ifRevision !== undefined) {
+    throw new UsageError("--if-revision is for a single key");
+  }
+  if (range !== null && flags.yes !== true) {
+    await session.confirm(`Delete ${describe(range)} of ${session.clusterName}?`);
+  }
+  const response = await session.withClient((client) =>
+    range !== null
+      ? client.deleteRange(range)
+      : client.delete(key ?? "", ifRevision === undefined ? {} : { ifRevision }),
+  );
+  const text = `deleted ${response.deleted} at revision ${response.revision}`;
+  if (response.deleted > 0 || session.wantsDocuments) await session.print(response, text);
+  if (response.deleted === 0) throw new NotFoundError("no such key, so nothing was deleted");
+}
+
+/** On a terminal, a list without a limit ends here. People rarely read more. */
+const TERMINAL_KEYS_MAX = 1_000;
+
+async function list(session: Session, _words: readonly string[], flags: ListFlags): Promise<void> {
+  const keysOnly = flags.keysOnly === true;
+  const given = flags.limit === undefined ? null : parseCount(flags.limit, "--limit");
+  const limit = given ?? (session.isTerminal ? TERMINAL_KEYS_MAX : null);
+  const options: ListOptions = {
+    ...rangeOf(flags),
+    ...readOptionsOf(flags),
+    keysOnly,
+    ...(limit === null ? {} : { limit }),
+  };
+  await session.withClient(async (client) => {
+    let hasMore = false;
+    for await (const page of client.pages(options)) {
+      await printEntries(session, page.entries, { keysOnly });
+      hasMore = page.continue !== null;
+    }
+    if (!hasMore || session.wantsDocuments) return;
+    await session.note(`there are more than ${limit} keys; --limit shows more of them`);
+  });
+}
+
+async function compareAndSet(
+  session: Session,
+  [key = "", expected = "", value = ""]: readonly string[],
+): Promise<void> {
+  const revision = expected === "absent" ? null : parseCount(expected, "the expected revision");
+  const bytes = await session.valueOf(value);
+  const result = await session.withClient((client) =>
+    client.compareAndSet(key, revision, { value: bytes }),
+  );
+  if (result.type === "set") {
+    await session.print(result, `set at revision ${result.revision}`);
+    return;
+  }
+  const now = result.revision === 0 ? "absent" : `at revision ${result.revision}`;
+  throw new ConditionFailedError(`${key} is ${now}, expected ${expected}; nothing was changed`);
+}
+
+async function batch(session: Session, words: readonly string[]): Promise<void> {
+  const isStdin = words.length === 1 && words[0] === "-";
+  const items = isStdin
+    ? parseBatchLines(await readAll(session.streams.stdin))
+    : parseBatchWords(words, session.currentPrefix);
+  if (items.length === 0) throw new UsageError("a batch needs at least one operation");
+  const response = await session.withClient((client) => client.batch(items));
+  const text = `${response.puts} put, ${response.deletes} deleted at revision ${response.revision}`;
+  await session.print(response, text);
+}
+
+function toResultDocument(result: TransactionOperationResult): object {
+  switch (result.type) {
+    case "put":
+      return { type: result.type };
+    case "delete":
+      return { type: result.type, deleted: result.deleted };
+    case "get":
+      return { type: result.type, entries: result.entries.map((one) => toDocument(one, false)) };
+    case "txn":
+      return { ...result, results: result.results.map(toResultDocument) };
+  }
+}
+
+async function transact(session: Session, words: readonly string[]): Promise<void> {
+  const isStdin = words.length === 1 && words[0] === "-";
+  const transaction = isStdin
+    ? parseTransactionJson(await readAll(session.streams.stdin))
+    : parseTransactionWords(words, session.currentPrefix);
+  const { revision, succeeded, results } = await session.withClient((client) =>
+    client.txn(transaction),
+  );
+  const found = results.flatMap((result) => (result.type === "get" ? result.entries : []));
+  const values = found.map(({ value }) => show(value)).join("\n");
+  const lines = found.map(({ key, value }) => `${session.showKey(key)}\t${show(value)}`);
+  const document = { revision, succeeded, results: results.map(toResultDocument) };
+  await session.print(document, [...lines, `at revision ${revision}`].join("\n"), values);
+  if (!succeeded) throw new ConditionFailedError("a condition of the transaction did not hold");
+}
+
+async function compact(session: Session, [revision = ""]: readonly string[]): Promise<void> {
+  const wanted = parseCount(revision, "the revision");
+  const response = await session.withClient((client) => client.compact(wanted));
+  await session.print(response, `history before revision ${response.compactRevision} is forgotten`);
+}
+
+function addWrites(program: Command, streams: CliStreams): void {
+  program
+    .command("put <key> <value>")
+    .alias("set")
+    .description('write a value; "-" reads it from standard input, @FILE from a file')
+    .option("--if-revision <n>", "only if the key's revision is n")
+    .option("--if-absent", "only if the key does not exist")
+    .option("--if-exists", "only if the key exists")
+    .option("--lease <id>", 'delete the key with this lease; "kept": with the one that it has')
+    .option("--ttl <time>", "delete the key after this time")
+    .action(actionOf(streams, put));
+  program
+    .command("delete [key]")
+    .description("delete a key, or every key of --prefix, --start/--end or --all")
+    .option("--prefix <prefix>", "every key that starts with this")
+    .option("--start <key>", "first key of a range")
+    .option("--end <key>", "end of a range; not deleted itself")
+    .option("--all", "every key of the store")
+    .option("--yes", "delete a range without asking on a terminal")
+    .option("--if-revision <n>", "only if the key's revision is n")
+    .action(actionOf(streams, deleteKeys));
+  program
+    .command("cas <key> <expected> <value>")
+    .description("write only if the revision is as expected; absent: only if the key doesn't exist")
+    .action(actionOf(streams, compareAndSet));
+  program
+    .command("batch <operations...>")
+    .description('all or nothing: put KEY VALUE delete KEY …; "-" reads JSON lines')
+    .action(actionOf(streams, batch));
+  program
+    .command("txn <words...>")
+    .description('if CONDITIONS do OPERATIONS else OPERATIONS, in one revision; "-" reads JSON')
+    .action(actionOf(streams, transact));
+  program
+    .command("compact <revision>")
+    .description("delete the history before a revision")
+    .action(actionOf(streams, compact));
+}
+
+function addReads(program: Command, streams: CliStreams): void {
+  program
+    .command("get <key>")
+    .description("print a value, byte for byte; --json shows its revisions too")
+    .option("--revision <n>", "as of this revision")
+    .option("--stale", "without asking the leader; the data may be outdated")
+    .action(actionOf(streams, get));
+  program
+    .command("list")
+    .description("print keys and values in key order, all of one revision")
+    .option("--prefix <prefix>", "keys that start with this")
+    .option("--start <key>", "first key of a range")
+    .option("--end <key>", "end of a range; not listed itself")
+    .option("--limit <n>", "at most n keys")
+    .option("--keys-only", "without the values")
+    .option("--revision <n>", "as of this revision")
+    .option("--stale", "without asking the leader; the data may be outdated")
+    .action(actionOf(streams, list));
+  program
+    .command("watch [key]")
+    .description("print changes as they happen: revision, put or delete, key, value")
+    .option("--prefix <prefix>", "keys that start with this")
+    .option("--start <key>", "first key of a range")
+    .option("--end <key>", "end of a range; not watched itself")
+    .option("--revision <n>", "start at this revision instead of the next one")
+    .option("--previous", "with --json: also the value before the change")
+    .action(actionOf(streams, watch));
+}
+
+interface WatchFlags extends RangeFlags {
+  readonly revision?: string;
+  readonly previous?: boolean;
+}
+
+async function watch(session: Session, [key]: readonly string[], flags: WatchFlags): Promise<void> {
+  const options: WatchOptions = {
+    ...rangeOf(flags),
+    ...(key === undefined ? {} : { key }),
+    ...(flags.revision === undefined ? {} : { revision: parseCount(flags.revision, "--revision") }),
+    previous: flags.previous === true,
+  };
+  await session.withClient(async (client) => {
+    for await (const { revision, changes } of client.watch(options)) {
+      for (const { type, key, entry, previous } of changes) {
+        const before = previous === null ? {} : { previous: toDocument(previous, false) };
+        const now = entry === null ? jsonBytes("key", key) : toDocument(entry, false);
+        const value = entry === null ? "" : `\t${show(entry.value)}`;
+        await session.print(
+          { revision, type, ...now, ...before },
+          `${revision}\t${type}\t${session.showKey(key)}${value}`,
+          value.slice(1),
+        );
+      }
+    }
+  });
+}
+
+export function addKeyCommands(program: Command, streams: CliStreams): void {
+  addWrites(program, streams);
+  addReads(program, streams);
+}

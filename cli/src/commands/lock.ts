@@ -1,0 +1,180 @@
+/** `kv lock` and `kv elect`: run a command that must not run twice at a time. */
+import { hostname } from "node:os";
+import type { ElectionOptions, Entry, KVStoreClient, Lock } from "@kvcluster/client";
+import { pause } from "@kvcluster/client/internal";
+import type { Command } from "commander";
+import { CommandFailedError, UsageError } from "../exit-codes.ts";
+import { actionOf, jsonBytes, type Session, show } from "../session.ts";
+import { parseMs } from "../settings.ts";
+import type { CliStreams } from "../streams.ts";
+
+interface LockFlags {
+  readonly ttl: string;
+}
+
+interface ElectFlags extends LockFlags {
+  readonly value: string;
+  readonly observe?: boolean;
+}
+
+/** After a signal has ended the command, the processes that it started have this long to end. */
+const CLEANUP_MS = 10_000;
+
+const EXPLAIN_AFTER_MS = 2_000;
+
+const STOP_SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP", "SIGQUIT"] as const;
+
+/**
+ * Runs a task that gets the signals which ask this process to end. They don't end it before the
+ * task has cleaned up, however often they come.
+ */
+export async function withStops(task: (stops: Stops) => Promise<void>): Promise<void> {
+  const stops: Stops = { isAsked: new AbortController(), pass: () => undefined };
+  const stop = (signal: NodeJS.Signals): void => {
+    stops.isAsked.abort(new Error(`stopped by ${signal}`));
+    stops.pass(signal);
+  };
+  for (const signal of STOP_SIGNALS) process.on(signal, stop);
+  try {
+    await task(stops);
+  } finally {
+    for (const signal of STOP_SIGNALS) process.off(signal, stop);
+  }
+}
+
+export interface Stops {
+  /** Fires with the first signal. */
+  readonly isAsked: AbortController;
+  /** Called with each signal. */
+  pass: (signal: NodeJS.Signals) => void;
+}
+
+/** @throws CommandFailedError with the command's own exit code */
+async function runWith(
+  lock: Lock,
+  command: readonly string[],
+  { env, stops }: { readonly env: Readonly<NodeJS.ProcessEnv>; readonly stops: Stops },
+): Promise<void> {
+  const [program] = command;
+  // Loaded here, so that other commands start without it.
+  const { Job } = await import("./job.ts");
+  // A signal may have come in the last moment of the wait.
+  stops.isAsked.signal.throwIfAborted();
+  lock.signal.throwIfAborted();
+  using job = new Job(command, { ...env, KV_LOCK_TOKEN: String(lock.token) });
+  stops.pass = (signal) => job.forward(signal);
+  // The next holder may begin at any moment, so the command gets no time to end by itself.
+  const kill = (): void => job.kill();
+  lock.signal.addEventListener("abort", kill, { once: true });
+  try {
+    const [code, signal] = await job.exit;
+    if (lock.signal.aborted || stops.isAsked.signal.aborted) await job.drain(CLEANUP_MS);
+    if (lock.signal.aborted) throw new Error(`the lock was lost, and ${program} was stopped`);
+    if (code !== 0) throw new CommandFailedError(`${program} ended with ${code ?? signal}`, code);
+  } finally {
+    lock.signal.removeEventListener("abort", kill);
+  }
+}
+
+type Take = (client: KVStoreClient, options: ElectionOptions) => Promise<Lock>;
+
+/** Says which key holds a lock, once the wait for it has become noticeable. */
+async function explainWait(
+  session: Session,
+  client: KVStoreClient,
+  { name, signal }: { readonly name: string; readonly signal: AbortSignal },
+): Promise<void> {
+  await pause(EXPLAIN_AFTER_MS, signal);
+  signal.throwIfAborted();
+  let holder: Entry | null = null;
+  let keys = 0;
+  for await (const entry of client.list({ prefix: `${name}/`, keysOnly: true, signal })) {
+    if (holder === null || entry.createRevision < holder.createRevision) holder = entry;
+    keys += 1;
+  }
+  if (holder === null || keys === 1) return;
+  const lease =
+    holder.lease === null
+      ? `which has no lease and won't expire; every key under ${name}/ counts as a holder`
+      : `lease ${holder.lease}`;
+  await session.note(`waiting for ${show(holder.key)}, ${lease}`);
+}
+
+async function takeAndRun(
+  session: Session,
+  [name = "", ...command]: readonly string[],
+  { ttl, take }: LockFlags & { readonly take: Take },
+): Promise<void> {
+  if (command.length === 0) throw new UsageError("the command is missing (NAME -- COMMAND …)");
+  const ttlMs = parseMs(ttl, "--ttl");
+  await withStops(async (stops) => {
+    await session.withClient(async (client) => {
+      const waited = new AbortController();
+      // Only a hint: the wait itself reports what goes wrong.
+      explainWait(session, client, { name, signal: waited.signal }).catch(() => undefined);
+      const taking = take(client, { ttlMs, signal: stops.isAsked.signal });
+      await using lock = await taking.finally(() => waited.abort());
+      await runWith(lock, command, { env: session.streams.env, stops });
+    });
+  });
+}
+
+async function lockAndRun(
+  session: Session,
+  [name = "", ...command]: readonly string[],
+  { ttl }: LockFlags,
+): Promise<void> {
+  const take: Take = (client, options) => client.lock(name, options);
+  await takeAndRun(session, [name, ...command], { ttl, take });
+}
+
+async function electAndRun(
+  session: Session,
+  [name = "", ...command]: readonly string[],
+  { ttl, value, observe = false }: ElectFlags,
+): Promise<void> {
+  if (observe) return await showLeaders(session, name);
+  const take: Take = (client, options) => client.elect(name, { ...options, value });
+  await takeAndRun(session, [name, ...command], { ttl, take });
+}
+
+async function showLeaders(session: Session, name: string): Promise<void> {
+  await session.withClient(async (client) => {
+    for await (const leader of client.leaders(name)) {
+      const token = leader?.createRevision ?? null;
+      const value = leader === null ? {} : jsonBytes("value", leader.value);
+      const text = leader === null ? "no leader" : `${show(leader.value)} (token ${token})`;
+      await session.print({ token, ...value }, text);
+    }
+  });
+}
+
+/**
+ * Without `--`, `kv` takes options that are meant for the command: `kubectl delete pod a -n test`
+ * would delete one elsewhere.
+ * @param args as they were given
+ */
+export function assertSeparated(command: Command, args: readonly string[]): void {
+  const [name = "", program] = command.args;
+  const runsCommand = command.name() === "lock" || command.name() === "elect";
+  if (!runsCommand || program === undefined || args.includes("--")) return;
+  const at = args.indexOf(program, args.indexOf(name) + 1);
+  if (!args.slice(at + 1).some((arg) => /^-./.test(arg))) return;
+  throw new UsageError(`put -- before the command: ${name} -- ${program} …`);
+}
+
+export function addLockCommands(program: Command, streams: CliStreams): void {
+  const ttl = ["--ttl <time>", "how long it's held if this process is killed", "10000"] as const;
+  program
+    .command("lock <name> <command...>")
+    .description("run a command while no other holder of the lock does: kv lock NAME -- COMMAND …")
+    .option(...ttl)
+    .action(actionOf(streams, lockAndRun));
+  program
+    .command("elect <name> [command...]")
+    .description("run a command while this process leads: kv elect NAME -- COMMAND …")
+    .option(...ttl)
+    .option("--value <text>", "value that others see while this process leads", hostname())
+    .option("--observe", "show who leads, and each new leader, instead of running a command")
+    .action(actionOf(streams, electAndRun));
+}

@@ -1,0 +1,145 @@
+/** `kv snapshot`: backups, from the cluster to a file and back. `kv wrap-keys`: their keys. */
+import { type ChildProcess, execFile } from "node:child_process";
+import { randomBytes } from "node:crypto";
+import { createWriteStream } from "node:fs";
+import { open, rename, rm } from "node:fs/promises";
+import { dirname } from "node:path";
+import type { Writable } from "node:stream";
+import { pipeline } from "node:stream/promises";
+import { promisify } from "node:util";
+import type { Command } from "commander";
+import { UsageError } from "../exit-codes.ts";
+import { snapshotToolCommand } from "../installed.ts";
+import { actionOf, type Session } from "../session.ts";
+import { assertNamed } from "../settings.ts";
+import type { CliStreams } from "../streams.ts";
+
+interface SaveFlags {
+  readonly stale?: boolean;
+}
+
+/** Written beside, made durable, then renamed: a file of that name is always a whole backup. */
+export async function saveSnapshot(
+  session: Session,
+  [path = ""]: readonly string[],
+  flags: SaveFlags,
+): Promise<void> {
+  assertNamed("the file", path);
+  const options = flags.stale === true ? { consistency: "stale" as const } : {};
+  if (path === "-") {
+    await session.withClient(async (client) => {
+      const { body } = await client.snapshot(options);
+      await pipeline(body, session.streams.stdout, { end: false });
+    });
+    return;
+  }
+  // A name of its own, because another save to the same path may be running.
+  const partial = `${path}.partial-${randomBytes(6).toString("hex")}`;
+  const file = { flags: "wx", mode: 0o600, flush: true };
+  const { snapshot, size } = await session
+    .withClient(async (client) => {
+      const stream = await client.snapshot(options);
+      const output = createWriteStream(partial, file);
+      await pipeline(stream.body, output);
+      await rename(partial, path);
+      return { snapshot: stream, size: output.bytesWritten };
+    })
+    .finally(() => rm(partial, { force: true }));
+  const directory = await open(dirname(path), "r");
+  await directory.sync().finally(() => directory.close());
+  const { index, term, revision, clusterId, node } = snapshot;
+  const document = { path, bytes: size, index, term, revision, clusterId, node };
+  await session.print(document, `${path}: ${size} bytes, revision ${revision}, from ${node}`);
+}
+
+const USAGE_EXIT_CODE = 2;
+
+function inputOf({ stdin }: ChildProcess): Writable {
+  if (stdin === null) throw new TypeError("execFile always creates a pipe for standard input");
+  return stdin;
+}
+
+/** Runs the node's program. @returns the document that it prints */
+async function askTool(
+  session: Session,
+  words: readonly string[],
+  command: "inspect" | "verify" | "salvage" | "restore" | "wrap",
+): Promise<unknown> {
+  assertNamed("the file", words[0]);
+  const given = [...snapshotToolCommand(), command, ...words];
+  const run = promisify(execFile)(process.execPath, given, { env: session.streams.env });
+  // The tool may end before it has read everything, and then its own error is the one to report.
+  if (words.includes("-")) pipeline(session.streams.stdin, inputOf(run.child)).catch(() => {});
+  const { stdout } = await run.catch((error: unknown) => {
+    const [code, stderr] = ["code", "stderr"].map((name) => Reflect.get(Object(error), name));
+    const message = String(stderr ?? "").trim() || String(error);
+    throw code === USAGE_EXIT_CODE ? new UsageError(message) : new Error(message);
+  });
+  return JSON.parse(stdout);
+}
+
+async function useTool(...asked: Parameters<typeof askTool>): Promise<void> {
+  const [session] = asked;
+  const document = await askTool(...asked);
+  if (session.wantsDocuments) return await session.printDocument(document);
+  await session.printFields(fieldsOf(document));
+}
+
+/** The rows of a document. Nested fields get dotted names. */
+function fieldsOf(document: unknown, prefix = ""): readonly (readonly string[])[] {
+  return Object.entries(Object(document)).flatMap(([name, value]) => {
+    if (Array.isArray(value)) return [[prefix + name, value.join(", ")]];
+    if (typeof value === "object") return fieldsOf(value, `${prefix}${name}.`);
+    return [[prefix + name, String(value)]];
+  });
+}
+
+function salvage(
+  session: Session,
+  words: readonly string[],
+  flags: { readonly dryRun?: boolean },
+): Promise<void> {
+  return useTool(session, flags.dryRun === true ? [...words, "--dry-run"] : words, "salvage");
+}
+
+/** Not as a table for people: it's meant for a file. */
+async function wrapKeys(
+  session: Session,
+  [ring = ""]: readonly string[],
+  flags: { readonly keyService: string },
+): Promise<void> {
+  assertNamed("--key-service", flags.keyService);
+  const words = [ring, "--key-service", flags.keyService];
+  await session.printDocument(await askTool(session, words, "wrap"));
+}
+
+export function addSnapshotCommands(program: Command, streams: CliStreams): void {
+  const group = program.command("snapshot").description("backups");
+  group
+    .command("save <file>")
+    .description('write a consistent copy of the whole store to a file; "-": standard output')
+    .option("--stale", "without a leader, from the most advanced member; may lack writes")
+    .action(actionOf(streams, saveSnapshot));
+  const tools = [
+    ["inspect", 'check a backup and show what it contains; "-": standard input'],
+    ["verify", "check a backup and decrypt every value (--key-ring FILE)"],
+    ["restore", "make a blank node the first member of a new cluster (--config NODE.yaml)"],
+  ] as const;
+  for (const [name, description] of tools) {
+    group
+      .command(`${name} <file> [settings...]`)
+      .description(description)
+      .allowUnknownOption()
+      .action(actionOf(streams, (session, words) => useTool(session, words, name)));
+  }
+  group
+    .command("salvage <data-dir> [file]")
+    .description("write a backup of a stopped member, with every entry in its log applied")
+    .option("--dry-run", "only report what the directory contains")
+    .action(actionOf(streams, salvage));
+  program
+    .command("wrap-keys <ring>")
+    .description("encrypt the keys of a key ring with a key service, and print the new key ring")
+    .requiredOption("--key-service <socket>", "Unix socket of a Kubernetes KMS v2 plugin")
+    .action(actionOf(streams, wrapKeys));
+}

@@ -1,0 +1,97 @@
+/** `kv top`: the members and how fast the store changes, again and again until Ctrl-C. */
+
+import { pause } from "@kvcluster/client/internal";
+import type { ClusterStatus, NodeStatus } from "@kvcluster/protocol";
+import type { Command } from "commander";
+import { actionOf, type Session } from "../session.ts";
+import { parseCount, parseDuration } from "../settings.ts";
+import type { CliStreams } from "../streams.ts";
+import { withStops } from "./lock.ts";
+
+export interface Sample {
+  readonly atMs: number;
+  /** How long the two questions took, one after the other. */
+  readonly latencyMs: number;
+  readonly cluster: ClusterStatus;
+  readonly node: NodeStatus;
+}
+
+const CLEAR = "\u001b[H\u001b[J";
+
+/** Each write makes one revision. Pure. */
+export function rateOf(before: Sample | null, now: Sample): string {
+  if (before === null || now.atMs <= before.atMs) return "-";
+  const revisions = now.cluster.node.revision - before.cluster.node.revision;
+  // Behind a balancer, the next response may come from a node that is a moment behind.
+  return String(Math.max(0, Math.round((revisions * 1_000) / (now.atMs - before.atMs))));
+}
+
+async function ask(session: Session): Promise<Sample> {
+  return await session.withClient(async (client) => {
+    const startedMs = performance.now();
+    const cluster = await client.cluster();
+    const node = await client.status();
+    const atMs = performance.now();
+    return { atMs, latencyMs: atMs - startedMs, cluster, node };
+  });
+}
+
+async function print(session: Session, before: Sample | null, now: Sample): Promise<void> {
+  const { cluster, node, latencyMs } = now;
+  const writes = rateOf(before, now);
+  const { keys, stateBytes } = node;
+  const { revision, commitIndex, term } = cluster.node;
+  const leader = cluster.leader?.name ?? null;
+  if (session.wantsDocuments) {
+    const members = cluster.members.map(({ name, role, healthy }) => ({ name, role, healthy }));
+    const writesPerSecond = writes === "-" ? null : Number(writes);
+    const stats = { leader, term, revision, keys, stateBytes, writesPerSecond, members };
+    return await session.printDocument(stats);
+  }
+  if (session.isTerminal) await session.printText(CLEAR);
+  await session.printFields([
+    ["leader", leader ?? session.paint("red", "none"), "term", String(term)],
+    ["writes/s", writes, "revision", String(revision)],
+    ["keys", String(keys), "bytes", String(stateBytes)],
+    ["response", `${Math.round(latencyMs)} ms`, "time", new Date().toLocaleTimeString("en-GB")],
+  ]);
+  await session.printLine("");
+  const rows = cluster.members.map(({ name, role, healthy, matchIndex }) => [
+    name,
+    name === leader ? "leader" : role,
+    healthy === undefined ? "?" : healthy ? "yes" : session.paint("red", "NO"),
+    matchIndex === undefined ? "?" : String(Math.max(0, commitIndex - matchIndex)),
+  ]);
+  await session.printTable([["NAME", "ROLE", "HEALTHY", "BEHIND"], ...rows]);
+}
+
+interface TopFlags {
+  readonly interval: string;
+  readonly count?: string;
+}
+
+async function top(session: Session, _words: readonly string[], flags: TopFlags): Promise<void> {
+  const intervalMs = parseDuration(flags.interval, "--interval") * 1_000;
+  const { count } = flags;
+  const rounds = count === undefined ? Number.POSITIVE_INFINITY : parseCount(count, "--count");
+  await withStops(async ({ isAsked: { signal } }) => {
+    let before: Sample | null = null;
+    for (let round = 1; !signal.aborted; round += 1) {
+      const now = await ask(session);
+      await print(session, before, now);
+      if (round >= rounds) return;
+      before = now;
+      await pause(intervalMs, signal);
+    }
+  });
+}
+
+export function addTopCommand(program: Command, streams: CliStreams): void {
+  program
+    .command("top")
+    .description("show the members and how fast the store changes, until Ctrl-C")
+    .option("--interval <time>", "time between updates: 2s, 1m", "2s")
+    .option("--count <n>", "stop after n updates")
+    .addHelpText("after", "\nExample:\n  kv top --interval 10s")
+    .action(actionOf(streams, top));
+}

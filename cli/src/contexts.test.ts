@@ -1,0 +1,80 @@
+import assert from "node:assert/strict";
+import { chmodSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import { reject, startBackend } from "../../client/testing/http/backend.ts";
+import { kv, makeDirectory } from "../testing/cli.ts";
+import { exitCodes } from "./exit-codes.ts";
+
+const notFound = reject("KEY_NOT_FOUND", { status: 404, retryable: false });
+
+/** A node that notes the tokens it gets, and a home whose contexts name it. */
+async function makeWorld() {
+  const seen: string[] = [];
+  const node = await startBackend("a");
+  node.behaviour = (request, response, body) => {
+    seen.push(String(request.headers.authorization));
+    notFound(request, response, body);
+  };
+  const home = makeDirectory();
+  for (const name of ["prod", "other"]) writeFileSync(join(home, name), `token-of-${name}`);
+  const run = (line: string, env: NodeJS.ProcessEnv = {}) =>
+    kv(line.split(" "), { env: { HOME: home, ...env } });
+  const flags = `--endpoints ${node.url} --token-file ${join(home, "prod")}`;
+  assert.equal((await run(`context add prod ${flags}`)).code, exitCodes.ok);
+  return { seen, node, home, run, path: join(home, ".config/kvcluster/config.json") };
+}
+
+test("a context stands for endpoints and credentials, and holds no token", async () => {
+  const { seen, home, run, path } = await makeWorld();
+  await run("context use prod");
+  await run("get k");
+  await run("get k --context prod", { KV_ENDPOINTS: "http://127.0.0.1:1", KV_TOKEN: "shell" });
+  assert.deepEqual(seen, ["Bearer token-of-prod", "Bearer token-of-prod"]);
+  assert.equal(statSync(path).mode & 0o777, 0o600);
+  const texts = [readFileSync(path, "utf8"), (await run("context show")).out];
+  for (const text of texts) {
+    assert.match(text, /prod/);
+    assert.doesNotMatch(text, /token-of-prod/);
+  }
+  assert.match((await run("context list")).out, /\* +prod/);
+  // Set, but empty: not a file of the directory that somebody is in.
+  assert.match((await run("context list", { XDG_CONFIG_HOME: "" })).out, /\* +prod/);
+  assert.equal((await run("context remove prod")).code, exitCodes.ok);
+  assert.match((await run("context list")).out, /\* +local/);
+  assert.match(
+    (await run("get k --context prod")).err,
+    /no such context: prod \(there are local\)/,
+  );
+  assert.equal(readFileSync(join(home, "prod"), "utf8"), "token-of-prod");
+});
+
+test("flags win over the environment, and that over the context", async () => {
+  const { seen, node, home, run } = await makeWorld();
+  await run("context use prod");
+  const other = join(home, "other");
+  await run(`get k --token-file ${other}`, { KV_TOKEN: "shell" });
+  await run("get k", { KV_TOKEN: "shell" });
+  await run("get k", { KV_CONTEXT: "prod" });
+  assert.deepEqual(seen.splice(0), [
+    "Bearer token-of-other",
+    "Bearer shell",
+    "Bearer token-of-prod",
+  ]);
+  // Other endpoints don't get the token of the context.
+  await run(`get k --endpoints ${node.url}`);
+  await run("get k", { KV_ENDPOINTS: node.url });
+  assert.deepEqual(seen, ["undefined", "undefined"]);
+});
+
+test("contexts that others can write are rejected", async () => {
+  const { seen, run, path } = await makeWorld();
+  await run("context use prod");
+  chmodSync(path, 0o620);
+  const { code, err } = await run("get k");
+  assert.deepEqual([code, /others can write it/.test(err)], [exitCodes.usage, true]);
+  chmodSync(path, 0o600);
+  writeFileSync(path, "{");
+  assert.match((await run("get k")).err, /isn't a configuration of kv/);
+  assert.deepEqual(seen, []);
+});

@@ -1,0 +1,120 @@
+/**
+ * Runs `kubectl`, which `kubectl kv` was started by: it knows every way to sign in that a
+ * kubeconfig can name. No secret is in its arguments.
+ */
+import { type ChildProcess, execFile, spawn } from "node:child_process";
+import { promisify } from "node:util";
+import { KVClientError } from "@kvcluster/client/internal";
+import { NotFoundError, UsageError } from "../exit-codes.ts";
+import type { CliStreams } from "../streams.ts";
+
+/** Flags that are kubectl's own, passed on as they are. */
+export interface KubeFlags {
+  readonly namespace?: string;
+  readonly context?: string;
+  readonly kubeconfig?: string;
+  readonly as?: string;
+}
+
+const REQUEST_SECONDS_MAX = 30;
+/** With the time that a browser may take to sign somebody in. */
+const RUN_MS_MAX = 300_000;
+/** Usually it has a response by then. */
+const SILENT_MS = 3_000;
+/** What an ended process has said is read by then. */
+const LAST_WORDS_MS = 1_000;
+const OUTPUT_BYTES_MAX = 268_435_456;
+
+export class Kubectl {
+  readonly #args: readonly string[];
+  readonly #streams: CliStreams;
+
+  constructor(flags: KubeFlags, streams: CliStreams) {
+    const { namespace, context, kubeconfig, as } = flags;
+    const given = Object.entries({ namespace, context, kubeconfig, as });
+    const empty = given.find(([, value]) => value === "");
+    if (empty !== undefined) throw new UsageError(`--${empty[0]} is empty (an unset variable?)`);
+    this.#args = given.flatMap(([name, value]) =>
+      value === undefined ? [] : `--${name}=${value}`,
+    );
+    this.#streams = streams;
+  }
+
+  /** @returns what it prints @throws with what it says */
+  async run(...args: readonly string[]): Promise<string> {
+    return await this.#run(args, null);
+  }
+
+  /** @returns the object as the API server has stored it */
+  async create(object: object): Promise<unknown> {
+    const args = ["create", "--filename=-", "--output=json"];
+    return JSON.parse(await this.#run(args, JSON.stringify(object)));
+  }
+
+  async #run(args: readonly string[], input: string | null): Promise<string> {
+    const all = [...this.#args, `--request-timeout=${REQUEST_SECONDS_MAX}s`, ...args];
+    const { env } = this.#streams;
+    const options = { env, timeout: RUN_MS_MAX, maxBuffer: OUTPUT_BYTES_MAX };
+    const running = promisify(execFile)("kubectl", all, options);
+    const { child } = running;
+    // If it exits without reading, its exit status says why.
+    if (input !== null) child.stdin?.on("error", () => {}).end(input);
+    // A browser that was started to sign in has its standard error for as long as it runs.
+    const letGo = (): void => void child.stderr?.destroy();
+    child.once("exit", () => setTimeout(letGo, LAST_WORDS_MS).unref());
+    const stopShowing = this.#showWhatTakesLong(child);
+    try {
+      return (await running).stdout;
+    } catch (error) {
+      throw toError(String(Object(error).stderr ?? "").trim() || String(error), error);
+    } finally {
+      stopShowing();
+    }
+  }
+
+  /** It may wait for somebody who has to sign in, and says where. */
+  #showWhatTakesLong({ stderr }: ChildProcess): () => void {
+    const { stderr: terminal } = this.#streams;
+    if (terminal.isTTY !== true) return () => {};
+    let said = "";
+    let isShown = false;
+    stderr?.on("data", (text: string) => {
+      if (isShown) terminal.write(text);
+      else said += text;
+    });
+    const timer = setTimeout(() => {
+      isShown = true;
+      terminal.write(said);
+    }, SILENT_MS);
+    return () => clearTimeout(timer);
+  }
+
+  async get(...args: readonly string[]): Promise<unknown> {
+    return JSON.parse(await this.run("get", ...args, "--output=json"));
+  }
+
+  /** In a process group of its own: Ctrl-C is for `kv`, which may need it to clean up. */
+  start(...args: readonly string[]): ChildProcess {
+    return spawn("kubectl", [...this.#args, ...args], {
+      env: this.#streams.env,
+      stdio: ["ignore", "pipe", "pipe"],
+      detached: true,
+    });
+  }
+}
+
+const AWAY =
+  /Unable to connect|connection to the server|i\/o timeout|\((ServiceUnavailable|\w*Timeout)\)/;
+
+/** In the words of kubectl, with an exit code of `kv`. */
+export function toError(message: string, cause?: unknown): Error {
+  if (Object(cause).code === "ENOENT") return new Error("kubectl isn't in PATH", { cause });
+  if (message.includes("(NotFound)")) return new NotFoundError(message, { cause });
+  if (/\((Forbidden|Unauthorized)\)|must be logged in/.test(message)) {
+    return new KVClientError("FORBIDDEN", { message, cause });
+  }
+  if (AWAY.test(message)) {
+    return new KVClientError("UNREACHABLE", { message, cause, retryable: true });
+  }
+  return new Error(message, { cause });
+}

@@ -1,0 +1,107 @@
+/**
+ * `kubectl kv`: the commands of `kv` for a KVCluster by its name. The first argument of each
+ * command is this name; the rest is the same code.
+ */
+import { Command } from "commander";
+import { saveSnapshot } from "../commands/snapshot.ts";
+import { EXIT_CODES_HELP } from "../exit-codes.ts";
+import { CLUSTER_ARGUMENT, groupCommands } from "../overview.ts";
+import { addStoreCommands, runProgram, withOutput } from "../program.ts";
+import { actionOf } from "../session.ts";
+import type { CliStreams } from "../streams.ts";
+import { addConsoleCommand } from "./console-command.ts";
+import { PodForwards } from "./pod-forwards.ts";
+import { type PluginFlags, reachCluster } from "./reach.ts";
+import { addRecoverCommand } from "./recover-command.ts";
+import { addRestartCommand } from "./restart-command.ts";
+import { addSupportBundleCommand } from "./support-bundle-command.ts";
+
+const EXAMPLES = `
+Examples:
+  kubectl kv status store               members, leader and stats of "store"
+  kubectl kv put store greeting hello   write a value
+  kubectl kv get store greeting -n shop
+  kubectl kv list store --prefix users/
+  kubectl kv console store              the web console, signed in
+  kubectl kv restart store              one pod after the other, the leader last
+  kubectl kv backup store store.kvsnap
+  kubectl kv recover store              after a majority of the volumes is lost
+  kubectl kv support-bundle store       what others need to help, no secrets
+
+The rights: get of kvclusters, create of pods/portforward, and get of the Secret
+NAME-auth. Without the Secret, --service-account NAME uses the rights that
+spec.auth.policies gives an account. It needs create of serviceaccounts/token.`;
+
+/** Commands that find the KVCluster by themselves. */
+const ownCommands: ReadonlySet<string> = new Set([
+  "restart",
+  "recover",
+  "console",
+  "support-bundle",
+]);
+
+/** Commands are made with the argument that `kv` doesn't have, before their own. */
+class PluginCommand extends Command {
+  override createCommand(name?: string): Command {
+    return new PluginCommand(name).argument(`<${CLUSTER_ARGUMENT}>`, "name of the KVCluster");
+  }
+}
+
+export function createPlugin(streams: CliStreams, forwards: PodForwards, isJson = false): Command {
+  const program = new PluginCommand("kubectl kv")
+    .description("Talk to a KVCluster through the API server, by its name.")
+    .usage(`[options] <command> <${CLUSTER_ARGUMENT}> ...`)
+    .option("-n, --namespace <name>", "the KVCluster's namespace")
+    .option("--context <name>", "the context of the kubeconfig")
+    .option("--kubeconfig <file>", "the kubeconfig")
+    .option("--as <user>", "the user to impersonate")
+    .option("--service-account <name>", "whose rights in the store to use")
+    .addHelpText("after", `${EXAMPLES}\n${EXIT_CODES_HELP}`);
+  withOutput(program, streams, isJson);
+  addStoreCommands(program, streams);
+  const parts = { streams, forwards };
+  program.commandsGroup("Only here:");
+  program
+    .command("backup <file>")
+    .description('write a consistent copy of the whole store to a file; "-": standard output')
+    .summary("save a copy of the store")
+    .option("--stale", "without a leader, from the most advanced member; may lack writes")
+    .action(actionOf(streams, saveSnapshot));
+  addRestartCommand(program, parts);
+  addRecoverCommand(program, parts);
+  addConsoleCommand(program, parts);
+  addSupportBundleCommand(program, parts);
+  groupCommands(program);
+  program.hook("preAction", async (_program, command) => {
+    if (ownCommands.has(command.name())) return;
+    const flags = command.optsWithGlobals<PluginFlags>();
+    const name = command.args.shift() ?? "";
+    command.setOptionValue("reached", await reachCluster(name, flags, parts));
+  });
+  return program;
+}
+
+const STOP_SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
+
+/** Runs `kubectl kv` with arguments, without the program's own name. Never throws. */
+export async function runPlugin(args: readonly string[], streams: CliStreams): Promise<number> {
+  await using forwards = new PodForwards();
+  const kill = (): void => forwards.kill();
+  const stop = (signal: NodeJS.Signals): void => {
+    // Who else listens, such as `kv lock`, still has something to do and then ends by itself.
+    if (process.listenerCount(signal) > 1) return;
+    kill();
+    process.off(signal, stop);
+    process.kill(process.pid, signal);
+  };
+  process.on("exit", kill);
+  for (const signal of STOP_SIGNALS) process.on(signal, stop);
+  try {
+    return await runProgram(args, streams, (_streams, isJson) =>
+      createPlugin(streams, forwards, isJson),
+    );
+  } finally {
+    process.off("exit", kill);
+    for (const signal of STOP_SIGNALS) process.off(signal, stop);
+  }
+}

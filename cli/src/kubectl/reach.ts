@@ -1,0 +1,258 @@
+/**
+ * Finds a KVCluster by its name, and connects to its nodes with a token. What makes the token stays
+ * in memory: the Secret of administrators, or what the API server says for a service account.
+ */
+import type { Auth, ClientLimits, TlsSettings } from "@kvcluster/client";
+import { KVClientError, withoutLineBreak } from "@kvcluster/client/internal";
+import { NotFoundError } from "../exit-codes.ts";
+import { assertNamed, type ReachedCluster } from "../settings.ts";
+import type { CliStreams } from "../streams.ts";
+import { Kubectl, type KubeFlags } from "./kubectl.ts";
+import type { PodForwards } from "./pod-forwards.ts";
+
+export interface PluginFlags extends KubeFlags {
+  readonly serviceAccount?: string;
+}
+
+/** What the commands of the plugin work with. */
+export interface PluginParts {
+  readonly streams: CliStreams;
+  readonly forwards: PodForwards;
+}
+
+/** What `kubectl kv` reads of a KVCluster. */
+export interface KVCluster {
+  readonly name: string;
+  readonly namespace: string;
+  /** Names of the members' pods, the leader's first. */
+  readonly pods: readonly string[];
+  /** Those of them that don't vote. */
+  readonly learners: readonly string[];
+  /** Null until the store exists. */
+  readonly clusterId: string | null;
+  readonly audience: string;
+  readonly hasTls: boolean;
+  /** Its pods are to take plain HTTP, too. */
+  readonly isChanging: boolean;
+  /** Why no pod restarts now; null: nothing keeps the operator from it. */
+  readonly pausedBy: string | null;
+}
+
+export const NODE_PORT = 5000;
+/** A connection takes a process and the API server. A pod that is away is given up in seconds. */
+const limits: Partial<ClientLimits> = {
+  ...{ timeoutMs: 30_000, readAttemptTimeoutMs: 15_000, probeTimeoutMs: 5_000 },
+  attemptsMax: 8,
+};
+/** `sub` of the tokens, for the nodes' logs. */
+const USER = "kubectl-kv";
+const RESOURCE = "kvclusters.kvcluster.io";
+
+export interface FoundCluster {
+  readonly cluster: KVCluster;
+  /** With its context and namespace: somebody may choose others meanwhile. */
+  readonly flags: PluginFlags;
+  readonly kubectl: Kubectl;
+}
+
+/** @throws NotFoundError naming those that exist */
+export async function findCluster(
+  name: string,
+  given: PluginFlags,
+  streams: CliStreams,
+): Promise<FoundCluster> {
+  // Without a name, kubectl would list them all.
+  assertNamed("the name of the KVCluster", name);
+  const current = (): Promise<string> =>
+    new Kubectl(given, streams).run("config", "current-context").catch(() => "");
+  const context = given.context ?? (await current()).trim();
+  // In a pod, there is none.
+  const there = context === "" ? given : { ...given, context };
+  const found = await getCluster(new Kubectl(there, streams), name);
+  const flags = { ...there, namespace: found.namespace };
+  const kubectl = new Kubectl(flags, streams);
+  const hasTls = found.hasTls && !(found.isChanging && (await acceptsPlainHttp(kubectl, found)));
+  return { cluster: { ...found, hasTls }, flags, kubectl };
+}
+
+/**
+ * While a store changes over, some of its pods still understand only what they did before, and all
+ * of them understand that. The operator marks pods that take nothing but TLS.
+ */
+async function acceptsPlainHttp(kubectl: Kubectl, { pods }: KVCluster): Promise<boolean> {
+  if (pods.length === 0) return true;
+  const output = "--output=jsonpath={..annotations.kvcluster\\.io/scheme}";
+  const schemes = await kubectl.run("get", "pods", ...pods, "--ignore-not-found", output);
+  return !schemes.includes("https");
+}
+
+async function getCluster(kubectl: Kubectl, name: string): Promise<KVCluster> {
+  try {
+    return decodeCluster(await kubectl.get(RESOURCE, name));
+  } catch (error) {
+    const message = error instanceof Error ? error.message : String(error);
+    if (/doesn't have a resource type/.test(message)) {
+      const advice = "install the operator, or name another one with --context";
+      throw new Error(`this Kubernetes cluster has no KVClusters: ${advice}`, { cause: error });
+    }
+    if (!(error instanceof NotFoundError)) throw error;
+    const others = await kubectl.run("get", RESOURCE, "--output=name").catch(() => "");
+    const names = others.split("\n").flatMap((line) => line.split("/")[1] ?? []);
+    const known = names.length === 0 ? "this namespace has none" : `there are ${names.join(", ")}`;
+    const advice = `${known}; -n names another namespace`;
+    throw new NotFoundError(`no such KVCluster: ${name} (${advice})`, { cause: error });
+  }
+}
+
+/** Whoever may write the status mustn't choose arguments of kubectl, or paths on this machine. */
+function isPodName(text: string): boolean {
+  return /^[a-z0-9][a-z0-9.-]*$/.test(text);
+}
+
+function decodeCluster(document: unknown): KVCluster {
+  const { metadata, spec = {}, status = {} } = Object(document);
+  const { name, namespace } = metadata;
+  const members: readonly unknown[] = status.members ?? [];
+  const pods = members.map((member) => String(Object(member).name)).filter(isPodName);
+  const leading = pods.filter((pod) => pod === status.leader);
+  const [audience = `${namespace}/${name}`] = spec.auth?.audiences ?? [];
+  const { mode = status.tls?.mode ?? "Disabled", acceptPlainHttp = false } = spec.tls ?? {};
+  const fields = [
+    ["spec.paused", spec.paused],
+    ["spec.updatePolicy.pause", spec.updatePolicy?.pause],
+  ];
+  return {
+    ...{ name, namespace, audience },
+    hasTls: mode !== "Disabled",
+    isChanging: acceptPlainHttp === true,
+    pods: [...leading, ...pods.filter((pod) => pod !== status.leader)],
+    learners: members.flatMap((member) =>
+      Object(member).role === "learner" ? [String(Object(member).name)] : [],
+    ),
+    clusterId: typeof status.clusterId === "string" ? status.clusterId : null,
+    pausedBy: fields.find(([, isSet]) => isSet === true)?.[0] ?? null,
+  };
+}
+
+/** Kubernetes gives a token for an hour. A lock, a watch and the console may last longer. */
+const TOKEN_MS = 600_000;
+
+/** @throws if there isn't even a first token */
+export async function keepFresh(ask: () => Promise<string>): Promise<() => Promise<string>> {
+  let token = await ask();
+  let askedAtMs = Date.now();
+  return async () => {
+    if (Date.now() - askedAtMs < TOKEN_MS) return token;
+    askedAtMs = Date.now();
+    // The old one is good for longer than the API server is usually away.
+    token = await ask().catch(() => token);
+    return token;
+  };
+}
+
+/** Never on disk and never in an argument. */
+export async function findAuth(
+  kubectl: Kubectl,
+  cluster: KVCluster,
+  { serviceAccount }: PluginFlags,
+): Promise<Auth> {
+  assertNamed("--service-account", serviceAccount);
+  if (serviceAccount !== undefined) {
+    const args = ["create", "token", serviceAccount, `--audience=${cluster.audience}`];
+    const ask = (): Promise<string> => kubectl.run(...args).catch(explain(TOKEN_ADVICE));
+    return { getToken: await keepFresh(ask) };
+  }
+  const secret = `${cluster.name}-auth`;
+  const document = await kubectl.get("secret", secret).catch(explain(SECRET_ADVICE));
+  const encoded: unknown = Object(document).data?.["jwt-secret"];
+  if (typeof encoded !== "string") throw new Error(`the Secret ${secret} has no jwt-secret`);
+  return {
+    secret: withoutLineBreak(Buffer.from(encoded, "base64")),
+    user: USER,
+    grants: [{ prefix: "", verbs: ["read", "write", "admin"] }],
+  };
+}
+
+const TOKEN_ADVICE =
+  "--service-account needs the right to create serviceaccounts/token for this account.";
+const SECRET_ADVICE =
+  "Whoever may read this Secret is an administrator of the store. Otherwise, --service-account " +
+  "NAME uses the rights that spec.auth.policies gives to a service account.";
+
+const TLS_ADVICE = "Whoever uses a store with TLS needs to get this ConfigMap.";
+
+function explain(advice: string) {
+  return (error: unknown) => {
+    // The exit code for what doesn't exist is about the key that was asked for.
+    if (error instanceof NotFoundError) throw new Error(error.message, { cause: error });
+    if (!(error instanceof KVClientError) || error.code !== "FORBIDDEN") throw error;
+    throw new KVClientError("FORBIDDEN", { message: `${error.message}\n${advice}`, cause: error });
+  };
+}
+
+/** The CA that the nodes' certificates are from; nothing for plain HTTP. */
+export async function findTls(kubectl: Kubectl, { name, hasTls }: KVCluster): Promise<TlsSettings> {
+  if (!hasTls) return {};
+  const configMap = `${name}-ca`;
+  const document = await kubectl.get("configmap", configMap).catch(explain(TLS_ADVICE));
+  const ca: unknown = Object(document).data?.["ca.crt"];
+  if (typeof ca === "string") return { ca };
+  throw new Error(`the ConfigMap ${configMap} has no ca.crt`);
+}
+
+/** As members know each other, and as their certificates name them. */
+export function hostOf({ name, namespace }: KVCluster, pod: string): string {
+  return `${pod}.${name}-peers.${namespace}.svc`;
+}
+
+/** The members' addresses are those that they have for each other, through a tunnel. */
+export async function reachCluster(
+  name: string,
+  given: PluginFlags,
+  { streams, forwards }: PluginParts,
+): Promise<ReachedCluster> {
+  const { cluster, flags, kubectl } = await findCluster(name, given, streams);
+  const { namespace, pods, hasTls } = cluster;
+  const opening = openAny(cluster, (pod) => forwards.open(kubectl, pod, NODE_PORT));
+  // If both fail, the first says more.
+  opening.catch(() => {});
+  const auth = await findAuth(kubectl, cluster, flags);
+  const tls = await findTls(kubectl, cluster);
+  await opening;
+  const place = flags.context === undefined ? "" : ` of ${flags.context}`;
+  return {
+    // There may be others of this name in other places.
+    name: `the KVCluster ${namespace}/${name}${place}`,
+    shortName: `${namespace}/${name}`,
+    options: {
+      endpoints: pods.map(
+        (pod) => `${hasTls ? "https" : "http"}://${hostOf(cluster, pod)}:${NODE_PORT}`,
+      ),
+      ...{ auth, tls },
+      connect: (host, port) => forwards.connect(kubectl, host.split(".")[0] ?? "", port),
+      limits,
+    },
+  };
+}
+
+/** One way in is enough, and the first failure says why there is none. */
+export async function openAny<T>(
+  { name, namespace, pods }: KVCluster,
+  open: (pod: string) => Promise<T>,
+): Promise<T> {
+  let first: unknown = null;
+  for (const pod of pods) {
+    try {
+      return await open(pod);
+    } catch (error) {
+      first ??= error;
+    }
+  }
+  if (first instanceof KVClientError) throw first;
+  if (first !== null) {
+    const message = first instanceof Error ? first.message : String(first);
+    throw new KVClientError("UNREACHABLE", { message, cause: first, retryable: true });
+  }
+  const advice = `kubectl describe kvcluster ${name} --namespace=${namespace}`;
+  throw new Error(`${name} has no members yet: ${advice}`);
+}

@@ -1,0 +1,303 @@
+/**
+ * `kubectl kv recover`: shows what is left of a cluster that has lost its quorum, asks, and creates
+ * a KVRestore. The operator decides and does the work, so interrupting this is harmless.
+ */
+import { setTimeout as pause } from "node:timers/promises";
+import { KVClientError } from "@kvcluster/client/internal";
+import type { ClusterStatus } from "@kvcluster/protocol";
+import type { Command } from "commander";
+import { UsageError } from "../exit-codes.ts";
+import { toYaml } from "../output/yaml.ts";
+import { actionOf, createClient, Session } from "../session.ts";
+import { parseDuration, type ReachedCluster } from "../settings.ts";
+import type { Kubectl } from "./kubectl.ts";
+import { findCluster, type KVCluster, type PluginParts, reachCluster } from "./reach.ts";
+
+const POLL_MS = 2_000;
+const RESOURCE = "kvrestores.kvcluster.io";
+
+interface RecoverFlags {
+  readonly skip?: string;
+  readonly dryRun?: boolean;
+  readonly yes?: boolean;
+  /** false: `--no-wait` */
+  readonly wait: string | false;
+}
+
+/** What a member's pod reports. */
+export type MemberReport = { readonly name: string; readonly isVoter: boolean } & (
+  | { readonly state: "intact"; readonly node: ClusterStatus["node"] }
+  /** It responds, and has no usable data of this cluster. */
+  | { readonly state: "lost"; readonly why: string }
+  /** It doesn't respond. Its volume may be intact. */
+  | { readonly state: "unknown"; readonly why: string }
+);
+
+/** The fields of a KVRestore that are used here. */
+interface Restore {
+  readonly name: string;
+  readonly cluster: string;
+  readonly skipMembers: readonly string[];
+  readonly phase: string;
+  readonly message: string;
+  readonly isStalled: boolean;
+  readonly status: Readonly<Record<string, unknown>>;
+}
+
+function decodeRestore(document: unknown): Restore {
+  const { metadata, spec, status = {} } = Object(document);
+  const conditions: readonly unknown[] = status.conditions ?? [];
+  const stalled = Object(conditions.find((one) => Object(one).type === "Stalled"));
+  return {
+    name: String(metadata.name),
+    cluster: String(spec.cluster),
+    skipMembers: spec.salvage?.skipMembers ?? [],
+    phase: String(status.phase ?? "Pending"),
+    message: String(stalled.message ?? "waiting for the operator"),
+    // After an edit, the condition describes the former spec until the operator has seen it.
+    isStalled: stalled.status === "True" && status.observedGeneration === metadata.generation,
+    status,
+  };
+}
+
+function messageOf(error: unknown): string {
+  return (error instanceof Error ? error.message : String(error)).split("\n")[0] ?? "";
+}
+
+async function queryMember(
+  { options }: ReachedCluster,
+  cluster: KVCluster,
+  name: string,
+): Promise<MemberReport> {
+  const member = { name, isVoter: !cluster.learners.includes(name) };
+  const endpoints = [options.endpoints].flat()[cluster.pods.indexOf(name)] ?? "";
+  const limits = { ...options.limits, attemptsMax: 2 };
+  try {
+    await using client = await createClient({ ...options, endpoints, limits });
+    const { phase } = await client.status();
+    if (phase === "blank" || phase === "corrupt") return { ...member, state: "lost", why: phase };
+    const { clusterId, node } = await client.cluster();
+    return clusterId === cluster.clusterId
+      ? { ...member, state: "intact", node }
+      : { ...member, state: "lost", why: `has data of cluster ${clusterId}` };
+  } catch (error) {
+    return { ...member, state: "unknown", why: messageOf(error) };
+  }
+}
+
+async function queryMembers(
+  session: Session,
+  cluster: KVCluster,
+  parts: PluginParts,
+): Promise<readonly MemberReport[]> {
+  const names = cluster.pods.toSorted();
+  try {
+    const reached = await reachCluster(cluster.name, session.flags, parts);
+    return await Promise.all(names.map((name) => queryMember(reached, cluster, name)));
+  } catch (error) {
+    // No pod may be running. The operator reads the volumes without them.
+    const why = messageOf(error);
+    const isVoter = (name: string): boolean => !cluster.learners.includes(name);
+    return names.map((name) => ({ name, isVoter: isVoter(name), state: "unknown", why }));
+  }
+}
+
+function rowOf(member: MemberReport): readonly string[] {
+  if (member.state === "intact") {
+    const { lastTerm, lastIndex } = member.node;
+    return [member.name, `${lastTerm}`, `${lastIndex}`, "intact"];
+  }
+  const state = member.state === "lost" ? member.why : `no response: ${member.why}`;
+  return [member.name, "-", "-", state];
+}
+
+/**
+ * What a recovery would do, as sentences for the person who has to confirm it. Pure.
+ * @throws Error if there is a quorum, or nothing to recover from
+ */
+export function describeRecovery(
+  members: readonly MemberReport[],
+  skipped: readonly string[],
+): readonly string[] {
+  const voters = members.filter(({ isVoter }) => isVoter);
+  const responding = voters.filter(({ state }) => state === "intact").length;
+  if (responding > voters.length / 2) {
+    const count = `${responding} of ${voters.length} voters respond`;
+    throw new Error(`${count}, which is a quorum: the operator replaces lost members by itself`);
+  }
+  const used = members.filter(({ name }) => !skipped.includes(name));
+  const unknown = used.filter(({ state }) => state === "unknown").map(({ name }) => name);
+  const [best] = used
+    .filter((member) => member.state === "intact")
+    .sort(({ node: a }, { node: b }) => b.lastTerm - a.lastTerm || b.lastIndex - a.lastIndex);
+  if (best === undefined && unknown.length === 0) {
+    throw new Error("no member has data to recover from: restore a backup instead");
+  }
+  const gone = members.filter(({ name, state }) => state === "lost" || skipped.includes(name));
+  const others = gone.length > 0 ? gone.map(({ name }) => name).join(", ") : "unreadable members";
+  const likely = best === undefined ? "" : ` (so far ${best.name})`;
+  const unread = [
+    `No response from ${unknown.join(", ")}. If that is temporary, waiting loses nothing.`,
+    "The recovery reads their volumes, too, and waits for them unless you use --skip.",
+  ];
+  return [
+    ...(unknown.length > 0 ? unread : []),
+    `All nodes stop, and a new cluster starts from the most advanced log${likely}.`,
+    `- Acknowledged writes that reached only ${others} are lost.`,
+    "- Writes in that log that were never acknowledged take effect.",
+    "- Earlier revisions count as compacted, so watchers have to list again.",
+    "- The old volume claims are kept until you delete them.",
+  ];
+}
+
+function parseSkipped(text: string | undefined, { name }: KVCluster): readonly string[] {
+  const names = text?.split(",") ?? [];
+  const wrong = names.find((one) => one.replace(/-\d+$/, "") !== name || one === name);
+  if (wrong === undefined) return names;
+  throw new UsageError(`--skip takes members such as ${name}-1, got "${wrong}"`);
+}
+
+function manifestOf(cluster: KVCluster, skipMembers: readonly string[], naming: object): object {
+  const { name, namespace, clusterId } = cluster;
+  return {
+    apiVersion: "kvcluster.io/v1alpha1",
+    kind: "KVRestore",
+    metadata: { ...naming, namespace },
+    spec: {
+      cluster: name,
+      salvage: { clusterId, ...(skipMembers.length > 0 ? { skipMembers } : {}) },
+    },
+  };
+}
+
+async function findUnfinished(kubectl: Kubectl, { name }: KVCluster): Promise<Restore | null> {
+  const items: readonly unknown[] = Object(await kubectl.get(RESOURCE)).items;
+  const isUnfinished = ({ cluster, phase }: Restore): boolean =>
+    cluster === name && (phase === "Pending" || phase === "Running");
+  return items.map(decodeRestore).find(isUnfinished) ?? null;
+}
+
+/** Unlike a deletion of keys, a script has to say `--yes`. */
+async function confirm(session: Session, flags: RecoverFlags, question: string): Promise<void> {
+  if (flags.yes === true) return;
+  if (session.streams.stdin.isTTY !== true) {
+    throw new UsageError("nothing was changed: without a terminal, confirm with --yes");
+  }
+  await session.confirm(question);
+}
+
+interface Recovery {
+  readonly session: Session;
+  readonly kubectl: Kubectl;
+  readonly cluster: KVCluster;
+  readonly flags: RecoverFlags;
+  readonly skipped: readonly string[];
+}
+
+/** @returns the name of the new KVRestore; null after a dry run */
+async function start(recovery: Recovery, parts: PluginParts): Promise<string | null> {
+  const { session, kubectl, cluster, flags, skipped } = recovery;
+  const { name, namespace, clusterId } = cluster;
+  if (clusterId === null) throw new Error(`${name} has no store yet, so nothing can be recovered`);
+  const members = await queryMembers(session, cluster, parts);
+  // Standard output is for the manifest or the result.
+  const notes = new Session({ ...session.streams, stdout: session.streams.stderr }, {});
+  await notes.printTable([["MEMBER", "LAST TERM", "LAST INDEX", "DATA"], ...members.map(rowOf)]);
+  await session.note(`\n${describeRecovery(members, skipped).join("\n")}\n`);
+  if (flags.dryRun === true) {
+    const naming = { name: `${name}-recovery-${clusterId.slice(0, 8)}` };
+    const manifest = manifestOf(cluster, skipped, naming);
+    await session.print(manifest, toYaml(manifest).trimEnd());
+    return null;
+  }
+  await confirm(session, flags, `Recover the KVCluster ${namespace}/${name}?`);
+  const manifest = manifestOf(cluster, skipped, { generateName: `${name}-recovery-` });
+  const created = decodeRestore(await kubectl.create(manifest));
+  await session.note(`created KVRestore ${created.name}`);
+  return created.name;
+}
+
+/** A second run follows the recovery that is under way, and can make it skip more members. */
+async function resume(recovery: Recovery, restore: Restore): Promise<string | null> {
+  const { session, kubectl, flags, skipped } = recovery;
+  await session.note(`KVRestore ${restore.name} is already under way`);
+  if (flags.dryRun === true) return null;
+  const added = skipped.filter((name) => !restore.skipMembers.includes(name));
+  if (added.length === 0) return restore.name;
+  await confirm(session, flags, `Continue without the data of ${added.join(", ")}?`);
+  const patch = { spec: { salvage: { skipMembers: [...restore.skipMembers, ...added] } } };
+  await kubectl.run("patch", RESOURCE, restore.name, "--type=merge", "-p", JSON.stringify(patch));
+  return restore.name;
+}
+
+/** null: the API server is unreachable for now. */
+async function readRestore(kubectl: Kubectl, name: string): Promise<Restore | null> {
+  try {
+    return decodeRestore(await kubectl.get(RESOURCE, name));
+  } catch (error) {
+    if (error instanceof KVClientError && error.code === "UNREACHABLE") return null;
+    throw error;
+  }
+}
+
+async function follow(recovery: Recovery, name: string, waitMs: number): Promise<void> {
+  const { session, kubectl, cluster, flags } = recovery;
+  const deadlineMs = performance.now() + waitMs;
+  const inspect = `kubectl describe kvrestore ${name} --namespace=${cluster.namespace}`;
+  let shown = "";
+  for (;;) {
+    const restore = await readRestore(kubectl, name);
+    if (restore?.phase === "Succeeded") return await printResult(recovery, restore);
+    if (restore?.isStalled === true) throw new Error(`${restore.message}\nSee: ${inspect}`);
+    if (restore !== null && restore.message !== shown) await session.note(restore.message);
+    shown = restore?.message ?? shown;
+    if (performance.now() > deadlineMs) {
+      throw new Error(`not recovered after ${flags.wait}. The operator continues. See: ${inspect}`);
+    }
+    await pause(POLL_MS);
+  }
+}
+
+async function printResult({ session, cluster }: Recovery, restore: Restore): Promise<void> {
+  const { source, keys, clusterId } = restore.status;
+  const selector = `kvcluster.io/cluster=${cluster.name},kvcluster.io/superseded`;
+  const lines = [
+    `recovered ${keys ?? "the"} keys from ${source}; the other nodes are joining`,
+    "After you have checked the data, delete the old volumes:",
+    `  kubectl delete pvc --namespace=${cluster.namespace} --selector=${selector}`,
+  ];
+  await session.print({ restore: restore.name, source, keys, clusterId }, lines.join("\n"));
+}
+
+export function addRecoverCommand(program: Command, parts: PluginParts): void {
+  const recover = async (
+    session: Session,
+    [name = ""]: readonly string[],
+    flags: RecoverFlags,
+  ): Promise<void> => {
+    const waitMs = flags.wait === false ? 0 : parseDuration(flags.wait, "--wait") * 1_000;
+    const { cluster, kubectl } = await findCluster(name, session.flags, session.streams);
+    if (cluster.pausedBy === "spec.paused") {
+      throw new Error("spec.paused is true, so the operator would do nothing: set it to false");
+    }
+    const skipped = parseSkipped(flags.skip, cluster);
+    const recovery = { session, kubectl, cluster, flags, skipped };
+    const unfinished = await findUnfinished(kubectl, cluster);
+    const restore = await (unfinished === null
+      ? start(recovery, parts)
+      : resume(recovery, unfinished));
+    if (restore === null) return;
+    if (waitMs > 0) await follow(recovery, restore, waitMs);
+    else await session.print({ restore }, "the operator recovers the cluster");
+  };
+  program
+    .command("recover")
+    .description("rebuild a store that has lost its quorum from the most advanced surviving member")
+    .summary("recover from a lost quorum")
+    .option("--skip <members>", "don't wait for the volumes of these members: store-1,store-2")
+    .option("--dry-run", "print the KVRestore instead of creating it")
+    .option("-y, --yes", "don't ask")
+    .option("--wait <time>", "how long to wait until the store serves: 90s, 15m", "30m")
+    .option("--no-wait", "return at once")
+    .action(actionOf(parts.streams, recover));
+}

@@ -1,0 +1,268 @@
+/**
+ * `kubectl kv support-bundle`: one file with what others need to help. What can't be had is
+ * listed, since a cluster in trouble is the usual case. What looks like a secret is removed.
+ */
+import { execFile } from "node:child_process";
+import { once } from "node:events";
+import { mkdir, mkdtemp, open, rm, writeFile } from "node:fs/promises";
+import { get } from "node:http";
+import { tmpdir } from "node:os";
+import { dirname, join, resolve } from "node:path";
+import { text } from "node:stream/consumers";
+import { promisify } from "node:util";
+import type { Auth } from "@kvcluster/client";
+import type { Command } from "commander";
+import { messageOf } from "../commands/cluster.ts";
+import { withStops } from "../commands/lock.ts";
+import { version } from "../installed.ts";
+import { toYaml } from "../output/yaml.ts";
+import { actionOf, createClient, type Session } from "../session.ts";
+import type { ReachedCluster } from "../settings.ts";
+import type { Kubectl } from "./kubectl.ts";
+import { findAuth, findCluster, type KVCluster, type PluginParts, reachCluster } from "./reach.ts";
+import { redactObject, redactText } from "./redaction.ts";
+
+/** Of each container: the newest lines. */
+const LOG_LINES_MAX = 50_000;
+/** Far beyond what they usually have: kubectl begins with the oldest, and would cut the newest. */
+const LOG_BYTES_MAX = 134_217_728;
+/** For all of a log, over a slow line. */
+const LOG_SECONDS_MAX = 240;
+const METRICS_PORT = 8000;
+const METRICS_MS_MAX = 10_000;
+
+const kinds = [
+  "statefulsets",
+  "pods",
+  "persistentvolumeclaims",
+  "services",
+  "configmaps",
+  "poddisruptionbudgets",
+  "networkpolicies",
+];
+
+/** What is in a file of the bundle. */
+type Contents = () => Promise<unknown>;
+
+interface Collection {
+  readonly kubectl: Kubectl;
+  readonly cluster: KVCluster;
+  /** Also of those that aren't members, such as the first ones of a store that doesn't start. */
+  readonly pods: readonly string[];
+  readonly forwards: PluginParts["forwards"];
+}
+
+function selectorOf({ name }: KVCluster): string {
+  return `--selector=kvcluster.io/cluster=${name}`;
+}
+
+async function podsOf(kubectl: Kubectl, cluster: KVCluster): Promise<readonly string[]> {
+  const args = ["get", "pods", selectorOf(cluster), "--output=name"];
+  const found = await kubectl.run(...args).catch(() => "");
+  const names = [...found.matchAll(/^pod\/([\w.-]+)$/gm)].flatMap(([, name]) => name ?? []);
+  return [...new Set([...cluster.pods, ...names])];
+}
+
+function objectsOf({ kubectl, cluster }: Collection): Record<string, Contents> {
+  const { name } = cluster;
+  const selector = selectorOf(cluster);
+  return {
+    "kvcluster.yaml": () => kubectl.get("kvclusters.kvcluster.io", name),
+    "kvrestores.yaml": async () => {
+      const { items } = Object(await kubectl.get("kvrestores.kvcluster.io"));
+      return [items].flat().filter((restore) => Object(restore).spec?.cluster === name);
+    },
+    "events.yaml": async () => {
+      const { items } = Object(await kubectl.get("events", "--sort-by=.lastTimestamp"));
+      return [items].flat().filter((event) => isAbout(Object(event).involvedObject?.name, name));
+    },
+    ...Object.fromEntries(
+      kinds.map((kind) => [`objects/${kind}.yaml`, () => kubectl.get(kind, selector)]),
+    ),
+    "kubernetes-version.yaml": async () =>
+      JSON.parse(await kubectl.run("version", "--output=json")),
+  };
+}
+
+/** Pods, claims and the like have the cluster's name in theirs. */
+export function isAbout(object: unknown, cluster: string): boolean {
+  return [object, `${object}`.replace(/^data\d*-/, "")].some(
+    (name) => name === cluster || `${name}`.startsWith(`${cluster}-`),
+  );
+}
+
+const logLimits = [
+  "--all-containers",
+  // Else a container that has no log, as before it starts, would cost those of the others.
+  "--ignore-errors",
+  "--timestamps",
+  `--tail=${LOG_LINES_MAX}`,
+  `--limit-bytes=${LOG_BYTES_MAX}`,
+  `--request-timeout=${LOG_SECONDS_MAX}s`,
+];
+
+function logsOf({ kubectl, pods }: Collection): Record<string, Contents> {
+  const logs = (pod: string, ...more: readonly string[]): Contents => {
+    return () => kubectl.run("logs", pod, ...logLimits, ...more);
+  };
+  return Object.fromEntries(
+    pods.flatMap((pod) => [
+      [`logs/${pod}.log`, logs(pod)],
+      [`logs/${pod}.before-its-last-restart.log`, logs(pod, "--previous")],
+    ]),
+  );
+}
+
+/** It may run in any namespace, which not everybody may look into. */
+async function operatorLogs({ kubectl }: Collection): Promise<string> {
+  const selector = "--selector=app.kubernetes.io/name=kvcluster-operator";
+  const { items } = Object(await kubectl.get("pods", "--all-namespaces", selector));
+  const logs: string[] = [];
+  for (const pod of [items].flat()) {
+    const { name, namespace } = Object(pod).metadata;
+    const log = await kubectl.run("logs", name, `--namespace=${namespace}`, ...logLimits);
+    logs.push(`# ${namespace}/${name}\n${log}`);
+  }
+  return logs.join("\n");
+}
+
+async function readMetrics({ kubectl, forwards }: Collection, pod: string): Promise<string> {
+  const socket = await forwards.connect(kubectl, pod, METRICS_PORT);
+  return await new Promise((resolve, reject) => {
+    const signal = AbortSignal.timeout(METRICS_MS_MAX);
+    get({ path: "/metrics", createConnection: () => socket, signal }, (response) => {
+      text(response).then(resolve, reject);
+    }).once("error", reject);
+  });
+}
+
+/** @param reached or why it can't be: each file that needs it says so */
+function nodesOf(
+  collection: Collection,
+  reached: ReachedCluster | Error,
+): Record<string, Contents> {
+  const { cluster } = collection;
+  return Object.fromEntries(
+    cluster.pods.flatMap((pod, i) => [
+      [`nodes/${pod}.metrics.txt`, () => readMetrics(collection, pod)],
+      [
+        `nodes/${pod}.status.yaml`,
+        async () => {
+          if (reached instanceof Error) throw reached;
+          const { options } = reached;
+          const endpoints = [options.endpoints].flat()[i] ?? "";
+          await using client = await createClient({ ...options, endpoints });
+          return { node: await client.status(), cluster: await client.cluster() };
+        },
+      ],
+    ]),
+  );
+}
+
+/** As they may be in a log, if we know them at all. */
+function secretsOf(auth: Auth | null): readonly string[] {
+  if (auth === null || !("secret" in auth)) return [];
+  const secret = Buffer.from(auth.secret);
+  // In base64, its last characters depend on what follows: often a line break.
+  const whole = secret.subarray(0, secret.length - (secret.length % 3));
+  return [secret.toString(), whole.toString("base64")];
+}
+
+interface Writing {
+  readonly session: Session;
+  readonly secrets: readonly string[];
+  /** Somebody doesn't want it any more. */
+  readonly signal: AbortSignal;
+}
+
+/** Writes what there is. @returns what couldn't be had, and why */
+async function write(
+  directory: string,
+  files: Readonly<Record<string, Contents>>,
+  { session, secrets, signal }: Writing,
+): Promise<readonly string[]> {
+  const missing: string[] = [];
+  const stopped = once(signal, "abort");
+  for (const [path, contents] of Object.entries(files)) {
+    try {
+      const found = await Promise.race([contents(), stopped]);
+      signal.throwIfAborted();
+      const plain = typeof found === "string" ? found : toYaml(redactObject(found));
+      await mkdir(dirname(join(directory, path)), { recursive: true });
+      await writeFile(join(directory, path), redactText(plain, secrets));
+      if (session.isTerminal && !session.wantsDocuments) await session.note(`  ${path}`);
+    } catch (error) {
+      signal.throwIfAborted();
+      missing.push(`${path}: ${redactText(messageOf(error), secrets)}`);
+    }
+  }
+  return missing;
+}
+
+async function makeBundle(
+  session: Session,
+  [name = "", given]: readonly string[],
+  parts: PluginParts,
+): Promise<void> {
+  const { cluster, flags, kubectl } = await findCluster(name, session.flags, session.streams);
+  const pods = await podsOf(kubectl, cluster);
+  const collection = { kubectl, cluster, pods, forwards: parts.forwards };
+  const reached = await reachCluster(name, flags, parts).catch(
+    (error: unknown) => new Error(messageOf(error), { cause: error }),
+  );
+  const auth =
+    reached instanceof Error
+      ? await findAuth(kubectl, cluster, flags).catch(() => null)
+      : (reached.options.auth ?? null);
+  const time = new Date().toISOString().replace(/[-:]|\.\d+/g, "");
+  const title = `${name}-support-${time}`;
+  const file = resolve(given ?? `${title}.tar.gz`);
+  const files = {
+    ...objectsOf(collection),
+    ...nodesOf(collection, reached),
+    ...logsOf(collection),
+    "logs/operator.log": () => operatorLogs(collection),
+  };
+  const about = `kubectl kv ${version()}, ${cluster.namespace}/${name}, ${time}`;
+  await withStops(async ({ isAsked: { signal } }) => {
+    const writing = { session, secrets: secretsOf(auth), signal };
+    const missing = await pack(file, title, async (directory) => {
+      const lacking = await write(directory, files, writing);
+      const lines = lacking.map((line) => `\n${line}`).join("");
+      const readme = `${about}\n\nNot in here:${lines || " nothing"}\n`;
+      await writeFile(join(directory, "README.txt"), readme);
+      return lacking;
+    });
+    await session.print({ file, missing }, `${file} is ready. Look into it before you share it.`);
+  });
+}
+
+/** Makes a file of a directory that a task fills. If that fails, neither is left. */
+async function pack<T>(
+  file: string,
+  title: string,
+  fill: (directory: string) => Promise<T>,
+): Promise<T> {
+  // Logs say who did what: they're for whoever gets the file, and for no other user.
+  await (await open(file, "wx", 0o600)).close();
+  const directory = await mkdtemp(join(tmpdir(), "kv-support-"));
+  try {
+    await mkdir(join(directory, title));
+    const filled = await fill(join(directory, title));
+    await promisify(execFile)("tar", ["-czf", file, "-C", directory, title]);
+    return filled;
+  } catch (error) {
+    await rm(file, { force: true });
+    throw error;
+  } finally {
+    await rm(directory, { recursive: true });
+  }
+}
+
+export function addSupportBundleCommand(program: Command, parts: PluginParts): void {
+  program
+    .command("support-bundle [file]")
+    .description("collect logs, objects, events, status and metrics in one file, without secrets")
+    .summary("collect what others need to help")
+    .action(actionOf(parts.streams, (session, words) => makeBundle(session, words, parts)));
+}

@@ -1,0 +1,184 @@
+/**
+ * Signs people in at an OpenID provider: with a code that they enter in any browser (RFC 8628), and
+ * later without them. The only file that knows OAuth.
+ */
+
+import { KVClientError, pause } from "@kvcluster/client/internal";
+import * as oauth from "oauth4webapi";
+
+export interface Registration {
+  /** The `iss` of its tokens; `/.well-known/openid-configuration` is below it. */
+  readonly issuer: string;
+  /** What the provider knows `kv` by. Its ID tokens have it as their audience. */
+  readonly clientId: string;
+}
+
+export interface Tokens {
+  /** What nodes verify. */
+  readonly idToken: string;
+  /** null: the provider gives none, so people must sign in again. */
+  readonly refreshToken: string | null;
+}
+
+export interface DeviceCode {
+  readonly url: string;
+  readonly code: string;
+}
+
+/** For each response of the provider. */
+const RESPONSE_MS = 15_000;
+const SECOND_MS = 1_000;
+/** RFC 8628 §3.5: between two questions, and how much longer after "slow_down". */
+const INTERVAL_SECONDS = 5;
+
+const LOOPBACK = /^(localhost|127\.\d+\.\d+\.\d+|\[::1\])$/;
+
+interface RequestOptions {
+  readonly signal: AbortSignal;
+  readonly [oauth.allowInsecureRequests]: boolean;
+}
+
+function requestOptions({ issuer }: Registration): RequestOptions {
+  return {
+    signal: AbortSignal.timeout(RESPONSE_MS),
+    // A token on its way through a network needs TLS.
+    [oauth.allowInsecureRequests]: LOOPBACK.test(URL.parse(issuer)?.hostname ?? ""),
+  };
+}
+
+const advice: Readonly<Record<string, string>> = {
+  access_denied: "the sign-in was declined",
+  expired_token: "the code has expired; run kv login again",
+  invalid_client: "the provider doesn't know this client ID",
+  invalid_grant: "the provider has ended this sign-in; run kv login again",
+  unauthorized_client: "the provider doesn't allow the device flow for this client ID",
+};
+
+function explain(error: unknown, { issuer, clientId }: Registration): KVClientError {
+  if (error instanceof KVClientError) return error;
+  const failure = error instanceof Error ? error : new Error(String(error));
+  const cause = failure.cause instanceof Error ? failure.cause : failure;
+  const why =
+    failure instanceof oauth.ResponseBodyError
+      ? (advice[failure.error] ?? failure.error_description ?? failure.error)
+      : cause.message || String(Reflect.get(cause, "code"));
+  const message = `signing in at ${issuer} as client ${clientId}: ${why}`;
+  return new KVClientError("CREDENTIALS", { message, cause: error });
+}
+
+async function discover(registration: Registration): Promise<oauth.AuthorizationServer> {
+  const issuer = URL.parse(registration.issuer);
+  if (issuer === null) throw new Error("the issuer isn't a URL");
+  const response = await oauth.discoveryRequest(issuer, requestOptions(registration));
+  return await oauth.processDiscoveryResponse(issuer, response);
+}
+
+function clientOf({ clientId }: Registration): oauth.Client {
+  return { client_id: clientId };
+}
+
+function tokensOf(response: oauth.TokenEndpointResponse, before: Tokens | null): Tokens {
+  const { id_token: idToken, refresh_token: refreshToken = before?.refreshToken ?? null } =
+    response;
+  if (idToken !== undefined) return { idToken, refreshToken };
+  throw new Error("the provider gave no ID token");
+}
+
+/** The tokens, or how long the person still needs. */
+async function askForTokens(
+  server: oauth.AuthorizationServer,
+  registration: Registration,
+  deviceCode: string,
+): Promise<oauth.TokenEndpointResponse | "authorization_pending" | "slow_down"> {
+  const client = clientOf(registration);
+  const response = await oauth.deviceCodeGrantRequest(
+    server,
+    client,
+    oauth.None(),
+    deviceCode,
+    requestOptions(registration),
+  );
+  try {
+    return await oauth.processDeviceCodeResponse(server, client, response);
+  } catch (error) {
+    const code = error instanceof oauth.ResponseBodyError ? error.error : "";
+    if (code === "authorization_pending" || code === "slow_down") return code;
+    throw error;
+  }
+}
+
+/**
+ * Waits until a person has entered the code, it expires or the signal fires.
+ * @throws KVClientError CREDENTIALS in plain words
+ */
+export async function signIn(
+  registration: Registration,
+  show: (code: DeviceCode) => Promise<void>,
+  signal: AbortSignal,
+): Promise<Tokens> {
+  try {
+    const server = await discover(registration);
+    const client = clientOf(registration);
+    // Without it, most providers give no refresh token; some reject what they don't know.
+    const isKnown = server.scopes_supported?.includes("offline_access") ?? true;
+    const scope = `openid${isKnown ? " offline_access" : ""}`;
+    const request = await oauth.deviceAuthorizationRequest(
+      server,
+      client,
+      oauth.None(),
+      { scope },
+      requestOptions(registration),
+    );
+    const device = await oauth.processDeviceAuthorizationResponse(server, client, request);
+    const { verification_uri: url, verification_uri_complete: complete = url } = device;
+    await show({ url: complete, code: device.user_code });
+    let interval = device.interval ?? INTERVAL_SECONDS;
+    for (;;) {
+      await pause(interval * SECOND_MS, signal);
+      signal.throwIfAborted();
+      const response = await askForTokens(server, registration, device.device_code);
+      if (response === "slow_down") interval += INTERVAL_SECONDS;
+      else if (response !== "authorization_pending") return tokensOf(response, null);
+    }
+  } catch (error) {
+    throw explain(error, registration);
+  }
+}
+
+/** New tokens without the person. @throws KVClientError CREDENTIALS */
+export async function renew(registration: Registration, before: Tokens): Promise<Tokens> {
+  try {
+    const { refreshToken } = before;
+    if (refreshToken === null) throw new Error("the sign-in has expired; run kv login again");
+    const server = await discover(registration);
+    const client = clientOf(registration);
+    const response = await oauth.refreshTokenGrantRequest(
+      server,
+      client,
+      oauth.None(),
+      refreshToken,
+      requestOptions(registration),
+    );
+    return tokensOf(await oauth.processRefreshTokenResponse(server, client, response), before);
+  } catch (error) {
+    throw explain(error, registration);
+  }
+}
+
+/** Ends the sign-in at the provider, if it can. @throws KVClientError CREDENTIALS */
+export async function revoke(registration: Registration, { refreshToken }: Tokens): Promise<void> {
+  try {
+    const server = await discover(registration);
+    if (refreshToken === null || server.revocation_endpoint === undefined) return;
+    const response = await oauth.revocationRequest(
+      server,
+      clientOf(registration),
+      oauth.None(),
+      refreshToken,
+      requestOptions(registration),
+    );
+    await oauth.processRevocationResponse(response);
+  } catch (error) {
+    throw explain(error, registration);
+  }
+}

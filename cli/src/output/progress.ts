@@ -1,0 +1,92 @@
+/** How far a long import or export is: one line that changes on a terminal, else several. */
+import { fstatSync } from "node:fs";
+import type { Session } from "../session.ts";
+import { type CliStreams, write } from "../streams.ts";
+
+/** Keys between two lines of progress, where no line can be updated. */
+const KEYS_PER_LINE = 100_000;
+const REDRAW_MS = 200;
+const BAR_WIDTH = 20;
+/** Before that, the remaining time would be a guess. */
+const ESTIMATE_AFTER_MS = 2_000;
+
+export interface Amount {
+  readonly keys: number;
+  /** From 0 to 1; null: the total is unknown. */
+  readonly share: number | null;
+  readonly elapsedMs: number;
+}
+
+function durationText(ms: number): string {
+  const seconds = Math.ceil(ms / 1_000);
+  const minutes = Math.floor(seconds / 60);
+  return minutes === 0 ? `${seconds} s` : `${minutes} min ${seconds % 60} s`;
+}
+
+/** Pure. */
+export function describeProgress(verb: string, { keys, share, elapsedMs }: Amount): string {
+  const text = `${verb} ${keys} keys`;
+  if (share === null) return text;
+  const full = Math.round(Math.min(1, share) * BAR_WIDTH);
+  const bar = "█".repeat(full) + "░".repeat(BAR_WIDTH - full);
+  const percent = `${bar} ${Math.floor(Math.min(1, share) * 100)} %  ${text}`;
+  if (share === 0 || elapsedMs < ESTIMATE_AFTER_MS) return percent;
+  return `${percent}, ${durationText((elapsedMs / share) * Math.max(0, 1 - share))} left`;
+}
+
+/** Bytes of the file that standard input comes from; null for a pipe. */
+export function sizeOfInput({ stdin }: CliStreams): number | null {
+  if (!("fd" in stdin) || typeof stdin.fd !== "number") return null;
+  const stats = fstatSync(stdin.fd);
+  return stats.isFile() ? stats.size : null;
+}
+
+export class Progress {
+  readonly #session: Session;
+  readonly #verb: string;
+  readonly #startedMs = performance.now();
+  #drawnMs = Number.NEGATIVE_INFINITY;
+  #keys = 0;
+
+  constructor(session: Session, verb: string) {
+    this.#session = session;
+    this.#verb = verb;
+  }
+
+  get keys(): number {
+    return this.#keys;
+  }
+
+  get isDrawn(): boolean {
+    return this.#session.streams.stderr.isTTY === true && !this.#session.wantsDocuments;
+  }
+
+  async add(keys: number, share: number | null): Promise<void> {
+    const before = Math.floor(this.#keys / KEYS_PER_LINE);
+    this.#keys += keys;
+    const nowMs = performance.now();
+    if (!this.isDrawn) {
+      if (Math.floor(this.#keys / KEYS_PER_LINE) > before) await this.#tell();
+    } else if (nowMs - this.#drawnMs >= REDRAW_MS) {
+      this.#drawnMs = nowMs;
+      const amount = { keys: this.#keys, share, elapsedMs: nowMs - this.#startedMs };
+      await this.#draw(describeProgress(this.#verb, amount));
+    }
+  }
+
+  /** The total, which stays. */
+  async end(): Promise<void> {
+    if (this.isDrawn) await this.#draw("");
+    await this.#tell();
+  }
+
+  #draw(text: string): Promise<void> {
+    return write(this.#session.streams.stderr, `\r\u001b[K${text}`);
+  }
+
+  async #tell(): Promise<void> {
+    const { wantsDocuments } = this.#session;
+    const text = `${this.#verb} ${this.#keys} keys`;
+    await this.#session.note(wantsDocuments ? JSON.stringify({ keys: this.#keys }) : text);
+  }
+}

@@ -1,0 +1,209 @@
+/** The `kv` command: its flags, its help, and how a run ends. */
+
+import { KVClientError } from "@kvcluster/client/internal";
+import { Command, CommanderError, Option } from "commander";
+import { addAuditCommands } from "./commands/audit.ts";
+import { addBenchCommand } from "./commands/bench.ts";
+import { addCanICommand } from "./commands/can-i.ts";
+import { addCheckCommand } from "./commands/check.ts";
+import { addClusterCommands } from "./commands/cluster.ts";
+import { addContextCommands } from "./commands/context.ts";
+import { addDataCommands } from "./commands/data.ts";
+import { addEditCommand } from "./commands/edit.ts";
+import { addEncryptionCommand } from "./commands/encryption.ts";
+import { addInspectCommands } from "./commands/inspect.ts";
+import { addKeyCommands } from "./commands/key-value.ts";
+import { addLeaseCommands } from "./commands/lease.ts";
+import { addLockCommands, assertSeparated } from "./commands/lock.ts";
+import { addPeerCertsCommand } from "./commands/peer-certs.ts";
+import { addSnapshotCommands } from "./commands/snapshot.ts";
+import { addTokenCommand } from "./commands/token.ts";
+import { addTopCommand } from "./commands/top.ts";
+import { addCopyEtcdCommand } from "./copy-etcd/command.ts";
+import { EXIT_CODES_HELP, exitCodeOf, exitCodes, UsageError } from "./exit-codes.ts";
+import { version } from "./installed.ts";
+import { addLoginCommands } from "./login/login-command.ts";
+import { groupCommands } from "./overview.ts";
+import { outputFormats } from "./session.ts";
+import { DEFAULT_ENDPOINTS, settingsHelp } from "./settings.ts";
+import {
+  addCompletionCommand,
+  COMPLETION_REQUEST,
+  printCompletions,
+} from "./shell/completion-command.ts";
+import { addShellCommand } from "./shell/shell.ts";
+import { type CliStreams, write } from "./streams.ts";
+
+const EXAMPLES = `
+Examples:
+  kv put greeting hello              write a value
+  kv get greeting                    print it, byte for byte
+  cat photo.jpg | kv put photo -     a value from standard input
+  kv cas greeting 3 "hello again"    only if the revision is still 3
+  kv list --prefix users/ --limit 20
+  kv txn if absent lock do put lock me else get lock
+  kv watch --prefix users/           changes as they happen
+  kv lock backup -- ./backup.sh      one at a time, whoever runs it
+  kv put session/7 anna --ttl 60s    deleted after a minute
+  kv elect scheduler -- ./serve.sh   one leads, others wait to replace it
+  kv batch put a 1 put b 2 delete c  all or nothing, one revision
+  kv export --prefix users/ > users.jsonl
+  kv status                          nodes, leader, stats
+  kv context use prod                talk to another cluster
+  kv can-i write app/x --for system:serviceaccount:shop:web
+  kv token --secret-file .data/secrets/jwt-secret --verbs read --ttl 1h`;
+
+/** What `kv` and `kubectl kv` have in common. */
+export function withOutput(program: Command, streams: CliStreams, isJson: boolean): Command {
+  return program
+    .version(version())
+    .option("--timeout <time>", "how long the command may take: 30s, or milliseconds")
+    .addOption(new Option("-o, --output <format>", "how results are shown").choices(outputFormats))
+    .option("--json", "the same as -o json")
+    .showHelpAfterError(`(${program.name()} --help lists the commands)`)
+    .addHelpText("afterAll", ({ command }) =>
+      command.parent === null
+        ? ""
+        : `\nOptions of all commands, such as -o: ${program.name()} --help`,
+    )
+    .exitOverride()
+    .configureOutput({
+      writeOut: (text) => streams.stdout.write(text),
+      writeErr: (text) => isJson || streams.stderr.write(text),
+    });
+}
+
+/** @param isJson what is wrong with the arguments is written by `runProgram`, not by the parser */
+export function createProgram(streams: CliStreams, isJson = false): Command {
+  const program = new Command("kv")
+    .description("Talk to a KVCluster: one node, many, or a balancer.")
+    .option("--context <name>", "the cluster, by its name in kv context")
+    .option("--endpoints <urls>", "addresses, separated by commas")
+    .addOption(new Option("--token <token>").hideHelp())
+    .option("--token-file <file>", "a file with the token")
+    .option("--secret-file <file>", "the cluster's secret, instead of a token")
+    .option("--user <name>", "subject of a token that is made from the secret")
+    .option("--ca-file <file>", "certificate authorities to trust, PEM")
+    .option("--cert-file <file>", "certificate of this client, PEM")
+    .option("--key-file <file>", "private key of the certificate, PEM")
+    .addHelpText("after", `${EXAMPLES}\n${settingsHelp}\n${EXIT_CODES_HELP}`);
+  withOutput(program, streams, isJson);
+  addStoreCommands(program, streams);
+  addTokenCommand(program, streams);
+  addPeerCertsCommand(program, streams);
+  addLoginCommands(program, streams);
+  addSnapshotCommands(program, streams);
+  addCopyEtcdCommand(program, streams);
+  addAuditCommands(program, streams);
+  addContextCommands(program, streams);
+  addCompletionCommand(program, streams);
+  groupCommands(program);
+  return program;
+}
+
+/** The commands that need nothing but a cluster. */
+export function addStoreCommands(program: Command, streams: CliStreams): void {
+  addKeyCommands(program, streams);
+  addInspectCommands(program, streams);
+  addEditCommand(program, streams);
+  addDataCommands(program, streams);
+  addLockCommands(program, streams);
+  addLeaseCommands(program, streams);
+  addClusterCommands(program, streams);
+  addCheckCommand(program, streams);
+  addEncryptionCommand(program, streams);
+  addTopCommand(program, streams);
+  addBenchCommand(program, streams);
+  addCanICommand(program, streams);
+  addShellCommand(program, streams, { create: createProgram, run: runProgram });
+}
+
+/** Runs `kv` with arguments, without the program's own name. Never throws. */
+export async function runCli(args: readonly string[], streams: CliStreams): Promise<number> {
+  if (args[0] !== COMPLETION_REQUEST) return await runProgram(args, streams, createProgram);
+  await printCompletions(createProgram(streams), args.slice(1), streams);
+  return exitCodes.ok;
+}
+
+/** @returns the exit code; errors were shown */
+export async function runProgram(
+  args: readonly string[],
+  streams: CliStreams,
+  create: typeof createProgram,
+): Promise<number> {
+  const isJson = asksForJson(args);
+  try {
+    assertUtf8(args);
+    await create(streams, isJson)
+      .hook("preAction", (_program, command) => assertSeparated(command, args))
+      .parseAsync([...args], { from: "user" });
+    return exitCodes.ok;
+  } catch (thrown) {
+    // What a command that Ctrl-C has ended says of it is of no interest.
+    if (streams.shell?.stopped.aborted === true) return exitCodes.error;
+    const error = firstOf(thrown);
+    const isParserError = error instanceof CommanderError;
+    // Help and version were asked for.
+    if (isParserError && error.exitCode === 0) return exitCodes.ok;
+    const exitCode = isParserError ? exitCodes.usage : exitCodeOf(error);
+    const message = describe(error);
+    const code = error instanceof KVClientError ? error.code : null;
+    if (isJson) {
+      await write(streams.stderr, `${JSON.stringify({ error: message, code, exitCode })}\n`);
+    } else if (!isParserError) {
+      await write(streams.stderr, `kv: ${message}\n`);
+    }
+    return exitCode;
+  }
+}
+
+/** `await using` hides what went wrong behind what cleaning up then failed with. */
+function firstOf(error: unknown): unknown {
+  return error instanceof Error && error.name === "SuppressedError" && "suppressed" in error
+    ? firstOf(error.suppressed)
+    : error;
+}
+
+/** Known before the parser runs, which may find a mistake. */
+function asksForJson(args: readonly string[]): boolean {
+  return args.some((arg, i) => {
+    const isOutput = ["-o", "--output"].includes(args[i - 1] ?? "");
+    return ["--json", "-ojson", "--output=json"].includes(arg) || (isOutput && arg === "json");
+  });
+}
+
+/** Node replaces bytes that aren't UTF-8, so different keys would become the same one. */
+function assertUtf8(args: readonly string[]): void {
+  const malformed = args.findIndex((arg) => arg.includes("\ufffd"));
+  if (malformed === -1) return;
+  throw new UsageError(
+    `argument ${malformed + 1} isn't valid UTF-8, or contains U+FFFD. Pass a value on standard ` +
+      'input ("-"), and a key as keyBase64 to "kv batch -"',
+  );
+}
+
+function describe(error: unknown): string {
+  if (!(error instanceof Error)) return String(error);
+  if (!(error instanceof KVClientError)) return error.message;
+  if (error.code === "UNAUTHENTICATED") {
+    return `${error.endpoint} needs a token: set KV_TOKEN, or use --token-file or --secret-file`;
+  }
+  return [error.message, ...adviceFor(error)].join("\n");
+}
+
+const untrusted: ReadonlySet<unknown> = new Set([
+  ...["UNABLE_TO_VERIFY_LEAF_SIGNATURE", "UNABLE_TO_GET_ISSUER_CERT_LOCALLY"],
+  ...["SELF_SIGNED_CERT_IN_CHAIN", "DEPTH_ZERO_SELF_SIGNED_CERT"],
+]);
+
+function adviceFor({ code, endpoint, cause }: KVClientError): readonly string[] {
+  if (untrusted.has(Object(cause).code)) {
+    return ["Name the CA that its certificate is from with --ca-file."];
+  }
+  if (Object(cause).code === "UND_ERR_SOCKET" && endpoint?.startsWith("http:") === true) {
+    return ["If it uses TLS, its address begins with https://."];
+  }
+  return code === "UNREACHABLE" && endpoint?.replace("https:", "http:") === DEFAULT_ENDPOINTS
+    ? ["Start the local cluster with `make run`, or name another one with --endpoints."]
+    : [];
+}

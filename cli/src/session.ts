@@ -1,0 +1,209 @@
+/** One run of a command: the client, made when it is needed, and how results are shown. */
+import { readFile } from "node:fs/promises";
+import { styleText } from "node:util";
+import type { KVStoreClient, KVStoreClientOptions } from "@kvcluster/client";
+import { textOf, toBase64 } from "@kvcluster/client/internal";
+import { Command } from "commander";
+import { UsageError } from "./exit-codes.ts";
+import { alignColumns } from "./output/table.ts";
+import { escapeControls, toYaml } from "./output/yaml.ts";
+import { clientOptions, clusterName, type GlobalFlags } from "./settings.ts";
+import { type CliStreams, readAll, write } from "./streams.ts";
+
+export const outputFormats = ["json", "yaml", "table", "value"] as const;
+export type OutputFormat = (typeof outputFormats)[number];
+export type Style = "bold" | "dim" | "red" | "green" | "yellow";
+
+function parseFormat(text: string | undefined): OutputFormat | null {
+  if (text === undefined) return null;
+  const format = outputFormats.find((one) => one === text);
+  if (format !== undefined) return format;
+  throw new UsageError(`--output must be one of ${outputFormats.join(", ")}, got "${text}"`);
+}
+
+/** Loads the client only now: help, completion and local commands start without it. */
+export async function createClient(options: KVStoreClientOptions): Promise<KVStoreClient> {
+  const { KVStoreClient } = await import("@kvcluster/client/store-client");
+  return new KVStoreClient(options);
+}
+
+export class Session {
+  readonly streams: CliStreams;
+  readonly flags: GlobalFlags;
+
+  constructor(streams: CliStreams, flags: GlobalFlags) {
+    this.streams = streams;
+    this.flags = flags;
+  }
+
+  /** null: as suits people, which depends on the command. @throws UsageError */
+  get format(): OutputFormat | null {
+    return this.flags.json === true ? "json" : parseFormat(this.flags.output);
+  }
+
+  /** Documents for programs are wanted, not text for people. */
+  get wantsDocuments(): boolean {
+    return this.format === "json" || this.format === "yaml";
+  }
+
+  get clientOptions(): KVStoreClientOptions {
+    return clientOptions(this.flags, this.streams.env);
+  }
+
+  /** For questions before something is deleted or loaded. */
+  get clusterName(): string {
+    return clusterName(this.flags, this.streams.env);
+  }
+
+  /** Keys that are typed or shown don't have it. Documents have whole keys. */
+  get currentPrefix(): string {
+    return this.flags.currentPrefix ?? "";
+  }
+
+  /** A key on one line, as it's typed here. */
+  showKey(key: Uint8Array): string {
+    return show(key.subarray(Buffer.byteLength(this.currentPrefix))) || '""';
+  }
+
+  /** Somebody looks at the output. */
+  get isTerminal(): boolean {
+    return this.streams.stdout.isTTY === true;
+  }
+
+  /** Colors are for terminals, and for people who want them: https://no-color.org */
+  paint(style: Style, text: string): string {
+    const { NO_COLOR = "", TERM } = this.streams.env;
+    const isPlain = !this.isTerminal || NO_COLOR !== "" || TERM === "dumb";
+    return isPlain ? text : styleText(style, text, { validateStream: false });
+  }
+
+  /** Opens a client for a task and closes it whatever happens. */
+  async withClient<T>(task: (client: KVStoreClient) => Promise<T>): Promise<T> {
+    const client = await createClient(this.clientOptions);
+    const close = (): Promise<void> => client.close();
+    const stopped = this.streams.shell?.stopped;
+    stopped?.addEventListener("abort", close, { once: true });
+    try {
+      return await task(client);
+    } finally {
+      stopped?.removeEventListener("abort", close);
+      await close();
+    }
+  }
+
+  /** `-` stands for standard input, `@file` for a file, and `@@` for a text that begins with @. */
+  async valueOf(argument: string): Promise<Uint8Array> {
+    if (argument === "-") return await readAll(this.streams.stdin);
+    if (!argument.startsWith("@")) return Buffer.from(argument);
+    if (argument.startsWith("@@")) return Buffer.from(argument.slice(1));
+    return await readFile(argument.slice(1)).catch((cause: unknown) => {
+      const message = `${argument} names a file, which can't be read; the text is @${argument}`;
+      throw new UsageError(message, { cause });
+    });
+  }
+
+  /** Asks on a terminal; scripts aren't asked. @throws Error unless the response is yes */
+  async confirm(question: string): Promise<void> {
+    const { stdin, shell } = this.streams;
+    if (shell === undefined ? stdin.isTTY !== true : shell.ask === null) return;
+    const ask = shell?.ask ?? ((text: string) => this.#ask(text));
+    const response = await ask(`${question} [y/N] `);
+    if (!/^y(es)?$/i.test(response?.trim() ?? "")) throw new Error("nothing was changed");
+  }
+
+  async #ask(question: string): Promise<string | null> {
+    const { stdin, stderr } = this.streams;
+    await write(stderr, question);
+    const { createInterface } = await import("node:readline");
+    for await (const response of createInterface({ input: stdin })) return response;
+    return null;
+  }
+
+  async printText(text: string): Promise<void> {
+    await write(this.streams.stdout, text);
+  }
+
+  async printLine(text: string): Promise<void> {
+    await write(this.streams.stdout, `${text}\n`);
+  }
+
+  /** For people, beside the output. */
+  async note(text: string): Promise<void> {
+    await write(this.streams.stderr, `${text}\n`);
+  }
+
+  async printDocument(document: unknown): Promise<void> {
+    if (this.format !== "yaml") {
+      return await this.printLine(escapeControls(JSON.stringify(document)));
+    }
+    await write(this.streams.stdout, `---\n${toYaml(document)}`);
+  }
+
+  /**
+   * One document for programs or one text for people.
+   * @param value what `-o value` prints of it
+   */
+  async print(document: unknown, text: string, value: string = text): Promise<void> {
+    if (this.wantsDocuments) await this.printDocument(document);
+    else await this.printLine(this.format === "value" ? value : text);
+  }
+
+  /** The first row has the names of the columns. They and the alignment are for people only. */
+  async printTable([head = [], ...rows]: readonly (readonly string[])[]): Promise<void> {
+    if (this.format === "value") {
+      for (const row of rows) await this.printLine(row.join("\t"));
+      return;
+    }
+    const { columns = Number.POSITIVE_INFINITY } = this.streams.stdout;
+    const [first = "", ...others] = alignColumns([head, ...rows], columns);
+    await this.printLine(this.paint("bold", first));
+    for (const line of others) await this.printLine(line);
+  }
+
+  /** Names and what they stand for. */
+  async printFields(rows: readonly (readonly string[])[]): Promise<void> {
+    const { columns = Number.POSITIVE_INFINITY } = this.streams.stdout;
+    for (const line of alignColumns(rows, columns)) await this.printLine(line);
+  }
+
+  /** Exactly these bytes; on a terminal the prompt then begins on its own line. */
+  async printBytes(bytes: Uint8Array): Promise<void> {
+    await write(this.streams.stdout, bytes);
+    if (this.streams.stdout.isTTY === true) await write(this.streams.stdout, "\n");
+  }
+}
+
+/** What a command does: its session, the words after its name, and its own flags. */
+export type Task<Flags> = (
+  session: Session,
+  words: readonly string[],
+  flags: Flags,
+) => Promise<void>;
+
+/** The parser's form of a task. */
+export function actionOf<Flags extends object>(
+  streams: CliStreams,
+  task: Task<Flags>,
+): (...parsed: readonly unknown[]) => Promise<void> {
+  return (...parsed) => {
+    const command = parsed.at(-1);
+    if (!(command instanceof Command)) throw new Error("commander gives the command last");
+    const session = new Session(streams, command.optsWithGlobals<GlobalFlags>());
+    return task(session, command.args, command.opts<Flags>());
+  };
+}
+
+const CONTROL = /[\p{Cc}\p{Cf}]/u;
+
+/** Bytes on one line: text as it is, text with control characters quoted, other bytes in base64. */
+export function show(bytes: Uint8Array): string {
+  const text = textOf(bytes);
+  if (text === null) return `base64:${toBase64(bytes)}`;
+  return CONTROL.test(text) ? escapeControls(JSON.stringify(text)) : text;
+}
+
+/** Bytes in a JSON document: `{name: text}` when they are UTF-8, else `{nameBase64: …}`. */
+export function jsonBytes(name: string, bytes: Uint8Array): Record<string, string> {
+  const text = textOf(bytes);
+  return text === null ? { [`${name}Base64`]: toBase64(bytes) } : { [name]: text };
+}

@@ -1,0 +1,103 @@
+/**
+ * Lines that a person types at a terminal, with history and completion. While a command runs, the
+ * terminal is as the command expects it, so Ctrl-C sends a signal.
+ */
+import { createInterface, type Interface } from "node:readline";
+import type { CliStreams } from "../streams.ts";
+
+export type Completer = (line: string) => Promise<readonly string[]>;
+
+export interface PromptSettings {
+  /** Newest first. */
+  readonly history: readonly string[];
+  readonly historyMax: number;
+  /** What the last word of a line may become. */
+  readonly complete: Completer;
+}
+
+/** The word at the end of a line, which a completion replaces. */
+function lastWordOf(line: string): string {
+  return /\S*$/u.exec(line)?.[0] ?? "";
+}
+
+export class Prompt implements Disposable {
+  readonly #streams: CliStreams;
+  readonly #interface: Interface;
+  /** Pasted lines that no command has taken yet. */
+  readonly #lines: string[] = [];
+  #take: ((line: string | null) => void) | null = null;
+  #isClosed = false;
+
+  constructor(streams: CliStreams, { history, historyMax, complete }: PromptSettings) {
+    this.#streams = streams;
+    this.#interface = createInterface({
+      input: streams.stdin,
+      output: streams.stdout,
+      terminal: true,
+      history: [...history],
+      historySize: historyMax,
+      removeHistoryDuplicates: true,
+      completer: (line: string, reply: (error: null, found: [string[], string]) => void) => {
+        complete(line).then(
+          (words) => reply(null, [[...words], lastWordOf(line)]),
+          // An error would appear in the middle of what somebody types.
+          () => reply(null, [[], line]),
+        );
+      },
+    });
+    this.#interface.on("line", (line) => this.#give(line));
+    this.#interface.on("close", () => {
+      this.#isClosed = true;
+      this.#take?.(null);
+    });
+    this.#interface.on("SIGINT", () => this.#clear());
+    this.#release();
+  }
+
+  /** The next line. null: there is no more, after Ctrl-D. */
+  async read(prompt: string): Promise<string | null> {
+    const pasted = this.#lines.shift();
+    if (pasted !== undefined) return pasted;
+    if (this.#isClosed) return null;
+    this.#setRawMode(true);
+    this.#interface.setPrompt(prompt);
+    const line = new Promise<string | null>((resolve) => {
+      this.#take = resolve;
+    });
+    this.#interface.prompt();
+    try {
+      return await line;
+    } finally {
+      this.#take = null;
+      this.#release();
+    }
+  }
+
+  [Symbol.dispose](): void {
+    this.#interface.close();
+  }
+
+  #give(line: string): void {
+    if (this.#take === null) this.#lines.push(line);
+    else this.#take(line);
+    this.#take = null;
+  }
+
+  /** As in a shell: the line is gone, and the next one begins. */
+  #clear(): void {
+    this.#interface.write(null, { ctrl: true, name: "e" });
+    this.#streams.stdout.write("^C\n");
+    this.#interface.write(null, { ctrl: true, name: "u" });
+  }
+
+  #release(): void {
+    if (this.#isClosed) return;
+    this.#interface.pause();
+    this.#setRawMode(false);
+  }
+
+  #setRawMode(isRaw: boolean): void {
+    const { stdin } = this.#streams;
+    if ("setRawMode" in stdin && typeof stdin.setRawMode === "function") stdin.setRawMode(isRaw);
+  }
+}

@@ -1,0 +1,196 @@
+/** `kv shell`: the commands of `kv` at a prompt, or from standard input, in one process. */
+import { constants } from "node:os";
+import { Readable } from "node:stream";
+import type { Command } from "commander";
+import { addPrefix, changePrefix } from "../current-prefix.ts";
+import { CommandFailedError, exitCodes, UsageError } from "../exit-codes.ts";
+import { actionOf, Session } from "../session.ts";
+import { clientOptions, currentContext, type GlobalFlags } from "../settings.ts";
+import { type CliStreams, linesOf, type ShellStreams, write } from "../streams.ts";
+import { findCompletions } from "./completion-command.ts";
+import { addToHistory, HISTORY_MAX, historyPath, readHistory } from "./history.ts";
+import { wordsOf } from "./words.ts";
+
+type Create = (streams: CliStreams, isJson?: boolean) => Command;
+
+/** How `kv` runs a command. Given, since the shell is one of them. */
+export interface ShellParts {
+  readonly create: Create;
+  readonly run: (args: readonly string[], streams: CliStreams, create: Create) => Promise<number>;
+}
+
+const STOPPED = 128 + constants.signals.SIGINT;
+
+/** Flags that say which cluster it is, and who asks. */
+const connectionFlags: ReadonlySet<string> = new Set([
+  ...["context", "endpoints", "reached", "tokenFile", "secretFile", "user"],
+  ...["caFile", "certFile", "keyFile"],
+]);
+
+/**
+ * The flags of the shell for a line with its own. A line that names another cluster inherits
+ * nothing that belongs to this one: its token would be sent there.
+ */
+function inherited(shell: GlobalFlags, own: GlobalFlags): GlobalFlags {
+  const isElsewhere = own.context !== undefined || own.endpoints !== undefined;
+  const flags = Object.entries(shell).filter(
+    ([name]) => !(Object.hasOwn(own, name) || (isElsewhere && connectionFlags.has(name))),
+  );
+  return Object.fromEntries(flags);
+}
+
+/** Standard input has the next commands, and not what this one reads. */
+function noInput(): Readable {
+  return new Readable({
+    read() {
+      const advice = "use @FILE for a value, or run this command outside";
+      this.destroy(new UsageError(`kv shell reads commands from standard input: ${advice}`));
+    },
+  });
+}
+
+class Shell {
+  readonly #streams: CliStreams;
+  #flags: GlobalFlags;
+  readonly #parts: ShellParts;
+
+  constructor({ streams, flags }: Session, parts: ShellParts) {
+    const { context: _ofKubectl, ...others } = flags;
+    this.#streams = streams;
+    this.#flags = flags.reached === undefined ? flags : others;
+    this.#parts = parts;
+    this.#keepContext();
+  }
+
+  /** A line is for the cluster in the prompt, also if another terminal has chosen another one. */
+  #keepContext(): void {
+    const { shellContext: _before, ...flags } = this.#flags;
+    if (flags.reached !== undefined) return;
+    const shellContext = currentContext(flags, this.#streams.env);
+    this.#flags = shellContext === null ? flags : { ...flags, shellContext };
+  }
+
+  /** Which cluster the next command talks to, and what its keys begin with. */
+  get place(): string {
+    const { env } = this.#streams;
+    const name = this.#flags.reached?.shortName ?? currentContext(this.#flags, env);
+    const cluster = name ?? String(clientOptions(this.#flags, env).endpoints);
+    return `${cluster} ${this.#flags.currentPrefix ?? ""}`.trimEnd();
+  }
+
+  /** @returns the exit code; errors were shown */
+  async run(line: string, ask: ShellStreams["ask"]): Promise<number> {
+    const stopped = new AbortController();
+    const others = process.listenerCount("SIGINT");
+    const stop = (): void => {
+      // Who else listens, such as `kv lock`, still has something to do and then ends by itself.
+      if (process.listenerCount("SIGINT") === others + 1) stopped.abort();
+    };
+    process.on("SIGINT", stop);
+    try {
+      const code = await this.#run(line, { stopped: stopped.signal, ask });
+      return stopped.signal.aborted ? STOPPED : code;
+    } finally {
+      process.off("SIGINT", stop);
+    }
+  }
+
+  async #run(line: string, shell: ShellStreams): Promise<number> {
+    let words: readonly string[];
+    try {
+      words = wordsOf(line);
+    } catch (error) {
+      await write(this.#streams.stderr, `kv: ${error instanceof Error ? error.message : error}\n`);
+      return exitCodes.usage;
+    }
+    // Examples begin with it.
+    const args = words[0] === "kv" ? words.slice(1) : words;
+    if (args.length === 0) return exitCodes.ok;
+    const streams = { ...this.#streams, stdin: noInput(), shell };
+    return await this.#parts.run(args, streams, (own, isJson) => this.#create(own, isJson));
+  }
+
+  #create(streams: CliStreams, isJson?: boolean): Command {
+    const program = this.#parts.create(streams, isJson);
+    program.hook("preAction", (_program, command) => {
+      const flags = inherited(this.#flags, program.opts<GlobalFlags>());
+      for (const [name, value] of Object.entries(flags)) program.setOptionValue(name, value);
+      addPrefix(command, flags.currentPrefix ?? "");
+    });
+    program.hook("postAction", (_program, command) => {
+      if (command.parent?.name() === "context" && command.name() === "use") this.#keepContext();
+    });
+    program
+      .command("cd [new-prefix]")
+      .description("put a prefix before the keys of all commands; cd .. and cd / lead back")
+      .summary("put a prefix before all keys")
+      .action((prefix?: string) => {
+        const currentPrefix = changePrefix(this.#flags.currentPrefix ?? "", prefix);
+        this.#flags = { ...this.#flags, currentPrefix };
+      });
+    return program;
+  }
+
+  /** What the last word of a line may become. */
+  async complete(line: string): Promise<readonly string[]> {
+    const program = this.#create(this.#streams);
+    const words = line.trimStart().split(/\s+/u);
+    const open = (own: GlobalFlags): Session =>
+      new Session(this.#streams, { ...inherited(this.#flags, own), ...own });
+    const { known, found } = await findCompletions(program, words, open);
+    const all = [...known.map(([word]) => word), ...found.filter((word) => word !== ":files")];
+    return all.map((word) => (word.endsWith("/") ? word : `${word} `));
+  }
+}
+
+const WELCOME =
+  "Tab completes commands and keys, Ctrl-C stops a command, and Ctrl-D ends the shell.\n" +
+  "After `cd app/`, `get name` reads app/name.";
+
+async function runPrompt(session: Session, shell: Shell): Promise<void> {
+  const { streams } = session;
+  const path = historyPath(streams.env);
+  const { Prompt } = await import("./prompt.ts");
+  using prompt = new Prompt(streams, {
+    history: path === null ? [] : readHistory(path),
+    historyMax: HISTORY_MAX,
+    complete: (line) => shell.complete(line),
+  });
+  await session.note(WELCOME);
+  for (;;) {
+    const line = await prompt.read(`${session.paint("bold", shell.place)}> `);
+    if (line === null || line.trim() === "exit") return;
+    if (path !== null) addToHistory(path, line);
+    await shell.run(line, (question) => prompt.read(question));
+  }
+}
+
+/** As with `sh -e`: what follows may depend on what has failed. */
+async function runLines(session: Session, shell: Shell): Promise<void> {
+  let number = 0;
+  for await (const line of linesOf(session.streams.stdin)) {
+    number += 1;
+    if (line.trim() === "exit") return;
+    const code = await shell.run(line, null);
+    if (code !== exitCodes.ok) throw new CommandFailedError(`stopped at line ${number}`, code);
+  }
+}
+
+export function addShellCommand(program: Command, streams: CliStreams, parts: ShellParts): void {
+  program
+    .command("shell")
+    .description("run commands at a prompt, or one on each line of standard input")
+    .addHelpText(
+      "after",
+      "\nExamples:\n  kv --context prod shell\n" +
+        "  kv shell < commands.txt       ends at the first error",
+    )
+    .action(
+      actionOf(streams, async (session) => {
+        if (streams.shell !== undefined) throw new UsageError("this is kv shell already");
+        const shell = new Shell(session, parts);
+        const isPerson = streams.stdin.isTTY === true && session.isTerminal;
+        await (isPerson ? runPrompt(session, shell) : runLines(session, shell));
+      }),
+    );
+}
