@@ -4,7 +4,7 @@
  * two runs cannot be compared; what shares every second can.
  *
  *   node bench/side-by-side.ts --other /path/to/built/checkout --mix put --connections 128
- *   node bench/side-by-side.ts --setting KVCLUSTER_RAFT_INFLIGHT_MESSAGES_MAX=2
+ *   node bench/side-by-side.ts --setting KVCLUSTER_STORAGE_COMPACTION_STYLE=universal
  */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

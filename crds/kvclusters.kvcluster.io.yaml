@@ -1152,7 +1152,7 @@ spec:
                       maximum: 10000
                       default: 100
                       format: int32
-                    entriesKept:
+                    snapshotCatchupEntries:
                       type: integer
                       description: Log entries kept for followers that lag, before a snapshot is sent.
                       minimum: 100
@@ -1162,7 +1162,7 @@ spec:
                   default:
                     electionTimeoutMs: 700
                     heartbeatIntervalMs: 100
-                    entriesKept: 10000
+                    snapshotCatchupEntries: 10000
                 repair:
                   type: object
                   description: Replacement of lost members, one at a time and never below a quorum.
@@ -1282,7 +1282,7 @@ spec:
                       type: object
                       description: How much history the store keeps.
                       properties:
-                        revisionsKept:
+                        retentionRevisions:
                           type: integer
                           description: "Revisions of history that are kept. 0: all."
                           minimum: 0
@@ -1294,7 +1294,7 @@ spec:
                           minimum: 0
                           maximum: 70368744177664
                           format: int64
-                        olderKeysKeptMs:
+                        oldKeyRetentionMs:
                           type: integer
                           description: How long history that needs an older encryption key is kept after a rotation.
                             Milliseconds.
@@ -1625,7 +1625,7 @@ spec:
                 raft:
                   electionTimeoutMs: 700
                   heartbeatIntervalMs: 100
-                  entriesKept: 10000
+                  snapshotCatchupEntries: 10000
                 repair:
                   enabled: true
                   replaceAfterSeconds: 600

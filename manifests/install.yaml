@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/install.yaml
-# chart 68adff7e8cd3b2d27cf2d41e404981cf
+# chart b27d3e83ee4b6574d086d38d49410596
 ---
 apiVersion: v1
 kind: Namespace
@@ -1330,7 +1330,7 @@ spec:
                       maximum: 10000
                       default: 100
                       format: int32
-                    entriesKept:
+                    snapshotCatchupEntries:
                       type: integer
                       description: Log entries kept for followers that lag, before a snapshot is sent.
                       minimum: 100
@@ -1340,7 +1340,7 @@ spec:
                   default:
                     electionTimeoutMs: 700
                     heartbeatIntervalMs: 100
-                    entriesKept: 10000
+                    snapshotCatchupEntries: 10000
                 repair:
                   type: object
                   description: Replacement of lost members, one at a time and never below a quorum.
@@ -1459,7 +1459,7 @@ spec:
                       type: object
                       description: How much history the store keeps.
                       properties:
-                        revisionsKept:
+                        retentionRevisions:
                           type: integer
                           description: "Revisions of history that are kept. 0: all."
                           minimum: 0
@@ -1471,7 +1471,7 @@ spec:
                           minimum: 0
                           maximum: 70368744177664
                           format: int64
-                        olderKeysKeptMs:
+                        oldKeyRetentionMs:
                           type: integer
                           description: How long history that needs an older encryption key is kept after a rotation. Milliseconds.
                           minimum: 0
@@ -1785,7 +1785,7 @@ spec:
                 raft:
                   electionTimeoutMs: 700
                   heartbeatIntervalMs: 100
-                  entriesKept: 10000
+                  snapshotCatchupEntries: 10000
                 repair:
                   enabled: true
                   replaceAfterSeconds: 600

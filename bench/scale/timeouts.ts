@@ -22,9 +22,10 @@ const REQUIRED: readonly string[] = [
   ]),
 ];
 
-function configWith(flags: readonly string[]): ReturnType<typeof loadConfig> {
+function configWith(flags: readonly string[], tuning = {}): ReturnType<typeof loadConfig> {
   return loadConfig({
     argv: [...REQUIRED, ...flags],
+    tuning,
     env: {},
     readFile: (path) => {
       throw new Error(`nothing is read here, not ${path} either`);
@@ -50,11 +51,13 @@ export function describe(timeouts: Timeouts): string {
 export function optionsWith(timeouts: Timeouts): Model["options"] {
   const { tickMs, electionTimeoutMs, heartbeatIntervalMs } = timeouts;
   const { origin: _, ...options } = replicaOptions(
-    configWith([
-      ...["--raft.tickMs", String(tickMs)],
-      ...["--raft.electionTimeoutMs", String(electionTimeoutMs)],
-      ...["--raft.heartbeatIntervalMs", String(heartbeatIntervalMs)],
-    ]),
+    configWith(
+      [
+        ...["--raft.electionTimeoutMs", String(electionTimeoutMs)],
+        ...["--raft.heartbeatIntervalMs", String(heartbeatIntervalMs)],
+      ],
+      { "raft.tickMs": tickMs },
+    ),
   );
   return options;
 }

@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/monitoring/operator.yaml
-# chart 68adff7e8cd3b2d27cf2d41e404981cf
+# chart b27d3e83ee4b6574d086d38d49410596
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule

@@ -135,7 +135,7 @@ export const requestErrors = {
     status: 431,
     title: "Headers too large",
     retryable: false,
-    meaning: "Request line and headers together are longer than `limits.headerBytesMax`.",
+    meaning: "The request line and headers exceed 32 KiB (more if `limits.keyBytesMax` is raised).",
     action: "Send a shorter path, query or token.",
   },
 } satisfies Readonly<Record<string, ErrorInfo>>;

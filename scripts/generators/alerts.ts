@@ -70,7 +70,7 @@ The chart of the operator brings its own with \`monitoring.prometheusRule.enable
 ${table(operatorAlerts)}
 ## Expressions
 
-For a KVCluster with the defaults; "lagging" follows from \`spec.raft.entriesKept\`.
+For a KVCluster with the defaults; "lagging" follows from \`spec.raft.snapshotCatchupEntries\`.
 
 \`\`\`promql
 ${expressions([...own, ...operatorAlerts])}\`\`\`

@@ -56,7 +56,9 @@ class RobustnessStore {
     servesEtcd: true,
     network: this.network,
     // The judges need every command that there was.
-    settings: { log: { entriesKept: 10_000_000, entriesKeptMax: 10_000_000 } },
+    settings: {
+      log: { snapshotCatchupEntries: 10_000_000, snapshotCatchupEntriesMax: 10_000_000 },
+    },
   });
 
   /** To the node that leads, since that is the worst one to lose. */

@@ -127,7 +127,7 @@ class Cluster {
 test("a rotation ends although its leaders die, and no node needs the former key", async () => {
   const rings = [new Ring(), new Ring(), new Ring()];
   const trio = await startTrio(
-    { requestMaxMs: KEY_WITHIN_MS, olderKeysKeptMs: KEEP_MS },
+    { requestMaxMs: KEY_WITHIN_MS, oldKeyRetentionMs: KEEP_MS },
     (id) => rings[id - 1] ?? assert.fail(),
   );
   const cluster = new Cluster(trio, rings);

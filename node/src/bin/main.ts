@@ -7,7 +7,14 @@ import { totalmem } from "node:os";
 import { setFlagsFromString } from "node:v8";
 import { destination, type Logger, pino } from "pino";
 import { AuditFileError, AuthConfigurationError } from "../auth/index.ts";
-import { type Config, ConfigError, effectiveConfig, loadConfig } from "../config/index.ts";
+import {
+  type Config,
+  ConfigError,
+  effectiveConfig,
+  effectiveTuning,
+  loadConfig,
+  TUNING_FLAG,
+} from "../config/index.ts";
 import { CryptoError } from "../crypto/index.ts";
 import { type NodeProcess, startNodeProcess } from "../server/node-process.ts";
 import { createRealRuntime } from "../server/real-runtime.ts";
@@ -127,7 +134,11 @@ function letHeapGrow({ memoryBytes }: Config): void {
 process.on("SIGTERM", endWhileStarting);
 const config = readConfig();
 const log = createLog(config);
-log.info({ version, node: process.version, config: effectiveConfig(config) }, "starting");
+const tuning = effectiveTuning(config);
+log.info({ version, node: process.version, config: effectiveConfig(config), tuning }, "starting");
+if (process.argv.some((word) => word.startsWith(`--${TUNING_FLAG}`))) {
+  log.warn(`--${TUNING_FLAG} is for tests only. Don't use it in production`);
+}
 void start(config, log).then((running) => {
   stopAtSignal(running, log);
   letHeapGrow(config);

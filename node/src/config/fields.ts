@@ -1,6 +1,6 @@
 /**
- * Builders for one setting's schema: type, bounds, default, and what the reference says of it.
- * A number's name ends in its unit, and the unit is stated again for people.
+ * Builders for one setting's schema: its type, bounds, default and description. They add two
+ * keywords to JSON Schema: `unit`, and `reloads` (the named file is reloaded without a restart).
  */
 import Type, {
   type TInteger,
@@ -13,16 +13,6 @@ import Type, {
 /** Settings that belong together. */
 export function section<const P extends TProperties>(properties: P): TObject<P> {
   return Type.Object(properties, { additionalProperties: false });
-}
-
-/** What a setting's schema carries beside JSON Schema's own words. */
-export interface Annotations {
-  /** Empty: the value has no unit. */
-  readonly unit: string;
-  /** Read again while the node runs, without a restart. */
-  readonly reloads: boolean;
-  /** Without a default the setting must be given. */
-  readonly default?: unknown;
 }
 
 interface NumberOptions {
@@ -64,7 +54,7 @@ export function bytes(
   return number(description, { ...options, unit: "bytes" });
 }
 
-/** A text that must be given when `default` is absent. */
+/** A string. It is required unless it has a `default`. */
 export function text(
   description: string,
   options: {
@@ -84,10 +74,7 @@ export function text(
   });
 }
 
-/** Whether a port with a certificate also takes plain connections. */
-export const tlsModes = ["required", "accepted"] as const;
-
-/** One of a few words. */
+/** One of a fixed set of strings. */
 export function oneOf<const T extends string>(
   description: string,
   options: { readonly values: readonly T[]; readonly default: T },

@@ -1,18 +1,20 @@
-/** Exports of the configuration: one typed schema, loaded from file, environment and flags. */
-export { algorithms } from "./auth-schema.ts";
-export { ConfigError, effectiveConfig, loadConfig } from "./load.ts";
+/** A node's configuration: settings from a file, the environment and flags, and derived values. */
+import type { Config } from "./load.ts";
+
+export { type Config, ConfigError, effectiveConfig, effectiveTuning, loadConfig } from "./load.ts";
 export { renderConfigReference } from "./reference.ts";
+export { algorithms } from "./schema.ts";
 export { type Setting, settings } from "./settings.ts";
-export type {
-  AuditConfig,
-  AuthAlgorithm,
-  AuthConfig,
-  AuthKeyConfig,
-  Config,
-  LimitsConfig,
-  LogLevel,
-  PeerTlsConfig,
-  TimeoutsConfig,
-  TlsConfig,
-  TlsMode,
-} from "./types.ts";
+export { TUNING_FLAG, tuningRules } from "./tuning.ts";
+
+export type AuditConfig = Config["audit"];
+export type AuthConfig = Config["auth"];
+/** One key in `file`, used with `algorithm`; or all keys of the issuer, in a file or at a URL. */
+export type AuthKeyConfig = AuthConfig["keys"][number];
+export type AuthAlgorithm = NonNullable<AuthKeyConfig["algorithm"]>;
+export type LimitsConfig = Config["limits"];
+export type LogLevel = Config["logLevel"];
+export type PeerTlsConfig = Config["peers"]["tls"];
+export type TimeoutsConfig = Config["timeouts"];
+export type TlsConfig = Config["tls"];
+export type TlsMode = TlsConfig["mode"];

@@ -1,9 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ConfigError, effectiveConfig, loadConfig } from "./load.ts";
+import { defaultLimits } from "@kvcluster/protocol";
+import { type Config, ConfigError, effectiveConfig, effectiveTuning, loadConfig } from "./load.ts";
 import { renderConfigReference } from "./reference.ts";
-import { settings } from "./settings.ts";
-import type { Config } from "./types.ts";
+import { settingAt, settings, toVariable } from "./settings.ts";
+import { TUNING_FLAG, tuningRules } from "./tuning.ts";
 
 const key = {
   name: "local",
@@ -59,19 +60,19 @@ test("defaults fill what is not given", () => {
 });
 
 test("flags win over the environment, which wins over the file", () => {
-  const file = "limits: { keyBytesMax: 100, pageItemsMax: 500, countMax: 7 }";
+  const file = "limits: { keyBytesMax: 100, pageItemsMax: 500, leasesMax: 7 }";
   const env = { KVCLUSTER_LIMITS_KEY_BYTES_MAX: "200", KVCLUSTER_LIMITS_PAGE_ITEMS_MAX: "600" };
   const { limits } = load({ file, env, argv: ["--limits.keyBytesMax=300"] });
-  assert.deepEqual([limits.keyBytesMax, limits.pageItemsMax, limits.countMax], [300, 600, 7]);
+  assert.deepEqual([limits.keyBytesMax, limits.pageItemsMax, limits.leasesMax], [300, 600, 7]);
 });
 
 test("a file may be JSON, and may be named by the environment", () => {
   const config = loadConfig({
     argv: [],
     env: { ...required, KVCLUSTER_CONFIG: "a.json" },
-    readFile: () => JSON.stringify({ raft: { tickMs: 20 } }),
+    readFile: () => JSON.stringify({ raft: { heartbeatIntervalMs: 20 } }),
   });
-  assert.equal(config.raft.tickMs, 20);
+  assert.equal(config.raft.heartbeatIntervalMs, 20);
 });
 
 test("every setting can be given as a flag and in the environment under its own name", () => {
@@ -79,7 +80,7 @@ test("every setting can be given as a flag and in the environment under its own 
   for (const row of settings.filter(({ path }) => !path.startsWith("advertise."))) {
     const value = row.default ?? (row.format === "json" ? [key] : "a");
     const text = row.format === "json" ? JSON.stringify(value) : String(value);
-    for (const given of [{ argv: [`--${row.flag}=${text}`] }, { env: { [row.variable]: text } }]) {
+    for (const given of [{ argv: [`--${row.path}=${text}`] }, { env: { [row.variable]: text } }]) {
       assert.deepEqual(effectiveConfig(load(given))[row.path], value, row.path);
     }
   }
@@ -102,21 +103,89 @@ test("unknown settings are rejected with their name, source and the nearest know
   assert.match(rejection({ file: "limits: 5" }), /limits: is a section/);
 });
 
+test("a name from etcd, or in a misspelled section, gets the nearest setting", () => {
+  const nearest: readonly (readonly [string, string])[] = [
+    ["limit: { valueBytesMax: 1 }", "limits.valueBytesMax"],
+    ["limits: { maxValueBytes: 1 }", "limits.valueBytesMax"],
+    ["log: { level: info }", "logLevel"],
+    ["election-timeout: 1000", "raft.electionTimeoutMs"],
+    ["auto-compaction-retention: 1", "compaction.retentionRevisions"],
+    ["storage: { compaction: level }", "storage.compactionStyle"],
+    ["secret: a", "peers.secretFile"],
+  ];
+  for (const [file, path] of nearest) {
+    assert.match(rejection({ file }), new RegExp(`unknown setting \\(.* ${path}\\??\\)`), file);
+  }
+  assert.match(rejection({ file: "typo: {}" }), /typo: unknown setting/);
+  assert.doesNotMatch(rejection({ argv: ["--log-level", "info"] }), /not a flag/);
+});
+
+test("no source can set a tuning value, and the error names the nearest setting", () => {
+  for (const [path, { nearest }] of tuningRules) {
+    assert.ok(settingAt(nearest) !== undefined && settingAt(path) === undefined, path);
+    const attempts: readonly (readonly [Given, string])[] = [
+      [{ file: `${path.replace(".", ": { ")}: 1 }` }, nearest],
+      [{ argv: [`--${path}=1`] }, `--${nearest}`],
+      [{ env: { [toVariable(path)]: "1" } }, toVariable(nearest)],
+    ];
+    for (const [given, name] of attempts) {
+      assert.ok(rejection(given).includes(`this value (the nearest setting is ${name})`), path);
+    }
+  }
+});
+
+test("only the flag for tests overrides tuning values", () => {
+  const flag = (text: string): Given => ({ argv: [`--${TUNING_FLAG}`, text] });
+  const json = '{"log.trimEntries":0}';
+  const tuned = effectiveTuning(load(flag(json)));
+  assert.deepEqual(tuned, { ...effectiveTuning(load({})), "log.trimEntries": 0 });
+  for (const bad of ["1", "{", '{"log.trimEntries":-1}', '{"log.bytesMax":1}']) {
+    assert.match(rejection(flag(bad)), /must map tuning values to whole numbers/, bad);
+  }
+  assert.match(rejection({ file: `${TUNING_FLAG}: '${json}'` }), /unknown setting/);
+  assert.match(rejection({ env: { KVCLUSTER_UNSAFE_TEST_TUNING: json } }), /unknown setting/);
+  assert.ok(!renderConfigReference().includes(TUNING_FLAG));
+});
+
+test("tuning values follow the settings that they must agree with", () => {
+  const file = `
+    limits: { keyBytesMax: 65535, pageItemsMax: 7, bodyBytesMax: 100000000 }
+    timeouts: { bodyMs: 500 }
+    raft: { heartbeatIntervalMs: 20, electionTimeoutMs: 30000 }
+    log: { snapshotCatchupEntries: 500000 }`;
+  const { limits, timeouts, raft, replica, log, peers } = load({ file });
+  assert.ok(limits.headerBytesMax > 3 * 65_535 + 2048);
+  assert.deepEqual([limits.pageItemsDefault, timeouts.headersMs, raft.tickMs], [7, 500, 20]);
+  assert.equal(log.snapshotCatchupEntriesMax, 500_000);
+  assert.deepEqual([peers.connectTimeoutMs, peers.idleTimeoutMs], [10_000, 30_000]);
+  for (const queue of [raft.uncommittedBytesMax, replica.proposalBytesMax, peers.queueBytesMax]) {
+    assert.equal(queue, limits.bodyBytesMax);
+  }
+});
+
+test("the default limits are those that the protocol documents", () => {
+  const shared = Object.entries(load({}).limits).filter(([name]) => name in defaultLimits);
+  for (const [name, value] of shared) assert.equal(value, Reflect.get(defaultLimits, name), name);
+});
+
 test("values of the wrong type or out of bounds are rejected with bounds and source", () => {
   assert.match(
     rejection({ env: { KVCLUSTER_LIMITS_KEY_BYTES_MAX: "1e3" } }),
     /limits\.keyBytesMax: must be a whole number from 1 to 65535 bytes, not "1e3" \(environment /,
   );
   assert.match(
-    rejection({ argv: ["--raft.tickMs", "0"] }),
-    /raft\.tickMs: .*not 0 \(flag --raft\.t/,
+    rejection({ argv: ["--raft.heartbeatIntervalMs", "0"] }),
+    /raft\.heartbeatIntervalMs: .*not 0 \(flag --raft\.h/,
   );
   assert.match(
     rejection({ argv: ["--name", "Node_1"] }),
     /name: .*pattern.*"Node_1" \(flag --name\)/,
   );
   assert.match(rejection({ argv: ["--logLevel", "loud"] }), /logLevel: .*"loud"/);
-  assert.match(rejection({ file: "raft: { tickMs: '10' }" }), /raft\.tickMs: .*not "10"/);
+  assert.match(
+    rejection({ file: "raft: { heartbeatIntervalMs: '10' }" }),
+    /raft\.heartbeatIntervalMs: .*not "10"/,
+  );
   assert.match(
     rejection({ env: { KVCLUSTER_AUTH_KEYS: "not json" } }),
     /auth\.keys: must be array, not "not json"/,
@@ -136,7 +205,7 @@ test("a key has a file and its algorithm, or a key set's file and neither", () =
   assert.match(rejection(given({ ...whose, file })), neither);
   assert.match(
     rejection(given({ ...set, file, algorithm }, { ...set, name: "b", keyId: "k" })),
-    /"kubernetes": algorithm and file must be left out beside jwksFile.*\n.*"b": keyId must be/,
+    /"kubernetes": algorithm and file can't be combined with jwksFile.*\n.*"b": keyId can't/,
   );
 });
 
@@ -152,18 +221,18 @@ test("people sign in to the console at an issuer with TLS, as one of its audienc
   }
   const plain = ["http://id.example", "http://localhost.example/", "https://", "kvcluster"];
   for (const bad of [...plain, "https://*.example", "https://%2a", "https://id.example;a"]) {
-    const fault = /"local": consoleClientId needs an issuer such as https:/;
-    assert.match(rejection(given({ issuer: bad, consoleClientId })), fault, bad);
+    const error = /"local": consoleClientId needs an issuer such as https:/;
+    assert.match(rejection(given({ issuer: bad, consoleClientId })), error, bad);
   }
   const stranger = given({ issuer, consoleClientId: "stranger" });
   assert.match(rejection(stranger), /consoleClientId must be one of its audiences/);
 });
 
-test("a missing setting tells how to set it; all problems come at once", () => {
+test("a missing setting explains how to set it; all problems come at once", () => {
   assert.throws(
     () => loadConfig({ argv: ["--x"], env: {}, readFile: () => "" }),
     (error: ConfigError) => {
-      assert.match(error.message, /dataDir: must be set, by --dataDir or KVCLUSTER_DATA_FOLD/);
+      assert.match(error.message, /dataDir: must be set, by --dataDir or KVCLUSTER_DATA_DIR/);
       assert.match(error.message, /--x: unknown setting/);
       return error.problems.length === Object.keys(required).length + 1;
     },
@@ -172,10 +241,7 @@ test("a missing setting tells how to set it; all problems come at once", () => {
 
 test("contradictory settings are rejected with both sources", () => {
   const message = rejection({ argv: ["--timeouts.requestMaxMs", "10"] });
-  assert.match(
-    message,
-    /timeouts\.requestDefaultMs: 5000 must not be above timeouts\.requestMaxMs/,
-  );
+  assert.match(message, /timeouts\.requestDefaultMs: 5000 must not exceed timeouts\.requestMaxMs/);
   assert.match(
     message,
     /requestDefaultMs from default, timeouts\.requestMaxMs from flag --timeouts/,
@@ -185,18 +251,14 @@ test("contradictory settings are rejected with both sources", () => {
     /bodyBytesMax: must be at least/,
   );
   assert.match(
-    rejection({ argv: ["--limits.keyBytesMax", "65535"] }),
-    /headerBytesMax: must be at/,
-  );
-  assert.match(
     rejection({ argv: ["--raft.electionTimeoutMs", "200"] }),
     /electionTimeoutMs: must be at least three heartbeat intervals/,
   );
   assert.match(
     rejection({ argv: ["--listen.http", "127.0.0.1:5100"] }),
-    /is also listen\.peer|is also/,
+    /listen\.peer: \S+ is already used by listen\.http/,
   );
-  assert.match(rejection({ argv: ["--listen.http", "a:70000"] }), /port 70000 does not exist/);
+  assert.match(rejection({ argv: ["--listen.http", "a:70000"] }), /port 70000 is out of range/);
   assert.match(
     rejection({ argv: ["--listen.http", "0.0.0.0:1"] }),
     /advertise\.clientAddress: must/,
@@ -219,7 +281,7 @@ test("flags given twice or without a value are rejected", () => {
 test("damaged, huge and aliased files are rejected with their name", () => {
   assert.match(rejection({ file: "a: [" }), /file node\.yaml: /);
   assert.match(rejection({ file: "name: a\nname: b" }), /file node\.yaml: .*unique/);
-  assert.match(rejection({ file: "- a" }), /must hold settings by name/);
+  assert.match(rejection({ file: "- a" }), /must be a mapping of settings/);
   assert.match(rejection({ file: "a: &x {}\nb: *x" }), /file node\.yaml: .*alias/i);
   assert.match(rejection({ file: `name: ${"a".repeat(2_000_000)}` }), /longer than/);
   assert.match(
@@ -228,7 +290,7 @@ test("damaged, huge and aliased files are rejected with their name", () => {
   );
 });
 
-test("variables that Kubernetes makes for a service named kvcluster are passed over", () => {
+test("variables that Kubernetes makes for a service named kvcluster are ignored", () => {
   load({
     env: {
       KVCLUSTER_PORT: "tcp://10.0.0.1:5000",
@@ -310,7 +372,7 @@ test("clients may use plain HTTP beside TLS only where that is said", () => {
   assert.throws(() => load({ env: accepted }), /tls\.mode: accepted needs tls\.certificateFile/);
 });
 
-test("a node refuses to start with less memory than it needs", () => {
+test("a node doesn't start with less memory than it needs", () => {
   const little = 200 * 1_048_576;
   const rejection = /needs at least 268435456 bytes of memory, and this one may use 209715200/;
   assert.throws(() => load({ memoryBytes: little }), rejection);

@@ -1,13 +1,13 @@
 /**
- * Puts a node's configuration together: defaults, then file, then environment, then flags. Rejects
- * everything unknown, out of bounds or contradictory at once, naming setting and source.
+ * Loads a node's configuration: defaults, then the file, the environment and flags. Reports all
+ * unknown, invalid or conflicting settings at once, each with its source.
  */
 import Type, { type TSchema } from "typebox";
 import Value from "typebox/value";
-import { contradictions } from "./contradictions.ts";
+import { findConflicts } from "./conflicts.ts";
 import { defaultWithin, memoryBytesMin } from "./memory-defaults.ts";
-import { configSchema } from "./schema.ts";
-import { type Setting, settings } from "./settings.ts";
+import { configSchema, type Settings } from "./schema.ts";
+import { type Setting, settings, valueAt } from "./settings.ts";
 import {
   configVariable,
   fromEnvironment,
@@ -16,25 +16,30 @@ import {
   type Given,
   type SourceResult,
 } from "./sources.ts";
-import type { Config } from "./types.ts";
+import { type Tuning, type TuningValues, tuningRules, withTuning } from "./tuning.ts";
+
+/** The configuration of a node: its settings, and the tuning values derived from them. */
+export type Config = Settings & Tuning;
 
 /** Where settings come from. */
 export interface ConfigInput {
-  /** Without the program's name. */
+  /** The arguments after the script's name. */
   readonly argv: readonly string[];
   readonly env: Readonly<Record<string, string | undefined>>;
   /** @throws any Error when the file cannot be read */
   readonly readFile: (path: string) => string;
   /** Memory that the process may use. Without it, defaults are those of a node with plenty. */
   readonly memoryBytes?: number;
+  /** For tests: values that replace the derived ones. */
+  readonly tuning?: TuningValues;
 }
 
-/** Everything that is wrong, each line naming a setting and its source. */
+/** An invalid configuration. Each of the `problems` names a setting and its source. */
 export class ConfigError extends Error {
   override readonly name = "ConfigError";
   readonly problems: readonly string[];
   constructor(problems: readonly string[]) {
-    super(`the configuration is rejected:\n${problems.map((line) => `  ${line}`).join("\n")}`);
+    super(`invalid configuration:\n${problems.map((line) => `  ${line}`).join("\n")}`);
     this.problems = problems;
   }
 }
@@ -71,7 +76,7 @@ function checkOne({ setting, value, source }: Given): string | null {
   return `${setting.path}${where}: ${why}, not ${show(value)} (${source})`;
 }
 
-/** What the node may use: as set, or as found by the process. */
+/** The `memoryBytes` setting, or else the limit that the process detected. */
 function memoryWithin(given: readonly Given[], foundBytes: number): number {
   const wanted = given.findLast(({ setting }) => setting.path === "memoryBytes");
   const wantedBytes = Number(wanted?.value ?? 0);
@@ -120,10 +125,10 @@ function isReachable(hostPort: string): boolean {
 }
 
 /**
- * Where others reach this node, when it is not said, is where it listens. With port 0 it is not
- * known yet: the address stays empty until the listener has its port.
+ * The advertised addresses default to the listen addresses. With port 0, an address stays empty
+ * until the listener has its port.
  */
-function withAdvertised(config: Config): Config {
+function withAdvertised(config: Settings): Settings {
   const { advertise, listen, tls } = config;
   const peer = isReachable(listen.peer) ? listen.peer : "";
   const scheme = tls.certificateFile === "" ? "http" : "https";
@@ -137,8 +142,12 @@ function withAdvertised(config: Config): Config {
   };
 }
 
-/** The configuration, or everything that is wrong with it. @throws ConfigError */
-export function loadConfig({ argv, env, readFile, memoryBytes }: ConfigInput): Config {
+/**
+ * Loads and validates the settings, fills in defaults, and derives the tuning values.
+ *
+ * @throws {ConfigError} with every setting that is unknown, missing, invalid or in conflict
+ */
+export function loadConfig({ argv, env, readFile, memoryBytes, tuning }: ConfigInput): Config {
   const flags = fromFlags(argv);
   const configFile = flags.configFile ?? env[configVariable] ?? null;
   const file: SourceResult =
@@ -156,7 +165,7 @@ export function loadConfig({ argv, env, readFile, memoryBytes }: ConfigInput): C
     const one = merged.get(setting.path);
     const wrong =
       one === undefined
-        ? `${setting.path}: must be set, by --${setting.flag} or ${setting.variable}`
+        ? `${setting.path}: must be set, by --${setting.path} or ${setting.variable}`
         : checkOne(one);
     if (wrong !== null) problems.push(wrong);
   }
@@ -164,12 +173,12 @@ export function loadConfig({ argv, env, readFile, memoryBytes }: ConfigInput): C
   const config = nest(configSchema, "", merged);
   // Each leaf was checked against its own schema, so the whole must fit: an assertion.
   if (!Value.Check(configSchema, config)) throw new Error("settings and schema do not agree");
-  const contradicting = contradictions(config).map(({ paths, why }) => {
+  const conflicts = findConflicts(config).map(({ paths, message }) => {
     const from = paths.map((path) => `${path} from ${merged.get(path)?.source ?? "default"}`);
-    return `${why} (${from.join(", ")})`;
+    return `${message} (${from.join(", ")})`;
   });
-  if (contradicting.length > 0) throw new ConfigError(contradicting);
-  return withAdvertised(config);
+  if (conflicts.length > 0) throw new ConfigError(conflicts);
+  return withTuning(withAdvertised(config), usableBytes, { ...flags.tuning, ...tuning });
 }
 
 /**
@@ -177,12 +186,10 @@ export function loadConfig({ argv, env, readFile, memoryBytes }: ConfigInput): C
  * secrets, only names of files that do; credentials in an address are rejected by the schema.
  */
 export function effectiveConfig(config: Config): { readonly [setting: string]: unknown } {
-  return Object.fromEntries(
-    settings.map(({ path }) => {
-      const value = path
-        .split(".")
-        .reduce<unknown>((inner, name) => Reflect.get(Object(inner), name), config);
-      return [path, value];
-    }),
-  );
+  return Object.fromEntries(settings.map(({ path }) => [path, valueAt(config, path)]));
+}
+
+/** Every tuning value by its path, for the log at start. */
+export function effectiveTuning(config: Config): { readonly [path: string]: unknown } {
+  return Object.fromEntries([...tuningRules.keys()].map((path) => [path, valueAt(config, path)]));
 }

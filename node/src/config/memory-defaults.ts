@@ -21,16 +21,9 @@ const parts: Readonly<Record<string, MemoryPart>> = {
   "limits.uploadBytesMax": { divisor: 16, min: 8 * mebibyte },
   // A stranger's TLS handshake can take 250 KB, and a plain connection takes 20.
   "limits.connectionsMax": { divisor: mebibyte / 4, divisorWithTls: mebibyte, min: 256 },
-  "raft.inflightBytesMax": { divisor: 64, min: 4 * mebibyte },
-  "raft.uncommittedBytesMax": { divisor: 16, min: 16 * mebibyte },
-  "raft.cacheBytesMax": { divisor: 64, min: 2 * mebibyte },
-  "replica.inboxBytesMax": { divisor: 16, min: 16 * mebibyte },
-  "replica.proposalBytesMax": { divisor: 16, min: 16 * mebibyte },
-  "peers.queueBytesMax": { divisor: 32, min: 16 * mebibyte },
   "storage.blockCacheBytes": { divisor: 32, min: 4 * mebibyte },
   "storage.writeBufferBytes": { divisor: 16, min: 8 * mebibyte },
   "storage.recordCacheBytes": { divisor: 32, min: mebibyte },
-  "storage.heapBytes": { divisor: 8, min: 32 * mebibyte },
 };
 
 /** With less memory, not even the smallest queues and caches fit beside the program itself. */

@@ -41,10 +41,10 @@ function sectionOf(setting: Setting): string {
 }
 
 const HEADER =
-  "| Setting | Meaning | Unit | Default | Bounds | Reloads | Environment |\n" +
+  "| Setting | Description | Unit | Default | Bounds | Reloads | Environment |\n" +
   "| --- | --- | --- | --- | --- | --- | --- |\n";
 
-/** What bounds memory, with the memory from which on each has its full default. */
+/** The defaults that depend on memory, and the memory at which each reaches its maximum. */
 function renderMemoryDefaults(): string {
   const rows = memorySettings.map((path) => {
     const most = Number(settingAt(path)?.default);
@@ -54,7 +54,7 @@ function renderMemoryDefaults(): string {
   return `## Defaults and memory
 
 These defaults shrink in proportion when the node may use less memory (\`memoryBytes\`). A value
-that you set is taken as it is.
+that you set is used unchanged.
 
 | Setting | Default | With at least |
 | --- | --- | --- |
@@ -83,11 +83,15 @@ limits:
   keyBytesMax: 1024
 \`\`\`
 
-Unknown settings, values out of bounds and contradictory settings are rejected at start,
-each with its name and where it came from. Variables that Kubernetes sets for a Service named
-\`kvcluster\` (\`KVCLUSTER_PORT\`, \`KVCLUSTER_SERVICE_HOST\`, …) are passed over. Settings hold
-names of files with secrets, never a secret; \`kv status\` shows the effective ones. "Reloads" means
-that a change of the file that is named is taken over without a restart.
+A node doesn't start if a setting is unknown, out of bounds or in conflict with another one. The
+error names the setting and its source, and suggests the nearest name for an unknown one. Variables
+that Kubernetes sets for a Service named \`kvcluster\` (\`KVCLUSTER_PORT\`,
+\`KVCLUSTER_SERVICE_HOST\`, …) are ignored. Settings name files with secrets, but never contain a
+secret. \`kv status --config\` shows the effective settings. "Reloads" means that the node reloads
+the named file when it changes, without a restart.
+
+Internal queue sizes, cache sizes and intervals aren't settings. The node derives them from
+\`memoryBytes\`, the Raft timeouts and the request limits, and logs them at start as \`tuning\`.
 
 ${tables.join("\n")}
 ${renderMemoryDefaults()}`;

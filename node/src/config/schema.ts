@@ -1,41 +1,29 @@
 /**
- * The one schema of a node's configuration: each setting's meaning, unit, bounds and default.
- * Validation, defaults, flags, environment names and the reference are all made from it.
+ * The schema of a node's settings: the description, unit, bounds and default of each. Validation,
+ * flags, environment variables and the reference are generated from it. Values that users have no
+ * reason to change belong in tuning.ts.
  */
-import { defaultLimits, MEMBER_NAME_PATTERN } from "@kvcluster/protocol";
+import { type DocumentOf, defaultLimits, MEMBER_NAME_PATTERN } from "@kvcluster/protocol";
 import Type from "typebox";
-import { auditSchema } from "./audit-schema.ts";
-import { authSchema } from "./auth-schema.ts";
-import { logSchema, peersSchema, raftSchema, replicaSchema } from "./consensus-schema.ts";
-import {
-  bytes,
-  gibibyte,
-  mebibyte,
-  milliseconds,
-  number,
-  oneOf,
-  section,
-  text,
-  tlsModes,
-} from "./fields.ts";
+import { bytes, gibibyte, mebibyte, milliseconds, number, oneOf, section, text } from "./fields.ts";
 
-/** `host:port`; an IPv6 host stands in brackets; port 0 takes a free one. */
+/** `host:port`; an IPv6 host is in brackets. Port 0 picks a free port. */
 const HOST_PORT = "^(\\[[0-9a-fA-F:.%]+\\]|[A-Za-z0-9._-]+):[0-9]{1,5}$";
 
 const listenSchema = section({
-  http: text("Address of the HTTP API, `host:port`.", {
+  http: text("Address to listen on for the HTTP API, `host:port`.", {
     default: "127.0.0.1:5000",
     pattern: HOST_PORT,
   }),
-  peer: text("Address for the other nodes, `host:port`.", {
+  peer: text("Address to listen on for peer traffic, `host:port`.", {
     default: "127.0.0.1:5100",
     pattern: HOST_PORT,
   }),
-  metrics: text("Address of `/metrics` and the health routes, `host:port`.", {
+  metrics: text("Address to listen on for `/metrics` and the health checks, `host:port`.", {
     default: "127.0.0.1:8000",
     pattern: HOST_PORT,
   }),
-  etcd: text("Address for clients of etcd, `host:port`. Empty: the etcd API is off.", {
+  etcd: text("Address to listen on for the etcd API, `host:port`. Empty disables the API.", {
     default: "",
     pattern: `^$|${HOST_PORT}`,
   }),
@@ -43,43 +31,43 @@ const listenSchema = section({
 
 const tlsSchema = section({
   mode: oneOf(
-    "Whether clients must use TLS when there is a certificate. `accepted` is for switching " +
-      "over: plain connections work, too, even without a client certificate.",
-    { values: tlsModes, default: "required" },
+    "Whether clients must use TLS. Use `accepted` while you migrate to TLS: it also allows " +
+      "plaintext connections, which need no client certificate.",
+    { values: ["required", "accepted"], default: "required" },
   ),
   certificateFile: text(
-    "Certificate of the HTTP API, PEM, followed by its intermediate CAs. Empty: " +
-      "plain HTTP, which needs `advertise.clientAddress` unless it stays on this machine.",
+    "Server certificate for clients, followed by its intermediate CAs (PEM). Empty disables " +
+      "TLS; a listener that isn't on loopback then needs `advertise.clientAddress`.",
     { default: "", reloads: true },
   ),
-  keyFile: text("Private key of the certificate, PEM (mode 0600).", {
+  keyFile: text("Private key of the server certificate (PEM, mode 0600).", {
     default: "",
     reloads: true,
   }),
   clientCaFile: text(
-    "CAs that must have signed the certificates of clients, PEM. Empty: clients need " +
-      "no certificate. These certificates don't replace tokens.",
+    "CA bundle for verifying client certificates (PEM). If set, every client needs a " +
+      "certificate in addition to its token.",
     { default: "", reloads: true },
   ),
   identityCaFile: text(
-    "CAs of certificates that clients can show instead of a token, PEM. " +
-      "Policies see the common name as `sub`, and `client-certificate` as `iss`.",
+    "CA bundle for client certificates that replace a token (PEM). Policies see the common " +
+      "name as `sub`, and `client-certificate` as `iss`.",
     { default: "", reloads: true },
   ),
   memberCaFile: text(
-    "CAs of the other members' certificates, PEM, besides those that Node trusts. " +
-      "Members ask each other for what the console shows, and to drain.",
+    "CA bundle for verifying the server certificates of other members (PEM), in addition to " +
+      "the default CAs.",
     { default: "", reloads: true },
   ),
 });
 
 const advertiseSchema = section({
   peerAddress: text(
-    "Where other nodes reach this one, `host:port`. Empty: `listen.peer`, which must then " +
-      "name a host and a port that others can use.",
+    "Address that peers use to reach this node, `host:port`. Defaults to `listen.peer`, " +
+      "unless that is a wildcard address.",
     { default: "", pattern: `^$|${HOST_PORT}` },
   ),
-  clientAddress: text("Where clients reach this node, a base URL. Empty: `listen.http`.", {
+  clientAddress: text("URL that clients use to reach this node. Defaults to `listen.http`.", {
     default: "",
     pattern: "^$|^https?://[^/?#@\\s]+$",
   }),
@@ -91,27 +79,25 @@ const timeoutsSchema = section({
     max: 3_600_000,
     default: defaultLimits.requestDeadlineDefaultMs,
   }),
-  requestMaxMs: milliseconds("Maximum request deadline. Longer ones are shortened to it.", {
+  requestMaxMs: milliseconds("Maximum request deadline. Longer deadlines are capped.", {
     min: 1,
     max: 3_600_000,
     default: defaultLimits.requestDeadlineMaxMs,
   }),
-  headersMs: milliseconds("Time limit for receiving a request's headers.", {
-    min: 100,
-    max: 600_000,
-    default: 10_000,
-  }),
-  bodyMs: milliseconds("Time limit for receiving a whole request.", {
-    min: 100,
-    max: 3_600_000,
-    default: 30_000,
-  }),
+  bodyMs: milliseconds(
+    "Time limit for receiving a whole request. Its headers get at most 10 s of it.",
+    {
+      min: 100,
+      max: 3_600_000,
+      default: 30_000,
+    },
+  ),
   keepAliveMs: milliseconds("How long an idle HTTP connection is kept open.", {
     min: 0,
     max: 3_600_000,
     default: 72_000,
   }),
-  shutdownGraceMs: milliseconds("Time that requests in flight have to finish after SIGTERM.", {
+  shutdownGraceMs: milliseconds("Time limit for requests in flight to finish after SIGTERM.", {
     min: 0,
     max: 3_600_000,
     default: 10_000,
@@ -140,41 +126,19 @@ const limitsSchema = section({
     max: 256 * mebibyte,
     default: defaultLimits.bodyBytesMax,
   }),
-  pageItemsMax: number("Maximum number of items in a page, whatever its `limit` is.", {
+  pageItemsMax: number("Maximum number of items in a page. A larger `limit` is capped.", {
     min: 1,
     max: 100_000,
     default: defaultLimits.pageItemsMax,
     unit: "count",
   }),
-  pageItemsDefault: number("Default number of items in a page.", {
-    min: 1,
-    max: 100_000,
-    default: defaultLimits.pageItemsDefault,
-    unit: "count",
-  }),
-  pageBytesMax: bytes("Maximum size of a page. Its first item may exceed it.", {
-    min: 1024,
-    max: 256 * mebibyte,
-    default: defaultLimits.pageBytesMax,
-  }),
-  countMax: number("Maximum number of keys that `count=true` counts beyond the page.", {
-    min: 0,
-    max: 1_000_000_000,
-    default: defaultLimits.countMax,
-    unit: "keys",
-  }),
-  rangeDeleteKeysMax: number("Maximum number of keys in a range delete, if they fit in 16 MiB.", {
-    min: 1,
-    max: 1_000_000,
-    default: defaultLimits.rangeDeleteKeysMax,
-    unit: "keys",
-  }),
-  headerBytesMax: bytes(
-    "Maximum size of the request line and headers, including the encoded key and the token.",
+  rangeDeleteKeysMax: number(
+    "Maximum number of keys in a range delete. The keys must also fit in 16 MiB.",
     {
-      min: 4096,
-      max: mebibyte,
-      default: defaultLimits.headerBytesMax,
+      min: 1,
+      max: 1_000_000,
+      default: defaultLimits.rangeDeleteKeysMax,
+      unit: "keys",
     },
   ),
   connectionsMax: number("Maximum number of HTTP connections. Further ones are closed.", {
@@ -197,12 +161,6 @@ const limitsSchema = section({
     "Maximum memory for unread responses above 64 KiB. Beyond it, requests get OVERLOADED.",
     { min: mebibyte, max: 64 * gibibyte, default: 256 * mebibyte },
   ),
-  snapshotStreamsMax: number("Maximum number of concurrent backups.", {
-    min: 1,
-    max: 64,
-    default: 2,
-    unit: "count",
-  }),
   watchesMax: number("Maximum number of open watches.", {
     min: 1,
     max: 100_000,
@@ -217,89 +175,246 @@ const limitsSchema = section({
 });
 
 const compactionSchema = section({
-  revisionsKept: number(
-    "Number of revisions that automatic compaction keeps. 0: no automatic compaction.",
+  retentionRevisions: number(
+    "Number of revisions that automatic compaction keeps, like `--auto-compaction-retention` " +
+      "in etcd. 0 disables automatic compaction.",
     { min: 0, max: 1_000_000_000, default: 100_000, unit: "revisions" },
   ),
   historyBytesMax: bytes(
-    "Maximum size of the history. Beyond it, the leader compacts earlier than " +
-      "`revisionsKept` says. 0: a tenth of the volume.",
+    "Maximum size of the history. Above it, the leader keeps fewer revisions than " +
+      "`retentionRevisions`. 0 means a tenth of the volume.",
     { min: 0, max: 64 * 1024 * gibibyte, default: 0 },
   ),
-  intervalMs: milliseconds("How often the leader checks whether to compact.", {
-    min: 1000,
-    max: 86_400_000,
-    default: 60_000,
-  }),
-  graceMs: milliseconds(
-    "How long open watches and committed transactions can still read compacted history. It is " +
-      "removed at once if the disk is almost full or the history is too large.",
-    { min: 0, max: 3_600_000, default: 5000 },
-  ),
-  olderKeysKeptMs: milliseconds(
-    "How long history that needs an older encryption key is kept after a rotation. Then " +
-      "the leader compacts it, unless `revisionsKept` is 0.",
+  oldKeyRetentionMs: milliseconds(
+    "How long history that was encrypted with an old key is kept after a key rotation. Then " +
+      "the leader compacts it, unless `retentionRevisions` is 0.",
     { min: 0, max: 31_536_000_000, default: 3_600_000 },
   ),
 });
 
 const storageSchema = section({
-  blockCacheBytes: bytes("Cache of data blocks.", {
+  blockCacheBytes: bytes("Size of RocksDB's block cache.", {
     min: mebibyte,
     max: 64 * gibibyte,
     default: 32 * mebibyte,
   }),
-  writeBufferBytes: bytes("Memory for writes that are not yet in a table file.", {
+  writeBufferBytes: bytes("Size of RocksDB's write buffer (memtable).", {
     min: mebibyte,
     max: gibibyte,
     default: 64 * mebibyte,
   }),
-  recordCacheBytes: bytes("Cache of recently written records, which speeds up overwrites.", {
-    min: mebibyte / 16,
-    max: gibibyte,
-    default: 40 * mebibyte,
-  }),
-  heapBytes: bytes(
-    "Maximum JavaScript heap of the thread that writes to disk. That of the main thread is " +
-      "`--max-old-space-size` in `NODE_OPTIONS`.",
-    { min: 16 * mebibyte, max: 4 * gibibyte, default: 256 * mebibyte },
+  recordCacheBytes: bytes(
+    "Size of the cache of recently written records, which speeds up overwrites.",
+    {
+      min: mebibyte / 16,
+      max: gibibyte,
+      default: 40 * mebibyte,
+    },
   ),
-  compaction: oneOf(
-    "How table files are merged. `universal` costs less CPU and may need three times the " +
-      "state's disk for a while, `level` about one and a half.",
+  compactionStyle: oneOf(
+    "RocksDB's compaction style. `universal` uses less CPU, but can temporarily need three " +
+      "times the size of the data on disk. `level` needs about 1.5 times.",
     { values: ["level", "universal"], default: "level" },
   ),
   freeBytesMin: bytes(
-    "Disk space kept in reserve, and at least a twentieth of the volume up to 1 GiB. With " +
-      "less than twice as much free, each client can store only a little; with less than the " +
-      "reserve, puts are OVERLOADED; with a quarter of it, deletes too. 0: no reserve.",
+    "Reserved disk space. The node reserves at least 5% of the volume, up to 1 GiB. Below " +
+      "twice the reserve, it limits how much each client can store. Below the reserve, puts get " +
+      "OVERLOADED; below a quarter of it, deletes too. 0 disables the reserve.",
     { min: 0, max: 1024 * gibibyte, default: 64 * mebibyte },
   ),
 });
 
-/** The whole configuration. */
+/** Algorithms that a key may be pinned to. */
+export const algorithms = [
+  "HS256",
+  "RS256",
+  "RS384",
+  "RS512",
+  "PS256",
+  "PS384",
+  "PS512",
+  "ES256",
+  "ES384",
+  "ES512",
+  "EdDSA",
+] as const;
+
+const plainText = Type.String({ minLength: 1, maxLength: 4096 });
+
+const authKeySchema = section({
+  name: Type.String({ minLength: 1, maxLength: 128 }),
+  keyId: Type.Optional(plainText),
+  algorithm: Type.Optional(
+    Type.Unsafe<(typeof algorithms)[number]>(
+      Type.Union(algorithms.map((algorithm) => Type.Literal(algorithm))),
+    ),
+  ),
+  file: Type.Optional(plainText),
+  jwksFile: Type.Optional(plainText),
+  jwksUrl: Type.Optional(plainText),
+  issuer: plainText,
+  audiences: Type.Array(plainText, { minItems: 1, maxItems: 16 }),
+  consoleClientId: Type.Optional(plainText),
+  grants: Type.Union([Type.Literal("trusted"), Type.Literal("policies")]),
+  optional: Type.Optional(Type.Boolean()),
+});
+
+const authSchema = section({
+  keys: Type.Array(authKeySchema, {
+    description:
+      "Keys that verify tokens. Each has a `name`, an `issuer`, `audiences` and `grants` " +
+      "(`trusted` honors the tokens' `kv` claim; `policies` uses only the policies file). Give " +
+      "either `algorithm` and `file` (an HS256 secret of at least 32 bytes with mode 0600, or a " +
+      "PEM public key), optionally with `keyId` (the tokens' `kid`); or a key set (RFC 7517) as " +
+      "`jwksFile` or `jwksUrl`. `consoleClientId`, one of the audiences, enables sign-in to the " +
+      "web console at this issuer. With `optional: true`, the node starts even if it can't load " +
+      "the key, and loads it later. Use JSON in a variable or a flag.",
+    minItems: 1,
+    maxItems: 32,
+    unit: "",
+    reloads: true,
+  }),
+  policiesFile: text(
+    "File of policies that map claims to grants (YAML or JSON). Without it, only the grants " +
+      "in trusted tokens apply.",
+    { default: "", reloads: true },
+  ),
+  clockSkewMs: milliseconds("Allowed clock skew for `exp`, `nbf` and `iat`.", {
+    min: 0,
+    max: 600_000,
+    default: 30_000,
+  }),
+  tokenLifetimeMaxMs: milliseconds("Maximum lifetime of a token. 0 means no limit.", {
+    min: 0,
+    max: 31_622_400_000,
+    default: 0,
+  }),
+});
+
+const auditSchema = section({
+  file: text("Path of the audit log, or `-` for standard output. Empty disables the audit log.", {
+    default: "",
+  }),
+  fileBytesMax: bytes("Size at which the file is rotated.", {
+    min: mebibyte,
+    max: 64 * gibibyte,
+    default: 100 * mebibyte,
+  }),
+  filesMax: number("Maximum number of files, including the current one.", {
+    min: 2,
+    max: 10_000,
+    default: 10,
+    unit: "count",
+  }),
+  whenFull: oneOf(
+    "Behavior when the audit log can't be written and its buffer is full. `drop` discards " +
+      "entries and later records how many. `block` rejects audited requests with OVERLOADED.",
+    { values: ["block", "drop"], default: "drop" },
+  ),
+  readPrefixes: Type.Array(Type.String({ maxLength: 4096 }), {
+    description: "Key prefixes whose reads are audited. Use JSON in a variable or a flag.",
+    maxItems: 64,
+    default: [],
+    unit: "",
+    reloads: false,
+  }),
+});
+
+const raftSchema = section({
+  electionTimeoutMs: milliseconds(
+    "Time without a leader before a follower starts an election, randomized up to twice as " +
+      "long. Allow at least ten round trips between the nodes.",
+    { min: 50, max: 60_000, default: 700 },
+  ),
+  heartbeatIntervalMs: milliseconds("How often the leader sends heartbeats.", {
+    min: 1,
+    max: 10_000,
+    default: 100,
+  }),
+  promotionMs: milliseconds(
+    "How long a learner must stay caught up before the leader promotes it. 0 disables " +
+      "automatic promotion.",
+    { min: 0, max: 3_600_000, default: 1000 },
+  ),
+});
+
+const replicaSchema = section({
+  hashCheckMs: milliseconds(
+    "How often replicas compare state hashes to detect corruption, like " +
+      "`--corrupt-check-time` in etcd. 0 disables the check.",
+    {
+      min: 0,
+      max: 86_400_000,
+      default: 60_000,
+    },
+  ),
+});
+
+const logSchema = section({
+  snapshotCatchupEntries: number(
+    "Number of applied Raft log entries kept so that a slow follower can catch up without a " +
+      "snapshot, like `--snapshot-catchup-entries` in etcd.",
+    {
+      min: 0,
+      max: 100_000_000,
+      default: 10_000,
+      unit: "entries",
+    },
+  ),
+  bytesMax: bytes(
+    "Maximum size of the Raft log on disk. Above it, the oldest applied entries are deleted, " +
+      "even if a slow follower needs them. 0 means a tenth of the volume, up to 4 GiB.",
+    { min: 0, max: 1024 * gibibyte, default: 0 },
+  ),
+});
+
+const peerTlsSchema = section({
+  certificateFile: text(
+    "Peer certificate of this node (PEM), with the URI SAN `kvcluster://CLUSTER/NAME`. " +
+      "Required to start a node. `kv peer-certs` issues it.",
+    { default: "", reloads: true },
+  ),
+  keyFile: text("Private key of the peer certificate (PEM, mode 0600).", {
+    default: "",
+    reloads: true,
+  }),
+  caFile: text("CA bundle for verifying peer certificates (PEM).", {
+    default: "",
+    reloads: true,
+  }),
+});
+
+const peersSchema = section({
+  secretFile: text(
+    "Shared secret that authenticates peers (at least 32 bytes, mode 0600). During a " +
+      "rotation, it has the new secret on the first line and the old one on the second.",
+  ),
+  tls: peerTlsSchema,
+});
+
+/** All settings of a node. */
 export const configSchema = Type.Object(
   {
-    name: text("Name of this node, unique in its cluster: a DNS label.", {
+    name: text("Name of this node: a DNS label that is unique in the cluster.", {
       pattern: MEMBER_NAME_PATTERN.source,
     }),
     dataDir: text(
-      "Directory for the log, the state and the node's identity. Created if it's missing.",
+      "Directory for the Raft log, the data and the node's identity. Created if it's missing.",
     ),
     memoryBytes: bytes(
-      "Memory that this node may use; defaults of queues and caches depend on it. 0: the " +
-        "memory limit of its container or, without one, the machine's memory.",
+      "Memory limit of the node, from which queues and caches are sized. 0 means the " +
+        "container's limit or, without one, the machine's memory.",
       { min: 0, max: 1024 * gibibyte, default: 0 },
     ),
     logLevel: oneOf("Minimum log level.", {
       values: ["trace", "debug", "info", "warn", "error", "fatal"],
       default: "info",
     }),
-    keyRingFile: text("Key ring for the encryption of values (mode 0600).", { reloads: true }),
+    keyRingFile: text("Key ring with the keys that encrypt values (mode 0600).", { reloads: true }),
     keyService: section({
       socket: text(
-        "Unix socket of a Kubernetes KMS v2 plugin, which decrypts the keys of the key ring. " +
-          "Empty: the keys aren't encrypted.",
+        "Unix socket of the Kubernetes KMS v2 plugin that decrypts the key ring. Leave it empty " +
+          "if the key ring isn't encrypted.",
         { default: "" },
       ),
     }),
@@ -319,3 +434,6 @@ export const configSchema = Type.Object(
   },
   { additionalProperties: false, title: "Config" },
 );
+
+/** The validated settings, with defaults filled in. */
+export type Settings = DocumentOf<typeof configSchema>;

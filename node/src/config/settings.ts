@@ -4,30 +4,30 @@
  */
 import Type, { type TSchema } from "typebox";
 import { configSchema } from "./schema.ts";
+import { tuningRules } from "./tuning.ts";
 
-/** One thing that can be set. */
+/** One setting of a node. */
 export interface Setting {
-  /** As in a file, with dots: `limits.keyBytesMax`. */
+  /** Its name in a file and as a flag: `limits.keyBytesMax`. */
   readonly path: string;
   /** `KVCLUSTER_LIMITS_KEY_BYTES_MAX` */
   readonly variable: string;
-  /** Without dashes: `limits.keyBytesMax`. */
-  readonly flag: string;
   readonly schema: TSchema;
   readonly description: string;
   /** Empty when it has none. */
   readonly unit: string;
-  /** undefined: it must be set. */
+  /** Undefined if the setting is required. */
   readonly default: unknown;
   readonly reloads: boolean;
-  /** How a text from the environment or a flag is read. */
+  /** How the text of a variable or a flag is parsed. */
   readonly format: "integer" | "text" | "json";
 }
 
 /** What every environment variable of a node starts with. */
 export const VARIABLE_PREFIX = "KVCLUSTER_";
 
-function toVariable(path: string): string {
+/** `limits.keyBytesMax` becomes `KVCLUSTER_LIMITS_KEY_BYTES_MAX`. */
+export function toVariable(path: string): string {
   return (
     VARIABLE_PREFIX +
     path
@@ -42,7 +42,7 @@ function formatOf(schema: TSchema): Setting["format"] {
   return Type.IsArray(schema) ? "json" : "text";
 }
 
-/** Reads a word that this project adds to a schema. */
+/** Reads a keyword of a schema. */
 function annotation(schema: TSchema, word: string): unknown {
   return Reflect.get(schema, word);
 }
@@ -51,7 +51,6 @@ function toSetting(path: string, schema: TSchema): Setting {
   return {
     path,
     variable: toVariable(path),
-    flag: path,
     schema,
     description: String(annotation(schema, "description")),
     unit: String(annotation(schema, "unit")),
@@ -86,33 +85,43 @@ export function settingOfVariable(variable: string): Setting | undefined {
   return byVariable.get(variable);
 }
 
+/** Reads a nested value, such as `limits.keyBytesMax`. */
+export function valueAt(config: object, path: string): unknown {
+  return path.split(".").reduce<unknown>((inner, name) => Reflect.get(Object(inner), name), config);
+}
+
 /** True for a group of settings such as `limits`. */
 export function isSection(path: string): boolean {
   return settings.some((row) => row.path.startsWith(`${path}.`));
 }
 
-function levenshtein(a: string, b: string): number {
-  let row = Array.from({ length: b.length + 1 }, (_, i) => i);
-  for (let i = 1; i <= a.length; i += 1) {
-    const next = [i];
-    for (let j = 1; j <= b.length; j += 1) {
-      const substitution = (row[j - 1] ?? 0) + (a[i - 1] === b[j - 1] ? 0 : 1);
-      next.push(Math.min((row[j] ?? 0) + 1, (next[j - 1] ?? 0) + 1, substitution));
-    }
-    row = next;
-  }
-  return row[b.length] ?? 0;
+/** The pairs of adjacent characters in a name, ignoring case and punctuation. */
+function bigrams(name: string): ReadonlySet<string> {
+  const letters = `^${name.toLowerCase().replace(/[^a-z0-9]/g, "")}$`;
+  return new Set(Array.from({ length: letters.length - 1 }, (_, i) => letters.slice(i, i + 2)));
 }
 
-/** The known name nearest to a mistyped one, null when none is near. */
-export function nearest(name: string, known: readonly string[]): string | null {
-  // A name far longer than any setting is no typing error, and the comparison is quadratic.
-  if (name.length > 100) return null;
-  let best: string | null = null;
-  let bestDistance = Math.min(4, Math.ceil(name.length / 3) + 1);
-  for (const candidate of known) {
-    const distance = levenshtein(name.toLowerCase(), candidate.toLowerCase());
-    if (distance < bestDistance) [best, bestDistance] = [candidate, distance];
+/** The Sørensen–Dice coefficient: 0 if two names share nothing, 1 if they're the same. */
+function similarity(a: ReadonlySet<string>, b: ReadonlySet<string>): number {
+  return (2 * [...a].filter((pair) => b.has(pair)).length) / (a.size + b.size);
+}
+
+/**
+ * Explains why a name isn't a setting, and suggests the nearest one.
+ *
+ * @param spell Converts a path to the form that the source uses, such as a variable's name.
+ */
+export function explainUnknown(name: string, spell: (path: string) => string): string {
+  for (const [path, { nearest }] of tuningRules) {
+    if (spell(path) !== name) continue;
+    return `not a setting, the node chooses this value (the nearest setting is ${spell(nearest)})`;
   }
-  return best;
+  const given = bigrams(name.replace(VARIABLE_PREFIX, "").slice(0, 100));
+  const [nearest] = settings
+    .map(({ path }) => ({ path, score: similarity(given, bigrams(path)) }))
+    .sort((a, b) => b.score - a.score);
+  const suggestion = spell(nearest?.path ?? "");
+  return (nearest?.score ?? 0) >= 0.5
+    ? `unknown setting (did you mean ${suggestion}?)`
+    : `unknown setting (the nearest setting is ${suggestion})`;
 }

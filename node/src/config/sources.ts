@@ -1,40 +1,36 @@
 /**
- * Reads settings from a file, the environment and flags. Each value stays with the place it came
- * from, so that every rejection can name both. Knows nothing of what the settings mean.
+ * Reads settings from a file, the environment and flags. Each value keeps its source, so that
+ * errors can name it. Values are validated in load.ts.
  */
 import { parseArgs } from "node:util";
 import { parseDocument } from "yaml";
 import {
+  explainUnknown,
   isSection,
-  nearest,
   type Setting,
   settingAt,
   settingOfVariable,
   settings,
+  toVariable,
   VARIABLE_PREFIX,
 } from "./settings.ts";
+import { TUNING_FLAG, type TuningValues, tuningRules } from "./tuning.ts";
 
-/** A value as it was given, with where. */
+/** An unvalidated value and its source. */
 export interface Given {
   readonly setting: Setting;
   readonly value: unknown;
-  /** For people: `flag --limits.keyBytesMax`. */
+  /** For messages: `flag --limits.keyBytesMax`. */
   readonly source: string;
 }
 
-/** What one source gave, and what is wrong with it. */
+/** The values and errors of one source. */
 export interface SourceResult {
   readonly given: readonly Given[];
   readonly problems: readonly string[];
 }
 
-/** Longest configuration file, bytes. */
-export const CONFIG_FILE_BYTES_MAX = 1_048_576;
-
-function suggest(name: string, known: readonly string[], show: (name: string) => string): string {
-  const near = nearest(name, known);
-  return near === null ? "" : ` (did you mean ${show(near)}?)`;
-}
+const CONFIG_FILE_BYTES_MAX = 1_048_576;
 
 function isObject(value: unknown): value is Readonly<Record<string, unknown>> {
   return typeof value === "object" && value !== null && !Array.isArray(value);
@@ -50,16 +46,19 @@ function flattenFile(
     const setting = settingAt(path);
     if (setting !== undefined) {
       result.given.push({ setting, value: inner, source: result.source });
-    } else if (isSection(path) && isObject(inner)) {
+    } else if (isObject(inner) && (isSection(path) || isUnknownSection(path, inner))) {
       flattenFile(inner, path, result);
     } else if (isSection(path)) {
-      result.problems.push(`${path}: is a section and needs settings in it (${result.source})`);
+      result.problems.push(`${path}: is a section, so it must be a mapping (${result.source})`);
     } else {
-      const known = settings.map((row) => row.path);
-      const hint = suggest(path, known, (near) => near);
-      result.problems.push(`${path}: unknown setting${hint} (${result.source})`);
+      result.problems.push(`${path}: ${explainUnknown(path, (near) => near)} (${result.source})`);
     }
   }
+}
+
+/** A misspelled section. Its keys are reported one by one, which gives better suggestions. */
+function isUnknownSection(path: string, value: object): boolean {
+  return path.split(".").length < 3 && Object.keys(value).length > 0;
 }
 
 /** Settings of a YAML or JSON file. */
@@ -68,7 +67,7 @@ export function fromFile(path: string, content: string): SourceResult {
   if (content.length > CONFIG_FILE_BYTES_MAX) {
     return { given: [], problems: [`${source}: longer than ${CONFIG_FILE_BYTES_MAX} bytes`] };
   }
-  // YAML 1.2 contains JSON. Aliases are rejected: nobody needs them here, and they can blow up.
+  // YAML 1.2 contains JSON. Aliases are rejected: they can expand exponentially.
   const document = parseDocument(content, { uniqueKeys: true, version: "1.2" });
   const wrong = [...document.errors, ...document.warnings];
   if (wrong.length > 0) {
@@ -82,14 +81,14 @@ export function fromFile(path: string, content: string): SourceResult {
   }
   if (value === null) return { given: [], problems: [] };
   if (!isObject(value)) {
-    return { given: [], problems: [`${source}: must hold settings by name, such as "name: a"`] };
+    return { given: [], problems: [`${source}: must be a mapping of settings, such as "name: a"`] };
   }
   const result = { given: [], problems: [], source };
   flattenFile(value, "", result);
   return result;
 }
 
-/** A text as the setting's type; stays a text when it cannot be read, and the schema rejects it. */
+/** Converts text to the setting's type. Invalid text stays a string, which the schema rejects. */
 function parseText(setting: Setting, value: string): unknown {
   switch (setting.format) {
     case "text":
@@ -97,12 +96,16 @@ function parseText(setting: Setting, value: string): unknown {
     case "integer":
       return /^-?\d{1,16}$/.test(value) ? Number(value) : value;
     case "json":
-      try {
-        return JSON.parse(value);
-      } catch {
-        // Not lost: the text itself goes on, and the schema says that it is no list.
-        return value;
-      }
+      return parseJson(value);
+  }
+}
+
+/** Returns invalid JSON as it is, so that validation reports it with its source. */
+function parseJson(text: string): unknown {
+  try {
+    return JSON.parse(text);
+  } catch {
+    return text;
   }
 }
 
@@ -122,9 +125,7 @@ export function fromEnvironment(env: Readonly<Record<string, string | undefined>
     if (variable === configVariable || SERVICE_LINK.test(variable)) continue;
     const setting = settingOfVariable(variable);
     if (setting === undefined) {
-      const known = settings.map((row) => row.variable);
-      const hint = suggest(variable, known, (near) => near);
-      problems.push(`${variable}: unknown setting${hint} (environment)`);
+      problems.push(`${variable}: ${explainUnknown(variable, toVariable)} (environment)`);
     } else {
       const source = `environment ${variable}`;
       given.push({ setting, value: parseText(setting, value), source });
@@ -136,52 +137,59 @@ export function fromEnvironment(env: Readonly<Record<string, string | undefined>
 /** Names the configuration file, as the flag `--config` does. */
 export const configVariable: string = `${VARIABLE_PREFIX}CONFIG`;
 
-/** What the command line says. */
-export interface Flags extends SourceResult {
-  /** Path of `--config`, null when not given. */
+/** The parsed command line. */
+interface Flags extends SourceResult {
+  /** The value of `--config`, or null. */
   readonly configFile: string | null;
+  readonly tuning: TuningValues;
 }
 
-const flagOptions: Record<string, { type: "string"; multiple: true }> = Object.fromEntries(
-  ["config", ...settings.map((row) => row.flag)].map((flag) => [
-    flag,
-    { type: "string", multiple: true } as const,
-  ]),
-);
+const flagNames = new Set(["config", TUNING_FLAG, ...settings.map((row) => row.path)]);
 
 /** Settings of the command line: `--limits.keyBytesMax 1024` or `--limits.keyBytesMax=1024`. */
 export function fromFlags(argv: readonly string[]): Flags {
-  const given: Given[] = [];
   const problems: string[] = [];
-  let configFile: string | null = null;
-  const seen = new Set<string>();
-  const { tokens } = parseArgs({
-    args: [...argv],
-    options: flagOptions,
-    strict: false,
-    tokens: true,
-  });
+  const values = new Map<string, string>();
+  const options = Object.fromEntries(
+    [...flagNames].map((name) => [name, { type: "string", multiple: true } as const]),
+  );
+  const { tokens } = parseArgs({ args: [...argv], options, strict: false, tokens: true });
+  // The word after an unknown flag is probably its value, and needs no error of its own.
+  let unknownValueAt = -1;
   for (const token of tokens) {
     if (token.kind !== "option") {
+      if (token.index === unknownValueAt) continue;
       const shown = token.kind === "positional" ? token.value : "--";
       problems.push(`${shown}: not a flag; settings are --name value (command line)`);
-      continue;
-    }
-    const source = `flag ${token.rawName}`;
-    if (seen.has(token.name)) problems.push(`${token.name}: given twice (${source})`);
-    seen.add(token.name);
-    const setting = settingAt(token.name);
-    if (token.name !== "config" && setting === undefined) {
-      const known = ["config", ...settings.map((row) => row.flag)];
-      const hint = suggest(token.name, known, (near) => `--${near}`);
-      problems.push(`${token.rawName}: unknown setting${hint} (command line)`);
+    } else if (!flagNames.has(token.name)) {
+      const explanation = explainUnknown(token.rawName, (path) => `--${path}`);
+      problems.push(`${token.rawName}: ${explanation} (command line)`);
+      if (token.value === undefined) unknownValueAt = token.index + 1;
     } else if (token.value === undefined) {
-      problems.push(`${token.name}: needs a value (${source})`);
-    } else if (setting === undefined) {
-      configFile = token.value;
+      problems.push(`${token.name}: needs a value (flag ${token.rawName})`);
+    } else if (values.has(token.name)) {
+      problems.push(`${token.name}: given twice (flag ${token.rawName})`);
     } else {
-      given.push({ setting, value: parseText(setting, token.value), source });
+      values.set(token.name, token.value);
     }
   }
-  return { given, problems, configFile };
+  const given = [...values].flatMap(([name, text]) => {
+    const setting = settingAt(name);
+    if (setting === undefined) return [];
+    return [{ setting, value: parseText(setting, text), source: `flag --${name}` }];
+  });
+  const tuning = parseJson(values.get(TUNING_FLAG) ?? "{}");
+  const configFile = values.get("config") ?? null;
+  if (isTuningValues(tuning)) return { given, problems, configFile, tuning };
+  problems.push(`--${TUNING_FLAG}: must map tuning values to whole numbers (command line)`);
+  return { given, problems, configFile, tuning: {} };
+}
+
+function isTuningValues(value: unknown): value is TuningValues {
+  return (
+    isObject(value) &&
+    Object.entries(value).every(
+      ([path, one]) => tuningRules.has(path) && Number.isSafeInteger(one) && Number(one) >= 0,
+    )
+  );
 }

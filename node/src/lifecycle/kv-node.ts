@@ -362,7 +362,7 @@ export class KvNode implements NodeService {
 
   #openStorage(origin: number): Promise<OpenedStorage> {
     const { config, directory, log, onTiming } = this.#setup;
-    const { blockCacheBytes, writeBufferBytes, recordCacheBytes, compaction } = config.storage;
+    const { blockCacheBytes, writeBufferBytes, recordCacheBytes } = config.storage;
     const volumeBytes = sizeOfVolume(directory.path);
     const shares = diskShares(config, volumeBytes);
     const reserve = reserveBytes(config.storage.freeBytesMin, volumeBytes);
@@ -387,7 +387,7 @@ export class KvNode implements NodeService {
         ...ROCKS_DEFAULTS,
         cacheBytes: blockCacheBytes,
         memtableBytes: writeBufferWithin(writeBufferBytes, reserve),
-        compaction,
+        compaction: config.storage.compactionStyle,
       },
       onTiming,
       onFatal: (error) => this.#failed(error),

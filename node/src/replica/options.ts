@@ -42,5 +42,5 @@ export interface ReplicaOptions {
   /** A request takes no longer than this, ms. */
   readonly requestMaxMs: number;
   /** After all values have a new encryption key, the older ones are needed for so long, ms. */
-  readonly olderKeysKeptMs: number;
+  readonly oldKeyRetentionMs: number;
 }

@@ -1,6 +1,7 @@
 /** Fixed limits of storage and transport must not be below what settings allow. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { testConfig } from "../../testing/api/http/api.ts";
 import { settings } from "../config/index.ts";
 import { ROW_BYTES_MAX } from "../mvcc/snapshot/decoder.ts";
 import { defaultTransportLimits } from "../transport/index.ts";
@@ -21,6 +22,6 @@ test("the largest value under the longest key fits a row of a snapshot or backup
 test("the largest batch behind a full append fits a message between members", () => {
   const batchBytes =
     largest("limits.bodyBytesMax") + largest("limits.batchOperationsMax") * ADDED_BYTES;
-  const bytes = 2 * largest("raft.appendBytesMax") + batchBytes;
+  const bytes = 2 * testConfig("/nowhere", []).raft.appendBytesMax + batchBytes;
   assert.ok(bytes <= defaultTransportLimits.frameBytesMax, `${bytes} bytes`);
 });

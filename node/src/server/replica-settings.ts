@@ -33,14 +33,14 @@ export function replicaOptions(config: Config): ReplicaOptions {
     tickMs: config.raft.tickMs,
     origin: randomInt(ORIGIN_MAX),
     ...config.replica,
-    logEntriesKept: config.log.entriesKept,
-    logEntriesKeptMax: config.log.entriesKeptMax,
+    logEntriesKept: config.log.snapshotCatchupEntries,
+    logEntriesKeptMax: config.log.snapshotCatchupEntriesMax,
     logTrimEntries: config.log.trimEntries,
     snapshotsSentMax: config.log.snapshotsSentMax,
-    historyKeptRevisions: config.compaction.revisionsKept,
+    historyKeptRevisions: config.compaction.retentionRevisions,
     historyCheckMs: config.compaction.intervalMs,
     historyGraceMs: config.compaction.graceMs,
     requestMaxMs: config.timeouts.requestMaxMs,
-    olderKeysKeptMs: config.compaction.olderKeysKeptMs,
+    oldKeyRetentionMs: config.compaction.oldKeyRetentionMs,
   };
 }

@@ -64,7 +64,7 @@ export interface TransportLimits {
 }
 
 export const defaultTransportLimits: TransportLimits = {
-  // Twice the largest `raft.appendBytesMax` and the largest `limits.bodyBytesMax` fit.
+  // Twice `raft.appendBytesMax` and the largest `limits.bodyBytesMax` fit.
   frameBytesMax: 512 * 1024 * 1024,
   queueMessagesMax: 4096,
   queueBytesMax: 64 * 1024 * 1024,

@@ -64,7 +64,7 @@ const options: ReplicaOptions = {
   historyCheckMs: 1000,
   historyGraceMs: 0,
   requestMaxMs: 1000,
-  olderKeysKeptMs: 1000,
+  oldKeyRetentionMs: 1000,
 };
 
 type LeaderFields =

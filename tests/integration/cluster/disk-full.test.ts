@@ -182,7 +182,7 @@ diskTest(
   {
     diskBytes: 160 * MIB,
     freeBytesMin: 64 * MIB,
-    log: { entriesKept: 50, entriesKeptMax: 100, trimEntries: 20 },
+    log: { snapshotCatchupEntries: 50, snapshotCatchupEntriesMax: 100, trimEntries: 20 },
   },
   async ({ cluster, node, disk }, t) => {
     const load = await startLoad(cluster, { mix: "inserts", valueBytes: 36_000 });

@@ -13,7 +13,7 @@ const LARGE = "large".repeat(60_000);
 
 const settings = {
   timeouts: { requestDefaultMs: 2000, requestMaxMs: 2000 },
-  compaction: { olderKeysKeptMs: 0 },
+  compaction: { oldKeyRetentionMs: 0 },
 };
 
 async function fill(cluster: TestCluster): Promise<void> {

@@ -9,7 +9,7 @@ import type { TestNode } from "../harness/node.test-kit.ts";
 
 /** So small that a moment's absence needs a snapshot. */
 const settings = {
-  log: { entriesKept: 50, entriesKeptMax: 100, trimEntries: 20 },
+  log: { snapshotCatchupEntries: 50, snapshotCatchupEntriesMax: 100, trimEntries: 20 },
 };
 const onShared = shareCluster({ settings });
 

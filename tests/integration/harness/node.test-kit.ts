@@ -6,6 +6,7 @@ import assert from "node:assert/strict";
 import { type ChildProcess, spawn } from "node:child_process";
 import { closeSync, existsSync, mkdirSync, openSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { TUNING_FLAG, tuningRules } from "../../../node/src/config/tuning.ts";
 import { programOf } from "../../program.test-kit.ts";
 import type { PeerTlsFiles } from "./peer-certificates.test-kit.ts";
 import { choosePort } from "./ports.test-kit.ts";
@@ -14,7 +15,7 @@ export const shippedProgram: string = programOf("node/src/bin/main.ts");
 const LOG_TAIL_LINES = 15;
 const LOG_LINE_CHARS = 600;
 
-/** Settings of a node by section, as in its configuration file. */
+/** Settings of a node by section, as in its configuration file, and tuning values alike. */
 export type Settings = Readonly<Record<string, Readonly<Record<string, unknown>>>>;
 
 export interface Secrets {
@@ -141,9 +142,12 @@ export class TestNode {
   start(settings: Settings = {}, program: string = this.#setup.program ?? shippedProgram): void {
     assert.ok(this.#child === null, `${this.name} runs already`);
     const { configFile } = this;
-    writeFileSync(configFile, JSON.stringify(this.#configuration(settings), null, 2));
+    const { sections, tuning } = splitTuning(this.#sections(settings));
+    const own = { name: this.name, dataDir: this.dataDir, keyRingFile: this.keyRing };
+    writeFileSync(configFile, JSON.stringify({ ...own, ...sections }, null, 2));
     const log = openSync(this.logFile, "a");
     const node = [process.execPath, program, "--config", configFile];
+    node.push(`--${TUNING_FLAG}`, JSON.stringify(tuning));
     const [command = "", ...args] = [...this.#host.enter, ...node];
     const child = spawn(command, args, {
       env: { ...inherited(), ...this.#setup.environment },
@@ -215,7 +219,7 @@ export class TestNode {
     this.#child.kill(signal);
   }
 
-  #configuration(more: Settings): object {
+  #sections(more: Settings): Settings {
     const { secrets, settings, peerTls: tls } = this.#setup;
     const own: Settings = {
       listen: {
@@ -228,12 +232,7 @@ export class TestNode {
       auth: { keys: [trustedKey(secrets.tokenSecret)], reloadMs: 100 },
       raft: { promotionMs: 200 },
     };
-    return {
-      name: this.name,
-      dataDir: this.dataDir,
-      keyRingFile: secrets.keyRing,
-      ...mergeSettings(mergeSettings(own, settings), more),
-    };
+    return mergeSettings(mergeSettings(own, settings), more);
   }
 }
 
@@ -253,4 +252,18 @@ function mergeSettings(base: Settings, more: Settings): Settings {
   return Object.fromEntries(
     [...sections].map((section) => [section, { ...base[section], ...more[section] }]),
   );
+}
+
+/** Takes out the tuning values, which a configuration file can't set. */
+function splitTuning(all: Settings): { sections: Settings; tuning: Record<string, unknown> } {
+  const sections: Record<string, Record<string, unknown>> = {};
+  const tuning: Record<string, unknown> = {};
+  for (const [section, values] of Object.entries(all)) {
+    for (const [name, value] of Object.entries(values)) {
+      const path = `${section}.${name}`;
+      if (tuningRules.has(path)) tuning[path] = value;
+      else sections[section] = { ...sections[section], [name]: value };
+    }
+  }
+  return { sections, tuning };
 }

@@ -32,8 +32,8 @@ const settings: Settings = {
   // The default. Most faults last long enough for an election, and extra elections do no harm.
   raft: { electionTimeoutMs: 700 },
   storage: { writeBufferBytes: 1_048_576 },
-  log: { entriesKept: 300, entriesKeptMax: 600, trimEntries: 150 },
-  compaction: { revisionsKept: 0 },
+  log: { snapshotCatchupEntries: 300, snapshotCatchupEntriesMax: 600, trimEntries: 150 },
+  compaction: { retentionRevisions: 0 },
   replica: { hashCheckMs: 5_000 },
 };
 

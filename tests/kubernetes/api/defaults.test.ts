@@ -54,7 +54,7 @@ test("`spec: {}` is a legal cluster of three nodes with every default", async ()
       dashboard: { enabled: false, labels: {} },
     },
     networkPolicy: { enabled: true, clients: [] },
-    raft: { electionTimeoutMs: 700, heartbeatIntervalMs: 100, entriesKept: 10_000 },
+    raft: { electionTimeoutMs: 700, heartbeatIntervalMs: 100, snapshotCatchupEntries: 10_000 },
     repair: { enabled: true, replaceAfterSeconds: 600, replacementsPerDayMax: 3 },
     logLevel: "info",
     podTemplate: { labels: {}, annotations: {} },
@@ -75,7 +75,12 @@ test("our defaulting fills in what the API server fills in", async () => {
     { monitoring: { serviceMonitor: {}, dashboard: { enabled: true } } },
     { resources: { limits: { cpu: 1 } } },
     { bootstrap: { restore: { http: { url: "https://backups.example/a" } } } },
-    { replicas: null, storage: null, raft: { entriesKept: null }, podTemplate: { labels: null } },
+    {
+      replicas: null,
+      storage: null,
+      raft: { snapshotCatchupEntries: null },
+      podTemplate: { labels: null },
+    },
   ];
   for (const spec of holes) {
     assert.deepEqual(ours(spec), await acceptedSpec(spec), JSON.stringify(spec));

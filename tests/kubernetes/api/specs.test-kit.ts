@@ -109,7 +109,7 @@ export const fullSpec: JsonObject = {
     clients: [{ namespaceSelector: { matchLabels: { "kubernetes.io/metadata.name": "shop" } } }],
     egress: [{ to: [{ ipBlock: { cidr: "10.0.0.0/8" } }] }],
   },
-  raft: { electionTimeoutMs: 60_000, heartbeatIntervalMs: 50, entriesKept: 5000 },
+  raft: { electionTimeoutMs: 60_000, heartbeatIntervalMs: 50, snapshotCatchupEntries: 5000 },
   repair: { enabled: true, replaceAfterSeconds: 300, replacementsPerDayMax: 2 },
   logLevel: "debug",
   settings: {
@@ -128,7 +128,11 @@ export const fullSpec: JsonObject = {
       writeBufferBytes: 33_554_432,
       recordCacheBytes: 8_388_608,
     },
-    compaction: { revisionsKept: 50_000, historyBytesMax: 1_073_741_824, olderKeysKeptMs: 60_000 },
+    compaction: {
+      retentionRevisions: 50_000,
+      historyBytesMax: 1_073_741_824,
+      oldKeyRetentionMs: 60_000,
+    },
     auth: { tokenLifetimeMaxMs: 86_400_000 },
     audit: {
       file: "/var/lib/kvcluster/audit.log",

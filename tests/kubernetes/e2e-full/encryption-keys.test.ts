@@ -104,7 +104,7 @@ test("a million values get another key under load, and the former one is deleted
   const store = stage().store("rotated");
   await store.create({
     storage: { size: "4Gi" },
-    settings: { compaction: { olderKeysKeptMs: 0 } },
+    settings: { compaction: { oldKeyRetentionMs: 0 } },
     auth: {
       policies: [
         {

@@ -121,7 +121,7 @@ function drawOptions(random: Random): Omit<ReplicaOptions, "origin"> {
     historyCheckMs: 500,
     historyGraceMs: 100,
     requestMaxMs: 2000,
-    olderKeysKeptMs: 1000,
+    oldKeyRetentionMs: 1000,
   };
 }
 

@@ -11,7 +11,7 @@ import {
   type ReencryptionStep,
 } from "./reencryption.ts";
 
-const LIMITS = { requestMaxMs: 60, olderKeysKeptMs: 500, historyKeptRevisions: 9 };
+const LIMITS = { requestMaxMs: 60, oldKeyRetentionMs: 500, historyKeptRevisions: 9 };
 const DONE: Reencryption = {
   ...{ startedAt: 5, keysDone: 2, next: null, revision: toRevision(40), endedAtMs: 1000 },
 };

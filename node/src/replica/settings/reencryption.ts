@@ -18,7 +18,7 @@ const RETRY_MS = 1000;
 
 const NO_END = new Uint8Array(0);
 
-type Limits = Pick<ReplicaOptions, "requestMaxMs" | "olderKeysKeptMs" | "historyKeptRevisions">;
+type Limits = Pick<ReplicaOptions, "requestMaxMs" | "oldKeyRetentionMs" | "historyKeptRevisions">;
 
 export interface ReencryptionFacts {
   readonly isLeader: boolean;
@@ -53,7 +53,7 @@ export function nextStep(limits: Limits, facts: ReencryptionFacts): Reencryption
   const { next, startedAt, revision, endedAtMs } = reencryption;
   if (next !== null) return isLeader ? { type: "reencrypt", from: next, startedAt } : WAIT;
   // Requests with idempotency keys are remembered with the key of their time, for an hour.
-  if (wallMs - endedAtMs < limits.olderKeysKeptMs) return WAIT;
+  if (wallMs - endedAtMs < limits.oldKeyRetentionMs) return WAIT;
   if (facts.removedRevision >= revision) return facts.isReady ? { type: "retire" } : WAIT;
   const compacts = isLeader && limits.historyKeptRevisions > 0 && state.compactRevision < revision;
   return compacts ? { type: "propose", command: { type: "compact", revision } } : WAIT;

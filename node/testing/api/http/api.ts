@@ -8,7 +8,7 @@ import { createHttpServer } from "../../../src/api/http/create.ts";
 import type { ApiServer, ServerSetup } from "../../../src/api/http/http-server.ts";
 import { openAuditLog } from "../../../src/auth/audit/open-audit.ts";
 import { openAuth } from "../../../src/auth/index.ts";
-import { type Config, loadConfig } from "../../../src/config/index.ts";
+import { type Config, loadConfig, tuningRules } from "../../../src/config/index.ts";
 import { Service } from "../../../src/service/index.ts";
 import type { CertificateSource } from "../../../src/tls/index.ts";
 import { AUDIENCE, ISSUER, makeDirectory, signToken } from "../../auth/auth.ts";
@@ -34,8 +34,11 @@ export interface TestApi extends AsyncDisposable {
 
 const everything: readonly Grant[] = [{ prefix: "", verbs: ["read", "write", "admin"] }];
 
-function testConfig(secretFile: string, flags: readonly string[]): Config {
+export function testConfig(secretFile: string, flags: readonly string[]): Config {
+  const pairs = flags.map((flag) => flag.slice(2).split("="));
+  const tuned = pairs.filter(([path = ""]) => tuningRules.has(path));
   return loadConfig({
+    tuning: Object.fromEntries(tuned.map(([path, value]) => [path, Number(value)])),
     argv: [
       "--name=node-1",
       "--dataDir=/nowhere",
@@ -51,7 +54,7 @@ function testConfig(secretFile: string, flags: readonly string[]): Config {
           grants: "trusted",
         },
       ])}`,
-      ...flags,
+      ...flags.filter((_, i) => !tuningRules.has(pairs[i]?.[0] ?? "")),
     ],
     env: {},
     readFile: () => "",
@@ -64,7 +67,10 @@ function makeLogger(lines: string[]): ReturnType<typeof pino> {
   return pino({ level: "debug" }, sink);
 }
 
-/** A server that is not listening yet. @param flags settings, such as `--limits.keyBytesMax=8` */
+/**
+ * A server that is not listening yet.
+ * @param flags settings or tuning values, such as `--limits.keyBytesMax=8`
+ */
 export function makeApi(...flags: readonly string[]): Promise<TestApi> {
   return makeApiWith(flags, null);
 }

@@ -67,13 +67,13 @@ export const settingsSchema = Type.Object(
     compaction: Type.Optional(
       Type.Object(
         {
-          revisionsKept: setting("Revisions of history that are kept. 0: all.", {
+          retentionRevisions: setting("Revisions of history that are kept. 0: all.", {
             max: 1_000_000_000,
           }),
           historyBytesMax: setting("Maximum size of the history. 0: a tenth of the volume.", {
             max: 64 * 2 ** 40,
           }),
-          olderKeysKeptMs: setting(
+          oldKeyRetentionMs: setting(
             "How long history that needs an older encryption key is kept after a rotation. " +
               "Milliseconds.",
             { max: 365 * 86_400_000 },

@@ -173,11 +173,14 @@ const raft = Type.Object(
       max: 10_000,
       default: 100,
     }),
-    entriesKept: whole("Log entries kept for followers that lag, before a snapshot is sent.", {
-      min: 100,
-      max: 100_000,
-      default: 10_000,
-    }),
+    snapshotCatchupEntries: whole(
+      "Log entries kept for followers that lag, before a snapshot is sent.",
+      {
+        min: 100,
+        max: 100_000,
+        default: 10_000,
+      },
+    ),
   },
   {
     description: "Consensus. The defaults suit nodes within one region. A change rolls the pods.",

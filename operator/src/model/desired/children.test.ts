@@ -81,7 +81,7 @@ test("children depend on what they are made from, not on when or by which operat
 test("the pod template of a default cluster is the one of the last release", () => {
   const spec = childOf(existing, "StatefulSet/store")["spec"];
   const { template, volumeClaimTemplates } = spec as Record<string, unknown>;
-  assert.equal(stableHash({ template, volumeClaimTemplates }), "a37951ab0e797314");
+  assert.equal(stableHash({ template, volumeClaimTemplates }), "6ab35ac847d74f79");
 });
 
 test("what is switched off is not desired", () => {
@@ -122,10 +122,10 @@ test("each field of the spec that children are made from changes some child", ()
     { etcd: { enabled: true } },
     { settings: { limits: { keyBytesMax: 100 } } },
     { settings: { storage: { blockCacheBytes: 2_000_000 } } },
-    { settings: { compaction: { revisionsKept: 10 } } },
+    { settings: { compaction: { retentionRevisions: 10 } } },
     { settings: { auth: { tokenLifetimeMaxMs: 3_600_000 } } },
     { raft: { electionTimeoutMs: 900 } },
-    { raft: { entriesKept: 900 } },
+    { raft: { snapshotCatchupEntries: 900 } },
     { logLevel: "debug" },
     { podTemplate: { labels: { a: "b" } } },
     { podTemplate: { tolerations: [{ operator: "Exists" }] } },

@@ -37,7 +37,7 @@ export function makeSpec(changes: Partial<KVClusterSpec> = {}): KVClusterSpec {
     },
     etcd: { enabled: false },
     networkPolicy: { enabled: false, clients: [] },
-    raft: { electionTimeoutMs: 1000, heartbeatIntervalMs: 100, entriesKept: 10_000 },
+    raft: { electionTimeoutMs: 1000, heartbeatIntervalMs: 100, snapshotCatchupEntries: 10_000 },
     repair: { enabled: true, replaceAfterSeconds: 60, replacementsPerDayMax: 3 },
     logLevel: "info",
     podTemplate: { labels: {}, annotations: {} },

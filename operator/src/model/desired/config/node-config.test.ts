@@ -126,9 +126,9 @@ test("settings of the spec reach the node, and their extremes contradict nothing
       recordCacheBytes: storage.recordCacheBytes,
     },
     compaction: {
-      revisionsKept: compaction.revisionsKept,
+      retentionRevisions: compaction.retentionRevisions,
       historyBytesMax: compaction.historyBytesMax,
-      olderKeysKeptMs: compaction.olderKeysKeptMs,
+      oldKeyRetentionMs: compaction.oldKeyRetentionMs,
     },
     auth: { tokenLifetimeMaxMs: auth.tokenLifetimeMaxMs },
     audit: { file: audit.file, whenFull: audit.whenFull, readPrefixes: audit.readPrefixes },
@@ -150,12 +150,12 @@ test("every spec that the schema allows makes a configuration that the node acce
   for (const electionTimeoutMs of [250, 700, 60_000]) {
     for (const heartbeatIntervalMs of [50, 100, 10_000]) {
       if (electionTimeoutMs < 5 * heartbeatIntervalMs) continue;
-      for (const entriesKept of [100, 10_000, 100_000]) {
-        const raft = { electionTimeoutMs, heartbeatIntervalMs, entriesKept };
+      for (const snapshotCatchupEntries of [100, 10_000, 100_000]) {
+        const raft = { electionTimeoutMs, heartbeatIntervalMs, snapshotCatchupEntries };
         const config = load({ raft, logLevel: "trace" });
         assert.equal(config.raft.electionTimeoutMs, electionTimeoutMs);
         assert.equal(config.raft.heartbeatIntervalMs, heartbeatIntervalMs);
-        assert.equal(config.log.entriesKept, entriesKept);
+        assert.equal(config.log.snapshotCatchupEntries, snapshotCatchupEntries);
         assert.equal(config.logLevel, "trace");
       }
     }

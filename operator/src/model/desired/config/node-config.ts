@@ -11,10 +11,6 @@ import type { JsonObject } from "../json.ts";
 /** A node finishes what is in flight for so long at SIGTERM, ms; the pod's grace holds it. */
 export const SHUTDOWN_GRACE_MS = 10_000;
 
-/** Defaults of the node that must move when a setting beside them does. */
-const TICK_MS_MAX = 50;
-const ENTRIES_KEPT_MAX_DEFAULT = 100_000;
-
 /** Where a key or key set of a foreign issuer is mounted, below `paths.issuers`. */
 export function issuerFile(issuer: IssuerSpec): string {
   return `${issuer.name}.${issuer.jwks === undefined ? "pem" : "json"}`;
@@ -117,15 +113,10 @@ export function nodeConfig(cluster: KVCluster, issuer: IssuerView): JsonObject {
     },
     timeouts: { shutdownGraceMs: SHUTDOWN_GRACE_MS },
     raft: {
-      // The clock must not be coarser than a heartbeat.
-      tickMs: Math.min(TICK_MS_MAX, raft.heartbeatIntervalMs),
       electionTimeoutMs: raft.electionTimeoutMs,
       heartbeatIntervalMs: raft.heartbeatIntervalMs,
     },
-    log: {
-      entriesKept: raft.entriesKept,
-      entriesKeptMax: Math.max(ENTRIES_KEPT_MAX_DEFAULT, raft.entriesKept),
-    },
+    log: { snapshotCatchupEntries: raft.snapshotCatchupEntries },
     peers: { secretFile: paths.peerSecret },
   };
 }

@@ -73,7 +73,7 @@ function quorumAlert(cluster: KVCluster): Alert {
 function memberAlerts(cluster: KVCluster): Alert[] {
   const of = seriesOf(cluster);
   const title = titleOf(cluster);
-  const lagMax = Math.max(1000, Math.floor(cluster.spec.raft.entriesKept / 2));
+  const lagMax = Math.max(1000, Math.floor(cluster.spec.raft.snapshotCatchupEntries / 2));
   const active = `max by (peer) (${of("kvcluster_peer_active")})`;
   const lag = `max by (peer) (${of("kvcluster_peer_lag_entries")})`;
   return [

@@ -165,8 +165,8 @@ test("labels of the spec reach the monitors, ours win", () => {
 });
 
 test("the lag that is too much follows from the log that is kept", () => {
-  const lagOf = (entriesKept: number): string =>
-    consensusAlerts(clusterWith({ raft: { entriesKept } })).find(
+  const lagOf = (snapshotCatchupEntries: number): string =>
+    consensusAlerts(clusterWith({ raft: { snapshotCatchupEntries } })).find(
       ({ name }) => name === "KVClusterMemberLagging",
     )?.expression ?? "";
   assert.match(lagOf(10_000), /> 5000\)/);
