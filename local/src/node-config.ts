@@ -12,7 +12,6 @@ export function nodeConfig(node: LocalNode, secrets: SecretFiles): string {
   const tls = `tls:
   certificateFile: ${text(secrets.certificate)}
   keyFile: ${text(secrets.certificateKey)}
-  memberCaFile: ${text(secrets.ca)}
 `;
   const peer = peerCertificateFiles(secrets, node.name);
   return `# Written by \`make run\` at every start; changes here are lost.
@@ -68,7 +67,6 @@ const decidedHere = [
   "KVCLUSTER_TLS_CERTIFICATE_FILE",
   "KVCLUSTER_TLS_KEY_FILE",
   "KVCLUSTER_TLS_CLIENT_CA_FILE",
-  "KVCLUSTER_TLS_MEMBER_CA_FILE",
 ];
 
 /**

@@ -14,7 +14,6 @@ import {
   type ServerCertificate,
 } from "./certificate.ts";
 import { type AuthLog, createFailureLog } from "./failure-log.ts";
-import { memberKeys, type QuestionSigner } from "./member-questions.ts";
 import { peerSecretsSource } from "./peer-secrets.ts";
 import { noPolicies, type PolicySet, parsePolicies } from "./policies/policies.ts";
 import { findIdleReason } from "./policies/rules-in-force.ts";
@@ -179,7 +178,6 @@ export async function openAuth(options: AuthOptions): Promise<Auth> {
     keys: keys.current(),
     policies: policies.current(),
     takesCertificates: isTls(options.tls) && options.tls.identityCaFile !== "",
-    members: memberKeys(peerSecrets.current(), ownName),
   });
   const verifier = createVerifier(rules(), limitsOf(config));
   const watched = [...keys.files, policies, peerSecrets];
@@ -194,9 +192,8 @@ export async function openAuth(options: AuthOptions): Promise<Auth> {
   }
   // A timer, since no request of an idle node would do it.
   const forgetting = setInterval(() => verifier.forgetHeaders(), RECENT_HEADERS_MS).unref();
-  const asks: QuestionSigner = { peerSecrets: () => peerSecrets.current(), config, nowMs };
   return {
-    authorizer: createTokenAuthorizer({ verifier, failures, nowMs, asks }),
+    authorizer: createTokenAuthorizer({ verifier, failures, nowMs }),
     peerSecrets: () => peerSecrets.current(),
     certificate,
     peerCertificate,

@@ -4,7 +4,7 @@
  * files may be replaced one after the other.
  */
 import { createHash, createPrivateKey, X509Certificate } from "node:crypto";
-import { createSecureContext, getCACertificates, setDefaultCACertificates } from "node:tls";
+import { createSecureContext } from "node:tls";
 import type { PeerTlsConfig, TlsConfig } from "../config/index.ts";
 import { type PeerName, readPeerName } from "../tls/index.ts";
 import { readSecretFile, readTextFile } from "./auth-files.ts";
@@ -20,8 +20,6 @@ interface CertificateFiles {
   readonly ca?: string;
   /** CAs of certificates that stand for a token. */
   readonly identityCa?: string;
-  /** CAs of the other members. */
-  readonly memberCa?: string;
 }
 
 export interface ServerCertificate extends CertificateFiles {
@@ -51,13 +49,12 @@ function findTimeFault({ notBefore, notAfter }: ServerCertificate, nowMs: number
 async function readFiles(config: CertificatePaths): Promise<CertificateFiles> {
   const cert = await readTextFile(config.certificateFile);
   const key = await readSecretFile(config.keyFile);
-  const { clientCaFile, identityCaFile, memberCaFile } = config;
+  const { clientCaFile, identityCaFile } = config;
   return {
     cert,
     key,
     ...(clientCaFile === "" ? {} : { ca: await readTextFile(clientCaFile) }),
     ...(identityCaFile === "" ? {} : { identityCa: await readTextFile(identityCaFile) }),
-    ...(memberCaFile === "" ? {} : { memberCa: await readTextFile(memberCaFile) }),
   };
 }
 
@@ -77,7 +74,7 @@ function parseFiles<T extends ServerCertificate>(
 ): T {
   try {
     const { validFromDate, validToDate } = new X509Certificate(files.cert);
-    const caCerts = [files.ca, files.identityCa, files.memberCa];
+    const caCerts = [files.ca, files.identityCa];
     for (const one of caCerts) if (one !== undefined) assertCaCerts(one);
     // The context checks the chain, and that the key is the certificate's. No key is fine for it.
     createPrivateKey(files.key);
@@ -86,7 +83,7 @@ function parseFiles<T extends ServerCertificate>(
   } catch (cause) {
     const why = cause instanceof Error ? cause.message : String(cause);
     const { certificateFile, keyFile, ...others } = config;
-    const caCerts = [others.clientCaFile, others.identityCaFile, others.memberCaFile];
+    const caCerts = [others.clientCaFile, others.identityCaFile];
     const names = [certificateFile, keyFile, ...caCerts].filter((name) => name !== "");
     const message = `TLS can't use ${names.join(", ")}: ${why}`;
     throw new AuthConfigurationError(message, { cause });
@@ -95,19 +92,6 @@ function parseFiles<T extends ServerCertificate>(
 
 function digestOf({ key, ...texts }: CertificateFiles): string {
   return createHash("sha256").update(JSON.stringify(texts)).update(key).digest("hex");
-}
-
-let firstCaCerts: string[] | null = null;
-
-/** Those that Node trusts by itself. The members' CAs must not vouch for anybody else. */
-export function publicCaCerts(): string[] {
-  firstCaCerts ??= getCACertificates("default");
-  return firstCaCerts;
-}
-
-/** Members are asked with `fetch`, which takes no CAs. */
-function trustMembers(caCerts: string): void {
-  setDefaultCACertificates([...publicCaCerts(), caCerts]);
 }
 
 interface SourceOptions<T> {
@@ -136,7 +120,6 @@ function sourceOf<T extends ServerCertificate>(
       if (!isBetter) throw new AuthConfigurationError(message);
       log.error({ source: name }, message);
     }
-    if (next.memberCa !== undefined) trustMembers(next.memberCa);
     inUse = next;
     return next;
   }
@@ -173,7 +156,6 @@ export function peerCertificateSource(
     keyFile,
     clientCaFile: caFile,
     identityCaFile: "",
-    memberCaFile: "",
   };
   const complete = (certificate: ServerCertificate): PeerCertificate => {
     const { cert, ca } = certificate;

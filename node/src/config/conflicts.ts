@@ -96,7 +96,7 @@ function tlsProblems({ tls, advertise }: Settings): Conflict[] {
     ];
   }
   if (tls.certificateFile === "") {
-    const problems = (["clientCaFile", "identityCaFile", "memberCaFile"] as const)
+    const problems = (["clientCaFile", "identityCaFile"] as const)
       .filter((name) => tls[name] !== "")
       .map((name) => ({
         paths: [`tls.${name}`, certificate],

@@ -54,11 +54,6 @@ const tlsSchema = section({
       "name as `sub`, and `client-certificate` as `iss`.",
     { default: "", reloads: true },
   ),
-  memberCaFile: text(
-    "CA bundle for verifying the server certificates of other members (PEM), in addition to " +
-      "the default CAs.",
-    { default: "", reloads: true },
-  ),
 });
 
 const advertiseSchema = section({

@@ -26,6 +26,7 @@ import {
 } from "../replica/index.ts";
 import { listenAddress } from "../server/listen-address.ts";
 import { replicaOptions } from "../server/replica-settings.ts";
+import type { PeerQueries } from "../service/index.ts";
 import {
   type DataDir,
   type OpenedStorage,
@@ -38,6 +39,7 @@ import {
 import {
   type CertificateSource,
   defaultTransportLimits,
+  type QueryHandler,
   TcpTransport,
   type TransportStats,
 } from "../transport/index.ts";
@@ -99,6 +101,17 @@ function logPending(log: Logger, pending: readonly PendingChange[]): void {
 export class KvNode implements NodeService {
   readonly name: string;
   readonly applied: AppliedListeners = new Set();
+  /** For the service, which exists before the transport does. */
+  readonly peers: PeerQueries = {
+    send: async (...query) => {
+      if (this.#running === null) throw new Error("this node isn't connected to its cluster");
+      return await this.#running.transport.query(...query);
+    },
+    serve: (handler) => {
+      this.#onQuery = handler;
+    },
+  };
+  #onQuery: QueryHandler = () => Promise.reject(new Error("this node serves no queries"));
   readonly #setup: KvNodeSetup;
   readonly #allowances: DiskAllowances;
   #running: Running | null = null;
@@ -343,6 +356,7 @@ export class KvNode implements NodeService {
       listen: listenAddress(config.listen.peer),
       secrets: peerSecrets,
       certificate: peerCertificate,
+      onQuery: (from, query) => this.#onQuery(from, query),
       runtime,
       log,
       limits: {

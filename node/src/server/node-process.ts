@@ -28,7 +28,7 @@ import {
   startMetricsServer,
 } from "../metrics/index.ts";
 import type { NodeService, Runtime } from "../replica/index.ts";
-import { type OwnHistory, type Sealer, Service } from "../service/index.ts";
+import { type OwnHistory, type PeerQueries, type Sealer, Service } from "../service/index.ts";
 import { type DataDir, KEY_USE_FILE, openDataDir, type StorageTiming } from "../storage/index.ts";
 import type { CertificateSource } from "../transport/index.ts";
 import { listenAddress, usableListeners } from "./listen-address.ts";
@@ -112,7 +112,15 @@ export async function startNodeProcess(wanted: NodeProcessSetup): Promise<NodePr
     onFatal: (error) => setup.runtime.fatal(error),
   });
   const history: OwnHistory = (everyMs, sinceMs) => made.history(everyMs, sinceMs);
-  const service = makeService(setup, { node, auth, audit, sealer: encryption, history, usage });
+  const service = makeService(setup, {
+    node,
+    auth,
+    audit,
+    sealer: encryption,
+    history,
+    usage,
+    peers: node.peers,
+  });
   auth.followQuotas((quotas) => service.quotas.follow(quotas));
   const made = createMetrics({
     node,
@@ -249,11 +257,12 @@ interface Served {
   readonly sealer: Sealer;
   readonly history: OwnHistory;
   readonly usage?: NodeUsage;
+  readonly peers?: PeerQueries;
 }
 
 function makeService(
   { config, log }: NodeProcessSetup,
-  { node, auth, audit, sealer, history, usage }: Served,
+  { node, auth, audit, sealer, history, usage, peers }: Served,
 ): Service {
   return new Service({
     node,
@@ -264,6 +273,7 @@ function makeService(
     log,
     audit,
     version,
+    peers,
     ...(usage === undefined ? {} : { usage }),
     certificates: { client: auth.certificate, peer: auth.peerCertificate },
   });

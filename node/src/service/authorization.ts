@@ -25,12 +25,6 @@ export interface Identity {
   readonly limits?: ClientLimits;
 }
 
-/** What members ask of each other: their own stats, or to hand over and fail readiness. */
-export type MemberQuestion = "history" | "watches" | "security" | "drain";
-
-/** With the cluster's id: members of another one may have the same names and the same secret. */
-export type ClusterQuestion = `${MemberQuestion} of ${string}`;
-
 /** Something that a rule may allow. */
 export interface Deed {
   readonly verb: Verb;
@@ -84,16 +78,6 @@ export interface Authorizer<I extends Identity = Identity> {
   authorize(identity: I, needs: readonly Need[]): void;
   /** The same check, without an error or a line in the log. */
   allows(identity: I, need: Need): boolean;
-  /**
-   * Allows administrators, and a member that asks this question on behalf of one.
-   * @throws ApiError FORBIDDEN
-   */
-  authorizeQuestion(identity: I, question: ClusterQuestion): void;
-  /**
-   * A token with which this node asks `member` on behalf of an administrator.
-   * @throws Error that says why there is none
-   */
-  mintQuestion(member: string, question: ClusterQuestion): string;
   /**
    * For the eyes of administrators.
    * @throws ApiError INVALID_PARAMETER for claims that could be of several issuers

@@ -23,9 +23,7 @@ import type {
   AccessQuestion,
   Authorizer,
   ClientCertificate,
-  ClusterQuestion,
   Identity,
-  MemberQuestion,
   Need,
 } from "./authorization.ts";
 import type { IdempotentRequest } from "./kv/idempotency.ts";
@@ -47,6 +45,9 @@ export interface Caller {
 
 /** RFC 3339 has years of four digits. A token may end later. */
 const lastMomentMs = Date.UTC(9999, 11, 31);
+
+/** The issuer under which the audit log records what another member requests. */
+const MEMBER_ISSUER = "kvcluster members";
 
 /** Not bound to keys. */
 export const adminNeeds: readonly Need[] = [{ verb: "admin", ranges: [] }];
@@ -202,41 +203,18 @@ export class Gate {
     return this.#audited(caller);
   }
 
-  /**
-   * The node, for a question about itself: of an administrator, or of a member on behalf of one.
-   * @throws ApiError FORBIDDEN
-   */
-  nodeForQuestion(caller: Caller, question: MemberQuestion): AdminPort {
-    const { identity } = caller;
-    if (identity === null) throw new ApiError("UNAUTHENTICATED", "the request has no token");
-    try {
-      this.#authorizer.authorizeQuestion(identity, this.#inCluster(question));
-    } catch (error) {
-      reject(this.#audit, caller, { action: question, about: {}, error });
-    }
-    return this.#audited(caller);
-  }
-
-  /**
-   * A token with which this node asks another member on behalf of an administrator. The caller's
-   * own must not leave this node: a member's address may lead anywhere.
-   * @throws ApiError FORBIDDEN, or Error without a peer secret
-   */
-  questionTo(member: string, question: MemberQuestion, caller: Caller): string {
-    this.#check(caller, adminNeeds);
-    return this.#authorizer.mintQuestion(member, this.#inCluster(question));
+  /** The node, for another member. The peer transport has authenticated it. */
+  nodeForMember(member: Peer & { readonly name: string }): AdminPort {
+    const identity = { subject: member.name, issuer: MEMBER_ISSUER };
+    return this.#audited({ identity, peer: member });
   }
 
   /**
    * Records what a caller has another member do. That one's own log only knows that a member asked.
    */
-  async recordAsked<T>(caller: Caller, about: Recorded<T>): Promise<T> {
+  async recordDelegated<T>(caller: Caller, about: Recorded<T>): Promise<T> {
     const audit = this.#audit;
     return audit === null ? await about.act() : await recorded(audit, actorOf(caller), about);
-  }
-
-  #inCluster(question: MemberQuestion): ClusterQuestion {
-    return `${question} of ${this.#node.identity()?.clusterId ?? "nobody"}`;
   }
 
   /**
@@ -345,7 +323,7 @@ export class Gate {
     return requireServing(this.#node, this.#node.replica(writer));
   }
 
-  #audited(caller: Caller): AdminPort {
+  #audited(caller: Pick<Caller, "identity" | "peer">): AdminPort {
     const audit = this.#audit;
     return audit === null ? this.#node : auditedNode(this.#node, audit, actorOf(caller));
   }

@@ -3,14 +3,13 @@
 export { type Backup, encodeBackup } from "./admin/backup.ts";
 export type { OwnHistory } from "./admin/cluster.ts";
 export { type Health, type HealthPath, isHealthPath } from "./admin/health.ts";
-export type { MemberAddress } from "./admin/other-members.ts";
+export type { PeerQueries, Scope } from "./admin/member-queries.ts";
 export { ApiError } from "./api-error.ts";
 export type { Actor, Audit, AuditEntry, AuditStats, Peer } from "./audit.ts";
 export type {
   AccessQuestion,
   Authorizer,
   ClientCertificate,
-  ClusterQuestion,
   Deed,
   Identity,
   KeyRange,

@@ -47,7 +47,7 @@ const calls: Readonly<Record<string, (service: Service, caller: Caller) => unkno
       async () => null,
     ),
   "cluster.history": ({ cluster }, caller) =>
-    cluster.history(caller, { everyMs: 5_000, sinceMs: 0, ask: null }),
+    cluster.history(caller, "cluster", { everyMs: 5_000, sinceMs: 0 }),
   "cluster.status": ({ cluster }, caller) => cluster.status(caller),
   "cluster.bootstrap": ({ cluster }, caller) => cluster.bootstrap(caller),
   "cluster.join": ({ cluster }, caller) =>
@@ -62,10 +62,9 @@ const calls: Readonly<Record<string, (service: Service, caller: Caller) => unkno
   "cluster.move": ({ cluster }, caller) => cluster.move(caller, "node-1", addresses),
   "cluster.transfer": ({ cluster }, caller) => cluster.transfer(caller, null),
   "cluster.drain": ({ cluster }, caller) => cluster.drain(caller, null),
-  "cluster.drainMember": ({ cluster }, caller) =>
-    cluster.drainMember(caller, "node-1", { durationMs: null, ask: async () => null }),
-  "cluster.watches": ({ cluster }, caller) => cluster.watches(caller, null),
-  "security.members": ({ security }, caller) => security.members(caller, null),
+  "cluster.drainMember": ({ cluster }, caller) => cluster.drainMember(caller, "node-1", null),
+  "cluster.watches": ({ cluster }, caller) => cluster.watches(caller, "cluster"),
+  "security.members": ({ security }, caller) => security.members(caller, "cluster"),
   "maintenance.status": ({ maintenance }, caller) => maintenance.status(caller),
   "maintenance.hash": ({ maintenance }, caller) => maintenance.hash(caller),
   "maintenance.backup": ({ maintenance }, caller) => maintenance.backup(caller, null),

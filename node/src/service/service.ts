@@ -9,6 +9,7 @@ import type { NodePhase, NodeService, UsageMeter } from "../replica/index.ts";
 import { Cluster, type OwnHistory } from "./admin/cluster.ts";
 import { Health } from "./admin/health.ts";
 import { Maintenance } from "./admin/maintenance.ts";
+import { MemberQueries, noPeers, type PeerQueries } from "./admin/member-queries.ts";
 import { type PortCertificates, Security } from "./admin/security.ts";
 import type { Audit } from "./audit.ts";
 import type { Authorizer } from "./authorization.ts";
@@ -42,6 +43,8 @@ export interface ServicePorts {
   readonly audit?: Audit | null;
   /** Left out: there are no quotas. */
   readonly usage?: UsageMeter;
+  /** Left out: other members can't be queried. */
+  readonly peers?: PeerQueries | undefined;
   readonly certificates?: PortCertificates;
 }
 
@@ -119,9 +122,10 @@ export class Service {
     this.locks = new Locks(gate, { keys, transactions, writer, watches: this.watches });
     this.uploads = new UploadBudget(limits.uploadBytesMax);
     this.watchRoom = new WatchRoom(limits.responseBytesMax);
-    this.cluster = new Cluster(gate, ports.history, this.watches);
+    const queries = new MemberQueries(gate, ports.peers ?? noPeers);
+    this.cluster = new Cluster(gate, { queries, history: ports.history, watches: this.watches });
     this.maintenance = new Maintenance(gate, ports);
-    this.security = new Security(gate, { ...ports, clients: this.clients, nowMs: Date.now });
+    this.security = new Security({ ...ports, queries, clients, nowMs: Date.now });
     this.health = new Health(node);
     this.facts = {
       nodeName: node.name,

@@ -101,7 +101,12 @@ export class TransportContext {
     );
   }
 
-  connection(proved: ProvedSocket, handlers: ConnectionHandlers): Connection {
+  /** @param frameBytesMax the largest frame that the connection accepts, header included */
+  connection(
+    proved: ProvedSocket,
+    handlers: ConnectionHandlers,
+    frameBytesMax: number = this.options.limits.frameBytesMax,
+  ): Connection {
     const { clusterId, self, limits, runtime, log } = this.options;
     const { peer, socket } = proved;
     this.track(socket);
@@ -111,7 +116,7 @@ export class TransportContext {
       certifiedName: proved.secured.member,
       outgoing: route(clusterId, self, peer),
       incoming: route(clusterId, peer, self),
-      limits,
+      limits: { ...limits, frameBytesMax },
       runtime,
       counters: this.counters(peer),
       handlers: {
@@ -173,6 +178,9 @@ export class TransportContext {
       case "snapshotEnd":
       case "snapshotAck":
       case "snapshotResult":
+      case "query":
+      case "queryResponse":
+      case "queryError":
         throw new DecodeError(`frame ${type} on a connection for messages`);
       default:
         return readPeerMessage(type, body, { from: peer, to: this.options.self });

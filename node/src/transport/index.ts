@@ -6,6 +6,7 @@ export {
   defaultTransportLimits,
   type HostPort,
   parseAddress,
+  type QueryHandler,
 } from "./options.ts";
 export type { PeerStats, TransportStats } from "./stats.ts";
 export { TcpTransport } from "./tcp-transport.ts";

@@ -28,7 +28,7 @@ export interface TransportLimits {
   readonly pendingHandshakesMax: number;
   /**
    * Accepted connections, proved or not; the oldest that is not gives way to a newer one. Those for
-   * urgent messages come on top, at most one for each peer.
+   * urgent messages and queries come on top, and are limited for each peer.
    */
   readonly connectionsMax: number;
   /** Proved connections of nodes that are not members (a joining node knows none yet). */
@@ -61,6 +61,14 @@ export interface TransportLimits {
   readonly snapshotsReceivedMax: number;
   /** A snapshot that made no progress for so long, its installation included, is given up. */
   readonly snapshotStallMsMax: number;
+  /** Largest query, without the frame's header. */
+  readonly queryBytesMax: number;
+  /** Largest response to a query, without the frame's header. */
+  readonly queryResponseBytesMax: number;
+  /** Queries in progress to one peer. More are rejected. */
+  readonly queriesPerPeerMax: number;
+  /** Longest duration of a query, whatever timeout its sender asks for. */
+  readonly queryMsMax: number;
 }
 
 export const defaultTransportLimits: TransportLimits = {
@@ -87,6 +95,12 @@ export const defaultTransportLimits: TransportLimits = {
   snapshotsSentMax: 4,
   snapshotsReceivedMax: 2,
   snapshotStallMsMax: 120_000,
+  queryBytesMax: 4 * 1024,
+  // Several times the longest history of metrics.
+  queryResponseBytesMax: 1024 * 1024,
+  // The queries of six peers together stay below `pendingHandshakesMax`.
+  queriesPerPeerMax: 8,
+  queryMsMax: 120_000,
 };
 
 /** What the transport needs of the driver's Runtime. */
@@ -120,6 +134,12 @@ export interface CertificateSource {
   current(): PeerCertificate;
 }
 
+/** Responds to another member's query. If it rejects, that member gets the error's message. */
+export type QueryHandler = (
+  from: { readonly name: string; readonly remoteAddress: string | undefined },
+  query: Uint8Array,
+) => Promise<Uint8Array>;
+
 export interface TransportOptions {
   readonly clusterId: ClusterId;
   readonly self: NodeId;
@@ -136,6 +156,7 @@ export interface TransportOptions {
   readonly log: TransportLog;
   /** Proves to peers which member this node is. */
   readonly certificate: CertificateSource;
+  readonly onQuery: QueryHandler;
   /** Resolves the names of peers, again at each connect: pod addresses change. */
   readonly lookup?: LookupFunction;
 }

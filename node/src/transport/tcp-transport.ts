@@ -13,6 +13,7 @@ import { InboundConnections } from "./connection/inbound-connections.ts";
 import { TransportContext } from "./context.ts";
 import type { TransportOptions } from "./options.ts";
 import { PeerLink } from "./peer-link.ts";
+import { Queries } from "./queries.ts";
 import { SnapshotStreams } from "./snapshot/streams.ts";
 import type { PeerStats, TransportStats } from "./stats.ts";
 import { isUrgent, type UrgentLink } from "./urgent-link.ts";
@@ -23,6 +24,7 @@ export class TcpTransport implements Transport {
   readonly #acceptor: Acceptor;
   readonly #inbound: InboundConnections;
   readonly #snapshots: SnapshotStreams;
+  readonly #queries: Queries;
   readonly #links = new Map<NodeId, PeerLink>();
   /** Removed members until their connections are closed, with how to call that off. */
   readonly #leaving = new Map<NodeId, { readonly link: PeerLink; readonly cancel: () => void }>();
@@ -35,6 +37,7 @@ export class TcpTransport implements Transport {
     this.#options = options;
     this.#context = new TransportContext(options);
     this.#snapshots = new SnapshotStreams(this.#context);
+    this.#queries = new Queries(this.#context);
     this.#inbound = new InboundConnections({
       context: this.#context,
       isMember: (peer) => this.#links.has(peer),
@@ -96,6 +99,18 @@ export class TcpTransport implements Transport {
     this.#snapshots.send({ to, member, term, source, done });
   }
 
+  /**
+   * Sends a query to a member's `onQuery`, on a connection of its own.
+   * @param timeoutMs includes connecting; at most `limits.queryMsMax`
+   * @throws Error whose message says in one line why there's no response
+   */
+  async query(to: NodeId, query: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
+    if (this.#closed) throw new Error("this node is closing");
+    const member = this.#links.get(to);
+    if (member === undefined) throw new Error("it's no longer a member");
+    return await this.#queries.send([to, member], query, timeoutMs);
+  }
+
   stats(): TransportStats {
     return {
       peers: [...this.#links].map(([peer, link]) => peerStats(peer, link)),
@@ -120,6 +135,7 @@ export class TcpTransport implements Transport {
     }
     for (const link of this.#links.values()) link.close("this node is closing");
     this.#snapshots.closeAll("this node is closing");
+    this.#queries.close(null, "this node is closing");
     const listenerClosed = this.#acceptor.close();
     await this.#context.destroySockets();
     await listenerClosed;
@@ -189,6 +205,7 @@ export class TcpTransport implements Transport {
       link.close(reason);
       this.#inbound.close(peer, reason);
       this.#snapshots.close(peer, reason);
+      this.#queries.close(peer, reason);
       this.#context.forget(peer);
     });
     this.#leaving.set(peer, { link, cancel });
@@ -206,6 +223,8 @@ export class TcpTransport implements Transport {
         return this.#inbound.has(peer) ? null : "unaccompanied";
       case "snapshot":
         return this.#snapshots.admit(peer);
+      case "query":
+        return this.#links.has(peer) ? this.#queries.admit(peer) : "notMember";
       case "trial":
         return null;
     }
@@ -221,6 +240,9 @@ export class TcpTransport implements Transport {
         return;
       case "snapshot":
         this.#snapshots.adopt(proved);
+        return;
+      case "query":
+        this.#queries.adopt(proved);
         return;
       case "trial":
         proved.socket.destroySoon();
@@ -239,6 +261,7 @@ export class TcpTransport implements Transport {
     for (const { link } of this.#leaving.values()) link.beat(nowMs);
     this.#inbound.beat(nowMs);
     this.#snapshots.beat(nowMs);
+    this.#queries.beat(nowMs);
   }
 }
 

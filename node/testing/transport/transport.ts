@@ -145,13 +145,15 @@ export interface TestPeer {
   replaceCertificate(certificate: PeerCertificate): void;
 }
 
-type Passed = "incarnation" | "secrets" | "clusterId" | "lookup";
+type Passed = "incarnation" | "secrets" | "clusterId" | "lookup" | "onQuery";
 
 export interface TestPeerOptions extends Partial<Pick<TransportOptions, Passed>> {
   readonly limits?: Partial<TransportLimits>;
   readonly port?: number;
   readonly certificate?: PeerCertificate;
 }
+
+export const echo: TransportOptions["onQuery"] = async (_from, query) => query;
 
 /** A started transport that listens; closed when the test ends. */
 export async function startPeer(
@@ -175,6 +177,7 @@ export async function startPeer(
     runtime,
     log: { info: log, warn: log },
     certificate: { current: () => certificate },
+    onQuery: options.onQuery ?? echo,
     ...(options.lookup === undefined ? {} : { lookup: options.lookup }),
   });
   t.after(() => transport.close());

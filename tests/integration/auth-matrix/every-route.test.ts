@@ -221,17 +221,6 @@ for (const [name, makeToken, code] of badTokens) {
   });
 }
 
-test("what another member asks with is good for its response and nothing else", async () => {
-  await using matrix = await makeMatrix();
-  const token = matrix.mintQuestion();
-  for (const route of matrix.routes.filter((one) => !isPublic(one))) {
-    const got = await rejection(matrix, route, token);
-    if (route.url === "/v1/cluster/history") assert.match(got, /^200 .*"node-1"/);
-    else assert.equal(got, expectedOf(route, "FORBIDDEN"), `${route.method} ${route.url}`);
-  }
-  await assertUntouched(matrix);
-});
-
 test("every route rejects a token that has every verb but its own", async () => {
   await using matrix = await makeMatrix();
   for (const route of matrix.routes.filter((one) => !isPublic(one) && !isForAnyVerb(one))) {

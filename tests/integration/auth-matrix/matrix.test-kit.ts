@@ -27,7 +27,7 @@ import {
   type TestKeyPair,
 } from "../../../node/testing/auth/auth.ts";
 import { noHistory } from "../../../node/testing/service/history.ts";
-import { clusterId, MemoryNode } from "../../../node/testing/service/memory-node.ts";
+import { MemoryNode } from "../../../node/testing/service/memory-node.ts";
 import { makeSealer } from "../../../node/testing/service/sealer.ts";
 
 /** Issuer of tokens whose key is not trusted to grant. */
@@ -81,8 +81,6 @@ export interface Matrix extends AsyncDisposable {
   /** Every route that was registered with fastify, however it came there. */
   readonly routes: readonly RegisteredRoute[];
   readonly logged: string[];
-  /** A token with which another member asks this one for its history. */
-  mintQuestion(): string;
   send(options: InjectOptions, token: string | null): Promise<LightMyRequestResponse>;
 }
 
@@ -153,9 +151,8 @@ export async function makeMatrix(): Promise<Matrix> {
   const logged: string[] = [];
   const logger = pino({ level: "debug" }, { write: (line: string) => logged.push(line) });
   const node = new MemoryNode();
-  const peers = { secretFile: directory.write("peers", makeSecret().secret), ownName: node.name };
   const { auth: authConfig } = config;
-  const auth = await openAuth({ config: authConfig, peers, log: logger, nowMs: Date.now });
+  const auth = await openAuth({ config: authConfig, log: logger, nowMs: Date.now });
   const routes: RegisteredRoute[] = [];
   const stopWatching = watchRoutes(routes);
   const service = new Service({
@@ -179,7 +176,6 @@ export async function makeMatrix(): Promise<Matrix> {
     node,
     routes,
     logged,
-    mintQuestion: () => auth.authorizer.mintQuestion(node.name, `history of ${clusterId}`),
     send: (options, token) => {
       const authorization = token === null ? {} : { authorization: `Bearer ${token}` };
       return server.app.inject({ ...options, headers: { ...options.headers, ...authorization } });

@@ -16,8 +16,7 @@ import { CertificateDirectory } from "../security/certificates.test-kit.ts";
 
 const files = await CertificateDirectory.make();
 const ca = files.ca.cert;
-const memberCaFile = files.add("ca.pem", ca);
-const options = { settings: { tls: { ...files.settings["tls"], memberCaFile } }, ca };
+const options = { settings: files.settings, ca };
 
 function serialOf(pem: string): string {
   return new X509Certificate(pem).serialNumber;

@@ -72,13 +72,13 @@ test(
   },
 );
 
-test("the members' CA can't vouch for an issuer of tokens", DEADLINE, async (t) => {
+test("the clients' CA can't vouch for an issuer of tokens", DEADLINE, async (t) => {
   const files = await CertificateDirectory.make();
   const issuer = createServer(await files.issue()).listen(0, "127.0.0.1");
   t.after(() => issuer.close().closeAllConnections());
   await once(issuer, "listening");
-  const memberCaFile = files.add("ca.pem", files.ca.cert);
-  const tls = { ...files.settings["tls"], memberCaFile, clientCaFile: "", identityCaFile: "" };
+  const clientCaFile = files.add("ca.pem", files.ca.cert);
+  const tls = { ...files.settings["tls"], clientCaFile, identityCaFile: "" };
   const ports = { nowMs: Date.now, log: makeRecordingLog(), failures: { counts: () => new Map() } };
   (await certificateSource(tls as TlsConfig, ports).read()).make();
   const url = `https://127.0.0.1:${(issuer.address() as AddressInfo).port}/keys`;

@@ -46,7 +46,7 @@ function stateOf(row: Omit<MemberRow, "tone" | "state">, phase: string | null): 
  * error.
  */
 function isResponding(silence: string | undefined): boolean {
-  return silence === undefined || /certificate|answered with/.test(silence);
+  return silence === undefined || /certificate|responded with|too many queries/.test(silence);
 }
 
 /** By name, never by state: rows must not move while somebody reads them. */

@@ -25,7 +25,7 @@ export function admit(setup: GateSetup, exchange: Exchange, request: RawExchange
   exchange.identity = identity;
   // Also what a client may not have counts: it can ask for that without an end.
   exchange.client = clients.enter(identity);
-  if (access !== "token" && access !== "member") gate.authorizeVerb({ identity, peer }, access);
+  if (access !== "token") gate.authorizeVerb({ identity, peer }, access);
 }
 
 /** Any website can make a browser send requests, with the certificate of whoever visits it. */

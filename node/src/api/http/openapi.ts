@@ -91,7 +91,7 @@ function needOf({ access, method }: Route): string {
     ? "Needs a token that grants anything at all."
     : access === "token"
       ? "Needs `read` for all that it reads and `write` for all that it changes, in every branch."
-      : `Needs the verb \`${access === "member" ? "admin" : access}\`.`;
+      : `Needs the verb \`${access}\`.`;
 }
 
 function operationOf(route: Route, components: Components): Json {

@@ -76,10 +76,9 @@ export interface Route {
   readonly path: string;
   /**
    * `public`: no token. `token`: what the request needs depends on its body. Else the verb that it
-   * needs: whoever has it on no key at all is rejected before the body is read. `member`: an
-   * administrator, or another member that asks on behalf of one.
+   * needs: whoever has it on no key at all is rejected before the body is read.
    */
-  readonly access: Verb | "member" | "token" | "public";
+  readonly access: Verb | "token" | "public";
   readonly body: "none" | "value" | "json";
   /** Changes data or membership: an unexpected failure leaves the outcome unknown. */
   readonly mutates: boolean;

@@ -6,7 +6,6 @@ import type { ErrorCode, Verb } from "@kvcluster/protocol";
 import type { Authorizer, KeyRange, Need } from "../../service/index.ts";
 import { ApiError } from "../../service/index.ts";
 import type { FailureLog } from "../failure-log.ts";
-import { mintQuestion, type QuestionSigner } from "../member-questions.ts";
 import type { AuthFailure, AuthFailureReason } from "../reasons.ts";
 import type { VerifiedIdentity, Verifier } from "../tokens/verifier.ts";
 import { allowsEverything, allowsKey, allowsRange, toGrant } from "./grants.ts";
@@ -79,9 +78,8 @@ export function createTokenAuthorizer(options: {
   readonly verifier: Verifier;
   readonly failures: FailureLog;
   readonly nowMs: () => number;
-  readonly asks: QuestionSigner;
 }): Authorizer<VerifiedIdentity> {
-  const { verifier, failures, nowMs, asks } = options;
+  const { verifier, failures, nowMs } = options;
   const forbid = (identity: VerifiedIdentity, verb: Verb, missing: string): never => {
     // The caller is told which key; the log is not: keys are nobody else's business.
     const detail = `needs "${verb}"`;
@@ -115,10 +113,6 @@ export function createTokenAuthorizer(options: {
       }
     },
     allows: (identity, need) => findMissing(identity, need) === null,
-    authorizeQuestion(identity, question) {
-      if (identity.question !== question) this.authorizeVerb(identity, "admin");
-    },
-    mintQuestion: (member, question) => mintQuestion(asks, member, question),
     rules: (question) => rulesInForce(verifier.rules, question),
     accessOf(identity) {
       const { notAfterMs, grants } = identity;

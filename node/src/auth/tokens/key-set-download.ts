@@ -5,7 +5,6 @@
 import { get, type IncomingMessage } from "node:http";
 import { get as getSecurely } from "node:https";
 import { AUTH_FILE_BYTES_MAX } from "../auth-files.ts";
-import { publicCaCerts } from "../certificate.ts";
 import type { FailureLog } from "../failure-log.ts";
 import { AuthConfigurationError } from "../reasons.ts";
 
@@ -32,7 +31,7 @@ export interface DownloadPorts {
 async function download(url: string): Promise<string> {
   const options = { agent: false, signal: AbortSignal.timeout(DOWNLOAD_MS_MAX) };
   const request = url.startsWith("https:")
-    ? getSecurely(url, { ...options, ca: publicCaCerts(), rejectUnauthorized: true })
+    ? getSecurely(url, { ...options, rejectUnauthorized: true })
     : get(url, options);
   const response = await new Promise<IncomingMessage>((resolve, reject) => {
     request.on("response", resolve).on("error", reject);

@@ -12,7 +12,7 @@ import { AuthConfigurationError } from "../reasons.ts";
 const LIFETIME_SECONDS = 30;
 
 /** Seconds, as many of the wanted ones as nodes accept. */
-export function lifetimeWithin({ tokenLifetimeMaxMs }: AuthConfig, wanted: number): number {
+function lifetimeWithin({ tokenLifetimeMaxMs }: AuthConfig, wanted: number): number {
   return tokenLifetimeMaxMs === 0
     ? wanted
     : Math.max(1, Math.min(wanted, Math.floor(tokenLifetimeMaxMs / 1000)));

@@ -24,8 +24,6 @@ export interface VerifiedIdentity extends Identity, ValidityWindow {
   readonly type: "identity";
   /** The configured name of the key that signed. */
   readonly keyName: string;
-  /** What another member asks, which has no grants; null for everybody else. */
-  readonly question: string | null;
   readonly grants: readonly KeyGrant[];
 }
 
@@ -35,8 +33,6 @@ export interface AuthRules {
   readonly policies: PolicySet;
   /** Some clients may show a certificate instead of a token. Left out: none may. */
   readonly takesCertificates?: boolean;
-  /** Of the other members (member-questions.ts). Left out: there are none. */
-  readonly members?: readonly VerificationKey[];
 }
 
 export interface VerifierLimits extends ClaimLimits {
@@ -105,21 +101,18 @@ function verifyToken(
   const { rules, limits, nowMs } = context;
   const parsed = parseCompactToken(token, limits.tokenCharsMax);
   if (parsed.type === "rejected") return parsed;
-  const { members = [] } = rules;
-  const signed = verifySignature(parsed, [...rules.keys, ...members]);
+  const signed = verifySignature(parsed, rules.keys);
   if (signed.type === "rejected") return signed;
   const { key } = signed;
   const checked = checkClaims(parsed.claims, { key, limits, nowMs });
   if (checked.type === "rejected") return checked;
   const { subject, notBeforeMs, notAfterMs } = checked;
   const about = { subject, issuer: key.issuer, keyName: key.name, notBeforeMs, notAfterMs };
-  // Nor can a policy grant anything to a member.
-  if (members.includes(key)) return { type: "identity", ...about, question: subject, grants: [] };
   const ownGrants = grantsOfClaim(parsed.claims, key);
   if ("type" in ownGrants) return ownGrants;
   const grants = [...ownGrants, ...grantsOfPolicies(rules.policies, parsed.claims)];
   const own = { grants, limits: limitsOfPolicies(rules.policies, parsed.claims) };
-  return { type: "identity", ...about, question: null, ...own };
+  return { type: "identity", ...about, ...own };
 }
 
 /** Verifies under `initial` until `setRules`. Synchronous: it is asked once for each request. */
@@ -161,7 +154,6 @@ export function createVerifier(initial: AuthRules, limits: VerifierLimits): Veri
         subject: commonName,
         issuer: CERTIFICATE_ISSUER,
         keyName: CERTIFICATE_ISSUER,
-        question: null,
         ...window,
         grants: grantsOfPolicies(rules.policies, claims),
         limits: limitsOfPolicies(rules.policies, claims),

@@ -1,15 +1,21 @@
 /** Membership and leadership. Every call works on any node: the replica forwards to the leader. */
-import type {
-  AddMemberBody,
-  AddMemberResponse,
-  ClusterHistory,
-  ClusterStatus,
-  ClusterWatches,
-  JoinBody,
-  MemberAddressesBody,
-  MemberHistory,
-  MemberWatches,
+import {
+  type AddMemberBody,
+  type AddMemberResponse,
+  type ClusterHistory,
+  type ClusterStatus,
+  type ClusterWatches,
+  clusterHistorySchema,
+  clusterWatchesSchema,
+  type JoinBody,
+  type LeaderResponse,
+  leaderResponseSchema,
+  type MemberAddressesBody,
+  type MemberHistory,
+  type MemberWatches,
+  schemaOf,
 } from "@kvcluster/protocol";
+import Type from "typebox";
 import {
   type MembershipChange,
   type NodeId,
@@ -22,6 +28,13 @@ import { ApiError } from "../api-error.ts";
 import type { Caller, Gate } from "../gate.ts";
 import type { Watches } from "../watch/watches.ts";
 import {
+  type MemberQueries,
+  noParameters,
+  type Query,
+  type ReportQuery,
+  type Scope,
+} from "./member-queries.ts";
+import {
   checkAddresses,
   clusterStatus,
   findMember,
@@ -29,8 +42,7 @@ import {
   leaderOf,
   readMember,
 } from "./membership.ts";
-import { type AskMember, askOthers, type MemberAddress } from "./other-members.ts";
-import type { ReplicaAdmin } from "./port.ts";
+import type { AdminPort, ReplicaAdmin } from "./port.ts";
 
 export type Leader = ClusterStatus["leader"];
 
@@ -42,27 +54,54 @@ export interface HistoryRequest {
   readonly everyMs: number;
   /** Milliseconds since 1970: earlier spans are known. */
   readonly sinceMs: number;
-  /** null: of this node only. */
-  readonly ask: AskMember<MemberHistory> | null;
 }
 
-export interface DrainRequest {
+interface DrainRequest {
   /** null: the member isn't ready again until it restarts. */
   readonly durationMs: number | null;
-  /** Asks another member to drain. */
-  readonly ask: (member: MemberAddress) => Promise<Leader>;
+}
+
+const historyRequestSchema = schemaOf<HistoryRequest>()(
+  Type.Object({ everyMs: Type.Integer({ minimum: 0 }), sinceMs: Type.Integer({ minimum: 0 }) }),
+);
+
+const drainRequestSchema = schemaOf<DrainRequest>()(
+  Type.Object({ durationMs: Type.Union([Type.Integer({ minimum: 1 }), Type.Null()]) }),
+);
+
+interface ClusterPorts {
+  readonly queries: MemberQueries;
+  readonly history: OwnHistory;
+  readonly watches: Pick<Watches, "count" | "groups">;
 }
 
 /** All for administrators. @throws ApiError or ReplicaError */
 export class Cluster {
   readonly #gate: Gate;
-  readonly #ownHistory: OwnHistory;
-  readonly #watches: Pick<Watches, "count" | "groups">;
+  readonly #history: ReportQuery<HistoryRequest, MemberHistory>;
+  readonly #watches: ReportQuery<null, MemberWatches>;
+  readonly #drain: Query<DrainRequest, LeaderResponse>;
 
-  constructor(gate: Gate, ownHistory: OwnHistory, watches: Pick<Watches, "count" | "groups">) {
+  constructor(gate: Gate, { queries, history, watches }: ClusterPorts) {
     this.#gate = gate;
-    this.#ownHistory = ownHistory;
-    this.#watches = watches;
+    this.#history = queries.defineReport({
+      name: "history",
+      request: historyRequestSchema,
+      response: clusterHistorySchema,
+      describe: (_node, { everyMs, sinceMs }) => history(everyMs, sinceMs),
+    });
+    this.#watches = queries.defineReport({
+      name: "watches",
+      request: noParameters,
+      response: clusterWatchesSchema,
+      describe: ({ name }) => ({ name, open: watches.count, groups: watches.groups() }),
+    });
+    this.#drain = queries.define({
+      name: "drain",
+      request: drainRequestSchema,
+      response: leaderResponseSchema,
+      respond: async (node, { durationMs }) => ({ leader: await drain(node, durationMs) }),
+    });
   }
 
   status(caller: Caller): ClusterStatus {
@@ -70,23 +109,14 @@ export class Cluster {
     return clusterStatus(identityOf(this.#gate.nodeForAdmin(caller)), status);
   }
 
-  /** The recent past of all members: whoever asks may reach only this one. */
-  async history(caller: Caller, request: HistoryRequest): Promise<ClusterHistory> {
-    const { everyMs, sinceMs, ask } = request;
-    this.#gate.nodeForQuestion(caller, "history");
-    const own = this.#ownHistory(everyMs, sinceMs);
-    if (ask === null) return { members: [own], silent: [] };
-    const { responses, silent } = await askOthers({ gate: this.#gate, caller }, "history", ask);
-    return { members: [own, ...responses], silent };
+  /** Returns the members' recent metrics. */
+  history(caller: Caller, scope: Scope, request: HistoryRequest): Promise<ClusterHistory> {
+    return this.#history(caller, scope, request);
   }
 
-  /** Who watches what, on all members or on this one. @param ask null: this one */
-  async watches(caller: Caller, ask: AskMember<MemberWatches> | null): Promise<ClusterWatches> {
-    const { name } = this.#gate.nodeForQuestion(caller, "watches");
-    const own = { name, open: this.#watches.count, groups: this.#watches.groups() };
-    if (ask === null) return { members: [own], silent: [] };
-    const { responses, silent } = await askOthers({ gate: this.#gate, caller }, "watches", ask);
-    return { members: [own, ...responses], silent };
+  /** Returns which clients watch which keys on each member. */
+  watches(caller: Caller, scope: Scope): Promise<ClusterWatches> {
+    return this.#watches(caller, scope, null);
   }
 
   /** Makes a cluster of this blank node. */
@@ -159,29 +189,21 @@ export class Cluster {
 
   /** @param durationMs null: the node isn't ready again until it restarts */
   async drain(caller: Caller, durationMs: number | null): Promise<Leader> {
-    const node = this.#gate.nodeForQuestion(caller, "drain");
-    await node.drain(durationMs ?? undefined);
-    const replica = node.replica();
-    return replica === null ? null : leaderOf(replica.status().raft);
+    return await drain(this.#gate.nodeForAdmin(caller), durationMs);
   }
 
   /**
-   * Drains any member: another one is asked by this node, since whoever calls may reach only this.
-   * @param ask rejects with an error that says why the member didn't respond
+   * Drains any member. The caller may only be able to reach this node, which forwards the request.
+   * @throws ApiError OUTCOME_UNKNOWN if another member doesn't confirm before the caller's deadline
    */
-  async drainMember(
-    caller: Caller,
-    idOrName: string,
-    { durationMs, ask }: DrainRequest,
-  ): Promise<Leader> {
+  async drainMember(caller: Caller, idOrName: string, durationMs: number | null): Promise<Leader> {
     const { name: ownName } = this.#gate.nodeForAdmin(caller);
     const { raft } = this.#gate.replicaForAdmin(caller).status();
-    const { name, clientAddress } = findMember(raft, idOrName);
+    const { id, name } = findMember(raft, idOrName);
     if (name === ownName) return await this.drain(caller, durationMs);
-    const token = this.#gate.questionTo(name, "drain", caller);
     const act = async (): Promise<Leader> => {
       try {
-        return await ask({ clientAddress, token });
+        return (await this.#drain(id, { durationMs }, caller.deadlineMs)).leader;
       } catch (cause) {
         const why = cause instanceof Error ? cause.message : String(cause);
         const detail = `${name} didn't confirm that it drains: ${why}`;
@@ -189,7 +211,7 @@ export class Cluster {
       }
     };
     const entry = { action: "drain", about: { member: name, durationMs } };
-    return await this.#gate.recordAsked(caller, { entry, act });
+    return await this.#gate.recordDelegated(caller, { entry, act });
   }
 
   async #change(
@@ -202,6 +224,12 @@ export class Cluster {
     const change = toChange(member.id, member);
     return await replica.admin({ type: "changeMembership", change }, caller.deadlineMs);
   }
+}
+
+async function drain(node: AdminPort, durationMs: number | null): Promise<Leader> {
+  await node.drain(durationMs ?? undefined);
+  const replica = node.replica();
+  return replica === null ? null : leaderOf(replica.status().raft);
 }
 
 /**

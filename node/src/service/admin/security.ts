@@ -1,16 +1,22 @@
 /** How the members are secured: certificates, encryption, the audit log and clients with limits. */
-import type {
-  CertificateInUse,
-  ClusterSecurity,
-  MemberSecurity,
-  ValueEncryption,
+import {
+  type CertificateInUse,
+  type ClusterSecurity,
+  clusterSecuritySchema,
+  type MemberSecurity,
+  type ValueEncryption,
 } from "@kvcluster/protocol";
 import type { ReplicaStatus } from "../../replica/index.ts";
 import type { Audit } from "../audit.ts";
-import type { Caller, Gate } from "../gate.ts";
+import type { Caller } from "../gate.ts";
 import { keyToJson } from "../kv/json-key.ts";
 import type { Clients } from "../limits/clients.ts";
-import { type AskMember, askOthers } from "./other-members.ts";
+import {
+  type MemberQueries,
+  noParameters,
+  type ReportQuery,
+  type Scope,
+} from "./member-queries.ts";
 
 /** A certificate and its key, which are replaced while the node runs. */
 interface PortCertificate {
@@ -22,6 +28,7 @@ interface PortCertificate {
 export type PortCertificates = Readonly<Record<CertificateInUse["port"], PortCertificate | null>>;
 
 interface SecurityPorts {
+  readonly queries: MemberQueries;
   readonly certificates?: PortCertificates;
   readonly audit?: Audit | null;
   readonly clients: Pick<Clients, "limited">;
@@ -70,28 +77,26 @@ export function valueEncryptionOf(status: ReplicaStatus | undefined): ValueEncry
 
 /** For administrators. @throws ApiError */
 export class Security {
-  readonly #gate: Gate;
-  readonly #ports: SecurityPorts;
+  readonly #members: ReportQuery<null, MemberSecurity>;
 
-  constructor(gate: Gate, ports: SecurityPorts) {
-    this.#gate = gate;
-    this.#ports = ports;
+  constructor({ queries, certificates, audit, clients, nowMs }: SecurityPorts) {
+    this.#members = queries.defineReport({
+      name: "security",
+      request: noParameters,
+      response: clusterSecuritySchema,
+      describe: (node) => ({
+        name: node.name,
+        time: new Date(nowMs()).toISOString(),
+        certificates: certificatesInUse(certificates),
+        audit: audit?.stats() ?? null,
+        values: valueEncryptionOf(node.replica()?.status()),
+        clients: clients.limited(),
+      }),
+    });
   }
 
-  /** @param ask null: only this node */
-  async members(caller: Caller, ask: AskMember<MemberSecurity> | null): Promise<ClusterSecurity> {
-    const node = this.#gate.nodeForQuestion(caller, "security");
-    const { certificates, audit, clients, nowMs } = this.#ports;
-    const own = {
-      name: node.name,
-      time: new Date(nowMs()).toISOString(),
-      certificates: certificatesInUse(certificates),
-      audit: audit?.stats() ?? null,
-      values: valueEncryptionOf(node.replica()?.status()),
-      clients: clients.limited(),
-    };
-    if (ask === null) return { members: [own], silent: [] };
-    const { responses, silent } = await askOthers({ gate: this.#gate, caller }, "security", ask);
-    return { members: [own, ...responses], silent };
+  /** Returns each member's certificates, encryption keys, audit log and limited clients. */
+  members(caller: Caller, scope: Scope): Promise<ClusterSecurity> {
+    return this.#members(caller, scope, null);
   }
 }

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { WATCH_GROUPS_MAX } from "@kvcluster/protocol";
-import { responseBytesMax } from "../../api/http/ask-member.ts";
+import { defaultTransportLimits } from "../../transport/index.ts";
 import type { KeyRange } from "../authorization.ts";
 import { groupWatches } from "./watch-groups.ts";
 
@@ -45,6 +45,6 @@ test("long keys make no response that other members would reject", () => {
   });
   const short = watch(flags, 2);
   const groups = groupWatches([...many, short].slice(1), 2);
-  assert.ok(JSON.stringify(groups).length < responseBytesMax);
+  assert.ok(JSON.stringify(groups).length < defaultTransportLimits.queryResponseBytesMax);
   assert.deepEqual(groups.at(-1)?.start, { key: "flags/" });
 });

@@ -34,7 +34,10 @@ export type FrameType =
   | "snapshotChunk"
   | "snapshotEnd"
   | "snapshotAck"
-  | "snapshotResult";
+  | "snapshotResult"
+  | "query"
+  | "queryResponse"
+  | "queryError";
 
 const types = codeTable<FrameType>("frame type", {
   ping: 1,
@@ -55,6 +58,9 @@ const types = codeTable<FrameType>("frame type", {
   snapshotEnd: 18,
   snapshotAck: 19,
   snapshotResult: 20,
+  query: 24,
+  queryResponse: 25,
+  queryError: 26,
 });
 
 /** u32 length of all that follows it. */

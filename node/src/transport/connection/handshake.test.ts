@@ -6,6 +6,7 @@ import { secureSocketsOf } from "../../../testing/transport/rogue-peer.ts";
 import {
   CLUSTER,
   certificateOf,
+  echo,
   incarnationOf,
   ManualRuntime,
   memberAt,
@@ -338,6 +339,7 @@ test("nothing is let in before the driver has started", async (t) => {
   const runtime = new ManualRuntime();
   const certificate = await certificateOf(1);
   const early = new TcpTransport({
+    onQuery: echo,
     certificate: { current: () => certificate },
     ...options(1),
     secrets: () => [SECRET],
@@ -360,6 +362,7 @@ test("a secret that could be guessed is rejected at start", async () => {
   assert.throws(
     () =>
       new TcpTransport({
+        onQuery: echo,
         ...short,
         certificate: { current: () => certificate },
         limits: defaultTransportLimits,

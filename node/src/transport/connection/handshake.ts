@@ -29,10 +29,10 @@ import { PROTOCOL_VERSION } from "./frame.ts";
 export const SECRET_BYTES_MIN = 32;
 
 /**
- * What a connection is for: messages of all kinds, one snapshot, or the messages that must not wait
- * behind large ones. A trial only shows that a connection could be made.
+ * What a connection is for: messages of all kinds, one snapshot, one query, or the messages that
+ * must not wait behind large ones. A trial only shows that a connection could be made.
  */
-export type Purpose = "messages" | "snapshot" | "urgent" | "trial";
+export type Purpose = "messages" | "snapshot" | "urgent" | "trial" | "query";
 
 /** Why a connection was rejected before its first frame; each has a counter. */
 export type RejectionReason =
@@ -63,6 +63,10 @@ export type RejectionReason =
   | "tooManyStrangers"
   /** As many snapshots as allowed are being received. */
   | "tooManySnapshots"
+  /** The peer has as many queries in progress as allowed. */
+  | "tooManyQueries"
+  /** A query from a node that isn't in this node's configuration. */
+  | "notMember"
   /** For urgent messages, from a peer that has no connection for the others. */
   | "unaccompanied"
   /** The driver has not started yet. */
@@ -126,8 +130,9 @@ const purposes = codeTable<Purpose>("purpose", {
   snapshot: 2,
   urgent: 3,
   trial: 4,
+  query: 5,
 });
-const PURPOSE_MAX = 4;
+const PURPOSE_MAX = 5;
 const WAIT: HandshakeStep = { type: "wait" };
 const NOTHING = new Uint8Array(0);
 

@@ -14,6 +14,7 @@ import type { CertificateSource } from "../../../src/tls/index.ts";
 import { AUDIENCE, ISSUER, makeDirectory, signToken } from "../../auth/auth.ts";
 import { noHistory } from "../../service/history.ts";
 import { MemoryNode } from "../../service/memory-node.ts";
+import { ScriptedPeers } from "../../service/peer-queries.ts";
 import { makeSealer } from "../../service/sealer.ts";
 
 export interface TestApi extends AsyncDisposable {
@@ -21,6 +22,7 @@ export interface TestApi extends AsyncDisposable {
   /** What the server was made of. */
   readonly setup: ServerSetup;
   readonly node: MemoryNode;
+  readonly peers: ScriptedPeers;
   readonly config: Config;
   /** Lines that were logged, as JSON. */
   readonly logged: string[];
@@ -88,10 +90,6 @@ export async function makeApiWith(
   const node = new MemoryNode();
   const auth = await openAuth({
     config: config.auth,
-    peers: {
-      secretFile: directory.write("peers", randomBytes(32).toString("hex")),
-      ownName: node.name,
-    },
     log: logger,
     nowMs: () => Date.now(),
   });
@@ -101,7 +99,9 @@ export async function makeApiWith(
     freeBytesMin: () => 0,
   });
   const finished: string[] = [];
+  const peers = new ScriptedPeers();
   const service = new Service({
+    peers,
     history: noHistory,
     node,
     authorizer: auth.authorizer,
@@ -128,6 +128,7 @@ export async function makeApiWith(
     server,
     setup: server.setup,
     node,
+    peers,
     config,
     logged,
     finished,

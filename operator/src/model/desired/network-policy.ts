@@ -14,7 +14,7 @@ function tcp(port: number): JsonObject {
   return { protocol: "TCP", port };
 }
 
-/** Between the cluster's own pods: for the console, members ask each other as clients do. */
+/** Between the cluster's own pods. */
 const ownPorts = [tcp(ports.peer), tcp(ports.http)];
 
 /** Every pod, in whatever namespace. */

@@ -50,7 +50,6 @@ test("nodes with TLS have its files, its settings and an https address", () => {
   const env = environment(inputs);
   assert.equal(env["KVCLUSTER_TLS_CERTIFICATE_FILE"], "/etc/kvcluster/tls/tls.crt");
   assert.equal(env["KVCLUSTER_TLS_KEY_FILE"], "/etc/kvcluster/tls/tls.key");
-  assert.equal(env["KVCLUSTER_TLS_MEMBER_CA_FILE"], "/etc/kvcluster/tls/ca.crt");
   assert.equal(env["KVCLUSTER_TLS_MODE"], undefined);
   assert.match(env["KVCLUSTER_ADVERTISE_CLIENT_ADDRESS"] ?? "", /^https:/);
   assert.equal(annotation(inputs), "https");

@@ -124,7 +124,6 @@ function clientEnvironment(cluster: KVCluster): readonly JsonObject[] {
   return [
     { name: "KVCLUSTER_TLS_CERTIFICATE_FILE", value: `${paths.tls}/tls.crt` },
     { name: "KVCLUSTER_TLS_KEY_FILE", value: `${paths.tls}/tls.key` },
-    { name: "KVCLUSTER_TLS_MEMBER_CA_FILE", value: `${paths.tls}/ca.crt` },
     ...(etcd.clientCaCerts === undefined
       ? []
       : [{ name: "KVCLUSTER_TLS_IDENTITY_CA_FILE", value: paths.clientCaCerts }]),

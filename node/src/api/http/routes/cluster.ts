@@ -5,7 +5,6 @@ import {
   changeResponseSchema,
   clusterStatusSchema,
   joinBodySchema,
-  type LeaderResponse,
   leaderResponseSchema,
   memberAddressesBodySchema,
   memberListSchema,
@@ -13,8 +12,6 @@ import {
   nodeIdentitySchema,
   transferBodySchema,
 } from "@kvcluster/protocol";
-import type { MemberAddress } from "../../../service/index.ts";
-import { memberQuestion } from "../ask-member.ts";
 import { timeoutParameters } from "../parameter-docs.ts";
 import { jsonReader } from "../request/json-body.ts";
 import {
@@ -63,18 +60,12 @@ async function respondToDrain({ caller, service, query }: Call): Promise<Respons
   return jsonResponse({ leader: await service.cluster.drain(caller, durationMs) });
 }
 
-const askToDrain = memberQuestion(leaderResponseSchema);
-
 async function respondToDrainMember(call: Call): Promise<Response> {
   const { caller, service, query } = call;
   const durationMs = query.integer("duration", 1, DRAIN_MS_MAX);
-  const path = `/v1/cluster/drain${durationMs === null ? "" : `?duration=${durationMs}`}`;
-  const request = { method: "POST", path, responseMsMax: Math.ceil(caller.deadlineMs) } as const;
-  const ask = async (member: MemberAddress): Promise<LeaderResponse["leader"]> =>
-    (await askToDrain(member, request)).leader;
   const target = memberOf(call);
   return jsonResponse({
-    leader: await service.cluster.drainMember(caller, target, { durationMs, ask }),
+    leader: await service.cluster.drainMember(caller, target, durationMs),
   });
 }
 
@@ -96,8 +87,6 @@ const drainParameter: ParameterDoc = {
 };
 
 interface Definition {
-  /** `admin` if it's left out. */
-  readonly access?: "member";
   readonly method: Method;
   readonly path: string;
   readonly body: Route["body"];
@@ -107,12 +96,12 @@ interface Definition {
 }
 
 function adminRoute(definition: Definition): Route {
-  const { access = "admin", method, path, body, query = [], doc, respond } = definition;
+  const { method, path, body, query = [], doc, respond } = definition;
   const own = path.includes("{id}") ? [memberParameter] : [];
   return {
     method,
     path,
-    access,
+    access: "admin",
     body,
     mutates: method !== "GET",
     query,
@@ -222,7 +211,6 @@ export const clusterRoutes: readonly Route[] = [
   adminRoute({
     method: "POST",
     path: "/v1/cluster/drain",
-    access: "member",
     body: "none",
     query: ["duration"],
     doc: {

@@ -1,52 +1,33 @@
-/**
- * The recent past of the cluster, who watches it and how it's secured. A browser often reaches one
- * node only, so that node asks the others. It proves to them that a member asks, and keeps the
- * token of whoever asked.
- */
+/** Reports on all members: their recent metrics, their watches and their security. */
 import {
   clusterHistorySchema,
   clusterSecuritySchema,
   clusterWatchesSchema,
-  type MemberHistory,
-  type MemberSecurity,
-  type MemberWatches,
 } from "@kvcluster/protocol";
-import type { MemberAddress } from "../../../service/index.ts";
-import { memberQuestion } from "../ask-member.ts";
+import type { Scope } from "../../../service/index.ts";
 import { timeoutParameters } from "../parameter-docs.ts";
 import { type Call, jsonResponse, type ParameterDoc, type Response, type Route } from "../route.ts";
 
 const HISTORY_PATH = "/v1/cluster/history";
+const WATCHES_PATH = "/v1/cluster/watches";
+const SECURITY_PATH = "/v1/cluster/security";
 
-const askMember = memberQuestion(clusterHistorySchema);
+function scopeOf(query: Call["query"]): Scope {
+  return query.flag("own") ? "node" : "cluster";
+}
 
 async function respondToHistory({ caller, service, query }: Call): Promise<Response> {
   const everyMs = query.integer("every", 0, Number.MAX_SAFE_INTEGER) ?? 0;
   const sinceMs = query.integer("since", 0, Number.MAX_SAFE_INTEGER) ?? 0;
-  const isOwn = query.flag("own");
-  const path = `${HISTORY_PATH}?own=true&every=${everyMs}&since=${sinceMs}`;
-  const ask = async (member: MemberAddress): Promise<readonly MemberHistory[]> =>
-    (await askMember(member, { path })).members;
-  const request = { everyMs, sinceMs, ask: isOwn ? null : ask };
-  return jsonResponse(await service.cluster.history(caller, request));
+  return jsonResponse(await service.cluster.history(caller, scopeOf(query), { everyMs, sinceMs }));
 }
-
-const WATCHES_PATH = "/v1/cluster/watches";
-const askWatches = memberQuestion(clusterWatchesSchema);
 
 async function respondToWatches({ caller, service, query }: Call): Promise<Response> {
-  const ask = async (member: MemberAddress): Promise<readonly MemberWatches[]> =>
-    (await askWatches(member, { path: `${WATCHES_PATH}?own=true` })).members;
-  return jsonResponse(await service.cluster.watches(caller, query.flag("own") ? null : ask));
+  return jsonResponse(await service.cluster.watches(caller, scopeOf(query)));
 }
 
-const SECURITY_PATH = "/v1/cluster/security";
-const askSecurity = memberQuestion(clusterSecuritySchema);
-
 async function respondToSecurity({ caller, service, query }: Call): Promise<Response> {
-  const ask = async (member: MemberAddress): Promise<readonly MemberSecurity[]> =>
-    (await askSecurity(member, { path: `${SECURITY_PATH}?own=true` })).members;
-  return jsonResponse(await service.security.members(caller, query.flag("own") ? null : ask));
+  return jsonResponse(await service.security.members(caller, scopeOf(query)));
 }
 
 const ownParameter: ParameterDoc = {
@@ -60,7 +41,7 @@ export const historyRoutes: readonly Route[] = [
   {
     method: "GET",
     path: WATCHES_PATH,
-    access: "member",
+    access: "admin",
     body: "none",
     mutates: false,
     query: ["own"],
@@ -75,7 +56,7 @@ export const historyRoutes: readonly Route[] = [
   {
     method: "GET",
     path: SECURITY_PATH,
-    access: "member",
+    access: "admin",
     body: "none",
     mutates: false,
     query: ["own"],
@@ -90,7 +71,7 @@ export const historyRoutes: readonly Route[] = [
   {
     method: "GET",
     path: HISTORY_PATH,
-    access: "member",
+    access: "admin",
     body: "none",
     mutates: false,
     query: ["every", "since", "own"],
