@@ -40,7 +40,7 @@ async function watchNumber(
   return { watch, changes, log };
 }
 
-test("new content is used, and told once", async () => {
+test("new content is used, and reported once", async () => {
   using directory = makeDirectory();
   const file = directory.write("n", "1");
   const { watch, changes } = await watchNumber(file);
@@ -107,7 +107,7 @@ test("the symlink swap of a Kubernetes volume is seen", async () => {
   watch.close();
 });
 
-test("content that is still being written is left for the next look", async () => {
+test("content that is still being written is left for the next poll", async () => {
   let reads = 0;
   const source: WatchedSource<number> = {
     name: "growing",
@@ -143,7 +143,7 @@ test("a first load that fails is thrown: nothing is watched", async () => {
   await assert.rejects(watchNumber(file), /holds no number/);
 });
 
-test("the files are looked at by themselves every interval", async () => {
+test("the files are polled at every interval", async () => {
   using directory = makeDirectory();
   const file = directory.write("n", "1");
   const options = { intervalMs: 5, settleMs: 0, log: silentLog };

@@ -276,7 +276,7 @@ export type Command =
     }
   /**
    * Advances the lease clock to `clockMs`, marks some leases as idle since then, and removes that
-   * mark from others (replica/lease-keeper.ts). Does nothing in an entry of another term.
+   * mark from others (replica/leases/lessor.ts). Does nothing in an entry of another term.
    */
   | {
       readonly type: "checkpointLeases";

@@ -9,7 +9,7 @@ import { allPuts, type Command, type CommandResult } from "../kv/index.ts";
 import type { LogIndex } from "../raft/index.ts";
 import {
   type AdminRequest,
-  type LeaseAsk,
+  type LeaseQuery,
   ReplicaError,
   type ReplicaService,
   type ReplicaStatus,
@@ -184,7 +184,7 @@ export class GuardedReplica implements ReplicaService {
   readBarrier(deadlineMs: number): Promise<LogIndex> {
     return this.#replica.readBarrier(deadlineMs);
   }
-  lease(ask: LeaseAsk, deadlineMs: number): Promise<number> {
+  lease(ask: LeaseQuery, deadlineMs: number): Promise<number> {
     return this.#replica.lease(ask, deadlineMs);
   }
   stalenessMs(): number | null {

@@ -60,7 +60,7 @@ export class HaltedNode implements NodeService, Sealer {
     return null;
   }
 
-  dataFault(): string {
+  dataError(): string {
     return this.#reason();
   }
 

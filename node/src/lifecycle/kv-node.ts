@@ -145,7 +145,7 @@ export class KvNode implements NodeService {
       if (isDraining) return "draining";
       return this.#isStarting ? "starting" : this.#phaseWithoutReplica();
     }
-    const { corrupt, removed } = this.#running.replica.standing;
+    const { corrupt, removed } = this.#running.replica.memberState;
     if (corrupt) return "corrupt";
     if (removed) return "removed";
     return isDraining ? "draining" : "serving";
@@ -169,7 +169,7 @@ export class KvNode implements NodeService {
     return new GuardedReplica(guarded, { rejection });
   }
 
-  dataFault(): string | null {
+  dataError(): string | null {
     return this.#fault?.reason ?? null;
   }
 

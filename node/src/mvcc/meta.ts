@@ -145,7 +145,7 @@ export interface StateStats {
   keys: number;
   /** Batches written so far, this one included. Replicas may differ. */
   batches: number;
-  /** Time that leaders have counted for idle leases, in ms (replica/lease-keeper.ts). */
+  /** Time that leaders have counted for idle leases, in ms (replica/leases/lessor.ts). */
   leaseClockMs: number;
   hash: number;
 }

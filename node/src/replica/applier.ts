@@ -5,7 +5,7 @@
 import type { LogIndex } from "../raft/index.ts";
 import type { Applied, StateSummary, Storage } from "./ports.ts";
 
-/** Apply requests under way at once; more would only wait in storage. */
+/** Maximum number of apply requests in flight. More would only queue in storage. */
 const APPLIES_IN_FLIGHT_MAX = 4;
 
 export interface ApplierPorts {

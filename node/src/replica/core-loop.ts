@@ -1,6 +1,6 @@
 /**
- * The one loop that owns the core: drain the inbox, step, write, send. It never lets two steps
- * overlap and stands still while storage switches to a snapshot.
+ * The loop that owns the Raft core: drain the inbox, step, write, send. Steps never overlap, and
+ * the loop pauses while storage switches to a snapshot.
  */
 import type {
   Effects,
@@ -13,9 +13,82 @@ import type {
   RaftStatus,
   Term,
 } from "../raft/index.ts";
-import { Inbox, type InboxLimits } from "./inbox.ts";
 import { LogWriter } from "./log-writer.ts";
 import type { Runtime, Storage, Transport } from "./ports.ts";
+
+export interface InboxLimits {
+  readonly itemsMax: number;
+  readonly bytesMax: number;
+}
+
+/** Bytes of entry data that a message holds in memory. */
+function messageBytes(message: Message): number {
+  if (message.type !== "appendEntries") return 0;
+  let bytes = 0;
+  for (const entry of message.entries) bytes += entry.data.length;
+  return bytes;
+}
+
+/**
+ * The inputs that wait for the next step. Messages from peers are limited by count and bytes, and
+ * dropped beyond that, because Raft retransmits them. Results from storage are always accepted.
+ */
+export class Inbox {
+  readonly #limits: InboxLimits;
+  #inputs: Input[] = [];
+  #bytes = 0;
+  #dropped = 0;
+
+  constructor(limits: InboxLimits) {
+    this.#limits = limits;
+  }
+
+  get items(): number {
+    return this.#inputs.length;
+  }
+
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  /** Messages dropped since start because the inbox was full. */
+  get dropped(): number {
+    return this.#dropped;
+  }
+
+  /** Takes a peer's message. False: full, dropped. */
+  offer(message: Message): boolean {
+    const bytes = messageBytes(message);
+    const full =
+      this.#inputs.length >= this.#limits.itemsMax ||
+      (this.#bytes > 0 && this.#bytes + bytes > this.#limits.bytesMax);
+    if (full) {
+      this.#dropped += 1;
+      return false;
+    }
+    this.#bytes += bytes;
+    this.#inputs.push({ type: "message", message, mayLie: true });
+    return true;
+  }
+
+  /** Queues an input that must not be dropped: a tick, a storage result or an admitted request. */
+  push(input: Input): void {
+    this.#inputs.push(input);
+  }
+
+  /** Like `push`, but ahead of all queued inputs. */
+  pushFirst(input: Input): void {
+    this.#inputs.unshift(input);
+  }
+
+  /** Everything that waits, in order of arrival. */
+  drain(): readonly Input[] {
+    const inputs = this.#inputs;
+    this.#inputs = [];
+    this.#bytes = 0;
+    return inputs;
+  }
+}
 
 export interface CoreLoopSetup {
   readonly raft: Raft;
@@ -107,7 +180,7 @@ export class CoreLoop {
     if (this.#inbox.offer(message)) this.schedule();
   }
 
-  /** A step soon. */
+  /** Schedules a step. */
   schedule(): void {
     if (this.#scheduled || this.#stopped || this.#hooks.paused()) return;
     this.#scheduled = true;
@@ -117,7 +190,7 @@ export class CoreLoop {
     });
   }
 
-  /** A step now, over everything that waits. */
+  /** Steps the core now, with all queued inputs. */
   step(): void {
     if (this.#stopped || this.#hooks.paused()) return;
     this.#hooks.beforeStep();

@@ -25,7 +25,7 @@ function createBench() {
     role: "leader",
     oldestWriteMs: 0,
     handOvers: 0,
-    hasRoom: true,
+    hasSpace: true,
     retained: [] as number[],
     excess: { logIndex: 0, historyRevision: 0, removedRevision: 0 },
     state: summaryAt(0) as StateSummary,
@@ -45,7 +45,7 @@ function createBench() {
       hashAt: (_index, done) => done({ hash: 9, isCopy: false }),
     },
     self: node(1),
-    hasRoom: () => world.hasRoom,
+    hasSpace: () => world.hasSpace,
     send: () => {},
     differ: () => {},
     monotonicMs: () => world.nowMs,
@@ -162,11 +162,11 @@ test("compacted history stays for its grace period, unless space is short", () =
     housekeeping.tick();
     return world.retained.at(-1);
   };
-  assert.equal(retainedAt(0, 3), 3, "nobody reads what was compacted before the start");
+  assert.equal(retainedAt(0, 3), 3, "no reader needs history from before the start");
   assert.deepEqual([retainedAt(100, 10), retainedAt(1099, 20), retainedAt(1100, 20)], [3, 3, 10]);
   assert.deepEqual([retainedAt(1150, 20), retainedAt(2150, 20)], [10, 20]);
   world.excess = { ...world.excess, historyRevision: 25 };
   assert.equal(retainedAt(2200, 30), 25);
-  world.hasRoom = false;
+  world.hasSpace = false;
   assert.equal(retainedAt(2250, 30), 30);
 });

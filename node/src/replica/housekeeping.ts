@@ -6,8 +6,7 @@ import { type Command, toRevision } from "../kv/index.ts";
 import type { LogIndex, NodeId, Term } from "../raft/index.ts";
 import { HashCheck, type HashCheckPorts } from "./checks/hash-check.ts";
 import type { StateSummary, Storage } from "./ports.ts";
-import { CatchingUp } from "./snapshots/catching-up.ts";
-import { type TrimLimits, trimTarget } from "./snapshots/log-trimming.ts";
+import { CatchingUp, type TrimLimits, trimTarget } from "./snapshots/log-trimming.ts";
 
 export interface HousekeepingLimits extends TrimLimits {
   readonly hashCheckMs: number;
@@ -20,7 +19,7 @@ export interface HousekeepingLimits extends TrimLimits {
 export interface HousekeepingPorts extends HashCheckPorts {
   readonly storage: Pick<Storage, "compactLog" | "excess" | "hashAt" | "retainHistory">;
   /** False while the disk is almost full. */
-  hasRoom(): boolean;
+  hasSpace(): boolean;
   state(): StateSummary;
   /** Age of the oldest write that is not durable yet, ms. */
   oldestWriteMs(): number;
@@ -32,7 +31,7 @@ export interface HousekeepingPorts extends HashCheckPorts {
 /** Large values can fill a disk within a minute. */
 const HISTORY_SIZE_CHECK_MS = 1000;
 
-/** Work that is begun at most every `intervalMs` and never twice at once. 0: never. */
+/** A task that starts at most every `intervalMs` (0: never) and never overlaps itself. */
 class Chore {
   readonly #intervalMs: number;
   #lastMs: number;
@@ -92,7 +91,7 @@ export class Housekeeping {
     this.#catchingUp = new CatchingUp(limits.logEntriesKept);
   }
 
-  /** Checks, compactions and hand-overs that did not come through; they are tried again. */
+  /** Number of checks, compactions and leadership transfers that failed. They are retried. */
   get failures(): number {
     const chores = [
       this.#hashCheckChore,
@@ -145,7 +144,7 @@ export class Housekeeping {
     const { storage } = this.#ports;
     const nowMs = this.#ports.monotonicMs();
     this.#compaction ??= { revision: compactRevision, dueMs: nowMs + this.#limits.historyGraceMs };
-    const isUrgent = this.#retainedRevision === null || !this.#ports.hasRoom();
+    const isUrgent = this.#retainedRevision === null || !this.#ports.hasSpace();
     const revision = Math.max(
       this.#retainedRevision ?? 0,
       nowMs >= this.#compaction.dueMs ? this.#compaction.revision : 0,

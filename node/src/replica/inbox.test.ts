@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { at, node, term } from "../../testing/replica/replica.ts";
 import type { Message } from "../raft/index.ts";
-import { Inbox } from "./inbox.ts";
+import { Inbox } from "./core-loop.ts";
 
 function append(bytes: number): Message {
   return {

@@ -1,5 +1,7 @@
-/** The driver's entry point. */
-export type { HashComparison } from "./checks/hash-comparison.ts";
+/**
+ * The replica driver. It runs one member of a Raft group: it connects the pure Raft core to storage
+ * and the transport (ports.ts), and offers proposals and read barriers to the service (service.ts).
+ */
 export type { ReplicaOptions } from "./options.ts";
 export type {
   AdminOutcome,
@@ -10,12 +12,14 @@ export type {
   Divergence,
   ForwardedProposal,
   ForwardRejection,
+  HashComparison,
   HashReport,
   Identity,
   IncomingSnapshot,
-  LeaseAsk,
   LeaseChange,
+  LeaseQuery,
   PeerMessage,
+  PendingChange,
   PrefixUsage,
   Recovered,
   Runtime,
@@ -44,7 +48,6 @@ export type {
   ReplicaStatus,
 } from "./service.ts";
 export { ReplicaError } from "./service.ts";
-export type { PendingChange } from "./settings/plan.ts";
 export type {
   EventsResult,
   GetResult,

@@ -56,7 +56,7 @@ test("messages without a write wait for all earlier writes, if there are any", (
   assert.deepEqual(events, ["send to 2", "persisted 1", "send to 3", "persisted 2"]);
 });
 
-test("the age of the oldest write tells a stalled disk", () => {
+test("the age of the oldest write reveals a stalled disk", () => {
   const { writer, clock, complete } = createWriter();
   assert.equal(writer.oldestAgeMs(), 0);
   writer.submit(write(1), []);

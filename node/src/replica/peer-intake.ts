@@ -1,6 +1,6 @@
 /**
- * Takes what peers say and hands each kind to the part that knows it. Only decides whom it listens
- * to: whoever holds the peer secret can connect, a removed node too.
+ * Dispatches messages from peers to the parts of the driver that handle them. It ignores most
+ * messages from non-members: any node with the peer secret can connect, even a removed one.
  */
 import { DecodeError } from "../codec/index.ts";
 import {
@@ -59,8 +59,8 @@ export class PeerIntake {
     const { forwarding, admin, agreement } = this.#ports;
     const status = this.#ports.status();
     if (message.type === "raft") {
-      const fault = whyImpossible(status, message.message);
-      if (fault !== null) throw new DecodeError(fault);
+      const problem = whyImpossible(status, message.message);
+      if (problem !== null) throw new DecodeError(problem);
       this.#ports.offer(message.message);
       return;
     }

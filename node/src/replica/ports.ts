@@ -1,10 +1,10 @@
 /**
- * What the driver needs from the world. Storage, transport and the composition root implement
- * these; the simulator implements them again, so that it runs the very driver that ships.
+ * The ports of the driver: storage, the transport, encryption keys, time and randomness. Production
+ * code and the simulator both implement them, so the simulator runs the driver that ships.
  *
- * Every callback is called exactly once, later (never before the call returns), on the driver's
- * own thread. A failed write or fsync is never reported here: it goes to the composition root's
- * supervisor, which crashes the process, because nothing after it can be trusted.
+ * Unless a method says otherwise, its callback is called exactly once, on the driver's thread, and
+ * never before the method returns. A failed write or fsync is never reported here. It goes to the
+ * supervisor, which crashes the process, because the state of the disk is then unknown.
  */
 import type {
   ClusterSettings,
@@ -30,47 +30,47 @@ import type {
   SnapshotMetadata,
   Term,
 } from "../raft/index.ts";
-import type { HashComparison } from "./checks/hash-comparison.ts";
 import type { ReplicaOptions } from "./options.ts";
-import type { PendingChange } from "./settings/plan.ts";
 import type { StateReader } from "./state-reader.ts";
 
-/** Who this node is; absent on a blank node. Written once, atomically, before anything else. */
+/** The identity of a member. A blank node has none. It's written atomically, before any data. */
 export interface Identity {
   readonly clusterId: ClusterId;
   readonly nodeId: NodeId;
-  /** Under which this node was admitted; peers accept no other. */
+  /** The incarnation that the cluster admitted. Peers reject any other. */
   readonly incarnation: Incarnation;
   readonly name: string;
 }
 
-/** Stats of the state machine after a batch of applies. */
+/** A summary of the state machine after a batch of entries was applied. */
 export interface StateSummary {
   readonly appliedIndex: LogIndex;
   readonly appliedTerm: Term;
   readonly revision: Revision;
-  /** Reads before this revision answer REVISION_COMPACTED. */
+  /** Reads before this revision fail with REVISION_COMPACTED. */
   readonly compactRevision: Revision;
-  /** Keys that exist. */
+  /** Number of keys that exist. */
   readonly keys: number;
   readonly leases: number;
-  /** Time that leaders have counted for idle leases, in ms (lease-keeper.ts). */
+  /**
+   * The lease clock: time that leaders have counted for idle leases, ms (leases/checkpoints.ts).
+   */
   readonly leaseClockMs: number;
   /** Rolling CRC-32 of every effect since bootstrap; equal on equal states. */
   readonly hash: number;
   /** The latest index whose hash every replica remembers, for `verifyHash`; null: none yet. */
   readonly checkpoint: { readonly index: LogIndex; readonly hash: number } | null;
-  /** What all members use together. */
+  /** The replicated settings: the feature version and the encryption key in use. */
   readonly settings: ClusterSettings;
 }
 
-/** The response to a command whose origin is this life of this node. */
+/** The result of a command that this process proposed. `sequence` is from the command's header. */
 export interface SettledCommand {
   readonly sequence: number;
   readonly result: CommandResult;
 }
 
-/** What a verifyHash entry compared. */
+/** The hashes that a `verifyHash` entry compared. */
 export interface ComparedHashes {
   readonly index: LogIndex;
   /** The majority's hash after the entry at `index`. */
@@ -84,11 +84,27 @@ export type Divergence = ComparedHashes;
 /** A replica's hash at a checkpoint. */
 export interface HashReport {
   readonly hash: number;
-  /** The state came in a snapshot that no check has confirmed: it has its sender's errors. */
+  /** The state came from a snapshot that no check has confirmed, so it may be a corrupt copy. */
   readonly isCopy: boolean;
 }
 
-/** A lease was granted, or has ended. */
+/** One member's part in a corruption check. */
+export interface MemberHash {
+  readonly nodeId: NodeId;
+  readonly name: string;
+  /** After the entry that is compared; null: not reported. */
+  readonly report: HashReport | null;
+}
+
+/** The result of a corruption check at a checkpoint. */
+export interface HashComparison {
+  readonly index: LogIndex;
+  /** The correct hash. null: no hash has a majority, so no replica is marked corrupt. */
+  readonly majority: number | null;
+  readonly members: readonly MemberHash[];
+}
+
+/** A lease was granted, has expired or was revoked. */
 export type LeaseChange =
   | ({ readonly type: "granted"; readonly lease: bigint } & Pick<
       StoredLease,
@@ -96,76 +112,80 @@ export type LeaseChange =
     >)
   | { readonly type: LeaseEnd; readonly lease: bigint };
 
-/** What one `apply` came to. */
+/** The outcome of one call of `Storage.apply`. */
 export interface Applied {
   readonly summary: StateSummary;
-  /** Only commands proposed by this life of this node, in log order. */
+  /** Results of the commands that this process proposed, in log order. */
   readonly settled: readonly SettledCommand[];
   /** In log order. */
   readonly leases: readonly LeaseChange[];
-  /** Set when a verifyHash entry met another hash; it is durable by then. */
+  /** Set if a `verifyHash` entry found a different hash. That finding is already durable. */
   readonly divergence: Divergence | null;
 }
 
+/** A snapshot for another member includes the history. A backup doesn't. */
 export type SnapshotPurpose = "transfer" | "backup";
 
-/** An open, unchanging view of the whole state, streamed in checksummed chunks. */
+/** An immutable view of the whole state, streamed in checksummed chunks (Raft §7). */
 export interface SnapshotSource {
   readonly metadata: SnapshotMetadata;
   readonly revision: Revision;
   /**
-   * The next chunk, null after the last. Chunks are self-checking and at most 256 KiB. `onAborted`
-   * is called instead when the state had to make room: the chunks so far are no snapshot.
+   * Reads the next chunk (at most 256 KiB), or null after the last. If storage had to delete the
+   * state behind the view, it calls `onAborted` instead, and the earlier chunks must be discarded.
    */
   next(done: (chunk: Uint8Array | null) => void, onAborted: () => void): void;
+  /** Releases the view. The caller must call it, whether or not it has read all chunks. */
   close(): void;
 }
 
 /** Receives a snapshot beside the live state; nothing changes before `install`. */
 export interface SnapshotSink {
-  /** `ok: false`: the chunk is damaged or out of order; the sink is dead, call `abort`. */
+  /** Writes the next chunk. If `ok` is false, it's damaged or out of order: call `abort`. */
   write(chunk: Uint8Array, done: (ok: boolean) => void): void;
   /**
-   * Verifies the whole, makes it durable, puts it in the place of the state and drops the log up to
-   * it (all of the log when it does not hold an entry (index, term) of the snapshot).
+   * Verifies the snapshot, makes it durable and replaces the state with it. Drops the log up to the
+   * snapshot's index, or all of it if it doesn't have that entry with the same term (Raft, Figure
+   * 13). The outcome is null if the snapshot wasn't installed.
    */
   install(done: (outcome: { readonly summary: StateSummary } | null) => void): void;
+  /** Discards what was written. */
   abort(): void;
 }
 
-/** What is stored under a prefix. */
+/** The usage of a key prefix, for quotas. */
 export interface PrefixUsage {
   readonly keys: number;
-  /** Of keys and their encrypted values, without their history. */
+  /** Total size of the keys and their encrypted values, without history. */
   readonly bytes: number;
 }
 
-/** Counts what is stored under some prefixes, while it changes. */
+/** Keeps running totals of what is stored under some prefixes. */
 export interface UsageMeter {
-  /** Counts these from now on, and no others. */
+  /** Replaces the list of prefixes that are counted. */
   countUsage(prefixes: readonly Uint8Array[]): void;
   /**
-   * As of the last entry that was applied, in the order of the prefixes. Empty before the first
-   * response. For a while after a start, there may be more than was counted yet.
+   * The usage as of the last applied entry, in the order of the prefixes. It's empty until storage
+   * first reports it, and may be too low while the initial count is running.
    */
   readonly usage: readonly PrefixUsage[];
 }
 
-/** Log and state of this node. Calls are carried out first in, first out. */
+/** The Raft log and the state machine of this node. Calls are executed in order. */
 export interface Storage {
   readonly reader: StateReader;
-  /** Durable (fdatasync) when `done` is called. Waiting calls share one sync (group commit). */
+  /** Writes entries and hard state. Calls `done` after fdatasync, which queued calls share. */
   append(write: LogWrite, done: () => void): void;
   /** Applies all entries up to `index`, which were appended before. */
   apply(index: LogIndex, done: (applied: Applied) => void): void;
-  /** [from, to] as far as `bytesMax` allows, at least one entry; empty when compacted. */
+  /** Reads the entries in [from, to], up to `bytesMax` but at least one. None if compacted. */
   readEntries(
     from: LogIndex,
     to: LogIndex,
     bytesMax: number,
     done: (entries: readonly Entry[]) => void,
   ): void;
-  /** The state's hash after the entry at a checkpoint; null: not yet applied, or forgotten. */
+  /** Reads the state's hash at a checkpoint; null if it isn't applied yet or no longer kept. */
   hashAt(index: LogIndex, done: (report: HashReport | null) => void): void;
   /** Makes the state durable up to its applied index, then drops the log up to `index`. */
   compactLog(
@@ -176,51 +196,54 @@ export interface Storage {
   retainHistory(revision: number): void;
   /** @param purpose a backup omits the history; the default is a transfer to another member */
   openSnapshot(done: (source: SnapshotSource) => void, purpose?: SnapshotPurpose): void;
+  /** Starts to receive a snapshot. The live state stays in use until `SnapshotSink.install`. */
   beginInstall(metadata: SnapshotMetadata, done: (sink: SnapshotSink) => void): void;
-  /** Stats for metrics; cheap. */
+  /** Returns sizes on disk. It's cheap enough to call for every request. */
   stats(): StorageStats;
-  /** What must go for log and history to be within their bytes, as of about a second ago. */
+  /** Returns what must be deleted to meet the size limits, as of about a second ago. */
   excess(): StorageExcess;
 }
 
+/** How far the log and the history exceed their size limits. */
 export interface StorageExcess {
   /** The log is too large as long as it has this entry. */
   readonly logIndex: number;
   /** The history is too large until it is compacted at this revision; 0: it isn't. */
   readonly historyRevision: number;
-  /** Nothing from before this revision is left that can't be read any more. */
+  /** All compacted history before this revision has been deleted. */
   readonly removedRevision: number;
 }
 
+/** Sizes on disk. */
 export interface StorageStats {
   readonly logBytes: number;
   readonly stateBytes: number;
 }
 
-/** What the driver needs to start on what storage found. */
+/** What storage recovered from the disk, and the driver starts from. */
 export interface Recovered {
   readonly identity: Identity;
   readonly restore: RaftRestore;
   readonly summary: StateSummary;
-  /** Found in an earlier life; it stays until the member is replaced. */
+  /** A divergence found before the restart. It stays until the member is replaced. */
   readonly divergence: Divergence | null;
 }
 
-/** A proposal on its way from the node that took it to the leader. */
+/** A proposal that a follower forwards to the leader. */
 export interface ForwardedProposal {
   /** The whole encoded command (kv/ codec), header included. */
   readonly data: Uint8Array;
   readonly sequence: number;
-  /** When the leader must not append it any more, in the leader's own monotonic clock. */
+  /** The leader must not append it after this time, on the leader's monotonic clock. */
   readonly expiresAtMs: number;
 }
 
 /** Why a leader did not append a forwarded proposal. */
 export type ForwardRejection = RejectionReason | "expired";
 
-/** What a node tells its leader, so that it changes the settings once all members can follow. */
+/** What a member supports. The leader changes a setting only when all members support it. */
 export interface Announcement {
-  /** Highest feature version that the node's program supports. */
+  /** Highest feature version that the node's binary supports. */
   readonly featureVersion: number;
   /** The key that the node's key ring names as active; null: it seals nothing. */
   readonly activeKey: SealingKey | null;
@@ -228,26 +251,36 @@ export interface Announcement {
   readonly olderKeys: readonly string[];
 }
 
-/** The administrative requests that only a leader can carry out. */
+/** A change that some member wants and others can't follow yet. */
+export interface PendingChange {
+  readonly change: "featureVersion" | "sealingKey";
+  /** The feature version, or the id of the key. */
+  readonly to: string;
+  /** Names of the members that can't follow, or that haven't announced whether they can. */
+  readonly awaited: readonly string[];
+}
+
+/** The administrative requests that only a leader can execute. */
 export type AdminRequest =
   | { readonly type: "changeMembership"; readonly change: MembershipChange }
   | { readonly type: "transferLeadership"; readonly target: NodeId | null };
 
+/** The leader's response to an `AdminRequest`. */
 export type AdminOutcome =
   | { readonly type: "done"; readonly index: LogIndex }
   | { readonly type: "rejected"; readonly reason: RejectionReason; readonly detail: string };
 
-/** A question about a lease that only the leader can respond. */
-export interface LeaseAsk {
+/** A request for the remaining time of a lease, which only the leader knows. */
+export interface LeaseQuery {
   readonly lease: bigint;
-  /** Also gives it its whole time to live again. */
+  /** Also resets the lease to its full TTL. */
   readonly renews: boolean;
 }
 
 /**
- * What peers say to each other beside Raft's own messages. At most once and in order for one
- * connection; never repeated by the transport. Raft's messages and the leader's clock may overtake
- * the others.
+ * Messages between members: Raft's own, and the driver's. The transport delivers each at most once,
+ * and in order within a connection, except that Raft's messages and the leader's clock may overtake
+ * the others. `origin` identifies the process that proposed (`ReplicaOptions.origin`).
  */
 export type PeerMessage =
   | { readonly type: "raft"; readonly message: Message }
@@ -262,7 +295,9 @@ export type PeerMessage =
   | {
       readonly type: "forwardRejected";
       readonly origin: number;
-      /** As in the `forward` that is rejected: one that was routed again since is not meant. */
+      /**
+       * The term of the rejected `forward`. Proposals that were sent again since are unaffected.
+       */
       readonly term: Term;
       readonly sequences: readonly number[];
       readonly reason: ForwardRejection;
@@ -276,7 +311,7 @@ export type PeerMessage =
   | {
       readonly type: "leaseRequest";
       readonly requestId: number;
-      readonly asks: readonly LeaseAsk[];
+      readonly asks: readonly LeaseQuery[];
     }
   | {
       readonly type: "leaseResponse";
@@ -294,12 +329,13 @@ export interface IncomingSnapshot {
   readonly metadata: SnapshotMetadata;
   /** Starts the flow of chunks, one at a time; null ends it. `failed`: the connection broke. */
   read(onChunk: (chunk: Uint8Array | null, next: () => void) => void, onFailed: () => void): void;
-  /** Rejects or gives up; the sender is told. */
+  /** Declines or aborts the transfer, and notifies the sender. */
   reject(): void;
-  /** The snapshot is installed; the sender is told. */
+  /** Notifies the sender that the snapshot is installed. */
   accept(): void;
 }
 
+/** The driver's callbacks for the transport. Each may be called any number of times. */
 export interface TransportHandlers {
   onMessage(from: NodeId, message: PeerMessage): void;
   onSnapshot(snapshot: IncomingSnapshot): void;
@@ -307,16 +343,16 @@ export interface TransportHandlers {
   onUnreachable(peer: NodeId): void;
 }
 
-/** Peers of this node. Sending never blocks and never fails: what cannot be sent is dropped. */
+/** Connections to the peers. Sending never blocks or throws: undeliverable messages are dropped. */
 export interface Transport {
   /** Handlers are set once, by the driver, before the first `setPeers`. */
   start(handlers: TransportHandlers): void;
   /** Connects to new members, drops removed ones, follows changed addresses. */
   setPeers(members: readonly Member[]): void;
   send(to: NodeId, message: PeerMessage): void;
-  /** False when what is sent now may be dropped: no connection is up, or it has no room. */
+  /** False if a message would probably be dropped now: the peer is disconnected or congested. */
   reaches(peer: NodeId): boolean;
-  /** Streams over a connection of its own, so that heartbeats are not stuck behind it. */
+  /** Streams a snapshot over a separate connection, so that it doesn't delay heartbeats. */
   sendSnapshot(
     to: NodeId,
     term: Term,
@@ -346,8 +382,9 @@ export interface SealingKeys {
   retireOlderKeys(): void;
 }
 
-/** Time and chance. `defer` runs a task soon, after what is already waiting (setImmediate). */
+/** Timers, clocks and randomness. The simulator replaces them to make runs deterministic. */
 export interface Runtime {
+  /** Runs `task` soon, after the tasks that are already queued (`setImmediate`). */
   defer(task: () => void): void;
   /** Calls `task` every `ms` until the returned function is called. */
   every(ms: number, task: () => void): () => void;
@@ -363,21 +400,23 @@ export interface Runtime {
   fatal(error: Error): never;
 }
 
-/** Told after each applied batch, for health and metrics. */
+/** Receives the driver's events, for watches, the log and metrics. Calls are synchronous. */
 export interface ReplicaObserver {
-  /** The state can be read up to here. On the hot path. */
+  /** A batch was applied, and the state can be read up to this revision. On the hot path. */
   onApplied(revision: Revision): void;
+  /** The membership has changed. The change may not be committed yet. */
   onConfiguration(configuration: Configuration): void;
+  /** A committed configuration no longer has this node. */
   onRemoved(): void;
-  /** This replica has diverged; told once in each life. */
+  /** This replica has diverged. Called at most once per process. */
   onDiverged(divergence: Divergence): void;
   /** This node leads, and its members' hashes differ, or too few have reported one. */
   onHashesDiffer(comparison: HashComparison): void;
-  /** On the leader, whenever it waits for other members than before; empty: for none. */
+  /** On the leader: the members that block a change of settings have changed. Empty: none do. */
   onPendingChanges(pending: readonly PendingChange[]): void;
 }
 
-/** All that a driver is made from. */
+/** The dependencies of the driver. */
 export interface ReplicaSetup {
   readonly options: ReplicaOptions;
   readonly recovered: Recovered;
@@ -386,8 +425,8 @@ export interface ReplicaSetup {
   readonly runtime: Runtime;
   readonly observer: ReplicaObserver;
   readonly keys: SealingKeys;
-  /** False while the disk has no room for deleting the keys of expired leases. */
+  /** False while the disk has no space for deleting the keys of expired leases. */
   readonly takesExpiry: () => boolean;
-  /** False while the disk has no room for new values. */
+  /** False while the disk has no space for new values. */
   readonly takesValues: () => boolean;
 }

@@ -1,7 +1,7 @@
 /**
- * The driver: one loop that owns the core. It drains the inbox, steps, hands writes to storage
- * without waiting, sends what may be sent, applies what is committed and settles proposals and
- * reads. It must never block, touch the world but through its ports, or let two steps overlap.
+ * The driver of one Raft group. It feeds the core, passes its writes to storage without waiting,
+ * sends its messages, applies committed entries, and resolves proposals and reads. It must never
+ * block or let two steps overlap, and it does I/O only through its ports.
  */
 import { type Command, type CommandResult, encodeCommand } from "../kv/index.ts";
 import {
@@ -15,16 +15,16 @@ import {
 import { Applier } from "./applier.ts";
 import { Health } from "./checks/health.ts";
 import { CoreLoop } from "./core-loop.ts";
-import { type CountedParts, countersOf } from "./counters.ts";
 import { Housekeeping } from "./housekeeping.ts";
 import { createLeases, type LeaseRequests } from "./leases/requests.ts";
+import { MemberState } from "./member-state.ts";
 import { PeerIntake } from "./peer-intake.ts";
 import type {
   AdminRequest,
   Applied,
   Divergence,
   IncomingSnapshot,
-  LeaseAsk,
+  LeaseQuery,
   ReplicaSetup,
   StateSummary,
   StorageStats,
@@ -34,19 +34,17 @@ import { Forwarding } from "./requests/forwarding.ts";
 import type { PendingRequests, Survived } from "./requests/pending-requests.ts";
 import { ProposalTable } from "./requests/proposals.ts";
 import { ReadBarriers } from "./requests/read-barriers.ts";
-import type { ReplicaService, ReplicaStatus } from "./service.ts";
+import type { ReplicaCounters, ReplicaService, ReplicaStatus } from "./service.ts";
 import { SettingsAgreement } from "./settings/agreement.ts";
 import { KeyRetirement } from "./settings/reencryption.ts";
-import { isSnapshotWanted } from "./snapshots/offer.ts";
-import { SnapshotReceiver } from "./snapshots/receiver.ts";
+import { isSnapshotWanted, SnapshotReceiver } from "./snapshots/receiver.ts";
 import { SnapshotSender } from "./snapshots/sender.ts";
-import { Standing } from "./standing.ts";
 import type { StateReader } from "./state-reader.ts";
 
 export class Replica implements ReplicaService {
   readonly reader: StateReader;
   /** As in `status()`, which costs too much for every request. */
-  readonly standing: Pick<Standing, "corrupt" | "removed">;
+  readonly memberState: Pick<MemberState, "corrupt" | "removed">;
   readonly #setup: ReplicaSetup;
   readonly #self: NodeId;
   readonly #loop: CoreLoop;
@@ -58,7 +56,7 @@ export class Replica implements ReplicaService {
   readonly #leases: LeaseRequests;
   readonly #pending: readonly PendingRequests[];
   readonly #health: Health;
-  readonly #standing: Standing;
+  readonly #memberState: MemberState;
   readonly #housekeeping: Housekeeping;
   readonly #agreement: SettingsAgreement;
   readonly #retirement: KeyRetirement;
@@ -102,8 +100,8 @@ export class Replica implements ReplicaService {
     });
     this.#pending = [this.#forwarding, this.#admin, this.#reads, this.#leases];
     this.#health = new Health({ ...options, learnerGapMax: options.raft.promotionGapMax });
-    this.#standing = new Standing(this.#self, this.#health);
-    this.standing = this.#standing;
+    this.#memberState = new MemberState(this.#self, this.#health);
+    this.memberState = this.#memberState;
     this.#sender = this.#createSender();
     this.#receiver = this.#createReceiver();
     this.#housekeeping = this.#createHousekeeping();
@@ -129,16 +127,16 @@ export class Replica implements ReplicaService {
     this.#stopTicks = runtime.every(options.tickMs, () => this.#tick());
   }
 
-  /** Ends the loop; what waits is told. Storage and the transport are closed by their owner. */
+  /** Stops the loop and rejects pending requests. The caller closes storage and the transport. */
   stop(): void {
     this.#loop.stop();
-    this.#standing.stop();
+    this.#memberState.stop();
     this.#stopTicks();
     this.#abandon("SHUTTING_DOWN", "the node is shutting down");
   }
 
   propose(command: Command, deadlineMs: number): Promise<CommandResult> {
-    const rejection = this.#standing.rejection() ?? this.#agreement.rejection(command);
+    const rejection = this.#memberState.rejection() ?? this.#agreement.rejection(command);
     if (rejection !== null) return Promise.reject(rejection);
     const { options, runtime } = this.#setup;
     const result = this.#proposals.add(runtime.monotonicMs() + deadlineMs, (sequence) =>
@@ -150,17 +148,17 @@ export class Replica implements ReplicaService {
   }
 
   readBarrier(deadlineMs: number): Promise<LogIndex> {
-    const rejection = this.#standing.rejection();
+    const rejection = this.#memberState.rejection();
     if (rejection !== null) return Promise.reject(rejection);
     const barrier = this.#reads.wait(this.#setup.runtime.monotonicMs() + deadlineMs);
     this.#loop.schedule();
     return barrier;
   }
 
-  lease(ask: LeaseAsk, deadlineMs: number): Promise<number> {
+  lease(ask: LeaseQuery, deadlineMs: number): Promise<number> {
     // Members that can't take the message have no leases.
     const command = { type: "revokeLease", lease: ask.lease } as const;
-    const rejection = this.#standing.rejection() ?? this.#agreement.rejection(command);
+    const rejection = this.#memberState.rejection() ?? this.#agreement.rejection(command);
     if (rejection !== null) return Promise.reject(rejection);
     const remaining = this.#leases.add(ask, this.#setup.runtime.monotonicMs() + deadlineMs);
     this.#loop.schedule();
@@ -168,7 +166,7 @@ export class Replica implements ReplicaService {
   }
 
   admin(request: AdminRequest, deadlineMs: number): Promise<LogIndex> {
-    const rejection = this.#standing.rejection();
+    const rejection = this.#memberState.rejection();
     if (rejection !== null) return Promise.reject(rejection);
     const done = this.#admin.add(request, this.#setup.runtime.monotonicMs() + deadlineMs);
     this.#loop.schedule();
@@ -180,7 +178,7 @@ export class Replica implements ReplicaService {
    * @throws ReplicaError as `admin` does; the node is draining all the same.
    */
   async drain(deadlineMs: number, untilMs: number): Promise<void> {
-    this.#standing.drain(untilMs);
+    this.#memberState.drain(untilMs);
     const { role, configuration } = this.#loop.status;
     const voters = configuration.members.filter((member) => member.role === "voter");
     if (role === "leader" && voters.length > 1) await this.#handOver(deadlineMs);
@@ -206,28 +204,39 @@ export class Replica implements ReplicaService {
       raft: this.#loop.status,
       appliedIndex: this.#applier.summary.appliedIndex,
     };
-    const notReadyReason = this.#standing.notReadyReason(facts) || this.#setup.keys.problem();
+    const notReadyReason = this.#memberState.notReadyReason(facts) || this.#setup.keys.problem();
     return {
       raft: this.#loop.status,
       state: this.#applier.summary,
-      counters: countersOf(this.#parts(), this.#leaderChanges),
+      counters: this.#counters(),
       ready: notReadyReason === "",
       notReadyReason,
       isRecovering:
         facts.appliedIndex < this.#setup.recovered.restore.lastIndex && this.stalenessMs() === null,
-      corrupt: this.#standing.corrupt,
-      removed: this.#standing.removed,
+      corrupt: this.#memberState.corrupt,
+      removed: this.#memberState.removed,
       pendingChanges: this.#agreement.pending,
       keyNeeds: this.#agreement.keyNeeds,
       unreadable: this.#retirement.unreadable,
     };
   }
 
-  #parts(): CountedParts {
-    const [proposals, reads, applier] = [this.#proposals, this.#reads, this.#applier];
-    const [loop, sender, receiver] = [this.#loop, this.#sender, this.#receiver];
-    const [housekeeping, leases] = [this.#housekeeping, this.#leases];
-    return { proposals, reads, applier, loop, sender, receiver, housekeeping, leases };
+  #counters(): ReplicaCounters {
+    return {
+      leaderChanges: this.#leaderChanges,
+      proposalsAccepted: this.#proposals.settled,
+      proposalsFailed: this.#proposals.failed,
+      proposalsPending: this.#proposals.pending,
+      readsPending: this.#reads.pending,
+      entriesApplied: this.#applier.entriesApplied,
+      inboxItems: this.#loop.inboxItems,
+      inboxBytes: this.#loop.inboxBytes,
+      snapshotsSent: this.#sender.sent,
+      snapshotsFailed: this.#sender.failed,
+      snapshotsInstalled: this.#receiver.installed,
+      hashChecksUndecided: this.#housekeeping.hashCheck.undecided,
+      leases: this.#leases.counts,
+    };
   }
 
   #createLoop(): CoreLoop {
@@ -253,7 +262,7 @@ export class Replica implements ReplicaService {
       streamsMax: options.snapshotsSentMax,
       leadingTerm: () => {
         const { role, term } = this.#loop.status;
-        return role === "leader" && !this.#standing.corrupt ? term : null;
+        return role === "leader" && !this.#memberState.corrupt ? term : null;
       },
       ended: (to, index, delivered) => {
         if (delivered) this.#housekeeping.snapshotDelivered(to);
@@ -279,7 +288,7 @@ export class Replica implements ReplicaService {
     return new Housekeeping(options, {
       self: this.#self,
       storage,
-      hasRoom: () => this.#setup.takesValues(),
+      hasSpace: () => this.#setup.takesValues(),
       monotonicMs: () => runtime.monotonicMs(),
       status: () => this.#loop.status,
       state: () => this.#applier.summary,
@@ -338,14 +347,14 @@ export class Replica implements ReplicaService {
     this.#follow(before);
   }
 
-  /** Tells the outside what changed in the core's view of it. */
+  /** Reports changes of the configuration and the leader to the transport and the observer. */
   #follow(before: RaftStatus): void {
     const { configuration, leader } = this.#loop.status;
     if (configuration !== before.configuration) {
       this.#setup.transport.setPeers(configuration.members);
       this.#setup.observer.onConfiguration(configuration);
     }
-    if (this.#standing.noteConfiguration(this.#loop.status)) this.#setup.observer.onRemoved();
+    if (this.#memberState.noteConfiguration(this.#loop.status)) this.#setup.observer.onRemoved();
     if (!this.#health.noteLeader(leader)) return;
     this.#health.hasten();
     if (leader === null) return;
@@ -355,7 +364,7 @@ export class Replica implements ReplicaService {
 
   #applied(applied: Applied): void {
     const { summary, divergence } = applied;
-    if (divergence !== null && !this.#standing.corrupt) this.#diverged(divergence);
+    if (divergence !== null && !this.#memberState.corrupt) this.#diverged(divergence);
     this.#agreement.follow(summary);
     this.#setup.observer.onApplied(summary.revision);
     const survived: Survived = ({ index, term }) => this.#loop.holds(index, term);
@@ -364,7 +373,7 @@ export class Replica implements ReplicaService {
   }
 
   #diverged(divergence: Divergence): void {
-    this.#standing.diverge(divergence);
+    this.#memberState.diverge(divergence);
     this.#abandon("CORRUPT", `state differs from the majority's at entry ${divergence.index}`);
     this.#loop.input({ type: "barFromLeading" });
     this.#setup.observer.onDiverged(divergence);
@@ -387,7 +396,7 @@ export class Replica implements ReplicaService {
   #tick(): void {
     const now = this.#setup.runtime.monotonicMs();
     for (const requests of this.#pending) requests.tick(this.#loop.status, now);
-    if (this.#standing.rejection() === null && this.#health.due(now)) {
+    if (this.#memberState.rejection() === null && this.#health.due(now)) {
       const probe = this.readBarrier(this.#setup.options.healthTimeoutMs);
       this.#health.follow(probe, () => this.#setup.runtime.monotonicMs());
     }

@@ -1,6 +1,8 @@
 /**
- * What the layers above may ask of a node: the driver implements `ReplicaService`, the composition
- * root implements `NodeService` around it (a node may be blank and have no replica yet).
+ * What a node offers to the service layer. The driver implements `ReplicaService`. The lifecycle
+ * layer implements `NodeService` around it, because a blank node has no replica yet. Both are local
+ * to the process: request handlers get them only through the gate, as a `ReplicaPort` or an
+ * `AdminPort`.
  */
 import type { Alarm } from "@kvcluster/protocol";
 import type { Command, CommandResult, Revision } from "../kv/index.ts";
@@ -16,35 +18,34 @@ import type {
 import type {
   AdminRequest,
   Identity,
-  LeaseAsk,
   LeaseChange,
+  LeaseQuery,
+  PendingChange,
   SnapshotSource,
   StateSummary,
   StorageStats,
 } from "./ports.ts";
-import type { KeyNeed, PendingChange } from "./settings/plan.ts";
-import type { UnreadableValue } from "./settings/reencryption.ts";
 import type { StateReader } from "./state-reader.ts";
 
-/** Why a request was not carried out. Codes are those of the protocol's error table. */
+/** Why a request failed. The codes are from the protocol's error table. */
 export type ReplicaErrorCode =
-  /** No leader is known within the deadline; nothing was proposed. */
+  /** No leader was known before the deadline; nothing was proposed. */
   | "NO_LEADER"
   /** A queue is at its limit; nothing was proposed. */
   | "OVERLOADED"
-  /** The node is going down; nothing was proposed. */
+  /** The node is shutting down; nothing was proposed. */
   | "SHUTTING_DOWN"
-  /** The deadline passed after the proposal left: it may or may not take effect. */
+  /** The deadline passed after the proposal was sent: it may or may not take effect. */
   | "OUTCOME_UNKNOWN"
-  /** The deadline passed, of a write before a leader took it; nothing was changed. */
+  /** The deadline of a read passed, or that of a write before a leader accepted it. */
   | "DEADLINE_EXCEEDED"
-  /** A membership change or transfer was rejected; `detail` says why. */
+  /** A membership change or transfer was rejected; `reason` says why. */
   | "CHANGE_REJECTED"
   /** This replica has diverged or its disk is damaged; it serves nothing. */
   | "CORRUPT"
   /** This node was removed from the cluster. */
   | "REMOVED"
-  /** The program is older than the data: it serves nothing and changes nothing. */
+  /** This binary is older than its data: it serves nothing and changes nothing. */
   | "NEWER_VERSION"
   /** Not every member supports the command yet; nothing was proposed. */
   | "UPGRADE_PENDING"
@@ -57,6 +58,7 @@ export type ReplicaErrorCode =
   /** The join request admits another node, or an earlier incarnation of this one. */
   | "STALE_ADMISSION";
 
+/** An expected failure of a request. Only OUTCOME_UNKNOWN means that a write may take effect. */
 export class ReplicaError extends Error {
   override readonly name = "ReplicaError";
   readonly code: ReplicaErrorCode;
@@ -69,10 +71,10 @@ export class ReplicaError extends Error {
   }
 }
 
-/** Changes of leases that this node has applied, and renewals that it responded as the leader. */
+/** Numbers of lease changes that this node has applied, and of renewals it served as leader. */
 export type LeaseCounts = Readonly<Record<LeaseChange["type"] | "renewed", number>>;
 
-/** Counters and gauges since start, pulled by the metrics. */
+/** Counters (since the process started) and gauges, for metrics. */
 export interface ReplicaCounters {
   readonly leaderChanges: number;
   readonly proposalsAccepted: number;
@@ -90,106 +92,147 @@ export interface ReplicaCounters {
   readonly leases: LeaseCounts;
 }
 
+/** An encryption key, and who needs it. */
+export interface KeyNeed {
+  readonly id: string;
+  /** Names of the members that may need it, and of those that haven't announced anything. */
+  readonly neededBy: readonly string[];
+}
+
+/** A value that blocks a key rotation. */
+export interface UnreadableValue {
+  readonly key: Uint8Array;
+  /** Why it can't be decrypted. */
+  readonly reason: string;
+}
+
+/** A point-in-time view of the replica. */
 export interface ReplicaStatus {
   readonly raft: RaftStatus;
   readonly state: StateSummary;
   readonly counters: ReplicaCounters;
   /** Serves linearizable reads: knows a leader, is a voter or caught-up learner, not corrupt. */
   readonly ready: boolean;
-  /** Why not, in words; empty when ready. */
+  /** Why it isn't ready; empty if it is. */
   readonly notReadyReason: string;
   /**
    * The state may be older than one that this node served before it restarted: the state isn't
    * synced, and the log doesn't say which of its entries were applied.
    */
   readonly isRecovering: boolean;
+  /** A corruption check found that its state differs from the majority's. */
   readonly corrupt: boolean;
+  /** A committed configuration no longer has this node. */
   readonly removed: boolean;
   /** Changes of the cluster's settings that wait for members; known to the leader only. */
   readonly pendingChanges: readonly PendingChange[];
   /** Who needs which encryption key; known to the leader only. */
   readonly keyNeeds: readonly KeyNeed[];
-  /** What keeps a re-encryption from going on; known to the leader only. */
+  /** The value that blocks re-encryption; known to the leader only. */
   readonly unreadable: UnreadableValue | null;
 }
 
+/** The replica in this process. Each `deadlineMs` is a duration that starts with the call. */
 export interface ReplicaService {
+  /** The applied state. A read is linearizable only after `readBarrier`. */
   readonly reader: StateReader;
   /**
-   * Proposes on this node or through the leader; settles once this node has applied the entry.
+   * Proposes a command, forwarding it to the leader if necessary. It's applied at most once.
+   *
+   * @returns the state machine's result, once this node has applied the entry
    * @throws ReplicaError NO_LEADER, OVERLOADED, SHUTTING_DOWN, OUTCOME_UNKNOWN, CORRUPT, REMOVED,
    * UPGRADE_PENDING, DEADLINE_EXCEEDED
    */
   propose(command: Command, deadlineMs: number): Promise<CommandResult>;
   /**
-   * Resolves once a read of local state is linearizable (ReadIndex, §6.4), with the index seen.
-   * @throws ReplicaError NO_LEADER, OVERLOADED, DEADLINE_EXCEEDED, CORRUPT, REMOVED
+   * Waits until the local state includes every write that was acknowledged before the call
+   * (ReadIndex, Raft dissertation §6.4). Concurrent calls share one round of heartbeats.
+   *
+   * @returns the read index
+   * @throws ReplicaError NO_LEADER, OVERLOADED, DEADLINE_EXCEEDED, SHUTTING_DOWN, CORRUPT, REMOVED
    */
   readBarrier(deadlineMs: number): Promise<LogIndex>;
   /**
-   * Asks the leader about a lease, or renews it. @returns what the lease has left at least, counted
-   * from this call, ms; 0: it doesn't exist
+   * Asks the leader how long a lease has left, and renews it if the query says so.
+   *
+   * @returns a lower bound in ms, counted from this call; 0 if the lease doesn't exist
    * @throws ReplicaError OVERLOADED, DEADLINE_EXCEEDED, SHUTTING_DOWN, CORRUPT, REMOVED,
    * UPGRADE_PENDING
    */
-  lease(ask: LeaseAsk, deadlineMs: number): Promise<number>;
+  lease(query: LeaseQuery, deadlineMs: number): Promise<number>;
   /**
-   * Upper bound on the age of this node's data, for stale reads: every write that was acknowledged
-   * earlier than so many milliseconds ago is in its state. Kept low by read barriers, on the leader
-   * too. null until the first barrier since the start has passed.
+   * Returns an upper bound on the age of this node's state: it includes every write that was
+   * acknowledged more than this many milliseconds ago. Only read barriers lower it, even on the
+   * leader. It's null until the first barrier after the start.
    */
   stalenessMs(): number | null;
-  /** @throws ReplicaError CHANGE_REJECTED, NO_LEADER, DEADLINE_EXCEEDED, SHUTTING_DOWN */
+  /**
+   * Has the leader change the membership (one member at a time, dissertation §4.1) or transfer its
+   * leadership (§3.10). A change resolves when this node has applied it.
+   *
+   * @returns the log index of a membership change
+   * @throws ReplicaError CHANGE_REJECTED, NO_LEADER, OVERLOADED, DEADLINE_EXCEEDED,
+   * OUTCOME_UNKNOWN, SHUTTING_DOWN, CORRUPT, REMOVED
+   */
   admin(request: AdminRequest, deadlineMs: number): Promise<LogIndex>;
+  /** Returns this node's own view, without contacting other members. */
   status(): ReplicaStatus;
+  /** Returns the sizes of the log and the state on disk. */
   storageStats(): StorageStats;
 }
 
+/** The stage of a node's life. Only `serving` and `draining` nodes serve data. */
 export type NodePhase =
+  /** It has no identity, and waits for a bootstrap or a join. */
   | "blank"
+  /** It's recovering its data, or waits for its encryption keys. */
   | "starting"
   | "serving"
+  /** It still serves requests, but reports that it isn't ready. */
   | "draining"
   | "removed"
   | "corrupt"
-  /** The program is older than the data. */
+  /** This binary is older than its data. */
   | "incompatible";
 
+/** What a blank node needs to join the cluster that has added it as a learner. */
 export interface JoinRequest {
   readonly clusterId: ClusterId;
-  /** As told by the leader's response to addLearner. */
+  /** From the leader's response to `addLearner`. */
   readonly nodeId: NodeId;
   /** The cluster when it admitted this node, with the node itself and its incarnation. */
   readonly members: readonly Member[];
 }
 
+/** Callbacks that get the latest revision after each applied batch. They must not throw. */
 export type AppliedListeners = Set<(revision: Revision) => void>;
 
-/** Who writes, as their token says. */
+/** The `iss` and `sub` claims of a client's token. */
 export interface ClientIdentity {
   readonly issuer: string;
   readonly subject: string;
 }
 
-/** A node as its service sees it. */
+/** This node, in any phase. */
 export interface NodeService {
   readonly name: string;
   phase(): NodePhase;
+  /** null while the node is blank. */
   identity(): Identity | null;
   /** Picked at random at each start of a blank node. A member keeps the one that was admitted. */
   incarnation(): Incarnation;
   /**
    * null while blank, starting or incompatible, and when the disk is damaged.
-   * @param writer who is going to write; null when nobody is
+   * @param writer the client whose disk allowance the proposals count against; default: none
    */
   replica(writer?: ClientIdentity | null): ReplicaService | null;
   /** Called with each revision that can be read from now on. */
   readonly applied: AppliedListeners;
   /**
-   * Why the program can't use its data: it's damaged or too new, or its encryption keys aren't
+   * Why the node can't use its data: it's damaged or too new, or its encryption keys aren't
    * available yet. null when it can.
    */
-  dataFault(): string | null;
+  dataError(): string | null;
   /** Why writes fail on this node although it serves. Empty if they don't. */
   alarms(): readonly Alarm[];
   /** Makes a one-member cluster of this blank node. @throws ReplicaError ALREADY_BOOTSTRAPPED */
@@ -200,12 +243,12 @@ export interface NodeService {
    */
   join(request: JoinRequest): Promise<Identity>;
   /**
-   * Hands leadership over and fails readiness. Requests are still served.
+   * Transfers leadership and fails readiness. Requests are still served.
    * @param durationMs the node is ready again after this time; by default it never is
    */
   drain(durationMs?: number): Promise<void>;
   /**
-   * An unchanging view of the whole state as it is applied now, for a backup; the caller closes it.
+   * Opens an immutable view of the applied state, for a backup. The caller must close it.
    * @throws ReplicaError NOT_BOOTSTRAPPED, SHUTTING_DOWN, CORRUPT
    */
   openSnapshot(): Promise<SnapshotSource>;

@@ -1,4 +1,7 @@
-/** How the layers above read the applied state. Storage implements it. */
+/**
+ * Read access to the applied state. Storage implements it (mvcc/read/state-reader.ts). The service
+ * reads through its asynchronous `ReplicaPort` instead, whose local adapter calls this reader.
+ */
 import type {
   EventPlace,
   IdempotencyRecord,
@@ -33,15 +36,15 @@ export interface ScanRequest {
   readonly start: Uint8Array;
   /** Exclusive; empty: to the last key. */
   readonly end: Uint8Array;
-  /** null: the current revision, told in the response so that the next page can name it. */
+  /** null: the current revision. The result reports it, so that the next page can use it. */
   readonly revision: Revision | null;
   readonly limit: number;
-  /** The page also ends when its keys and values pass so many bytes (at least one row is given). */
+  /** The page also ends when its keys and values exceed this size, but has at least one row. */
   readonly bytesMax: number;
   readonly keysOnly: boolean;
   /** Also count all keys of the range, beyond the page (up to `countMax` keys). */
   readonly countMax: number;
-  /** The keys of a group take one place of the page. Then `countMax` must be 0. */
+  /** A group counts as one row of the page. Requires a `countMax` of 0. */
   readonly grouping?: KeyGrouping;
   /** Default: `visible`. */
   readonly window?: HistoryWindow;
@@ -92,7 +95,7 @@ export interface StateReader {
   lease(id: bigint): LeaseRow | undefined;
   /** The first `max` leases from an ID on, by ID; none beyond the highest ID. Synchronous. */
   leases(from: bigint, max: number): readonly LeaseRow[];
-  /** All keys of a lease. Synchronous: there are at most so many as can be deleted at once. */
+  /** All keys of a lease. Synchronous: a lease has no more keys than one entry can delete. */
   leasedKeys(lease: bigint): readonly Uint8Array[];
   /** The idempotency record with this number. Synchronous. */
   idempotencyRecord(number: number): IdempotencyRecord | undefined;

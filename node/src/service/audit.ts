@@ -292,7 +292,7 @@ export function auditedNode(node: AdminPort, audit: Audit, actor: Actor): AdminP
     phase: () => node.phase(),
     identity: () => node.identity(),
     incarnation: () => node.incarnation(),
-    dataFault: () => node.dataFault(),
+    dataError: () => node.dataError(),
     alarms: () => node.alarms(),
     replica: () => {
       const replica = node.replica();

@@ -214,7 +214,7 @@ function makeNode(replica: ReplicaService | null): NodeService {
           },
     incarnation: () => toIncarnation("0".repeat(32)),
     replica: () => replica,
-    dataFault: () => null,
+    dataError: () => null,
     alarms: () => [],
     bootstrap: unused,
     join: unused,

@@ -87,7 +87,7 @@ export class Follower {
   /** What its monotonic clock says. */
   nowMs = 0;
   handlers: TransportHandlers | null = null;
-  /** Storage answers applies only when `respondToApplies` is called. */
+  /** Storage completes applies only when `respondToApplies` is called. */
   hasSlowApplies = false;
   /** Storage has switched to the snapshot; the driver learns of it when this is called. */
   endInstall: () => void = () => {};
@@ -257,7 +257,7 @@ export class Follower {
         const responses = this.hasSlowApplies ? this.#applies : this.#deferred;
         responses.push(() => done({ summary, settled: [], leases: [], divergence: null }));
       },
-      readEntries: () => assert.fail("nobody reads"),
+      readEntries: () => assert.fail("unexpected read"),
       retainHistory: () => undefined,
       hashAt: () => assert.fail("no hash is asked for"),
       compactLog: () => assert.fail("nothing is trimmed"),

@@ -30,7 +30,7 @@ import {
   type AppliedListeners,
   type Identity,
   type JoinRequest,
-  type LeaseAsk,
+  type LeaseQuery,
   type NodePhase,
   type NodeService,
   ReplicaError,
@@ -100,7 +100,7 @@ export class MemoryReplica implements ReplicaService {
   }
 
   /** Time stands still. */
-  async lease({ lease }: LeaseAsk, _deadlineMs: number): Promise<number> {
+  async lease({ lease }: LeaseQuery, _deadlineMs: number): Promise<number> {
     if (this.rejection !== null) throw this.rejection;
     return this.reader.lease(lease)?.ttlMs ?? 0;
   }
@@ -255,7 +255,7 @@ export class MemoryNode implements NodeService {
     const hasNone = ["blank", "starting", "incompatible"].includes(this.phaseNow);
     return hasNone ? null : this.memory;
   }
-  dataFault(): string | null {
+  dataError(): string | null {
     return this.phaseNow === "incompatible" ? "log entry 7 needs feature version 2" : null;
   }
   alarms(): readonly never[] {

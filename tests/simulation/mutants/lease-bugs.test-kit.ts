@@ -1,8 +1,8 @@
 /** Historic bugs of leases: who may renew them, and who may end them. */
 import { byUnit, type Mutant } from "./mutant.test-kit.ts";
 
-const KEEPER = "replica/leases/lessor.ts";
-const byKeeper = byUnit(
+const LESSOR = "replica/leases/lessor.ts";
+const byLessor = byUnit(
   "node/src/replica/leases/lessor.test.ts",
   "a renewal counts once the leader has proved that it still leads",
 );
@@ -39,19 +39,19 @@ export const leaseBugs: readonly Mutant[] = [
   {
     bug: "a leader that was stopped renews leases as if it still led",
     seenIn: "etcd #15247",
-    edits: [{ file: KEEPER, find: "    await this.#ports.confirm();\n", replace: "" }],
-    caughtBy: byKeeper,
+    edits: [{ file: LESSOR, find: "    await this.#ports.confirm();\n", replace: "" }],
+    caughtBy: byLessor,
   },
   {
     bug: "a revoked lease is renewed",
     seenIn: "etcd PR 20615",
     edits: [
       {
-        file: KEEPER,
+        file: LESSOR,
         find: "else timers.end(change.lease);",
         replace: "",
       },
     ],
-    caughtBy: byKeeper,
+    caughtBy: byLessor,
   },
 ];

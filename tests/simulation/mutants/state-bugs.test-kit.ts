@@ -191,7 +191,7 @@ export const stateBugs: readonly Mutant[] = [
     seenIn: "this repository's design",
     edits: [
       {
-        file: "replica/checks/hash-comparison.ts",
+        file: "replica/checks/hash-check.ts",
         find: "if (report?.isCopy === false) proofs",
         replace: "if (report !== undefined) proofs",
       },

@@ -79,7 +79,7 @@ test("a file that was removed while it is written is replaced", async () => {
   await file.close();
 });
 
-test("the log leaves the last room on a volume to the store", async () => {
+test("the log leaves the last free space on a volume to the store", async () => {
   using audit = makeAudit();
   await audit.write(["a"], { freeBytesMin: () => Number.POSITIVE_INFINITY });
   assert.equal(audit.text(), "");

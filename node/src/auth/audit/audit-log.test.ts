@@ -35,7 +35,7 @@ test("an entry says who did what from where, and what came of it", async () => {
   assert.deepEqual(await audit.faults(), []);
 });
 
-test("whoever changes, removes, adds, moves or cuts off lines is noticed", async () => {
+test("changed, removed, added, moved and truncated lines are detected", async () => {
   using audit = makeAudit();
   for (const keys of [["a", "b", "c"], ["d"], ["e", "f"]]) await audit.write(keys);
   assert.deepEqual(await audit.faults(), []);
@@ -127,7 +127,7 @@ function makeDisk() {
   return { disk, output };
 }
 
-test("on a full disk, entries wait, and those without room leave a record", async (t) => {
+test("on a full disk, entries wait, and dropped ones leave a record", async (t) => {
   t.mock.timers.enable({ apis: ["setTimeout"] });
   using audit = makeAudit();
   const { disk, output } = makeDisk();

@@ -84,7 +84,7 @@ test("prefixes are bytes: an accent composed otherwise is another prefix", () =>
   assert.equal(allowsKey([composed], "read", bytes("caf\xe9/x")), false, "latin1 bytes");
 });
 
-test("a prefix that has no UTF-8 or is longer than any key is a fault", () => {
+test("a prefix that has no UTF-8 or is longer than any key is an error", () => {
   assert.equal(findPrefixFault("ok/"), null);
   assert.match(findPrefixFault("\udc00") ?? "", /well-formed/);
   assert.equal(findPrefixFault("é".repeat(2048)), null);

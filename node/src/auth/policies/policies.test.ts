@@ -117,7 +117,7 @@ test("of all matching policies, the highest of each limit counts", () => {
   assert.deepEqual(limitsOfPolicies(set, { iss: "other", sub: "busy" }), {});
 });
 
-test("a file that is not exactly right is rejected whole, with the place", () => {
+test("a file that is not exactly right is rejected whole, with the error's location", () => {
   const good = { name: "p", match: { iss: ISS, sub: "alice" }, grants: [] };
   const bad: readonly (readonly [RegExp, unknown])[] = [
     [/test/, null],

@@ -91,7 +91,7 @@ test("a rotation brings the new key in and puts the old one out, at once", async
   assert.equal(opened.auth.stats().reloads.jwks.reloads, 2);
 });
 
-test("a broken new file keeps the old keys, is told, and holds up no other file", async () => {
+test("a broken new file keeps the old keys, is logged, and holds up no other file", async () => {
   using directory = makeDirectory();
   using opened = await open(directory, keySetText(jwk(first, "1")));
   const privateJwk = first.signer.privateKey.export({ format: "jwk" });
@@ -158,7 +158,7 @@ test("a node starts without an optional key, and takes it once it is there", asy
   auth.close();
 });
 
-test("keys that cannot be used are told in the log, and status names those that can", async () => {
+test("keys that cannot be used are logged, and status names those that can", async () => {
   using directory = makeDirectory();
   const odd = { kty: "LATTICE", kid: "odd" };
   using opened = await open(directory, keySetText(jwk(first, "1"), odd));

@@ -51,7 +51,7 @@ test("a key is pinned to the alg it names, when that fits its type", () => {
   assert.equal(keys[0]?.name, `kubernetes/${keys[0]?.fingerprint}`);
 });
 
-test("keys of another purpose, type or strength are passed over, and told", () => {
+test("keys of another purpose, type or strength are skipped and reported", () => {
   const jwkOf = (publicKey: { export(options: { format: "jwk" }): object }): object =>
     publicKey.export({ format: "jwk" });
   const weak = generateKeyPairSync("rsa", { modulusLength: 1024 }).publicKey;

@@ -53,7 +53,7 @@ test("a secret that others may read is rejected, whichever bit opens it", async 
   }
 });
 
-test("a secret of root may be open to the node's group, one of somebody else to nobody", () => {
+test("root's secret may be readable by the node's group, another user's is rejected", () => {
   const fault = (uid: number, mode: number): string => findSecretFault({ uid, mode }, 1000) ?? "";
   for (const mode of [0o100400, 0o100440, 0o100600, 0o100640]) assert.equal(fault(0, mode), "");
   for (const mode of [0o660, 0o650, 0o444, 0o641]) assert.match(fault(0, mode), /chmod 0640/);

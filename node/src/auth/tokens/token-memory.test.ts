@@ -56,7 +56,7 @@ test("an expired token is given once more, for its rejection, and then gone", ()
   assert.equal(memory.recall("Bearer alice", "alice", 101), undefined);
 });
 
-test("with no room nothing is remembered", () => {
+test("a cache of size 0 keeps nothing", () => {
   const memory = createTokenMemory(0);
   memory.remember("alice", verified(1e9));
   assert.equal(memory.recall("Bearer alice", "alice", 1), undefined);

@@ -77,7 +77,7 @@ test("a key works under its own algorithm only, even where another would fit it"
   assert.equal(reasonOf(hmac, token), "algorithmRejected");
 });
 
-test("keys that a header brings along are not looked at", async () => {
+test("keys that are embedded in a header are ignored", async () => {
   using directory = makeDirectory();
   const { verifier } = await makeSecretVerifier(directory);
   const attacker = makeSecret();

@@ -17,7 +17,7 @@ import type { AuthFailureReason } from "../reasons.ts";
 import { type AuthKeySpec, loadKeys } from "./keys.ts";
 import { createVerifier } from "./verifier.ts";
 
-test("a verified token tells subject, issuer, key and its own grants", async () => {
+test("a verified token yields its subject, issuer, key and own grants", async () => {
   using directory = makeDirectory();
   const { verifier, signer } = await makeSecretVerifier(directory);
   const outcome = verifier.verify(`Bearer ${signToken(signer, goodClaims())}`, nowMs);

@@ -1,12 +1,50 @@
 /**
- * The corruption check. The leader asks all members, itself included, for their hash at a
- * checkpoint, and has only the hash that the majority proves compared by the log: the entry then
- * convicts whoever has another one, the leader included. Without proof it convicts nobody.
+ * The corruption check. The leader asks all members, including itself, for their hash at a
+ * checkpoint, and proposes the majority's hash in a `verifyHash` entry. Each replica with another
+ * hash, even the leader, then marks itself corrupt. Without a majority, no replica does.
  */
 import type { Command } from "../../kv/index.ts";
-import { type LogIndex, type NodeId, type RaftStatus, toLogIndex } from "../../raft/index.ts";
-import type { HashReport, PeerMessage, Storage } from "../ports.ts";
-import { compareHashes, type HashComparison, hasDifference } from "./hash-comparison.ts";
+import {
+  type Configuration,
+  type LogIndex,
+  type NodeId,
+  type RaftStatus,
+  toLogIndex,
+} from "../../raft/index.ts";
+import type { HashComparison, HashReport, PeerMessage, Storage } from "../ports.ts";
+
+/**
+ * The right hash is the one that a majority of all voters reports. A copy that no check has
+ * confirmed proves nothing, because a corrupt leader may have sent it. It only counts if all voters
+ * report the same hash.
+ */
+export function compareHashes(
+  { members }: Configuration,
+  index: LogIndex,
+  reports: ReadonlyMap<NodeId, HashReport>,
+): HashComparison {
+  const voters = members.filter(({ role }) => role === "voter").map(({ id }) => reports.get(id));
+  const proofs = new Map<number, number>();
+  for (const report of voters) {
+    if (report?.isCopy === false) proofs.set(report.hash, (proofs.get(report.hash) ?? 0) + 1);
+  }
+  const [proven] = [...proofs].find(([, count]) => count * 2 > voters.length) ?? [null];
+  const isUnanimous = !voters.includes(undefined) && countHashes(reports.values()) === 1;
+  return {
+    index,
+    majority: proven ?? (isUnanimous ? (voters[0]?.hash ?? null) : null),
+    members: members.map(({ id, name }) => ({ nodeId: id, name, report: reports.get(id) ?? null })),
+  };
+}
+
+/** Two of those who reported differ. */
+export function hasDifference({ members }: HashComparison): boolean {
+  return countHashes(members.flatMap(({ report }) => report ?? [])) > 1;
+}
+
+function countHashes(reports: Iterable<HashReport>): number {
+  return new Set([...reports].map(({ hash }) => hash)).size;
+}
 
 type HashMessage = Extract<PeerMessage, { readonly type: "hashRequest" | "hashReport" }>;
 
@@ -59,7 +97,7 @@ export class HashCheck {
     return this.#decidedIndex;
   }
 
-  /** Begins a check; there is one at a time. Settles when it has ended, however it did. */
+  /** Starts a check; only one runs at a time. Resolves when it has ended, with any outcome. */
   begin(index: LogIndex): Promise<unknown> {
     const nowMs = this.#ports.monotonicMs();
     return new Promise((end) => {
@@ -72,7 +110,7 @@ export class HashCheck {
     });
   }
 
-  /** @param from as proved by the handshake: a member reports for itself alone */
+  /** @param from the peer that the handshake authenticated: a member reports only its own hash */
   receive(from: NodeId, message: HashMessage): void {
     const { index } = message;
     if (message.type === "hashReport") {

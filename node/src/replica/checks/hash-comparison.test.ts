@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { at, node } from "../../../testing/replica/replica.ts";
 import type { Configuration } from "../../raft/index.ts";
-import { compareHashes, hasDifference } from "./hash-comparison.ts";
+import { compareHashes, hasDifference } from "./hash-check.ts";
 
 /** Voters 1 to `voters`, then learners. */
 function members(voters: number, learners = 0): Configuration {
@@ -49,7 +49,7 @@ const cases: readonly (readonly [
   ["three against two of five", 5, [8, 7, 8, 7, 7], 7],
   ["two against one of five: no majority of all", 5, [7, 7, 8, null, null], null],
   ["a hash of 0 is a hash", 3, [0, 0, 1], 0],
-  ["nobody reported", 3, [], null],
+  ["no member reported", 3, [], null],
 ];
 
 for (const [what, voters, hashes, majority] of cases) {

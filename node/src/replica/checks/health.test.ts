@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { node } from "../../../testing/replica/replica.ts";
 import type { RaftStatus } from "../../raft/index.ts";
-import { Standing } from "../standing.ts";
+import { MemberState } from "../member-state.ts";
 import { Health } from "./health.ts";
 
 const limits = { healthCheckMs: 100, healthTimeoutMs: 300, learnerGapMax: 5 };
@@ -54,33 +54,33 @@ function members(...ids: number[]): RaftStatus["configuration"] {
 }
 
 test("a member is removed once a committed configuration of its time does without it", () => {
-  const standing = new Standing(node(7), new Health(limits));
+  const memberState = new MemberState(node(7), new Health(limits));
   const note = (configurationIndex: number, commitIndex: number, ...ids: number[]): boolean =>
-    standing.noteConfiguration(
+    memberState.noteConfiguration(
       raft({ configuration: members(...ids), configurationIndex, commitIndex }),
     );
   assert.ok(!note(5, 5, 1), "before it was admitted");
   assert.ok(!note(7, 7, 1, 7));
   assert.ok(!note(9, 8, 1), "not committed: it may be rolled back");
-  assert.equal(standing.rejection(), null);
+  assert.equal(memberState.rejection(), null);
   assert.ok(note(9, 9, 1));
-  assert.equal(standing.rejection()?.code, "REMOVED");
-  assert.ok(!note(9, 9, 1), "told once");
+  assert.equal(memberState.rejection()?.code, "REMOVED");
+  assert.ok(!note(9, 9, 1), "reported once");
 });
 
 test("what ends service is rejected by its own code, and draining ends readiness only", () => {
   const health = new Health(limits);
   health.succeeded(0);
-  const standing = new Standing(node(1), health);
+  const memberState = new MemberState(node(1), health);
   const facts = { nowMs: 1, raft: raft(), appliedIndex: 10 as never };
-  assert.equal(standing.notReadyReason(facts), "");
-  standing.drain(2);
-  standing.drain(1);
-  assert.equal(standing.rejection(), null);
-  assert.match(standing.notReadyReason(facts), /draining/);
-  assert.equal(standing.notReadyReason({ ...facts, nowMs: 2 }), "");
-  standing.diverge({ index: 8 as never, expected: 1, actual: 2 });
-  assert.equal(standing.rejection()?.code, "CORRUPT");
-  standing.stop();
-  assert.equal(standing.rejection()?.code, "SHUTTING_DOWN");
+  assert.equal(memberState.notReadyReason(facts), "");
+  memberState.drain(2);
+  memberState.drain(1);
+  assert.equal(memberState.rejection(), null);
+  assert.match(memberState.notReadyReason(facts), /draining/);
+  assert.equal(memberState.notReadyReason({ ...facts, nowMs: 2 }), "");
+  memberState.diverge({ index: 8 as never, expected: 1, actual: 2 });
+  assert.equal(memberState.rejection()?.code, "CORRUPT");
+  memberState.stop();
+  assert.equal(memberState.rejection()?.code, "SHUTTING_DOWN");
 });

@@ -1,6 +1,6 @@
 /**
- * Whether this node serves linearizable reads, found out by doing one: a read barrier at a fixed
- * interval. A node is ready when the last one that succeeded is recent, and says in words why not.
+ * The readiness check: a read barrier at a fixed interval. A node is ready if one has succeeded
+ * recently.
  */
 import type { NodeId, RaftStatus } from "../../raft/index.ts";
 

@@ -6,7 +6,7 @@
  * marks the leases that it inherits as idle, in the log, and removes the mark before it
  * acknowledges a renewal. A later leader that finds a mark continues the lease's countdown. Time is
  * measured by the lease clock: a replicated counter that each leader advances by the time it has
- * led. It never runs ahead of real time, and it stands still without a leader.
+ * led. It never runs ahead of real time, and it stops without a leader.
  *
  * etcd's lease checkpoints (server/lease/lessor.go) work alike, but every five minutes. Here a
  * cluster with a stable leader writes nothing.

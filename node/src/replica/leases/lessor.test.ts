@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { appliedUpTo, endOf, term } from "../../../testing/replica/replica.ts";
 import type { Command } from "../../kv/index.ts";
 import type { LeaseChange } from "../ports.ts";
-import { LeaseKeeper } from "./lessor.ts";
+import { Lessor } from "./lessor.ts";
 
 function granted(lease: bigint, ttlMs: number): LeaseChange {
   return {
@@ -14,13 +14,13 @@ function granted(lease: bigint, ttlMs: number): LeaseChange {
   };
 }
 
-/** The part of a leader that a keeper sees, in the hands of a test. */
+/** The part of a leader that a lessor sees, controlled by the test. */
 class Leader {
   role: "leader" | "follower" = "leader";
   term = 1;
   nowMs = 0;
   /** On the disk. */
-  hasRoom = true;
+  hasSpace = true;
   /** In the state. */
   readonly leases = new Map<bigint, number>();
   readonly proposed: Command[] = [];
@@ -28,7 +28,7 @@ class Leader {
   propose: () => Promise<unknown> = () => Promise.resolve();
   /** Ends a round of heartbeats. */
   confirm: () => void = () => undefined;
-  readonly keeper = new LeaseKeeper({
+  readonly lessor = new Lessor({
     reader: {
       lease: () => undefined,
       leases: (from, max) =>
@@ -49,7 +49,7 @@ class Leader {
       this.proposed.push(command);
       return this.propose();
     },
-    takesExpiry: () => this.hasRoom,
+    takesExpiry: () => this.hasSpace,
   });
 
   /** Applies entries of the present term. */
@@ -58,7 +58,7 @@ class Leader {
     const appliedTerm = term(this.term);
     // A leader takes the leases of its first batch from the state.
     for (const batch of [[], leases]) {
-      this.keeper.applied({ ...applied, summary: { ...summary, appliedTerm }, leases: batch });
+      this.lessor.applied({ ...applied, summary: { ...summary, appliedTerm }, leases: batch });
     }
   }
 
@@ -66,7 +66,7 @@ class Leader {
   async run(toMs: number): Promise<readonly bigint[]> {
     const before = this.proposed.length;
     for (; this.nowMs < toMs; this.nowMs += 50) {
-      this.keeper.tick();
+      this.lessor.tick();
       await undefined;
     }
     return this.proposed
@@ -75,7 +75,7 @@ class Leader {
   }
 
   renew(lease: bigint): Promise<readonly number[] | null> {
-    return this.keeper.respond([{ lease, renews: true }]);
+    return this.lessor.respond([{ lease, renews: true }]);
   }
 }
 
@@ -90,7 +90,7 @@ test("a new leader gives every lease its whole time before it ends any", async (
   assert.deepEqual(await leader.run(6200), [7n]);
   const ends = leader.proposed.filter(({ type }) => type !== "checkpointLeases");
   assert.deepEqual(ends, [{ type: "expireLease", lease: 7n, term: 1, grantedAt: 3 }]);
-  assert.equal(leader.keeper.size, 2500);
+  assert.equal(leader.lessor.size, 2500);
 });
 
 test("a renewal counts once the leader has proved that it still leads", async () => {
@@ -117,10 +117,10 @@ test("what happens to leases is counted", async () => {
   leader.role = "follower";
   leader.apply({ type: "expired", lease: 1n });
   const counts = { granted: 2, revoked: 1, expired: 1, renewed: 1 };
-  assert.deepEqual(leader.keeper.counts, counts);
+  assert.deepEqual(leader.lessor.counts, counts);
 });
 
-test("a leader that was deposed while it slept answers no renewal and ends no lease", async () => {
+test("a leader that was deposed while it slept confirms no renewal and ends no lease", async () => {
   const leader = new Leader();
   leader.apply(granted(1n, 1000));
   const renewal = leader.renew(1n);
@@ -148,15 +148,15 @@ test("an end that isn't known to be in the log is proposed again", async () => {
   assert.deepEqual(await leader.run(2000), []);
 });
 
-test("on a full disk, leases last until there is room, and can be renewed until then", async () => {
+test("on a full disk, leases last until there is space, and can still be renewed", async () => {
   const leader = new Leader();
   leader.apply(granted(1n, 100), granted(2n, 100));
-  leader.hasRoom = false;
+  leader.hasSpace = false;
   assert.deepEqual(await leader.run(1000), []);
   const renewal = leader.renew(1n);
   leader.confirm();
   assert.deepEqual(await renewal, [100]);
-  leader.hasRoom = true;
+  leader.hasSpace = true;
   assert.deepEqual(await leader.run(1050), [2n]);
   assert.deepEqual(await leader.run(1200), [1n]);
 });

@@ -1,27 +1,27 @@
 /**
- * What a leader does about leases: it alone decides that one has expired, and it alone renews them,
- * in its memory. It begins when it has applied an entry of its own term. A lease that an earlier
- * leader may have renewed has its whole time to live again, so it can't end early. One that is
- * known to be idle continues its countdown (lease-checkpoints.ts), so it does end.
+ * The lessor, as in etcd's server/lease/lessor.go. Only the leader expires leases, and it renews
+ * them in memory. It starts when it has applied an entry of its own term. A lease that an earlier
+ * leader may have renewed gets its full TTL again, so it can't expire early. A lease that is known
+ * to be idle continues its countdown (checkpoints.ts), so it does expire.
  */
 import type { Command } from "../../kv/index.ts";
 import type { RaftStatus } from "../../raft/index.ts";
-import type { Applied, LeaseAsk, StateSummary } from "../ports.ts";
+import type { Applied, LeaseQuery, StateSummary } from "../ports.ts";
 import type { LeaseCounts } from "../service.ts";
 import type { LeaseRow, StateReader } from "../state-reader.ts";
 import { LeaseCheckpoints } from "./checkpoints.ts";
 import { LeaseTimers } from "./timers.ts";
 
-export interface LeaseKeeperPorts {
+export interface LessorPorts {
   readonly reader: Pick<StateReader, "lease" | "leases">;
-  /** A node that takes longer between two ticks was stopped, ms. */
+  /** A longer gap between two ticks means that the process was paused, ms. */
   readonly pauseMs: number;
   monotonicMs(): number;
   status(): Pick<RaftStatus, "role" | "term">;
   /** Resolves when no other node has led since the call, and what was committed is applied. */
   confirm(): Promise<unknown>;
   propose(command: Command): Promise<unknown>;
-  /** Deleting keys fills the disk a little. Until there is room, leases last longer. */
+  /** Deleting keys takes some disk space. Leases don't expire while there is none. */
   takesExpiry(): boolean;
 }
 
@@ -41,12 +41,12 @@ interface Tenure {
   ending: number;
 }
 
-export class LeaseKeeper {
-  readonly #ports: LeaseKeeperPorts;
+export class Lessor {
+  readonly #ports: LessorPorts;
   readonly #counts = { granted: 0, expired: 0, revoked: 0, renewed: 0 };
   #tenure: Tenure | null = null;
 
-  constructor(ports: LeaseKeeperPorts) {
+  constructor(ports: LessorPorts) {
     this.#ports = ports;
   }
 
@@ -64,7 +64,7 @@ export class LeaseKeeper {
     const { role, term } = this.#ports.status();
     if (role !== "leader" || summary.appliedTerm !== term) return;
     if (this.#tenure?.term !== term) {
-      // These changes may be of earlier terms. Only the state tells whether their leases are idle.
+      // These changes may be of earlier terms. Only the state shows whether their leases are idle.
       this.#tenure = this.#beginTenure(summary);
       return;
     }
@@ -93,13 +93,13 @@ export class LeaseKeeper {
   }
 
   /**
-   * Renews leases, or only looks at them.
+   * Renews leases, or only reports their remaining time.
    * @returns what each has left, ms; 0: it doesn't exist. null: this node doesn't lead
    */
-  async respond(asks: readonly LeaseAsk[]): Promise<readonly number[] | null> {
+  async respond(asks: readonly LeaseQuery[]): Promise<readonly number[] | null> {
     const tenure = this.#present();
     if (tenure === null) return null;
-    // A process that was stopped may still take itself for the leader.
+    // A process that was paused may wrongly believe that it's still the leader.
     await this.#ports.confirm();
     if (this.#present() !== tenure) return null;
     const { timers, checkpoints } = tenure;

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { appliedUpTo, endOf, node, statusWith, term } from "../../../testing/replica/replica.ts";
 import type { PeerMessage } from "../ports.ts";
-import { LeaseKeeper } from "./lessor.ts";
+import { Lessor } from "./lessor.ts";
 import { LeaseRequests } from "./requests.ts";
 
 const status = statusWith({ leader: node(2), role: "follower" });
@@ -12,7 +12,7 @@ function requestsOf(own: "leader" | "follower"): {
   readonly sent: PeerMessage[];
 } {
   const sent: PeerMessage[] = [];
-  const keeper = new LeaseKeeper({
+  const lessor = new Lessor({
     reader: { lease: () => undefined, leases: () => [] },
     pauseMs: 1000,
     monotonicMs: () => 0,
@@ -24,14 +24,14 @@ function requestsOf(own: "leader" | "follower"): {
   const requests = new LeaseRequests({
     requestsMax: 3,
     origin: 100,
-    keeper,
+    lessor,
     send: (_to, message) => sent.push(message),
     reaches: () => true,
   });
   return { requests, sent };
 }
 
-test("what comes in one turn goes to the leader in one message", async () => {
+test("requests between two steps go to the leader in one message", async () => {
   const { requests, sent } = requestsOf("follower");
   const one = requests.add({ lease: 1n, renews: true }, 1000);
   const other = requests.add({ lease: 2n, renews: false }, 1000);

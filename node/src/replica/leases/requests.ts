@@ -1,20 +1,20 @@
 /**
- * Renewals and questions about leases that wait for the leader's response. All that come in one
- * turn of the loop go in one message. Both may be repeated without harm, so what a leader didn't
- * respond goes to the next one, until its deadline.
+ * Lease renewals and TTL queries that wait for the leader's response. Those that arrive between two
+ * steps of the loop share one message. Both are idempotent, so a request that gets no response is
+ * sent to the next leader, until its deadline.
  */
 import type { Input, NodeId, RaftStatus } from "../../raft/index.ts";
-import type { Applied, LeaseAsk, PeerMessage, ReplicaSetup } from "../ports.ts";
+import type { Applied, LeaseQuery, PeerMessage, ReplicaSetup } from "../ports.ts";
 import { NumberedQueue } from "../requests/numbered-queue.ts";
 import type { PendingRequests } from "../requests/pending-requests.ts";
 import { type LeaseCounts, ReplicaError, type ReplicaErrorCode } from "../service.ts";
-import { LeaseKeeper, type LeaseKeeperPorts } from "./lessor.ts";
+import { Lessor, type LessorPorts } from "./lessor.ts";
 
 type LeaseRequest = Extract<PeerMessage, { readonly type: "leaseRequest" }>;
 type LeaseResponse = Extract<PeerMessage, { readonly type: "leaseResponse" }>;
 
 interface Waiter {
-  readonly ask: LeaseAsk;
+  readonly ask: LeaseQuery;
   readonly deadlineAtMs: number;
   readonly resolve: (remainingMs: number) => void;
   readonly reject: (error: ReplicaError) => void;
@@ -27,24 +27,24 @@ interface Asked {
 
 export interface LeaseRequestPorts {
   readonly requestsMax: number;
-  /** Requests count from here: the response to one of an earlier life must find nobody. */
+  /** The first request ID. A response to a request from before a restart must match none. */
   readonly origin: number;
-  readonly keeper: LeaseKeeper;
+  readonly lessor: Lessor;
   send(to: NodeId, message: PeerMessage): void;
   reaches(peer: NodeId): boolean;
 }
 
-/** A process that takes longer between two ticks was stopped. */
+/** A longer gap between two ticks means that the process was paused. */
 const PAUSE_TICKS = 10;
 
 export function createLeases(
   { options, storage, transport, runtime, takesExpiry }: ReplicaSetup,
-  core: Pick<LeaseKeeperPorts, "status" | "confirm" | "propose">,
+  core: Pick<LessorPorts, "status" | "confirm" | "propose">,
 ): LeaseRequests {
   return new LeaseRequests({
     requestsMax: options.readsMax,
     origin: options.origin,
-    keeper: new LeaseKeeper({
+    lessor: new Lessor({
       ...core,
       takesExpiry,
       reader: storage.reader,
@@ -71,14 +71,14 @@ export class LeaseRequests implements PendingRequests {
   }
 
   get counts(): LeaseCounts {
-    return this.#ports.keeper.counts;
+    return this.#ports.lessor.counts;
   }
 
   /**
    * @returns what the lease has left at least, counted from this call, ms; 0: it doesn't exist
    * @throws ReplicaError OVERLOADED at the limit; DEADLINE_EXCEEDED
    */
-  add(ask: LeaseAsk, deadlineAtMs: number): Promise<number> {
+  add(ask: LeaseQuery, deadlineAtMs: number): Promise<number> {
     const { requestsMax } = this.#ports;
     if (this.#waiting >= requestsMax) {
       const detail = `${this.#waiting} requests about leases wait on this node`;
@@ -105,14 +105,14 @@ export class LeaseRequests implements PendingRequests {
     return [];
   }
 
-  /** A request of another node, which takes this one for the leader. */
+  /** Handles a request from a node that believes this one is the leader. */
   receive(from: NodeId, { requestId, asks }: LeaseRequest): void {
     this.#respond(asks, (remainingMs) => {
       this.#ports.send(from, { type: "leaseResponse", requestId, remainingMs });
     });
   }
 
-  /** @param response of whom this node took for the leader */
+  /** @param response from the node that this one believed to be the leader */
   responded({ requestId, remainingMs }: Omit<LeaseResponse, "type">): void {
     const asked = this.#asked.take(requestId);
     if (asked === undefined) return;
@@ -128,7 +128,7 @@ export class LeaseRequests implements PendingRequests {
 
   tick(_status: RaftStatus, nowMs: number): void {
     this.#waitsForTick = false;
-    this.#ports.keeper.tick();
+    this.#ports.lessor.tick();
     if (this.#waiting === 0) return;
     const detail = "no leader responded for the lease before the deadline";
     this.#each((waiter) => {
@@ -144,7 +144,7 @@ export class LeaseRequests implements PendingRequests {
   }
 
   applied(applied: Applied): void {
-    this.#ports.keeper.applied(applied);
+    this.#ports.lessor.applied(applied);
   }
 
   /** A leader installs no snapshot. */
@@ -154,8 +154,11 @@ export class LeaseRequests implements PendingRequests {
   accepted(): void {}
   rejected(): void {}
 
-  #respond(asks: readonly LeaseAsk[], done: (remainingMs: readonly number[] | null) => void): void {
-    this.#ports.keeper.respond(asks).then(done, () => done(null));
+  #respond(
+    asks: readonly LeaseQuery[],
+    done: (remainingMs: readonly number[] | null) => void,
+  ): void {
+    this.#ports.lessor.respond(asks).then(done, () => done(null));
   }
 
   #askAgain(): void {

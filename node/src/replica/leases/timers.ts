@@ -1,10 +1,10 @@
 /**
  * When the leases of a leader expire. Pure: the clock is an input. Time passes here only while the
  * node runs: a process that was stopped hasn't heard the renewals that clients sent meanwhile, so a
- * pause makes every lease longer. A lease that nobody touches costs nothing until its time comes.
+ * pause makes every lease longer. A lease that isn't renewed costs nothing until it's due.
  */
 
-/** Leases expire at most so much too late. */
+/** A lease expires at most this much too late. */
 const SLOT_MS = 100;
 
 interface Timer {
@@ -13,14 +13,14 @@ interface Timer {
   endsAtMs: number;
   /** Its end may be in the log, so it can't be renewed any more. */
   hasExpired: boolean;
-  /** Where it's looked at next; null while its end is proposed. */
+  /** The slot in which it's checked next; null while its expiry is being proposed. */
   slot: number | null;
 }
 
 export class LeaseTimers {
   readonly #pauseMs: number;
   readonly #timers = new Map<bigint, Timer>();
-  /** Leases by the number of the slot at whose beginning they're looked at. */
+  /** Leases by the number of the slot at whose start they're checked. */
   readonly #slots = new Map<number, Set<bigint>>();
   /** The first slot that may have leases. */
   #first = 0;
@@ -69,7 +69,7 @@ export class LeaseTimers {
     const endsAtMs = fromMs + ttlMs;
     const timer = { ttlMs, grantedAt, endsAtMs, hasExpired: false, slot: null };
     this.#timers.set(lease, timer);
-    this.#place(lease, timer);
+    this.#schedule(lease, timer);
   }
 
   end(lease: bigint): void {
@@ -117,7 +117,7 @@ export class LeaseTimers {
   /** The end of a lease that `pass` returned didn't get into the log: returns it again. */
   retry(lease: bigint): void {
     const timer = this.#timers.get(lease);
-    if (timer?.slot === null) this.#place(lease, timer);
+    if (timer?.slot === null) this.#schedule(lease, timer);
   }
 
   #expire(lease: bigint, slot: number): boolean {
@@ -126,11 +126,11 @@ export class LeaseTimers {
     this.#remove(lease, slot);
     timer.slot = null;
     timer.hasExpired = timer.endsAtMs <= this.#elapsedMs;
-    if (!timer.hasExpired) this.#place(lease, timer);
+    if (!timer.hasExpired) this.#schedule(lease, timer);
     return timer.hasExpired;
   }
 
-  #place(lease: bigint, timer: Timer): void {
+  #schedule(lease: bigint, timer: Timer): void {
     timer.slot = Math.max(this.#first, Math.ceil(timer.endsAtMs / SLOT_MS));
     const leases = this.#slots.get(timer.slot);
     if (leases === undefined) this.#slots.set(timer.slot, new Set([lease]));

@@ -44,7 +44,7 @@ function appendOnLeader(requests: AdminRequests, index: number): Promise<unknown
   return promise;
 }
 
-test("a change on the leader is answered when its entry is applied", async () => {
+test("a change on the leader resolves when its entry is applied", async () => {
   const { requests } = createRequests();
   const promise = appendOnLeader(requests, 7);
   requests.applied(appliedUpTo(6), () => true);
@@ -76,7 +76,7 @@ test("a response for another request does not vouch for an entry of ours", async
   assert.equal(await endOf(promise), "pending");
 });
 
-test("a request goes to the leader once and is answered when it is applied here", async () => {
+test("a request goes to the leader once and resolves when it is applied here", async () => {
   const { requests, sent } = createRequests();
   const promise = requests.add(remove, 1000);
   assert.deepEqual(requests.route(LEADERLESS), []);
@@ -98,7 +98,7 @@ test("nothing is routed to a leader that cannot be reached", () => {
   assert.deepEqual(sent, []);
 });
 
-test("a rejection is told with its reason, unless another leader may not repeat it", async () => {
+test("a rejection is reported with its reason, unless another leader may accept", async () => {
   const { requests, sent } = createRequests();
   const promise = requests.add(remove, 1000);
   const reject = (reason: "notLeader" | "changePending"): void => {
@@ -114,7 +114,7 @@ test("a rejection is told with its reason, unless another leader may not repeat 
   assert.equal(sent.length, 2);
 });
 
-test("another node's request is answered over the wire when it is applied", () => {
+test("another node's request gets its response when it is applied", () => {
   const { requests, sent } = createRequests();
   const input = requests.receive(node(3), 77, remove);
   assert.ok(input.type === "changeMembership");
@@ -135,7 +135,7 @@ test("a transfer ends when another leader is known", async () => {
   assert.equal(await endOf(promise), 3);
 });
 
-test("a response to an earlier life of this node finds nobody", async () => {
+test("a response to a request from before a restart is ignored", async () => {
   const before = createRequests({ origin: 1000 });
   before.requests.add(remove, 1000).catch(assert.fail);
   before.requests.route(FOLLOWING);
@@ -148,7 +148,7 @@ test("a response to an earlier life of this node finds nobody", async () => {
   assert.equal(await endOf(promise), "pending");
 });
 
-test("limits, deadlines and an end are told", async () => {
+test("requests are rejected at the limit, at their deadline and at shutdown", async () => {
   const { requests } = createRequests();
   const waiting = requests.add(remove, 10);
   const sentOne = requests.add(remove, 10);

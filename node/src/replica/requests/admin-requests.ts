@@ -1,7 +1,7 @@
 /**
- * Membership changes and leadership transfers, taken on any node and carried out by the leader. A
- * change is answered when this node has applied its entry; a request that no leader took is tried
- * again at each tick until its deadline.
+ * Membership changes and leadership transfers. Any node accepts them, and the leader executes them.
+ * A change resolves when this node has applied its entry. A request that no leader accepted is
+ * retried at each tick until its deadline.
  */
 import {
   type Acceptance,
@@ -15,7 +15,7 @@ import {
 import type { AdminOutcome, AdminRequest, Applied, PeerMessage } from "../ports.ts";
 import { ReplicaError, type ReplicaErrorCode } from "../service.ts";
 import type { Accepted, PendingRequests, Survived } from "./pending-requests.ts";
-import { requestKind, toRequestId } from "./request-id.ts";
+import { requestKind, toRequestId } from "./pending-requests.ts";
 
 interface LocalRequest {
   readonly request: AdminRequest;
@@ -35,7 +35,7 @@ type Asker =
 
 export interface AdminPorts {
   readonly requestsMax: number;
-  /** Request ids count from here: the response to a request of an earlier life must find nobody. */
+  /** The first request ID. A response to a request from before a restart must match none. */
   readonly origin: number;
   send(to: NodeId, message: PeerMessage): void;
   /** False when what is sent to the peer now is likely to be dropped. */
@@ -59,7 +59,7 @@ export class AdminRequests implements PendingRequests {
   readonly #local = new Map<number, LocalRequest>();
   /** Requests in the core, by request id. */
   readonly #asked = new Map<number, Asker>();
-  /** Changes appended by this leader and not yet applied: answered then. */
+  /** Changes that this leader has appended. They resolve when they are applied. */
   #appended: { readonly asker: Asker; readonly acceptance: Acceptance }[] = [];
   #count: number;
 
@@ -73,8 +73,8 @@ export class AdminRequests implements PendingRequests {
   }
 
   /**
-   * Hands this node's leadership to whoever can take it. Done as well when another node leads by
-   * then: forwarded, the request would take the leadership away from that healthy one.
+   * Transfers this node's leadership to any suitable voter. It also succeeds if another node leads
+   * by then. It's never forwarded, because that would depose the new, healthy leader.
    */
   handOver(deadlineAtMs: number): Promise<LogIndex> {
     const request: AdminRequest = { type: "transferLeadership", target: null };
@@ -92,7 +92,7 @@ export class AdminRequests implements PendingRequests {
     });
   }
 
-  /** Hands waiting requests to whoever leads. The inputs are for the core, when this node leads. */
+  /** Routes waiting requests to the leader. Returns inputs for the core if this node leads. */
   route({ id: self, leader }: RaftStatus): readonly Input[] {
     if (leader === null) return [];
     if (leader !== self) this.#endOwn();
@@ -139,13 +139,13 @@ export class AdminRequests implements PendingRequests {
     }
   }
 
-  /** Answers the requests whose entry is applied. */
+  /** Resolves the requests whose entry is applied. */
   applied({ summary: { appliedIndex } }: Applied, survived: Survived): void {
     if (this.#appended.length > 0) this.#respondToAppended(appliedIndex, survived);
     this.#resolveApplied(appliedIndex);
   }
 
-  /** The core doesn't know of the snapshot yet: `applied` tells what became of the entries. */
+  /** The core doesn't know of the snapshot yet: `applied` reports the outcome of the entries. */
   replaced(): void {}
 
   tick(_status: RaftStatus, nowMs: number): void {
@@ -172,7 +172,7 @@ export class AdminRequests implements PendingRequests {
     }
   }
 
-  /** Requests of this node are answered once it has applied what the leader appended for them. */
+  /** A local request resolves when this node has applied the entry that the leader appended. */
   #resolveApplied(appliedIndex: LogIndex): void {
     for (const [requestId, local] of this.#local) {
       if (local.state.type !== "appended" || local.state.index > appliedIndex) continue;
@@ -181,10 +181,10 @@ export class AdminRequests implements PendingRequests {
     }
   }
 
-  /** Nobody can tell whether it took effect; another node's request runs into its deadline. */
+  /** The outcome is unknown. A request from another node is left to time out. */
   #leaveInDoubt(asker: Asker): void {
     if (asker.type === "peer") return;
-    const detail = "a snapshot took the place of the change's entry";
+    const detail = "a snapshot replaced the log entry of the change";
     this.#fail(asker.requestId, "OUTCOME_UNKNOWN", detail);
   }
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { at } from "../../../testing/replica/replica.ts";
-import { DataAge } from "./data-age.ts";
+import { DataAge } from "./read-barriers.ts";
 
 test("a node that catches up gets younger with each confirmation that it has applied", () => {
   const age = new DataAge();

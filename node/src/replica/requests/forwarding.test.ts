@@ -36,14 +36,14 @@ class Bench {
   readonly sent: PeerMessage[] = [];
   isReachable = true;
   /** Messages that the connection to the leader still takes. */
-  room = Number.POSITIVE_INFINITY;
+  capacity = Number.POSITIVE_INFINITY;
   nowMs = 0;
   readonly forwarding = new Forwarding(this.table, {
     origin: ORIGIN,
     forwardedMax: 2,
     forwardBytesMax: FORWARD_BYTES_MAX,
     send: (_to, message) => this.sent.push(message),
-    reaches: () => this.isReachable && this.sent.length < this.room,
+    reaches: () => this.isReachable && this.sent.length < this.capacity,
     clock: { wallMs: () => 5, monotonicMs: () => this.nowMs },
   });
 
@@ -77,7 +77,7 @@ class Bench {
   }
 }
 
-test("all proposals of a turn leave in one message, once", async () => {
+test("all proposals of a step are sent in one message, once", async () => {
   const bench = new Bench();
   const results = [bench.propose(), bench.propose()];
   bench.route(LEADER, toTerm(3));
@@ -101,13 +101,13 @@ test("proposals beyond the bytes of a message leave in the next one, in order", 
   }
 });
 
-test("what the connection to the leader has no room for waits instead of being lost", async () => {
+test("proposals wait while the connection to the leader is full, and aren't lost", async () => {
   const bench = new Bench();
   const results = [10, 500, 20].map((valueBytes) => bench.propose(valueBytes));
-  bench.room = 1;
+  bench.capacity = 1;
   bench.route(LEADER, toTerm(3));
   assert.deepEqual(bench.forwards(), [[0]]);
-  bench.room = 3;
+  bench.capacity = 3;
   bench.route(LEADER, toTerm(3));
   assert.deepEqual(bench.forwards(), [[0], [1], [2]]);
   bench.table.settle([0, 1, 2].map((sequence) => ({ sequence, result: done })));
@@ -144,7 +144,7 @@ test("a leader takes nothing of a forward with a command that it cannot read", (
     const message = { type: "forward", origin: 9, term: toTerm(3), proposals } as const;
     assert.throws(() => bench.forwarding.receive(LEADER, message), DecodeError, what);
     const alone = { ...message, proposals: [good] };
-    // Twice as many fit (forwardedMax is 2): the rejected message holds no room.
+    // Twice as many fit (forwardedMax is 2): the rejected message takes no capacity.
     assert.equal(bench.forwarding.receive(LEADER, alone).length, 1, what);
     assert.equal(bench.forwarding.receive(LEADER, alone).length, 1, what);
   }
@@ -264,7 +264,7 @@ test("the leader proposes to its own core, stamped with its clock", async () => 
   await result;
 });
 
-test("what the leader has no room for is rejected for good", async () => {
+test("a proposal that an overloaded leader rejects isn't sent again", async () => {
   const bench = new Bench();
   const result = bench.propose();
   const [input] = bench.route(SELF, toTerm(3));

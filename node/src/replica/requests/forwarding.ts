@@ -1,8 +1,7 @@
 /**
- * Routes proposals to whoever leads: into the core on the leader, in one message a turn on the
- * others, or a few when they are large. It keeps whose proposals the core has, until that has taken
- * or rejected them. A proposal goes again only when it is certain that it was not appended: a
- * leader said so, or an entry of a later term is applied and it was not before.
+ * Routes proposals to the leader. On the leader they go into the core. A follower sends one message
+ * per step, or several if the proposals are large. A proposal is sent again only if it certainly
+ * wasn't appended: the leader rejected it, or an entry of a later term was applied without it.
  */
 import { DecodeError } from "../../codec/index.ts";
 import { type Command, decodeCommand, stampTimestamp } from "../../kv/index.ts";
@@ -23,11 +22,42 @@ import type {
   StateSummary,
 } from "../ports.ts";
 import type { ReplicaErrorCode } from "../service.ts";
-import { LeaderClock } from "./leader-clock.ts";
 import { NumberedQueue } from "./numbered-queue.ts";
 import type { Accepted, PendingRequests } from "./pending-requests.ts";
+import { requestCount, requestKind, toRequestId } from "./pending-requests.ts";
 import type { PendingProposal, ProposalTable } from "./proposals.ts";
-import { requestCount, requestKind, toRequestId } from "./request-id.ts";
+
+/**
+ * Expresses this node's deadlines in the leader's clock. A forwarded write may wait for any time in
+ * buffers of stopped processes, so only the leader can tell whether its deadline has passed. No two
+ * clocks need to agree: the leader sends its monotonic time, and what it sent was true when it
+ * arrived or earlier. A deadline derived from it is never too late, and early by the delay of that
+ * message.
+ */
+export class LeaderClock {
+  #term: Term | null = null;
+  /** The leader's clock minus this node's, at least. */
+  #aheadMs = 0;
+
+  /** @param leaderMs what the leader of `term` sent, which arrived at `nowMs` */
+  heard(term: Term, leaderMs: number, nowMs: number): void {
+    if (this.#term !== null && term < this.#term) return;
+    this.#term = term;
+    this.#aheadMs = leaderMs - nowMs;
+  }
+
+  /** Whether the leader of `term` has sent its time. */
+  knows(term: Term): boolean {
+    return this.#term === term;
+  }
+
+  /** A time of this node in the clock of the leader that was heard last, in whole milliseconds. */
+  toLeaderMs(ms: number): number {
+    // A node with the peer secret can send any time. Messages can encode only safe integers.
+    const leaderMs = Math.min(Number.MAX_SAFE_INTEGER, ms + this.#aheadMs);
+    return Math.max(0, Math.floor(leaderMs));
+  }
+}
 
 type Forward = Extract<PeerMessage, { type: "forward" }>;
 
@@ -42,7 +72,7 @@ interface Routed {
 
 export interface ForwardingPorts {
   readonly origin: number;
-  /** Forwarded proposals that may wait for the core at once; above it they are rejected. */
+  /** Maximum number of forwarded proposals that wait for the core. More are rejected. */
   readonly forwardedMax: number;
   /** Commands in one message to the leader; it holds one at least. */
   readonly forwardBytesMax: number;
@@ -110,7 +140,7 @@ function isInternal(type: Command["type"]): boolean {
 export class Forwarding implements PendingRequests {
   readonly #table: ProposalTable;
   readonly #ports: ForwardingPorts;
-  /** Proposals that the core has not answered yet, by the count in their request id. */
+  /** Proposals that the core hasn't accepted or rejected yet, by the count in their request ID. */
   readonly #routed = new NumberedQueue<Routed>();
   /** A leader has just rejected some: it would reject them again. */
   #waitForLeaderChange = false;
@@ -142,7 +172,7 @@ export class Forwarding implements PendingRequests {
     return [];
   }
 
-  /** Parked proposals that a leader rejected wait for the next tick, lest they spin. */
+  /** Proposals that a leader rejected wait for the next tick, to avoid a busy loop. */
   tick(status: RaftStatus, nowMs: number): void {
     const { id, leader } = status;
     this.#table.expire(nowMs, leader === id || (leader !== null && this.#ports.reaches(leader)));
@@ -181,14 +211,14 @@ export class Forwarding implements PendingRequests {
     });
   }
 
-  /** Tells the node that forwarded them that none of these was appended. */
+  /** Notifies the node that forwarded them that none of these was appended. */
   reject(from: NodeId, { origin, term, proposals }: Forward, reason: ForwardRejection): void {
     if (proposals.length === 0) return;
     const sequences = proposals.map(({ sequence }) => sequence);
     this.#ports.send(from, { type: "forwardRejected", origin, term, sequences, reason });
   }
 
-  /** The core appended these: whose they are learns the rest by applying them. */
+  /** The core appended these. Their origin learns the results when it applies them. */
   accepted({ accepted }: Accepted): void {
     for (const { id } of accepted) this.#take(id);
   }
@@ -233,7 +263,7 @@ export class Forwarding implements PendingRequests {
     const { origin, term, reason } = message;
     if (origin !== this.#ports.origin) return;
     for (const sequence of message.sequences) {
-      this.#reject({ term, sequence }, reason, `node ${from} answered ${reason}`);
+      this.#reject({ term, sequence }, reason, `node ${from} responded with ${reason}`);
     }
   }
 
@@ -284,7 +314,7 @@ export class Forwarding implements PendingRequests {
     });
   }
 
-  /** What the connection has no room for is parked again: it would be dropped. */
+  /** Proposals that don't fit into the connection's queue are parked again, not dropped. */
   #toLeader(leader: NodeId, proposals: readonly PendingProposal[], term: Term): void {
     if (proposals.length === 0) return;
     const { origin, forwardBytesMax } = this.#ports;

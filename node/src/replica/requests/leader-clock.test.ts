@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { toTerm } from "../../raft/index.ts";
-import { LeaderClock } from "./leader-clock.ts";
+import { LeaderClock } from "./forwarding.ts";
 
 test("a deadline is never later in the leader's clock, however long its time was under way", () => {
   for (const leaderAheadMs of [-1_000_000, 0, 5_000.5]) {

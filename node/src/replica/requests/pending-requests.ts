@@ -14,12 +14,36 @@ import type {
 import type { Applied, StateSummary } from "../ports.ts";
 import type { ReplicaErrorCode } from "../service.ts";
 
+/**
+ * Ids that the driver gives to the core. The kind is in the low bits, so that a rejection finds its
+ * table without a lookup, and no id is ever given twice in a process.
+ */
+export type RequestKind = "proposal" | "read" | "admin";
+
+const KINDS: readonly RequestKind[] = ["proposal", "read", "admin"];
+
+/** @param count the table's own number of the request, from 0, counted up. */
+export function toRequestId(kind: RequestKind, count: number): number {
+  return count * KINDS.length + KINDS.indexOf(kind);
+}
+
+/** The count that `toRequestId` was given. */
+export function requestCount(id: number): number {
+  return Math.floor(id / KINDS.length);
+}
+
+export function requestKind(id: number): RequestKind {
+  const kind = KINDS[id % KINDS.length];
+  if (kind === undefined) throw new RangeError(`request id ${id} is not a whole number`);
+  return kind;
+}
+
 /** What the core took on in one step. */
 export type Accepted = Pick<Effects, "accepted" | "reads" | "transferred">;
 
 /**
  * Whether the entry that the core accepted is the one at its index now, and not another leader's;
- * null when a snapshot has taken its place.
+ * null when a snapshot has replaced it.
  */
 export type Survived = (acceptance: Acceptance) => boolean | null;
 
@@ -35,7 +59,7 @@ export interface PendingRequests {
   rejected(rejections: readonly Rejection[]): void;
   /** This node has applied entries. */
   applied(applied: Applied, survived: Survived): void;
-  /** A snapshot replaced the state. Nobody knows what the entries before it did. */
+  /** A snapshot replaced the state. The results of the entries that it covers are unknown. */
   replaced(summary: StateSummary): void;
   /** Ends requests whose deadline has passed. Those that were rejected may be routed again. */
   tick(status: RaftStatus, nowMs: number): void;

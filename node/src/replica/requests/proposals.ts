@@ -122,14 +122,13 @@ export class ProposalTable {
 
   /** The state was replaced by a snapshot, which may hold any of what was routed. */
   doubt(): void {
-    const detail =
-      "this node caught up by a snapshot, which does not tell what became of the write";
+    const detail = "this node caught up by a snapshot, so the outcome of the write is unknown";
     for (const { sequence, routedTerm } of this.#pending.values()) {
       if (routedTerm !== null) this.fail(sequence, "OUTCOME_UNKNOWN", detail);
     }
   }
 
-  /** Results of applied entries. Sequences that were given up are passed over. */
+  /** Results of applied entries. Sequences that were given up are skipped. */
   settle(settled: readonly SettledCommand[]): void {
     for (const { sequence, result } of settled) {
       const proposal = this.#remove(sequence);

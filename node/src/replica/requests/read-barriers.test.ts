@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { appliedUpTo, at, endOf, granted, statusWith } from "../../../testing/replica/replica.ts";
+import { requestKind } from "./pending-requests.ts";
 import { ReadBarriers } from "./read-barriers.ts";
-import { requestKind } from "./request-id.ts";
 
 const STATUS = statusWith();
 
@@ -13,7 +13,7 @@ function ask(reads: ReadBarriers, nowMs: number = 0): number {
   return input.id;
 }
 
-test("reads of one turn share a barrier and wait until its index is applied", async () => {
+test("reads of one step share a barrier and wait until its index is applied", async () => {
   const reads = new ReadBarriers(10);
   const two = [reads.wait(1000), reads.wait(1000)];
   const id = ask(reads);
@@ -46,7 +46,7 @@ test("a dropped barrier is asked for again at the next tick, not before", async 
   assert.equal(await endOf(read), 3);
 });
 
-test("deadlines, limits and an end are told", async () => {
+test("reads are rejected at their deadline, at the limit and at shutdown", async () => {
   const reads = new ReadBarriers(2);
   const short = reads.wait(10);
   const long = reads.wait(100);
@@ -70,5 +70,5 @@ test("the data's age counts from the barrier's request, not from its response", 
   reads.tick(STATUS, 1000);
   assert.equal(await endOf(read), "DEADLINE_EXCEEDED");
   reads.applied(appliedUpTo(5));
-  assert.equal(reads.ageMs(1100), 1000, "nobody waits any more, and it proves the same");
+  assert.equal(reads.ageMs(1100), 1000, "no read waits, but the barrier still counts");
 });

@@ -1,15 +1,67 @@
 /**
  * Reads that wait until the local state is linearizable (ReadIndex, §6.4). All reads that arrive
- * in one turn of the loop share one barrier; a barrier that was dropped with its leader is asked
+ * between two steps share one barrier; a barrier that was dropped with its leader is asked
  * for again, because a read has no effect.
  */
 import type { Input, LogIndex, RaftStatus, Rejection } from "../../raft/index.ts";
 import type { Applied, StateSummary } from "../ports.ts";
 import { ReplicaError, type ReplicaErrorCode } from "../service.ts";
-import { DataAge } from "./data-age.ts";
 import { NumberedQueue } from "./numbered-queue.ts";
 import type { Accepted, PendingRequests } from "./pending-requests.ts";
-import { requestCount, requestKind, toRequestId } from "./request-id.ts";
+import { requestCount, requestKind, toRequestId } from "./pending-requests.ts";
+
+/** Every write acknowledged before `askedAtMs` is in the log up to `index`. */
+export interface Confirmation {
+  readonly askedAtMs: number;
+  readonly index: LogIndex;
+}
+
+/**
+ * A node that lags remembers only confirmations that lie further apart than this part of its lag:
+ * about a thousand in a month. The age is then reported from an older one: too high, never too low.
+ */
+const RESOLUTION = 1 / 64;
+
+/**
+ * Upper bound on the age of this node's data. A read barrier that was asked for at some moment
+ * returns an index that covers every write acknowledged before that moment, because a majority
+ * confirmed the leader afterwards. Once the index is applied, the state is as recent as that
+ * moment. Messages from the leader prove nothing: they can be delayed, and this node can be
+ * catching up. Only this node's monotonic clock is read.
+ */
+export class DataAge {
+  /** Confirmed, not applied yet; oldest first. */
+  #pending: Confirmation[] = [];
+  /** The state contains every write acknowledged before this moment. */
+  #currentAsOfMs: number | null = null;
+
+  confirmed(confirmation: Confirmation): void {
+    const { askedAtMs } = confirmation;
+    const oldestMs = this.#pending[0]?.askedAtMs ?? askedAtMs;
+    const newestMs = this.#pending.at(-1)?.askedAtMs ?? Number.NEGATIVE_INFINITY;
+    if (askedAtMs - newestMs < (askedAtMs - oldestMs) * RESOLUTION) return;
+    this.#pending.push(confirmation);
+  }
+
+  applied(appliedIndex: LogIndex): void {
+    if (this.#pending.length === 0) return;
+    const later: Confirmation[] = [];
+    for (const confirmation of this.#pending) {
+      if (confirmation.index > appliedIndex) later.push(confirmation);
+      else this.#raise(confirmation.askedAtMs);
+    }
+    this.#pending = later;
+  }
+
+  /** null: nothing was confirmed and applied since this node started. */
+  ageMs(nowMs: number): number | null {
+    return this.#currentAsOfMs === null ? null : nowMs - this.#currentAsOfMs;
+  }
+
+  #raise(momentMs: number): void {
+    this.#currentAsOfMs = Math.max(momentMs, this.#currentAsOfMs ?? momentMs);
+  }
+}
 
 interface Waiter {
   readonly deadlineAtMs: number;

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { requestKind, toRequestId } from "./request-id.ts";
+import { requestKind, toRequestId } from "./pending-requests.ts";
 
-test("a request id tells its kind, up to a count of 48 bits", () => {
+test("a request id encodes its kind, up to a count of 48 bits", () => {
   for (const kind of ["proposal", "read", "admin"] as const) {
     for (const count of [0, 1, 2 ** 32, 2 ** 48 - 1]) {
       const id = toRequestId(kind, count);

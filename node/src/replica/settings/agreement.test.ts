@@ -10,9 +10,8 @@ import {
   toRevision,
 } from "../../kv/index.ts";
 import type { RaftStatus } from "../../raft/index.ts";
-import type { Announcement, PeerMessage } from "../ports.ts";
+import type { Announcement, PeerMessage, PendingChange } from "../ports.ts";
 import { SettingsAgreement } from "./agreement.ts";
-import type { PendingChange } from "./plan.ts";
 
 const INTERVAL_MS = 500;
 const [k1, k2] = ["k1", "k2"].map((id): SealingKey => ({ id, fingerprint: id }));
@@ -68,7 +67,7 @@ class World {
   }
 }
 
-test("a follower tells its leader again and again, and a new leader at once", async () => {
+test("a follower announces to its leader repeatedly, and to a new leader at once", async () => {
   const world = new World();
   world.leader = 2;
   await world.tick();
@@ -130,7 +129,7 @@ test("a member that went away has to announce again", async () => {
   assert.deepEqual(world.agreement.pending[0]?.awaited, ["n2"]);
 });
 
-test("the key of the cluster is used as soon as it is applied, and told once", () => {
+test("the key of the cluster is used as soon as it is applied, and reported once", () => {
   const world = new World();
   assert.deepEqual(world.used, ["k1"], "what was recovered");
   world.settings = { ...world.settings, sealingKey: k2 };

@@ -1,7 +1,7 @@
 /**
- * Keeps the cluster's settings at what all members can follow. Each node announces to its leader
- * what it supports, again and again, because a message may be lost. The leader forgets what a
- * member announced when their connection breaks: another program or key ring may come back.
+ * Keeps the cluster's settings at what all members support. Each node announces to its leader what
+ * it supports, repeatedly, because a message may be lost. The leader forgets an announcement when
+ * the connection breaks: the member may come back with another version or key ring.
  */
 import {
   type Command,
@@ -11,9 +11,15 @@ import {
   type SealingKey,
 } from "../../kv/index.ts";
 import type { NodeId, RaftStatus } from "../../raft/index.ts";
-import type { Announcement, PeerMessage, SealingKeys, StateSummary } from "../ports.ts";
-import { ReplicaError } from "../service.ts";
-import { type KeyNeed, needsOfKeys, type PendingChange, planSettings } from "./plan.ts";
+import type {
+  Announcement,
+  PeerMessage,
+  PendingChange,
+  SealingKeys,
+  StateSummary,
+} from "../ports.ts";
+import { type KeyNeed, ReplicaError } from "../service.ts";
+import { needsOfKeys, planSettings } from "./plan.ts";
 
 export interface AgreementPorts {
   readonly keys: SealingKeys;
@@ -34,7 +40,7 @@ export class SettingsAgreement {
   readonly #ports: AgreementPorts;
   readonly #announced = new Map<NodeId, Announcement>();
   #lastMs = Number.NEGATIVE_INFINITY;
-  /** The leader of the last turn, with its term. */
+  /** The leader of the last tick, with its term. */
   #leader = "";
   #isProposing = false;
   #pending: readonly PendingChange[] = NOTHING_PENDING;

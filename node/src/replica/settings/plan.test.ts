@@ -15,15 +15,15 @@ const start: ClusterSettings = { featureVersion: 1, sealingKey: k1 };
 
 /** Members n1, n2, …: what each announced, n1 leads; null: nothing yet. */
 function planOf(
-  told: readonly ([number, SealingKey | null] | null)[],
+  announcements: readonly ([number, SealingKey | null] | null)[],
   settings = start,
 ): SettingsPlan {
-  const announced = told.flatMap((one, at) => {
+  const announced = announcements.flatMap((one, at) => {
     if (one === null) return [];
     const announcement: Announcement = { featureVersion: one[0], activeKey: one[1], olderKeys: [] };
     return [[node(at + 1), announcement] as const];
   });
-  const members = told.map((_, at) => ({
+  const members = announcements.map((_, at) => ({
     id: node(at + 1),
     name: `n${at + 1}`,
     role: at === 2 ? ("learner" as const) : ("voter" as const),
@@ -87,7 +87,7 @@ test("the feature version never falls", () => {
   assert.equal(downgraded.next, null);
 });
 
-test("a key is used once every member names it as active, whoever learnt of it first", () => {
+test("a key is used once every member names it as active, in any order", () => {
   const pending = (...awaited: string[]): unknown => [{ change: "sealingKey", to: "k2", awaited }];
   assert.deepEqual(planOf([[1, k2], [1, k1], null]), { next: null, pending: pending("n2", "n3") });
   const leaderIsLast = planOf([

@@ -5,7 +5,8 @@
  */
 import { type ClusterSettings, isSameKey, type SealingKey } from "../../kv/index.ts";
 import type { Member, NodeId } from "../../raft/index.ts";
-import type { Announcement } from "../ports.ts";
+import type { Announcement, PendingChange } from "../ports.ts";
+import type { KeyNeed } from "../service.ts";
 
 export interface SettingsFacts {
   /** The leader's own announcement. */
@@ -16,26 +17,10 @@ export interface SettingsFacts {
   readonly settings: ClusterSettings;
 }
 
-/** A change that some member wants and others can't follow yet. */
-export interface PendingChange {
-  readonly change: "featureVersion" | "sealingKey";
-  /** The feature version, or the id of the key. */
-  readonly to: string;
-  /** Names of the members that can't follow, or that haven't announced whether they can. */
-  readonly awaited: readonly string[];
-}
-
 export interface SettingsPlan {
   /** null: the settings stay as they are. */
   readonly next: ClusterSettings | null;
   readonly pending: readonly PendingChange[];
-}
-
-/** An encryption key, and who needs it. */
-export interface KeyNeed {
-  readonly id: string;
-  /** Names of the members that may need it, and of those that haven't announced anything. */
-  readonly neededBy: readonly string[];
 }
 
 /** @param ids of the leader's key ring; other members may need further keys */

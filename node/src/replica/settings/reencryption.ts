@@ -6,7 +6,7 @@
 import type { Command } from "../../kv/index.ts";
 import type { ReplicaOptions } from "../options.ts";
 import type { ReplicaSetup, StateSummary } from "../ports.ts";
-import type { ReplicaStatus } from "../service.ts";
+import type { ReplicaStatus, UnreadableValue } from "../service.ts";
 
 /** One command has at most so many keys, and values of so many bytes, or a single larger one. */
 export const KEYS_MAX = 512;
@@ -57,13 +57,6 @@ export function nextStep(limits: Limits, facts: ReencryptionFacts): Reencryption
   if (facts.removedRevision >= revision) return facts.isReady ? { type: "retire" } : WAIT;
   const compacts = isLeader && limits.historyKeptRevisions > 0 && state.compactRevision < revision;
   return compacts ? { type: "propose", command: { type: "compact", revision } } : WAIT;
-}
-
-/** A value that keeps a rotation from going on. */
-export interface UnreadableValue {
-  readonly key: Uint8Array;
-  /** Why it can't be decrypted. */
-  readonly reason: string;
 }
 
 export interface ReencryptionCore {
@@ -131,7 +124,7 @@ export class KeyRetirement {
     };
     this.#isBusy = true;
     // A step that fails is done again: the plan starts from the state. Errors with a code are
-    // expected, and reported by whoever throws them.
+    // expected, and reported by the code that throws them.
     work().then(
       () => ended(0),
       (error: Error) => ("code" in error ? ended(RETRY_MS) : runtime.fatal(error)),

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { at, node } from "../../../testing/replica/replica.ts";
 import type { Progress, RaftStatus } from "../../raft/index.ts";
-import { CatchingUp, SILENCE_MS_MAX } from "./catching-up.ts";
+import { CatchingUp, SILENCE_MS_MAX } from "./log-trimming.ts";
 
 const GAP_MAX = 10;
 
@@ -39,7 +39,7 @@ test("a silent follower may have restarted, but not for ever", () => {
   assert.deepEqual([...catchingUp.followers(statusWith(95, false), lastMs + 1)], []);
 });
 
-test("nobody catches up with a node that doesn't lead, or after a removal", () => {
+test("no follower counts as catching up on a non-leader, or after its removal", () => {
   const catchingUp = begin();
   assert.deepEqual([...catchingUp.followers({ ...statusWith(0), progress: [] }, 1)], []);
   assert.deepEqual([...catchingUp.followers(statusWith(0), 2)], []);

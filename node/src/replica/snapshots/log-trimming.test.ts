@@ -64,7 +64,7 @@ test("the log after a snapshot stays until its follower has caught up, however l
   assert.equal(target(3000, { isCatchingUp: true, progress: [follower(120, false)] }), 120);
 });
 
-test("a log with too many bytes is trimmed whoever needs it, but only what is applied", () => {
+test("an oversized log is trimmed even if a follower needs it, but only what is applied", () => {
   assert.equal(target(9, { excess: 5 }), 5);
   assert.equal(target(9, { excess: 5, progress: [follower(0)], snapshot: 1 }), 5);
   assert.equal(target(9, { excess: 5, progress: [follower(1)], isCatchingUp: true }), 5);

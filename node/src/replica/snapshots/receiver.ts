@@ -1,15 +1,37 @@
 /**
  * Receives one snapshot at a time beside the live state. While storage switches to it the loop
- * stands still (`installing`), so that no append of the core can fall between the old log and the
+ * pauses (`installing`), so that no append of the core can fall between the old log and the
  * new one; a snapshot that the log has overtaken meanwhile is dropped.
  */
-import type { LogIndex, SnapshotMetadata } from "../../raft/index.ts";
+import {
+  type LogIndex,
+  type NodeId,
+  type SnapshotMetadata,
+  whyImpossible,
+} from "../../raft/index.ts";
+import type { CoreLoop } from "../core-loop.ts";
 import type { IncomingSnapshot, SnapshotSink, StateSummary, Storage } from "../ports.ts";
+
+/** Passes an offered snapshot to the core like any message from a leader, and lets it decide. */
+export function isSnapshotWanted(
+  loop: CoreLoop,
+  self: NodeId,
+  { from, term, metadata }: IncomingSnapshot,
+): boolean {
+  // No leader has one of a later term, and a log after it could never be opened again.
+  if (metadata.term > term) return false;
+  const message = { type: "installSnapshot", from, to: self, term, snapshot: metadata } as const;
+  if (whyImpossible(loop.status, message) !== null) return false;
+  loop.input({ type: "message", message, mayLie: true });
+  loop.step();
+  const { leader, commitIndex, term: current } = loop.status;
+  return leader === from && current === term && metadata.index > commitIndex;
+}
 
 export interface SnapshotReceiverPorts {
   readonly storage: Pick<Storage, "beginInstall">;
   commitIndex(): LogIndex;
-  /** Storage stands on the snapshot now. */
+  /** Storage has switched to the snapshot. */
   installed(metadata: SnapshotMetadata, summary: StateSummary): void;
   /** The loop may run again, and entries may be applied. */
   resumed(): void;
@@ -31,7 +53,7 @@ export class SnapshotReceiver {
     this.#ports = ports;
   }
 
-  /** The loop must stand still, and nothing may be applied. */
+  /** The loop must pause, and nothing may be applied. */
   get installing(): boolean {
     return this.#installing;
   }

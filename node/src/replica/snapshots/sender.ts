@@ -61,7 +61,7 @@ export class SnapshotSender {
     }
   }
 
-  /** A snapshot says who leads its term, so it must not leave once this node leads that no more. */
+  /** A snapshot asserts its sender's leadership, so it isn't sent after the node has lost that. */
   #stream(to: NodeId, term: Term, source: SnapshotSource): void {
     const { index } = source.metadata;
     this.#streams.set(to, index);

@@ -111,7 +111,7 @@ test("a snapshot that the log has overtaken is dropped before it is installed", 
   assert.deepEqual(reception.events, ["abort", "reject 10"]);
 });
 
-test("a newer snapshot takes the place of one under way, but not of one being installed", () => {
+test("a newer snapshot replaces one in transfer, but not one being installed", () => {
   const reception = new Reception();
   reception.offer(10);
   reception.offer(20);

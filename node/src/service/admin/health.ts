@@ -32,7 +32,7 @@ function findLiveness(node: NodeService): Finding {
 function findStartup(node: NodeService): Finding {
   const phase = node.phase();
   // A node that waits for its keys has nothing to recover, and a restart wouldn't help.
-  const ok = phase !== "starting" || node.dataFault() !== null;
+  const ok = phase !== "starting" || node.dataError() !== null;
   const checks = [check("recovered", ok, `phase ${phase}`)];
   return { ok, body: { ok, node: node.name }, checks };
 }
@@ -42,7 +42,7 @@ function findReadiness(node: NodeService): Finding {
   const status = node.replica()?.status() ?? null;
   const leader =
     status?.raft.configuration.members.find(({ id }) => id === status.raft.leader) ?? null;
-  const notReady = status?.notReadyReason ?? node.dataFault() ?? "this node has no replica yet";
+  const notReady = status?.notReadyReason ?? node.dataError() ?? "this node has no replica yet";
   const ready = phase === "serving" && status?.ready === true;
   const hasIdentity = node.identity() !== null;
   const checks = [

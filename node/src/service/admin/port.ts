@@ -31,17 +31,17 @@ export function requireServing<R>(node: AdminPort, replica: R | null): R {
     case "starting":
       throw new ApiError(
         "STARTING",
-        node.dataFault() ?? "this node is recovering what is on its disk",
+        node.dataError() ?? "this node is recovering what is on its disk",
       );
     case "removed":
       throw new ApiError("REMOVED", "this node was removed from its cluster");
     case "corrupt":
       throw new ApiError(
         "CORRUPT",
-        node.dataFault() ?? "this replica is corrupt and serves nothing",
+        node.dataError() ?? "this replica is corrupt and serves nothing",
       );
     case "incompatible":
-      throw new ApiError("NEWER_VERSION", node.dataFault() ?? "");
+      throw new ApiError("NEWER_VERSION", node.dataError() ?? "");
     case "serving":
     case "draining":
       if (replica === null) throw new ApiError("STARTING", "this node is not serving yet");

@@ -5,7 +5,7 @@
 import { randomBytes } from "node:crypto";
 import type { LimitsConfig } from "../../config/index.ts";
 import { type Command, type CommandResult, type Lease, NO_LEASE } from "../../kv/index.ts";
-import type { LeaseAsk, LeaseRow } from "../../replica/index.ts";
+import type { LeaseQuery, LeaseRow } from "../../replica/index.ts";
 import { ApiError } from "../api-error.ts";
 import { adminNeeds, type Caller, type Gate } from "../gate.ts";
 import type { OnceWriter } from "../kv/idempotency.ts";
@@ -242,7 +242,7 @@ export class Leases {
     return lease;
   }
 
-  async #ask(replica: ReplicaPort, ask: LeaseAsk, { deadlineMs }: Caller): Promise<number> {
+  async #ask(replica: ReplicaPort, ask: LeaseQuery, { deadlineMs }: Caller): Promise<number> {
     const remainingMs = await replica.timeToLive(ask, deadlineMs);
     if (remainingMs === 0) throw rejectionOf("LEASE_NOT_FOUND", 0);
     return remainingMs;

@@ -9,7 +9,7 @@ import type {
   EventsResult,
   GetResult,
   HistoryWindow,
-  LeaseAsk,
+  LeaseQuery,
   LeaseRow,
   ReplicaService,
   ScanRequest,
@@ -95,7 +95,7 @@ export class LocalReplica implements ReplicaPort {
     return this.driver.reader.leasedKeys(id);
   }
 
-  timeToLive(request: LeaseAsk, deadlineMs: number): Promise<number> {
+  timeToLive(request: LeaseQuery, deadlineMs: number): Promise<number> {
     return this.driver.lease(request, deadlineMs);
   }
 

@@ -22,7 +22,7 @@ import type {
   EventsResult,
   GetResult,
   HistoryWindow,
-  LeaseAsk,
+  LeaseQuery,
   LeaseRow,
   ScanRequest,
   ScanResult,
@@ -155,7 +155,7 @@ export interface ReplicaPort {
    * @returns a lower bound in ms, counted from the call; 0 if the lease doesn't exist
    * @throws ReplicaError OVERLOADED, DEADLINE_EXCEEDED, SHUTTING_DOWN, CORRUPT, REMOVED
    */
-  timeToLive(request: LeaseAsk, deadlineMs: number): Promise<number>;
+  timeToLive(request: LeaseQuery, deadlineMs: number): Promise<number>;
 
   /** Reads the record that a `repeated` result refers to; undefined if it has expired. */
   idempotencyRecord(number: number): Promise<IdempotencyRecord | undefined>;

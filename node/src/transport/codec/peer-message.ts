@@ -19,7 +19,7 @@ import type {
   Announcement,
   ForwardedProposal,
   ForwardRejection,
-  LeaseAsk,
+  LeaseQuery,
   PeerMessage,
 } from "../../replica/index.ts";
 import { codeTable } from "./code-table.ts";
@@ -238,9 +238,9 @@ function readProposals(reader: ByteReader): ForwardedProposal[] {
   return proposals;
 }
 
-function readAsks(reader: ByteReader): LeaseAsk[] {
+function readAsks(reader: ByteReader): LeaseQuery[] {
   const count = reader.u32();
-  const asks: LeaseAsk[] = [];
+  const asks: LeaseQuery[] = [];
   for (let at = 0; at < count; at += 1) {
     asks.push({ lease: reader.big64(), renews: readBoolean(reader) });
   }

@@ -1,19 +1,19 @@
 /**
- * What this node may still do: serve, or reject because it stops, was removed or has diverged; and
- * whether it is ready, in words.
+ * Whether this member may serve requests and is ready. It rejects requests once it's shutting down,
+ * was removed or has diverged.
  */
 import type { NodeId, RaftStatus } from "../raft/index.ts";
 import type { Health } from "./checks/health.ts";
 import type { Divergence } from "./ports.ts";
 import { ReplicaError } from "./service.ts";
 
-export interface StandingFacts {
+export interface ReadinessFacts {
   readonly nowMs: number;
   readonly raft: RaftStatus;
   readonly appliedIndex: number;
 }
 
-export class Standing {
+export class MemberState {
   readonly #self: NodeId;
   readonly #health: Health;
   #removed = false;
@@ -47,8 +47,9 @@ export class Standing {
   }
 
   /**
-   * Looks for this node in the committed configuration; true when it has just gone from it. A node
-   * id is the index of the entry that admitted it, so any configuration from there on knows it.
+   * Checks the committed configuration for this node. Returns true if it has just been removed. A
+   * node id is the index of the entry that admitted it, so any configuration from there on knows
+   * it.
    */
   noteConfiguration({ configuration, configurationIndex, commitIndex }: RaftStatus): boolean {
     if (this.#removed || configurationIndex < this.#self || commitIndex < configurationIndex) {
@@ -73,7 +74,7 @@ export class Standing {
   }
 
   /** Empty when the node is ready. */
-  notReadyReason(facts: StandingFacts): string {
+  notReadyReason(facts: ReadinessFacts): string {
     if (facts.nowMs < this.#drainsUntilMs) return "this node is draining";
     return this.rejection()?.message ?? this.#health.notReadyReason(facts);
   }
