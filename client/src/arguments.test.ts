@@ -6,7 +6,7 @@ import { Slot, usableArguments, vary } from "../testing/slots.ts";
 import { KVStoreClient } from "./client.ts";
 import { ClusterAdmin } from "./cluster-admin.ts";
 import { KVClientError } from "./errors.ts";
-import { Leases } from "./leases.ts";
+import { Leases } from "./lease.ts";
 
 /** "a🎉b" cut in the middle of the emoji. */
 const halfCharacter = "a🎉b".slice(0, 2);

@@ -6,7 +6,7 @@ import { concernsNode, errorInfo, isErrorCode, type Problem } from "@kvcluster/p
 import { KVClientError, UnknownOutcomeError } from "./errors.ts";
 import { decodeProblem } from "./http/decode-response.ts";
 import { type ExchangeOutcome, type HttpResponse, QueuedTooLongError } from "./http/exchange.ts";
-import { ResponseTooLargeError } from "./http/response-too-large.ts";
+import { ResponseTooLargeError } from "./errors.ts";
 import type { AttemptOutcome } from "./picking/picker.ts";
 import type { AttemptFailure, RequestKind, RetryVerdict } from "./picking/retry-policy.ts";
 

@@ -1,8 +1,4 @@
-/**
- * The client of a KVCluster: one node, many, or a balancer. Owns connections and endpoint health;
- * repeats only what is safe. What it throws is a KVClientError, and an UnknownOutcomeError when a
- * write may or may not have taken effect.
- */
+/** The client library's main class. docs/reference/client.md is generated from its docstrings. */
 import type {
   BatchResponse,
   ClusterMember,
@@ -58,7 +54,7 @@ import {
 import type { HttpResponse } from "./http/exchange.ts";
 import { LeaderTracker } from "./leader-tracker.ts";
 import { grantLease, Lease, type LeaseOptions } from "./lease.ts";
-import { Leases } from "./leases.ts";
+import { Leases } from "./lease.ts";
 import {
   type CallOptions,
   type ClientLimits,
@@ -99,10 +95,19 @@ import { type RevisionChanges, type WatchOptions, watchChanges } from "./watch.t
 
 const WATCHES_PER_ENDPOINT_MAX = 10_000;
 
+/**
+ * A client for one node, several nodes or a load balancer. Share one client within a process: it
+ * keeps connections open, tracks the health of endpoints and retries what is safe to retry.
+ *
+ * Every request can fail with a `KVClientError`. Besides the codes that a method lists, these are
+ * always possible: INVALID_ARGUMENT, CREDENTIALS, UNAUTHENTICATED, FORBIDDEN, UNREACHABLE,
+ * NO_LEADER, OVERLOADED, DEADLINE_EXCEEDED, ABORTED and CLOSED. A write that fails has changed
+ * nothing, unless the error is an `UnknownOutcomeError`.
+ */
 export class KVStoreClient implements AsyncDisposable {
-  /** Bootstrap, membership, leadership. */
+  /** Bootstrap, membership, leadership and access rules. */
   readonly admin: ClusterAdmin;
-  /** Leases by ID. To have one renewed, use `lease`. */
+  /** Leases by ID, without automatic renewal. */
   readonly leases: Leases;
   readonly #agent: Agent;
   #watchAgent: Agent | null = null;
@@ -113,7 +118,18 @@ export class KVStoreClient implements AsyncDisposable {
   readonly #limits: ClientLimits;
   readonly #createAgent: (settings: ConnectionSettings) => Agent;
 
-  /** @throws KVClientError INVALID_ARGUMENT, CREDENTIALS */
+  /**
+   * Creates a client. It connects on the first request.
+   *
+   * @throws INVALID_ARGUMENT if an endpoint, a limit or `tls.ca` is malformed.
+   * @throws CREDENTIALS if `auth.token` isn't a valid header value.
+   * @example
+   * await using store = new KVStoreClient({
+   *   endpoints: ["http://10.0.0.1:5001", "http://10.0.0.2:5001"],
+   *   auth: { tokenFile: "/var/run/secrets/tokens/kvcluster" },
+   * });
+   * await store.set("app/color", "blue");
+   */
   constructor(options: KVStoreClientOptions) {
     const limits = resolveLimits(options.limits ?? {});
     const urls = parseEndpoints(options.endpoints, options.tls);
@@ -135,7 +151,16 @@ export class KVStoreClient implements AsyncDisposable {
     this.leases = new Leases(this.#requester);
   }
 
-  /** The key, or null when it does not exist. Linearizable unless told otherwise. */
+  /**
+   * Reads one key. The read is linearizable unless `options.consistency` is "stale".
+   *
+   * @param key At most 4,096 bytes by default.
+   * @returns The value with its revisions, or null if the key doesn't exist.
+   * @throws REVISION_COMPACTED or REVISION_IN_FUTURE if `options.revision` isn't available.
+   * @throws STALENESS_EXCEEDED if the node's data may be older than `options.maxStalenessMs`.
+   * @example
+   * console.log((await client.get("app/color"))?.text());
+   */
   async get(key: Bytes, options: GetOptions = {}): Promise<Entry | null> {
     const callOptions = callOptionsOf(options, readChecks);
     const path = `${keyPath(key)}${readQuery(options)}`;
@@ -143,7 +168,16 @@ export class KVStoreClient implements AsyncDisposable {
     return decodeEntry(toKey(key), await this.#requester.send(call, callOptions));
   }
 
-  /** Writes a value, whatever was there, unless a condition is given. @throws CONDITION_FAILED */
+  /**
+   * Writes one key. The write takes effect at most once, however often the client retries it.
+   *
+   * @param value At most 1.5 MiB by default.
+   * @returns The revision of the write, and whether it created the key.
+   * @throws CONDITION_FAILED if `ifRevision`, `ifAbsent` or `ifExists` doesn't hold.
+   * @throws KEY_TOO_LARGE, VALUE_TOO_LARGE, QUOTA_EXCEEDED, LEASE_NOT_FOUND or LEASE_FULL.
+   * @example
+   * await client.set("sessions/anna", "active", { ifAbsent: true, ttlMs: 60_000 });
+   */
   async set(key: Bytes, value: Bytes, options: SetOptions = {}): Promise<PutResponse> {
     const callOptions = callOptionsOf(options, setChecks);
     const response = await this.#requester.send(
@@ -162,14 +196,27 @@ export class KVStoreClient implements AsyncDisposable {
     return decodePut(response);
   }
 
-  /** The same as `set`. */
+  /**
+   * An alias of `set`, under etcd's name.
+   *
+   * @example
+   * await client.put("app/color", "blue");
+   */
   put(key: Bytes, value: Bytes, options: SetOptions = {}): Promise<PutResponse> {
     return this.set(key, value, options);
   }
 
   /**
-   * Writes only if the key's modRevision is `expected`; null: only if the key does not exist.
-   * @throws UnknownOutcomeError when it may or may not have been written
+   * Writes one key if it hasn't changed. A conflict is a result, not an error.
+   *
+   * @param expected The key's `modRevision`, or null if the key must not exist.
+   * @throws The errors of `set`, except CONDITION_FAILED.
+   * @example
+   * const entry = await client.get("app/color");
+   * const result = await client.compareAndSet("app/color", entry?.modRevision ?? null, {
+   *   value: "green",
+   * });
+   * if (result.type === "conflict") console.log("another client was faster");
    */
   async compareAndSet(
     key: Bytes,
@@ -187,7 +234,14 @@ export class KVStoreClient implements AsyncDisposable {
     }
   }
 
-  /** `deleted` is 0 when there was nothing. @throws CONDITION_FAILED */
+  /**
+   * Deletes one key.
+   *
+   * @returns The revision, and `deleted`: 1, or 0 if the key didn't exist.
+   * @throws CONDITION_FAILED if `ifRevision` or `ifExists` doesn't hold.
+   * @example
+   * await client.delete("app/color");
+   */
   async delete(key: Bytes, options: DeleteOptions = {}): Promise<DeleteResponse> {
     const callOptions = callOptionsOf(options, deleteChecks);
     const response = await this.#requester.send(
@@ -203,12 +257,26 @@ export class KVStoreClient implements AsyncDisposable {
     return decodeDelete(response);
   }
 
-  /** Every key of a range, in order, at one revision, fetched page by page as it is iterated. */
+  /**
+   * Iterates over the keys of a range in byte order, all at one revision. Fetches pages as they're
+   * needed; `timeoutMs` applies to each page.
+   *
+   * @throws REVISION_COMPACTED if the revision is compacted before the last page is read.
+   * @example
+   * for await (const entry of client.list({ prefix: "app/" })) console.log(entry.keyText());
+   */
   async *list(options: ListOptions = {}): AsyncGenerator<Entry, void, void> {
     for await (const page of this.pages(options)) yield* page.entries;
   }
 
-  /** The pages of a list, all at one revision. */
+  /**
+   * Like `list`, but yields whole pages, which have the revision and the common prefixes.
+   *
+   * @example
+   * for await (const page of client.pages({ prefix: "app/", delimiter: "/" })) {
+   *   console.log(page.revision, page.entries.length, page.prefixes.length);
+   * }
+   */
   async *pages(options: ListOptions = {}): AsyncGenerator<EntryPage, void, void> {
     const callOptions = callOptionsOf(options, listChecks);
     let next: string | null = null;
@@ -223,20 +291,46 @@ export class KVStoreClient implements AsyncDisposable {
     } while (next !== null && remaining > 0);
   }
 
-  /** Deletes a prefix or a range in one revision. @throws RANGE_TOO_LARGE, and then does nothing */
+  /**
+   * Deletes the keys of a range atomically.
+   *
+   * @returns The revision, and the number of deleted keys.
+   * @throws RANGE_TOO_LARGE if it has more than 10,000 keys (by default). Nothing is deleted.
+   * @example
+   * await client.deleteRange({ prefix: "sessions/" });
+   */
   async deleteRange(range: RangeToDelete, options: CallOptions = {}): Promise<DeleteResponse> {
     const call = { kind: "idempotentWrite", method: "DELETE", path: deletePath(range) } as const;
     return decodeDelete(await this.#requester.send(call, options));
   }
 
-  /** Puts and deletes in one revision, all or nothing; each key at most once. */
+  /**
+   * Applies puts and deletes atomically, in one revision.
+   *
+   * @param items At most 128 by default, each with a different key.
+   * @throws BATCH_TOO_LARGE, BODY_TOO_LARGE, DUPLICATE_KEY or QUOTA_EXCEEDED.
+   * @example
+   * await client.batch([
+   *   { type: "put", key: "done/1", value: "ok" },
+   *   { type: "delete", key: "todo/1" },
+   * ]);
+   */
   async batch(items: readonly BatchItem[], options: CallOptions = {}): Promise<BatchResponse> {
     return decodeBatch(await this.#post("/v1/batch", batchBody(items), options));
   }
 
   /**
-   * Compares, then carries out `do` or `else`, all or nothing and at one revision.
-   * @throws UnknownOutcomeError when it may or may not have taken effect
+   * Runs `do` if all conditions hold, and `else` otherwise, atomically and at one revision, as
+   * etcd's Txn does. The token needs permission for both branches.
+   *
+   * @throws BATCH_TOO_LARGE, DUPLICATE_KEY, RANGE_TOO_LARGE or QUOTA_EXCEEDED.
+   * @example
+   * const { succeeded } = await client.txn({
+   *   if: [{ key: "owner", exists: false }],
+   *   do: [{ type: "put", key: "owner", value: "anna" }],
+   *   else: [{ type: "get", key: "owner" }],
+   * });
+   * console.log(succeeded);
    */
   async txn(transaction: Transaction, options: CallOptions = {}): Promise<TransactionResult> {
     const body = jsonBody(toRequest(transaction));
@@ -244,9 +338,15 @@ export class KVStoreClient implements AsyncDisposable {
   }
 
   /**
-   * All changes of a key or a range, one revision after the other, each exactly once. Goes on at
-   * another node when one fails, until the loop is left or the signal fires.
-   * @throws KVClientError REVISION_COMPACTED when it has missed what the store has forgotten
+   * Yields the changes of a key or a range in revision order, each exactly once. Resumes on another
+   * node after a failure. Ends when the loop is left or `options.signal` is aborted.
+   *
+   * @throws REVISION_COMPACTED if changes were compacted before they were delivered, or if the
+   *   cluster was recreated. List the range again, or use `cache`, which does that.
+   * @example
+   * for await (const { revision, changes } of client.watch({ prefix: "app/" })) {
+   *   console.log(revision, changes.length);
+   * }
    */
   watch(options: WatchOptions = {}): AsyncGenerator<RevisionChanges, void, void> {
     // Watches hold their connections, and must not keep requests waiting for one.
@@ -260,16 +360,29 @@ export class KVStoreClient implements AsyncDisposable {
   }
 
   /**
-   * A lease that is renewed until it's revoked, or this process ends. Keys that are written with it
-   * (`set(key, value, { lease: lease.id })`) are deleted when it ends.
+   * Grants a lease, and renews it four times per TTL until it's revoked. Keys that are attached to
+   * the lease are deleted when it ends.
+   *
+   * @throws TOO_MANY_LEASES if the cluster has 100,000 leases (by default).
+   * @example
+   * await using lease = await client.lease({ ttlMs: 10_000 });
+   * await client.set("workers/anna", "busy", { lease: lease.id });
    */
   async lease(options: LeaseOptions): Promise<Lease> {
     return new Lease(this.#requester, await grantLease(this.#requester, options));
   }
 
   /**
-   * Waits until the lock `name` is free and takes it. If this process fails, the next one gets the
-   * lock after `ttlMs`.
+   * Acquires a lock. Waiters get it in the order of their arrival, and share the queue with etcd's
+   * `concurrency.Mutex`. Only `options.signal` limits the wait. If the holder fails, the lock is
+   * released after `options.ttlMs`.
+   *
+   * @param name The lock uses all keys under `name/`.
+   * @throws LEASE_LOST if the waiter's lease expires or its key is deleted.
+   * @throws The reason of `options.signal` if it's aborted during the wait.
+   * @example
+   * await using lock = await client.lock("backup", { ttlMs: 10_000 });
+   * console.log("fencing token", lock.token);
    */
   async lock(name: string, options: LockOptions): Promise<Lock> {
     callOptionsOf(options, lockChecks);
@@ -277,8 +390,16 @@ export class KVStoreClient implements AsyncDisposable {
   }
 
   /**
-   * Runs `task` while it holds the lock, and then releases it. The task should end when the lock's
-   * signal fires. @throws what the task throws; the signal's reason when the lock was lost
+   * Acquires a lock, runs `task` and releases the lock. The task should stop when the lock's signal
+   * is aborted.
+   *
+   * @returns The result of the task.
+   * @throws LEASE_LOST if the lock was lost before the task ended.
+   * @throws The errors of `lock` and of the task.
+   * @example
+   * await client.withLock("backup", { ttlMs: 10_000 }, async ({ signal }) => {
+   *   await client.set("backup-state", "running", { signal });
+   * });
    */
   async withLock<T>(
     name: string,
@@ -292,69 +413,141 @@ export class KVStoreClient implements AsyncDisposable {
     return result;
   }
 
-  /** Waits until this process leads the election `name`, and leads until it releases the lock. */
+  /**
+   * Campaigns in an election, and resolves once this process is the leader. It leads until it
+   * releases or loses the returned lock. Compatible with etcd's `concurrency.Election`.
+   *
+   * @throws The errors of `lock`.
+   * @example
+   * await using leader = await client.elect("scheduler", { ttlMs: 10_000, value: "10.0.0.7" });
+   * leader.signal.addEventListener("abort", () => console.log("lost the leadership"));
+   */
   async elect(name: string, options: ElectionOptions): Promise<Lock> {
     callOptionsOf(options, electionChecks);
     return await takeLock(this, name, options);
   }
 
   /**
-   * The leader of an election, with its `value` and its token as `createRevision`, and then each
-   * new one. null: nobody leads.
+   * Yields the current leader of an election and then each new one, or null while there is none.
+   * The entry has the leader's `value`, and its fencing token as `createRevision`.
+   *
+   * @example
+   * for await (const leader of client.leaders("scheduler")) console.log(leader?.text());
    */
   leaders(name: string, options: CallOptions = {}): AsyncGenerator<Entry | null, void, void> {
     return followLeader(this, name, options);
   }
 
-  /** Waits until `count` processes wait at the barrier `name`. All that wait then go on. */
+  /**
+   * Waits until `options.count` processes are waiting at the barrier, and then releases all of
+   * them. The barrier can be used again.
+   *
+   * @throws The errors of `lock`.
+   * @example
+   * await client.barrier("migrated", { count: 3, ttlMs: 10_000 });
+   */
   async barrier(name: string, options: BarrierOptions): Promise<void> {
     await waitAtBarrier(this, name, options);
   }
 
-  /** Adds to a number, which is 0 if the key doesn't exist. @returns the sum */
+  /**
+   * Atomically adds to a counter: a key whose value is a decimal integer. A missing key counts as
+   * 0.
+   *
+   * @returns The new value.
+   * @throws INVALID_ARGUMENT if the old or the new value isn't a safe integer.
+   * @example
+   * console.log(await client.increment("visits"));
+   */
   async increment(key: Bytes, options: IncrementOptions = {}): Promise<number> {
     const callOptions = callOptionsOf(options, incrementChecks);
     const { timeoutMs } = this.#limits;
     return await incrementKey(this, key, { by: options.by ?? 1, timeoutMs, ...callOptions });
   }
 
-  /** A copy of a prefix or a range in memory that is kept up to date (an informer). */
+  /**
+   * Loads a range into memory and keeps it up to date, like an informer of Kubernetes. Resolves
+   * after the first list. The size of the range isn't limited.
+   *
+   * @example
+   * await using routes = await client.cache({ prefix: "routes/" });
+   * console.log(routes.get("routes/api")?.text());
+   */
   async cache(options: CacheOptions = {}): Promise<RangeCache> {
     return await openCache(this, options);
   }
 
-  /** Forgets history before a revision. */
+  /**
+   * Discards the history before `revision`. Needs the `admin` verb.
+   *
+   * @throws REVISION_IN_FUTURE if the store hasn't reached the revision.
+   * @example
+   * await client.compact(1000);
+   */
   async compact(revision: number, options: CallOptions = {}): Promise<CompactResponse> {
     check("the revision", revision, revisionRule);
     return decodeCompact(await this.#post("/v1/compact", jsonBody({ revision }), options));
   }
 
-  /** The cluster as the node that answers sees it. */
+  /**
+   * Returns the leader, the members and their replication progress. Prefers the leader's view.
+   *
+   * @example
+   * console.log(await client.cluster());
+   */
   async cluster(options: CallOptions = {}): Promise<ClusterStatus> {
     return decodeCluster(await this.#read("/v1/cluster", options));
   }
 
+  /**
+   * Returns the voters and learners.
+   *
+   * @example
+   * for (const member of await client.members()) console.log(member.name);
+   */
   async members(options: CallOptions = {}): Promise<readonly ClusterMember[]> {
     return decodeMembers(await this.#read("/v1/cluster/members", options)).members;
   }
 
-  /** The node that responds, with its effective configuration. */
+  /**
+   * Returns the status and the effective settings of the node that responds.
+   *
+   * @example
+   * console.log(await client.status());
+   */
   async status(options: CallOptions = {}): Promise<NodeStatus> {
     return decodeStatus(await this.#read("/v1/status", options));
   }
 
-  /** The state hash of the node that responds. */
+  /**
+   * Returns the state hash of the node that responds. Nodes at the same index have the same hash.
+   *
+   * @example
+   * console.log(await client.hash());
+   */
   async hash(options: CallOptions = {}): Promise<StateHash> {
     return decodeHash(await this.#read("/v1/maintenance/hash", options));
   }
 
-  /** What the responding node says of itself, also when it is not ready. */
+  /**
+   * Returns whether the node that responds is ready, and the reasons if it isn't.
+   *
+   * @example
+   * console.log((await client.readiness()).ready);
+   */
   async readiness(options: CallOptions = {}): Promise<Readiness> {
     const call = { kind: "read", method: "GET", path: "/readyz", accept: [503] } as const;
     return decodeReadinessResponse(await this.#requester.send(call, options));
   }
 
-  /** A consistent copy of the whole store. The caller reads it to its end or destroys it. */
+  /**
+   * Streams a consistent backup of the whole store. Read the stream to its end or destroy it.
+   * `timeoutMs` limits only the time until the stream starts. Needs the `admin` verb.
+   *
+   * @example
+   * const { body } = await client.snapshot();
+   * await writeFile("store.kvsnap", body);
+   */
   async snapshot(options: SnapshotOptions = {}): Promise<SnapshotStream> {
     const callOptions = callOptionsOf(options, { consistency: consistencyRule });
     const token = await this.#tokens.token();
@@ -363,17 +556,33 @@ export class KVStoreClient implements AsyncDisposable {
     return await openSnapshot(this.#agent, request);
   }
 
-  /** Endpoints with their stats, for status displays. */
+  /**
+   * Returns the health, latency and load that this client has observed for each endpoint.
+   *
+   * @example
+   * console.table(client.endpoints());
+   */
   endpoints(): readonly EndpointView[] {
     return this.#picker.view();
   }
 
-  /** Fails what is under way, and every later call; `close` is still needed. */
+  /**
+   * Fails pending and future calls with CLOSED. The connections stay open until `close`.
+   *
+   * @example
+   * process.once("SIGTERM", () => client.abort());
+   */
   abort(): void {
     this.#requester.close();
   }
 
-  /** Fails what is under way and closes every connection. */
+  /**
+   * Fails pending calls with CLOSED and closes all connections. Leases and locks aren't revoked:
+   * they expire. `await using` calls this method.
+   *
+   * @example
+   * await client.close();
+   */
   async close(): Promise<void> {
     this.#requester.close();
     await this.#leader.idle();

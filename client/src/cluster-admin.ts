@@ -1,8 +1,4 @@
-/**
- * Bootstrap, membership, leadership, and who may do what. What changes something is repeated only
- * when it certainly had no effect. Bootstrap and join concern one node, so use a client of that one
- * endpoint.
- */
+/** Cluster administration: bootstrap, membership, leadership and access rules. */
 import type {
   AccessResponse,
   AccessRules,
@@ -40,7 +36,7 @@ import type { CallOptions } from "./options.ts";
 import type { Requester } from "./requester.ts";
 import { jsonBody, jsonHeaders } from "./requests.ts";
 
-/** A member's id, or its name. */
+/** A member's ID or name. */
 export type MemberRef = number | string;
 
 function memberRule(member: unknown): string | null {
@@ -54,10 +50,11 @@ function memberPath(member: MemberRef): string {
   return `/v1/cluster/members/${member}`;
 }
 
-/** Which rules are wanted. */
+/** Selects access rules. Without a field, all rules are selected. */
 export interface AccessQuestion {
-  /** Only those that allow this. `read` and `write` need a key. */
+  /** Only rules that allow this verb. `read` and `write` need a `key`. */
   readonly verb?: Verb;
+  /** The key to which the verb applies. */
   readonly key?: Bytes;
   /** Only those that match a token with these claims, such as `{ iss, sub }`. */
   readonly as?: Claims;
@@ -78,6 +75,11 @@ const questionChecks: Checks<AccessQuestion> = {
       : "claims: names with texts or lists of texts",
 };
 
+/**
+ * `client.admin`. All methods but `access` need the `admin` verb. Changes have no idempotency key,
+ * so they're retried only if they certainly had no effect. `bootstrap`, `join` and `drain` act on
+ * the node that responds: call them on a client with that one endpoint.
+ */
 export class ClusterAdmin {
   readonly #requester: Requester;
 
@@ -85,38 +87,86 @@ export class ClusterAdmin {
     this.#requester = requester;
   }
 
-  /** Makes a cluster of one of a blank node. @throws ALREADY_BOOTSTRAPPED */
+  /**
+   * Makes a blank node the only member of a new cluster.
+   *
+   * @returns The node's identity, with the new cluster ID.
+   * @throws ALREADY_BOOTSTRAPPED if the node isn't blank.
+   * @example
+   * await client.admin.bootstrap();
+   */
   async bootstrap(options: CallOptions = {}): Promise<NodeIdentity> {
     return decodeIdentity(await this.#post("/v1/cluster/bootstrap", null, options));
   }
 
-  /** Gives a blank node the identity that adding it responded. @throws ALREADY_BOOTSTRAPPED */
+  /**
+   * Gives a blank node the identity that `addMember` has assigned to it.
+   *
+   * @param body The response of `addMember`, without `index`.
+   * @throws ALREADY_BOOTSTRAPPED if the node isn't blank.
+   * @throws STALE_ADMISSION if the identity was assigned to another incarnation of the node.
+   * @example
+   * await client.admin.join(JSON.parse(await readFile("admission.json", "utf8")));
+   */
   async join(body: JoinBody, options: CallOptions = {}): Promise<NodeIdentity> {
     check("the admission", body, objectRule);
     return decodeIdentity(await this.#post("/v1/cluster/join", body, options));
   }
 
-  /** Admits a node as a learner; it becomes a voter by itself once it has caught up. */
+  /**
+   * Adds a learner. The leader promotes it once it has caught up (Raft thesis, §4.2.1).
+   *
+   * @returns What the new node needs for `join`.
+   * @throws CHANGE_REJECTED if another change is pending, or the name or an address is in use.
+   * @example
+   * await client.admin.addMember(JSON.parse(await readFile("member.json", "utf8")));
+   */
   async addMember(member: AddMemberBody, options: CallOptions = {}): Promise<AddMemberResponse> {
     check("the member", member, objectRule);
     return decodeAddMember(await this.#post("/v1/cluster/members", member, options));
   }
 
-  /** Makes a learner a voter now. @throws CHANGE_REJECTED while it lags */
+  /**
+   * Promotes a learner to a voter.
+   *
+   * @throws MEMBER_NOT_FOUND, or CHANGE_REJECTED if the learner hasn't caught up.
+   * @example
+   * await client.admin.promote("node-4");
+   */
   async promote(member: MemberRef, options: CallOptions = {}): Promise<ChangeResponse> {
     return decodeChange(await this.#post(`${memberPath(member)}/promote`, null, options));
   }
 
-  /** Makes a voter a learner. */
+  /**
+   * Demotes a voter to a learner.
+   *
+   * @throws MEMBER_NOT_FOUND, or CHANGE_REJECTED if the change would endanger the quorum.
+   * @example
+   * await client.admin.demote("node-4");
+   */
   async demote(member: MemberRef, options: CallOptions = {}): Promise<ChangeResponse> {
     return decodeChange(await this.#post(`${memberPath(member)}/demote`, null, options));
   }
 
+  /**
+   * Removes a member. Its node can only return with an empty data directory.
+   *
+   * @throws MEMBER_NOT_FOUND, or CHANGE_REJECTED if the change would endanger the quorum.
+   * @example
+   * await client.admin.removeMember("node-4");
+   */
   async removeMember(member: MemberRef, options: CallOptions = {}): Promise<ChangeResponse> {
     const call = { kind: "write", method: "DELETE", path: memberPath(member) } as const;
     return decodeChange(await this.#requester.send(call, options));
   }
 
+  /**
+   * Changes the addresses at which a member is reached.
+   *
+   * @throws MEMBER_NOT_FOUND or CHANGE_REJECTED.
+   * @example
+   * await client.admin.updateMember("node-2", { peerAddress: "10.0.0.9:7001" });
+   */
   async updateMember(
     member: MemberRef,
     addresses: MemberAddressesBody & CallOptions,
@@ -126,7 +176,14 @@ export class ClusterAdmin {
     return decodeChange(await this.#send("PATCH", { path: memberPath(member), body }, options));
   }
 
-  /** Hands leadership to a voter; null: to the best one. */
+  /**
+   * Transfers the leadership (Raft thesis, §3.10).
+   *
+   * @param target A voter, or null to let the leader choose one.
+   * @throws MEMBER_NOT_FOUND or CHANGE_REJECTED.
+   * @example
+   * await client.admin.transferLeader("node-2");
+   */
   async transferLeader(
     target: MemberRef | null,
     options: CallOptions = {},
@@ -137,8 +194,12 @@ export class ClusterAdmin {
   }
 
   /**
-   * Makes the responding node hand leadership over and fail its readiness. It still serves
-   * requests. With `durationMs`, it may be ready again after that time.
+   * Makes the node that responds give up the leadership and report that it isn't ready. It still
+   * serves requests. `durationMs` ends the drain after that time; by default it lasts until a
+   * restart.
+   *
+   * @example
+   * await client.admin.drain({ durationMs: 60_000 });
    */
   async drain(
     options: CallOptions & { readonly durationMs?: number } = {},
@@ -149,13 +210,23 @@ export class ClusterAdmin {
     return decodeLeader(await this.#post(`/v1/cluster/drain${query}`, null, call));
   }
 
-  /** What the token of this client may do. Any token may ask. */
+  /**
+   * Returns the identity and the grants of this client's token. Needs no permission.
+   *
+   * @example
+   * console.log(await client.admin.access());
+   */
   async access(options: CallOptions = {}): Promise<AccessResponse> {
     const call = { kind: "read", method: "GET", path: "/v1/access" } as const;
     return decodeAccess(await this.#requester.send(call, options));
   }
 
-  /** The policies and keys in force, or those that allow something. */
+  /**
+   * Returns the policies and token keys that are in force.
+   *
+   * @example
+   * console.log(await client.admin.accessRules({ verb: "write", key: "app/color" }));
+   */
   async accessRules(question: AccessQuestion & CallOptions = {}): Promise<AccessRules> {
     const options = callOptionsOf(question, questionChecks);
     const { verb, key, as } = question;

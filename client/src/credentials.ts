@@ -8,9 +8,10 @@ import type { KvClaim } from "@kvcluster/protocol";
 import { KVClientError } from "./errors.ts";
 import type { MintOptions } from "./token.ts";
 
+/** The source of the bearer token that every request carries. */
 export type Auth =
   | { readonly token: string }
-  /** Called for each request: who gives it keeps a token for as long as it's good. */
+  /** Called for each request, so it should cache the token. */
   | { readonly getToken: () => Promise<string> }
   /** Read again when it changes. */
   | { readonly tokenFile: string }
@@ -24,7 +25,7 @@ export type Auth =
       readonly issuer?: string;
       readonly audience?: string;
     }
-  /** The same from a secret that is held in memory, by who has it from elsewhere than a file. */
+  /** The same, with a secret in memory. */
   | { readonly secret: Uint8Array; readonly user: string; readonly grants?: KvClaim };
 
 export interface TokenSource {

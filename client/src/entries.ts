@@ -1,23 +1,21 @@
-/**
- * Keys and values as the caller gives them and gets them: bytes, with text and JSON a step away.
- */
+/** Keys and values, and their conversion between bytes, text and JSON. */
 import type { JsonKey } from "@kvcluster/protocol";
 import { bytesRule, check } from "./argument-checks.ts";
 import { textOf, toBase64 } from "./encoding.ts";
 import { KVClientError } from "./errors.ts";
 
-/** A string is taken as UTF-8. */
+/** A key or a value. A string is encoded as UTF-8, and must be well-formed. */
 export type Bytes = Uint8Array | string;
 
 const encoder = new TextEncoder();
 
-/** @throws KVClientError INVALID_ARGUMENT for what has no bytes of its own */
+/** @throws INVALID_ARGUMENT if `data` is neither bytes nor a well-formed string. */
 export function toBytes(data: Bytes, name = "the value"): Uint8Array {
   check(name, data, bytesRule);
   return typeof data === "string" ? encoder.encode(data) : data;
 }
 
-/** How long a key may be is the node's to say. @throws KVClientError INVALID_KEY when empty */
+/** The node checks the key's length. @throws INVALID_KEY if the key is empty. */
 export function toKey(key: Bytes): Uint8Array {
   const bytes = toBytes(key, "the key");
   if (bytes.byteLength > 0) return bytes;
@@ -31,17 +29,19 @@ export function toJsonKey(key: Bytes): JsonKey {
   return text === null ? { keyBase64: toBase64(bytes) } : { key: text };
 }
 
-/** A key that exists, as a read gives it. */
+/** A key with its value and revisions. The fields mean the same as in etcd's `KeyValue`. */
 export class Entry {
+  /** The key's bytes. */
   readonly key: Uint8Array;
-  /** Empty when only keys were asked for. */
+  /** The value's bytes. Empty with `keysOnly`. */
   readonly value: Uint8Array;
-  /** Revision of its last change: what compare-and-set expects. */
+  /** The revision of the key's last change, which `compareAndSet` and `ifRevision` expect. */
   readonly modRevision: number;
+  /** The revision at which the key was last created. */
   readonly createRevision: number;
-  /** Changes since it came into being, from 1. */
+  /** The number of writes since the key was created, starting at 1. */
   readonly version: number;
-  /** ID of the lease with which the key is deleted; null if it has none. */
+  /** The ID of the lease that the key is attached to, or null. */
   readonly lease: string | null;
 
   constructor(fields: Omit<Entry, "keyText" | "text" | "json">) {
@@ -53,17 +53,21 @@ export class Entry {
     this.lease = fields.lease;
   }
 
-  /** The key as text; bytes that are not UTF-8 are shown as U+FFFD. */
+  /** Decodes the key as UTF-8. Invalid bytes become U+FFFD. */
   keyText(): string {
     return new TextDecoder().decode(this.key);
   }
 
-  /** The value as text; bytes that are not UTF-8 are shown as U+FFFD. */
+  /** Decodes the value as UTF-8. Invalid bytes become U+FFFD. */
   text(): string {
     return new TextDecoder().decode(this.value);
   }
 
-  /** @throws SyntaxError when the value is not JSON */
+  /**
+   * Parses the value as JSON.
+   *
+   * @throws SyntaxError if it isn't JSON.
+   */
   json(): unknown {
     return JSON.parse(this.text());
   }

@@ -1,11 +1,12 @@
-/**
- * The errors that the client throws. Their codes are those of the protocol's table, and a few that
- * only a client can meet. No error says "maybe": a write whose outcome is unknown has its own
- * class.
- */
+/** The client's errors. Their codes are the protocol's, and a few that arise in the client. */
 import type { ErrorCode, Problem } from "@kvcluster/protocol";
 
-/** What only a client can meet. */
+/** Thrown instead of filling the memory with a response. */
+export class ResponseTooLargeError extends Error {
+  override readonly name = "ResponseTooLargeError";
+}
+
+/** Codes of errors that arise in the client, not in a node. */
 export type ClientErrorCode =
   /** No endpoint could be reached; the request was never sent. */
   | "UNREACHABLE"
@@ -13,17 +14,17 @@ export type ClientErrorCode =
   | "CONNECTION_BROKEN"
   /** The caller's AbortSignal fired; nothing was changed. */
   | "ABORTED"
-  /** A response that is not one of KVCluster, or not one this client understands. */
+  /** The response doesn't come from KVCluster, or this client can't decode it. */
   | "BAD_RESPONSE"
   /** A response longer than `limits.responseBytesMax`. */
   | "RESPONSE_TOO_LARGE"
-  /** The lease has ended, or may at any time; with it, the lock or the leadership. */
+  /** The lease has ended or may end at any time, and so has a lock that depends on it. */
   | "LEASE_LOST"
   /** The client was closed. */
   | "CLOSED"
-  /** The token or secret file cannot be read or holds nothing usable. */
+  /** The token or secret is unreadable or malformed. */
   | "CREDENTIALS"
-  /** The caller passed something that cannot be sent. */
+  /** An argument is invalid or ambiguous. Nothing was sent. */
   | "INVALID_ARGUMENT";
 
 export interface KVClientErrorDetails {
@@ -37,15 +38,18 @@ export interface KVClientErrorDetails {
   readonly cause?: unknown;
 }
 
-/** A request that failed. Unless it is an UnknownOutcomeError, it changed nothing. */
+/** A failed request. It changed nothing, unless it's an `UnknownOutcomeError`. */
 export class KVClientError extends Error {
   override readonly name: string = "KVClientError";
-  /** A code of the error table or of the client; a newer server may send others. */
+  /** A stable code from the error reference, or a `ClientErrorCode`. Newer nodes may add codes. */
   readonly code: ErrorCode | ClientErrorCode | (string & {});
+  /** The HTTP status, or null if there was no response. */
   readonly status: number | null;
+  /** The node's problem document (RFC 9457), or null if there was none. */
   readonly problem: Problem | null;
+  /** The base URL of the last attempt's endpoint, or null. */
   readonly endpoint: string | null;
-  /** The same request may succeed when it is sent again later. */
+  /** Whether the same request may succeed later. The client has already used up its own retries. */
   readonly retryable: boolean;
 
   constructor(code: KVClientError["code"], details: KVClientErrorDetails) {
@@ -59,9 +63,9 @@ export class KVClientError extends Error {
 }
 
 /**
- * A write that was sent and not answered: it may have taken effect, or may still. The client never
- * repeats it. Before writing again, wait until two seconds after the call's timeout, read the key,
- * and write under the condition that it hasn't changed (`ifRevision` or `ifAbsent`).
+ * A write that was sent but got no conclusive response. It may have taken effect, or may still do
+ * so. Before you write again, wait until two seconds after the call's deadline, read the key, and
+ * make the write conditional (`ifRevision` or `ifAbsent`).
  */
 export class UnknownOutcomeError extends KVClientError {
   override readonly name: string = "UnknownOutcomeError";

@@ -25,7 +25,7 @@ export { decodeProblem } from "./http/decode-response.ts";
 export { normalizeEndpoint, type ProbeOutcome, probeReadiness } from "./http/probe.ts";
 export { leaderAmong, type ProbedEndpoint } from "./leader-tracker.ts";
 export { Lease, type LeaseOptions } from "./lease.ts";
-export type { Leases } from "./leases.ts";
+export type { Leases } from "./lease.ts";
 export {
   type CallOptions,
   type ClientLimits,

@@ -1,24 +1,116 @@
 /**
- * A lease that is renewed for as long as its owner lives. It ends for its owner before it can end
- * in the store: the time that a renewal leaves is counted from when the renewal was sent.
+ * Leases: one that renews itself, and calls by ID. A lease ends for its owner before it can expire
+ * in the store, because the remaining time counts from when a renewal was sent.
  */
-import { type Checks, callOptionsOf, check, ttlRule } from "./argument-checks.ts";
+import { type Checks, callOptionsOf, check, ttlRule, type Check } from "./argument-checks.ts";
 import { KVClientError } from "./errors.ts";
-import { decodeLeaseRenewal, decodeLeaseSummary } from "./http/decode-documents.ts";
+import { decodeLeaseRenewal, decodeLeaseSummary, decodeDelete, decodeLeaseDetails, decodeLeaseList, type LeaseDetails } from "./http/decode-documents.ts";
 import type { HttpResponse } from "./http/exchange.ts";
 import type { CallOptions } from "./options.ts";
 import { pause } from "./pause.ts";
 import type { Requester } from "./requester.ts";
 import { jsonBody, jsonHeaders } from "./requests.ts";
+import type { DeleteResponse, LeaseRenewal, LeaseSummary } from "@kvcluster/protocol";
 
+/**
+ * Leases by their ID, for whoever renews them by other means than `KVStoreClient.lease`: scripts,
+ * and administrators who look after what others have left.
+ */
+const idRule: Check = (id) =>
+  typeof id === "string" && /^\d{1,20}$/.test(id) ? null : "the ID of a lease, as text";
+
+function pathOf(id: string): string {
+  check("the lease", id, idRule);
+  return `/v1/leases/${id}`;
+}
+
+/**
+ * `client.leases`: leases by ID, for scripts and administrators. Nothing here renews automatically.
+ */
+export class Leases {
+  readonly #requester: Requester;
+
+  constructor(requester: Requester) {
+    this.#requester = requester;
+  }
+
+  /**
+   * Grants a lease.
+   *
+   * @throws TOO_MANY_LEASES if the cluster has 100,000 leases (by default).
+   * @example
+   * console.log((await client.leases.grant({ ttlMs: 60_000 })).id);
+   */
+  async grant(options: LeaseOptions): Promise<LeaseSummary> {
+    const { id, ttlMs } = await grantLease(this.#requester, options);
+    return { id, ttlMs };
+  }
+
+  /**
+   * Resets the remaining time of a lease to its TTL.
+   *
+   * @throws LEASE_NOT_FOUND if the lease has ended.
+   * @example
+   * await client.leases.renew("7587862072906");
+   */
+  async renew(id: string, options: CallOptions = {}): Promise<LeaseRenewal> {
+    const path = `${pathOf(id)}/renew`;
+    const call = { kind: "read", method: "POST", path, prefersLeader: true } as const;
+    return decodeLeaseRenewal(await this.#requester.send(call, callOptionsOf(options, {})));
+  }
+
+  /**
+   * Returns the remaining time and the keys of a lease.
+   *
+   * @throws LEASE_NOT_FOUND if the lease has ended.
+   * @example
+   * console.log((await client.leases.get("7587862072906")).keys.length);
+   */
+  async get(id: string, options: CallOptions = {}): Promise<LeaseDetails> {
+    const call = { kind: "read", method: "GET", path: pathOf(id), prefersLeader: true } as const;
+    return decodeLeaseDetails(await this.#requester.send(call, callOptionsOf(options, {})));
+  }
+
+  /**
+   * Ends a lease and deletes its keys.
+   *
+   * @returns The revision and the number of deleted keys, or null if the lease didn't exist.
+   * @example
+   * await client.leases.revoke("7587862072906");
+   */
+  async revoke(id: string, options: CallOptions = {}): Promise<DeleteResponse | null> {
+    pathOf(id);
+    const response = await revokeLease(this.#requester, id, callOptionsOf(options, {}));
+    return response.status === 404 ? null : decodeDelete(response);
+  }
+
+  /**
+   * Iterates over all leases in the order of their IDs. Needs the `admin` verb.
+   *
+   * @example
+   * for await (const lease of client.leases.list()) console.log(lease.id, lease.ttlMs);
+   */
+  async *list(options: CallOptions = {}): AsyncGenerator<LeaseSummary, void, void> {
+    const callOptions = callOptionsOf(options, {});
+    let from: string | undefined = "1";
+    while (from !== undefined) {
+      const call = { kind: "read", method: "GET", path: `/v1/leases?from=${from}` } as const;
+      const { leases, next } = decodeLeaseList(await this.#requester.send(call, callOptions));
+      yield* leases;
+      from = next;
+    }
+  }
+}
+
+/** Options for granting a lease. */
 export interface LeaseOptions extends CallOptions {
-  /** How long the lease outlives its owner. */
+  /** Time to live in milliseconds: how long the lease outlasts its last renewal. */
   readonly ttlMs: number;
 }
 
 export const leaseChecks: Checks<LeaseOptions> = { ttlMs: ttlRule };
 
-/** Of a lease's time, so that a leader can fail twice before the lease does. */
+/** Leaves room for two failed leaders before the lease expires. */
 const RENEWALS_PER_TTL = 4;
 /** Pause between renewals that fail. */
 const RETRY_MS = 100;
@@ -27,8 +119,11 @@ const TIMER_MS_MAX = 2 ** 31 - 1;
 /** Time to revoke a lease that its caller doesn't wait for any more. */
 const ABANDON_TIMEOUT_MS = 2_000;
 
+/** A lease that renews itself. `client.lease` creates it, and `await using` revokes it. */
 export class Lease implements AsyncDisposable {
+  /** The lease's ID: a decimal number, for the `lease` option of `set`. */
   readonly id: string;
+  /** The time to live in milliseconds. */
   readonly ttlMs: number;
   readonly #requester: Requester;
   readonly #lost = new AbortController();
@@ -47,20 +142,33 @@ export class Lease implements AsyncDisposable {
   }
 
   /**
-   * Fires when the lease is lost, revoked or can't be renewed any more: its keys are deleted, or
-   * may be at any time.
+   * Aborted with LEASE_LOST when the lease is revoked, has expired or wasn't renewed in time. Its
+   * keys may be deleted from then on.
    */
   get signal(): AbortSignal {
     return this.#lost.signal;
   }
 
-  /** What is left at least; 0: it's lost. A process that was stopped learns that from here. */
+  /**
+   * Returns a lower bound on the remaining time in milliseconds, or 0 if the lease is lost. Unlike
+   * `signal`, it's correct immediately after the process was paused.
+   *
+   * @example
+   * await using lease = await client.lease({ ttlMs: 10_000 });
+   * if (lease.remainingMs() > 1000) console.log("safe for another second");
+   */
   remainingMs(): number {
     if (this.#lost.signal.aborted) return 0;
     return Math.max(0, this.#endsAtMs - performance.now());
   }
 
-  /** Ends the lease and deletes its keys. */
+  /**
+   * Stops renewing, ends the lease and deletes its keys. Succeeds if the lease has already ended.
+   *
+   * @example
+   * const lease = await client.lease({ ttlMs: 10_000 });
+   * await lease.revoke();
+   */
   async revoke(options: CallOptions = {}): Promise<void> {
     this.#lose("it was revoked");
     await revokeLease(this.#requester, this.id, options);
@@ -97,7 +205,7 @@ export class Lease implements AsyncDisposable {
     }
   }
 
-  /** Its end doesn't wait for a renewal that is under way. */
+  /** Arms the expiry timer, which doesn't wait for a pending renewal. */
   #watchEnd(): void {
     clearTimeout(this.#timer);
     if (this.#ended.signal.aborted) return;
@@ -131,7 +239,7 @@ export async function revokeLease(
   return await requester.send(call, options);
 }
 
-/** The client chooses the ID, so it can ask again, and revoke a lease that it wasn't told of. */
+/** The client picks the ID, so that it can retry the grant or revoke it without a response. */
 function newLeaseId(): string {
   const [id = 0n] = crypto.getRandomValues(new BigUint64Array(1));
   // Positive for etcd's clients too, whose IDs are signed.

@@ -1,4 +1,4 @@
-/** What a client is made of: endpoints, credentials and limits, each with its default. */
+/** The client's options, with their defaults and validation. */
 
 import type { Auth } from "./credentials.ts";
 import { KVClientError } from "./errors.ts";
@@ -6,32 +6,42 @@ import type { Connect, ConnectionSettings, TlsSettings } from "./http/connection
 import { normalizeEndpoint } from "./http/probe.ts";
 import { TIMER_MS_MAX } from "./pause.ts";
 
+/** Timeouts and bounds of a client. Durations are in milliseconds. */
 export interface ClientLimits {
-  /** Deadline of a call, retries included; each call may set its own. */
+  /** Deadline of a call, including retries. `Infinity` disables it. */
   readonly timeoutMs: number;
-  /** A read whose response doesn't begin or stops for so long is tried on another endpoint. */
+  /** How long a read may receive no byte before it's retried on another endpoint. */
   readonly readAttemptTimeoutMs: number;
-  /** The first attempt included. */
+  /** Maximum attempts per call, including the first. */
   readonly attemptsMax: number;
   /**
-   * A write whose outcome is unknown isn't repeated later than this after it was first sent. Under
-   * full load, the cluster remembers idempotency keys for little longer.
+   * How long after its first attempt a write with an unknown outcome may be retried. Under full
+   * load, the cluster doesn't remember idempotency keys for much longer.
    */
   readonly repeatMsMax: number;
+  /** First pause between attempts. It grows exponentially, with jitter. */
   readonly backoffBaseMs: number;
+  /** Maximum pause between attempts. */
   readonly backoffMaxMs: number;
+  /** Maximum pause that a `Retry-After` header can impose. */
   readonly retryAfterMaxMs: number;
+  /** Retries that the client may make in a burst, over all calls. */
   readonly retryBudgetMax: number;
+  /** Retries that each call adds to that budget. */
   readonly retryBudgetRatio: number;
-  /** Calls under way at once; further ones are rejected with OVERLOADED. */
+  /** Maximum concurrent calls. More are rejected with OVERLOADED. */
   readonly callsMax: number;
+  /** Maximum connections to one endpoint, not counting watches. */
   readonly connectionsPerEndpointMax: number;
+  /** Time limit for opening a connection. */
   readonly connectTimeoutMs: number;
+  /** How long an idle connection is kept open. */
   readonly idleTimeoutMs: number;
-  /** Bytes of one response; a snapshot is streamed and has no such limit. */
+  /** Maximum size of a response or a watch event. Backups are streamed and have no limit. */
   readonly responseBytesMax: number;
-  /** How often the leader is looked for while there are writes, with several endpoints. */
+  /** How often a writing client with several endpoints checks which one is the leader. */
   readonly leaderRefreshMs: number;
+  /** Time limit for one such check. */
   readonly probeTimeoutMs: number;
 }
 
@@ -54,23 +64,28 @@ export const defaultClientLimits: ClientLimits = {
   probeTimeoutMs: 1_000,
 };
 
+/** Options of `new KVStoreClient`. */
 export interface KVStoreClientOptions {
   /**
-   * One node, many nodes, or a balancer: `http://host:port`. Without a scheme it's `http://`, or
-   * `https://` if there is `tls`.
+   * Base URLs of nodes or of a load balancer, as a list or separated by commas. The scheme defaults
+   * to `http`, or to `https` if `tls` is set.
    */
   readonly endpoints: string | readonly string[];
-  /** null: no Authorization header, for the routes that need none. */
+  /** The source of tokens. Without one, only `readiness` works. */
   readonly auth?: Auth | null;
+  /** Overrides of the default limits. */
   readonly limits?: Partial<ClientLimits>;
+  /**
+   * Certificates. If set, `http://` endpoints are rejected, so that no token is sent in plain text.
+   */
   readonly tls?: TlsSettings;
-  /** For endpoints behind a tunnel. */
+  /** Opens the connections, for endpoints behind a tunnel. */
   readonly connect?: Connect;
 }
 
 /**
- * @param tls given: whoever names a CA to trust doesn't want to send a token in plain text
- * @throws KVClientError INVALID_ARGUMENT naming the endpoint
+ * Returns distinct base URLs. With `tls`, only https is allowed.
+ * @throws INVALID_ARGUMENT naming the endpoint.
  */
 export function parseEndpoints(
   endpoints: string | readonly string[],
@@ -128,9 +143,12 @@ export function connectionSettings(limits: ClientLimits): ConnectionSettings {
   };
 }
 
-/** What every call takes. */
+/** Options that every call accepts. An option that is unknown or `undefined` is rejected. */
 export interface CallOptions {
+  /**
+   * Cancels the call with ABORTED, or with an `UnknownOutcomeError` if a write was already sent.
+   */
   readonly signal?: AbortSignal;
-  /** Deadline of this call, retries included. */
+  /** Deadline in milliseconds, including retries. Defaults to `limits.timeoutMs`. */
   readonly timeoutMs?: number;
 }

@@ -23,12 +23,13 @@ import { toBase64 } from "./encoding.ts";
 import { type Bytes, toBytes, toJsonKey, toKey } from "./entries.ts";
 import type { CallOptions } from "./options.ts";
 
+/** Options of reads. */
 export interface ReadOptions extends CallOptions {
-  /** `stale`: what the responding node has, without asking the leader. */
+  /** "linearizable" by default. "stale" reads the node's own data, also without a quorum. */
   readonly consistency?: "linearizable" | "stale";
-  /** With `stale`: reject data that may be older than this. */
+  /** With "stale": rejects data that may be older than this many milliseconds. */
   readonly maxStalenessMs?: number;
-  /** Read as of this revision. */
+  /** Reads the store as it was at this revision. Defaults to the latest. */
   readonly revision?: number;
 }
 
@@ -38,9 +39,10 @@ export const readChecks: Checks<ReadOptions> = {
   revision: revisionRule,
 };
 
+/** Options of `get`. */
 export interface GetOptions extends ReadOptions {}
 
-/** At most one condition. */
+/** Options of `set`. At most one condition is allowed, and only one of `lease` and `ttlMs`. */
 export interface SetOptions extends CallOptions {
   /** Only if the key's modRevision is this. */
   readonly ifRevision?: number;
@@ -48,12 +50,15 @@ export interface SetOptions extends CallOptions {
   readonly ifAbsent?: boolean;
   /** Only if the key exists. */
   readonly ifExists?: boolean;
-  /** ID of the lease with which the key is deleted; "kept": the one that it has. Default: none. */
+  /**
+   * The ID of a lease to attach the key to, or "kept" to keep its lease. By default it has none.
+   */
   readonly lease?: string;
-  /** Time after which the key is deleted: it gets a lease of its own. */
+  /** Deletes the key after this many milliseconds, through a lease of its own. */
   readonly ttlMs?: number;
 }
 
+/** The result of `compareAndSet`. */
 export type CompareAndSetResult =
   | { readonly type: "set"; readonly revision: number; readonly created: boolean }
   /** Nothing was changed; `revision` is the key's modRevision now, 0 when it does not exist. */
@@ -70,8 +75,11 @@ export const setChecks: Checks<SetOptions> = {
   ttlMs: ttlRule,
 };
 
+/** Options of `delete`. At most one condition is allowed. */
 export interface DeleteOptions extends CallOptions {
+  /** Only if the key's modRevision is this. */
   readonly ifRevision?: number;
+  /** Only if the key exists. */
   readonly ifExists?: boolean;
 }
 
@@ -80,7 +88,7 @@ export const deleteChecks: Checks<DeleteOptions> = {
   ifExists: flagRule,
 };
 
-/** Keys that start with a prefix, or start ≤ key < end. Neither: every key. */
+/** The keys with a prefix, or those with start ≤ key < end. Without any field, all keys. */
 export interface KeyRange {
   readonly prefix?: Bytes;
   /** Inclusive. */
@@ -89,7 +97,7 @@ export interface KeyRange {
   readonly end?: Bytes;
 }
 
-/** The keys of a range delete. Unlike for a list, there is no default, and no end is open. */
+/** The range of `deleteRange`. Unlike for a list, it has no default and no open end. */
 export type RangeToDelete =
   | { readonly prefix: Bytes }
   /** start ≤ key < end. */
@@ -97,17 +105,19 @@ export type RangeToDelete =
   /** Every key of the store. */
   | { readonly all: true };
 
+/** Options of `list` and `pages`. */
 export interface ListOptions extends ReadOptions, KeyRange {
-  /** Stop after so many keys. */
+  /** Maximum number of keys in total. Unlimited by default. */
   readonly limit?: number;
-  /** Keys of one page; more pages are fetched as needed. */
+  /** Keys per request: 1,000 by default and at most. */
   readonly pageSize?: number;
+  /** Omits the values. */
   readonly keysOnly?: boolean;
-  /** Also count the keys from each page's start on. */
+  /** Sets each page's `count` to the number of keys from that page on. */
   readonly count?: boolean;
   /**
-   * Leaves out keys that have it behind the prefix. Pages have what these begin with, up to the
-   * delimiter, as `prefixes`, like the directories beside files.
+   * Groups keys as S3's ListObjects does: keys that contain the delimiter after the prefix are
+   * omitted, and their common prefixes are returned in the page's `prefixes`.
    */
   readonly delimiter?: Bytes;
 }
@@ -124,6 +134,7 @@ export const listChecks: Checks<ListOptions> = {
   delimiter: bytesRule,
 };
 
+/** One operation of `batch`. */
 export type BatchItem =
   | { readonly type: "put"; readonly key: Bytes; readonly value: Bytes }
   | { readonly type: "delete"; readonly key: Bytes };

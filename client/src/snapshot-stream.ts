@@ -1,9 +1,8 @@
 /** A backup as a stream. Other endpoints are tried until it begins, but never after that. */
 import { Readable } from "node:stream";
-import { concernsNode, headers } from "@kvcluster/protocol";
+import { concernsNode, headers, BACKUP_END_BYTES, isBackupEnd } from "@kvcluster/protocol";
 import type { Agent } from "undici";
 import { describeError } from "./attempt.ts";
-import { checkBackup } from "./backup-check.ts";
 import { KVClientError } from "./errors.ts";
 import { decodeCluster } from "./http/decode-documents.ts";
 import { exchange } from "./http/exchange.ts";
@@ -11,7 +10,39 @@ import { rejectionOf } from "./http/rejection.ts";
 import type { CallOptions, ClientLimits } from "./options.ts";
 import type { Picked, Picker } from "./picking/picker.ts";
 import { nodeTimeoutMs } from "./requester.ts";
+import { crc32 } from "node:zlib";
 
+/** Passes the bytes of a backup on and fails unless it is complete and undamaged. */
+function incomplete(why: string, cause?: unknown): KVClientError {
+  const message = `the backup is incomplete or damaged and can't be used: ${why}`;
+  return new KVClientError("CONNECTION_BROKEN", { message, retryable: true, cause });
+}
+
+/** @throws KVClientError CONNECTION_BROKEN, possibly only after the last byte */
+export async function* checkBackup(
+  chunks: AsyncIterable<Uint8Array>,
+): AsyncGenerator<Uint8Array, void> {
+  let bytes = 0;
+  let crc = 0;
+  /** The latest bytes. They may be the file's end, which the totals don't include. */
+  let latest: Uint8Array = new Uint8Array(0);
+  try {
+    for await (const chunk of chunks) {
+      const joined = Buffer.concat([latest, chunk]);
+      const counted = joined.subarray(0, Math.max(0, joined.length - BACKUP_END_BYTES));
+      crc = crc32(counted, crc);
+      bytes += counted.length;
+      latest = joined.subarray(counted.length);
+      yield chunk;
+    }
+  } catch (cause) {
+    throw incomplete(cause instanceof Error ? cause.message : String(cause), cause);
+  }
+  if (isBackupEnd(latest, { bytes, crc })) return;
+  throw incomplete(`its end doesn't match the ${bytes + latest.length} bytes received`);
+}
+
+/** A backup, with its position in the log and the name of the node that sends it. */
 export interface SnapshotStream {
   /** Ends only if the backup is complete; otherwise the stream fails. */
   readonly body: Readable;
@@ -22,6 +53,7 @@ export interface SnapshotStream {
   readonly node: string;
 }
 
+/** Options of `snapshot`. */
 export interface SnapshotOptions extends CallOptions {
   /** `stale`: works without a leader, and uses the endpoint with the most advanced log. */
   readonly consistency?: "linearizable" | "stale";

@@ -1,6 +1,6 @@
 /**
- * Transactions as callers write them, and as the API takes and answers them. Everything is checked
- * first: a condition that vanished from the request would make a careful write a blind one.
+ * Converts transactions to the API's form and back. Every field is validated first: a condition
+ * that was silently dropped would turn a conditional write into an unconditional one.
  */
 import type {
   ComparisonOperator,
@@ -30,10 +30,10 @@ export type KeyOrRange =
   | { readonly prefix: Bytes }
   | { readonly start: Bytes; readonly end: Bytes };
 
-/** A value that must be equal, or an operator and what stands at its right. */
+/** A value to compare with for equality, or an operator (`=`, `!=`, `<`, `>`) and its operand. */
 export type Expected<T> = T | readonly [operator: ComparisonOperator, operand: T];
 
-/** One comparison. Of a range, it must hold for every key. */
+/** One comparison. On a range, it must hold for every key. */
 export type TransactionCondition = KeyOrRange &
   (
     | { readonly exists: boolean }
@@ -44,7 +44,7 @@ export type TransactionCondition = KeyOrRange &
     | { readonly value: Expected<Bytes> }
   );
 
-/** `returnPrevious` and `get` answer with entries. Operations see the effects of those before. */
+/** One operation of a branch. It sees the effects of the operations before it. */
 export type TransactionOperation =
   | {
       readonly type: "put";
@@ -56,13 +56,16 @@ export type TransactionOperation =
   | (KeyOrRange & { readonly type: "get"; readonly limit?: number; readonly keysOnly?: boolean })
   | ({ readonly type: "txn" } & Transaction);
 
+/** Conditions and two branches. A branch may change each key only once. */
 export interface Transaction {
   readonly if?: readonly TransactionCondition[];
-  /** Carried out when all conditions hold. No key may be changed twice. */
+  /** Runs if all conditions hold. */
   readonly do?: readonly TransactionOperation[];
+  /** Runs otherwise. */
   readonly else?: readonly TransactionOperation[];
 }
 
+/** The result of one operation. `previous` is filled if the operation had `returnPrevious`. */
 export type TransactionOperationResult =
   | { readonly type: "put"; readonly previous: Entry | null }
   | { readonly type: "delete"; readonly deleted: number; readonly previous: readonly Entry[] }
@@ -70,15 +73,17 @@ export type TransactionOperationResult =
   | { readonly type: "get"; readonly entries: readonly Entry[]; readonly more: boolean }
   | ({ readonly type: "txn" } & TransactionBranchResult);
 
+/** Which branch ran, and its results. */
 export interface TransactionBranchResult {
   /** All conditions held. */
   readonly succeeded: boolean;
-  /** One for each operation of the branch that was carried out. */
+  /** One result for each operation of the branch that ran. */
   readonly results: readonly TransactionOperationResult[];
 }
 
+/** The result of `txn`. */
 export interface TransactionResult extends TransactionBranchResult {
-  /** Of all effects and all results. */
+  /** The revision of all effects and results. */
   readonly revision: number;
 }
 

@@ -1,6 +1,6 @@
 /**
- * A watch that outlives the nodes it is connected to. It remembers up to which revision everything
- * was told, and goes on from there at another endpoint: no change is missed, and none comes twice.
+ * A watch that survives node failures. It tracks the last delivered revision and resumes after it
+ * on another endpoint, so no change is lost or duplicated.
  */
 import {
   concernsNode,
@@ -28,7 +28,7 @@ import { type Bytes, type Entry, toBytes, toKey } from "./entries.ts";
 import { KVClientError } from "./errors.ts";
 import { decodeWatchedRevision, type EntryPage, entryOf } from "./http/decode-documents.ts";
 import { rejectionOf } from "./http/rejection.ts";
-import { ResponseTooLargeError } from "./http/response-too-large.ts";
+import { ResponseTooLargeError } from "./errors.ts";
 import { readServerEvents, type ServerEvent } from "./http/server-events.ts";
 import type { ClientLimits } from "./options.ts";
 import { pause } from "./pause.ts";
@@ -36,17 +36,19 @@ import type { Picker } from "./picking/picker.ts";
 import { backoffMs } from "./picking/retry-policy.ts";
 import type { KeyRange } from "./requests.ts";
 
-/** A key, or a range as for a list. */
+/** Options of `watch`: a key or a range. Without either, all keys are watched. */
 export interface WatchOptions extends KeyRange {
+  /** Watches this key only. */
   readonly key?: Bytes;
-  /** The first revision to tell of; by default the next one. */
+  /** The revision at which the watch starts. Defaults to the next one. */
   readonly revision?: number;
-  /** The cluster that `revision` belongs to, as a page names it. Default: the first one. */
+  /** The cluster that `revision` belongs to, from a page. Defaults to the first that responds. */
   readonly clusterId?: string;
   /** Called with the error when a connection fails, and with null when the watch has resumed. */
   readonly onStatus?: (interruption: KVClientError | null) => void;
+  /** Delivers only this type of change. */
   readonly only?: "put" | "delete";
-  /** Also what was there before each change. */
+  /** Includes each key's previous entry. */
   readonly previous?: boolean;
   /** Ends the watch. */
   readonly signal?: AbortSignal;
@@ -77,18 +79,19 @@ export function resumeAfter({
   };
 }
 
+/** A put or a delete of one key. */
 export interface KeyChange {
   readonly type: "put" | "delete";
   readonly key: Uint8Array;
-  /** null when it was deleted. */
+  /** The new entry, or null for a delete. */
   readonly entry: Entry | null;
-  /** The key didn't exist before. */
+  /** Whether the put created the key. */
   readonly created: boolean;
-  /** null unless it was asked for, existed and isn't compacted. */
+  /** The previous entry. null if it wasn't requested, didn't exist or is compacted. */
   readonly previous: Entry | null;
 }
 
-/** All changes of one revision that match. */
+/** The matching changes of one revision. */
 export interface RevisionChanges {
   readonly revision: number;
   readonly changes: readonly KeyChange[];
@@ -103,7 +106,7 @@ export interface WatchParts {
   readonly closing: AbortSignal;
 }
 
-/** A node says something every 5 s; one that is silent for so long is gone. */
+/** A node sends an event at least every 5 s. After this much silence it's considered dead. */
 const SILENCE_MS = 15_000;
 
 /** @throws KVClientError INVALID_ARGUMENT */

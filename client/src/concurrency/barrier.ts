@@ -1,7 +1,7 @@
 /**
- * A barrier that opens when enough participants wait at it. Whoever sees that first writes down
- * that it has opened, so a participant that goes on and leaves keeps nobody else waiting. Only
- * those that came after the last opening count, so the same barrier can be used again.
+ * A barrier that opens when enough participants are waiting. The first to notice records the
+ * opening in a key, so a participant that then leaves can't block the others. Only participants
+ * that arrived after the last opening count, which makes the barrier reusable.
  */
 import { type Checks, callOptionsOf, check, countRule } from "../argument-checks.ts";
 import type { KVStoreClient } from "../client.ts";
@@ -9,8 +9,9 @@ import { type LeaseOptions, leaseChecks } from "../lease.ts";
 import { leave, queue, queueRange } from "./queue.ts";
 import { followRange } from "./range-follower.ts";
 
+/** Options of `barrier`. */
 export interface BarrierOptions extends LeaseOptions {
-  /** How many have to wait before all go on. */
+  /** The number of participants that opens the barrier. */
   readonly count: number;
   /** Ends the wait. */
   readonly signal?: AbortSignal;

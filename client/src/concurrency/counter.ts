@@ -5,6 +5,7 @@ import type { Bytes } from "../entries.ts";
 import type { CallOptions } from "../options.ts";
 import { pause } from "../pause.ts";
 
+/** Options of `increment`. */
 export interface IncrementOptions extends CallOptions {
   /** 1 by default; negative to count down. */
   readonly by?: number;
@@ -13,7 +14,7 @@ export interface IncrementOptions extends CallOptions {
 const wholeRule: Check = (value) => (Number.isSafeInteger(value) ? null : "a whole number");
 export const incrementChecks: Checks<IncrementOptions> = { by: wholeRule };
 
-/** Pause after an attempt that others were faster than: up to this, at random. */
+/** Maximum of the random pause after a conflict. */
 const PAUSE_MS_MAX = 50;
 
 /** @throws KVClientError INVALID_ARGUMENT unless the key has a whole number, before and after */

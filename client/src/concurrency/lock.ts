@@ -1,8 +1,6 @@
 /**
- * A lock that one holder at a time has, in the order in which they asked. Each waits only for the
- * one before it. What a holder changes elsewhere should carry its token: a holder that was stopped
- * doesn't know yet that it has lost the lock, but its token is smaller than the next one's. The
- * leader of an election holds such a lock, and everybody can see who it is.
+ * Locks and elections, with the protocol of etcd's `concurrency` package. Each waiter watches only
+ * its predecessor in the queue. An election's leader is the holder of a lock whose key has a value.
  */
 import { bytesRule, type Checks, callOptionsOf, check } from "../argument-checks.ts";
 import type { KVStoreClient } from "../client.ts";
@@ -13,22 +11,31 @@ import { resumeAfter } from "../watch.ts";
 import { inQueueOrder, leave, nameRule, type Place, queue, queueRange } from "./queue.ts";
 import { followRange, idOf, listRange } from "./range-follower.ts";
 
+/** Options of `lock` and `withLock`. */
 export interface LockOptions extends LeaseOptions {
   /** Ends the wait for the lock. */
   readonly signal?: AbortSignal;
 }
 
+/** Options of `elect`. */
 export interface ElectionOptions extends LockOptions {
-  /** What others learn about the leader, such as its address. */
+  /** What `leaders` shows to observers, such as this process's address. Empty by default. */
   readonly value?: Bytes;
 }
 
+/**
+ * A held lock. `await using` releases it, and ignores a failure because the lease expires anyway.
+ */
 export interface Lock extends AsyncDisposable {
-  /** Larger than that of every holder before. */
+  /**
+   * A fencing token, larger than that of every earlier holder. A paused holder doesn't know that it
+   * has lost the lock, so a protected resource should reject tokens below the largest that it has
+   * seen.
+   */
   readonly token: number;
-  /** Fires when the lock is lost: its lease has ended, or its key was deleted. */
+  /** Aborted when the lock is lost: its lease has ended, or its key was deleted. */
   readonly signal: AbortSignal;
-  /** Gives the lock to the next one. At the end of `await using`, a failure isn't thrown. */
+  /** Releases the lock. */
   release(): Promise<void>;
 }
 

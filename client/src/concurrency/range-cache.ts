@@ -1,7 +1,4 @@
-/**
- * A range of the store in memory, kept up to date in the background (Kubernetes calls this an
- * informer). One that can't be kept up to date throws instead of giving old data.
- */
+/** A range in memory that a watch keeps up to date, like an informer of Kubernetes. */
 import { bytesRule, type Checks, callOptionsOf, functionRule } from "../argument-checks.ts";
 import type { KVStoreClient } from "../client.ts";
 import { type Bytes, type Entry, toKey } from "../entries.ts";
@@ -11,7 +8,7 @@ import type { KeyRange } from "../requests.ts";
 import type { RevisionChanges } from "../watch.ts";
 import { type Entries, followRange, idOf, type RangeView } from "./range-follower.ts";
 
-/** Everything by default. `timeoutMs` is for the first list. */
+/** Options of `cache`. The range defaults to all keys. `timeoutMs` applies to the first list. */
 export interface CacheOptions extends KeyRange, CallOptions {
   /**
    * Called with each change after it's in the cache, beginning with all keys that exist. Changes of
@@ -35,6 +32,10 @@ interface Status {
   interruption: KVClientError | null;
 }
 
+/**
+ * A range in memory, which may lag slightly behind the store. `client.cache` creates it. If it
+ * stops for good, for example because the token lost its permission, reads throw.
+ */
 export class RangeCache implements AsyncDisposable {
   readonly #closing: AbortController;
   readonly #ended = new AbortController();
@@ -59,7 +60,7 @@ export class RangeCache implements AsyncDisposable {
     this.#following = this.#follow(next.views, next.onChange);
   }
 
-  /** Fires when the cache is closed or can't be kept up to date any more. */
+  /** Aborted when the cache is closed or has stopped for good. */
   get signal(): AbortSignal {
     return this.#ended.signal;
   }
@@ -72,23 +73,32 @@ export class RangeCache implements AsyncDisposable {
     return this.#status.interruption;
   }
 
-  /** The last change that the cache has. */
+  /** The revision of the last change in the cache. */
   get revision(): number {
     return this.#revision;
   }
 
-  /** The key, or null when it doesn't exist. @throws the signal's reason once that has fired */
+  /**
+   * Returns the entry, or null if the key doesn't exist.
+   *
+   * @throws The reason of `signal` once it's aborted.
+   */
   get(key: Bytes): Entry | null {
     this.#ended.signal.throwIfAborted();
     return this.#entries.get(idOf(toKey(key))) ?? null;
   }
 
-  /** All keys, in no particular order. @throws the signal's reason once that has fired */
+  /**
+   * Returns all entries, in no particular order.
+   *
+   * @throws The reason of `signal` once it's aborted.
+   */
   entries(): readonly Entry[] {
     this.#ended.signal.throwIfAborted();
     return [...this.#entries.values()];
   }
 
+  /** Stops the updates. `await using` calls this method. */
   async close(): Promise<void> {
     this.#closing.abort();
     await this.#following;

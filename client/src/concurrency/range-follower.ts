@@ -1,7 +1,6 @@
 /**
- * A copy of a range that stays what the store has: it's listed once, and a watch goes on from that
- * revision. When the watch has missed what the store has forgotten, or the cluster was replaced,
- * the range is listed again, and the differences count as changes.
+ * Keeps a copy of a range current: lists it, and watches from that revision. After a compaction or
+ * a replaced cluster, it lists again and reports the differences as changes.
  */
 import type { KVStoreClient } from "../client.ts";
 import { toBase64 } from "../encoding.ts";

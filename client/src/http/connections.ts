@@ -1,7 +1,23 @@
 /** The connections of a client or a balancer: kept alive, and bounded in number for each origin. */
 import type { Socket } from "node:net";
 import { Agent, type buildConnector } from "undici";
-import { secure } from "./secure.ts";
+import { once } from "node:events";
+import { connect } from "node:tls";
+
+/** Through a tunnel to another continent. */
+const HANDSHAKE_MS_MAX = 10_000;
+
+/** @param host whose certificate it must be */
+export async function secure(socket: Socket, host: string, tls: TlsSettings): Promise<Socket> {
+  const secured = connect({ ...tls, socket, host, servername: host, rejectUnauthorized: true });
+  try {
+    await once(secured, "secureConnect", { signal: AbortSignal.timeout(HANDSHAKE_MS_MAX) });
+    return secured;
+  } catch (error) {
+    secured.destroy();
+    throw error;
+  }
+}
 
 export interface ConnectionSettings {
   /** Connections to one endpoint; further requests wait for one of them. */
@@ -15,15 +31,17 @@ export interface ConnectionSettings {
   readonly bodyIdleTimeoutMs: number;
 }
 
+/** Certificates, in PEM. Verification of the node's certificate can't be turned off. */
 export interface TlsSettings {
-  /** PEM of the certificate authorities to trust instead of the system's. */
+  /** The CA certificates to trust instead of the system's. */
   readonly ca?: string;
-  /** PEM of this client's certificate, for nodes that ask for one, and of its private key. */
+  /** The client certificate, for nodes that require one. */
   readonly cert?: string;
+  /** The private key of the client certificate. */
   readonly key?: string;
 }
 
-/** Opens a connection where the system can't: through a tunnel. */
+/** Opens a TCP connection, for example through a tunnel. The client adds TLS itself. */
 export type Connect = (host: string, port: number) => Promise<Socket>;
 
 function connectorOf(connect: Connect, tls: TlsSettings): buildConnector.connector {

@@ -59,19 +59,20 @@ import type { HttpResponse } from "./exchange.ts";
 /** One page of a list. */
 export interface EntryPage {
   readonly entries: readonly Entry[];
-  /** With `delimiter`: what other keys begin with, up to the next delimiter. */
+  /** With `delimiter`: the common prefixes of the omitted keys, including the delimiter. */
   readonly prefixes: readonly Uint8Array[];
   readonly revision: number;
   /** The cluster that the revision belongs to. */
   readonly clusterId: string | null;
   /** null on the last page. */
   readonly continue: string | null;
-  /** null unless it was asked for. */
+  /** The number of keys from this page on. null unless `count` was set. */
   readonly count: number | null;
+  /** Whether the node stopped counting, at a million keys by default. */
   readonly countTruncated: boolean;
 }
 
-/** What a lease has left, and its keys. */
+/** A lease with its remaining time and its keys. */
 export interface LeaseDetails extends Omit<LeaseDetailsDocument, "keys"> {
   readonly keys: readonly Uint8Array[];
 }

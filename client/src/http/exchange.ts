@@ -5,7 +5,7 @@
 import type { IncomingHttpHeaders } from "node:http";
 import { QUEUED_MS_MAX } from "@kvcluster/protocol";
 import type { Dispatcher } from "undici";
-import { ResponseTooLargeError } from "./response-too-large.ts";
+import { ResponseTooLargeError } from "../errors.ts";
 
 export interface ExchangeRequest {
   readonly origin: string;

@@ -1,42 +1,40 @@
-/** Splits a stream of Server-Sent Events as a node sends them: one line for each field. */
-import { ResponseTooLargeError } from "./response-too-large.ts";
+/** Reads a stream of Server-Sent Events (WHATWG HTML, §9.2) in bounded memory. */
+import { createParser } from "eventsource-parser";
+import { ResponseTooLargeError } from "../errors.ts";
 
 export interface ServerEvent {
+  /** The `event` field, or "" if there is none. */
   readonly name: string;
   readonly data: string;
 }
 
-/** @param charsMax longest event @throws ResponseTooLargeError for a longer one */
+/**
+ * Yields the complete events of `body`. An event that is cut off at the end is dropped.
+ *
+ * @throws ResponseTooLargeError if more than `charsMax` characters of an event are buffered.
+ */
 export async function* readServerEvents(
   body: AsyncIterable<Uint8Array>,
   charsMax: number,
 ): AsyncGenerator<ServerEvent, void, void> {
   const decoder = new TextDecoder();
-  let parts: string[] = [];
-  let length = 0;
+  const events: ServerEvent[] = [];
+  let isTooLarge = false;
+  const parser = createParser({
+    maxBufferSize: charsMax,
+    onEvent: ({ event = "", data }) => {
+      isTooLarge ||= data.length > charsMax;
+      if (!isTooLarge) events.push({ name: event, data });
+    },
+    onError: ({ type }) => {
+      isTooLarge ||= type === "max-buffer-size-exceeded";
+    },
+  });
   for await (const bytes of body) {
-    const text = decoder.decode(bytes, { stream: true });
-    length += text.length;
-    if (length > charsMax) {
+    parser.feed(decoder.decode(bytes, { stream: true }));
+    yield* events.splice(0);
+    if (isTooLarge) {
       throw new ResponseTooLargeError(`an event is longer than ${charsMax} characters`);
     }
-    parts.push(text);
-    // The two line breaks at an event's end may come in two pieces.
-    if (!text.includes("\n")) continue;
-    const blocks = parts.join("").split("\n\n");
-    const rest = blocks.pop() ?? "";
-    for (const block of blocks) yield toEvent(block);
-    parts = [rest];
-    length = rest.length;
   }
-}
-
-function toEvent(block: string): ServerEvent {
-  const fields = new Map(
-    block.split("\n").map((line) => {
-      const at = line.indexOf(": ");
-      return [line.slice(0, at), line.slice(at + 2)] as const;
-    }),
-  );
-  return { name: fields.get("event") ?? "", data: fields.get("data") ?? "" };
 }
