@@ -3,10 +3,9 @@
  * Pure. The rule for writes: only a response that says so, or not a byte sent, proves "no effect".
  */
 import { concernsNode, errorInfo, isErrorCode, type Problem } from "@kvcluster/protocol";
-import { KVClientError, UnknownOutcomeError } from "./errors.ts";
+import { KVClientError, ResponseTooLargeError, UnknownOutcomeError } from "./errors.ts";
 import { decodeProblem } from "./http/decode-response.ts";
 import { type ExchangeOutcome, type HttpResponse, QueuedTooLongError } from "./http/exchange.ts";
-import { ResponseTooLargeError } from "./errors.ts";
 import type { AttemptOutcome } from "./picking/picker.ts";
 import type { AttemptFailure, RequestKind, RetryVerdict } from "./picking/retry-policy.ts";
 
@@ -23,7 +22,7 @@ export interface Endings {
   readonly isDeadline: boolean;
 }
 
-/** null: it succeeded. `accept` lists statuses beyond 2xx that are answers. */
+/** Returns null for a success. `accept` lists the statuses beyond 2xx that aren't errors. */
 export function classify(view: AttemptView, accept: readonly number[]): AttemptFailure | null {
   if (view.outcome.type === "failed") {
     if (view.outcome.error instanceof ResponseTooLargeError && view.call.kind === "read") {

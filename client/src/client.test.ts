@@ -109,7 +109,7 @@ test("a rejection that is final is thrown as it is, without another attempt", as
   }
 });
 
-test("compareAndSet tells a conflict with the revision that is", async () => {
+test("compareAndSet reports a conflict with the current revision", async () => {
   const node = await startBackend("a");
   let seen: NodeJS.Dict<string | string[]> = {};
   node.behaviour = (request, response, body) => {
@@ -139,7 +139,7 @@ test("the deadline ends a call; the outcome of a write that was sent is unknown"
   );
 });
 
-test("the deadline between two attempts tells why the last one failed", async () => {
+test("the deadline between two attempts reports why the last one failed", async () => {
   const node = await startBackend("a");
   node.behaviour = reject("NO_LEADER");
   const limits = { backoffBaseMs: 4_000, backoffMaxMs: 4_000 };
@@ -194,7 +194,7 @@ test("a response longer than the limit is cut off", async () => {
   assert.equal(node.received.length, 1);
 });
 
-test("answers that are none of KVCluster's are BAD_RESPONSE", async () => {
+test("responses that aren't KVCluster's are BAD_RESPONSE", async () => {
   const node = await startBackend("a");
   const client = open([node]);
   node.behaviour = (_request, response) => response.end("<html>");
@@ -210,15 +210,15 @@ test("answers that are none of KVCluster's are BAD_RESPONSE", async () => {
   assert.equal((await failure(client.delete("k"))).code, "BAD_RESPONSE");
 });
 
-test("the node is told a deadline a little shorter than the client's own", async () => {
+test("the node is sent a deadline a little shorter than the client's own", async () => {
   const node = await startBackend("a");
-  let told = 0;
+  let delivered = 0;
   node.behaviour = (request, response) => {
-    told = Number(request.headers["x-kv-timeout-ms"]);
+    delivered = Number(request.headers["x-kv-timeout-ms"]);
     putResponse(request, response);
   };
   await open([node]).set("k", "v", { timeoutMs: 2_000 });
-  assert.ok(told > 1_500 && told < 2_000, String(told));
+  assert.ok(delivered > 1_500 && delivered < 2_000, String(delivered));
 });
 
 test("writes go to the leader once it is known, and to the next one when it moves", async () => {

@@ -53,8 +53,7 @@ import {
 } from "./http/decode-documents.ts";
 import type { HttpResponse } from "./http/exchange.ts";
 import { LeaderTracker } from "./leader-tracker.ts";
-import { grantLease, Lease, type LeaseOptions } from "./lease.ts";
-import { Leases } from "./lease.ts";
+import { grantLease, Lease, type LeaseOptions, Leases } from "./lease.ts";
 import {
   type CallOptions,
   type ClientLimits,

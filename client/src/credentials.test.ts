@@ -52,7 +52,7 @@ test("a call that is rejected with a rotated token is sent again with the new on
   assert.deepEqual(seen, ["Bearer old", "Bearer newer"]);
 });
 
-test("a token that stays rejected is told after one more try", async () => {
+test("a token that stays rejected is reported after one more try", async () => {
   const file = join(makeDirectory(), "token");
   writeFileSync(file, "bad");
   const backend = await startBackend("a");
@@ -94,7 +94,7 @@ test("a secret is what stands in its file without the final line break", async (
   }
 });
 
-test("missing, empty, torn and short files are told, without their content", async () => {
+test("missing, empty, torn and short files are reported, without their content", async () => {
   const directory = makeDirectory();
   const file = join(directory, "file");
   await assert.rejects(createTokenSource({ tokenFile: file }).token(), isCredentials);

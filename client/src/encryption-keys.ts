@@ -13,7 +13,7 @@ export interface KeyUse {
 export function keyUses(status: ValueEncryption): readonly KeyUse[] {
   const { encryption, pendingChanges, sealingKey } = status;
   const awaited = pendingChanges.filter(({ change }) => change === "sealingKey");
-  // With a single key, nobody needs another one.
+  // With a single key, no node needs another one.
   const only = sealingKey === null ? [] : [{ id: sealingKey, neededBy: [] }];
   return (encryption?.keys ?? only).map(({ id, neededBy }) => {
     if (id === sealingKey) return { id, use: "active", members: neededBy };

@@ -24,8 +24,8 @@ export type { EntryPage, LeaseDetails } from "./http/decode-documents.ts";
 export { decodeProblem } from "./http/decode-response.ts";
 export { normalizeEndpoint, type ProbeOutcome, probeReadiness } from "./http/probe.ts";
 export { leaderAmong, type ProbedEndpoint } from "./leader-tracker.ts";
-export { Lease, type LeaseOptions } from "./lease.ts";
 export type { Leases } from "./lease.ts";
+export { Lease, type LeaseOptions } from "./lease.ts";
 export {
   type CallOptions,
   type ClientLimits,

@@ -1,6 +1,6 @@
 /**
  * Learns who leads, from the nodes' own /readyz, while there are writes and a choice of endpoints.
- * It has no timer: it looks when it is asked and what it knows is old. A request never waits for
+ * It has no timer: it refreshes on demand, when its knowledge is old. A request never waits for
  * it. Nodes that don't respond or aren't ready get no requests while others are.
  */
 import type { Dispatcher } from "undici";
@@ -15,7 +15,7 @@ export interface LeaderTrackerSettings {
 /** After a failure the leader is looked for again, but not more often than this. */
 const SUSPECT_REFRESH_MS = 250;
 
-/** An attempt without a response for so long is a reason to look again. Its node may be frozen. */
+/** An attempt without a response for so long triggers a refresh. Its node may be frozen. */
 export const SLOW_ATTEMPT_MS = 500;
 
 export class LeaderTracker {
@@ -43,7 +43,7 @@ export class LeaderTracker {
     this.#isSuspect = true;
   }
 
-  /** Starts to look in the background when what is known is old. Does nothing for one endpoint. */
+  /** Refreshes in the background if the last result is old. Does nothing for one endpoint. */
   refreshWhenStale(): void {
     if (this.#picker.urls.length < 2 || this.#refreshing !== null) return;
     const ageMs = performance.now() - this.#refreshedAtMs;
@@ -54,7 +54,7 @@ export class LeaderTracker {
     });
   }
 
-  /** Resolves when no look-up is under way. */
+  /** Resolves when no refresh is running. */
   async idle(): Promise<void> {
     if (this.#refreshing !== null) await this.#refreshing;
   }

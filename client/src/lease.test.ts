@@ -65,7 +65,7 @@ test("the owner learns at once that the lease has ended", async () => {
   await client.close();
 });
 
-test("a lease that nobody responds for is lost when its time is over, and not before", async () => {
+test("a lease whose renewals get no response is lost after its TTL, and not before", async () => {
   const { node, client, lease } = await open();
   // Every renewal from now on stays without a response.
   node.behaviour = () => undefined;

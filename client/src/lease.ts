@@ -2,20 +2,24 @@
  * Leases: one that renews itself, and calls by ID. A lease ends for its owner before it can expire
  * in the store, because the remaining time counts from when a renewal was sent.
  */
-import { type Checks, callOptionsOf, check, ttlRule, type Check } from "./argument-checks.ts";
+
+import type { DeleteResponse, LeaseRenewal, LeaseSummary } from "@kvcluster/protocol";
+import { type Check, type Checks, callOptionsOf, check, ttlRule } from "./argument-checks.ts";
 import { KVClientError } from "./errors.ts";
-import { decodeLeaseRenewal, decodeLeaseSummary, decodeDelete, decodeLeaseDetails, decodeLeaseList, type LeaseDetails } from "./http/decode-documents.ts";
+import {
+  decodeDelete,
+  decodeLeaseDetails,
+  decodeLeaseList,
+  decodeLeaseRenewal,
+  decodeLeaseSummary,
+  type LeaseDetails,
+} from "./http/decode-documents.ts";
 import type { HttpResponse } from "./http/exchange.ts";
 import type { CallOptions } from "./options.ts";
 import { pause } from "./pause.ts";
 import type { Requester } from "./requester.ts";
 import { jsonBody, jsonHeaders } from "./requests.ts";
-import type { DeleteResponse, LeaseRenewal, LeaseSummary } from "@kvcluster/protocol";
 
-/**
- * Leases by their ID, for whoever renews them by other means than `KVStoreClient.lease`: scripts,
- * and administrators who look after what others have left.
- */
 const idRule: Check = (id) =>
   typeof id === "string" && /^\d{1,20}$/.test(id) ? null : "the ID of a lease, as text";
 

@@ -111,7 +111,7 @@ export function parseEndpoints(
 export function checkTls(tls: TlsSettings = {}): TlsSettings {
   if (tls.ca === undefined || tls.ca.includes("-----BEGIN ")) return tls;
   throw new KVClientError("INVALID_ARGUMENT", {
-    message: "the certificate authorities to trust (tls.ca) have no certificate: want PEM",
+    message: "tls.ca contains no certificate in PEM format",
   });
 }
 

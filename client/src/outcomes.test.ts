@@ -83,7 +83,7 @@ test("only what the store holds settles a write that may have taken effect", asy
     reject("NO_LEADER"),
     reject("FORBIDDEN", { status: 403, retryable: false }),
     reject("REVISION_COMPACTED", { status: 410, retryable: false }),
-    // Nobody else has the key: a proxy has changed one of the copies.
+    // No other client has the key: a proxy has changed one of the copies.
     reject("IDEMPOTENCY_KEY_REUSED", { status: 422, retryable: false }),
   ]) {
     assert.ok((await after(rejection)) instanceof UnknownOutcomeError);
@@ -122,7 +122,7 @@ test("a write without an idempotency key is never repeated after an unknown outc
   }
 });
 
-test("answers that leave the outcome of a write open are UnknownOutcomeError too", async () => {
+test("responses that leave the outcome of a write open are UnknownOutcomeError too", async () => {
   const node = await startBackend("a");
   const client = open([node], { limits: { attemptsMax: 1 } });
   const html = (status: number) => (_request: IncomingMessage, response: ServerResponse) => {

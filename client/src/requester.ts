@@ -1,6 +1,6 @@
 /**
  * Carries one call out: picks an endpoint, sends, and repeats only what is safe, within a deadline,
- * a number of attempts and a retry budget. A write that was sent and not answered is repeated only
+ * a number of attempts and a retry budget. A write that got no response is retried only
  * with an idempotency key, so that it takes effect once.
  */
 import { randomUUID } from "node:crypto";
@@ -32,7 +32,7 @@ export interface Call {
   readonly body?: Uint8Array | null;
   /** A read of which the leader knows most. Writes prefer the leader anyway. */
   readonly prefersLeader?: boolean;
-  /** Statuses beyond 2xx that are answers and not errors: 304, 404 of a key. */
+  /** Statuses beyond 2xx that aren't errors: 304, 404 of a key. */
   readonly accept?: readonly number[];
 }
 
@@ -212,7 +212,7 @@ export class Requester {
       ? Math.min(remainingMs, limits.readAttemptTimeoutMs)
       : remainingMs;
     // The call's own deadline ends its last attempt: a second timer for the same moment could fire
-    // a millisecond before it, and the caller would be told of a broken connection.
+    // a millisecond before it, and the caller would see a broken connection.
     const attempt = new AbortController();
     const timer =
       attemptMs < remainingMs
@@ -268,7 +268,7 @@ export class Requester {
     return true;
   }
 
-  /** None when another endpoint is untried: only repetitions at the same place need a pause. */
+  /** None when another endpoint is untried: only retries on the same endpoint need a pause. */
   #pauseBefore(state: CallState, failure: { readonly type: string }): number {
     const { picker, limits } = this.#parts;
     const retryAfterMs =
@@ -302,7 +302,7 @@ function kindOf({ call, idempotencyKey }: CallState): RequestKind {
   return call.kind === "idempotentWrite" && idempotencyKey === null ? "write" : call.kind;
 }
 
-/** Answers to a copy of a write that took effect. */
+/** Responses to a copy of a write that took effect. */
 const copyCodes: ReadonlySet<string> = new Set<ErrorCode>([
   "REVISION_COMPACTED",
   // Keys are random, so it's this write that had the key: a proxy has changed one of the copies.

@@ -46,7 +46,7 @@ test("a revision is only valid in the cluster from which the client has it", asy
   assert.equal((await replace()).type, "set");
   become('"bbbbbbbb-3"');
   assert.deepEqual(await replace(), { type: "conflict", revision: 3 });
-  assert.equal((await replace()).type, "set", "the conflict told which cluster it is now");
+  assert.equal((await replace()).type, "set", "the conflict named the new cluster");
   const [a, b] = ['"aaaaaaaa-3"', '"bbbbbbbb-3"'];
   assert.deepEqual(conditions, ['"3"', '"3"', a, a, b]);
 });

@@ -1,4 +1,4 @@
-/** Answers that take their time, and deadlines that leave it to them. */
+/** Slow responses, and the deadlines that allow them. */
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
 import { type Backend, startBackend } from "../testing/http/backend.ts";

@@ -1,6 +1,7 @@
 /** A backup as a stream. Other endpoints are tried until it begins, but never after that. */
 import { Readable } from "node:stream";
-import { concernsNode, headers, BACKUP_END_BYTES, isBackupEnd } from "@kvcluster/protocol";
+import { crc32 } from "node:zlib";
+import { BACKUP_END_BYTES, concernsNode, headers, isBackupEnd } from "@kvcluster/protocol";
 import type { Agent } from "undici";
 import { describeError } from "./attempt.ts";
 import { KVClientError } from "./errors.ts";
@@ -10,7 +11,6 @@ import { rejectionOf } from "./http/rejection.ts";
 import type { CallOptions, ClientLimits } from "./options.ts";
 import type { Picked, Picker } from "./picking/picker.ts";
 import { nodeTimeoutMs } from "./requester.ts";
-import { crc32 } from "node:zlib";
 
 /** Passes the bytes of a backup on and fails unless it is complete and undamaged. */
 function incomplete(why: string, cause?: unknown): KVClientError {

@@ -1,5 +1,5 @@
 /**
- * Mints tokens from the HS256 secret of a cluster. Whoever holds that secret may grant anything, so
+ * Mints tokens from the HS256 secret of a cluster. A holder of that secret can grant anything, so
  * what is minted here is short-lived and no wider than asked for. Knows no files.
  */
 import { createSecretKey } from "node:crypto";
@@ -29,11 +29,11 @@ export interface MintOptions {
   readonly issuer?: string;
   /** `aud`, "kvcluster" unless given. */
   readonly audience?: string;
-  /** `kid`, for nodes that tell several keys of one issuer apart by it. */
+  /** `kid`, for nodes that have several keys of one issuer. */
   readonly keyId?: string;
 }
 
-function findGrantFault(grants: KvClaim): string | null {
+function findGrantProblem(grants: KvClaim): string | null {
   if (grants.length > GRANTS_MAX) return `${grants.length} grants, the limit is ${GRANTS_MAX}`;
   for (const grant of grants) {
     if (!grant.prefix.isWellFormed()) return "a prefix is not well-formed Unicode";
@@ -44,7 +44,7 @@ function findGrantFault(grants: KvClaim): string | null {
   return null;
 }
 
-function findFault(options: MintOptions): string | null {
+function findProblem(options: MintOptions): string | null {
   const { secret, subject, issuer, audience, keyId, ttlSeconds, grants } = options;
   if (secret.byteLength < SECRET_BYTES_MIN) {
     return `the secret has ${secret.byteLength} bytes, at least ${SECRET_BYTES_MIN} are needed`;
@@ -55,7 +55,7 @@ function findFault(options: MintOptions): string | null {
   if (!Number.isSafeInteger(ttlSeconds) || ttlSeconds < 1 || ttlSeconds > TTL_SECONDS_MAX) {
     return `a life of ${ttlSeconds} s is not between 1 s and ${TTL_SECONDS_MAX} s`;
   }
-  return grants === undefined ? null : findGrantFault(grants);
+  return grants === undefined ? null : findGrantProblem(grants);
 }
 
 /**
@@ -63,8 +63,8 @@ function findFault(options: MintOptions): string | null {
  * @throws KVClientError CREDENTIALS when no node would take the token
  */
 export function mintToken(options: MintOptions): string {
-  const fault = findFault(options);
-  if (fault !== null) throw new KVClientError("CREDENTIALS", { message: fault });
+  const problem = findProblem(options);
+  if (problem !== null) throw new KVClientError("CREDENTIALS", { message: problem });
   const { secret, subject, ttlSeconds, grants, keyId } = options;
   const token = jwt.sign(grants === undefined ? {} : { kv: grants }, createSecretKey(secret), {
     algorithm: "HS256",

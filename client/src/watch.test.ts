@@ -25,8 +25,8 @@ function put(revision: number): string {
   return eventOf("changes", { revision, changes: [{ type: "put", ...item }] });
 }
 
-/** Answers the first request with the first behaviour, and so on; the last one stays. */
-function inTurn(...behaviours: readonly Behaviour[]): Behaviour {
+/** Responds to the first request with the first behaviour, and so on; the last one stays. */
+function inSequence(...behaviours: readonly Behaviour[]): Behaviour {
   let next = 0;
   return (...exchange) => {
     behaviours[Math.min(next, behaviours.length - 1)]?.(...exchange);
@@ -42,18 +42,21 @@ function stream(text: string, isEnd = true): Behaviour {
 }
 
 async function take(client: KVStoreClient, count: number): Promise<number[]> {
-  const told: RevisionChanges[] = [];
+  const delivered: RevisionChanges[] = [];
   for await (const one of client.watch()) {
-    told.push(one);
-    if (told.length === count) break;
+    delivered.push(one);
+    if (delivered.length === count) break;
   }
-  return told.map(({ revision }) => revision);
+  return delivered.map(({ revision }) => revision);
 }
 
 test("a connection that breaks in an event is taken up after the last whole one", async () => {
   const node = await startBackend("a");
   const half = put(8).slice(0, 40);
-  node.behaviour = inTurn(stream(`${progress(6)}${put(7)}${half}`), stream(`${put(8)}${put(9)}`));
+  node.behaviour = inSequence(
+    stream(`${progress(6)}${put(7)}${half}`),
+    stream(`${put(8)}${put(9)}`),
+  );
   assert.deepEqual(await take(open(node), 3), [7, 8, 9]);
   assert.deepEqual(node.received, ["GET /v1/watch?prefix=", "GET /v1/watch?prefix=&revision=8"]);
 });
@@ -72,7 +75,7 @@ test("a watch goes on after a proxy's error page and a node's rejection", async 
   const page: Behaviour = (_request, response) => {
     response.writeHead(502, { "content-type": "text/html" }).end("<h1>Bad Gateway</h1>");
   };
-  node.behaviour = inTurn(page, reject("SHUTTING_DOWN"), stream(put(7)));
+  node.behaviour = inSequence(page, reject("SHUTTING_DOWN"), stream(put(7)));
   assert.deepEqual(await take(open(node), 1), [7]);
 });
 

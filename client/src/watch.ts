@@ -25,10 +25,9 @@ import { describeError } from "./attempt.ts";
 import type { TokenSource } from "./credentials.ts";
 import { fromBase64 } from "./encoding.ts";
 import { type Bytes, type Entry, toBytes, toKey } from "./entries.ts";
-import { KVClientError } from "./errors.ts";
+import { KVClientError, ResponseTooLargeError } from "./errors.ts";
 import { decodeWatchedRevision, type EntryPage, entryOf } from "./http/decode-documents.ts";
 import { rejectionOf } from "./http/rejection.ts";
-import { ResponseTooLargeError } from "./errors.ts";
 import { readServerEvents, type ServerEvent } from "./http/server-events.ts";
 import type { ClientLimits } from "./options.ts";
 import { pause } from "./pause.ts";
@@ -146,7 +145,7 @@ export async function* watchChanges(
     } catch (error) {
       if (signal.aborted) break;
       if (error instanceof KVClientError) onStatus(error);
-      if (!mayGoOn(error, parts.tokens)) throw error;
+      if (!canResume(error, parts.tokens)) throw error;
     }
     const pauseMs = backoffMs(
       { number: position.failures, retryAfterMs: null },
@@ -161,16 +160,16 @@ export async function* watchChanges(
 }
 
 interface Position {
-  /** The first revision that wasn't told yet; null before a node has said where it begins. */
+  /** The first revision that wasn't delivered yet; null until a node reports where it starts. */
   from: number | null;
   /** Whose revision that is; null before the first response. */
   clusterId: string | null;
-  /** Connections in a row that told nothing. */
+  /** Connections in a row that delivered nothing. */
   failures: number;
 }
 
 /** A token may have been replaced in its file. */
-function mayGoOn(error: unknown, tokens: TokenSource): boolean {
+function canResume(error: unknown, tokens: TokenSource): boolean {
   if (!(error instanceof KVClientError)) return false;
   // A proxy's own page: it may reach a node again soon.
   if (error.problem === null && (error.status ?? 0) >= 500) return true;
@@ -196,13 +195,13 @@ async function* follow(
   let isFirst = true;
   try {
     for await (const event of readServerEvents(body, parts.limits.responseBytesMax)) {
-      const told = toRevision(event, url);
-      // The first event only says where the watch begins: a node that then fails told nothing.
-      if (!isFirst || told.changes.length > 0) position.failures = 0;
+      const delivered = toRevision(event, url);
+      // The first event only marks the start. A node that fails after it has delivered nothing.
+      if (!isFirst || delivered.changes.length > 0) position.failures = 0;
       if (isFirst) parts.onStatus(null);
       isFirst = false;
-      position.from = told.revision + 1;
-      if (told.changes.length > 0) yield told;
+      position.from = delivered.revision + 1;
+      if (delivered.changes.length > 0) yield delivered;
     }
   } catch (error) {
     throw toClientError(error, url);

@@ -1,4 +1,4 @@
-/** What the tests of the client share: clients that retry quickly, and answers. */
+/** What the tests of the client share: clients that retry quickly, and canned responses. */
 import assert from "node:assert/strict";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { after } from "node:test";

@@ -15,7 +15,10 @@ interface Group {
 const groups: readonly Group[] = [
   { text: "Start", pages: ["README.md", "tutorial.md", "comparison.md"] },
   { text: "Recipes", pages: ["recipes/README.md", "recipes/*.md"] },
-  { text: "Use it", pages: ["api.md", "client.md", "etcd.md", "reference/errors.md"] },
+  {
+    text: "Use it",
+    pages: ["api.md", "client.md", "reference/client.md", "etcd.md", "reference/errors.md"],
+  },
   {
     text: "Run it",
     pages: [
@@ -37,9 +40,9 @@ const groups: readonly Group[] = [
   { text: "Reference", isCollapsed: true, pages: ["reference/*.md"] },
   {
     text: "How it works",
-    pages: ["architecture.md", "style.md", "correctness.md", "benchmarks.md"],
+    pages: ["architecture.md", "internals/*.md", "glossary.md", "style.md", "correctness.md"],
   },
-  { text: "Test reports", isCollapsed: true, pages: ["*-report.md"] },
+  { text: "Reports", isCollapsed: true, pages: ["reports/*.md"] },
   { text: "Decisions", isCollapsed: true, pages: ["adr/README.md", "adr/*.md"] },
   { text: "More", pages: ["*.md", "*/*.md"] },
 ];

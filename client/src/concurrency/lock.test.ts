@@ -9,12 +9,12 @@ const OWN_KEY = "job/7";
 const OWN_WATCH = "/v1/watch?key=job%2F7&only=delete&revision=11";
 
 /**
- * A node where others are in line already. Whoever is watched gives its place back at once.
- * @param others when each took its place
+ * A node with waiters in the queue. A waiter leaves as soon as it's watched.
+ * @param others the revisions at which they joined
  */
-async function startLine(...others: readonly number[]): Promise<Backend> {
+async function startQueue(...others: readonly number[]): Promise<Backend> {
   const node = await startBackend("a");
-  const placeOf = (revision: number) => ({ key: `job/${revision}`, createRevision: revision });
+  const waiterAt = (revision: number) => ({ key: `job/${revision}`, createRevision: revision });
   let latest = OWN_REVISION;
   node.behaviour = ({ method, url = "" }, response) => {
     if (method === "POST") return void response.end(JSON.stringify({ id: "7", ttlMs: 60_000 }));
@@ -25,15 +25,15 @@ async function startLine(...others: readonly number[]): Promise<Backend> {
       return void response.end(JSON.stringify({ revision: latest, deleted: 1 }));
     }
     if (!url.startsWith("/v1/watch")) {
-      const places = [...others.map(placeOf), { key: OWN_KEY, createRevision: OWN_REVISION }];
-      const items = places.map((place) => ({ ...place, modRevision: 1, version: 1 }));
+      const waiters = [...others.map(waiterAt), { key: OWN_KEY, createRevision: OWN_REVISION }];
+      const items = waiters.map((waiter) => ({ ...waiter, modRevision: 1, version: 1 }));
       return void response.end(JSON.stringify({ revision: latest, items }));
     }
     if (url === OWN_WATCH) return;
     const watched = others.at(-1) ?? 0;
     others = others.slice(0, -1);
     latest += 1;
-    const change = { type: "delete", key: placeOf(watched).key };
+    const change = { type: "delete", key: waiterAt(watched).key };
     const data = JSON.stringify({ revision: latest, changes: [change] });
     response.writeHead(200, { "content-type": "text/event-stream" });
     response.write(`id: ${latest}\nevent: changes\ndata: ${data}\n\n`);
@@ -54,14 +54,14 @@ async function takeLock(node: Backend): Promise<readonly string[]> {
 }
 
 test("a lock passes to the only one who waits without another question", async () => {
-  assert.deepEqual(await takeLock(await startLine(3)), [
+  assert.deepEqual(await takeLock(await startQueue(3)), [
     "GET /v1/kv?prefix=job%2F",
     "GET /v1/watch?prefix=job%2F&only=delete&revision=11",
   ]);
 });
 
-test("whoever has several before it looks at the line as the last one has left it", async () => {
-  assert.deepEqual(await takeLock(await startLine(3, 5)), [
+test("a waiter behind several others lists the queue at the revision where one left", async () => {
+  assert.deepEqual(await takeLock(await startQueue(3, 5)), [
     "GET /v1/kv?prefix=job%2F",
     "GET /v1/watch?key=job%2F5&only=delete&revision=11",
     "GET /v1/kv?prefix=job%2F&revision=11",

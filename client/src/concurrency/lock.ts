@@ -8,7 +8,7 @@ import { type Bytes, type Entry, toKey } from "../entries.ts";
 import { type LeaseOptions, leaseChecks } from "../lease.ts";
 import type { CallOptions } from "../options.ts";
 import { resumeAfter } from "../watch.ts";
-import { inQueueOrder, leave, nameRule, type Place, queue, queueRange } from "./queue.ts";
+import { inQueueOrder, leave, nameRule, queue, queueRange, type Waiter } from "./queue.ts";
 import { followRange, idOf, listRange } from "./range-follower.ts";
 
 /** Options of `lock` and `withLock`. */
@@ -51,7 +51,7 @@ export async function takeLock(
   const { token, lease, signal } = await queue(client, {
     ...options,
     name,
-    wait: (place, signal) => waitForTurn(client, name, { ...place, signal }),
+    wait: (waiter, signal) => waitUntilFirst(client, name, { ...waiter, signal }),
   });
   return {
     token,
@@ -61,15 +61,15 @@ export async function takeLock(
   };
 }
 
-async function waitForTurn(client: KVStoreClient, name: string, place: Place): Promise<void> {
-  const { token, signal } = place;
-  const ownId = idOf(toKey(place.key));
+async function waitUntilFirst(client: KVStoreClient, name: string, waiter: Waiter): Promise<void> {
+  const { token, signal } = waiter;
+  const ownId = idOf(toKey(waiter.key));
   /** When the key before this one was deleted. A node lists that revision without a quorum. */
   let leftAt: number | null = null;
   while (!signal.aborted) {
     const at = leftAt === null ? {} : { revision: leftAt };
     const listed = await listRange(client, queueRange(name), { ...at, keysOnly: true, signal });
-    if (listed.entries.get(ownId)?.createRevision !== token) return place.lose();
+    if (listed.entries.get(ownId)?.createRevision !== token) return waiter.lose();
     const earlier = inQueueOrder(listed.entries.values()).filter(
       (one) => one.createRevision < token,
     );
@@ -82,7 +82,7 @@ async function waitForTurn(client: KVStoreClient, name: string, place: Place): P
     const watch = { ...watched, ...resumeAfter(listed), only: "delete", signal } as const;
     for await (const { revision, changes } of client.watch(watch)) {
       const deleted = changes.map(({ key }) => idOf(key));
-      if (deleted.includes(ownId)) return place.lose();
+      if (deleted.includes(ownId)) return waiter.lose();
       if (!deleted.includes(idOf(before.key))) continue;
       if (isNext) return;
       leftAt = revision;

@@ -1,7 +1,7 @@
 /**
  * The queue of a lock, an election or a barrier, with the keys of etcd's `concurrency` package: one
- * key `NAME/LEASE` for each contender, ordered by createRevision. A contender has its place for as
- * long as its key exists. A live lease doesn't prove that: any writer can delete the key.
+ * key `NAME/LEASE` for each contender, ordered by createRevision. A contender is in the queue for
+ * as long as its key exists. A live lease doesn't prove that: any writer can delete the key.
  */
 import { lockKeySuffix } from "@kvcluster/protocol";
 import { bytesRule, type Check, check, textRule } from "../argument-checks.ts";
@@ -15,20 +15,20 @@ import { resumeAfter } from "../watch.ts";
 
 /** Pause before something that failed is tried again. */
 const RETRY_MS = 100;
-/** A place that is given back sooner needs no connection for its watch, which misses nothing. */
+/** A lock that is released sooner needs no watch. A later watch still misses nothing. */
 const WATCH_DELAY_MS = 250;
-/** Time to give a place back. */
+/** Time limit for leaving the queue. */
 const LEAVE_TIMEOUT_MS = 2_000;
 
 export interface QueueOptions extends LeaseOptions {
   readonly name: string;
   /** What others see of who waits here. */
   readonly value?: Bytes;
-  /** Called with a signal that fires when the place is lost or the caller's own signal fires. */
-  readonly wait: (place: Place, signal: AbortSignal) => Promise<void>;
+  /** Called with a signal that fires when the key is lost or the caller's own signal fires. */
+  readonly wait: (waiter: Waiter, signal: AbortSignal) => Promise<void>;
 }
 
-export interface Place {
+export interface Waiter {
   readonly key: string;
   readonly lease: Lease;
   /** The key's createRevision. */
@@ -52,13 +52,13 @@ export function inQueueOrder(entries: Iterable<Entry>): readonly Entry[] {
 }
 
 /**
- * Takes the last place and waits there. `wait` is called again after failures that pass by
- * themselves. After others, the place is given back.
+ * Joins the queue and waits. `wait` is called again after transient errors. After any other error,
+ * the waiter leaves the queue.
  */
 export async function queue(
   client: KVStoreClient,
   { name, value = "", wait, ...options }: QueueOptions,
-): Promise<Place> {
+): Promise<Waiter> {
   check("the name", name, nameRule);
   const lease = await client.lease(options);
   const key = `${name}${lockKeySuffix(lease.id)}`;
@@ -74,22 +74,22 @@ export async function queue(
   };
   try {
     const put = { key, value, lease: lease.id, signal };
-    const token = await persist(() => putOnce(client, put), signal);
-    const place = { key, lease, token, signal: held, lose: () => lose() };
-    awaitDeletion(client, place).then(place.lose, lose);
-    await persist(() => wait(place, signal), signal);
-    return place;
+    const token = await retry(() => putOnce(client, put), signal);
+    const waiter = { key, lease, token, signal: held, lose: () => lose() };
+    awaitDeletion(client, waiter).then(waiter.lose, lose);
+    await retry(() => wait(waiter, signal), signal);
+    return waiter;
   } catch (error) {
     await leave(lease);
     throw error;
   }
 }
 
-/** Resolves when the place's key is gone. @throws the reason of the place's signal when it fires */
-async function awaitDeletion(client: KVStoreClient, { key, token, signal }: Place): Promise<void> {
+/** Resolves when the waiter's key is gone. @throws The reason of the waiter's signal. */
+async function awaitDeletion(client: KVStoreClient, { key, token, signal }: Waiter): Promise<void> {
   let from: Pick<EntryPage, "revision" | "clusterId"> | null = { revision: token, clusterId: null };
   await pause(WATCH_DELAY_MS, signal);
-  await persist(async () => {
+  await retry(async () => {
     if (from === null) {
       for await (const page of client.pages({ start: key, end: `${key}\0`, signal })) {
         if (page.entries[0]?.createRevision !== token) return;
@@ -103,14 +103,14 @@ async function awaitDeletion(client: KVStoreClient, { key, token, signal }: Plac
   }, signal);
 }
 
-/** Gives a place back, after something whose own result matters more. */
+/** Leaves the queue and ignores errors, which would hide the caller's own result. */
 export async function leave(lease: Lease): Promise<void> {
-  // Nobody renews the lease any more, so it ends by itself if this fails.
+  // The lease is no longer renewed, so it expires if this fails.
   await lease.revoke({ timeoutMs: LEAVE_TIMEOUT_MS }).catch(() => undefined);
 }
 
 /** Repeats what may take effect only once, until its failures are over or the signal fires. */
-async function persist<T>(task: () => Promise<T>, signal: AbortSignal): Promise<T> {
+async function retry<T>(task: () => Promise<T>, signal: AbortSignal): Promise<T> {
   for (;;) {
     signal.throwIfAborted();
     try {
@@ -119,14 +119,14 @@ async function persist<T>(task: () => Promise<T>, signal: AbortSignal): Promise<
       return result;
     } catch (error) {
       signal.throwIfAborted();
-      if (!isPassing(error)) throw error;
+      if (!isTransient(error)) throw error;
       await pause(RETRY_MS, signal);
     }
   }
 }
 
 /** There is no leader, a response was lost, or a watch has missed what the store has forgotten. */
-function isPassing(error: unknown): boolean {
+function isTransient(error: unknown): boolean {
   return (
     error instanceof UnknownOutcomeError ||
     (error instanceof KVClientError && (error.retryable || error.code === "REVISION_COMPACTED"))
@@ -140,7 +140,7 @@ interface OwnPut {
   readonly signal: AbortSignal;
 }
 
-/** Nobody else writes this key, so one that is there already comes from an earlier attempt. */
+/** Only this waiter writes the key, so if it exists, an earlier attempt has created it. */
 async function putOnce(client: KVStoreClient, { key, value, ...options }: OwnPut): Promise<number> {
   try {
     return (await client.set(key, value, { ...options, ifAbsent: true })).revision;

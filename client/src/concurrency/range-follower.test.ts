@@ -45,7 +45,7 @@ function watch(
 
 const compacted = reject("REVISION_COMPACTED", { status: 410, retryable: false });
 
-/** Answers each request with the next behaviour. */
+/** Responds to each request with the next behaviour. */
 async function startWith(...behaviours: readonly Behaviour[]): Promise<Backend> {
   const node = await startBackend("a");
   const next = behaviours.values();
@@ -70,10 +70,10 @@ function describe({ revision, changes }: RevisionChanges): string {
 }
 
 test("a cache that has missed something lists again and emits the differences", async () => {
-  const told: string[] = [];
+  const delivered: string[] = [];
   const { promise: isOver, resolve } = Promise.withResolvers<void>();
   const onChange = (changes: RevisionChanges): void => {
-    told.push(describe(changes));
+    delivered.push(describe(changes));
     if (changes.revision === 30) resolve();
   };
   const node = await startWith(
@@ -84,7 +84,7 @@ test("a cache that has missed something lists again and emits the differences", 
   );
   const cache = await connect(node).cache({ onChange });
   await isOver;
-  assert.deepEqual(told, [
+  assert.deepEqual(delivered, [
     "10: new put kept, new put changed, new put deleted, new put recreated",
     "20: delete deleted after 3, put changed after 2, new put recreated after 4, new put new",
     "30: delete kept after 1",
@@ -120,11 +120,11 @@ test("a cache that was closed, or whose listener fails, has ended", async () => 
   const other = connect(await startWith(list(10), watch(change)));
   const broken = await other.cache({
     onChange: () => {
-      throw new Error("a fault of the listener");
+      throw new Error("a bug in the listener");
     },
   });
   if (!broken.signal.aborted) await once(broken.signal, "abort");
-  assert.throws(() => broken.get("a"), /a fault of the listener/);
+  assert.throws(() => broken.get("a"), /a bug in the listener/);
 });
 
 test("a cache lists again when another cluster has replaced its own", async () => {

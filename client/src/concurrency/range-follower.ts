@@ -30,7 +30,7 @@ export function idOf(key: Uint8Array): string {
 
 /**
  * Yields the range, then again after each change, until the signal fires. The map of entries is
- * always the same one, so whoever keeps it keeps the present. `timeoutMs` is for the first list.
+ * updated in place. `timeoutMs` applies to the first list.
  * @throws KVClientError when the first list fails, or the caller loses its permission
  */
 export async function* followRange(
@@ -47,14 +47,14 @@ export async function* followRange(
     for (const change of changes) apply(entries, change);
     yield { revision, changes, entries };
     try {
-      for await (const told of client.watch({
+      for await (const delivered of client.watch({
         ...range,
         ...resumeAfter(listed),
         onStatus,
         signal,
       })) {
-        revision = told.revision;
-        yield { revision, changes: told.changes.map((one) => apply(entries, one)), entries };
+        revision = delivered.revision;
+        yield { revision, changes: delivered.changes.map((one) => apply(entries, one)), entries };
       }
     } catch (error) {
       if (!isCompacted(error)) throw error;
@@ -96,8 +96,8 @@ async function listAgain(
     try {
       return await listRange(client, range, { signal });
     } catch (error) {
-      const mayGoOn = error instanceof KVClientError && error.retryable;
-      if (signal.aborted || !(mayGoOn || isCompacted(error))) throw error;
+      const canResume = error instanceof KVClientError && error.retryable;
+      if (signal.aborted || !(canResume || isCompacted(error))) throw error;
       await pause(RELIST_MS, signal);
     }
   }

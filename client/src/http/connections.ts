@@ -1,8 +1,9 @@
 /** The connections of a client or a balancer: kept alive, and bounded in number for each origin. */
-import type { Socket } from "node:net";
-import { Agent, type buildConnector } from "undici";
+
 import { once } from "node:events";
+import type { Socket } from "node:net";
 import { connect } from "node:tls";
+import { Agent, type buildConnector } from "undici";
 
 /** Through a tunnel to another continent. */
 const HANDSHAKE_MS_MAX = 10_000;

@@ -88,7 +88,7 @@ function documentOf<T>(schema: JsonSchema<T>, title: string): Decode<T> {
   };
 }
 
-/** A write that was answered, but not in a way that proves anything, may have taken effect. */
+/** A write whose response proves nothing may have taken effect. */
 function outcomeOf<T>(schema: JsonSchema<T>, title: string): Decode<T> {
   const decode = decoderOf(schema);
   return (response) => {

@@ -1,6 +1,6 @@
 /**
  * Turns bytes of a response into typed documents, checked against the protocol's schemas. Fields
- * that a newer server adds are let through. The only place of the client that casts.
+ * that a newer server adds are accepted. No other file of the client casts.
  */
 import {
   type JsonSchema,
@@ -32,7 +32,7 @@ function parseJson(bytes: Uint8Array): unknown {
   try {
     return JSON.parse(utf8.decode(bytes));
   } catch {
-    // Not UTF-8 or not JSON: told by undefined, which no JSON text means.
+    // Not UTF-8 or not JSON. No JSON text decodes to undefined.
     return undefined;
   }
 }

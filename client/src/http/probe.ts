@@ -40,7 +40,7 @@ export async function probeReadiness(
   const { status, body } = outcome.response;
   const readiness = decodeReadiness(body);
   if (readiness === null) {
-    return { type: "unreachable", reason: `/readyz answered ${status}, not in KVCluster's form` };
+    return { type: "unreachable", reason: `/readyz returned ${status}, not in KVCluster's form` };
   }
   return {
     type: readiness.ready && status === 200 ? "ready" : "unready",

@@ -5,7 +5,7 @@
 
 /**
  * From best to worst. `ready`: serves linearizable requests, or nothing is known against it.
- * `unready`: answers, and says that it cannot serve (stale reads and status still work there).
+ * `unready`: responds that it cannot serve (stale reads and status still work there).
  * `unreachable`: does not respond.
  */
 export type EndpointHealth = "ready" | "unready" | "unreachable";
@@ -23,7 +23,7 @@ export interface EndpointView {
   readonly failed: number;
 }
 
-/** What a request is taken to cost where one waits and none was ever answered (Finagle). */
+/** The assumed cost of an endpoint that has pending requests and has never responded (Finagle). */
 const UNPROVEN_LATENCY_MS = 60_000;
 
 export interface EndpointSettings {
@@ -46,7 +46,7 @@ export class Endpoint {
   /** null: nothing was ever responded. */
   #latencyMs: number | null = null;
   #latencyAtMs = 0;
-  /** When a request was last answered, or the first of those that wait was sent. */
+  /** When the last response arrived, or the first pending request was sent. */
   #progressAtMs = 0;
   #reported: EndpointHealth = "ready";
   #reason = "";
@@ -57,7 +57,7 @@ export class Endpoint {
     this.#settings = settings;
   }
 
-  /** Requests sent and not yet answered. */
+  /** Requests without a response yet. */
   get inFlight(): number {
     return this.#inFlight;
   }

@@ -41,7 +41,7 @@ export type AttemptOutcome =
   /** Says nothing about the endpoint: the caller gave up, or the node shed load. */
   | { readonly type: "abandoned" };
 
-/** A place in an endpoint's queue. `settle` is called exactly once. */
+/** A pending request to an endpoint. `settle` is called exactly once. */
 export interface Picked {
   readonly url: string;
   /** The endpoint's health when it was picked: `unreachable` is a last resort. */
@@ -118,7 +118,7 @@ export class Picker {
     this.#leaderUrl = this.#endpoints.some((endpoint) => endpoint.url === url) ? url : null;
   }
 
-  /** Tells what an active check found. Unknown URLs are ignored: the check came too late. */
+  /** Records the result of a health check. Unknown URLs are ignored: the check came too late. */
   report(url: string, health: EndpointHealth, reason: string): void {
     this.#endpoints.find((endpoint) => endpoint.url === url)?.report(health, reason);
   }

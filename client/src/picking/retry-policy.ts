@@ -2,7 +2,7 @@
  * When a failed attempt may be made again, and after how long. Pure.
  *
  * The rule that matters: a write without an idempotency key is repeated only when it certainly had
- * no effect. A client that repeats one of unknown outcome applies it twice, or answers a
+ * no effect. A client that repeats one of unknown outcome applies it twice, or reports a
  * compare-and-set with a conflict against itself (the bug of jetcd and of TiDB's client).
  */
 

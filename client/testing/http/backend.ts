@@ -105,7 +105,7 @@ export async function startBackend(name: string, port = 0): Promise<Backend> {
         for (const { count, resolve } of waiting) if (backend.received.length >= count) resolve();
         backend.behaviour(request, response, body);
       },
-      // The client's side broke off: there is nobody to respond.
+      // The client has disconnected.
       () => response.destroy(),
     );
   });
