@@ -1,8 +1,8 @@
 /**
  * `make bench`: three nodes of KVCluster and, where an etcd binary is found, three members of etcd
- * on the same disk with fsync on, driven in turns with the same load, part by part; at the end the
- * table of the goals. `--only peak,pages` runs some parts, `--quick` shows in seconds that each
- * works, `--write` puts the sections that ran, and their rows of the table, into
+ * on the same disk with fsync on, driven in alternating rounds with the same load, part by part; at
+ * the end the table of the goals. `--only peak,pages` runs some parts, `--quick` shows in seconds
+ * that each works, `--write` puts the sections that ran, and their rows of the table, into
  * docs/reports/benchmarks.md.
  */
 import { mkdtempSync, rmSync } from "node:fs";
@@ -44,7 +44,7 @@ const { values: flags } = parseArgs({
     warmup: { type: "string", default: "" },
     first: { type: "string", default: "" },
     /** Of each system at each load of `throughput` and others that take turns. */
-    turns: { type: "string", default: "" },
+    rounds: { type: "string", default: "" },
     /** Keys of the part `growth`. */
     grown: { type: "string", default: "" },
   },
@@ -90,8 +90,8 @@ function chosenSizes(): Sizes {
     seconds: number(flags.seconds, sizes.seconds),
     warmUpSeconds: number(flags.warmup, sizes.warmUpSeconds),
     firstSeconds: number(flags.first, sizes.firstSeconds),
-    turns: number(flags.turns, sizes.turns),
-    putTurns: number(flags.turns, sizes.putTurns),
+    rounds: number(flags.rounds, sizes.rounds),
+    putRounds: number(flags.rounds, sizes.putRounds),
     grownKeys: number(flags.grown, sizes.grownKeys),
     connections:
       flags.connections === "" ? sizes.connections : flags.connections.split(",").map(Number),

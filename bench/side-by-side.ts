@@ -79,7 +79,7 @@ async function playRound(running: RunningSystem, seconds: number): Promise<Round
   return { load, micros: new Map([...grown].map(([name, s]) => [name, (s / requests) * 1e6])) };
 }
 
-function tell(name: string, rounds: readonly Round[], running: RunningSystem): void {
+function report(name: string, rounds: readonly Round[], running: RunningSystem): void {
   const perSecond = median(rounds.map(({ load }) => load.perSecond));
   const p50 = median(rounds.map(({ load }) => load.p50));
   const memory = residentBytes(running.pids()).map((bytes) => (bytes / MIB).toFixed(0));
@@ -126,7 +126,7 @@ try {
     rounds.push(await both(Number(flags.seconds)));
   }
   const of = (at: number): readonly Round[] => rounds.flatMap((round) => round[at] ?? []);
-  for (const [at, one] of running.entries()) tell(at === 0 ? "first" : "other", of(at), one);
+  for (const [at, one] of running.entries()) report(at === 0 ? "first" : "other", of(at), one);
   compare(of(0), of(1));
 } finally {
   for (const one of running) await one.stop();

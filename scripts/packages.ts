@@ -1,6 +1,7 @@
 /**
  * Builds what installs outside of this repository, into dist/packages/: the client and `kv` as
- * packages without dependencies, and `kv` as one executable. NODE_DIST works as it does for `make release`.
+ * packages without dependencies, and `kv` as one executable. NODE_DIST works as it does for `make
+ * release`.
  *
  *   node scripts/packages.ts [linux-x64] [linux-arm64] [darwin-arm64]
  */

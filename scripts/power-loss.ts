@@ -23,14 +23,14 @@ export function whyNoPowerLoss(): string | null {
 function whyNoMount(): string | null {
   const directory = mkdtempSync(join(tmpdir(), "kvcluster-mount-"));
   const image = join(directory, "disk.ext4");
-  const place = join(directory, "disk");
+  const mountPoint = join(directory, "disk");
   try {
-    mkdirSync(place);
+    mkdirSync(mountPoint);
     writeFileSync(image, "");
     truncateSync(image, IMAGE_BYTES);
     execFileSync("mkfs.ext4", ["-q", "-F", image], { stdio: "pipe" });
-    execFileSync("mount", ["-o", "loop", image, place], { stdio: "pipe" });
-    execFileSync("umount", [place], { stdio: "pipe" });
+    execFileSync("mount", ["-o", "loop", image, mountPoint], { stdio: "pipe" });
+    execFileSync("umount", [mountPoint], { stdio: "pipe" });
     return null;
   } catch (error) {
     return `no file system can be mounted: ${error instanceof Error ? error.message : error}`;

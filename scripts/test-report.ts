@@ -1,8 +1,8 @@
 /**
  * Turns the events of node:test into one line per file, every failure in full, whatever the tests
  * printed themselves, and totals. A file that runs no test, or exits before its last one has ended,
- * counts as a failure. What failed is handed back too: whoever keeps only the end of a long output
- * must find it there.
+ * counts as a failure. What failed is handed back too: anyone who keeps only the end of a long
+ * output must find it there.
  */
 
 import { dirname, relative } from "node:path";
@@ -95,7 +95,7 @@ export async function report(
   { root, out, imported = [], only }: ReportOptions,
 ): Promise<Report> {
   const failures: string[] = [];
-  const told: Telling = { root, out, failures };
+  const reporter: Reporter = { root, out, failures };
   const files = new Map<string, FileResult>();
   const resultOf = (file: string | undefined): FileResult => {
     const path = relative(root, only ?? file ?? "unknown file");
@@ -114,20 +114,20 @@ export async function report(
   // Unlike test:pass and test:fail, this event comes as tests end, not in the order of the files.
   run.on("test:complete", (data) => {
     if (isWholeFile(data)) {
-      settleFiles(data, resultsOf(data), told);
+      settleFiles(data, resultsOf(data), reporter);
       if (sumTotals(resultsOf(data)).fail === 0) passed.push(data);
       return;
     }
     const result = resultOf(data.file);
     if (data.nesting === 0) result.durationMs += data.details.duration_ms;
-    if (data.details.type !== "suite" || !hasFailedInside(data)) tally(data, result, told);
+    if (data.details.type !== "suite" || !hasFailedInside(data)) tally(data, result, reporter);
   });
   // Only this event reports a top-level `after` hook. It's named after the file that has the hook.
   run.on("test:fail", (data) => {
     const { error } = data.details;
     if (!isWholeFile(data) || failureTypeOf(error) !== "hookFailed") return;
     const what = indent(inspect(error.cause, { depth: 6 }));
-    failFile(resultOf(data.file), `failed in a top-level hook\n${what}`, told);
+    failFile(resultOf(data.file), `failed in a top-level hook\n${what}`, reporter);
   });
   await new Promise<void>((resolve, reject) => {
     run.on("end", resolve);
@@ -136,14 +136,14 @@ export async function report(
   });
   for (const data of passed.filter(({ file }) => !summarized.has(file))) {
     const last = resultsOf(data).at(-1) ?? resultOf(data.file);
-    failFile(last, "exited before its tests had ended", told);
+    failFile(last, "exited before its tests had ended", reporter);
   }
-  if (files.size === 0) failFile(resultOf(imported[0]), "wasn't started by node:test", told);
+  if (files.size === 0) failFile(resultOf(imported[0]), "wasn't started by node:test", reporter);
   return { ...sumTotals(files.values()), failures, files: [...files.values()] };
 }
 
 /** Where results go: to the output at once, failures to the end of it once more. */
-interface Telling {
+interface Reporter {
   readonly root: string;
   readonly out: Sink;
   readonly failures: string[];
@@ -158,40 +158,40 @@ function isWholeFile(data: { name: string; file?: string | undefined }): boolean
 function settleFiles(
   data: EventData.TestComplete,
   results: readonly FileResult[],
-  told: Telling,
+  reporter: Reporter,
 ): void {
   const [first, ...others] = results;
   if (first === undefined) throw new Error("a process without a test file");
-  if (!data.details.passed && !hasFailedInside(data)) tally(data, first, told);
+  if (!data.details.passed && !hasFailedInside(data)) tally(data, first, reporter);
   if (others.length === 0) first.durationMs = data.details.duration_ms;
   for (const result of results) {
-    if (result.tests === 0) failFile(result, "contains no test", told);
+    if (result.tests === 0) failFile(result, "contains no test", reporter);
   }
   const totals = sumTotals(results);
   const mark = totals.fail > 0 ? "✖" : "✔";
   const what = others.length === 0 ? first.path : `${dirname(first.path)}/*`;
   const tests = `${totals.tests} ${totals.tests === 1 ? "test" : "tests"}`;
-  told.out.write(`${mark} ${what} (${tests}, ${Math.round(data.details.duration_ms)} ms)\n`);
+  reporter.out.write(`${mark} ${what} (${tests}, ${Math.round(data.details.duration_ms)} ms)\n`);
 }
 
-function failFile(result: FileResult, reason: string, told: Telling): void {
+function failFile(result: FileResult, reason: string, reporter: Reporter): void {
   result.tests += 1;
   result.fail += 1;
-  tellFailure(`✖ ${result.path} ${reason}\n`, told);
+  reportFailure(`✖ ${result.path} ${reason}\n`, reporter);
 }
 
-function tally(data: EventData.TestComplete, result: FileResult, told: Telling): void {
+function tally(data: EventData.TestComplete, result: FileResult, reporter: Reporter): void {
   const reason = data.skip ?? data.todo;
   if (data.details.passed && data.details.type === "suite") return;
   result.tests += 1;
   if (!data.details.passed) {
     result.fail += 1;
-    tellFailure(describeFailure(data, told.root), told);
+    reportFailure(describeFailure(data, reporter.root), reporter);
   } else if (reason === undefined) {
     result.pass += 1;
   } else {
     result.skipped += 1;
-    told.out.write(`﹣ ${result.path}: ${data.name} (skipped: ${reason})\n`);
+    reporter.out.write(`﹣ ${result.path}: ${data.name} (skipped: ${reason})\n`);
   }
 }
 
@@ -204,7 +204,7 @@ function failureTypeOf(error: Error | undefined): unknown {
   return error !== undefined && "failureType" in error ? error.failureType : undefined;
 }
 
-function tellFailure(failure: string, { out, failures }: Telling): void {
+function reportFailure(failure: string, { out, failures }: Reporter): void {
   failures.push(failure);
   out.write(failure);
 }
@@ -212,9 +212,9 @@ function tellFailure(failure: string, { out, failures }: Telling): void {
 function describeFailure(data: EventData.TestComplete, root: string): string {
   const cause = data.details.error?.cause;
   const path = relative(root, data.file ?? "unknown file");
-  const place = data.line === undefined ? path : `${path}:${data.line}`;
+  const location = data.line === undefined ? path : `${path}:${data.line}`;
   const what = typeof cause === "string" ? cause : inspect(cause, { depth: 6 });
-  return `\n✖ ${data.name}\n  at ${place}\n${indent(what)}\n\n`;
+  return `\n✖ ${data.name}\n  at ${location}\n${indent(what)}\n\n`;
 }
 
 function indent(text: string): string {

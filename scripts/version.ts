@@ -19,13 +19,13 @@ export const filesWithVersion: readonly string[] = globSync(
 );
 
 /** What comes before our version, and before no other package's. */
-const places = [
+const locations = [
   /"name": "@?kvcluster[^"]*",\s+"version": "/,
   /"@kvcluster\/[\w-]+": "/,
   /^(?:version: |appVersion: ")/,
   /kvcluster\/node:/,
 ];
-const pattern = new RegExp(`(?<=${places.map(({ source }) => source).join("|")})[\\w.-]+`, "gm");
+const pattern = new RegExp(`(?<=${locations.map(({ source }) => source).join("|")})[\\w.-]+`, "gm");
 
 export function withVersion(text: string, version: string): string {
   return text.replace(pattern, version);

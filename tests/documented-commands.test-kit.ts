@@ -5,7 +5,7 @@ import { join } from "node:path";
 
 export interface Example {
   /** `docs/api.md:12` */
-  readonly place: string;
+  readonly location: string;
   readonly command: string;
   /** What it prints; `…` stands for anything. */
   readonly expected: string;
@@ -16,7 +16,7 @@ export function readExamples(path: string): readonly Example[] {
   const page = readFileSync(join(import.meta.dirname, "..", path), "utf8");
   const blocks = page.matchAll(/^```sh\n([\s\S]*?)^```\n\n^```text\n([\s\S]*?)^```$/gm);
   const examples = [...blocks].map(({ index, 1: command = "", 2: expected = "" }) => ({
-    place: `${path}:${page.slice(0, index).split("\n").length}`,
+    location: `${path}:${page.slice(0, index).split("\n").length}`,
     command,
     expected,
   }));

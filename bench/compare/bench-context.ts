@@ -75,7 +75,7 @@ export function median(values: readonly number[]): number {
 }
 
 /** Rejects at Ctrl-C, so that the benchmark ends the processes that it has started. */
-async function toldToStop(signal: AbortSignal): Promise<never> {
+async function stopRequested(signal: AbortSignal): Promise<never> {
   const names = ["SIGINT", "SIGTERM"] as const;
   const name = await Promise.race(
     names.map(async (one) => {
@@ -100,7 +100,7 @@ export async function withSystem<T>(
       : startKvCluster(directory, { isSecure, env }));
     const done = new AbortController();
     try {
-      return await Promise.race([use(running), toldToStop(done.signal)]);
+      return await Promise.race([use(running), stopRequested(done.signal)]);
     } finally {
       done.abort();
       await running.stop();
@@ -150,11 +150,4 @@ export function ratioOf<T>({ kvcluster, etcd }: Both<T>, of: (one: T) => number)
 
 export function showRatio(ratio: number | null): string {
   return ratio === null || !Number.isFinite(ratio) ? "–" : ratio.toFixed(2);
-}
-
-/** A table in Markdown. */
-export function table(header: readonly string[], rows: readonly (readonly string[])[]): string {
-  return [header, header.map(() => "---"), ...rows]
-    .map((row) => `| ${row.join(" | ")} |`)
-    .join("\n");
 }

@@ -31,7 +31,7 @@ test("the first page names no revision, the next one starts after the last key",
   assert.deepEqual(next.subarray(5), bytes("0a 04 6b2d31 00  12 02 6b2e  18 02  20 07"));
 });
 
-test("a page tells its keys, its revision and where it goes on", () => {
+test("a page reports its keys, its revision and where it goes on", () => {
   const request = { prefix: "k-", limit: 2, after: null };
   const header = "0a 02 18 07";
   const rows = "12 07 0a 03 6b2d30 10 01  12 07 0a 03 6b2d31 10 01";

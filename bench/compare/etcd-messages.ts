@@ -178,7 +178,7 @@ function keyOf(keyValue: Buffer): string {
 
 /**
  * RangeResponse: 1 header (whose 3 is the revision), 2 each key, 3 more. A page that follows is
- * read at the first one's revision, which its own header does not tell: it names the present one.
+ * read at the first one's revision, which its own header does not report: it names the present one.
  */
 export function readRangePage({ after }: PageRequest, body: Buffer): Page {
   let keys = 0;

@@ -1,5 +1,5 @@
 /** The goals for speed, as ratios to etcd in the same run, and the table that judges them. */
-import { table } from "./bench-context.ts";
+import { table } from "./table.ts";
 
 export type GoalName =
   | "puts256"

@@ -23,7 +23,7 @@ export class Latencies {
     this.#count = 0;
   }
 
-  /** Milliseconds below which the share `of` (0 to 1) of the requests was answered. */
+  /** Milliseconds below which the share `of` (0 to 1) of the requests was completed. */
   percentiles(of: readonly number[]): number[] {
     const sorted = this.#values.slice(0, this.#count).sort();
     return of.map(

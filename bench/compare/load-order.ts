@@ -5,7 +5,7 @@ import type { Target } from "./protocol.ts";
 export type { System } from "./protocol.ts";
 
 const MIXES = ["put", "get", "9:1", "batch", "txn1", "txn10", "timed", "grant", "renew"] as const;
-/** `txn10`: transactions with ten puts. `timed`: keys tell when they were put. */
+/** `txn10`: transactions with ten puts. `timed`: keys report when they were put. */
 export type Mix = (typeof MIXES)[number];
 
 export const PERCENTILES: readonly number[] = [0.5, 0.99, 1];
@@ -23,7 +23,7 @@ export interface LoadOrder {
   readonly valueBytes: number;
   /**
    * Requests begun a second, evenly (open loop: latency from the intended start, whether a
-   * connection was free or not); 0: each connection sends the next when the last is answered.
+   * connection was free or not); 0: each connection sends the next when the last is completed.
    */
   readonly rate?: number;
 }
@@ -40,7 +40,7 @@ export interface LoadResult {
   readonly seconds: number;
 }
 
-/** The token goes through the environment: arguments are readable by everybody. */
+/** The token goes through the environment: arguments are readable by everyone. */
 export const TOKEN_VARIABLE = "BENCH_TOKEN";
 
 export function orderArguments(order: LoadOrder): string[] {

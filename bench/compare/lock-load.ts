@@ -1,6 +1,7 @@
 /**
  * Clients that take one lock in turn, a process of its own: each takes it again as soon as it has
- * released it. Tells how long the lock was free between two holders. Run by parts/coordination.ts.
+ * released it. Reports how long the lock was free between two holders. Run by
+ * parts/coordination.ts.
  */
 import { KVStoreClient } from "@kvcluster/client";
 import { openConnection } from "./connections.ts";

@@ -26,8 +26,8 @@ export class Operations {
 
   constructor(order: OperationOrder) {
     this.#order = order;
-    const room = Math.floor(VALUES_BYTES_MAX / Math.max(1, order.valueBytes));
-    const count = Math.max(1, Math.min(VALUES, room));
+    const available = Math.floor(VALUES_BYTES_MAX / Math.max(1, order.valueBytes));
+    const count = Math.max(1, Math.min(VALUES, available));
     this.#values = Array.from({ length: count }, () => randomBytes(order.valueBytes));
   }
 

@@ -46,7 +46,7 @@ test("requests wait for the one connection, and their wait counts from when they
   assert.deepEqual(latencies.percentiles([0, 0.99]), [60, 100]);
   load.stop();
   load.giveUp(200);
-  // Those due at 50, … 100 ms were never answered: they count with their age.
+  // Those due at 50, … 100 ms were never completed: they count with their age.
   assert.equal(latencies.count, 11);
   assert.equal(latencies.percentiles([1])[0], 150);
 });

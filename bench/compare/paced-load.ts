@@ -34,7 +34,7 @@ export class PacedLoad {
     this.#free = [...setup.connections].reverse();
   }
 
-  /** Requests that are not answered yet. */
+  /** Requests that are not completed yet. */
   get waiting(): number {
     return this.#queue.length - this.#head + this.#underWay.size;
   }
@@ -62,7 +62,7 @@ export class PacedLoad {
     this.#lastEndMs = Math.max(this.#lastEndMs, performance.now());
   }
 
-  /** What is still not answered counts with the age it has. */
+  /** What is still not completed counts with the age it has. */
   giveUp(nowMs: number): void {
     for (const { intendedMs } of this.#underWay) this.#ended(intendedMs, nowMs);
     for (const intendedMs of this.#queue.slice(this.#head)) this.#ended(intendedMs, nowMs);

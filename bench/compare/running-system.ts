@@ -17,7 +17,7 @@ export interface RunningSystem {
   kill(member: number): void;
   /** Starts a killed member again, where nothing else does so. */
   revive(member: number): void;
-  /** Answers 200 when the member serves. */
+  /** Returns 200 when the member serves. */
   readyUrl(member: number): string;
   stop(): Promise<void>;
 }

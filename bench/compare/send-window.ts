@@ -30,8 +30,8 @@ export class SendWindow {
 
   /** Takes what one frame may hold of `wanted` bytes; 0: nothing for now. */
   take(wanted: number): number {
-    const room = Math.min(this.#connection, this.#stream, FRAME_BYTES_MAX);
-    const bytes = Math.max(0, Math.min(wanted, room));
+    const available = Math.min(this.#connection, this.#stream, FRAME_BYTES_MAX);
+    const bytes = Math.max(0, Math.min(wanted, available));
     this.#connection -= bytes;
     this.#stream -= bytes;
     return bytes;

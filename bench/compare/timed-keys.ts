@@ -1,6 +1,6 @@
 /**
- * Keys that tell when they were put, so that a watcher of either system knows how long ago that was
- * without taking the event apart. Both systems send keys as they are.
+ * Keys that report when they were put, so that a watcher of either system knows how long ago that
+ * was without taking the event apart. Both systems send keys as they are.
  */
 
 const MARK = "@";

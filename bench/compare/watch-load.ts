@@ -1,6 +1,6 @@
 /**
  * Watchers of one system, a process of its own: each has a connection. Says `ready` once all of
- * them watch, and what they have seen when it's told to end. Run by parts/coordination.ts.
+ * them watch, and what they have seen when it's asked to end. Run by parts/coordination.ts.
  */
 import { connect as connectHttp2 } from "node:http2";
 import { connect } from "node:net";

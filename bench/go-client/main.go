@@ -129,8 +129,8 @@ func open(method, url, body string) io.ReadCloser {
 }
 
 func send(method, url, body string) {
-	answer := open(method, url, body)
-	must(io.Copy(io.Discard, answer))
+	resp := open(method, url, body)
+	must(io.Copy(io.Discard, resp))
 	check(response.Close())
 }
 

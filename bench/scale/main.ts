@@ -5,8 +5,9 @@
  * docs/reports/benchmarks.md.
  */
 import { parseArgs } from "node:util";
-import { milliseconds, rate, table } from "../compare/bench-context.ts";
+import { milliseconds, rate } from "../compare/bench-context.ts";
 import { commitMeasured, publish } from "../compare/publish.ts";
+import { table } from "../compare/table.ts";
 import { type Entrance, type LoadMeasure, measureElections, measureLoad } from "./measures.ts";
 import { APPLY_US, DISK_BYTES_PER_US, type Model, SYNC_US } from "./model.ts";
 import { DEFAULT_TIMEOUTS, describe, optionsWith, TIMEOUTS } from "./timeouts.ts";

@@ -275,7 +275,7 @@ export class VirtualCluster {
     });
   }
 
-  /** What the work behind answers takes: syncs that were waited for, and applies. */
+  /** What the work behind responses takes: syncs that were waited for, and applies. */
   #workUs(responses: readonly WriterResponse[]): number {
     let us = 0;
     for (const response of responses) {

@@ -262,7 +262,7 @@ test("with TLS settings, no token is ever sent in plain text", () => {
 });
 
 test("a file without CAs doesn't mean the public ones", () => {
-  assert.throws(() => open(["h:1"], { tls: { ca: "" } }), /tls\.ca\) have no certificate/);
+  assert.throws(() => open(["h:1"], { tls: { ca: "" } }), /tls\.ca contains no certificate/);
 });
 
 test("contradictory conditions and ranges are rejected before anything is sent", async () => {

@@ -18,11 +18,11 @@ export {
   type Connect,
   type ConnectionSettings,
   createAgent,
-  type TlsSettings,
 } from "./http/connections.ts";
 export type { EntryPage, LeaseDetails } from "./http/decode-documents.ts";
 export { decodeProblem } from "./http/decode-response.ts";
 export { normalizeEndpoint, type ProbeOutcome, probeReadiness } from "./http/probe.ts";
+export type { TlsSettings } from "./http/secure.ts";
 export { leaderAmong, type ProbedEndpoint } from "./leader-tracker.ts";
 export type { Leases } from "./lease.ts";
 export { Lease, type LeaseOptions } from "./lease.ts";

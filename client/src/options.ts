@@ -2,8 +2,9 @@
 
 import type { Auth } from "./credentials.ts";
 import { KVClientError } from "./errors.ts";
-import type { Connect, ConnectionSettings, TlsSettings } from "./http/connections.ts";
+import type { Connect, ConnectionSettings } from "./http/connections.ts";
 import { normalizeEndpoint } from "./http/probe.ts";
+import type { TlsSettings } from "./http/secure.ts";
 import { TIMER_MS_MAX } from "./pause.ts";
 
 /** Timeouts and bounds of a client. Durations are in milliseconds. */

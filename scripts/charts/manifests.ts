@@ -154,8 +154,8 @@ interface Renderer {
 
 function render({ helm, directory }: Renderer, { values, choose }: Manifest): readonly Rendered[] {
   const set = [...images, ...values].flatMap((value) => ["--set", value]);
-  const place = ["--namespace", INSTALL_NAMESPACE, "--kube-version", "1.37.0"];
-  const flags = ["--skip-tests", ...place, ...set];
+  const target = ["--namespace", INSTALL_NAMESPACE, "--kube-version", "1.37.0"];
+  const flags = ["--skip-tests", ...target, ...set];
   const text = execFileSync(helm, ["template", RELEASE, directory, ...flags], {
     encoding: "utf8",
     stdio: ["ignore", "pipe", "pipe"],

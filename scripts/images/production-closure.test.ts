@@ -38,6 +38,6 @@ test("what is needed in production is found where Node would find it, and nothin
   });
 });
 
-test("a package that the lock lacks is told by name", () => {
+test("a package that the lock lacks is reported by name", () => {
   assert.throws(() => productionClosure(lock, ["node"]), /has no maybe, which node_modules\/a\/no/);
 });

@@ -32,7 +32,7 @@ func must[T any](value T, err error) T {
 var Shared = sync.OnceValue(func() *Cluster { return NewCluster(nil, nil) })
 
 func NewCluster(testing.TB, *ClusterConfig) *Cluster {
-	answer := must(http.Get(os.Getenv("NEW_STORES")))
+	resp := must(http.Get(os.Getenv("NEW_STORES")))
 	defer response.Body.Close()
 	c := &Cluster{}
 	must(c, json.NewDecoder(response.Body).Decode(c))

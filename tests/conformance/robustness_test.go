@@ -55,7 +55,7 @@ func TestRobustness(t *testing.T) {
 
 // ask sends a request to who has the stores, and reads the response into result.
 func ask(path string, result any) error {
-	answer, err := http.Get(os.Getenv("STORES") + path)
+	resp, err := http.Get(os.Getenv("STORES") + path)
 	if err != nil {
 		return err
 	}

@@ -24,7 +24,7 @@ func NewTestConfig(_ testing.TB) *embed.Config {
 func RunEtcd(t testing.TB, _ *embed.Config) *kubernetes.Client {
 	t.Helper()
 	stores := os.Getenv("NEW_STORES")
-	answer, err := http.Get(stores)
+	resp, err := http.Get(stores)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -8,14 +8,14 @@ import {
   rate,
   ratioOf,
   showRatio,
-  table,
   VALUE_BYTES,
   warmUpBoth,
   withBoth,
 } from "../bench-context.ts";
 import { BATCH_PUTS } from "../load-order.ts";
+import { inRounds } from "../rounds.ts";
 import { type Measured, measure } from "../run-load.ts";
-import { inTurns } from "../turns.ts";
+import { table } from "../table.ts";
 
 const CONNECTIONS = 16;
 
@@ -38,8 +38,8 @@ async function run(context: BenchContext): Promise<PartReport> {
   const { sizes, say } = context;
   const both = await withBoth(context, async (systems) => {
     await warmUpBoth(systems, context);
-    return inTurns(systems, {
-      turns: sizes.turns,
+    return inRounds(systems, {
+      rounds: sizes.rounds,
       by: keysPerSecond,
       measure: async (running) => {
         const result = await measure(running, {
@@ -61,7 +61,7 @@ async function run(context: BenchContext): Promise<PartReport> {
     text: [
       `${BATCH_PUTS} puts of ${VALUE_BYTES} bytes in each request, ${CONNECTIONS} connections: ` +
         "`POST /v1/batch` (JSON, values in base64) and etcd's `Txn`, in " +
-        `${sizes.turns} turns of both; the turn with the median rate is told.`,
+        `${sizes.rounds} rounds of both; the round with the median rate is reported.`,
       table(
         [...head, ...head.map((name) => `etcd ${name}`), "ratio"],
         [[...cells(both.kvcluster), ...cells(both.etcd), showRatio(ratio)]],

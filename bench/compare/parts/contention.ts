@@ -7,11 +7,11 @@ import {
   rate,
   ratioOf,
   showRatio,
-  table,
   withBoth,
 } from "../bench-context.ts";
+import { inRounds } from "../rounds.ts";
 import type { RunningSystem } from "../running-system.ts";
-import { inTurns } from "../turns.ts";
+import { table } from "../table.ts";
 import { buildGoClient, type Load, type Result, runLoad } from "./go-client.ts";
 
 const KEEP_ALIVE_SECONDS = 60;
@@ -34,12 +34,12 @@ function by({ perSecond }: Result): number {
 }
 
 async function measure(context: BenchContext, both: Both<RunningSystem>): Promise<string[][]> {
-  const { seconds, turns, firstSeconds } = context.sizes;
+  const { seconds, rounds, firstSeconds } = context.sizes;
   const rows: string[][] = [];
   const add = async (title: string, load: Load, count: number): Promise<void> => {
     let failed = 0;
-    const results = await inTurns(both, {
-      turns: count,
+    const results = await inRounds(both, {
+      rounds: count,
       by,
       measure: async (on) => {
         const result = await runLoad(context, on, load);
@@ -53,16 +53,16 @@ async function measure(context: BenchContext, both: Both<RunningSystem>): Promis
   };
   const warmUp = contest("mutex", { inFlight: 10, seconds: firstSeconds / 2 });
   for (const on of [both.kvcluster, both.etcd]) if (on) await runLoad(context, on, warmUp);
-  await add("10 clients pass a Mutex on", { ...warmUp, seconds: seconds / 2 }, turns);
-  await add("500 clients take one Mutex once", contest("mutex", { inFlight: 500 }), turns);
-  await add("200 clients put one key, WithPrevKV", contest("swap", { inFlight: 200 }), turns);
+  await add("10 clients pass a Mutex on", { ...warmUp, seconds: seconds / 2 }, rounds);
+  await add("500 clients take one Mutex once", contest("mutex", { inFlight: 500 }), rounds);
+  await add("200 clients put one key, WithPrevKV", contest("swap", { inFlight: 200 }), rounds);
   const leases = contest("keepalive", { inFlight: 50, keys: 10_000, seconds: KEEP_ALIVE_SECONDS });
   await add("one client renews 10,000 leases of 5 s", leases, 1);
   return rows;
 }
 
-const about = `One Go client of etcd knows all three members. Each row shows the median turn, but
-our failures are those of all turns. The leases are renewed for ${KEEP_ALIVE_SECONDS} s at the
+const about = `One Go client of etcd knows all three members. Each row shows the median round, but
+our failures are those of all rounds. The leases are renewed for ${KEEP_ALIVE_SECONDS} s at the
 client's own pace, and a lost lease is a failure. \`make test-long SUITE=go-contention\` also
 renews them at a follower, with 5 ms between the nodes.`;
 

@@ -15,7 +15,6 @@ import {
   rate,
   ratioOf,
   showRatio,
-  table,
   VALUE_BYTES,
   warmUpBoth,
   withBoth,
@@ -23,9 +22,10 @@ import {
 import { type Mix, TOKEN_VARIABLE } from "../load-order.ts";
 import type { LockOrder, LockResult } from "../lock-load.ts";
 import { LEASE_SECONDS } from "../protocol.ts";
+import { inRounds } from "../rounds.ts";
 import { type Measured, measure } from "../run-load.ts";
 import { cpuSeconds, type RunningSystem } from "../running-system.ts";
-import { inTurns } from "../turns.ts";
+import { table } from "../table.ts";
 import type { WatchOrder, WatchResult } from "../watch-load.ts";
 
 const WATCHERS = 1_000;
@@ -63,10 +63,10 @@ async function transactions(
   mix: Mix,
   { sizes }: BenchContext,
 ): Promise<Row["both"]> {
-  const { seconds, warmUpSeconds, turns } = sizes;
+  const { seconds, warmUpSeconds, rounds } = sizes;
   const load = { mix, connections: CONNECTIONS, keys: KEYS, valueBytes: VALUE_BYTES };
-  const result = await inTurns<Measured>(both, {
-    turns,
+  const result = await inRounds<Measured>(both, {
+    rounds,
     by: ({ perSecond }) => perSecond,
     measure: (running) => measure(running, { ...load, seconds, warmUpSeconds }),
   });

@@ -1,4 +1,4 @@
-/** The leader is killed: how long until the next put is acknowledged by whoever is left. */
+/** The leader is killed: how long until the next put is acknowledged by a remaining node. */
 import {
   type BenchContext,
   median,
@@ -8,13 +8,13 @@ import {
   rate,
   ratioOf,
   showRatio,
-  table,
   VALUE_BYTES,
 } from "../bench-context.ts";
 import { openConnection } from "../connections.ts";
 import { Operations } from "../operations.ts";
 import { measure } from "../run-load.ts";
 import { type RunningSystem, responses, waitFor, waitForLeader } from "../running-system.ts";
+import { table } from "../table.ts";
 
 const READY_MS_MAX = 60_000;
 /** A put begins so often, on a connection of its own, whatever became of those before. */

@@ -13,7 +13,6 @@ import {
   type Part,
   type PartReport,
   rate,
-  table,
   VALUE_BYTES,
 } from "../bench-context.ts";
 import type { FloodOrder } from "../flood.ts";
@@ -21,6 +20,7 @@ import { startKvCluster } from "../kvcluster-system.ts";
 import { TOKEN_VARIABLE } from "../load-order.ts";
 import { type Measured, measure, warmUp } from "../run-load.ts";
 import type { RunningSystem } from "../running-system.ts";
+import { table } from "../table.ts";
 
 const PROGRAM = fileURLToPath(new URL("../flood.ts", import.meta.url));
 const FLOOD_CONNECTIONS = 64;
@@ -78,7 +78,7 @@ async function measureBoth(context: BenchContext, allowed: number): Promise<Late
   const besideFlood: Measured[] = [];
   try {
     await warmUp(running, sizes.firstSeconds);
-    for (let turn = 0; turn < sizes.putTurns; turn += 1) {
+    for (let round = 0; round < sizes.putRounds; round += 1) {
       alone.push(await ask("alone"));
       const flood = await startFlood(running, directory);
       try {
@@ -108,7 +108,7 @@ async function run(context: BenchContext): Promise<PartReport> {
     `A client puts ${rate(QUIET.rate)} values a second over ${QUIET.connections} connections. ` +
     `Another one sends puts over ${FLOOD_CONNECTIONS} connections as fast as it can and never ` +
     "waits when it's rejected. Its limit applies on each of the three nodes. " +
-    `Medians of ${context.sizes.putTurns} turns, alone and beside it.`;
+    `Medians of ${context.sizes.putRounds} rounds, alone and beside it.`;
   const head = ["limit, puts/s", "latency of the first", "alone, ms", "beside, ms", "ratio"];
   return { text: `${text}\n\n${table(head, rows)}`, measurements: [] };
 }

@@ -13,12 +13,12 @@ import {
   rate,
   ratioOf,
   showRatio,
-  table,
   withBoth,
 } from "../bench-context.ts";
+import { inRounds } from "../rounds.ts";
 import { cpuSeconds, PORT_OFFSET, type RunningSystem } from "../running-system.ts";
+import { table } from "../table.ts";
 import { createTlsFiles } from "../tls-files.ts";
-import { inTurns } from "../turns.ts";
 
 const execute = promisify(execFile);
 
@@ -36,12 +36,12 @@ export interface Load {
 type Metric = "operations" | "perSecond" | "p50" | "p99" | "cpuMicros" | "generatorCpuSeconds";
 /** Only contests count `failed` and `entries`, and they have no latencies. */
 export type Result = Readonly<Record<Metric | "failed" | "entries", number>>;
-type Place = Pick<BenchContext, "directory">;
+type BuildDirectory = Pick<BenchContext, "directory">;
 
 const API_SERVER_PORTS = { kvcluster: 25_401, etcd: 25_402 };
 const LOAD_MS_MAX = 120_000;
 
-function programOf({ directory }: Place): string {
+function programOf({ directory }: BuildDirectory): string {
   return join(directory, "go-client");
 }
 
@@ -49,19 +49,23 @@ function systemsOf({ kvcluster, etcd }: Both<RunningSystem>): readonly RunningSy
   return etcd === null ? [kvcluster] : [kvcluster, etcd];
 }
 
-export async function buildGoClient(place: Place): Promise<void> {
+export async function buildGoClient(context: BuildDirectory): Promise<void> {
   const cwd = join(import.meta.dirname, "../../go-client");
-  await execute("go", ["build", "-o", programOf(place)], { cwd });
+  await execute("go", ["build", "-o", programOf(context)], { cwd });
 }
 
-export async function runLoad(place: Place, on: RunningSystem, asked: Load): Promise<Result> {
+export async function runLoad(
+  context: BuildDirectory,
+  on: RunningSystem,
+  asked: Load,
+): Promise<Result> {
   const { system, token, caFile } = on.target;
   const load = system === "etcd" ? asked.load.replace("http", "grpc") : asked.load;
   const endpoints = /^(grpc|contend)/.test(load) ? on.etcdEndpoints : on.target.endpoints;
   const order = JSON.stringify({ ...asked, load, endpoints, token });
   const before = cpuSeconds(on.pids());
   const options = { env: { SSL_CERT_FILE: caFile }, timeout: LOAD_MS_MAX };
-  const result = JSON.parse((await execute(programOf(place), [order], options)).stdout);
+  const result = JSON.parse((await execute(programOf(context), [order], options)).stdout);
   return { ...result, cpuMicros: ((cpuSeconds(on.pids()) - before) * 1e6) / result.operations };
 }
 
@@ -79,19 +83,19 @@ async function compare(
   both: Both<RunningSystem>,
   { fill, rows }: { readonly fill: Load; readonly rows: readonly Row[] },
 ): Promise<string[][]> {
-  const { turns, seconds, warmUpSeconds } = context.sizes;
-  // There are many rows, so each turn is shorter than in the other parts.
+  const { rounds, seconds, warmUpSeconds } = context.sizes;
+  // There are many rows, so each round is shorter than in the other parts.
   const times = { seconds: seconds / 4, warmUpSeconds: warmUpSeconds / 4 };
   for (const running of systemsOf(both)) await runLoad(context, running, fill);
   const lines: string[][] = [];
   for (const [title, load, inFlight] of rows) {
     const by = ({ perSecond }: Result): number => perSecond;
     const order = { ...fill, ...times, load, inFlight };
-    // V8 compiles the code for each kind of load while it runs, which takes longer than a turn.
+    // V8 compiles the code for each kind of load while it runs, which takes longer than a round.
     const warmUp = { ...order, warmUpSeconds: 0, seconds: warmUpSeconds };
     for (const running of systemsOf(both)) await runLoad(context, running, warmUp);
-    const results = await inTurns(both, {
-      turns,
+    const results = await inRounds(both, {
+      rounds,
       by,
       measure: (on) => runLoad(context, on, order),
     });
@@ -162,7 +166,7 @@ async function measureApiServers(context: BenchContext): Promise<string[][]> {
 }
 
 const ABOUT = `One Go client of etcd knows all three members and runs a closed loop on 10,000 keys.
-Each row shows the median turn. CPU time is that of the three members, per operation.
+Each row shows the median round. CPU time is that of the three members, per operation.
 
 - A transaction writes a key if its revision is unchanged, as Kubernetes does.
 - The list of 10,000 is read in pages of 500.

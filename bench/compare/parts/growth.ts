@@ -9,12 +9,12 @@ import {
   type PartReport,
   rate,
   showRatio,
-  table,
   VALUE_BYTES,
 } from "../bench-context.ts";
 import { fill } from "../fill.ts";
 import { type Measured, measure, warmUp } from "../run-load.ts";
 import type { RunningSystem } from "../running-system.ts";
+import { table } from "../table.ts";
 
 const FEW_KEYS = 10_000;
 const CONNECTIONS = 256;

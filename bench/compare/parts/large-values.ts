@@ -10,9 +10,9 @@ import {
   type PartReport,
   ratioOf,
   showRatio,
-  table,
 } from "../bench-context.ts";
 import { type Measured, measure } from "../run-load.ts";
+import { table } from "../table.ts";
 
 interface Load {
   readonly name: string;

@@ -11,7 +11,6 @@ import {
   rate,
   ratioOf,
   showRatio,
-  table,
   VALUE_BYTES,
 } from "../bench-context.ts";
 import { fill } from "../fill.ts";
@@ -25,6 +24,7 @@ import {
   waitFor,
   waitForLeader,
 } from "../running-system.ts";
+import { table } from "../table.ts";
 
 const FILL_SECONDS_MAX = 400;
 const RESTART_MS_MAX = 120_000;

@@ -10,7 +10,6 @@ import {
   rate,
   ratioOf,
   showRatio,
-  table,
   VALUE_BYTES,
 } from "../bench-context.ts";
 import { openConnection, openConnections } from "../connections.ts";
@@ -20,6 +19,7 @@ import { Operations } from "../operations.ts";
 import { PacedLoad } from "../paced-load.ts";
 import { ask, type LoadConnection } from "../protocol.ts";
 import type { RunningSystem } from "../running-system.ts";
+import { table } from "../table.ts";
 
 const PREFIX = "bench-";
 const FILL_SECONDS_MAX = 120;

@@ -9,14 +9,14 @@ import {
   rate,
   ratioOf,
   showRatio,
-  table,
   VALUE_BYTES,
   warmUpBoth,
   withBoth,
 } from "../bench-context.ts";
+import { inRounds } from "../rounds.ts";
 import { type Measured, measure } from "../run-load.ts";
 import type { RunningSystem } from "../running-system.ts";
-import { inTurns } from "../turns.ts";
+import { table } from "../table.ts";
 
 /** Requests under way at most; what comes on top waits, and its wait counts. */
 const CONNECTIONS = 512;
@@ -48,8 +48,8 @@ function pace(
   perSecond: number,
   { sizes, say }: BenchContext,
 ): Promise<Both<Measured>> {
-  return inTurns(both, {
-    turns: sizes.turns,
+  return inRounds(both, {
+    rounds: sizes.rounds,
     by: ({ p99 }) => p99,
     measure: async (running) => {
       const result = await measure(running, {
@@ -61,7 +61,7 @@ function pace(
       });
       say(
         `  ${running.target.system}, ${rate(perSecond)} begun a second: ` +
-          `${rate(result.perSecond)}/s answered, p50 ${milliseconds(result.p50)} ms, ` +
+          `${rate(result.perSecond)}/s served, p50 ${milliseconds(result.p50)} ms, ` +
           `p99 ${milliseconds(result.p99)} ms`,
       );
       return result;
@@ -104,7 +104,7 @@ async function run(context: BenchContext): Promise<PartReport> {
     `${Math.round(one.share * 100)} % of the peak: ${rate(one.perSecond)}/s`,
     ...[...cells(one.kvcluster), ...cells(one.etcd), showRatio(ratioOfP99(one))],
   ]);
-  const head = ["answered /s", "p50 ms", "p99 ms", "max ms"];
+  const head = ["served /s", "p50 ms", "p99 ms", "max ms"];
   const atPeak = paced.at(-1);
   return {
     text: [
@@ -112,8 +112,8 @@ async function run(context: BenchContext): Promise<PartReport> {
         `closed loops of ${CLOSED_LOOPS.join(" and ")} connections. Then puts begin at even ` +
         `intervals at that rate, over ${CONNECTIONS} connections, and a latency counts from the ` +
         "moment at which its put was meant to begin, also when no connection was free then. " +
-        `${context.sizes.seconds * SECONDS_TIMES} s measured for each, in ${context.sizes.turns} ` +
-        "turns of both; the turn with the median p99 is told.",
+        `${context.sizes.seconds * SECONDS_TIMES} s measured, in ${context.sizes.rounds} ` +
+        "rounds of both; the round with the median p99 is reported.",
       table(["load", ...head, ...head.map((name) => `etcd ${name}`), "ratio p99"], rows),
     ].join("\n\n"),
     measurements: [

@@ -14,9 +14,9 @@ import {
 import type { GoalName, Measurement } from "../goals.ts";
 import type { Mix } from "../load-order.ts";
 import { comparisonTable, type Row } from "../report.ts";
+import { inRounds } from "../rounds.ts";
 import { type Measured, measure } from "../run-load.ts";
 import type { RunningSystem } from "../running-system.ts";
-import { inTurns } from "../turns.ts";
 
 interface Load {
   readonly mix: Mix;
@@ -82,10 +82,10 @@ async function run(context: BenchContext, mixes: readonly Mix[]): Promise<PartRe
     `${VALUE_BYTES}-byte values, ${KEYS.toLocaleString("en-US")} keys at random, closed loop, ` +
       `connections spread over all members; ${sizes.firstSeconds} s of a mixed load before the ` +
       `first, then ${sizes.warmUpSeconds} s warm-up and ${sizes.seconds} s measured for each. ` +
-      `Both run beside each other and have ${sizes.turns} turns at each load, ` +
-      `${sizes.putTurns} at puts, one after the other while the other rests, and begin at ` +
-      "another member each (a lone connection has only that one); the turn with the median rate " +
-      "is told.",
+      `Both run beside each other and have ${sizes.rounds} rounds at each load, ` +
+      `${sizes.putRounds} at puts, one after the other while the other rests, and begin at ` +
+      "another member each (a lone connection has only that one); the round with the median rate " +
+      "is reported.",
     comparisonTable(rows),
   ].join("\n\n");
   return { text, measurements: rows.flatMap(measurementOf) };
@@ -96,8 +96,8 @@ function compare(
   load: Load,
   { sizes, say }: BenchContext,
 ): Promise<Both<Measured>> {
-  return inTurns(both, {
-    turns: load.mix === "put" ? sizes.putTurns : sizes.turns,
+  return inRounds(both, {
+    rounds: load.mix === "put" ? sizes.putRounds : sizes.rounds,
     by: ({ perSecond }) => perSecond,
     measure: async (running) => {
       const { seconds, warmUpSeconds } = sizes;

@@ -4,10 +4,10 @@
  * that arrived after the last opening count, which makes the barrier reusable.
  */
 import { type Checks, callOptionsOf, check, countRule } from "../argument-checks.ts";
-import type { KVStoreClient } from "../client.ts";
 import { type LeaseOptions, leaseChecks } from "../lease.ts";
 import { leave, queue, queueRange } from "./queue.ts";
 import { followRange } from "./range-follower.ts";
+import type { Store } from "./store.ts";
 
 /** Options of `barrier`. */
 export interface BarrierOptions extends LeaseOptions {
@@ -21,7 +21,7 @@ const barrierChecks: Checks<BarrierOptions> = { ...leaseChecks, count: countRule
 
 /** @throws KVClientError; the signal's reason when it fires before the barrier opens */
 export async function waitAtBarrier(
-  client: KVStoreClient,
+  client: Store,
   name: string,
   options: BarrierOptions,
 ): Promise<void> {
@@ -44,7 +44,7 @@ interface Wait {
 }
 
 async function waitUntilOpen(
-  client: KVStoreClient,
+  client: Store,
   name: string,
   { token, count, signal }: Wait,
 ): Promise<void> {

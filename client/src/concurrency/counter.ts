@@ -1,9 +1,9 @@
 /** A counter: a key with a whole number as text, which `kv get` shows and `kv put` resets. */
 import { type Check, type Checks, invalidArgument } from "../argument-checks.ts";
-import type { KVStoreClient } from "../client.ts";
 import type { Bytes } from "../entries.ts";
 import type { CallOptions } from "../options.ts";
 import { pause } from "../pause.ts";
+import type { Store } from "./store.ts";
 
 /** Options of `increment`. */
 export interface IncrementOptions extends CallOptions {
@@ -26,7 +26,7 @@ function add(text: string, by: number): number {
 
 /** @throws UnknownOutcomeError when it may or may not have been counted */
 export async function incrementKey(
-  client: KVStoreClient,
+  client: Store,
   key: Bytes,
   options: { readonly by: number; readonly timeoutMs: number; readonly signal?: AbortSignal },
 ): Promise<number> {

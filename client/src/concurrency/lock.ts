@@ -3,13 +3,13 @@
  * its predecessor in the queue. An election's leader is the holder of a lock whose key has a value.
  */
 import { bytesRule, type Checks, callOptionsOf, check } from "../argument-checks.ts";
-import type { KVStoreClient } from "../client.ts";
 import { type Bytes, type Entry, toKey } from "../entries.ts";
 import { type LeaseOptions, leaseChecks } from "../lease.ts";
 import type { CallOptions } from "../options.ts";
 import { resumeAfter } from "../watch.ts";
 import { inQueueOrder, leave, nameRule, queue, queueRange, type Waiter } from "./queue.ts";
 import { followRange, idOf, listRange } from "./range-follower.ts";
+import type { Store } from "./store.ts";
 
 /** Options of `lock` and `withLock`. */
 export interface LockOptions extends LeaseOptions {
@@ -44,7 +44,7 @@ export const electionChecks: Checks<ElectionOptions> = { ...leaseChecks, value: 
 
 /** @throws KVClientError; the signal's reason when it fires before the lock is free */
 export async function takeLock(
-  client: KVStoreClient,
+  client: Store,
   name: string,
   options: ElectionOptions,
 ): Promise<Lock> {
@@ -61,7 +61,7 @@ export async function takeLock(
   };
 }
 
-async function waitUntilFirst(client: KVStoreClient, name: string, waiter: Waiter): Promise<void> {
+async function waitUntilFirst(client: Store, name: string, waiter: Waiter): Promise<void> {
   const { token, signal } = waiter;
   const ownId = idOf(toKey(waiter.key));
   /** When the key before this one was deleted. A node lists that revision without a quorum. */
@@ -93,7 +93,7 @@ async function waitUntilFirst(client: KVStoreClient, name: string, waiter: Waite
 
 /** The leader of an election now, and then whenever it changes; null while there is none. */
 export async function* followLeader(
-  client: KVStoreClient,
+  client: Store,
   name: string,
   options: CallOptions,
 ): AsyncGenerator<Entry | null, void, void> {

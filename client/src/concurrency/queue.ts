@@ -5,13 +5,13 @@
  */
 import { lockKeySuffix } from "@kvcluster/protocol";
 import { bytesRule, type Check, check, textRule } from "../argument-checks.ts";
-import type { KVStoreClient } from "../client.ts";
 import type { Bytes, Entry } from "../entries.ts";
 import { KVClientError, UnknownOutcomeError } from "../errors.ts";
 import type { EntryPage } from "../http/decode-documents.ts";
 import type { Lease, LeaseOptions } from "../lease.ts";
 import { pause } from "../pause.ts";
 import { resumeAfter } from "../watch.ts";
+import type { Store } from "./store.ts";
 
 /** Pause before something that failed is tried again. */
 const RETRY_MS = 100;
@@ -56,7 +56,7 @@ export function inQueueOrder(entries: Iterable<Entry>): readonly Entry[] {
  * the waiter leaves the queue.
  */
 export async function queue(
-  client: KVStoreClient,
+  client: Store,
   { name, value = "", wait, ...options }: QueueOptions,
 ): Promise<Waiter> {
   check("the name", name, nameRule);
@@ -86,7 +86,7 @@ export async function queue(
 }
 
 /** Resolves when the waiter's key is gone. @throws The reason of the waiter's signal. */
-async function awaitDeletion(client: KVStoreClient, { key, token, signal }: Waiter): Promise<void> {
+async function awaitDeletion(client: Store, { key, token, signal }: Waiter): Promise<void> {
   let from: Pick<EntryPage, "revision" | "clusterId"> | null = { revision: token, clusterId: null };
   await pause(WATCH_DELAY_MS, signal);
   await retry(async () => {
@@ -141,7 +141,7 @@ interface OwnPut {
 }
 
 /** Only this waiter writes the key, so if it exists, an earlier attempt has created it. */
-async function putOnce(client: KVStoreClient, { key, value, ...options }: OwnPut): Promise<number> {
+async function putOnce(client: Store, { key, value, ...options }: OwnPut): Promise<number> {
   try {
     return (await client.set(key, value, { ...options, ifAbsent: true })).revision;
   } catch (error) {

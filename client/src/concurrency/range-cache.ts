@@ -1,12 +1,12 @@
 /** A range in memory that a watch keeps up to date, like an informer of Kubernetes. */
 import { bytesRule, type Checks, callOptionsOf, functionRule } from "../argument-checks.ts";
-import type { KVStoreClient } from "../client.ts";
 import { type Bytes, type Entry, toKey } from "../entries.ts";
 import { KVClientError } from "../errors.ts";
 import type { CallOptions } from "../options.ts";
 import type { KeyRange } from "../requests.ts";
 import type { RevisionChanges } from "../watch.ts";
 import { type Entries, followRange, idOf, type RangeView } from "./range-follower.ts";
+import type { Store } from "./store.ts";
 
 /** Options of `cache`. The range defaults to all keys. `timeoutMs` applies to the first list. */
 export interface CacheOptions extends KeyRange, CallOptions {
@@ -123,7 +123,7 @@ export class RangeCache implements AsyncDisposable {
 }
 
 /** @throws KVClientError when the range can't be listed */
-export async function openCache(client: KVStoreClient, options: CacheOptions): Promise<RangeCache> {
+export async function openCache(client: Store, options: CacheOptions): Promise<RangeCache> {
   callOptionsOf(options, cacheChecks);
   const { onChange = () => undefined, signal: callerSignal, timeoutMs, ...range } = options;
   const closing = new AbortController();

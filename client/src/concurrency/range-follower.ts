@@ -2,7 +2,7 @@
  * Keeps a copy of a range current: lists it, and watches from that revision. After a compaction or
  * a replaced cluster, it lists again and reports the differences as changes.
  */
-import type { KVStoreClient } from "../client.ts";
+
 import { toBase64 } from "../encoding.ts";
 import type { Entry } from "../entries.ts";
 import { KVClientError } from "../errors.ts";
@@ -11,6 +11,7 @@ import type { CallOptions } from "../options.ts";
 import { pause } from "../pause.ts";
 import type { KeyRange, ListOptions } from "../requests.ts";
 import { type KeyChange, type RevisionChanges, resumeAfter, type WatchOptions } from "../watch.ts";
+import type { Store } from "./store.ts";
 
 /** By key, see `idOf`. */
 export type Entries = ReadonlyMap<string, Entry>;
@@ -34,7 +35,7 @@ export function idOf(key: Uint8Array): string {
  * @throws KVClientError when the first list fails, or the caller loses its permission
  */
 export async function* followRange(
-  client: KVStoreClient,
+  client: Store,
   range: KeyRange,
   { onStatus = () => undefined, ...options }: CallOptions & Pick<WatchOptions, "onStatus">,
 ): AsyncGenerator<RangeView, void, void> {
@@ -73,7 +74,7 @@ export interface Listed extends Pick<EntryPage, "revision" | "clusterId"> {
 
 /** All pages of a range, at one revision. */
 export async function listRange(
-  client: KVStoreClient,
+  client: Store,
   range: KeyRange,
   options: ListOptions,
 ): Promise<Listed> {
@@ -87,11 +88,7 @@ export async function listRange(
 }
 
 /** As a watch does, this waits for as long as the cluster is away. */
-async function listAgain(
-  client: KVStoreClient,
-  range: KeyRange,
-  signal: AbortSignal,
-): Promise<Listed> {
+async function listAgain(client: Store, range: KeyRange, signal: AbortSignal): Promise<Listed> {
   for (;;) {
     try {
       return await listRange(client, range, { signal });

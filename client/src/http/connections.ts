@@ -1,24 +1,8 @@
 /** The connections of a client or a balancer: kept alive, and bounded in number for each origin. */
 
-import { once } from "node:events";
 import type { Socket } from "node:net";
-import { connect } from "node:tls";
 import { Agent, type buildConnector } from "undici";
-
-/** Through a tunnel to another continent. */
-const HANDSHAKE_MS_MAX = 10_000;
-
-/** @param host whose certificate it must be */
-export async function secure(socket: Socket, host: string, tls: TlsSettings): Promise<Socket> {
-  const secured = connect({ ...tls, socket, host, servername: host, rejectUnauthorized: true });
-  try {
-    await once(secured, "secureConnect", { signal: AbortSignal.timeout(HANDSHAKE_MS_MAX) });
-    return secured;
-  } catch (error) {
-    secured.destroy();
-    throw error;
-  }
-}
+import { secure, type TlsSettings } from "./secure.ts";
 
 export interface ConnectionSettings {
   /** Connections to one endpoint; further requests wait for one of them. */
@@ -30,16 +14,6 @@ export interface ConnectionSettings {
   readonly headersTimeoutMs: number;
   /** Between two pieces of a response's body. */
   readonly bodyIdleTimeoutMs: number;
-}
-
-/** Certificates, in PEM. Verification of the node's certificate can't be turned off. */
-export interface TlsSettings {
-  /** The CA certificates to trust instead of the system's. */
-  readonly ca?: string;
-  /** The client certificate, for nodes that require one. */
-  readonly cert?: string;
-  /** The private key of the client certificate. */
-  readonly key?: string;
 }
 
 /** Opens a TCP connection, for example through a tunnel. The client adds TLS itself. */

@@ -289,7 +289,7 @@ for (const [name, makeToken] of goodTokens) {
       routes = matrix.routes.filter((one) => !isPublic(one));
     }
     for (const route of routes) {
-      // A server of its own: bootstrap, join, drain and remove do what they are told.
+      // A server of its own: bootstrap, join, drain and remove do what they are asked.
       await using matrix = await makeMatrix();
       const { watches } = matrix.server.setup.service;
       const { verb, request } = sampleOf(route);

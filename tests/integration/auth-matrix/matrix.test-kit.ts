@@ -1,6 +1,6 @@
 /**
  * The real server with real token checks over the state machine in memory, every route that fastify
- * was ever told of, and a request for each of them that only access control could reject.
+ * has ever registered, and a request for each of them that only access control could reject.
  */
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import type { Grant, Verb } from "@kvcluster/protocol";

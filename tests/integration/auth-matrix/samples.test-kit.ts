@@ -109,14 +109,14 @@ export function sampleOf({ method, url }: RegisteredRoute): Sample {
 }
 
 /**
- * Whoever may write anything can have leases. What they do to keys is checked for each key
+ * Anyone who may write anything can have leases. What they do to keys is checked for each key
  * (node/src/api/http/routes/leases.test.ts).
  */
 export function isBoundToKeys(route: RegisteredRoute): boolean {
   return !route.url.startsWith("/v1/leases") && !isForAnyVerb(route);
 }
 
-/** Any verb will do, on any key: it tells a token what the token may do. */
+/** Any verb will do, on any key: it shows what the token may do. */
 export function isForAnyVerb({ url }: RegisteredRoute): boolean {
   return url === "/v1/access";
 }

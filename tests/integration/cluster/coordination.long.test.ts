@@ -24,7 +24,7 @@ async function listAll(client: KVStoreClient, prefix: string): Promise<readonly 
 }
 
 test(
-  "an election passes from one process to the next, and everybody sees who leads",
+  "an election passes from one process to the next, and everyone sees who leads",
   DEADLINE,
   onShared(async (cluster) => {
     const [first, second, observer] = [cluster.client(), cluster.client(), cluster.client()];
@@ -76,11 +76,11 @@ test(
       }
     };
     await Promise.all([...clients.map(run), restartLeader(cluster)]);
-    const places = await listAll(cluster.client(), "phase/");
+    const waiters = await listAll(cluster.client(), "phase/");
     assert.deepEqual(
-      places.map((entry) => entry.keyText()),
+      waiters.map((entry) => entry.keyText()),
       ["phase/0"],
-      "everybody has left",
+      "everyone has left",
     );
   }),
 );

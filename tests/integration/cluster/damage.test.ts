@@ -62,7 +62,7 @@ function usedBytes(bytes: Buffer): number {
   return end;
 }
 
-/** Reads all keys of the node again and again until it is corrupt. @returns answered reads */
+/** Reads all keys of the node again and again until it is corrupt. @returns acknowledged reads */
 async function readUntilCorrupt(cluster: TestCluster, node: TestNode): Promise<number> {
   let responded = 0;
   await eventually(`${node.name} is corrupt`, async () => {
@@ -137,14 +137,14 @@ test(
 
 /**
  * What power loss leaves of a write: a later sector of a frame reached the disk, its header did
- * not. Nobody was told of that frame.
+ * not. Nobody was notified of that frame.
  */
 function tearWrite(segment: string): void {
   const file = openSync(segment, "r+");
   const bytes = Buffer.alloc(fstatSync(file).size);
   readSync(file, bytes, 0, bytes.length, 0);
   const sector = (Math.ceil(usedBytes(bytes) / SECTOR_BYTES) + 1) * SECTOR_BYTES;
-  assert.ok(sector + SECTOR_BYTES < bytes.length, "there is room in the file");
+  assert.ok(sector + SECTOR_BYTES < bytes.length, "there is space in the file");
   writeSync(file, randomBytes(SECTOR_BYTES), 0, SECTOR_BYTES, sector);
   closeSync(file);
 }
@@ -166,8 +166,8 @@ test(
       .log()
       .split("\n")
       .find((line) => /torn|cut/.test(line));
-    assert.ok(notice !== undefined, `nothing is told of it:\n${node.logTail()}`);
-    t.diagnostic(`told: ${JSON.parse(notice).msg}`);
+    assert.ok(notice !== undefined, `nothing is notified of it:\n${node.logTail()}`);
+    t.diagnostic(`reported: ${JSON.parse(notice).msg}`);
     await load.progresses();
     t.diagnostic(await verify(cluster, load));
   }),

@@ -1,6 +1,6 @@
 /**
  * A node whose disk is full. With a reserve (the default) it rejects writes in time and lives;
- * without one it ends with a clear message. The others go on, and with room it comes back.
+ * without one it ends with a clear message. The others go on, and with space it comes back.
  */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
@@ -113,7 +113,7 @@ async function flood(client: KVStoreClient): Promise<readonly [number, Error]> {
 }
 
 diskTest(
-  "a node whose disk is full ends and says so; with room it recovers",
+  "a node whose disk is full ends and says so; with space it recovers",
   { diskBytes: 48 * MIB, freeBytesMin: 0 },
   async ({ cluster, node, disk }, t) => {
     const load = await startLoad(cluster, { valueBytes: 4_000 });
@@ -132,7 +132,7 @@ diskTest(
 );
 
 diskTest(
-  "a node at its disk reserve rejects writes, and one writer can't use up the room of others",
+  "a node at its disk reserve rejects writes, and one writer can't use up the space of others",
   { diskBytes: 256 * MIB, freeBytesMin: 64 * MIB },
   async ({ cluster, node, disk }, t) => {
     const load = await startLoad(cluster, { client: cluster.client(cluster.others(node)) });
@@ -159,7 +159,7 @@ diskTest(
     await eventually("writes are taken again", () => client.set("reserve/after", "x"));
     assert.deepEqual(await alarms(), []);
 
-    // A writer who floods the disk is stopped while there is room for others.
+    // A writer who floods the disk is stopped while there is space for others.
     const options = { endpoints: [node.clientAddress], limits: { attemptsMax: 1 } };
     const greedy = cluster.connect(options, "greedy");
     await greedy.set("flood/first", "x");
@@ -178,7 +178,7 @@ diskTest(
 );
 
 diskTest(
-  "a node without room for a snapshot rejects it, lives, and catches up with room",
+  "a node without space for a snapshot rejects it, lives, and catches up with space",
   {
     diskBytes: 160 * MIB,
     freeBytesMin: 64 * MIB,

@@ -13,7 +13,7 @@ import { eventually } from "../harness/polling.test-kit.ts";
 
 const TTL_MS = 6_000;
 
-/** Tells its fencing token, and runs until it's killed. */
+/** Reports its fencing token, and runs until it's killed. */
 const WORK = "console.log(process.env.KV_LOCK_TOKEN); setInterval(() => {}, 60_000)";
 
 /** `kv lock job` and its command, which are one process group. */

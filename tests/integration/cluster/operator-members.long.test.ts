@@ -67,14 +67,14 @@ class Operator implements AsyncDisposable {
     return { ...access, nodes: await this.members.survey(this.resource, access) };
   }
 
-  async look(name: string): Promise<NodeView> {
+  async observe(name: string): Promise<NodeView> {
     const view = (await this.access()).nodes.find(({ pod }) => pod === name);
     assert.ok(view !== undefined);
     return view;
   }
 
   async responded(name: string): Promise<Responded> {
-    const view = await this.look(name);
+    const view = await this.observe(name);
     assert.ok(view.type === "responded", JSON.stringify(view));
     return view;
   }
@@ -228,7 +228,7 @@ test("a member's addresses are changed to those of its pod", DEADLINE, async () 
   assert.equal(after.status?.members[0]?.clientAddress, "http://elsewhere:5000");
 });
 
-test("silent, foreign and untrusting nodes are told apart", DEADLINE, async () => {
+test("silent, foreign and untrusting nodes are distinguished", DEADLINE, async () => {
   await using operator = new Operator();
   await operator.form(2);
   const [first, second] = operator.cluster.nodes;
@@ -254,7 +254,7 @@ test("silent, foreign and untrusting nodes are told apart", DEADLINE, async () =
   operator.secret = ours;
 
   second.pause();
-  const silent = await operator.look("node-2");
+  const silent = await operator.observe("node-2");
   assert.equal(silent.type, "unreachable");
   await assert.rejects(operator.confirm(), { name: "MembersError" });
   second.resume();

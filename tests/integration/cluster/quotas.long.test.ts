@@ -11,7 +11,7 @@ const WRITERS = 30;
 const full = { code: "QUOTA_EXCEEDED" };
 
 test(
-  "a prefix takes as many keys as its quota allows, and deletes make room",
+  "a prefix takes as many keys as its quota allows, and deletes make space",
   DEADLINE,
   onCluster(async (cluster) => {
     const policiesFile = join(cluster.directory, "policies.json");

@@ -1,4 +1,4 @@
-/** A client with a slow line reads and writes the largest values, with the limits that ship. */
+/** A client with a slow link reads and writes the largest values, with the limits that ship. */
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";

@@ -12,12 +12,12 @@ test(
     const client = cluster.client();
     const { revision: first } = await client.put("begin", "");
     const follow = async (): Promise<RevisionChanges[]> => {
-      const told: RevisionChanges[] = [];
+      const delivered: RevisionChanges[] = [];
       for await (const one of client.watch({ revision: first + 1 })) {
-        told.push(one);
+        delivered.push(one);
         if (one.changes.some(({ entry }) => entry?.keyText() === "end")) break;
       }
-      return told;
+      return delivered;
     };
     const watches = [follow(), follow(), follow()];
     const load = await startLoad(cluster);
@@ -38,9 +38,9 @@ test(
     const results = await Promise.all(watches);
     const { revision } = await client.put("after", "");
     const revisions = Array.from({ length: revision - first - 1 }, (_, at) => first + 1 + at);
-    for (const told of results) {
+    for (const delivered of results) {
       assert.deepEqual(
-        told.map((one) => one.revision),
+        delivered.map((one) => one.revision),
         revisions,
       );
     }

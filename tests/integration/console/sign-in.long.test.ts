@@ -42,7 +42,7 @@ test(
 );
 
 test(
-  "whoever declines at the identity provider is told so",
+  "a user who declines at the identity provider sees an explanation",
   scenario(async (cluster, t) => {
     const [{ clientAddress: address } = { clientAddress: "" }] = cluster.nodes;
     await using provider = await startProvider({ tokenSeconds: 600, consoleAddress: address });

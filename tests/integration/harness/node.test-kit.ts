@@ -36,20 +36,20 @@ const HERE: Host = { enter: [], clientHost: "127.0.0.1", peerHost: "127.0.0.1" }
 
 export interface NodeSetup {
   readonly name: string;
-  /** Holds configuration, log and, unless told otherwise, data. */
+  /** Holds configuration, log and, by default, data. */
   readonly directory: string;
   readonly secrets: Secrets;
   readonly settings: Settings;
   /** Settings in `peers.tls`. */
   readonly peerTls: PeerTlsFiles;
   readonly dataDir?: string;
-  /** Beside the tests unless told otherwise. */
+  /** Beside the tests by default. */
   readonly host?: Host;
   /** Another node than the one that ships: a test of the tests. */
   readonly program?: string;
   /** Beside PATH. */
   readonly environment?: Readonly<Record<string, string>>;
-  /** Where others reach its peer port, given where it listens; there unless told otherwise. */
+  /** Where others reach its peer port, given where it listens; there by default. */
   readonly layPeerLink?: (peerAddress: string) => Promise<string>;
 }
 

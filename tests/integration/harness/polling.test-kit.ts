@@ -17,7 +17,7 @@ export function pause(ms: number): Promise<void> {
 
 /**
  * Asks until the response is neither null nor false. What the check throws counts as "not yet" and
- * is told when time is up.
+ * is reported when time is up.
  */
 export async function eventually<T>(
   what: string,

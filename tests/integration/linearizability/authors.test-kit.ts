@@ -44,26 +44,26 @@ function findEffectFaults(
   const { outcome } = operation;
   if (outcome.type !== "ok" || outcome.response.type !== "written") return [];
   const { revision, created, puts, deletes } = outcome.response;
-  const told = describeOperation(operation);
+  const reported = describeOperation(operation);
   const effect = timeline.effectOf(request, revision - 1);
   if (effect === null) {
-    const message = `its condition did not hold at revision ${revision - 1}: ${told}`;
+    const message = `its condition did not hold at revision ${revision - 1}: ${reported}`;
     return [{ rule: "a condition is judged at its revision", message }];
   }
   const changes = timeline.changesOf(revision);
   if (!isSameEffect(effect, changes)) {
     const found = JSON.stringify(changes);
-    const message = `revision ${revision} did ${found}, which is not what was asked: ${told}`;
+    const message = `revision ${revision} did ${found}, which is not what was asked: ${reported}`;
     return [{ rule: "a write does what was asked", message }];
   }
   const deleted = changes.filter(({ record }) => record === null).length;
   const isFirst = changes[0]?.record?.version === 1;
-  const isTold =
+  const isReported =
     (created === undefined || created === isFirst) &&
     (deletes === undefined || deletes === deleted) &&
     (puts === undefined || puts === changes.length - deleted);
-  if (isTold) return [];
-  return [{ rule: "a write does what was asked", message: `its counts are wrong: ${told}` }];
+  if (isReported) return [];
+  return [{ rule: "a write does what was asked", message: `its counts are wrong: ${reported}` }];
 }
 
 export function isSameEffect(

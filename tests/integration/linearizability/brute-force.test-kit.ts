@@ -44,10 +44,10 @@ function sorted<T extends { readonly key: string }>(changes: readonly T[]): read
   return changes.toSorted((a, b) => (a.key < b.key ? -1 : 1));
 }
 
-/** What was not told cannot disagree. */
-function agrees(told: Response, right: Response): boolean {
-  if (told.type !== right.type) return false;
-  return Object.entries(told).every(([name, value]) => {
+/** What was not reported cannot disagree. */
+function agrees(reported: Response, right: Response): boolean {
+  if (reported.type !== right.type) return false;
+  return Object.entries(reported).every(([name, value]) => {
     const wanted: unknown = Object.entries(right).find(([other]) => other === name)?.[1];
     return value === null && name === "revision" ? true : isDeepStrictEqual(value, wanted);
   });

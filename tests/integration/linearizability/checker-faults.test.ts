@@ -1,4 +1,4 @@
-/** One wrong history for each way in which a store can be wrong, beside its right twin. */
+/** One wrong history for each way in which a store can be wrong, beside its correct counterpart. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { check } from "./checker.test-kit.ts";
@@ -47,7 +47,7 @@ test("a stale read is found, with and without the store's revision in the respon
   }
 });
 
-test("reads that go back in time are found though both are newer than every answered write", () => {
+test("reads that go back in time are found, even if newer than every acknowledged write", () => {
   const read = (when: readonly [number, number], record: KeyRecord): ReturnType<typeof during> =>
     during(when, get("a"), found(null, record));
   const slow = [during([1, 2], a1, written(1)), during([3, 9], a2, written(2))];
@@ -92,7 +92,7 @@ test("a revision that is missing is found", () => {
   assertWrong(history(holed, ...bothWrites), "revisions are without gaps");
 });
 
-test("a torn batch is found, whether its outcome was told or not", () => {
+test("a torn batch is found, whether its outcome was reported or not", () => {
   const batch = {
     type: "batch",
     items: [
@@ -121,7 +121,7 @@ test("a phantom in a range and a key that is missing from it are found", () => {
   assertWrong(page(2, [b, a]), "reads show one revision");
 });
 
-test("a compare-and-set that should have failed is found, told or not", () => {
+test("a compare-and-set that should have failed is found, reported or not", () => {
   const expecting = (revision: number): ReturnType<typeof put> =>
     put("a", "3", { type: "modRevision", revision });
   const account = accountOf(a1, a2, put("a", "3"));
@@ -170,7 +170,7 @@ test("an unknown write may take effect at once, late or never, but not twice", (
   assertWrong(account(put("a", "x"), a1, a2, put("a", "x")), "nothing happens unasked");
 });
 
-/** Both writes, answered with the revisions that they have in an account. */
+/** Both writes, completed with the revisions that they have in an account. */
 function bothWritesAt(writes: readonly ReturnType<typeof put>[]): History["operations"] {
   return [
     during([1, 2], a1, written(writes.indexOf(a1) + 1)),
@@ -207,7 +207,7 @@ test("unknown deletions are found by what they did, each at most once", () => {
   assertWrong(history(account, ...writes, lost, wider), "nothing happens unasked");
 });
 
-test("unknown deletions are told apart by where they could have been", () => {
+test("unknown deletions are distinguished by where they could have been", () => {
   const account = accountOf(a1, remove("a"), put("ab", "3"), put("a", "4"), remove("a"));
   const writes = [
     during([1, 2], a1, written(1)),

@@ -33,7 +33,7 @@ export function check(history: History): Verdict {
   }
   const { operations } = history;
   const acknowledged = attributeAcknowledged(timeline, operations, faults);
-  const floors = placeAll({ timeline, operations, acknowledged }, faults);
+  const floors = linearizeAll({ timeline, operations, acknowledged }, faults);
   const known = new Set(acknowledged.values());
   const revisions = history.revisions.flatMap(({ revision, isElsewhere }) =>
     known.has(revision) || isElsewhere === true ? [] : [revision],
@@ -43,22 +43,22 @@ export function check(history: History): Verdict {
   return { violations: faults, resolved };
 }
 
-interface Placing {
+interface Linearization {
   readonly timeline: Timeline;
   readonly operations: readonly Operation[];
   readonly acknowledged: Authors;
 }
 
 /**
- * Gives every answered operation its revision, in the order of the calls, and checks it against
+ * Gives every acknowledged operation its revision, in the order of the calls, and checks it against
  * what had returned before. @returns what had been seen when operations of unknown outcome began
  */
-function placeAll(placing: Placing, faults: Violation[]): ReadonlyMap<Operation, number> {
+function linearizeAll(placing: Linearization, faults: Violation[]): ReadonlyMap<Operation, number> {
   const { timeline, operations, acknowledged } = placing;
   const byCall = operations.toSorted((a, b) => a.calledAt - b.calledAt);
   const responded = operations.filter(({ outcome }) => outcome.type === "ok");
   const byReturn = responded.toSorted((a, b) => a.returnedAt - b.returnedAt);
-  const places = new Map<Operation, number>();
+  const positions = new Map<Operation, number>();
   const floors = new Map<Operation, number>();
   let floor = timeline.baseRevision;
   let returned = 0;
@@ -66,33 +66,33 @@ function placeAll(placing: Placing, faults: Violation[]): ReadonlyMap<Operation,
     for (; returned < byReturn.length; returned += 1) {
       const earlier = byReturn[returned];
       if (earlier === undefined || earlier.returnedAt >= operation.calledAt) break;
-      floor = Math.max(floor, places.get(earlier) ?? floor);
+      floor = Math.max(floor, positions.get(earlier) ?? floor);
     }
     if (operation.outcome.type === "unknown") floors.set(operation, floor);
     if (operation.outcome.type !== "ok") continue;
     const revision = acknowledged.get(operation);
-    const place =
+    const position =
       revision === undefined
-        ? placeRead(timeline, {
+        ? linearizeRead(timeline, {
             request: operation.request,
             response: operation.outcome.response,
             floor,
           })
-        : placeWrite(revision, floor);
-    places.set(operation, place.revision);
-    if (place.fault === null) continue;
-    const message = `${place.fault.message}: ${describeOperation(operation)}`;
-    faults.push({ rule: place.fault.rule, message });
+        : linearizeWrite(revision, floor);
+    positions.set(operation, position.revision);
+    if (position.fault === null) continue;
+    const message = `${position.fault.message}: ${describeOperation(operation)}`;
+    faults.push({ rule: position.fault.rule, message });
   }
   return floors;
 }
 
-interface Place {
+interface Position {
   readonly revision: number;
   readonly fault: Violation | null;
 }
 
-function placeWrite(revision: number, floor: number): Place {
+function linearizeWrite(revision: number, floor: number): Position {
   if (revision > floor) return { revision, fault: null };
   const message = `revision ${floor} was seen before it was called, and it has ${revision}`;
   return { revision: floor, fault: { rule: "revisions follow real time", message } };
@@ -105,11 +105,11 @@ interface Reading {
 }
 
 /** A response that shows a state and changed nothing. */
-function placeRead(timeline: Timeline, reading: Reading): Place {
+function linearizeRead(timeline: Timeline, reading: Reading): Position {
   const { response, floor } = reading;
-  const told = "revision" in response ? response.revision : null;
+  const reported = "revision" in response ? response.revision : null;
   const at = isWrite(reading.request) ? null : reading.request.at;
-  const stay = (rule: Violation["rule"], message: string): Place => ({
+  const stay = (rule: Violation["rule"], message: string): Position => ({
     revision: floor,
     fault: { rule, message },
   });
@@ -117,12 +117,13 @@ function placeRead(timeline: Timeline, reading: Reading): Place {
     const fault = findPastFault(timeline, reading, at);
     return fault === null ? { revision: Math.max(at, floor), fault: null } : stay(...fault);
   }
-  if (told !== null) {
-    if (told < floor) return stay("reads are not stale", `${floor} was seen before it was called`);
-    if (!isRightAt(timeline, reading, told)) {
-      return stay("reads show one revision", `that is not the state of revision ${told}`);
+  if (reported !== null) {
+    if (reported < floor)
+      return stay("reads are not stale", `${floor} was seen before it was called`);
+    if (!isRightAt(timeline, reading, reported)) {
+      return stay("reads show one revision", `that is not the state of revision ${reported}`);
     }
-    return { revision: told, fault: null };
+    return { revision: reported, fault: null };
   }
   const found = firstRightFrom(timeline, reading);
   if (found !== null) return { revision: found, fault: null };
@@ -183,7 +184,7 @@ function isRightAt(timeline: Timeline, reading: Reading, revision: number): bool
 function firstRightFrom(timeline: Timeline, reading: Reading): number | null {
   const { request, floor } = reading;
   if (!("key" in request)) {
-    // What names no key tells its revision; where it does not, only a search would show it.
+    // What names no key reports its revision; where it does not, only a search would show it.
     for (let revision = floor; revision <= timeline.lastRevision; revision += 1) {
       if (isRightAt(timeline, reading, revision)) return revision;
     }

@@ -1,4 +1,4 @@
-/** Watches and locks that are wrong in one way each, beside their right twins. */
+/** Watches and locks that are wrong in one way each, beside their correct counterparts. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Entry, type KeyChange, type WatchOptions } from "@kvcluster/client";
@@ -40,7 +40,7 @@ const deletion: KeyChange = {
   previous: null,
 };
 
-/** What the checker says when a watch tells of these revisions. */
+/** What the checker says when a watch reports these revisions. */
 async function rulesOf(...revisions: readonly number[]): Promise<readonly Rule[]> {
   async function* watch({ signal }: WatchOptions = {}) {
     for (const revision of revisions) {
@@ -53,7 +53,7 @@ async function rulesOf(...revisions: readonly number[]): Promise<readonly Rule[]
 }
 
 test("a watch that misses, repeats, swaps or invents changes is found", async () => {
-  const rule = "a watch tells each change once";
+  const rule = "a watch reports each change once";
   assert.deepEqual(await rulesOf(1, 2, 3, 5), []);
   assert.deepEqual(await rulesOf(1, 3, 5), [rule]);
   assert.deepEqual(await rulesOf(1, 2, 2, 3, 5), [rule]);

@@ -44,7 +44,7 @@ export class Line {
 
 /** A target that does not read must be felt by the sender, as without a proxy. */
 const WAITING_BYTES_MAX = 262_144;
-/** A slow line has short queues: its connections take turns. */
+/** a slow link has short queues: its connections take turns. */
 const SLOW_WAITING_BYTES_MAX = 32_768;
 const OPEN: LinkState = { type: "open" };
 
@@ -141,7 +141,7 @@ class ProxiedConnection {
   readonly #far: Socket;
   readonly #options: ConnectionOptions;
   readonly #pipes: readonly Pipe[];
-  /** One side is gone, which the other is told when the link lets it. */
+  /** One side is gone, which the other learns when the link lets it. */
   #isHalfGone = false;
 
   constructor(near: Socket, options: ConnectionOptions) {

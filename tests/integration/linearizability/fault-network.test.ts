@@ -1,4 +1,4 @@
-/** The network between peers does to a link what it is told, in one direction, and heals. */
+/** The network between peers does to a link what it is asked, in one direction, and heals. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Server, type Socket } from "node:net";
@@ -85,7 +85,7 @@ test("a side that goes while its link is held is noticed when it heals", async (
   await pause(50);
   assert.equal(b.ended, 0);
   network.heal();
-  await eventually("it is told", () => b.ended === 1);
+  await eventually("the close arrives", () => b.ended === 1);
 });
 
 test("a delayed link keeps the order and takes its time", async (t) => {
@@ -98,7 +98,7 @@ test("a delayed link keeps the order and takes its time", async (t) => {
   assert.ok(performance.now() - startedMs >= 100);
 });
 
-test("connections on a slow line share its speed and take turns", async (t) => {
+test("connections on a slow link share its speed and take turns", async (t) => {
   const { network, b, at } = await layNetwork(t);
   network.set("a", "b", { type: "slow", delayMs: 25, line: new Line(10) });
   const [large, small] = [

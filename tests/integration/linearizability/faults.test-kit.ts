@@ -15,7 +15,7 @@ import type { Site } from "./site.test-kit.ts";
 export interface Scene {
   readonly site: Site;
   readonly random: Random;
-  /** Writes answered so far. */
+  /** Writes completed so far. */
   readonly written: () => number;
   /** History before it is no longer needed. */
   readonly baseRevision: number;

@@ -65,8 +65,8 @@ function apply(
   const { key } = request;
   const previous = state.get(key) ?? null;
   if (request.type === "get") {
-    const told = now % 2 === 0 ? now : null;
-    return { type: "ok", response: { type: "record", revision: told, record: previous } };
+    const reported = now % 2 === 0 ? now : null;
+    return { type: "ok", response: { type: "record", revision: reported, record: previous } };
   }
   if (request.type === "delete" && previous === null) {
     return { type: "ok", response: { type: "nothing", revision: null } };

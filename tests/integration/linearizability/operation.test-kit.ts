@@ -1,5 +1,5 @@
 /**
- * What the checker is told: operations of concurrent clients with their outcomes, and the store's
+ * What the checker is given: operations of concurrent clients with their outcomes, and the store's
  * own account of every revision. Keys are ASCII, so that string order is byte order.
  */
 
@@ -55,11 +55,11 @@ export type Response =
       readonly puts?: number;
       readonly deletes?: number;
     }
-  /** A write that found nothing to do; `revision` is the store's when it was told. */
+  /** A write that found nothing to do; `revision` is the store's when it was given. */
   | { readonly type: "nothing"; readonly revision: number | null }
   /** The key's modRevision when the condition was judged, 0 when it did not exist. */
   | { readonly type: "conditionFailed"; readonly modRevision: number }
-  /** `revision`: the store's, when it was told. */
+  /** `revision`: the store's, when it was given. */
   | {
       readonly type: "record";
       readonly revision: number | null;
@@ -81,7 +81,7 @@ export type Outcome =
 export interface Operation {
   readonly client: number;
   readonly request: Request;
-  /** When it was called and answered, on one clock; any unit. */
+  /** When it was called and completed, on one clock; any unit. */
   readonly calledAt: number;
   readonly returnedAt: number;
   readonly outcome: Outcome;
@@ -95,10 +95,10 @@ export interface Change {
   readonly record: KeyRecord | null;
 }
 
-/** What one revision did, as the store's history told it when all was over. */
+/** What one revision did, as the store's history reported it when all was over. */
 export interface RevisionChanges {
   readonly revision: number;
-  /** Empty only when it changed keys that the checker isn't told of. */
+  /** Empty only when it changed keys that the checker isn't notified of. */
   readonly changes: readonly Change[];
   readonly isElsewhere?: true;
 }
@@ -115,7 +115,7 @@ export type Rule =
   /** The store's own account of its revisions is no history. */
   | "revisions are without gaps"
   | "records count their changes"
-  /** Answers against that account. */
+  /** Responses against that account. */
   | "one write per revision"
   | "a write does what was asked"
   | "nothing happens unasked"
@@ -124,8 +124,8 @@ export type Rule =
   | "revisions follow real time"
   | "reads are not stale"
   | "reads show one revision"
-  /** What else clients were told. */
-  | "a watch tells each change once"
+  /** What else clients were given. */
+  | "a watch reports each change once"
   | "one holder at a time"
   | "tokens grow";
 

@@ -45,7 +45,7 @@ type Exchanged =
   | { readonly type: "broken"; readonly wasSent: boolean; readonly error: Error };
 
 /** What a problem document says, as far as it matters here. */
-interface Told {
+interface ProblemFields {
   readonly code: string;
   readonly outcome?: string;
   readonly revision?: number;
@@ -106,12 +106,13 @@ export class PlainClient implements Performer {
     if (exchanged.type === "broken") return exchanged.wasSent ? UNKNOWN : FAILED;
     const { response } = exchanged;
     if (response.status < 300) return { type: "ok", response: writtenResponse(request, response) };
-    const told = problemOf(response);
-    if (told === null || told.outcome === "unknown" || told.code === "INTERNAL") return UNKNOWN;
-    if (told.code === "CONDITION_FAILED" && told.revision !== undefined) {
-      return { type: "ok", response: { type: "conditionFailed", modRevision: told.revision } };
+    const reported = problemOf(response);
+    if (reported === null || reported.outcome === "unknown" || reported.code === "INTERNAL")
+      return UNKNOWN;
+    if (reported.code === "CONDITION_FAILED" && reported.revision !== undefined) {
+      return { type: "ok", response: { type: "conditionFailed", modRevision: reported.revision } };
     }
-    if (told.code === "KEY_NOT_FOUND") {
+    if (reported.code === "KEY_NOT_FOUND") {
       return { type: "ok", response: { type: "nothing", revision: null } };
     }
     return FAILED;
@@ -128,8 +129,8 @@ export class PlainClient implements Performer {
     if (exchanged.type === "broken") return FAILED;
     const { response } = exchanged;
     if (response.status === 200) return { type: "ok", response: recordResponse(response) };
-    const told = problemOf(response);
-    if (told?.code !== "KEY_NOT_FOUND") return FAILED;
+    const reported = problemOf(response);
+    if (reported?.code !== "KEY_NOT_FOUND") return FAILED;
     return { type: "ok", response: { type: "record", revision: null, record: null } };
   }
 
@@ -141,10 +142,10 @@ export class PlainClient implements Performer {
     const how = `&limit=${PAGE_ITEMS}${isStale === true ? STALE : ""}`;
     const range = `prefix=${encodeKeyQuery(encoder.encode(prefix))}${how}`;
     const records: NamedRecord[] = [];
-    let place = at === null ? "" : `&revision=${at}`;
+    let position = at === null ? "" : `&revision=${at}`;
     let revision: number | null = null;
     for (;;) {
-      const call = { method: "GET", path: `/v1/kv?${range}${place}` } as const;
+      const call = { method: "GET", path: `/v1/kv?${range}${position}` } as const;
       const exchanged = await this.#exchange(call, timeoutMs);
       if (exchanged.type === "broken" || exchanged.response.status !== 200) return FAILED;
       const page = JSON.parse(exchanged.response.text) as Page;
@@ -157,7 +158,7 @@ export class PlainClient implements Performer {
         records.push({ ...item, value: unpackValue(Buffer.from(value, "base64").toString()) });
       }
       if (page.continue === undefined) break;
-      place = `&continue=${encodeURIComponent(page.continue)}`;
+      position = `&continue=${encodeURIComponent(page.continue)}`;
     }
     return { type: "ok", response: { type: "page", revision, records } };
   }
@@ -243,15 +244,15 @@ function conditionHeaders(condition: Condition): Readonly<Record<string, string>
 }
 
 function writtenResponse(request: WriteRequest, response: HttpResponse): Response {
-  const told = JSON.parse(response.text) as {
+  const reported = JSON.parse(response.text) as {
     readonly revision: number;
     readonly created?: boolean;
     readonly puts?: number;
     readonly deletes?: number;
     readonly deleted?: number;
   };
-  const { revision, created, puts } = told;
-  const deletes = told.deletes ?? told.deleted;
+  const { revision, created, puts } = reported;
+  const deletes = reported.deletes ?? reported.deleted;
   const changes = request.type === "put" ? 1 : (puts ?? 0) + (deletes ?? 0);
   if (changes === 0) return { type: "nothing", revision };
   return {
@@ -276,7 +277,7 @@ function recordResponse({ headers, text }: HttpResponse): Response {
   return { type: "record", revision: number("x-kv-revision"), record };
 }
 
-function problemOf({ headers, text }: HttpResponse): Told | null {
+function problemOf({ headers, text }: HttpResponse): ProblemFields | null {
   if (headers["content-type"]?.startsWith("application/problem+json") !== true) return null;
-  return JSON.parse(text) as Told;
+  return JSON.parse(text) as ProblemFields;
 }

@@ -68,7 +68,7 @@ export function drawHistory(random: Random, shape: Shape): History {
   return { base: { revision: 0, records: [] }, operations, revisions };
 }
 
-/** Some responses do not tell the store's revision. */
+/** Some responses do not report the store's revision. */
 function forget(random: Random, response: Response): Response {
   const mayForget = response.type === "record" || response.type === "nothing";
   return mayForget && random.chance(0.5) ? { ...response, revision: null } : response;

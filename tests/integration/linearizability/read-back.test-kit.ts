@@ -123,7 +123,7 @@ async function watchForOthers(
 class Reader {
   readonly #clients: readonly Performer[];
   readonly #prefix: string;
-  #turn = 0;
+  #next = 0;
 
   constructor(clients: readonly Performer[], prefix: string) {
     this.#clients = clients;
@@ -198,8 +198,8 @@ class Reader {
   }
 
   #client(): Performer {
-    this.#turn += 1;
-    const client = this.#clients[this.#turn % this.#clients.length];
+    this.#next += 1;
+    const client = this.#clients[this.#next % this.#clients.length];
     if (client === undefined) throw new Error("nobody to ask");
     return client;
   }

@@ -46,8 +46,8 @@ To repeat the same faults in the same order:
 | Seed | ${seed} |
 | Machine | ${cpus().length} processors, Linux ${release()} |
 | Under load and faults | ${number(seconds)} s in ${rounds} rounds |
-| Operations answered | ${number(stats.total("ok"))}, ${perSecond} a second |
-| Revisions, each read back, and told by two watches | ${number(revisions)} |
+| Operations acknowledged | ${number(stats.total("ok"))}, ${perSecond} a second |
+| Revisions, each read back, and reported by two watches | ${number(revisions)} |
 | Locks taken | ${number(stats.locksTaken)} |
 | Faults | ${number(stats.faultsPlayed)} |
 | Violations | 0 |
@@ -57,13 +57,14 @@ To repeat the same faults in the same order:
 | Time of the checker | ${(checkerMs / 1_000).toFixed(1)} s |
 | File systems that lost their power | ${powerLoss} |
 
-A run with fewer than ${OPERATIONS_PER_FAULT_MIN} answered operations per fault, or without a fault
+A run with fewer than ${OPERATIONS_PER_FAULT_MIN} successful operations per fault,
+or without a fault
 of each kind, fails. Of the revisions, those of locks aren't watched.
 The longest pause includes power loss and kill -9 of all three nodes at once.
 
 ## Operations
 
-| Kind | Answered | Rejected | Unknown |
+| Kind | Acknowledged | Rejected | Unknown |
 | --- | ---: | ---: | ---: |
 ${operationRows(stats)}
 

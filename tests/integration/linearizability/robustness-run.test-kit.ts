@@ -198,8 +198,8 @@ class RobustnessRun {
       operations: [...this.#unresolved, ...past],
     });
     const { operations, revisions } = history;
-    const told = await Promise.all(this.#watchers.map((watcher) => watcher.compare(revisions)));
-    const violations = [...found, ...told.flat()];
+    const reported = await Promise.all(this.#watchers.map((watcher) => watcher.compare(revisions)));
+    const violations = [...found, ...reported.flat()];
     this.#stats.addCheck(history, resolved.size, checkerMs);
     this.#unresolved = operations.filter(
       (operation) => operation.outcome.type === "unknown" && !resolved.has(operation),

@@ -1,5 +1,5 @@
 /**
- * Who wrote the revisions that nobody was told of: writes of unknown outcome, found by their
+ * Who wrote the revisions that nobody was notified of: writes of unknown outcome, found by their
  * values, which are unique. Deletions have none: revisions and deletions that could have made them
  * are matched, and one that finds no partner was made by nobody.
  */
@@ -85,26 +85,26 @@ function findFault(
   claim: Writer & { readonly revision: number; readonly isUsed: boolean },
 ): Violation | null {
   const { operation, request, revision, isUsed } = claim;
-  const told = describeOperation(operation);
+  const reported = describeOperation(operation);
   if (operation.outcome.type === "failed") {
-    return unasked(`a rejected write took effect at revision ${revision}: ${told}`);
+    return unasked(`a rejected write took effect at revision ${revision}: ${reported}`);
   }
   if (operation.outcome.type === "ok" || isUsed) {
-    return unasked(`a write took effect again or elsewhere, at revision ${revision}: ${told}`);
+    return unasked(`a write took effect again or elsewhere, at revision ${revision}: ${reported}`);
   }
   const effect = timeline.effectOf(request, revision - 1);
   if (effect === null) {
-    const message = `its condition did not hold at revision ${revision - 1}: ${told}`;
+    const message = `its condition did not hold at revision ${revision - 1}: ${reported}`;
     return { rule: "a condition is judged at its revision", message };
   }
   if (!isSameEffect(effect, timeline.changesOf(revision))) {
     const found = JSON.stringify(timeline.changesOf(revision));
-    const message = `revision ${revision} did ${found}, which is not what was asked: ${told}`;
+    const message = `revision ${revision} did ${found}, which is not what was asked: ${reported}`;
     return { rule: "a write does what was asked", message };
   }
   const floor = floorOf(operation);
   if (floor < revision) return null;
-  const message = `it has ${revision}; ${floor} was seen before it was called: ${told}`;
+  const message = `it has ${revision}; ${floor} was seen before it was called: ${reported}`;
   return { rule: "revisions follow real time", message };
 }
 

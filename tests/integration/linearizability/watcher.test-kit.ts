@@ -6,7 +6,7 @@ import { toNamedRecord } from "./product-client.test-kit.ts";
 import { PREFIX } from "./workload.test-kit.ts";
 
 export class Watcher {
-  readonly #told: RevisionChanges[] = [];
+  readonly #reported: RevisionChanges[] = [];
   readonly #stopping = new AbortController();
   readonly #running: Promise<void>;
 
@@ -22,18 +22,20 @@ export class Watcher {
     await this.#running.catch(() => undefined);
   }
 
-  /** Waits until it was told the last change, ends, and says where it differs from the account. */
+  /** Waits until it was given the last change, ends, and says where it differs from the account. */
   async compare(account: readonly RevisionChanges[]): Promise<readonly Violation[]> {
     const wanted = account.filter(({ changes }) => changes.length > 0);
     const last = wanted.at(-1)?.revision ?? 0;
-    const isComplete = (): boolean => (this.#told.at(-1)?.revision ?? 0) >= last;
-    await Promise.race([this.#running, eventually("a watch has told all changes", isComplete)]);
+    const isComplete = (): boolean => (this.#reported.at(-1)?.revision ?? 0) >= last;
+    await Promise.race([this.#running, eventually("a watch has reported all changes", isComplete)]);
     await this.stop();
-    const told = this.#told.filter(({ revision }) => revision <= last);
-    const at = wanted.findIndex((changes, i) => textOf(changes) !== textOf(told[i]));
-    if (at === -1 && told.length === wanted.length) return [];
-    const [want, got] = [wanted[at], told[at === -1 ? wanted.length : at]].map(textOf);
-    return [{ rule: "a watch tells each change once", message: `wanted ${want}, was told ${got}` }];
+    const reported = this.#reported.filter(({ revision }) => revision <= last);
+    const at = wanted.findIndex((changes, i) => textOf(changes) !== textOf(reported[i]));
+    if (at === -1 && reported.length === wanted.length) return [];
+    const [want, got] = [wanted[at], reported[at === -1 ? wanted.length : at]].map(textOf);
+    return [
+      { rule: "a watch reports each change once", message: `wanted ${want}, was reported ${got}` },
+    ];
   }
 
   async #run(client: Pick<KVStoreClient, "watch">, from: number): Promise<void> {
@@ -43,7 +45,7 @@ export class Watcher {
       revision: from,
       signal,
     })) {
-      this.#told.push({
+      this.#reported.push({
         revision,
         changes: changes.map(({ key, entry }): Change => {
           if (entry === null) return { key: new TextDecoder().decode(key), record: null };

@@ -54,7 +54,7 @@ export function found(revision: number | null, record: KeyRecord | null): Outcom
 export const failed: Outcome = { type: "failed" };
 export const unknown: Outcome = { type: "unknown" };
 
-/** Called and answered at whole numbers. */
+/** Called and completed at whole numbers. */
 export function during(
   [calledAt, returnedAt]: readonly [number, number],
   request: Request,

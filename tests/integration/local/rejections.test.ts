@@ -1,4 +1,4 @@
-/** What keeps the local cluster from starting is told clearly, and nothing is changed by it. */
+/** What keeps the local cluster from starting is reported clearly, and nothing is changed by it. */
 import assert from "node:assert/strict";
 import {
   existsSync,
@@ -33,14 +33,14 @@ test("a port in use is named with its purpose and the variable that moves it", a
   const server = await listen(taken);
   try {
     const output = await rejectedWith({ ...ports, KV_DATA: join(makeDirectory(), "data") });
-    const told = `port ${taken}, the peer port of node-2, is in use; PEER_PORT_BASE moves it`;
-    assert.ok(output.includes(told), output);
+    const message = `port ${taken}, the peer port of node-2, is in use; PEER_PORT_BASE moves it`;
+    assert.ok(output.includes(message), output);
   } finally {
     await closeServer(server);
   }
 });
 
-test("two purposes on one port are told before anything starts", async () => {
+test("two purposes on one port are reported before anything starts", async () => {
   const output = await rejectedWith({
     KV_DATA: join(makeDirectory(), "data"),
     HTTP_PORT_BASE: "21000",
@@ -117,7 +117,7 @@ test("a directory of a development build is rejected, and nothing in it changes"
   assert.deepEqual(describeTree(directory), before);
 });
 
-test("a data directory that is a file is told", async () => {
+test("a data directory that is a file is reported", async () => {
   const file = join(makeDirectory(), "data");
   writeFileSync(file, "");
   assert.match(
@@ -161,7 +161,7 @@ test("a start that was cut short before its record is finished by the next", asy
   assert.equal(statSync(join(directory, "secrets")).mode & 0o777, 0o700);
 });
 
-test("a node that does not start is told with the end of its log", async () => {
+test("a node that does not start is reported with the end of its log", async () => {
   const KV_DATA = join(makeDirectory(), "data");
   const ports = await chooseClusterPorts();
   const started = run({ ...ports, KV_DATA, NODES: "1" });
@@ -186,7 +186,7 @@ test("other peer ports than the members know each other by are rejected", async 
     METRICS_PORT_BASE: ports["PEER_PORT_BASE"] ?? "",
     KV_DATA,
   });
-  const told = `Set PEER_PORT_BASE=${ports["PEER_PORT_BASE"]}, or use another KV_DATA`;
-  assert.ok(output.includes(told), output);
+  const message = `Set PEER_PORT_BASE=${ports["PEER_PORT_BASE"]}, or use another KV_DATA`;
+  assert.ok(output.includes(message), output);
   rmSync(KV_DATA, { recursive: true });
 });

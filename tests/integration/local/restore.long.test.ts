@@ -19,7 +19,7 @@ function clientOf(local: LocalRun): KVStoreClient {
   return new KVStoreClient({ endpoints: local.balancer, auth: { token: local.token } });
 }
 
-/** Writes one key after the other until it is told to stop. */
+/** Writes one key after the other until it is asked to stop. */
 class Writer {
   /** The revision of each acknowledged write; the number of a key is its place. */
   readonly revisions: number[] = [];

@@ -42,8 +42,8 @@ test("every command of docs/tutorial.md prints what is shown", async () => {
   const env = { KV_ENDPOINTS: local.balancer, npm_config_update_notifier: "false" };
   const examples = readExamples("docs/tutorial.md");
   assert.ok(examples.length >= 7);
-  for (const { place, command, expected } of examples) {
+  for (const { location, command, expected } of examples) {
     const pattern = toPattern(expected);
-    assert.match(await print(command, pattern, { cwd, env }), pattern, place);
+    assert.match(await print(command, pattern, { cwd, env }), pattern, location);
   }
 });

@@ -47,7 +47,7 @@ class Operator {
 
   async url(): Promise<string> {
     const port = await eventually(
-      "the operator tells its port",
+      "the operator reports its port",
       () => /"port":(\d+)/.exec(this.output)?.[1] ?? null,
     );
     return `http://127.0.0.1:${port}`;

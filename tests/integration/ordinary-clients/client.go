@@ -18,7 +18,7 @@ func put(body []byte) string {
 	}
 	request.ContentLength = int64(len(body))
 	request.Header.Set("Authorization", "Bearer "+os.Getenv("TOKEN"))
-	answer, err := http.DefaultClient.Do(request)
+	resp, err := http.DefaultClient.Do(request)
 	if err != nil {
 		return err.Error()
 	}

@@ -40,8 +40,8 @@ async function fill(client: KVStoreClient): Promise<number> {
   for (let puts = 0; puts < PUTS_MAX; puts += 1) {
     const key = `fill/${puts}`;
     if (puts >= PUTS_MIN && !(await isTaken(client, key))) return puts;
-    // Files that are merged need room for a while, in which the store may reject.
-    if (puts < PUTS_MIN) await eventually(`there is room for ${key}`, () => isTaken(client, key));
+    // Files that are merged need space for a while, in which the store may reject.
+    if (puts < PUTS_MIN) await eventually(`there is space for ${key}`, () => isTaken(client, key));
   }
   return assert.fail("no put was rejected");
 }

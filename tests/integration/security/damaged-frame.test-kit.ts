@@ -21,13 +21,13 @@ import type { Random } from "../../simulation/random.test-kit.ts";
 import { SELF } from "./peer-port.test-kit.ts";
 
 /** Where the cluster is: a message that is far from it isn't looked at for long. */
-export interface Place {
+export interface LogPosition {
   readonly random: Random;
   readonly term: number;
   readonly index: number;
 }
 
-function aimField(value: unknown, name: string, at: Place): unknown {
+function aimField(value: unknown, name: string, at: LogPosition): unknown {
   const { random } = at;
   if (typeof value === "number") {
     if (random.chance(0.2)) return value;
@@ -42,12 +42,12 @@ function aimField(value: unknown, name: string, at: Place): unknown {
 }
 
 /** Moves terms and indexes near the place. */
-function aim<T>(value: T, at: Place): T {
+function aim<T>(value: T, at: LogPosition): T {
   return aimField(value, "", at) as T;
 }
 
 /** Entries without a gap, as the decoder wants them. */
-function aimMessage(message: PeerMessage, at: Place): PeerMessage {
+function aimMessage(message: PeerMessage, at: LogPosition): PeerMessage {
   const aimed = aim(message, at);
   if (aimed.type !== "raft" || aimed.message.type !== "appendEntries") return aimed;
   const { prevLogIndex, entries } = aimed.message;
@@ -64,7 +64,7 @@ interface Body {
   readonly write: (out: SegmentWriter) => void;
 }
 
-function snapshotBody(at: Place): Body {
+function snapshotBody(at: LogPosition): Body {
   const { random } = at;
   const type = random.pick(["snapshotBegin", "snapshotChunk", "snapshotEnd"] as const);
   const begin = aim(randomSnapshotBegin(), at);
@@ -79,7 +79,7 @@ function snapshotBody(at: Place): Body {
   };
 }
 
-function messageBody(from: NodeId, at: Place): Body {
+function messageBody(from: NodeId, at: LogPosition): Body {
   const message = aimMessage(at.random.pick(randomMessages({ from, to: SELF })), at);
   const name = message.type === "raft" ? message.message.type : message.type;
   return { type: message.type, name, write: (out) => writePeerMessage(out, message) };
@@ -100,7 +100,7 @@ export interface RandomFrame {
 }
 
 export function randomFrame(
-  at: Place,
+  at: LogPosition,
   { from, purpose, way }: { from: NodeId; purpose: Purpose; way: Route },
 ): RandomFrame {
   const { random } = at;

@@ -114,8 +114,8 @@ function damage(text: string, random: Random): string {
       return before;
     default: {
       const repeated = part === "" || random.chance(0.5) ? random.pick(words) : part;
-      const room = Math.max(0, REQUEST_BYTES_MAX - text.length) / repeated.length;
-      const count = Math.floor(Math.min(room, 10 ** random.exponential(1.5)));
+      const spareBytes = Math.max(0, REQUEST_BYTES_MAX - text.length) / repeated.length;
+      const count = Math.floor(Math.min(spareBytes, 10 ** random.exponential(1.5)));
       return before + repeated.repeat(count) + after;
     }
   }

@@ -1,6 +1,6 @@
 /**
  * Clients that hold on to connections: too slow, silent, deaf, or very many. Each is cut off within
- * a limit that is configured, and meanwhile everybody else is served.
+ * a limit that is configured, and meanwhile everyone else is served.
  */
 import assert from "node:assert/strict";
 import { before, test } from "node:test";
@@ -62,7 +62,7 @@ test(
         "1\r\nx\r\n".repeat(100),
       ],
     };
-    const running = target.doors.flatMap(({ name, url }) =>
+    const running = target.endpoints.flatMap(({ name, url }) =>
       Object.entries(attacks).map(async ([attack, [start, rest]]) => {
         // Before the node's timer starts, so that a busy machine can only lengthen the time.
         const begin = performance.now();
@@ -96,7 +96,7 @@ test("clients that read none of their responses are cut", { timeout: 180_000 }, 
   // A paused socket sees that the other side is gone only when it writes. Where no large response
   // waits, what is written is a sign of life, so it comes after two looks at the connection.
   const pokeEveryMs = 2.5 * (timeouts.requestMaxMs + timeouts.bodyMs);
-  const running = own.doors.flatMap(({ name, url }) =>
+  const running = own.endpoints.flatMap(({ name, url }) =>
     Array.from({ length: 5 }, async () => {
       const deaf = await RawConnection.open(t, url);
       deaf.socket.pause();
@@ -180,7 +180,7 @@ test("unfinished uploads share one memory budget, and it is free again", DEADLIN
 
 test("an upload that nobody may make is rejected before it is sent", DEADLINE, async (t) => {
   const length = "Content-Length: 4000000000000\r\n";
-  for (const { name, url } of target.doors) {
+  for (const { name, url } of target.endpoints) {
     const rejection = await RawConnection.open(t, url);
     rejection.write(`PUT /v1/kv/a HTTP/1.1\r\nHost: x\r\n${length}\r\nxxxx`);
     assert.deepEqual(statusesOf(await isCut(name, rejection)), [401], name);

@@ -58,7 +58,7 @@ test("public routes, log and status hold no secret, no key and no value", DEADLI
     ...["/livez", "/readyz?verbose", "/startupz?verbose", "/metrics", "/"].map(
       (path) => `${metricsAddress}${path}`,
     ),
-    `${target.doors[1]?.url}/balancer/status`,
+    `${target.endpoints[1]?.url}/balancer/status`,
   ];
   for (const url of urls) {
     const text = await (await fetchOnce(url)).text();
@@ -135,7 +135,7 @@ test("a flood of scrapes renders one page a second", DEADLINE, async () => {
   assert.ok(rendered <= seconds + 2, `${rendered} pages in ${seconds} s`);
 });
 
-test("a page of metrics is cheap enough for whoever may ask for it", async (t) => {
+test("a page of metrics is cheap enough for anyone who may ask for it", async (t) => {
   const metrics = createMetrics(makeSources(() => leaderStatus));
   const before = process.threadCpuUsage();
   const pages = 100;

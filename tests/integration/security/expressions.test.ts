@@ -12,7 +12,7 @@ const root = join(import.meta.dirname, "../../..");
 
 interface Found {
   readonly expression: RegExp;
-  readonly place: string;
+  readonly location: string;
 }
 
 /** The literals of a file. */
@@ -24,7 +24,7 @@ function literalsOf(path: string): readonly Found[] {
       if (!("regex" in node)) return;
       const { pattern, flags } = node.regex;
       const line = text.slice(0, node.start).split("\n").length;
-      found.push({ expression: new RegExp(pattern, flags), place: `${path}:${line}` });
+      found.push({ expression: new RegExp(pattern, flags), location: `${path}:${line}` });
     },
   });
   visitor.visit(parseSync(path, text).program);
@@ -35,11 +35,11 @@ const sources = globSync("{protocol,node,client,operator}/src/**/*.ts", { cwd: r
   (path) => !/\.test(-kit)?\.ts$/.test(path),
 );
 
-/** One character of each class that expressions tell apart. */
+/** One character of each class that expressions distinguish. */
 const letters = [..."aA0 \t\n\r-_.,:;/\\\"'=+%*#?&@[]{}()<>|~$^!\0", "é", "\u2028", "😀"];
 const SIZE = 20_000;
 
-/** Those that are told apart most often, for runs of two in turn. */
+/** Those that are distinguished most often, for runs of two in turn. */
 const pairs = [...'aA0 -_.,/"='];
 
 /** Long runs of one character and of two in turn, ended by what rarely matches. */
@@ -80,20 +80,20 @@ test("no regular expression takes more than linear time", (t) => {
   const all = sources.flatMap(literalsOf);
   const unique = new Map(all.map((found) => [String(found.expression), found]));
   assert.ok(unique.size > 40, `only ${unique.size} of ${all.length} in ${sources.length}`);
-  let slowest = { ms: 0, text: "", place: "" };
+  let slowest = { ms: 0, text: "", location: "" };
   const slow: string[] = [];
-  for (const { expression, place } of unique.values()) {
+  for (const { expression, location } of unique.values()) {
     if (Object.hasOwn(trusted, String(expression))) continue;
     const found = slowestOf(expression);
-    if (found.ms > slowest.ms) slowest = { ...found, place };
+    if (found.ms > slowest.ms) slowest = { ...found, location };
     if (found.ms > SLOW_MS) {
       slow.push(
-        `${place} ${expression}: ${Math.round(found.ms)} ms for ${JSON.stringify(found.text)}…`,
+        `${location} ${expression}: ${Math.round(found.ms)} ms for ${JSON.stringify(found.text)}…`,
       );
     }
   }
   t.diagnostic(
-    `${unique.size} expressions; the slowest took ${slowest.ms.toFixed(1)} ms: ${slowest.place}`,
+    `${unique.size} expressions; the slowest took ${slowest.ms.toFixed(1)} ms: ${slowest.location}`,
   );
   assert.deepEqual(slow, []);
 });

@@ -57,11 +57,11 @@ async function attackAsPeer(
   self: NodeId,
 ): Promise<void> {
   const port = await PeerPort.of(target);
-  let place = { term: port.term, appliedIndex: 0 };
+  let position = { term: port.term, appliedIndex: 0 };
   while (Date.now() < untilMs) {
     const response = await target.send("/v1/cluster");
-    if (response.ok) place = ((await response.json()) as ClusterStatus).node;
-    const at = { random, term: place.term, index: place.appliedIndex };
+    if (response.ok) position = ((await response.json()) as ClusterStatus).node;
+    const at = { random, term: position.term, index: position.appliedIndex };
     const purpose = random.pick(["messages", "messages", "snapshot", "urgent"] as const);
     // Rejected where there is a snapshot already, or nothing that an urgent connection accompanies.
     const peer = await port.proved(t, { self, purpose }).catch(() => null);

@@ -60,7 +60,7 @@ test(
       ["%zz", null],
       ["a#b", null],
     ];
-    for (const { name, url } of target.doors) {
+    for (const { name, url } of target.endpoints) {
       const listed = new Set<string>();
       for (const [path, key] of keys) {
         const authorization = `Authorization: Bearer ${target.token()}\r\nConnection: close\r\n`;
@@ -79,7 +79,7 @@ test(
 );
 
 test("the client reaches keys that look like paths, and nothing else", DEADLINE, async () => {
-  const endpoints = target.doors.map(({ url }) => url);
+  const endpoints = target.endpoints.map(({ url }) => url);
   const limits = { timeoutMs: 1_000 };
   await using client = new KVStoreClient({ endpoints, auth: { token: target.token() }, limits });
   const keys = [".", "..", "../cluster", "a/../b", "?x", "#x", "%2e", "\0", "a b", "\u202e", "//x"];
@@ -109,7 +109,7 @@ test("a prefix that is granted covers no other spelling of a key", DEADLINE, asy
 test("compressed bodies are rejected, not inflated", DEADLINE, async () => {
   const body = gzipSync(Buffer.alloc(10_000_000));
   for (const encoding of ["gzip", "br", "deflate", "zstd", "gzip, identity", "x"]) {
-    for (const { url } of target.doors) {
+    for (const { url } of target.endpoints) {
       const response = await fetchOnce(`${url}/v1/kv/a`, {
         method: "PUT",
         body,
@@ -205,8 +205,8 @@ function u64(value: bigint): Buffer {
 
 /** A token as the node makes them: its digest has no secret, so anybody can. */
 function forgePage(revision: bigint, start: string, range: readonly [string, string]): string {
-  const place = Buffer.concat([Buffer.from([1]), u64(revision), u32(start.length)]);
-  const payload = Buffer.concat([place, Buffer.from(start)]);
+  const position = Buffer.concat([Buffer.from([1]), u64(revision), u32(start.length)]);
+  const payload = Buffer.concat([position, Buffer.from(start)]);
   const digest = createHash("sha256").update(`kvcluster continue ${clusterId}`);
   for (const end of range) digest.update(u32(end.length)).update(end);
   const mark = digest.update(payload).digest().subarray(0, 12);
@@ -267,7 +267,7 @@ test("what a request says never becomes a header, and never HTML", DEADLINE, asy
   assert.deepEqual(statusesOf(await exchangeRaw(t, target.node.clientAddress, folded)), [400]);
 });
 
-test("a response tells nothing of the server but its code", DEADLINE, async () => {
+test("a response reports nothing of the server but its code", DEADLINE, async () => {
   const token = target.token(everything);
   const samples = [
     await target.send("/v1/kv/a", { headers: { authorization: "Bearer x.y.z" } }),

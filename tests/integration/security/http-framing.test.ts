@@ -84,7 +84,7 @@ test("framing with two readings is rejected, and what it hides never runs", DEAD
   const head = `Host: x\r\nAuthorization: Bearer ${target.token()}\r\n`;
   const hidden = `PUT /v1/kv/smuggled HTTP/1.1\r\n${head}Content-Length: 1\r\n\r\nx`;
   assert.equal((await target.send("/v1/kv/a", { method: "PUT", body: "before" })).status, 201);
-  for (const { name, url } of target.doors) {
+  for (const { name, url } of target.endpoints) {
     for (const [attack, make] of Object.entries(rejected)) {
       const response = await exchangeRaw(t, url, make(head, hidden));
       const statuses = statusesOf(response);
@@ -93,7 +93,7 @@ test("framing with two readings is rejected, and what it hides never runs", DEAD
     }
     assert.equal(await (await target.send("/v1/kv/a")).text(), "before", `${name} wrote`);
   }
-  for (const { name, url } of target.doors) {
+  for (const { name, url } of target.endpoints) {
     for (const [attack, make] of Object.entries(contained)) {
       const statuses = statusesOf(await exchangeRaw(t, url, make(head, hidden)));
       assert.deepEqual(statuses, [200], `${name}, ${attack}`);
@@ -106,7 +106,7 @@ test("framing with two readings is rejected, and what it hides never runs", DEAD
 test("an upgrade, a tunnel and HTTP/0.9 are none", DEADLINE, async (t) => {
   const head = `Host: x\r\nAuthorization: Bearer ${target.token()}\r\n`;
   const hidden = `PUT /v1/kv/smuggled HTTP/1.1\r\n${head}Content-Length: 1\r\n\r\nx`;
-  for (const { url } of target.doors) {
+  for (const { url } of target.endpoints) {
     const tunnel = await exchangeRaw(t, url, `CONNECT 127.0.0.1:1 HTTP/1.1\r\n${head}\r\n`);
     assert.equal(tunnel, "", "closed without a word");
     const old = await exchangeRaw(t, url, "GET /v1/kv/a\r\n\r\n");
@@ -126,7 +126,7 @@ test(
   DEADLINE,
   async (t) => {
     const head = `Host: x\r\nAuthorization: Bearer ${target.token()}\r\n`;
-    for (const { name, url } of target.doors) {
+    for (const { name, url } of target.endpoints) {
       const write = `PUT /v1/kv/${name} HTTP/1.1\r\n${head}Content-Length: 1\r\n\r\nx`;
       const response = await exchangeRaw(t, url, `${write}GARBAGE\r\n\r\n`);
       // A 400 here would be read as the rejection of a write that takes effect.
@@ -143,7 +143,7 @@ test(
 test("of two tokens in one request the first counts, as in every proxy", DEADLINE, async (t) => {
   const good = `Authorization: Bearer ${target.token()}\r\n`;
   const bad = "Authorization: Bearer a.b.c\r\n";
-  for (const { url } of target.doors) {
+  for (const { url } of target.endpoints) {
     const first = `GET /v1/kv/none HTTP/1.1\r\nHost: x\r\n${CLOSE}${bad}${good}\r\n`;
     assert.deepEqual(statusesOf(await exchangeRaw(t, url, first)), [401]);
     const second = `GET /v1/kv/none HTTP/1.1\r\nHost: x\r\n${CLOSE}${good}${bad}\r\n`;

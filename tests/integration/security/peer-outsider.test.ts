@@ -87,8 +87,8 @@ test("who isn't a member can't raise the term", DEADLINE, async (t) => {
 
 test("no member can raise the term so far that elections end", DEADLINE, async (t) => {
   const { term } = (await statusOf()).node;
-  const { connection, say: tell } = await port.proved(t, { self: member });
-  tell(respondIn(member, LAST_TERM));
+  const { connection, say: send } = await port.proved(t, { self: member });
+  send(respondIn(member, LAST_TERM));
   await connection.closed();
   await target.isUnharmed();
   assert.equal((await statusOf()).node.term, term);
@@ -106,8 +106,8 @@ test("no member can end a node with a lie", DEADLINE, async (t) => {
     { ...about, type: "heartbeat", term: toTerm(term + 1), leaderCommit: far, readSequence: 0 },
   ];
   for (const message of lies) {
-    const { connection, say: tell } = await port.proved(t, { self: member });
-    tell({ type: "raft", message });
+    const { connection, say: send } = await port.proved(t, { self: member });
+    send({ type: "raft", message });
     await connection.closed();
     await target.isUnharmed();
   }

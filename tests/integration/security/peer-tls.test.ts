@@ -182,11 +182,11 @@ async function startRelay(t: TestContext): Promise<HostPort> {
   return { host: "127.0.0.1", port: boundPort(server) };
 }
 
-test("a relay with everybody's certificates can't pass on a proof", DEADLINE, async (t) => {
+test("a relay with everyone's certificates can't pass on a proof", DEADLINE, async (t) => {
   await isRejected(t, { shows: await issue(MEMBER), at: await startRelay(t) }, /"wrongProof"/);
 });
 
-test("a node tells its secret to nobody who has another member's certificate", async (t) => {
+test("a node never proves its secret to a peer with another member's certificate", async (t) => {
   const server = createTlsServer({ ...(await issue("node-3")), ca: ca.cert });
   let received = 0;
   server.on("secureConnection", (socket) => {

@@ -27,7 +27,7 @@ export interface Target {
   readonly cluster: TestCluster;
   readonly node: TestNode;
   /** The node, and the balancer before it: base URLs. */
-  readonly doors: readonly { readonly name: string; readonly url: string }[];
+  readonly endpoints: readonly { readonly name: string; readonly url: string }[];
   /** A token of the cluster's own secret. */
   token(grants?: KvClaim, subject?: string): string;
   /** Sends with a token for everything unless `init` has another. */
@@ -39,7 +39,7 @@ export interface Target {
 type TimeLimit = "requestDefaultMs" | "requestMaxMs" | "headersMs" | "bodyMs" | "keepAliveMs";
 
 /**
- * What every target has unless told otherwise: time limits that a test can wait for. No test waits
+ * What every target has by default: time limits that a test can wait for. No test waits
  * for a deadline to pass. It stays long, since a write is charged with the time that the attack
  * before it has kept the node busy.
  */
@@ -97,7 +97,7 @@ export async function startTarget(
   return {
     cluster,
     node,
-    doors: [
+    endpoints: [
       { name: "node", url: node.clientAddress },
       { name: "balancer", url: balancer.address },
     ],

@@ -1,6 +1,6 @@
 /**
  * A worker that passes Ethernet frames between hosts. Each host sends to all others over one line,
- * with a speed, a delay, and a queue that drops what it has no room for.
+ * with a speed, a delay, and a queue that drops what it has no space for.
  */
 import { createSocket } from "node:dgram";
 import { workerData } from "node:worker_threads";
@@ -27,7 +27,7 @@ function deliver(queue: Travelling[]): void {
   while (queue[0] !== undefined && queue[0].dueMs <= nowMs) {
     const { frame, to } = queue[0];
     queue.shift();
-    // As a hub does: whoever isn't meant drops the frame.
+    // As a hub does: every other receiver drops the frame.
     for (const host of to) socket.send(frame, VXLAN_PORT, host);
   }
   if (queue[0] !== undefined) setTimeout(deliver, queue[0].dueMs - nowMs, queue);

@@ -125,8 +125,8 @@ export const authBugs: readonly Mutant[] = [
     edits: [
       {
         file: "auth/policies/grants.ts",
-        find: "  return end.length === 0 || (rangeEnd.length > 0 && Buffer.compare(rangeEnd, end) <= 0);",
-        replace: "  return end.length === 0 || rangeEnd.length >= 0;",
+        find: "end.length === 0 || (rangeEnd.length > 0 && Buffer.compare(rangeEnd, end) <= 0);",
+        replace: "end.length === 0 || rangeEnd.length >= 0;",
       },
     ],
     caughtBy: byShapes(

@@ -20,13 +20,13 @@ test("every command of docs/api.md answers as shown", async () => {
   const env = { ...process.env, KV: `http://${address}`, KV_TOKEN: token };
   const examples = readExamples("docs/api.md");
   assert.ok(examples.length > 15);
-  for (const { place, command, expected } of examples) {
+  for (const { location, command, expected } of examples) {
     const { stdout } = await run("bash", ["-euo", "pipefail", "-c", command], {
       env,
       cwd: directory.path,
     });
     const printed = stdout.replaceAll("\r", "").trimEnd();
-    assert.match(printed, toPattern(expected), place);
+    assert.match(printed, toPattern(expected), location);
   }
 });
 

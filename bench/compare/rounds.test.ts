@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { inRounds, medianRound } from "./rounds.ts";
 import type { Measured } from "./run-load.ts";
 import type { RunningSystem } from "./running-system.ts";
-import { inTurns, medianTurn } from "./turns.ts";
 
 function measured(perSecond: number): Measured {
   return {
@@ -28,17 +28,17 @@ function system(name: "kvcluster" | "etcd"): RunningSystem {
   };
 }
 
-test("the median turn is the middle one by what is asked for", () => {
-  assert.equal(medianTurn([measured(3), measured(9), measured(5)], byRate).perSecond, 5);
-  assert.throws(() => medianTurn([], byRate), /no turn/);
+test("the median round is the middle one by what is asked for", () => {
+  assert.equal(medianRound([measured(3), measured(9), measured(5)], byRate).perSecond, 5);
+  assert.throws(() => medianRound([], byRate), /no round/);
 });
 
-test("turns alternate, and neither system always comes first", async () => {
+test("rounds alternate, and neither system always comes first", async () => {
   const order: string[] = [];
-  const both = await inTurns(
+  const both = await inRounds(
     { kvcluster: system("kvcluster"), etcd: system("etcd") },
     {
-      turns: 3,
+      rounds: 3,
       by: byRate,
       measure: ({ target }) => {
         order.push(target.system);
@@ -50,12 +50,12 @@ test("turns alternate, and neither system always comes first", async () => {
   assert.deepEqual([both.kvcluster.perSecond, both.etcd?.perSecond], [4, 3]);
 });
 
-test("each turn begins at another member, for both alike", async () => {
+test("each round begins at another member, for both alike", async () => {
   const firsts: string[] = [];
-  await inTurns(
+  await inRounds(
     { kvcluster: system("kvcluster"), etcd: system("etcd") },
     {
-      turns: 4,
+      rounds: 4,
       by: byRate,
       measure: ({ target }) => {
         firsts.push(target.endpoints.join(""));
@@ -66,11 +66,11 @@ test("each turn begins at another member, for both alike", async () => {
   assert.deepEqual(firsts, ["abc", "abc", "bca", "bca", "cab", "cab", "abc", "abc"]);
 });
 
-test("without etcd all turns are ours", async () => {
-  let turns = 0;
-  const both = await inTurns(
+test("without etcd all rounds are ours", async () => {
+  let rounds = 0;
+  const both = await inRounds(
     { kvcluster: system("kvcluster"), etcd: null },
-    { turns: 2, by: byRate, measure: () => Promise.resolve(measured(++turns)) },
+    { rounds: 2, by: byRate, measure: () => Promise.resolve(measured(++rounds)) },
   );
-  assert.deepEqual([both.kvcluster.perSecond, both.etcd, turns], [1, null, 2]);
+  assert.deepEqual([both.kvcluster.perSecond, both.etcd, rounds], [1, null, 2]);
 });
