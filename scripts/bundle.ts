@@ -54,7 +54,7 @@ const requireHttp: Plugin = {
   },
 };
 
-/** What fastify loads for schemas of routes and for `inject`. A node uses neither. */
+/** fastify's default schema compilers and `inject`. A node validates with TypeBox instead. */
 const withoutFastifyExtras: Plugin = {
   name: "without-fastify-extras",
   setup({ onResolve, onLoad }) {

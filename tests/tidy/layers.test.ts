@@ -85,7 +85,7 @@ const PURE_PACKAGES: ReadonlySet<string> = new Set(["typebox", "typebox/value"])
 /** Packages that shape the architecture, and the only directories that may import them. */
 const homes: Readonly<Record<string, RegExp>> = {
   rocksdb: /^node\/src\/storage\//,
-  fastify: /^node\/src\/api\/http\//,
+  fastify: /^(node\/src\/api\/http\/|scripts\/generators\/openapi\.ts$)/,
   jsonwebtoken: /^(node\/src\/auth|client\/src)\//,
   "prom-client": /^(node\/src\/metrics|operator\/src\/controller)\//,
   "@kubernetes/client-node": /^operator\/src\/kube\//,

@@ -18,7 +18,7 @@ export function admit(setup: GateSetup, exchange: Exchange, request: RawExchange
   const { route, socket: peer } = exchange;
   if (route === null || route.access === "public") return;
   if (lacksLength(request)) throw new ApiError("BAD_REQUEST", "Content-Length is missing");
-  checkHeaders(request.headers, route.conditions);
+  checkHeaders(request.headers, route.headerNames);
   const { gate, clients } = setup.service;
   const { access } = route;
   const identity = identify(setup, exchange, request.headers);

@@ -1,6 +1,6 @@
 /**
- * The HTTP server: registers routes with fastify, and takes each request through the same steps:
- * headers, token, verb, body, answer.
+ * The HTTP server. Every request takes the same steps, through fastify or on the fast path:
+ * authenticate, authorize the verb, read the body, validate, call the handler, respond.
  */
 import { once } from "node:events";
 import type { IncomingMessage, ServerResponse } from "node:http";
@@ -25,21 +25,22 @@ import type { PlainRequest } from "./fast-path/request.ts";
 import { admit, identify } from "./gate.ts";
 import { OpenExchanges } from "./open-exchanges.ts";
 import type { RequestMetrics } from "./ports.ts";
-import { bodyBytesMax, tooLong } from "./request/body-limits.ts";
+import { bodyBytesMax, parseBody, tooLong } from "./request/body.ts";
 import { readBody } from "./request/body-reader.ts";
 import { readDeadline, remainingDeadline } from "./request/deadline.ts";
 import { readIdempotency } from "./request/idempotency.ts";
-import { Query } from "./request/query.ts";
 import { requestIds } from "./request/request-ids.ts";
 import { splitTarget, type Target } from "./request/target.ts";
+import { checkBody, type Fields, parseQuery, validatorCompiler } from "./request/validation.ts";
 import { ResponseLimits } from "./response/response-limits.ts";
-import type { Call, Route } from "./route.ts";
-import { frameworkPath, RouteTable, withoutSchemas } from "./router.ts";
+import type { Call, Method, Route } from "./route.ts";
 
 declare module "fastify" {
   interface FastifyRequest {
     /** Set when the request is admitted, before its body is read. */
     exchange: Exchange;
+    /** The body before it was parsed. */
+    bytes: Uint8Array;
   }
 }
 
@@ -57,13 +58,24 @@ const noBody = new Uint8Array(0);
 /** Answers without a token have this part of the room that others have, beside it. */
 const PUBLIC_PART = 8;
 
-/** What routes read of a request. */
-type Input = Pick<FastifyRequest, "headers" | "params" | "body">;
+const noParams: Call["params"] = {};
+const methods: readonly Method[] = ["GET", "HEAD", "PUT", "POST", "DELETE", "PATCH"];
+
+/** Without factories, fastify loads ajv and fast-json-stringify even if they are replaced later. */
+const withoutDefaultCompilers = { buildValidator: noCompiler, buildSerializer: noCompiler };
+
+function noCompiler(): never {
+  throw new Error("fastify's default schema compilers are disabled");
+}
+
+/** The validated parts of a request. */
+interface Input extends Pick<Call, "headers" | "params" | "query" | "body"> {
+  readonly bytes: Uint8Array;
+}
 
 export class ApiServer {
   readonly app: FastifyInstance;
   readonly setup: ServerSetup;
-  readonly #table: RouteTable;
   readonly #ports: ExchangePorts;
   /** All connections, also those whose TLS handshake isn't over. */
   readonly #accepted = new Set<Socket>();
@@ -78,7 +90,6 @@ export class ApiServer {
 
   constructor(setup: ServerSetup) {
     this.setup = setup;
-    this.#table = new RouteTable(setup.routes);
     this.#drain = new ConnectionDrain({
       phase: setup.service.facts.phase,
       unused: () => this.#unusedConnections(),
@@ -195,7 +206,7 @@ export class ApiServer {
       return503OnClosing: false,
       rewriteUrl: (request) => splitTarget(request.url ?? "/").route,
       routerOptions: { maxParamLength: PARAMETER_CHARS_MAX, querystringParser: () => ({}) },
-      schemaController: withoutSchemas,
+      schemaController: { compilersFactory: withoutDefaultCompilers },
       serverFactory: (handler) => createListener(this.setup, handler),
       clientErrorHandler: (error, socket) =>
         respondToConnectionError(error, socket, { metrics, logger }),
@@ -214,7 +225,11 @@ export class ApiServer {
 
   #register(): void {
     const { app } = this;
+    app.setValidatorCompiler(validatorCompiler);
+    // Response schemas are for the OpenAPI document. Handlers serialize their own responses.
+    app.setSerializerCompiler(() => JSON.stringify);
     app.decorateRequest("exchange");
+    app.decorateRequest("bytes");
     app.removeAllContentTypeParsers();
     app.addContentTypeParser("*", (request, payload, done) => {
       this.#readBody(request.exchange, payload, done);
@@ -227,22 +242,34 @@ export class ApiServer {
       // Where no route matched, none has admitted it.
       if (!request.is404 || this.#admit(null, request, reply)) done();
     });
+    app.addHook("preValidation", (request, _reply, done) => {
+      const { route, target } = request.exchange;
+      request.query = target.query;
+      const body = request.body instanceof Uint8Array ? request.body : noBody;
+      request.bytes = body;
+      if (route !== null) {
+        request.body = parseBody(route, { headers: request.headers, body }, this.setup.limits);
+      }
+      done();
+    });
     app.setNotFoundHandler((request, reply) => {
       reply.hijack();
       request.exchange.fail(this.#notFound(request));
     });
-    for (const route of this.#table.routes) this.#registerOne(route);
+    for (const route of this.setup.routes) this.#registerOne(route);
   }
 
   #registerOne(route: Route): void {
-    this.app.route({
+    this.app.route<{ Params: Call["params"]; Querystring: Fields }>({
       method: route.method,
-      url: frameworkPath(route.path),
+      url: route.url,
+      schema: route.schema,
       // One for each route: to ask fastify for a request's route builds an object each time.
       onRequest: (request, reply, done) => {
         if (this.#admit(route, request, reply)) done();
       },
       handler: (request, reply) => {
+        // The exchange writes the response, so that it's the same as on the fast path.
         reply.hijack();
         this.#serve(route, request.exchange, request);
       },
@@ -252,21 +279,35 @@ export class ApiServer {
   /** The steps of every request, without fastify's part in them. */
   #servePlain(request: PlainRequest, raw: RawExchange): Exchange {
     const target = splitTarget(request.url);
-    const route = this.#table.find(request.method, target.route);
+    const route =
+      this.setup.routes.find(
+        ({ url, method }) => url === target.route && method === request.method,
+      ) ?? null;
     const about = { requestId: this.#newRequestId(request), target };
     const exchange = this.#open(route, about, raw);
     try {
       if (route === null) throw new ApiError("NOT_FOUND", "no route has this path");
       admit(this.setup, exchange, request);
-      const { headers, body } = request;
+      const { body } = request;
       const bytesMax = bodyBytesMax(route, this.setup.limits);
       if (body.length > bytesMax) throw tooLong(route, bytesMax);
       if (body.length > 0) this.#reserve(exchange, body.length);
-      this.#serve(route, exchange, { headers, params: null, body });
+      this.#serve(route, exchange, this.#validatePlain(route, request, target));
     } catch (error) {
       exchange.fail(error);
     }
     return exchange;
+  }
+
+  /** Validates in the same order as fastify. @throws ApiError */
+  #validatePlain(route: Route, request: PlainRequest, target: Target): Input {
+    const { headers, body: bytes } = request;
+    const { schema } = route;
+    const body = parseBody(route, request, this.setup.limits);
+    if (schema.body !== undefined) checkBody(body, schema.body);
+    const query = parseQuery(target.query, schema.querystring);
+    route.checkHeaders(headers);
+    return { headers, params: noParams, query, body, bytes };
   }
 
   #open(
@@ -347,7 +388,7 @@ export class ApiServer {
 
   #serve(route: Route, exchange: Exchange, input: Input): void {
     try {
-      route.respond(this.#toCall(route, exchange, input)).then(
+      route.handler(this.#toCall(route, exchange, input)).then(
         (response) => exchange.send(response),
         (error: unknown) => exchange.fail(error),
       );
@@ -356,19 +397,14 @@ export class ApiServer {
     }
   }
 
-  #toCall(route: Route, exchange: Exchange, { params, body, headers }: Input): Call {
+  #toCall(route: Route, exchange: Exchange, input: Input): Call {
+    const { headers, params, query, body, bytes } = input;
     const { target, identity, socket } = exchange;
-    const query = new Query(target.query, [...route.query, "timeout"]);
-    const isBodyless = route.method !== "GET" && route.body === "none";
-    if (isBodyless && body instanceof Uint8Array && body.length > 0) {
-      throw new ApiError("INVALID_BODY", "this route takes no body");
-    }
     const deadlineMs = readDeadline(query, headers, this.setup.timeouts);
     const remainingMs = route.mutates
       ? remainingDeadline(deadlineMs, exchange.sinceArrivalMs(), headers)
       : deadlineMs;
     const { service, limits } = this.setup;
-    const bytes = body instanceof Uint8Array ? body : noBody;
     const idempotency = readIdempotency(route.method, target, { headers, body: bytes });
     return {
       caller: { identity, peer: socket, deadlineMs: remainingMs, ...idempotency },
@@ -377,17 +413,18 @@ export class ApiServer {
       limits,
       headers,
       key: target.key,
-      params: isParams(params) ? params : {},
+      params,
       query,
-      body: bytes,
+      body,
     };
   }
 
   #notFound(request: FastifyRequest): ApiError {
     const { target } = request.exchange;
-    const methods = this.#table.methodsOf(target.route);
-    if (methods.length === 0) return new ApiError("NOT_FOUND", "no route has this path");
-    const allow = methods.join(", ");
+    const allow = methods
+      .filter((method) => this.app.findRoute({ method, url: target.route }) !== null)
+      .join(", ");
+    if (allow === "") return new ApiError("NOT_FOUND", "no route has this path");
     return new ApiError("METHOD_NOT_ALLOWED", `the path allows ${allow}`, { allow });
   }
 }
@@ -395,8 +432,4 @@ export class ApiServer {
 function keepWhileOpen(sockets: Set<Socket>, socket: Socket): void {
   sockets.add(socket);
   socket.once("close", () => sockets.delete(socket));
-}
-
-function isParams(params: unknown): params is Readonly<Record<string, string>> {
-  return typeof params === "object" && params !== null;
 }

@@ -1,14 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Validator } from "@seriousme/openapi-schema-validator";
+import { describeApi } from "../../../../scripts/generators/openapi.ts";
 import { makeApi, problemOf } from "../../../testing/api/http/api.ts";
 import { apiRoutes } from "./create.ts";
 import { ApiServer } from "./http-server.ts";
-import { renderOpenApi } from "./openapi.ts";
-import { jsonResponse, type Route } from "./route.ts";
-import { frameworkPath } from "./router.ts";
+import { jsonResponse, route } from "./route.ts";
 
-const document = JSON.parse(renderOpenApi(apiRoutes, "1.2.3"));
+const document = JSON.parse(JSON.stringify(await describeApi()));
 
 test("the document is valid OpenAPI 3.1", async () => {
   const outcome = await new Validator().validate(structuredClone(document));
@@ -23,8 +22,8 @@ test("the document has every registered route and no other", async () => {
   );
   const declared = apiRoutes.map(({ method, path }) => `${method} ${path}`);
   assert.deepEqual(documented.sort(), declared.sort());
-  for (const { method, path } of apiRoutes) {
-    assert.ok(api.server.app.hasRoute({ method, url: frameworkPath(path) }), `${method} ${path}`);
+  for (const { method, url } of apiRoutes) {
+    assert.ok(api.server.app.hasRoute({ method, url }), `${method} ${url}`);
   }
 });
 
@@ -36,33 +35,30 @@ test("operation ids are unique, references resolve, every parameter is described
   const ids = [...text.matchAll(/"operationId":"([^"]+)"/g)].map(([, id]) => id);
   assert.equal(new Set(ids).size, ids.length);
   assert.equal(ids.length, apiRoutes.length);
-  for (const { path, method, doc, query } of apiRoutes) {
-    const named = (doc.parameters ?? []).filter((one) => one.in === "path").map(({ name }) => name);
+  for (const { path, method } of apiRoutes) {
+    const parameters: { name: string; in: string; description?: string }[] =
+      document.paths[path][method.toLowerCase()].parameters;
+    const named = parameters.filter((one) => one.in === "path").map(({ name }) => name);
     const inPath = [...path.matchAll(/\{([a-zA-Z]+)\}/g)].map(([, name]) => name);
     assert.deepEqual(named, inPath, `${method} ${path}`);
-    const queries = (doc.parameters ?? []).filter((one) => one.in === "query");
-    const known = queries.map(({ name }) => name).filter((name) => name !== "timeout");
-    assert.deepEqual(known.sort(), [...query].sort(), `${method} ${path}`);
+    for (const { name, description } of parameters) assert.ok(description, `${path} ${name}`);
   }
 });
 
 test("a public route gets no data, and no route is declared twice", async () => {
   await using api = await makeApi();
-  const route: Route = {
+  const open = route({
     method: "GET",
-    path: "/v1/open",
+    url: "/v1/open",
     access: "public",
-    body: "none",
     mutates: false,
-    query: [],
-    conditions: [],
-    doc: { summary: "", responses: {} },
-    respond: async ({ caller, service }) => jsonResponse(service.cluster.status(caller)),
-  };
-  const server = new ApiServer({ ...api.setup, routes: [route] });
+    schema: { summary: "", response: {} },
+    handler: async ({ caller, service }) => jsonResponse(await service.cluster.status(caller)),
+  });
+  const server = new ApiServer({ ...api.setup, routes: [open] });
   const headers = { authorization: api.bearer() };
   const response = await server.app.inject({ url: "/v1/open", headers });
   assert.equal(problemOf(response).code, "UNAUTHENTICATED");
   await server.close();
-  assert.throws(() => new ApiServer({ ...api.setup, routes: [route, route] }), /declared twice/);
+  assert.throws(() => new ApiServer({ ...api.setup, routes: [open, open] }), /already declared/);
 });

@@ -1,14 +1,24 @@
-/** What a route is: it reads a request, makes one call of the service, and formats the response. */
+/**
+ * How a route is declared. Its schema is the only description of its input: fastify validates with
+ * it, the handler's types derive from it, and the OpenAPI document is generated from it. A handler
+ * calls the service and formats the response.
+ */
 import type { IncomingHttpHeaders, ServerResponse } from "node:http";
-import type { JsonSchema, Verb } from "@kvcluster/protocol";
+import type { Verb } from "@kvcluster/protocol";
+import Type, { type Static, type TProperties, type TSchema, type TUnsafe } from "typebox";
 import type { LimitsConfig } from "../../config/index.ts";
 import type { Caller, Service } from "../../service/index.ts";
-import type { Query } from "./request/query.ts";
+import type { BodyRules } from "./request/body.ts";
+import { deadlineHeaders, deadlineParameters, elapsedHeaders } from "./request/deadline.ts";
+import { type Fields, type FieldsSchema, headersCheck, isBinary } from "./request/validation.ts";
 
-/** A request whose body is complete. */
-export interface Call {
+/** The decoded values of query parameters. Every parameter is optional. */
+export type QueryOf<P extends TProperties> = { readonly [Name in keyof P]?: Static<P[Name]> };
+
+/** A complete request that matches its route's schema. */
+export interface Call<Query = Fields, Body = unknown> {
   readonly caller: Caller;
-  /** Checks the token or certificate again, for calls that last. @throws ApiError */
+  /** Checks the token or certificate again, for long-running calls. @throws ApiError */
   readonly identify: () => Caller["identity"];
   readonly service: Service;
   readonly limits: LimitsConfig;
@@ -18,8 +28,8 @@ export interface Call {
   /** Path parameters, decoded. */
   readonly params: Readonly<Record<string, string>>;
   readonly query: Query;
-  /** Empty when there was none. */
-  readonly body: Uint8Array;
+  /** Parsed JSON, or the bytes of a `binary` body. */
+  readonly body: Body;
 }
 
 /** A response that is sent in one piece. */
@@ -50,45 +60,105 @@ export type Response = PlainResponse | PiecesResponse | StreamResponse;
 
 export type Method = "GET" | "HEAD" | "PUT" | "POST" | "PATCH" | "DELETE";
 
-/** A query parameter or header as the OpenAPI document shows it. */
-export interface ParameterDoc {
-  readonly name: string;
-  readonly in: "query" | "header" | "path";
-  readonly description: string;
-  readonly type: "string" | "integer" | "boolean";
-}
+/**
+ * Who may call a route.
+ * - A verb: a caller who has that verb on no key is rejected before the body is read.
+ * - `token`: any authenticated caller. The permissions depend on the request.
+ * - `public`: no authentication.
+ */
+type Access = Verb | "token" | "public";
 
-/** What the OpenAPI document says of a route. */
-export interface RouteDoc {
-  readonly summary: string;
-  readonly parameters?: readonly ParameterDoc[];
-  readonly requestBody?: JsonSchema<unknown> | "bytes";
-  /** Status → what it carries. Errors are added from the table for all routes. */
-  readonly responses: Readonly<Record<number, JsonSchema<unknown> | "bytes" | "text" | "none">>;
-}
-
-/** A request header that decides whether the request does anything (RFC 9110 §13.1). */
-export type ConditionHeader = "if-match" | "if-none-match" | "idempotency-key";
-
-export interface Route {
+interface RouteOptions<Query extends TProperties, Body>
+  extends Pick<BodyRules, "emptyBody" | "partsLimit"> {
   readonly method: Method;
-  /** As OpenAPI writes it: `/v1/cluster/members/{id}`. */
-  readonly path: string;
-  /**
-   * `public`: no token. `token`: what the request needs depends on its body. Else the verb that it
-   * needs: whoever has it on no key at all is rejected before the body is read.
-   */
-  readonly access: Verb | "token" | "public";
-  readonly body: "none" | "value" | "json";
-  /** Changes data or membership: an unexpected failure leaves the outcome unknown. */
+  /** In fastify's syntax: `/v1/cluster/members/:id`. */
+  readonly url: string;
+  readonly access: Access;
+  /** Changes data or membership, so an unexpected failure leaves the outcome unknown. */
   readonly mutates: boolean;
-  /** Names of query parameters it knows, beside `timeout`. */
-  readonly query: readonly string[];
-  /** Conditions that it honors. A request with any other one is rejected. */
-  readonly conditions: readonly ConditionHeader[];
-  readonly doc: RouteDoc;
-  /** @throws ApiError or ReplicaError; for everything malformed before it changes anything */
-  readonly respond: (call: Call) => Promise<Response>;
+  readonly schema: {
+    readonly summary: string;
+    readonly params?: TProperties;
+    /** Other parameters are rejected, except `timeout`. */
+    readonly querystring?: Query;
+    /** A conditional header (RFC 9110 §13.1) that isn't listed here is rejected. */
+    readonly headers?: TProperties;
+    /** JSON, unless the schema is `binary`. */
+    readonly body?: TUnsafe<Body>;
+    /** By status. Every route can also respond with a problem document. */
+    readonly response: Readonly<Record<number, TSchema>>;
+  };
+  /** @throws ApiError or ReplicaError. Rejects malformed input before it changes anything. */
+  readonly handler: (call: Call<QueryOf<NoInfer<Query>>, NoInfer<Body>>) => Promise<Response>;
+}
+
+/** A route, ready to be registered with fastify. */
+export interface Route extends BodyRules {
+  readonly method: Method;
+  readonly url: string;
+  /** In OpenAPI's syntax, for metrics and logs: `/v1/cluster/members/{id}`. */
+  readonly path: string;
+  readonly access: Access;
+  readonly mutates: boolean;
+  /** fastify's `schema` option. */
+  readonly schema: {
+    readonly summary: string;
+    readonly params?: FieldsSchema;
+    readonly querystring: FieldsSchema;
+    readonly headers: FieldsSchema;
+    readonly body?: TSchema;
+    readonly response: Readonly<Record<number, TSchema>>;
+  };
+  /** The declared headers, in lower case. */
+  readonly headerNames: readonly string[];
+  /** Validates headers on the fast path. @throws ApiError INVALID_HEADER */
+  readonly checkHeaders: (headers: Fields) => void;
+  handler(call: Call<object>): Promise<Response>;
+}
+
+function fields(properties: TProperties): FieldsSchema {
+  return { type: "object", properties };
+}
+
+/** Declares a route, and adds the deadline's parameter and headers to its schema. */
+export function route<Query extends TProperties, Body>(options: RouteOptions<Query, Body>): Route {
+  const { method, url, access, mutates, emptyBody, partsLimit, handler } = options;
+  const { params, querystring, headers, ...schema } = options.schema;
+  const allHeaders = fields({ ...headers, ...deadlineHeaders, ...(mutates ? elapsedHeaders : {}) });
+  return {
+    method,
+    url,
+    path: url.replaceAll(/:(\w+)/g, "{$1}"),
+    access,
+    mutates,
+    bodyType: schema.body === undefined ? "none" : isBinary(schema.body) ? "value" : "json",
+    emptyBody,
+    partsLimit,
+    schema: {
+      ...schema,
+      ...(params === undefined ? {} : { params: fields(params) }),
+      querystring: fields({ ...querystring, ...deadlineParameters }),
+      headers: allHeaders,
+    },
+    headerNames: Object.keys(allHeaders.properties).map((name) => name.toLowerCase()),
+    checkHeaders: headersCheck(allHeaders),
+    handler,
+  };
+}
+
+/** The schema of raw bytes: a body, or a percent-encoded query parameter. */
+export function binary(description: string): TUnsafe<Uint8Array> {
+  return Type.Unsafe({ type: "string", format: "binary", description });
+}
+
+/** The schema of a response without a body. */
+export function noContent(description: string): TSchema {
+  return Type.Null({ description });
+}
+
+/** The schema of a response that isn't JSON. */
+export function content(mediaType: string, description: string, schema: TSchema): TSchema {
+  return { description, content: { [mediaType]: { schema } } };
 }
 
 export const jsonHeaders: readonly string[] = ["content-type", "application/json"];

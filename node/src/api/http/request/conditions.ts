@@ -2,8 +2,25 @@
 
 import type { IncomingHttpHeaders } from "node:http";
 import { formatEtag, parseEtag } from "@kvcluster/protocol";
+import Type, { type TProperties } from "typebox";
 import { type Condition, toRevision } from "../../../kv/index.ts";
 import { ApiError } from "../../../service/index.ts";
+
+/** The header of a compare-and-set or a conditional delete. */
+export const ifMatchHeaders: TProperties = {
+  "If-Match": Type.String({
+    description: 'Only if the key exists (*) or has this ETag ("1a2b3c4d-42") or revision ("42")',
+  }),
+};
+
+/** Both conditional headers. */
+export const conditionHeaders: TProperties = {
+  ...ifMatchHeaders,
+  "If-None-Match": Type.String({
+    description:
+      'Only if the key does not exist (*); for a read, unless it has this ETag ("1a2b3c4d-42")',
+  }),
+};
 
 const none: Condition = { type: "none" };
 const absent: Condition = { type: "absent" };

@@ -9,17 +9,12 @@ import { createHash } from "node:crypto";
 import { ByteReader, ByteWriter, DecodeError } from "../../../codec/index.ts";
 import { type Revision, toRevision } from "../../../kv/index.ts";
 import { ApiError } from "../../../service/index.ts";
+import type { ListRange } from "./parameters.ts";
 
 const FORMAT_VERSION = 1;
 const DIGEST_BYTES = 12;
 /** Longest token read: a key of the largest allowed size, and some. */
 const TOKEN_CHARS_MAX = 100_000;
-
-/** A range as it was asked for; an empty end means to the last key. */
-export interface ListRange {
-  readonly start: Uint8Array;
-  readonly end: Uint8Array;
-}
 
 /** What a token is valid for. Another cluster may have the same revision with other keys. */
 export interface TokenScope extends ListRange {

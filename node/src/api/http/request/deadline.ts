@@ -1,55 +1,61 @@
 /**
- * The deadline of a request: what it asks for, within what the node allows. For a write, time that
- * has passed before the node could work on it counts, so that it never takes effect later than its
- * caller expects.
+ * The deadline of a request: the one it asks for, capped by the node's maximum. For a write, the
+ * time before the node could start on it counts too, so it never takes effect later than its caller
+ * expects.
  */
-
 import type { IncomingHttpHeaders } from "node:http";
 import { headers } from "@kvcluster/protocol";
+import Type, { type TProperties } from "typebox";
 import type { TimeoutsConfig } from "../../../config/index.ts";
 import { ApiError } from "../../../service/index.ts";
-import type { Query } from "./query.ts";
+import type { Fields } from "./validation.ts";
+
+const timeout = Type.Integer({ minimum: 1, description: "Request deadline in milliseconds" });
+
+/** Query parameters of every route. */
+export const deadlineParameters: TProperties = { timeout };
+
+/** Headers of every route. */
+export const deadlineHeaders: TProperties = { "X-KV-Timeout-Ms": timeout };
+
+/** Headers of every route that mutates. */
+export const elapsedHeaders: TProperties = {
+  "X-KV-Elapsed-Ms": Type.Integer({
+    minimum: 0,
+    maximum: 999_999_999,
+    description: "Set by proxies: milliseconds already spent, which reduce the deadline",
+  }),
+};
 
 /**
- * Milliseconds from now. A longer deadline than the node allows is shortened, since clients can't
- * know each node's limits. @throws ApiError INVALID_PARAMETER, INVALID_HEADER
+ * The deadline of a validated request, in milliseconds from now. One above the node's maximum is
+ * shortened, since clients can't know each node's limits.
+ * @throws ApiError INVALID_PARAMETER
  */
 export function readDeadline(
-  query: Query,
+  query: Fields,
   requestHeaders: IncomingHttpHeaders,
-  timeouts: TimeoutsConfig,
+  { requestDefaultMs, requestMaxMs }: TimeoutsConfig,
 ): number {
-  const { requestDefaultMs, requestMaxMs } = timeouts;
-  const fromQuery = query.integer("timeout", 1, Number.MAX_SAFE_INTEGER);
+  const parameter = query["timeout"];
   const header = requestHeaders[headers.timeoutMs];
-  if (header === undefined) return Math.min(fromQuery ?? requestDefaultMs, requestMaxMs);
-  if (fromQuery !== null) {
+  if (parameter !== undefined && header !== undefined) {
     throw new ApiError("INVALID_PARAMETER", "timeout cannot be combined with X-KV-Timeout-Ms");
   }
-  const milliseconds = /^\d{1,15}$/.test(String(header)) ? Number(header) : 0;
-  if (milliseconds >= 1) return Math.min(milliseconds, requestMaxMs);
-  throw new ApiError("INVALID_HEADER", "X-KV-Timeout-Ms must be a whole number of at least 1");
-}
-
-/** Time that a request has spent at proxies. @throws ApiError INVALID_HEADER */
-function readElapsed(requestHeaders: IncomingHttpHeaders): number {
-  const header = requestHeaders[headers.elapsedMs];
-  if (header === undefined) return 0;
-  if (/^\d{1,9}$/.test(String(header))) return Number(header);
-  throw new ApiError("INVALID_HEADER", "X-KV-Elapsed-Ms must be a whole number");
+  return Math.min(Number(parameter ?? header ?? requestDefaultMs), requestMaxMs);
 }
 
 /**
- * What is left of a write's deadline.
+ * What is left of a write's deadline, in milliseconds.
  * @param sinceArrivalMs time since its first bytes may have reached this machine
- * @throws ApiError DEADLINE_EXCEEDED, INVALID_HEADER
+ * @throws ApiError DEADLINE_EXCEEDED
  */
 export function remainingDeadline(
   deadlineMs: number,
   sinceArrivalMs: number,
   requestHeaders: IncomingHttpHeaders,
 ): number {
-  const spentMs = sinceArrivalMs + readElapsed(requestHeaders);
+  const spentMs = sinceArrivalMs + Number(requestHeaders[headers.elapsedMs] ?? 0);
   if (spentMs < deadlineMs) return deadlineMs - spentMs;
   const spent = `${Math.round(spentMs)} ms`;
   throw new ApiError("DEADLINE_EXCEEDED", `the write took ${spent} to arrive and was not executed`);

@@ -1,10 +1,19 @@
 /** `Idempotency-Key`: the request takes effect once, however often it arrives. */
 import type { IncomingHttpHeaders } from "node:http";
-import { ApiError, type Caller } from "../../../service/index.ts";
+import Type, { type TProperties } from "typebox";
+import type { Caller } from "../../../service/index.ts";
 import type { Target } from "./target.ts";
 
-/** In quotes, as the IETF's draft has it, or a plain word, as most clients send it. */
-const KEY_PATTERN = /^(?:"([\x20\x21\x23-\x5b\x5d-\x7e]{1,128})"|([\w.:~+/=-]{1,128}))$/;
+/** The header of routes that can be retried safely. */
+export const idempotencyHeaders: TProperties = {
+  "Idempotency-Key": Type.String({
+    description: "Identifies the request. A retry has no effect and gets the same response",
+    // Quoted, as in the IETF draft, or bare, as most clients send it.
+    pattern: String.raw`^(?:"[\x20\x21\x23-\x5b\x5d-\x7e]{1,128}"|[\w.:~+/=-]{1,128})$`,
+    patternErrorMessage:
+      "1 to 128 characters in quotes, or letters, digits and any of . _ : ~ + / = -",
+  }),
+};
 
 const noKey: Pick<Caller, "idempotency"> = {};
 
@@ -13,7 +22,7 @@ function isPartOfRequest(parameter: string): boolean {
   return !/^timeout(=|$)/.test(parameter);
 }
 
-/** @throws ApiError INVALID_HEADER */
+/** The idempotency key of a validated request, with what identifies the request. */
 export function readIdempotency(
   method: string,
   target: Target,
@@ -21,12 +30,8 @@ export function readIdempotency(
 ): Pick<Caller, "idempotency"> {
   const header = headers["idempotency-key"];
   if (header === undefined) return noKey;
-  const found = KEY_PATTERN.exec(String(header));
-  const key = found?.[1] ?? found?.[2];
-  if (key === undefined) {
-    const rule = "1 to 128 characters in quotes, or letters, digits and any of . _ : ~ + / = -";
-    throw new ApiError("INVALID_HEADER", `Idempotency-Key must have ${rule}`);
-  }
+  const text = String(header);
+  const key = text.startsWith('"') ? text.slice(1, -1) : text;
   const query = target.query.split("&").filter(isPartOfRequest);
   const conditions = [headers["if-match"] ?? null, headers["if-none-match"] ?? null];
   const asks = JSON.stringify([method, target.route, target.key, query, conditions]);

@@ -8,7 +8,7 @@ import {
   problemType,
 } from "@kvcluster/protocol";
 import { ApiError, codeOf, toApiError } from "../../../service/index.ts";
-import { ageHeaders } from "../request/consistency.ts";
+import { ageHeaders } from "../request/parameters.ts";
 import type { PlainResponse, Route } from "../route.ts";
 import { challengeFor } from "./challenge.ts";
 

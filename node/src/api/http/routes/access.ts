@@ -6,16 +6,26 @@ import {
   claimsSchema,
   verbs,
 } from "@kvcluster/protocol";
-import { Compile } from "typebox/compile";
+import Type from "typebox";
 import { type AccessQuestion, ApiError } from "../../../service/index.ts";
-import { timeoutParameters } from "../parameter-docs.ts";
-import type { Query } from "../request/query.ts";
-import { type Call, jsonResponse, type Route } from "../route.ts";
+import { validatorOf } from "../request/validation.ts";
+import { binary, jsonResponse, type QueryOf, type Route, route } from "../route.ts";
 
-const claimsValidator = Compile(claimsSchema);
+const rulesParameters = {
+  verb: Type.Enum(verbs, {
+    type: "string",
+    description: "Only rules that allow `read` or `write` of a key, or `admin`",
+  }),
+  key: binary("The key to read or write"),
+  as: Type.String({
+    description:
+      'Only rules that match a token with these claims: `{"iss":"…","sub":"…"}`. ' +
+      "`iss` may be omitted if all policies have the same one",
+  }),
+};
 
 function isClaims(document: unknown): document is Claims {
-  return claimsValidator.Check(document);
+  return validatorOf(claimsSchema).Check(document);
 }
 
 function parseClaims(text: string): unknown {
@@ -26,22 +36,20 @@ function parseClaims(text: string): unknown {
   }
 }
 
-function readClaims(query: Query): Claims | null {
-  const text = query.text("as");
-  if (text === null) return null;
+function readClaims(text: string | undefined): Claims | null {
+  if (text === undefined) return null;
   const claims = parseClaims(text);
   if (isClaims(claims)) return claims;
   throw new ApiError("INVALID_PARAMETER", 'parameter as must be claims: {"iss":"…","sub":"…"}');
 }
 
-function readQuestion(query: Query): AccessQuestion {
-  const key = query.key("key");
-  const as = readClaims(query);
-  if (!query.has("verb")) {
+function readQuestion(query: QueryOf<typeof rulesParameters>): AccessQuestion {
+  const { key = null, verb } = query;
+  const as = readClaims(query.as);
+  if (verb === undefined) {
     if (key === null) return { deed: null, as };
     throw new ApiError("INVALID_PARAMETER", "parameter key needs verb");
   }
-  const verb = query.choice("verb", verbs);
   if ((key === null) === (verb === "admin")) return { deed: { verb, key: key ?? noKey }, as };
   const rule = verb === "admin" ? "admin isn't bound to a key" : `${verb} needs parameter key`;
   throw new ApiError("INVALID_PARAMETER", rule);
@@ -49,51 +57,31 @@ function readQuestion(query: Query): AccessQuestion {
 
 const noKey = new Uint8Array(0);
 
-const common = { method: "GET", body: "none", mutates: false, conditions: [] } as const;
-
 export const accessRoutes: readonly Route[] = [
-  {
-    ...common,
-    path: "/v1/access",
+  route({
+    method: "GET",
+    url: "/v1/access",
     access: "token",
-    query: [],
-    doc: {
-      summary: "What the token of this request may do",
-      parameters: timeoutParameters,
-      responses: { 200: accessResponseSchema },
+    mutates: false,
+    schema: {
+      summary: "Get the permissions of this request's token",
+      response: { 200: accessResponseSchema },
     },
-    respond: async ({ caller, service }: Call) => jsonResponse(service.gate.accessOf(caller)),
-  },
-  {
-    ...common,
-    path: "/v1/access/rules",
+    handler: async ({ caller, service }) => jsonResponse(service.gate.accessOf(caller)),
+  }),
+  route({
+    method: "GET",
+    url: "/v1/access/rules",
     access: "admin",
-    query: ["verb", "key", "as"],
-    doc: {
-      summary: "The policies and keys that this node has in force, or those that allow something",
-      parameters: [
-        {
-          name: "verb",
-          in: "query",
-          description: "Only what allows `read` or `write` of a key, or `admin`",
-          type: "string",
-        },
-        { name: "key", in: "query", description: "The key to read or write", type: "string" },
-        {
-          name: "as",
-          in: "query",
-          description:
-            'Only what matches a token with these claims: `{"iss":"…","sub":"…"}`. ' +
-            "`iss` may be left out if all policies have the same",
-          type: "string",
-        },
-        ...timeoutParameters,
-      ],
-      responses: { 200: accessRulesSchema },
+    mutates: false,
+    schema: {
+      summary: "List this node's policies and signing keys, optionally by what they allow",
+      querystring: rulesParameters,
+      response: { 200: accessRulesSchema },
     },
-    respond: async ({ caller, service, query }: Call) => {
+    handler: async ({ caller, service, query }) => {
       const rules = service.gate.accessRules(caller, readQuestion(query));
       return jsonResponse({ ...rules, quotas: service.quotas.inForce });
     },
-  },
+  }),
 ];

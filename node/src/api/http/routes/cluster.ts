@@ -10,31 +10,39 @@ import {
   memberListSchema,
   type NodeIdentity,
   nodeIdentitySchema,
+  type TransferBody,
   transferBodySchema,
 } from "@kvcluster/protocol";
-import { timeoutParameters } from "../parameter-docs.ts";
-import { jsonReader } from "../request/json-body.ts";
+import Type from "typebox";
 import {
   type Call,
   jsonResponse,
-  type Method,
-  type ParameterDoc,
+  type QueryOf,
   type Response,
   type Route,
-  type RouteDoc,
+  route,
 } from "../route.ts";
 
-const readJoin = jsonReader(joinBodySchema);
-const readAddMember = jsonReader(addMemberBodySchema);
-const readMemberAddresses = jsonReader(memberAddressesBodySchema);
-const readTransfer = jsonReader(transferBodySchema, { emptyMeans: {} });
+/** Longest drain that ends by itself. */
+const DRAIN_MS_MAX = 3_600_000;
+
+const params = { id: Type.String({ description: "ID or name of the member" }) };
+
+const drainParameters = {
+  duration: Type.Integer({
+    minimum: 1,
+    maximum: DRAIN_MS_MAX,
+    description: "Milliseconds after which the node may become ready again. Never by default",
+  }),
+};
+type DrainCall = Call<QueryOf<typeof drainParameters>>;
 
 function respondToIdentity({ clusterId, nodeId, name }: NodeIdentity): Response {
   return jsonResponse({ clusterId, nodeId, name });
 }
 
-function memberOf({ params }: Call): string {
-  return params["id"] ?? "";
+function memberOf(call: Call): string {
+  return call.params["id"] ?? "";
 }
 
 function respondToChange(type: "promote" | "demote" | "remove") {
@@ -42,194 +50,176 @@ function respondToChange(type: "promote" | "demote" | "remove") {
     jsonResponse({ index: await call.service.cluster.change(call.caller, memberOf(call), type) });
 }
 
-async function respondToAddresses(call: Call): Promise<Response> {
-  const addresses = readMemberAddresses(call);
-  return jsonResponse({
-    index: await call.service.cluster.move(call.caller, memberOf(call), addresses),
-  });
-}
-
-async function respondToTransfer(call: Call): Promise<Response> {
-  const { target } = readTransfer(call);
+async function respondToTransfer(call: Call<object, TransferBody>): Promise<Response> {
+  const { target } = call.body;
   const wanted = target === undefined ? null : String(target);
   return jsonResponse({ leader: await call.service.cluster.transfer(call.caller, wanted) });
 }
 
-async function respondToDrain({ caller, service, query }: Call): Promise<Response> {
-  const durationMs = query.integer("duration", 1, DRAIN_MS_MAX);
+async function respondToDrain({ caller, service, query }: DrainCall): Promise<Response> {
+  const durationMs = query.duration ?? null;
   return jsonResponse({ leader: await service.cluster.drain(caller, durationMs) });
 }
 
-async function respondToDrainMember(call: Call): Promise<Response> {
+async function respondToDrainMember(call: DrainCall): Promise<Response> {
   const { caller, service, query } = call;
-  const durationMs = query.integer("duration", 1, DRAIN_MS_MAX);
-  const target = memberOf(call);
-  return jsonResponse({
-    leader: await service.cluster.drainMember(caller, target, durationMs),
-  });
-}
-
-/** Longest drain that ends by itself. */
-const DRAIN_MS_MAX = 3_600_000;
-
-const memberParameter: ParameterDoc = {
-  name: "id",
-  in: "path",
-  description: "Id or name of a member",
-  type: "string",
-};
-
-const drainParameter: ParameterDoc = {
-  name: "duration",
-  in: "query",
-  description: "Milliseconds after which the node may be ready again; never by default",
-  type: "integer",
-};
-
-interface Definition {
-  readonly method: Method;
-  readonly path: string;
-  readonly body: Route["body"];
-  readonly query?: readonly string[];
-  readonly doc: RouteDoc;
-  readonly respond: Route["respond"];
-}
-
-function adminRoute(definition: Definition): Route {
-  const { method, path, body, query = [], doc, respond } = definition;
-  const own = path.includes("{id}") ? [memberParameter] : [];
-  return {
-    method,
-    path,
-    access: "admin",
-    body,
-    mutates: method !== "GET",
-    query,
-    conditions: [],
-    doc: { ...doc, parameters: [...own, ...(doc.parameters ?? []), ...timeoutParameters] },
-    respond,
-  };
+  const leader = await service.cluster.drainMember(caller, memberOf(call), query.duration ?? null);
+  return jsonResponse({ leader });
 }
 
 /** The routes of `/v1/cluster`. */
 export const clusterRoutes: readonly Route[] = [
-  adminRoute({
+  route({
     method: "GET",
-    path: "/v1/cluster",
-    body: "none",
-    doc: { summary: "The cluster as this node sees it", responses: { 200: clusterStatusSchema } },
-    respond: async ({ caller, service }) => jsonResponse(service.cluster.status(caller)),
-  }),
-  adminRoute({
-    method: "POST",
-    path: "/v1/cluster/bootstrap",
-    body: "none",
-    doc: {
-      summary: "Make a one-member cluster of this blank node",
-      responses: { 200: nodeIdentitySchema },
+    url: "/v1/cluster",
+    access: "admin",
+    mutates: false,
+    schema: {
+      summary: "Get this node's view of the cluster",
+      response: { 200: clusterStatusSchema },
     },
-    respond: async ({ caller, service }) =>
+    handler: async ({ caller, service }) => jsonResponse(service.cluster.status(caller)),
+  }),
+  route({
+    method: "POST",
+    url: "/v1/cluster/bootstrap",
+    access: "admin",
+    mutates: true,
+    schema: {
+      summary: "Bootstrap a one-member cluster on this blank node",
+      response: { 200: nodeIdentitySchema },
+    },
+    handler: async ({ caller, service }) =>
       respondToIdentity(await service.cluster.bootstrap(caller)),
   }),
-  adminRoute({
+  route({
     method: "POST",
-    path: "/v1/cluster/join",
-    body: "json",
-    doc: {
-      summary: "Give this blank node the identity that a cluster admitted",
-      requestBody: joinBodySchema,
-      responses: { 200: nodeIdentitySchema },
+    url: "/v1/cluster/join",
+    access: "admin",
+    mutates: true,
+    schema: {
+      summary: "Join this blank node to the cluster that added it",
+      body: joinBodySchema,
+      response: { 200: nodeIdentitySchema },
     },
-    respond: async (call) =>
-      respondToIdentity(await call.service.cluster.join(call.caller, readJoin(call))),
+    handler: async ({ caller, service, body }) =>
+      respondToIdentity(await service.cluster.join(caller, body)),
   }),
-  adminRoute({
+  route({
     method: "GET",
-    path: "/v1/cluster/members",
-    body: "none",
-    doc: { summary: "The members", responses: { 200: memberListSchema } },
-    respond: async ({ caller, service }) => {
+    url: "/v1/cluster/members",
+    access: "admin",
+    mutates: false,
+    schema: {
+      summary: "List the members",
+      response: { 200: memberListSchema },
+    },
+    handler: async ({ caller, service }) => {
       const { members } = service.cluster.status(caller);
       return jsonResponse({ members });
     },
   }),
-  adminRoute({
+  route({
     method: "POST",
-    path: "/v1/cluster/members",
-    body: "json",
-    doc: {
-      summary: "Admit a node as a learner; the response is the body of its join",
-      requestBody: addMemberBodySchema,
-      responses: { 201: addMemberResponseSchema },
+    url: "/v1/cluster/members",
+    access: "admin",
+    mutates: true,
+    schema: {
+      summary: "Add a node as a learner. The response is the body of its join request",
+      body: addMemberBodySchema,
+      response: { 201: addMemberResponseSchema },
     },
-    respond: async (call) =>
-      jsonResponse(await call.service.cluster.add(call.caller, readAddMember(call)), 201),
+    handler: async ({ caller, service, body }) =>
+      jsonResponse(await service.cluster.add(caller, body), 201),
   }),
-  adminRoute({
+  route({
     method: "POST",
-    path: "/v1/cluster/members/{id}/promote",
-    body: "none",
-    doc: { summary: "Make a caught-up learner a voter", responses: { 200: changeResponseSchema } },
-    respond: respondToChange("promote"),
+    url: "/v1/cluster/members/:id/promote",
+    access: "admin",
+    mutates: true,
+    schema: {
+      summary: "Promote a caught-up learner to a voter",
+      params,
+      response: { 200: changeResponseSchema },
+    },
+    handler: respondToChange("promote"),
   }),
-  adminRoute({
+  route({
     method: "POST",
-    path: "/v1/cluster/members/{id}/demote",
-    body: "none",
-    doc: { summary: "Make a voter a learner", responses: { 200: changeResponseSchema } },
-    respond: respondToChange("demote"),
+    url: "/v1/cluster/members/:id/demote",
+    access: "admin",
+    mutates: true,
+    schema: {
+      summary: "Demote a voter to a learner",
+      params,
+      response: { 200: changeResponseSchema },
+    },
+    handler: respondToChange("demote"),
   }),
-  adminRoute({
+  route({
     method: "DELETE",
-    path: "/v1/cluster/members/{id}",
-    body: "none",
-    doc: { summary: "Remove a member permanently", responses: { 200: changeResponseSchema } },
-    respond: respondToChange("remove"),
+    url: "/v1/cluster/members/:id",
+    access: "admin",
+    mutates: true,
+    schema: {
+      summary: "Remove a member permanently",
+      params,
+      response: { 200: changeResponseSchema },
+    },
+    handler: respondToChange("remove"),
   }),
-  adminRoute({
+  route({
     method: "PATCH",
-    path: "/v1/cluster/members/{id}",
-    body: "json",
-    doc: {
-      summary: "Change where a member is reached",
-      requestBody: memberAddressesBodySchema,
-      responses: { 200: changeResponseSchema },
+    url: "/v1/cluster/members/:id",
+    access: "admin",
+    mutates: true,
+    schema: {
+      summary: "Change a member's addresses",
+      params,
+      body: memberAddressesBodySchema,
+      response: { 200: changeResponseSchema },
     },
-    respond: respondToAddresses,
+    handler: async (call) =>
+      jsonResponse({
+        index: await call.service.cluster.move(call.caller, memberOf(call), call.body),
+      }),
   }),
-  adminRoute({
+  route({
     method: "POST",
-    path: "/v1/cluster/leader",
-    body: "json",
-    doc: {
-      summary: "Hand leadership to a voter, or to the best one",
-      requestBody: transferBodySchema,
-      responses: { 200: leaderResponseSchema },
+    url: "/v1/cluster/leader",
+    access: "admin",
+    emptyBody: {},
+    mutates: true,
+    schema: {
+      summary: "Transfer leadership to the given voter, or to the most suitable one",
+      body: transferBodySchema,
+      response: { 200: leaderResponseSchema },
     },
-    respond: respondToTransfer,
+    handler: respondToTransfer,
   }),
-  adminRoute({
+  route({
     method: "POST",
-    path: "/v1/cluster/drain",
-    body: "none",
-    query: ["duration"],
-    doc: {
-      summary: "Hand leadership over and fail readiness; requests are still served",
-      parameters: [drainParameter],
-      responses: { 200: leaderResponseSchema },
+    url: "/v1/cluster/drain",
+    access: "admin",
+    mutates: true,
+    schema: {
+      summary: "Drain this node: transfer leadership and fail readiness, but keep serving",
+      querystring: drainParameters,
+      response: { 200: leaderResponseSchema },
     },
-    respond: respondToDrain,
+    handler: respondToDrain,
   }),
-  adminRoute({
+  route({
     method: "POST",
-    path: "/v1/cluster/members/{id}/drain",
-    body: "none",
-    query: ["duration"],
-    doc: {
-      summary: "The same for any member, which the responding node asks",
-      parameters: [drainParameter],
-      responses: { 200: leaderResponseSchema },
+    url: "/v1/cluster/members/:id/drain",
+    access: "admin",
+    mutates: true,
+    schema: {
+      summary: "Drain any member. The responding node forwards the request",
+      params,
+      querystring: drainParameters,
+      response: { 200: leaderResponseSchema },
     },
-    respond: respondToDrainMember,
+    handler: respondToDrainMember,
   }),
 ];

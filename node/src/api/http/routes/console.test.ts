@@ -21,7 +21,7 @@ const browser = { authorization: "", "accept-encoding": "gzip, deflate, br" };
 /** What the route responds by itself. */
 async function askFor(key: string, issuers: readonly SignInIssuer[]): Promise<PlainResponse> {
   const call = { key, headers: {}, service: { facts: { issuers } } } as unknown as Call;
-  const response = await consoleRoutes[0]?.respond(call);
+  const response = await consoleRoutes[0]?.handler(call);
   assert.ok(response?.type === "plain");
   return response;
 }

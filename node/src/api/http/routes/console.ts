@@ -7,9 +7,10 @@ import { extname, join } from "node:path";
 import { promisify } from "node:util";
 import { gunzip } from "node:zlib";
 import type { SignInIssuer } from "@kvcluster/protocol";
+import Type from "typebox";
 import { ApiError } from "../../../service/index.ts";
 import { CONSOLE_PATH } from "../request/target.ts";
-import { type Call, jsonResponse, type Response, type Route } from "../route.ts";
+import { type Call, content, jsonResponse, type Response, type Route, route } from "../route.ts";
 
 /** `scripts/console-bundle.ts` writes it: beside the bundles of a node, or beside its sources. */
 const directory = join(
@@ -125,18 +126,15 @@ async function respondToFile({ key, headers, service }: Call): Promise<Response>
 }
 
 export const consoleRoutes: readonly Route[] = [
-  {
+  route({
     method: "GET",
-    path: CONSOLE_PATH,
+    url: CONSOLE_PATH,
     access: "public",
-    body: "none",
     mutates: false,
-    query: [],
-    conditions: [],
-    doc: {
-      summary: "The web console: this and every path below it",
-      responses: { 200: "text" },
+    schema: {
+      summary: "Get the web console, at this path and every path below it",
+      response: { 200: content("text/html", "OK", Type.String()) },
     },
-    respond: respondToFile,
-  },
+    handler: respondToFile,
+  }),
 ];

@@ -4,38 +4,35 @@
  */
 import { healthSchema, readinessSchema } from "@kvcluster/protocol";
 import type { HealthPath } from "../../../service/index.ts";
-import type { Route } from "../route.ts";
+import { type Route, route } from "../route.ts";
 
 const probeHeaders = ["content-type", "application/json", "cache-control", "no-store"] as const;
 
-function probe(path: HealthPath, doc: Route["doc"]): Route {
-  return {
+function probe(path: HealthPath, schema: Pick<Route["schema"], "summary" | "response">): Route {
+  return route({
     method: "GET",
-    path,
+    url: path,
     access: "public",
-    body: "none",
     mutates: false,
-    query: [],
-    conditions: [],
-    doc,
-    respond: async ({ service }) => {
+    schema,
+    handler: async ({ service }) => {
       const { status, body } = service.health.check(path, false);
       return { type: "plain", status, headers: probeHeaders, body };
     },
-  };
+  });
 }
 
 export const healthRoutes: readonly Route[] = [
   probe("/livez", {
-    summary: "Is the process alive",
-    responses: { 200: healthSchema },
+    summary: "Check that the process is alive",
+    response: { 200: healthSchema },
   }),
   probe("/startupz", {
-    summary: "Has the node recovered what is on its disk",
-    responses: { 200: healthSchema, 503: healthSchema },
+    summary: "Check that the node has recovered its data from disk",
+    response: { 200: healthSchema, 503: healthSchema },
   }),
   probe("/readyz", {
-    summary: "Does the node serve linearizable reads, and who leads",
-    responses: { 200: readinessSchema, 503: readinessSchema },
+    summary: "Check that the node serves linearizable reads, and find the leader",
+    response: { 200: readinessSchema, 503: readinessSchema },
   }),
 ];

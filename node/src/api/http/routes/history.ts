@@ -4,98 +4,85 @@ import {
   clusterSecuritySchema,
   clusterWatchesSchema,
 } from "@kvcluster/protocol";
+import Type from "typebox";
 import type { Scope } from "../../../service/index.ts";
-import { timeoutParameters } from "../parameter-docs.ts";
-import { type Call, jsonResponse, type ParameterDoc, type Response, type Route } from "../route.ts";
+import {
+  type Call,
+  jsonResponse,
+  type QueryOf,
+  type Response,
+  type Route,
+  route,
+} from "../route.ts";
 
-const HISTORY_PATH = "/v1/cluster/history";
-const WATCHES_PATH = "/v1/cluster/watches";
-const SECURITY_PATH = "/v1/cluster/security";
+const ownParameters = { own: Type.Boolean({ description: "Reports only the responding node" }) };
+type OwnCall = Call<QueryOf<typeof ownParameters>>;
 
-function scopeOf(query: Call["query"]): Scope {
-  return query.flag("own") ? "node" : "cluster";
+const historyParameters = {
+  every: Type.Integer({
+    minimum: 0,
+    description: "Minimum interval between samples, in milliseconds. Rounded up to a stored one",
+  }),
+  since: Type.Integer({
+    minimum: 0,
+    description: "Only intervals that ended after this Unix time, in milliseconds",
+  }),
+  ...ownParameters,
+};
+type HistoryCall = Call<QueryOf<typeof historyParameters>>;
+
+function scopeOf({ own }: OwnCall["query"]): Scope {
+  return own === true ? "node" : "cluster";
 }
 
-async function respondToHistory({ caller, service, query }: Call): Promise<Response> {
-  const everyMs = query.integer("every", 0, Number.MAX_SAFE_INTEGER) ?? 0;
-  const sinceMs = query.integer("since", 0, Number.MAX_SAFE_INTEGER) ?? 0;
+async function respondToHistory({ caller, service, query }: HistoryCall): Promise<Response> {
+  const { every: everyMs = 0, since: sinceMs = 0 } = query;
   return jsonResponse(await service.cluster.history(caller, scopeOf(query), { everyMs, sinceMs }));
 }
 
-async function respondToWatches({ caller, service, query }: Call): Promise<Response> {
+async function respondToWatches({ caller, service, query }: OwnCall): Promise<Response> {
   return jsonResponse(await service.cluster.watches(caller, scopeOf(query)));
 }
 
-async function respondToSecurity({ caller, service, query }: Call): Promise<Response> {
+async function respondToSecurity({ caller, service, query }: OwnCall): Promise<Response> {
   return jsonResponse(await service.security.members(caller, scopeOf(query)));
 }
 
-const ownParameter: ParameterDoc = {
-  name: "own",
-  in: "query",
-  description: "Only those of the responding node",
-  type: "boolean",
-};
-
 export const historyRoutes: readonly Route[] = [
-  {
+  route({
     method: "GET",
-    path: WATCHES_PATH,
+    url: "/v1/cluster/watches",
     access: "admin",
-    body: "none",
     mutates: false,
-    query: ["own"],
-    conditions: [],
-    doc: {
-      summary: "Who watches which keys on each member, and how far behind they are",
-      parameters: [ownParameter, ...timeoutParameters],
-      responses: { 200: clusterWatchesSchema },
+    schema: {
+      summary: "List each member's watches, and how far behind they are",
+      querystring: ownParameters,
+      response: { 200: clusterWatchesSchema },
     },
-    respond: respondToWatches,
-  },
-  {
+    handler: respondToWatches,
+  }),
+  route({
     method: "GET",
-    path: SECURITY_PATH,
+    url: "/v1/cluster/security",
     access: "admin",
-    body: "none",
     mutates: false,
-    query: ["own"],
-    conditions: [],
-    doc: {
-      summary: "Certificates, encryption, audit log and clients with limits of each member",
-      parameters: [ownParameter, ...timeoutParameters],
-      responses: { 200: clusterSecuritySchema },
+    schema: {
+      summary: "Get each member's certificates, encryption, audit log and rate-limited clients",
+      querystring: ownParameters,
+      response: { 200: clusterSecuritySchema },
     },
-    respond: respondToSecurity,
-  },
-  {
+    handler: respondToSecurity,
+  }),
+  route({
     method: "GET",
-    path: HISTORY_PATH,
+    url: "/v1/cluster/history",
     access: "admin",
-    body: "none",
     mutates: false,
-    query: ["every", "since", "own"],
-    conditions: [],
-    doc: {
-      summary: "The members' own stats of the last hour, day or two weeks",
-      parameters: [
-        {
-          name: "every",
-          in: "query",
-          description: "Shortest spans that are of use, in ms: the next longer ones are answered",
-          type: "integer",
-        },
-        {
-          name: "since",
-          in: "query",
-          description: "Only spans that ended later, in ms since 1970",
-          type: "integer",
-        },
-        ownParameter,
-        ...timeoutParameters,
-      ],
-      responses: { 200: clusterHistorySchema },
+    schema: {
+      summary: "Get each member's metrics for the last hour, day or two weeks",
+      querystring: historyParameters,
+      response: { 200: clusterHistorySchema },
     },
-    respond: respondToHistory,
-  },
+    handler: respondToHistory,
+  }),
 ];

@@ -1,4 +1,4 @@
-/** The single-key routes: get, put, delete. The hot path: no schema, no object without need. */
+/** The single-key routes: get, put, delete. This is the hot path, so it avoids allocations. */
 import {
   deleteResponseSchema,
   formatEtag,
@@ -7,20 +7,56 @@ import {
   LEASE_TTL_MS_MIN,
   putResponseSchema,
 } from "@kvcluster/protocol";
+import Type from "typebox";
 import type { PutOperation } from "../../../kv/index.ts";
 import { ApiError, type GetResult, type StoredKey } from "../../../service/index.ts";
-import { consistencyParameters, keyParameter, timeoutParameters } from "../parameter-docs.ts";
 import {
+  conditionHeaders,
   evaluateRead,
+  ifMatchHeaders,
   type ReadConditions,
   readConditions,
   writeCondition,
 } from "../request/conditions.ts";
-import { ageHeaders, readRevision, readStaleLimit } from "../request/consistency.ts";
+import { idempotencyHeaders } from "../request/idempotency.ts";
 import { keyFromPath } from "../request/key-input.ts";
+import {
+  ageHeaders,
+  readStaleLimit,
+  revisionParameter,
+  stalenessParameters,
+} from "../request/parameters.ts";
 import { KEY_ROUTE_PATH } from "../request/target.ts";
-import type { Call, ParameterDoc, PlainResponse, Response, Route } from "../route.ts";
+import {
+  binary,
+  type Call,
+  content,
+  noContent,
+  type PlainResponse,
+  type QueryOf,
+  type Response,
+  type Route,
+  route,
+} from "../route.ts";
 import { leaseOfPut } from "./leases.ts";
+
+/** For the OpenAPI document only. The router never sees a key (request/target.ts). */
+const params = {
+  key: Type.String({ description: "The key's bytes, percent-encoded. A / may be literal or %2F" }),
+};
+
+const getParameters = { ...stalenessParameters, revision: revisionParameter };
+
+const putParameters = {
+  lease: Type.String({
+    description: "ID of the lease to attach the key to, or `kept` to keep its current lease",
+  }),
+  ttl: Type.Integer({
+    minimum: LEASE_TTL_MS_MIN,
+    maximum: LEASE_TTL_MS_MAX,
+    description: "Time to live in milliseconds. The key gets a lease of its own",
+  }),
+};
 
 function valueHeaders(
   { metadata }: StoredKey,
@@ -61,11 +97,11 @@ function notFound(
       );
 }
 
-async function respondToGet(call: Call): Promise<PlainResponse> {
+async function respondToGet(call: Call<QueryOf<typeof getParameters>>): Promise<PlainResponse> {
   const { caller, service, query } = call;
   const conditions = readConditions(call.headers);
   const stale = readStaleLimit(query);
-  const revision = readRevision(query);
+  const revision = query.revision ?? null;
   const result = await service.keys.get(caller, { key: keyFromPath(call.key), revision, stale });
   const { found } = result;
   if (found === null) throw notFound(revision, conditions, result);
@@ -86,25 +122,26 @@ async function respondToGet(call: Call): Promise<PlainResponse> {
   }
 }
 
+type PutQuery = QueryOf<typeof putParameters>;
+
 /** `?lease=ID`, or `kept` for the lease that the key has. @throws ApiError INVALID_PARAMETER */
-function readLease({ query }: Call): Pick<PutOperation, "lease"> {
-  const lease = query.text("lease");
-  if (lease !== null && query.has("ttl")) {
+function readLease({ lease, ttl }: PutQuery): Pick<PutOperation, "lease"> {
+  if (lease !== undefined && ttl !== undefined) {
     throw new ApiError("INVALID_PARAMETER", "a key can't have both a lease and a ttl");
   }
   return leaseOfPut(lease, "parameter lease");
 }
 
-async function respondToPut(call: Call): Promise<Response> {
+async function respondToPut(call: Call<PutQuery, Uint8Array>): Promise<Response> {
   const { caller, service } = call;
   const put = {
     type: "put",
     key: keyFromPath(call.key),
     value: call.body,
     condition: writeCondition(call.headers, service.facts.clusterId()),
-    ...readLease(call),
+    ...readLease(call.query),
   } as const;
-  const ttlMs = call.query.integer("ttl", LEASE_TTL_MS_MIN, LEASE_TTL_MS_MAX);
+  const ttlMs = call.query.ttl ?? null;
   const result =
     ttlMs === null
       ? await service.keys.write(caller, put)
@@ -144,74 +181,65 @@ async function respondToDelete(call: Call): Promise<Response> {
   };
 }
 
-const leaseParameters: readonly ParameterDoc[] = [
-  {
-    name: "lease",
-    in: "query",
-    description: "Lease with which the key is deleted; kept: the one that it has",
-    type: "string",
-  },
-  {
-    name: "ttl",
-    in: "query",
-    description: "Delete the key after so many ms: it gets a lease of its own",
-    type: "integer",
-  },
-];
-
-const get: Route = {
-  method: "GET",
-  path: KEY_ROUTE_PATH,
-  access: "read",
-  body: "none",
-  mutates: false,
-  query: ["consistency", "maxStaleness", "revision"],
-  conditions: ["if-match", "if-none-match"],
-  doc: {
-    summary: "Read a key",
-    parameters: [keyParameter, ...consistencyParameters, ...timeoutParameters],
-    responses: { 200: "bytes", 304: "none" },
-  },
-  respond: respondToGet,
-};
+const value = binary("The value");
+const notModified = noContent("The key has an ETag that If-None-Match lists");
 
 /** The routes of `/v1/kv/{key}`. */
 export const kvRoutes: readonly Route[] = [
-  get,
-  {
-    ...get,
+  route({
+    method: "GET",
+    url: KEY_ROUTE_PATH,
+    access: "read",
+    mutates: false,
+    schema: {
+      summary: "Read a key",
+      params,
+      querystring: getParameters,
+      headers: conditionHeaders,
+      response: { 200: content("application/octet-stream", "OK", value), 304: notModified },
+    },
+    handler: respondToGet,
+  }),
+  route({
     method: "HEAD",
-    doc: { ...get.doc, summary: "Headers of a key", responses: { 200: "none", 304: "none" } },
-  },
-  {
+    url: KEY_ROUTE_PATH,
+    access: "read",
+    mutates: false,
+    schema: {
+      summary: "Read a key's metadata",
+      params,
+      querystring: getParameters,
+      headers: conditionHeaders,
+      response: { 200: noContent("The key exists"), 304: notModified },
+    },
+    handler: respondToGet,
+  }),
+  route({
     method: "PUT",
-    path: KEY_ROUTE_PATH,
+    url: KEY_ROUTE_PATH,
     access: "write",
-    body: "value",
     mutates: true,
-    query: ["lease", "ttl"],
-    conditions: ["if-match", "if-none-match", "idempotency-key"],
-    doc: {
-      summary: "Write a key; with If-Match or If-None-Match a compare-and-set",
-      parameters: [keyParameter, ...leaseParameters, ...timeoutParameters],
-      requestBody: "bytes",
-      responses: { 200: putResponseSchema, 201: putResponseSchema },
+    schema: {
+      summary: "Write a key. With If-Match or If-None-Match, this is a compare-and-set",
+      params,
+      querystring: putParameters,
+      headers: { ...conditionHeaders, ...idempotencyHeaders },
+      body: value,
+      response: { 200: putResponseSchema, 201: putResponseSchema },
     },
-    respond: respondToPut,
-  },
-  {
+    handler: respondToPut,
+  }),
+  route({
     method: "DELETE",
-    path: KEY_ROUTE_PATH,
+    url: KEY_ROUTE_PATH,
     access: "write",
-    body: "none",
     mutates: true,
-    query: [],
-    conditions: ["if-match", "idempotency-key"],
-    doc: {
-      summary: "Delete a key; 404 when there was nothing",
-      parameters: [keyParameter, ...timeoutParameters],
-      responses: { 200: deleteResponseSchema },
+    schema: {
+      summary: "Delete a key. Responds with 404 if it doesn't exist",
+      params,
+      headers: { ...ifMatchHeaders, ...idempotencyHeaders },
+      response: { 200: deleteResponseSchema },
     },
-    respond: respondToDelete,
-  },
+    handler: respondToDelete,
+  }),
 ];

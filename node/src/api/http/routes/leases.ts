@@ -1,19 +1,18 @@
 /** `/v1/leases`: keys that go away when their owner does. */
 import {
   deleteResponseSchema,
+  type LeaseRequest,
   leaseDetailsSchema,
   leaseListSchema,
   leaseRenewalSchema,
   leaseRequestSchema,
   leaseSummarySchema,
 } from "@kvcluster/protocol";
+import Type from "typebox";
 import type { PutOperation } from "../../../kv/index.ts";
 import { ApiError, keyToJson } from "../../../service/index.ts";
-import { timeoutParameters } from "../parameter-docs.ts";
-import { jsonReader } from "../request/json-body.ts";
-import { type Call, jsonResponse, type ParameterDoc, type Response, type Route } from "../route.ts";
-
-const readRequest = jsonReader(leaseRequestSchema);
+import { idempotencyHeaders } from "../request/idempotency.ts";
+import { type Call, jsonResponse, type Response, type Route, route } from "../route.ts";
 
 /** Leases of one page. */
 const PAGE_MAX = 1000;
@@ -38,16 +37,20 @@ function leaseOf({ params }: Call): bigint {
   return leaseFromText(params["id"] ?? "", "the path");
 }
 
-async function respondToGrant(call: Call): Promise<Response> {
-  const { id, ttlMs } = readRequest(call);
+async function respondToGrant(call: Call<object, LeaseRequest>): Promise<Response> {
+  const { id, ttlMs } = call.body;
   const wanted = id === undefined ? null : leaseFromText(id, "id");
   const lease = await call.service.leases.grant(call.caller, wanted, ttlMs);
   return jsonResponse({ id: String(lease), ttlMs }, 201);
 }
 
-async function respondToList({ caller, service, query }: Call): Promise<Response> {
-  const from = query.text("from");
-  const first = from === null ? 1n : leaseFromText(from, "parameter from");
+async function respondToList({
+  caller,
+  service,
+  query,
+}: Call<{ from?: string }>): Promise<Response> {
+  const { from } = query;
+  const first = from === undefined ? 1n : leaseFromText(from, "parameter from");
   const found = await service.leases.list(caller, first, PAGE_MAX + 1);
   const leases = found.slice(0, PAGE_MAX).map(({ id, ttlMs }) => ({ id: String(id), ttlMs }));
   const next = found[PAGE_MAX];
@@ -60,85 +63,72 @@ async function respondToGet(call: Call): Promise<Response> {
   return jsonResponse({ id: String(id), ttlMs, remainingMs, keys: keys.map(keyToJson) });
 }
 
-const leaseParameter: ParameterDoc = {
-  name: "id",
-  in: "path",
-  description: "ID of a lease",
-  type: "string",
-};
-const parameters = [leaseParameter, ...timeoutParameters];
-
-const common = { access: "write", body: "none", mutates: true, query: [], conditions: [] } as const;
+const params = { id: Type.String({ description: "ID of the lease" }) };
 
 /** The routes of `/v1/leases`. */
 export const leaseRoutes: readonly Route[] = [
-  {
-    ...common,
+  route({
     method: "POST",
-    path: "/v1/leases",
-    body: "json",
-    conditions: ["idempotency-key"],
-    doc: {
-      summary: "Create a lease",
-      parameters: timeoutParameters,
-      requestBody: leaseRequestSchema,
-      responses: { 201: leaseSummarySchema },
+    url: "/v1/leases",
+    access: "write",
+    mutates: true,
+    schema: {
+      summary: "Grant a lease",
+      headers: idempotencyHeaders,
+      body: leaseRequestSchema,
+      response: { 201: leaseSummarySchema },
     },
-    respond: respondToGrant,
-  },
-  {
-    ...common,
+    handler: respondToGrant,
+  }),
+  route({
     method: "GET",
-    path: "/v1/leases",
+    url: "/v1/leases",
     access: "admin",
     mutates: false,
-    query: ["from"],
-    doc: {
-      summary: "All leases",
-      parameters: [
-        { name: "from", in: "query", description: "First ID of the page", type: "string" },
-        ...timeoutParameters,
-      ],
-      responses: { 200: leaseListSchema },
+    schema: {
+      summary: "List leases",
+      querystring: { from: Type.String({ description: "First ID of the page" }) },
+      response: { 200: leaseListSchema },
     },
-    respond: respondToList,
-  },
-  {
-    ...common,
+    handler: respondToList,
+  }),
+  route({
     method: "GET",
-    path: "/v1/leases/{id}",
+    url: "/v1/leases/:id",
+    access: "write",
     mutates: false,
-    doc: {
-      summary: "What a lease has left, and its keys",
-      parameters,
-      responses: { 200: leaseDetailsSchema },
+    schema: {
+      summary: "Get a lease's remaining time and its keys",
+      params,
+      response: { 200: leaseDetailsSchema },
     },
-    respond: respondToGet,
-  },
-  {
-    ...common,
+    handler: respondToGet,
+  }),
+  route({
     method: "POST",
-    path: "/v1/leases/{id}/renew",
+    url: "/v1/leases/:id/renew",
+    access: "write",
     // An expired lease stays expired, and renewing one twice is the same as once.
     mutates: false,
-    doc: {
-      summary: "Give a lease its whole time again",
-      parameters,
-      responses: { 200: leaseRenewalSchema },
+    schema: {
+      summary: "Renew a lease for its full time to live",
+      params,
+      response: { 200: leaseRenewalSchema },
     },
-    respond: async (call) =>
+    handler: async (call) =>
       jsonResponse({ remainingMs: await call.service.leases.renew(call.caller, leaseOf(call)) }),
-  },
-  {
-    ...common,
+  }),
+  route({
     method: "DELETE",
-    path: "/v1/leases/{id}",
-    doc: {
-      summary: "End a lease and delete its keys, in one revision",
-      parameters,
-      responses: { 200: deleteResponseSchema },
+    url: "/v1/leases/:id",
+    access: "write",
+    mutates: true,
+    schema: {
+      summary: "Revoke a lease and delete its keys, in one revision",
+      params,
+      response: { 200: deleteResponseSchema },
     },
-    respond: async (call) =>
+    handler: async (call) =>
       jsonResponse(await call.service.leases.revoke(call.caller, leaseOf(call))),
-  },
+  }),
 ];

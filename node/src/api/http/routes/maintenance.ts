@@ -2,10 +2,18 @@
 import type { ServerResponse } from "node:http";
 import { headers, nodeStatusSchema, stateHashSchema } from "@kvcluster/protocol";
 import type { Backup, ReadTurns } from "../../../service/index.ts";
-import { stalenessParameters, timeoutParameters } from "../parameter-docs.ts";
-import { ageHeaders, readStaleLimit } from "../request/consistency.ts";
+import { ageHeaders, readStaleLimit, stalenessParameters } from "../request/parameters.ts";
 import { writePiece } from "../response/write-piece.ts";
-import { type Call, jsonResponse, type Response, type Route } from "../route.ts";
+import {
+  binary,
+  type Call,
+  content,
+  jsonResponse,
+  type QueryOf,
+  type Response,
+  type Route,
+  route,
+} from "../route.ts";
 
 /**
  * Writes all parts with back-pressure; closes the backup whatever happens.
@@ -27,7 +35,11 @@ async function writeBackup(
   }
 }
 
-async function respondToSnapshot({ caller, service, query }: Call): Promise<Response> {
+async function respondToSnapshot({
+  caller,
+  service,
+  query,
+}: Call<QueryOf<typeof stalenessParameters>>): Promise<Response> {
   const backup = await service.maintenance.backup(caller, readStaleLimit(query));
   const { identity, revision } = backup;
   return {
@@ -53,49 +65,38 @@ async function respondToSnapshot({ caller, service, query }: Call): Promise<Resp
 
 /** `/v1/status` and `/v1/maintenance`. */
 export const operationRoutes: readonly Route[] = [
-  {
+  route({
     method: "GET",
-    path: "/v1/status",
+    url: "/v1/status",
     access: "admin",
-    body: "none",
     mutates: false,
-    query: [],
-    conditions: [],
-    doc: {
-      summary: "This node, with its effective configuration",
-      parameters: timeoutParameters,
-      responses: { 200: nodeStatusSchema },
+    schema: {
+      summary: "Get this node's status and effective configuration",
+      response: { 200: nodeStatusSchema },
     },
-    respond: async ({ caller, service }) => jsonResponse(service.maintenance.status(caller)),
-  },
-  {
+    handler: async ({ caller, service }) => jsonResponse(service.maintenance.status(caller)),
+  }),
+  route({
     method: "GET",
-    path: "/v1/maintenance/hash",
+    url: "/v1/maintenance/hash",
     access: "admin",
-    body: "none",
     mutates: false,
-    query: [],
-    conditions: [],
-    doc: {
-      summary: "Hash of the state; equal at equal indexes on all nodes",
-      parameters: timeoutParameters,
-      responses: { 200: stateHashSchema },
+    schema: {
+      summary: "Get the state hash, which is the same on all nodes at the same index",
+      response: { 200: stateHashSchema },
     },
-    respond: async ({ caller, service }) => jsonResponse(service.maintenance.hash(caller)),
-  },
-  {
+    handler: async ({ caller, service }) => jsonResponse(service.maintenance.hash(caller)),
+  }),
+  route({
     method: "GET",
-    path: "/v1/maintenance/snapshot",
+    url: "/v1/maintenance/snapshot",
     access: "admin",
-    body: "none",
     mutates: false,
-    query: ["consistency", "maxStaleness"],
-    conditions: [],
-    doc: {
-      summary: "A backup of the whole state; values stay encrypted",
-      parameters: [...stalenessParameters, ...timeoutParameters],
-      responses: { 200: "bytes" },
+    schema: {
+      summary: "Download a backup of the whole state. Values stay encrypted",
+      querystring: stalenessParameters,
+      response: { 200: content("application/octet-stream", "OK", binary("The backup")) },
     },
-    respond: respondToSnapshot,
-  },
+    handler: respondToSnapshot,
+  }),
 ];

@@ -7,43 +7,55 @@ import {
   listPageSchema,
   prefixEnd,
 } from "@kvcluster/protocol";
+import Type from "typebox";
 import { ApiError, type KeyOfRange, keyToJson, type RangePage } from "../../../service/index.ts";
-import { consistencyParameters, rangeParameters, timeoutParameters } from "../parameter-docs.ts";
-import { ageHeaders, readRevision, readStaleLimit } from "../request/consistency.ts";
 import {
   type ContinuePoint,
   decodeContinue,
   encodeContinue,
-  type ListRange,
   type TokenScope,
 } from "../request/continue-token.ts";
-import type { Query } from "../request/query.ts";
+import { idempotencyHeaders } from "../request/idempotency.ts";
+import {
+  ageHeaders,
+  type ListRange,
+  rangeParameters,
+  readRange,
+  readStaleLimit,
+  revisionParameter,
+  stalenessParameters,
+} from "../request/parameters.ts";
 import { jsonPieces, type Lazy } from "../response/json-pieces.ts";
-import { type Call, jsonHeaders, jsonResponse, type Response, type Route } from "../route.ts";
+import {
+  binary,
+  type Call,
+  jsonHeaders,
+  jsonResponse,
+  type QueryOf,
+  type Response,
+  type Route,
+  route,
+} from "../route.ts";
 
-/** The range that `prefix`, or `start` and `end`, name. @throws ApiError */
-export function readRange(query: Query): ListRange {
-  const prefix = query.key("prefix");
-  const start = query.key("start");
-  const end = query.key("end");
-  if (prefix !== null) {
-    if (start !== null || end !== null) {
-      throw new ApiError("INVALID_PARAMETER", "prefix cannot be combined with start or end");
-    }
-    return { start: prefix, end: prefixEnd(prefix) };
-  }
-  if (start === null && end === null) {
-    throw new ApiError(
-      "INVALID_PARAMETER",
-      "name a range: prefix= (empty for all), or start and end",
-    );
-  }
-  const range = { start: start ?? new Uint8Array(0), end: end ?? new Uint8Array(0) };
-  if (range.end.length > 0 && Buffer.compare(range.start, range.end) >= 0) {
-    throw new ApiError("INVALID_KEY", "the range is empty: start must be before end");
-  }
-  return range;
-}
+const listParameters = {
+  ...rangeParameters,
+  delimiter: binary("With prefix: groups keys that contain the delimiter after it into `prefixes`"),
+  limit: Type.Integer({ minimum: 1, description: "Maximum number of items in the page" }),
+  continue: Type.String({ description: "The `continue` token of the previous page" }),
+  keysOnly: Type.Boolean({ description: "Omits the values" }),
+  count: Type.Boolean({ description: "Counts the keys in the range" }),
+  revision: revisionParameter,
+  ...stalenessParameters,
+};
+type ListQuery = QueryOf<typeof listParameters>;
+
+const deleteParameters = {
+  prefix: binary("Keys with this prefix. Must not be empty"),
+  start: binary("First key, inclusive"),
+  end: binary("Last key, exclusive"),
+  all: Type.Boolean({ description: "Deletes every key in the store" }),
+};
+type DeleteQuery = QueryOf<typeof deleteParameters>;
 
 /** A key for a response. @throws ApiError VALUE_UNREADABLE */
 export function toItem({ key, metadata, value }: KeyOfRange, keysOnly: boolean): ListItem {
@@ -80,30 +92,28 @@ function nextPlace({ rows, groups, more }: RangePage): Uint8Array | null {
 const DELIMITER_BYTES_MAX = 64;
 
 /** @throws ApiError INVALID_PARAMETER */
-function readDelimiter(query: Query): Uint8Array | null {
-  const delimiter = query.key("delimiter");
-  if (delimiter === null) return null;
+function readDelimiter({ delimiter, prefix, count }: ListQuery): Uint8Array | null {
+  if (delimiter === undefined) return null;
   if (delimiter.length === 0) throw new ApiError("INVALID_PARAMETER", "delimiter is empty");
   if (delimiter.length > DELIMITER_BYTES_MAX) {
     const detail = `delimiter has ${delimiter.length} bytes, the limit is ${DELIMITER_BYTES_MAX}`;
     throw new ApiError("INVALID_PARAMETER", detail);
   }
-  if (!query.has("prefix")) {
+  if (prefix === undefined) {
     throw new ApiError("INVALID_PARAMETER", "delimiter needs a prefix, which may be empty");
   }
-  if (!query.flag("count")) return delimiter;
+  if (count !== true) return delimiter;
   throw new ApiError("INVALID_PARAMETER", "delimiter cannot be combined with count");
 }
 
 /** Where a page begins, and the revision that all pages of its list show. */
 function readPlace(
-  query: Query,
+  query: ListQuery,
   list: Omit<TokenScope, "clusterId">,
   clusterId: string | null,
 ): { readonly from: Uint8Array; readonly revision: number | null } {
-  const token = query.text("continue");
-  const revision = readRevision(query);
-  if (token === null) return { from: list.start, revision };
+  const { continue: token, revision = null } = query;
+  if (token === undefined) return { from: list.start, revision };
   if (revision !== null) {
     throw new ApiError("INVALID_PARAMETER", "revision cannot be combined with continue");
   }
@@ -113,17 +123,17 @@ function readPlace(
   return { from: point.start, revision: point.revision };
 }
 
-async function respondToList({ caller, service, query }: Call): Promise<Response> {
+async function respondToList({ caller, service, query }: Call<ListQuery>): Promise<Response> {
   const list = { ...readRange(query), delimiter: readDelimiter(query) };
-  const keysOnly = query.flag("keysOnly");
+  const keysOnly = query.keysOnly ?? false;
   const clusterId = service.facts.clusterId();
   const request = {
     ...list,
     ...readPlace(query, list, clusterId),
     stale: readStaleLimit(query),
-    limit: query.integer("limit", 1, Number.MAX_SAFE_INTEGER),
+    limit: query.limit ?? null,
     keysOnly,
-    counts: query.flag("count"),
+    counts: query.count ?? false,
   };
   return await service.keys.range(caller, request, async (found) => {
     const { rows, groups, revision, count, age } = found;
@@ -151,21 +161,26 @@ async function respondToList({ caller, service, query }: Call): Promise<Response
  * A list without an end goes to the last key. A delete must name its range completely, so that an
  * unset variable in a script doesn't delete the store. @throws ApiError INVALID_PARAMETER
  */
-function readRangeToDelete(query: Query): ListRange {
-  const given = ["prefix", "start", "end"].filter((name) => query.has(name));
-  if (query.flag("all")) {
+function readRangeToDelete(query: DeleteQuery): ListRange {
+  const given = (["prefix", "start", "end"] as const).filter((name) => query[name] !== undefined);
+  if (query.all === true) {
     if (given.length === 0) return { start: new Uint8Array(0), end: new Uint8Array(0) };
     throw new ApiError("INVALID_PARAMETER", `all cannot be combined with ${given.join(" and ")}`);
   }
-  const isNamed = given.length > 0 && given.every((name) => query.key(name)?.length !== 0);
-  if (isNamed && (query.has("prefix") || given.length === 2)) return readRange(query);
+  const isNamed = given.length > 0 && given.every((name) => query[name]?.length !== 0);
+  if (isNamed && (query.prefix !== undefined || given.length === 2)) return readRange(query);
   throw new ApiError(
     "INVALID_PARAMETER",
     "name what to delete: prefix=, or start= and end=, none of them empty, or all=true",
   );
 }
 
-async function respondToDeleteRange({ caller, service, query, limits }: Call): Promise<Response> {
+async function respondToDeleteRange({
+  caller,
+  service,
+  query,
+  limits,
+}: Call<DeleteQuery>): Promise<Response> {
   const { revision, count } = await service.keys.write(caller, {
     type: "deleteRange",
     ...readRangeToDelete(query),
@@ -176,71 +191,29 @@ async function respondToDeleteRange({ caller, service, query, limits }: Call): P
 
 /** The routes of `/v1/kv`. */
 export const rangeRoutes: readonly Route[] = [
-  {
+  route({
     method: "GET",
-    path: "/v1/kv",
+    url: "/v1/kv",
     access: "read",
-    body: "none",
     mutates: false,
-    query: [
-      "prefix",
-      "start",
-      "end",
-      "delimiter",
-      "limit",
-      "continue",
-      "keysOnly",
-      "count",
-      "revision",
-      "consistency",
-      "maxStaleness",
-    ],
-    conditions: [],
-    doc: {
-      summary: "List keys of a range, in pages at one revision",
-      parameters: [
-        ...rangeParameters,
-        {
-          name: "delimiter",
-          in: "query",
-          description: "With prefix: list keys that have it further on as one of `prefixes`",
-          type: "string",
-        },
-        { name: "limit", in: "query", description: "Items of the page at most", type: "integer" },
-        {
-          name: "continue",
-          in: "query",
-          description: "As the page before gave it",
-          type: "string",
-        },
-        { name: "keysOnly", in: "query", description: "Leave values out", type: "boolean" },
-        { name: "count", in: "query", description: "Count the keys of the range", type: "boolean" },
-        ...consistencyParameters,
-        ...timeoutParameters,
-      ],
-      responses: { 200: listPageSchema },
+    schema: {
+      summary: "List the keys of a range. All pages are read at one revision",
+      querystring: listParameters,
+      response: { 200: listPageSchema },
     },
-    respond: respondToList,
-  },
-  {
+    handler: respondToList,
+  }),
+  route({
     method: "DELETE",
-    path: "/v1/kv",
+    url: "/v1/kv",
     access: "write",
-    body: "none",
     mutates: true,
-    query: ["prefix", "start", "end", "all"],
-    conditions: ["idempotency-key"],
-    doc: {
+    schema: {
       summary: "Delete all keys of a range, in one revision",
-      parameters: [
-        { name: "prefix", in: "query", description: "Keys that start so", type: "string" },
-        { name: "start", in: "query", description: "First key, inclusive", type: "string" },
-        { name: "end", in: "query", description: "Last key, exclusive", type: "string" },
-        { name: "all", in: "query", description: "Every key of the store", type: "boolean" },
-        ...timeoutParameters,
-      ],
-      responses: { 200: deleteResponseSchema },
+      querystring: deleteParameters,
+      headers: idempotencyHeaders,
+      response: { 200: deleteResponseSchema },
     },
-    respond: respondToDeleteRange,
-  },
+    handler: respondToDeleteRange,
+  }),
 ];

@@ -21,15 +21,12 @@ import {
   type KeyOfRange,
   type KeyRange,
 } from "../../../service/index.ts";
-import { timeoutParameters } from "../parameter-docs.ts";
-import { jsonReader } from "../request/json-body.ts";
+import { idempotencyHeaders } from "../request/idempotency.ts";
 import { decodeBase64, keyFromJson } from "../request/key-input.ts";
 import { jsonPieces, type Lazy } from "../response/json-pieces.ts";
-import { type Call, jsonHeaders, type Response, type Route } from "../route.ts";
+import { type Call, jsonHeaders, type Response, type Route, route } from "../route.ts";
 import { leaseOfPut } from "./leases.ts";
 import { toItem } from "./ranges.ts";
-
-const readTransaction = jsonReader(transactionRequestSchema);
 
 /** The object of an operation with its fields, of which the largest kind has eight. */
 const PARTS_OF_OPERATION = 9;
@@ -150,14 +147,8 @@ function toResult(
   }
 }
 
-async function respondToTransaction(call: Call): Promise<Response> {
-  const { batchOperationsMax } = call.limits;
-  const json = readTransaction(call, {
-    // As many operations as the service takes at all levels.
-    partsMax: 8 + 4 * batchOperationsMax * PARTS_OF_OPERATION,
-    tooMany: () => batchTooLarge(batchOperationsMax),
-  });
-  const transaction = toTransaction(json, "");
+async function respondToTransaction(call: Call<object, TransactionRequest>): Promise<Response> {
+  const transaction = toTransaction(call.body, "");
   const { caller, service } = call;
   return await service.transactions.run(caller, transaction, async ({ revision, ...outcome }) => {
     const whole = { type: "transaction", ...transaction } as const;
@@ -169,20 +160,22 @@ async function respondToTransaction(call: Call): Promise<Response> {
 }
 
 export const transactionRoutes: readonly Route[] = [
-  {
+  route({
     method: "POST",
-    path: "/v1/txn",
+    url: "/v1/txn",
     access: "token",
-    body: "json",
+    partsLimit: ({ batchOperationsMax }) => ({
+      // As many operations as the service accepts, at all levels of nesting.
+      partsMax: 8 + 4 * batchOperationsMax * PARTS_OF_OPERATION,
+      tooMany: () => batchTooLarge(batchOperationsMax),
+    }),
     mutates: true,
-    query: [],
-    conditions: ["idempotency-key"],
-    doc: {
-      summary: "Compare, then carry out one of two lists of operations, in one revision",
-      parameters: timeoutParameters,
-      requestBody: transactionRequestSchema,
-      responses: { 200: transactionResponseSchema },
+    schema: {
+      summary: "Compare, then execute one of two lists of operations, in one revision",
+      headers: idempotencyHeaders,
+      body: transactionRequestSchema,
+      response: { 200: transactionResponseSchema },
     },
-    respond: respondToTransaction,
-  },
+    handler: respondToTransaction,
+  }),
 ];

@@ -6,6 +6,7 @@ import {
   type WatchedChange,
   watchedRevisionSchema,
 } from "@kvcluster/protocol";
+import Type from "typebox";
 import {
   ApiError,
   type Change,
@@ -17,13 +18,19 @@ import {
   type Watch,
   type WatchRoom,
 } from "../../../service/index.ts";
-import { rangeParameters } from "../parameter-docs.ts";
-import { readRevision } from "../request/consistency.ts";
-import type { Query } from "../request/query.ts";
+import { rangeParameters, readRange } from "../request/parameters.ts";
 import { errorOf, problemResponse } from "../response/problem.ts";
 import { writePiece } from "../response/write-piece.ts";
-import type { Call, Response, Route } from "../route.ts";
-import { readRange, toItem } from "./ranges.ts";
+import {
+  binary,
+  type Call,
+  content,
+  type QueryOf,
+  type Response,
+  type Route,
+  route,
+} from "../route.ts";
+import { toItem } from "./ranges.ts";
 
 /**
  * A quiet watch says how far it is so often. It keeps proxies from closing the connection, and the
@@ -48,18 +55,30 @@ function eventStart(name: "changes" | "progress", revision: number): string {
 
 const EVENT_END = "]}\n\n";
 
-function readWatched(query: Query): KeyRange {
-  const key = query.key("key");
-  if (key === null) return readRange(query);
-  if (["prefix", "start", "end"].some((name) => query.has(name))) {
+const watchParameters = {
+  key: binary("A single key"),
+  ...rangeParameters,
+  revision: Type.Integer({
+    minimum: 1,
+    description: "Revision at which the watch starts. Defaults to the next one",
+  }),
+  only: Type.Enum(["put", "delete"], { type: "string", description: "Only this type of change" }),
+  previous: Type.Boolean({ description: "Includes each key's previous value" }),
+};
+type WatchQuery = QueryOf<typeof watchParameters>;
+
+function readWatched(query: WatchQuery): KeyRange {
+  const { key, prefix, start, end } = query;
+  if (key === undefined) return readRange(query);
+  if ((prefix ?? start ?? end) !== undefined) {
     throw new ApiError("INVALID_PARAMETER", "key cannot be combined with prefix, start or end");
   }
   return { start: key, end: null };
 }
 
 /** Clients that connect again send the id of the last event that they got. */
-function readFrom(query: Query, given: IncomingHttpHeaders): number | null {
-  const from = readRevision(query);
+function readFrom(query: WatchQuery, given: IncomingHttpHeaders): number | null {
+  const from = query.revision ?? null;
   const last = given["last-event-id"];
   if (last === undefined || last === "") return from;
   const next = /^\d+$/.test(String(last)) ? Number(last) + 1 : Number.NaN;
@@ -231,14 +250,14 @@ async function send(
   }
 }
 
-async function respondToWatch(call: Call): Promise<Response> {
+async function respondToWatch(call: Call<WatchQuery>): Promise<Response> {
   const { caller, service, query } = call;
   const request = {
     range: readWatched(query),
     from: readFrom(query, call.headers),
-    only: query.has("only") ? query.choice("only", ["put", "delete"]) : null,
+    only: query.only ?? null,
   };
-  const texts = query.flag("previous") ? textsWithPrevious : plainTexts;
+  const texts = query.previous === true ? textsWithPrevious : plainTexts;
   const watch = await service.watches.open(caller, request);
   return {
     type: "stream",
@@ -270,35 +289,19 @@ async function respondToWatch(call: Call): Promise<Response> {
 }
 
 export const watchRoutes: readonly Route[] = [
-  {
+  route({
     method: "GET",
-    path: "/v1/watch",
+    url: "/v1/watch",
     access: "read",
-    body: "none",
     mutates: false,
-    query: ["key", "prefix", "start", "end", "revision", "only", "previous"],
-    conditions: [],
-    doc: {
-      summary: "Changes as they happen, as Server-Sent Events; Last-Event-ID resumes",
-      parameters: [
-        { name: "key", in: "query", description: "One key", type: "string" },
-        ...rangeParameters,
-        {
-          name: "revision",
-          in: "query",
-          description: "The first revision to tell of; the next one by default",
-          type: "integer",
-        },
-        { name: "only", in: "query", description: "`put` or `delete`", type: "string" },
-        {
-          name: "previous",
-          in: "query",
-          description: "Also what was there before",
-          type: "boolean",
-        },
-      ],
-      responses: { 200: watchedRevisionSchema },
+    schema: {
+      summary: "Watch for changes, as Server-Sent Events",
+      querystring: watchParameters,
+      headers: { "Last-Event-ID": Type.String({ description: "Resumes after this revision" }) },
+      response: {
+        200: content("text/event-stream", "The data of each event", watchedRevisionSchema),
+      },
     },
-    respond: respondToWatch,
-  },
+    handler: respondToWatch,
+  }),
 ];

@@ -1,17 +1,51 @@
-/** JSON bodies: parsed, then held to their schema. Every rejection names the place in the body. */
+/**
+ * Request bodies: how large they may be, and how they are parsed. The cost of parsing and
+ * validating JSON is bounded before it starts.
+ */
 import { isUtf8 } from "node:buffer";
-import type { JsonSchema } from "@kvcluster/protocol";
-import { Compile } from "typebox/compile";
+import type { IncomingHttpHeaders } from "node:http";
+import type { LimitsConfig } from "../../../config/index.ts";
 import { ApiError } from "../../../service/index.ts";
-import type { Call } from "../route.ts";
 
-function parse(body: Buffer): unknown {
+/** How a route treats its body. */
+export interface BodyRules {
+  readonly bodyType: "none" | "value" | "json";
+  /** The JSON document that an empty body stands for. By default, an empty body is rejected. */
+  readonly emptyBody?: object | undefined;
+  /** Replaces the default of 1,024 parts. */
+  readonly partsLimit?: ((limits: LimitsConfig) => PartsLimit) | undefined;
+}
+
+/** A route without a body reads at most this much of one. */
+const IGNORED_BODY_BYTES_MAX = 1024;
+
+/** @param route null if no route matched */
+export function bodyBytesMax(route: BodyRules | null, limits: LimitsConfig): number {
+  switch (route?.bodyType) {
+    case "value":
+      return limits.valueBytesMax;
+    case "json":
+      return limits.bodyBytesMax;
+    case "none":
+    case undefined:
+      return IGNORED_BODY_BYTES_MAX;
+  }
+}
+
+/** The error for a body above `bodyBytesMax`. */
+export function tooLong(route: BodyRules | null, bytesMax: number): ApiError {
+  return route?.bodyType === "value"
+    ? new ApiError("VALUE_TOO_LARGE", `the value is longer than ${bytesMax} bytes`)
+    : new ApiError("BODY_TOO_LARGE", `the body is longer than ${bytesMax} bytes`);
+}
+
+function parseJson(body: Buffer): unknown {
   if (body.length === 0) throw new ApiError("INVALID_JSON", "the body is empty");
   if (!isUtf8(body)) throw new ApiError("INVALID_JSON", "the body is not UTF-8");
   try {
     return JSON.parse(body.toString("utf8"));
   } catch (cause) {
-    // V8's message quotes the text, which may be a value: it stays in `cause`, for nobody's log.
+    // V8's message quotes the text, which may be a value: it stays in `cause`, which isn't logged.
     throw new ApiError("INVALID_JSON", "the body is not valid JSON", { cause });
   }
 }
@@ -26,8 +60,8 @@ function checkMediaType(contentType: string | undefined): void {
   );
 }
 
-/** How many parts (objects, lists, fields and items) a body may have, and the response to more. */
-export interface PartsLimit {
+/** How many parts (objects, lists, fields and items) a body may have, and the error for more. */
+interface PartsLimit {
   readonly partsMax: number;
   readonly tooMany: () => ApiError;
 }
@@ -80,23 +114,22 @@ function checkParts(body: Buffer, { partsMax, tooMany }: PartsLimit): void {
   throw new ApiError("BODY_TOO_LARGE", `the body is nested more than ${DEPTH_MAX} deep`);
 }
 
-/** A reader of one kind of body; compiles its schema once. */
-export function jsonReader<T>(
-  schema: JsonSchema<T>,
-  options: { readonly emptyMeans?: T } = {},
-): (call: Call, limit?: PartsLimit) => T {
-  const validator = Compile(schema);
-  const matches = (value: unknown): value is T => validator.Check(value);
-  return (call, limit = defaultLimit) => {
-    if (call.body.length === 0 && options.emptyMeans !== undefined) return options.emptyMeans;
-    checkMediaType(call.headers["content-type"]);
-    const { buffer, byteOffset, length } = call.body;
-    const body = Buffer.from(buffer, byteOffset, length);
-    checkParts(body, limit);
-    const value = parse(body);
-    if (matches(value)) return value;
-    const [first] = validator.Errors(value);
-    const place = first === undefined || first.instancePath === "" ? "/" : first.instancePath;
-    throw new ApiError("INVALID_BODY", `${place.slice(0, 128)} ${first?.message ?? "is wrong"}`);
-  };
+/**
+ * The body as the route's schema describes it: bytes, or parsed JSON that isn't validated yet.
+ * @throws ApiError INVALID_BODY, INVALID_JSON, UNSUPPORTED_MEDIA_TYPE, or that of the parts limit
+ */
+export function parseBody(
+  route: BodyRules,
+  { headers, body: bytes }: { readonly headers: IncomingHttpHeaders; readonly body: Uint8Array },
+  limits: LimitsConfig,
+): unknown {
+  if (route.bodyType === "none" && bytes.length > 0) {
+    throw new ApiError("INVALID_BODY", "this route takes no body");
+  }
+  if (route.bodyType !== "json") return bytes;
+  if (bytes.length === 0 && route.emptyBody !== undefined) return route.emptyBody;
+  checkMediaType(headers["content-type"]);
+  const text = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
+  checkParts(text, route.partsLimit?.(limits) ?? defaultLimit);
+  return parseJson(text);
 }
